@@ -8,14 +8,14 @@ export class PrioritySemaphore {
   private running = 0
   private readonly waiting: Readonly<Record<Priority, (() => void)[]>> = { urgent: [], calm: [] }
 
-  constructor(most: number) {
-    this.permits = most
+  constructor(permits: number) {
+    this.permits = permits
   }
 
   /** Low-priority work starts only when no urgent work is waiting. Callers bound the queue. */
-  async run<T>(work: () => Promise<T>, how: Priority = 'urgent'): Promise<T> {
+  async run<T>(work: () => Promise<T>, priority: Priority = 'urgent'): Promise<T> {
     if (this.running < this.permits) this.running++
-    else await new Promise<void>((resolve) => this.waiting[how].push(resolve))
+    else await new Promise<void>((resolve) => this.waiting[priority].push(resolve))
     try {
       return await work()
     } finally {

@@ -91,8 +91,8 @@ export class Broker {
     const { context, runtimes } = this
     this.data = new DataPlane(context, runtimes, channels)
     const { calls } = this.data
-    this.stager = new Stager(context, this.data.packages)
-    this.repairs = new SegmentRepairer(context, this.data.fetches)
+    this.stager = new Stager(context, this.data.snapshotSender)
+    this.repairs = new SegmentRepairer(context, this.data.repairClient)
     this.collector = new StorageGarbageCollector(context)
     this.lifecycle = new TopicLifecycle(context, runtimes, this.repairs, this.collector)
     this.staleWatch = new StaleReplicaMonitor(clock, context.watched, options.hwStaleMs)

@@ -42,7 +42,7 @@ export function makeContext(
     producerIdExpiryMs: options.producerIdExpiryMs,
     timing: options.segmentTiming,
     hwStaleMs: options.hwStaleMs,
-    produceBudget: new ProduceQueueBudget(options.heldBytesMax),
+    produceBudget: new ProduceQueueBudget(options.queuedProduceBytesMax),
     blockedLeaders: new BlockedLeaders(),
     ticker: new LeaderTicker(clock, detector, () => store.oldestSyncAgeMs()),
     staged: new StagedSnapshots(),
@@ -50,9 +50,9 @@ export function makeContext(
     seals: new SegmentSealer(clock, log),
     partitionMeter: new PartitionMeter(clock, (key, written) => control().reportLoad(key, written)),
     hooks: {
-      gave: (key, given) => control().hooks.gave(key, given),
-      staged: (key, token, report) => control().hooks.staged(key, token, report),
-      waits: (key) => control().hooks.waits(key),
+      onEndProposed: (key, proposed) => control().hooks.onEndProposed(key, proposed),
+      onStaged: (key, token, report) => control().hooks.onStaged(key, token, report),
+      onProducerBlocked: (key) => control().hooks.onProducerBlocked(key),
     },
     replicators,
     parked: new Set(),
@@ -90,7 +90,7 @@ function makeCounters(metrics: Metrics): RangeContext['counters'] {
       'eastguard_segment_ends_taken_back_total',
       'Attempts to cancel a segment roll that timed out',
     ),
-    heldTimeouts: timeouts(
+    queueTimeouts: timeouts(
       'produce_queue',
       'eastguard_produce_wait_timeouts_total',
       'Produce requests that timed out while their range was not writable',

@@ -11,11 +11,11 @@ import { PeerCalls } from './rpc/peer-calls.ts'
 import { SnapshotReceiver, SnapshotSender } from './staging/snapshot-transfer.ts'
 
 export class DataPlane {
-  readonly packages: SnapshotSender
+  readonly snapshotSender: SnapshotSender
   readonly calls: PeerCalls
-  readonly fetches: RepairClient
+  readonly repairClient: RepairClient
   private readonly channels: Channels
-  private readonly incoming: ReplicationReceiver
+  private readonly replicationReceiver: ReplicationReceiver
   private readonly received: SnapshotReceiver
   private readonly served: RepairServer
 
@@ -24,17 +24,17 @@ export class DataPlane {
     const bulk = links.bulk ?? links
     this.channels = channels
     this.calls = new PeerCalls(context.nodeId, context.clock, links)
-    this.packages = new SnapshotSender(context, links)
-    this.fetches = new RepairClient(context, bulk)
-    this.incoming = new ReplicationReceiver(context, runtimes, links)
+    this.snapshotSender = new SnapshotSender(context, links)
+    this.repairClient = new RepairClient(context, bulk)
+    this.replicationReceiver = new ReplicationReceiver(context, runtimes, links)
     this.received = new SnapshotReceiver(context, links)
     this.served = new RepairServer(context, bulk)
-    bulk.onLink((node, way, up) => {
-      if (way === 'out') this.fetches.onLinkChanged(node, up)
+    bulk.onLink((node, direction, up) => {
+      if (direction === 'out') this.repairClient.onLinkChanged(node, up)
       else this.served.onLinkChanged(node)
     })
-    links.onLink((node, way, up, boot) => {
-      if (way === 'in') return this.accepted(node, up)
+    links.onLink((node, direction, up, boot) => {
+      if (direction === 'in') return this.accepted(node, up)
       context.ticker.detector.onLinkChanged(node, up, context.clock.monotonic())
       this.dialled(node, up, boot)
     })
@@ -42,22 +42,22 @@ export class DataPlane {
 
   private dialled(node: NodeId, up: boolean, boot: number): void {
     this.channels.onLinkChanged(node, up, boot)
-    this.packages.onLinkChanged(node, up)
+    this.snapshotSender.onLinkChanged(node, up)
   }
 
   private accepted(node: NodeId, up: boolean): void {
-    this.incoming.onLinkChanged(node, up)
+    this.replicationReceiver.onLinkChanged(node, up)
     this.received.onLinkChanged(node)
   }
 
   receive(from: NodeId, boot: number, message: DataMessage): void {
     switch (message.kind) {
       case 'open':
-        return this.incoming.open(from, boot, message)
+        return this.replicationReceiver.open(from, boot, message)
       case 'append':
-        return this.incoming.append(from, message)
+        return this.replicationReceiver.append(from, message)
       case 'watermarks':
-        return this.incoming.watermarks(from, message)
+        return this.replicationReceiver.watermarks(from, message)
       case 'opened':
         return this.channels.onOpened(from, boot, message)
       case 'acks':
@@ -67,7 +67,7 @@ export class DataPlane {
       case 'stage':
         return this.received.receive(from, message)
       case 'stage-stored':
-        return this.packages.onStored(from, message)
+        return this.snapshotSender.onStored(from, message)
       case 'stage-dropped':
         return this.received.onDropped(from, message)
       case 'call':
@@ -76,7 +76,7 @@ export class DataPlane {
       case 'fetch':
         return this.served.receive(from, message)
       case 'fetched':
-        return this.fetches.receive(from, message)
+        return this.repairClient.receive(from, message)
     }
   }
 

@@ -75,11 +75,11 @@ export class TopicLifecycle {
   /** Repairs a sealed segment. A replicated open segment is sealed first, then repaired. */
   onSegmentDamaged(key: SegmentKey): void {
     this.repairs.check(key)
-    const copy = this.runtimes.get(key.topicId)?.copyOfRange(key.range)
+    const replica = this.runtimes.get(key.topicId)?.replicaOfRange(key.range)
     const { damage } = this.context.store.find(key) ?? {}
-    if (copy?.key.segment !== key.segment || copy.open.replicas.length === 1) return
-    if (copy.role instanceof RangeLeader) copy.role.roll('damaged')
-    else if (copy.status === 'live' && damage !== undefined) copy.markDamaged(damage)
+    if (replica?.key.segment !== key.segment || replica.open.replicas.length === 1) return
+    if (replica.role instanceof RangeLeader) replica.role.roll('damaged')
+    else if (replica.status === 'live' && damage !== undefined) replica.markDamaged(damage)
   }
 
   private forget({ topicId, name }: Topic): void {

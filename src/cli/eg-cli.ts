@@ -13,7 +13,7 @@ import { terminalOutput } from './output.ts'
 import { takeProfileFlag, withProfile } from './profiles.ts'
 import { ask } from './shell/ask.ts'
 import { runRepl } from './shell/repl.ts'
-import { Clients, runCommand, type Session } from './shell/run.ts'
+import { Clients, runCommand, type Shell } from './shell/run.ts'
 import { runScript } from './shell/script.ts'
 import { takeTlsFlags, tlsFromFlags } from './tls-flags.ts'
 
@@ -78,7 +78,7 @@ async function main(): Promise<number> {
   const out = terminalOutput(json)
   const interrupt = new AbortController()
   const { signal } = interrupt
-  const session: Session = {
+  const shell: Shell = {
     version: packageVersion(),
     out,
     env,
@@ -94,14 +94,14 @@ async function main(): Promise<number> {
       }),
     confirm: interactive ? (question) => askOnce(question, interrupt) : undefined,
   }
-  const clients = new Clients(session.connect)
+  const clients = new Clients(shell.connect)
   try {
-    if (words.length === 0 && interactive) return await runRepl(session, clients)
+    if (words.length === 0 && interactive) return await runRepl(shell, clients)
     process.once('SIGINT', () => interrupt.abort())
     if (words.length > 0) {
-      return await runCommand(session, clients, words, { signal, stdin: process.stdin })
+      return await runCommand(shell, clients, words, { signal, stdin: process.stdin })
     }
-    return await runScript(session, clients, process.stdin, signal)
+    return await runScript(shell, clients, process.stdin, signal)
   } finally {
     await clients.close()
   }

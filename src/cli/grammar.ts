@@ -24,9 +24,9 @@ class Grammar extends Command {
 
   /** Resolves nested help such as `help perf produce`; Commander only reads the first name. */
   private innermost(): Grammar {
-    const [asked, name, inner] = this.parent?.args ?? []
+    const [requested, name, inner] = this.parent?.args ?? []
     const { commands } = this
-    if (asked !== 'help' || name !== this.name() || inner === undefined) return this
+    if (requested !== 'help' || name !== this.name() || inner === undefined) return this
     if (commands.length === 0) return this
     const found = commands.find((command) => command.name() === inner)
     if (found instanceof Grammar) return found

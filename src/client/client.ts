@@ -173,7 +173,7 @@ function seedAddress(seed: string): Address {
   throw new EastGuardError('INVALID_ARGUMENT', `the seed '${seed}' is not ${ADDRESS_FORM}`)
 }
 
-function isLog(given: unknown): boolean {
-  if (typeof given !== 'object' || given === null) return false
-  return LOG_METHODS.every((name) => typeof (given as Partial<ClientLog>)[name] === 'function')
+function isLog(input: unknown): boolean {
+  if (typeof input !== 'object' || input === null) return false
+  return LOG_METHODS.every((name) => typeof (input as Partial<ClientLog>)[name] === 'function')
 }

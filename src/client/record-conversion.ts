@@ -15,7 +15,7 @@ type Shape<T> = { readonly [Name in keyof T]-?: z.ZodOptional<z.ZodType<T[Name]>
 function withMethod<T>(name: string): z.ZodOptional<z.ZodType<T>> {
   return z
     .custom<T>(
-      (given) => hasFields(given) && typeof given[name] === 'function',
+      (input) => hasFields(input) && typeof input[name] === 'function',
       `stringSerde(), jsonSerde() or an object with a ${name} method is needed`,
     )
     .optional()

@@ -37,10 +37,10 @@ export class FrameReader {
   /** Holds a length prefix that is split across chunks. */
   private readonly lengthField: Uint8Array = new Uint8Array(LENGTH_BYTES)
   private lengthHave = 0
-  /** The frame being reassembled; `want` is 0 if there is none. */
+  /** The frame being reassembled; `neededBytes` is 0 if there is none. */
   private gathered: Uint8Array = EMPTY
   private have = 0
-  private want = 0
+  private neededBytes = 0
   /** Set after an error or a stop, when the next frame boundary is unknown. */
   private ended = false
 
@@ -50,7 +50,7 @@ export class FrameReader {
 
   /** True while a frame has begun and not ended. */
   get midFrame(): boolean {
-    return this.want > 0 || this.lengthHave > 0
+    return this.neededBytes > 0 || this.lengthHave > 0
   }
 
   /**
@@ -64,23 +64,23 @@ export class FrameReader {
     this.ended = true
     let at = 0
     while (at < chunk.length) {
-      if (this.want === 0) {
+      if (this.neededBytes === 0) {
         const end = this.lengthHave > 0 ? at : this.runEnd(chunk, at)
         if (end > at) {
-          if (!giveRun(chunk.subarray(at, end), onFrame)) return
+          if (!emitFrames(chunk.subarray(at, end), onFrame)) return
           at = end
           continue
         }
         at = this.readLength(chunk, at)
-        if (this.want === 0) break
+        if (this.neededBytes === 0) break
       }
-      const take = Math.min(this.want - this.have, chunk.length - at)
+      const take = Math.min(this.neededBytes - this.have, chunk.length - at)
       this.gather(chunk.subarray(at, at + take))
       at += take
-      if (this.have < this.want) break
+      if (this.have < this.neededBytes) break
       const frame = this.gathered
       this.gathered = EMPTY
-      this.want = 0
+      this.neededBytes = 0
       if (onFrame(frame) === false) return
     }
     this.ended = false
@@ -107,16 +107,16 @@ export class FrameReader {
       this.lengthField[this.lengthHave++] = chunk[at++] as number
     }
     this.lengthHave = 0
-    this.want = this.checked(getU32(this.lengthField, 0))
+    this.neededBytes = this.checked(getU32(this.lengthField, 0))
     this.have = 0
-    this.gathered = memory(Math.min(this.want, EAGER_BYTES))
+    this.gathered = memory(Math.min(this.neededBytes, EAGER_BYTES))
     return at
   }
 
   private gather(part: Uint8Array): void {
     const need = this.have + part.length
     if (need > this.gathered.length) {
-      const larger = memory(Math.min(this.want, Math.max(need, GROWTH * this.have)))
+      const larger = memory(Math.min(this.neededBytes, Math.max(need, GROWTH * this.have)))
       larger.set(this.gathered.subarray(0, this.have))
       this.gathered = larger
     }
@@ -143,9 +143,9 @@ export class FrameReader {
 }
 
 /** Copies a run of frames and emits views of the copy. Returns false if `onFrame` does. */
-function giveRun(lent: Uint8Array, onFrame: (frame: Uint8Array) => boolean | void): boolean {
-  const run = memory(lent.length)
-  run.set(lent)
+function emitFrames(borrowed: Uint8Array, onFrame: (frame: Uint8Array) => boolean | void): boolean {
+  const run = memory(borrowed.length)
+  run.set(borrowed)
   for (let at = 0; at < run.length; ) {
     const end = at + LENGTH_BYTES + getU32(run, at)
     if (onFrame(run.subarray(at + LENGTH_BYTES, end)) === false) return false

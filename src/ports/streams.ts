@@ -85,7 +85,7 @@ export interface PskListenOptions {
   readonly keys: readonly PreSharedKey[]
   /** Sent to a peer that does not use TLS, before closing. */
   readonly plaintextReply: Uint8Array
-  onRefused(from: Address, fault: TlsFault, why: string): void
+  onRefused(from: Address, fault: TlsFault, reason: string): void
 }
 
 export interface ConnectOptions {

@@ -11,7 +11,7 @@
 
 import { catalogOf } from '../broker/metadata/catalog.ts'
 import { freshState, segmentFacts } from '../broker/metadata/segment-facts.ts'
-import { journaledState } from '../broker/metadata/shards/journaled.ts'
+import { journaledState } from '../broker/metadata/shards/journaled-state.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Disk } from '../ports/disk.ts'
 import type { Log } from '../ports/log.ts'
@@ -57,7 +57,7 @@ export async function repairDataDir(options: RepairOptions): Promise<boolean> {
   })
   let dataDir: DataDir | undefined
   try {
-    if (!(await options.accept(await survey(disk)))) return false
+    if (!(await options.accept(await scan(disk)))) return false
     dataDir = await locked.open()
     await repair(options, dataDir)
     return true
@@ -69,7 +69,7 @@ export async function repairDataDir(options: RepairOptions): Promise<boolean> {
 /** The catalog of an uninitialised data directory. */
 const EMPTY_CATALOG: Catalog = { topicName: () => undefined, segments: () => [] }
 
-async function survey(disk: Disk): Promise<DataDirScan> {
+async function scan(disk: Disk): Promise<DataDirScan> {
   const state = journaledState(await readJournal(disk))
   const node = await readNodeFile(disk)
   if (node === undefined) return scanDataDir(disk, WAL_DIR, EMPTY_CATALOG, [])
@@ -112,9 +112,9 @@ async function repair(options: RepairOptions, dataDir: DataDir): Promise<void> {
     await dataDir.confirm('journal')
     await dataDir.confirm('wal')
     const { findings } = await scanDataDir(disk, WAL_DIR, catalog, facts)
-    for (const { facts: about, base, entries, gaps, rebuild } of findings) {
+    for (const { facts: segment, base, entries, gaps, rebuild } of findings) {
       if (!rebuild) continue
-      const { key, firstPartition, firstOffsets } = about
+      const { key, firstPartition, firstOffsets } = segment
       const firstOffset = firstOffsets[0] ?? 0
       await rebuildSegment(disk, { key, base, firstPartition, firstOffset, entries, gaps })
     }

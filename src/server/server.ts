@@ -133,7 +133,7 @@ async function loadJournal(
     ...ports,
     fileBytes: settings.journalFileBytes,
     identity: dataDir.identity,
-    mayHoldNothing: !cluster.founder,
+    mayBeEmpty: !cluster.founder,
     onFailed,
   })
   return {
@@ -169,7 +169,7 @@ async function finishRecovery(
   broker: Broker,
 ): Promise<void> {
   // Hand over shard leadership before the final flush, so that peers keep a coordinator during it.
-  shutdown.add(() => whileLeaving(discovery, () => metadata.handOver()))
+  shutdown.add(() => whileLeaving(discovery, () => metadata.transferLeadership()))
   // Sweep after the Broker has subscribed to deletions, and before peers can stage segments that
   // the local metadata does not list yet.
   await finishDeletions(broker.parts)
@@ -223,9 +223,9 @@ function watchRemoval(
     clock: ports.clock,
     log: ports.log,
     removed: () => state.nodes.get(nodeId)?.role === 'removed',
-    held: () => {
-      const kept = shards.places().filter(({ members }) => members.includes(nodeId))
-      return deferred.size + kept.length + segmentsHeld(state.topics.values(), nodeId)
+    assignedCount: () => {
+      const remaining = shards.memberships().filter(({ members }) => members.includes(nodeId))
+      return deferred.size + remaining.length + segmentsHeld(state.topics.values(), nodeId)
     },
     onEmpty: () => hooks.onRemoved?.(),
   })

@@ -132,7 +132,7 @@ interface ClusterSettings {
 /** The shard operations exposed to the caller of `startServer`. */
 type ShardsControl = Pick<
   Shards,
-  'count' | 'view' | 'leaderOf' | 'change' | 'handOver' | 'copyOf' | 'committed'
+  'count' | 'view' | 'leaderOf' | 'change' | 'transferLeadership' | 'stateMachineOf' | 'committed'
 >
 
 export interface BrokerHooks {

@@ -16,7 +16,7 @@ import type { RunningBroker, ServerSettings } from '../server/types.ts'
 import type { Crash, DiskImage, SimDisk } from './ports/disk.ts'
 import type { FaultPlan } from './ports/disk-faults.ts'
 import type { LogLine } from './ports/log.ts'
-import { type MachineClock, trueClock } from './ports/own-clock.ts'
+import { type MachineClock, trueClock } from './ports/machine-clock.ts'
 import type { SimProcess } from './process.ts'
 import type { DiskTiming, World } from './world.ts'
 
@@ -36,7 +36,7 @@ const DAMAGE: ReadonlySet<string> = new Set([
 ])
 
 export interface Watcher {
-  say(line: string): void
+  trace(line: string): void
   violation(what: string): void
 }
 
@@ -118,8 +118,8 @@ export class Machine {
     )
     this.process = life
     const faultsBefore = this.disk.failures
-    const begun = this.world.clock.monotonic()
-    this.say('starts')
+    const startMs = this.world.clock.monotonic()
+    this.trace('starts')
     const late = this.world.clock.after(startMsMax, () => {
       if (this.starts === start && this.process === life && this.running === undefined) {
         this.watcher.violation(`start-up timed out after ${startMsMax} ms`)
@@ -145,8 +145,8 @@ export class Machine {
         if (!life.alive) return
         this.running = running
         this.clusterId = running.clusterId
-        const took = Math.round(this.world.clock.monotonic() - begun)
-        this.say(`ready after ${took} ms`)
+        const elapsedMs = Math.round(this.world.clock.monotonic() - startMs)
+        this.trace(`ready after ${elapsedMs} ms`)
       },
       (error: unknown) => {
         late.cancel()
@@ -155,7 +155,7 @@ export class Machine {
         const isCopy = this.restored && code === 'DATA_DIR_MISMATCH'
         if (isCopy || (this.flipped && DAMAGE.has(code))) {
           this.refused = true
-          this.say(`refuses to start: ${code} ${message}`)
+          this.trace(`refuses to start: ${code} ${message}`)
           return
         }
         if (this.disk.failures === faultsBefore) {
@@ -178,7 +178,7 @@ export class Machine {
   }
 
   private end(crash: Crash, downMs: number, how: string, kill: (life: SimProcess) => void): void {
-    this.say(how)
+    this.trace(how)
     // A power cut may hit a machine whose broker is down.
     if (this.process === undefined) this.disk.crash(crash)
     else kill(this.process)
@@ -194,11 +194,11 @@ export class Machine {
   pause(forMs: number, timersFirst: boolean): boolean {
     const life = this.process
     if (life === undefined || life.paused) return false
-    this.say(`is paused for ${forMs} ms`)
+    this.trace(`is paused for ${forMs} ms`)
     this.pausedUntilMs = this.world.clock.monotonic() + forMs
     life.pause()
     this.world.clock.after(forMs, () => {
-      if (life.alive && life.paused) this.say('resumes')
+      if (life.alive && life.paused) this.trace('resumes')
       life.resume({ timersFirst })
     })
     return true
@@ -249,14 +249,14 @@ export class Machine {
     const at = Math.floor(byte * used)
     this.flipped = true
     this.disk.flipBit(path, at, bit)
-    this.sayOfDisk(`bit ${bit} of byte ${at} of ${path} flips`)
+    this.traceDisk(`bit ${bit} of byte ${at} of ${path} flips`)
   }
 
   /** Ends the broker as SIGTERM does, runs `down`, then lets it start again. */
   stop(downMs: number, down: () => void = () => {}): Promise<void> {
     const { process: life, running } = this
     if (life === undefined || running === undefined) return Promise.resolve()
-    this.say('is asked to stop')
+    this.trace('is asked to stop')
     const faultsBefore = this.disk.failures
     const { clock } = this.world
     const overdue = (): void => {
@@ -296,29 +296,29 @@ export class Machine {
 
   /** Shifts this machine's wall clock. */
   setWall(byMs: number): void {
-    this.say(`wall clock jumps by ${byMs} ms`)
+    this.trace(`wall clock jumps by ${byMs} ms`)
     this.clock.wallShiftMs += byMs
   }
 
   failNext(operation: 'sync' | 'write', prefix: string): void {
-    this.sayOfDisk(`the next ${operation} below '${prefix}' will fail`)
+    this.traceDisk(`the next ${operation} below '${prefix}' will fail`)
     this.planned.push(this.disk.fail({ operation, path: prefix, fault: 'io' }))
   }
 
   fail(plan: Required<Omit<FaultPlan, 'fault'>>): void {
     const { operation, path, spared, times } = plan
-    this.sayOfDisk(`${times} ${operation} calls under '${path}' will fail after ${spared} succeed`)
+    this.traceDisk(`${times} ${operation} calls under '${path}' will fail after ${spared} succeed`)
     this.planned.push(this.disk.fail({ ...plan, fault: 'io' }))
   }
 
   setFull(full: boolean): void {
-    this.sayOfDisk(full ? 'is full' : 'has room again')
+    this.traceDisk(full ? 'is full' : 'has room again')
     this.disk.capacityBytes = full ? 0 : Number.POSITIVE_INFINITY
   }
 
   /** Limits free disk space to `leftBytes`. */
   fill(leftBytes: number): void {
-    this.sayOfDisk(`has room for ${leftBytes} bytes more`)
+    this.traceDisk(`has room for ${leftBytes} bytes more`)
     this.disk.capacityBytes = this.disk.usedBytes() + leftBytes
   }
 
@@ -328,38 +328,38 @@ export class Machine {
     this.timing.latencyMs = CALM_LATENCY_MS
     this.disk.capacityBytes = Number.POSITIVE_INFINITY
     for (const takeBack of this.planned) takeBack()
-    if (this.process?.paused === true) this.say('resumes')
+    if (this.process?.paused === true) this.trace('resumes')
     this.process?.resume()
     this.start()
   }
 
-  private say(what: string): void {
-    this.watcher.say(`${this.host}: ${what}`)
+  private trace(what: string): void {
+    this.watcher.trace(`${this.host}: ${what}`)
   }
 
-  private sayOfDisk(what: string): void {
-    this.watcher.say(`disk of ${this.host}: ${what}`)
+  private traceDisk(what: string): void {
+    this.watcher.trace(`disk of ${this.host}: ${what}`)
   }
 
   private onLogLine({ level, message, fields }: LogLine): void {
     if (level === 'debug') return
     const { err, ...rest } = fields
-    const why = err instanceof Error ? `: ${err.message}` : ''
-    this.say(`${level}: ${message}${why} ${JSON.stringify(rest)}`)
+    const reason = err instanceof Error ? `: ${err.message}` : ''
+    this.trace(`${level}: ${message}${reason} ${JSON.stringify(rest)}`)
   }
 
-  private onExit(life: SimProcess, why: string): void {
+  private onExit(life: SimProcess, reason: string): void {
     if (this.process !== life) return
     // The callbacks of this turn still run, as in a process that is about to exit.
     this.world.clock.nextTurn(() => {
-      if (this.process === life) this.kill({ keepUnsynced: true }, RESTART_MS, `exits, ${why}`)
+      if (this.process === life) this.kill({ keepUnsynced: true }, RESTART_MS, `exits, ${reason}`)
     })
   }
 
   private onDiskOperation(): void {
-    const { plannedCrash: fuse } = this
-    if (fuse === undefined || --fuse.operations > 0) return
+    const { plannedCrash } = this
+    if (plannedCrash === undefined || --plannedCrash.operations > 0) return
     this.plannedCrash = undefined
-    fuse.run()
+    plannedCrash.run()
   }
 }

@@ -105,8 +105,8 @@ export class RecordChecker {
 
   private place(name: string, state: SentState, offset: number, how: string): void {
     const { log, partition } = state
-    const truth = this.partition(log, partition)
-    const known = truth.records.get(offset)
+    const expected = this.partition(log, partition)
+    const known = expected.records.get(offset)
     if (known !== undefined && known !== name) {
       this.reportViolation(
         log,
@@ -120,26 +120,26 @@ export class RecordChecker {
       this.reportViolation(log, partition, offset, `${name} is ${how}; ${before}`)
     }
     state.offset = offset
-    truth.records.set(offset, name)
-    truth.end = Math.max(truth.end, offset + 1)
+    expected.records.set(offset, name)
+    expected.end = Math.max(expected.end, offset + 1)
   }
 
   /** Checks a consumed record. Returns its state if it was sent to this partition. */
   onRead(log: string, partition: number, offset: number, value: Uint8Array): SentState | undefined {
     this.read++
-    const wrong = (what: string): void => this.reportViolation(log, partition, offset, what)
+    const report = (what: string): void => this.reportViolation(log, partition, offset, what)
     const name = nameIn(value)
     const state = this.states.get(name)
     if (state === undefined) {
-      wrong('read a record that was never sent')
+      report('read a record that was never sent')
       return undefined
     }
-    if (Buffer.compare(value, state.value) !== 0) wrong(`${name} differs from the bytes sent`)
+    if (Buffer.compare(value, state.value) !== 0) report(`${name} differs from the bytes sent`)
     if (state.log !== log || state.partition !== partition) {
-      wrong(`${name} belongs to ${state.log} ${state.partition}`)
+      report(`${name} belongs to ${state.log} ${state.partition}`)
       return undefined
     }
-    if (state.outcome === 'refused') wrong(`read ${name}, which was rejected`)
+    if (state.outcome === 'refused') report(`read ${name}, which was rejected`)
     this.place(name, state, offset, 'read')
     return state
   }
@@ -154,12 +154,12 @@ export class RecordChecker {
       partitions = new Map()
       this.logs.set(log, partitions)
     }
-    let truth = partitions.get(partition)
-    if (truth === undefined) {
-      truth = { records: new Map(), end: 0 }
-      partitions.set(partition, truth)
+    let expected = partitions.get(partition)
+    if (expected === undefined) {
+      expected = { records: new Map(), end: 0 }
+      partitions.set(partition, expected)
     }
-    return truth
+    return expected
   }
 
   /** The known end offset (exclusive) of each partition. */
@@ -171,32 +171,32 @@ export class RecordChecker {
 }
 
 export class ReadPass {
-  private readonly judge: RecordChecker
+  private readonly checker: RecordChecker
   private readonly log: string
   private readonly due: ReadonlyMap<number, number>
   private readonly next = new Map<number, number>()
   /** Per partition and producer: the number of the last record read. */
   private readonly last = new Map<string, number>()
 
-  constructor(judge: RecordChecker, log: string) {
-    this.judge = judge
+  constructor(checker: RecordChecker, log: string) {
+    this.checker = checker
     this.log = log
-    this.due = judge.ends(log)
+    this.due = checker.ends(log)
   }
 
   record(partition: number, offset: number, value: Uint8Array): void {
     const expected = this.next.get(partition) ?? 0
-    const { judge, log } = this
+    const { checker, log } = this
     if (offset !== expected)
-      judge.reportViolation(log, partition, offset, `${expected} was expected`)
+      checker.reportViolation(log, partition, offset, `${expected} was expected`)
     this.next.set(partition, offset + 1)
-    const state = judge.onRead(log, partition, offset, value)
+    const state = checker.onRead(log, partition, offset, value)
     if (state === undefined) return
     const key = `${partition}/${state.producer}`
     const before = this.last.get(key) ?? -1
     if (state.once && state.number <= before) {
       const what = `record ${state.number} of a producer after ${before}`
-      judge.reportViolation(log, partition, offset, what)
+      checker.reportViolation(log, partition, offset, what)
     }
     this.last.set(key, Math.max(before, state.number))
   }
@@ -206,7 +206,7 @@ export class ReadPass {
     for (const [partition, due] of this.due) {
       const reached = this.next.get(partition) ?? 0
       if (reached < due) {
-        this.judge.violations.push(
+        this.checker.violations.push(
           `${this.log} partition ${partition}: known up to offset ${due - 1}, readable only below ${reached}`,
         )
       }

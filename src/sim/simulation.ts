@@ -22,7 +22,7 @@ export interface Loop {
 export class Simulation implements Watcher {
   readonly world: World
   protected readonly story: string[] = []
-  protected readonly wrong: string[] = []
+  protected readonly violations: string[] = []
   /** Event limit, to detect livelock. */
   protected readonly eventsMax: number = 5_000_000
   private events = 0
@@ -33,18 +33,18 @@ export class Simulation implements Watcher {
     this.loop = loop
   }
 
-  say(line: string): void {
+  trace(line: string): void {
     this.story.push(`${this.world.clock.monotonic().toFixed(3).padStart(10)} ${line}`)
   }
 
   violation(what: string): void {
-    this.wrong.push(what)
-    this.say(`VIOLATION: ${what}`)
+    this.violations.push(what)
+    this.trace(`VIOLATION: ${what}`)
   }
 
   /** Whether the run should stop early. */
   protected get over(): boolean {
-    return this.wrong.length > 0
+    return this.violations.length > 0
   }
 
   protected pause(ms: number): Promise<void> {
@@ -66,7 +66,7 @@ export class Simulation implements Watcher {
       clock.monotonic() > deadline || ++this.events > this.eventsMax || this.over
     try {
       await this.loop.repeat(() => {
-        this.noteUncaught()
+        this.recordUncaught()
         if (done() || over()) return false
         assert(clock.step(), 'the simulation has come to a standstill')
         return true
@@ -126,7 +126,7 @@ export class Simulation implements Watcher {
     if (!verdict.ok) this.violation(`${verdict.name} is not linearizable:\n${verdict.explanation}`)
   }
 
-  private noteUncaught(): void {
+  private recordUncaught(): void {
     const error = this.loop.uncaught()
     if (error !== undefined) this.violation(`uncaught error: ${error.stack ?? error.message}`)
   }

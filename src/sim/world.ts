@@ -5,8 +5,8 @@ import { type Prng, prng } from '../base/prng.ts'
 import { SimClock } from './ports/clock.ts'
 import { type SimDisk, simDisk } from './ports/disk.ts'
 import type { LogLine } from './ports/log.ts'
+import { type MachineClock, trueClock } from './ports/machine-clock.ts'
 import { type NetworkOptions, type SimNetwork, simNetwork } from './ports/network.ts'
-import { type MachineClock, trueClock } from './ports/own-clock.ts'
 import { SimProcess } from './process.ts'
 
 export interface DiskTiming {

@@ -62,7 +62,7 @@ async function openNew(disk: Disk, path: string): Promise<DiskFile> {
 
 /** Undefined if the file does not exist. Throws DAMAGED if it is corrupt. */
 export async function readChecked(disk: Disk, path: string): Promise<Uint8Array | undefined> {
-  const bytes = await readIfThere(disk, path)
+  const bytes = await readIfExists(disk, path)
   if (bytes === undefined) return undefined
   if (bytes.length < HEADER_BYTES || getU32(bytes, 0) !== MAGIC) {
     throw damaged(path, `its header is invalid (${bytes.length} bytes)`)
@@ -85,7 +85,7 @@ export async function readChecked(disk: Disk, path: string): Promise<Uint8Array 
   return bytes.subarray(HEADER_BYTES)
 }
 
-export async function readIfThere(disk: Disk, path: string): Promise<Uint8Array | undefined> {
+export async function readIfExists(disk: Disk, path: string): Promise<Uint8Array | undefined> {
   try {
     return await readWhole(disk, path)
   } catch (error) {
@@ -100,9 +100,9 @@ export async function readWhole(disk: Disk, path: string): Promise<Uint8Array> {
     const bytes = new Uint8Array(await file.size())
     let at = 0
     while (at < bytes.length) {
-      const got = await file.read(bytes.subarray(at), at)
-      if (got === 0) return bytes.subarray(0, at)
-      at += got
+      const bytesRead = await file.read(bytes.subarray(at), at)
+      if (bytesRead === 0) return bytes.subarray(0, at)
+      at += bytesRead
     }
     return bytes
   } finally {

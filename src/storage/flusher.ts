@@ -19,14 +19,14 @@ import { CacheBudget } from './cache/budget.ts'
 import { TailCache } from './cache/tail.ts'
 import { IndexCache } from './index/index-file.ts'
 import type { FlushRequests, SegmentContext } from './segment/context.ts'
-import { resumeTruncation } from './segment/cut.ts'
 import { OpenFiles } from './segment/file.ts'
 import { type OpenedFile, openSegmentFile } from './segment/open.ts'
 import { segmentBase } from './segment/paths.ts'
 import { ReadAhead } from './segment/reader.ts'
 import { SlabPool } from './segment/slab-pool.ts'
+import { resumeTruncation } from './segment/truncation.ts'
 import type { OpenSegment, SegmentEngine, SegmentEnv, StoredSegment } from './segment/types.ts'
-import { TopicGone } from './segment/writer.ts'
+import { TopicDeleted } from './segment/writer.ts'
 import { Segment } from './segment-log.ts'
 import type { SegmentListener } from './types.ts'
 
@@ -62,7 +62,7 @@ class Flusher implements SegmentEngine, FlushRequests {
   private readonly backoffs: Map<Segment, { until: number; ms: number }> = new Map()
   private readonly waiters: Map<Segment, Waiter[]> = new Map()
   /** Segments whose flushing is paused while they are sealed and truncated. */
-  private readonly held: Set<Segment> = new Set()
+  private readonly paused: Set<Segment> = new Set()
   private timer: Timer | undefined
   private closed = false
   private failure: Error | undefined
@@ -76,7 +76,7 @@ class Flusher implements SegmentEngine, FlushRequests {
       },
       budget: new CacheBudget(env.options.cacheBytes),
       openFiles: new OpenFiles(env.disk, env.options.openFilesMax),
-      shelf: new IndexCache(),
+      indexCache: new IndexCache(),
       ahead: new ReadAhead(),
       slabs: new SlabPool(),
       flusher: this,
@@ -95,13 +95,13 @@ class Flusher implements SegmentEngine, FlushRequests {
     return segment
   }
 
-  async open(key: SegmentKey, how: OpenSegment): Promise<StoredSegment> {
+  async open(key: SegmentKey, options: OpenSegment): Promise<StoredSegment> {
     const segment = new Segment(this.context, key, undefined, true)
-    segment.repairable = how.repairable === true
-    const base = segmentBase(how.topicName, key)
+    segment.repairable = options.repairable === true
+    const base = segmentBase(options.topicName, key)
     const files = segment.useFiles(base)
     const cutDamage = await damageOf(resumeTruncation(this.env.disk, base, files.log))
-    const found = await openSegmentFile(segment.place, files.log, files.index, how).catch(
+    const found = await openSegmentFile(segment.ref, files.log, files.index, options).catch(
       (error: unknown) => this.unreadable(error),
     )
     if (found.absent) {
@@ -109,8 +109,8 @@ class Flusher implements SegmentEngine, FlushRequests {
       await segment.closeFiles()
       segment.files = undefined
     } else {
-      segment.writer.onOpened(found.fileBytes, found.entryEnd, how.walFirst !== undefined)
-      segment.tail = new TailCache(this.context.budget, segment.place, found.entryEnd)
+      segment.writer.onOpened(found.fileBytes, found.entryEnd, options.walFirst !== undefined)
+      segment.tail = new TailCache(this.context.budget, segment.ref, found.entryEnd)
     }
     segment.end = found.entryEnd
     segment.durableEnd = found.entryEnd
@@ -175,7 +175,7 @@ class Flusher implements SegmentEngine, FlushRequests {
   }
 
   async pause(segment: Segment): Promise<void> {
-    this.held.add(segment)
+    this.paused.add(segment)
     this.ready.delete(segment)
     await this.running.get(segment)
     this.ready.delete(segment)
@@ -184,7 +184,7 @@ class Flusher implements SegmentEngine, FlushRequests {
   }
 
   resume(segment: Segment): void {
-    this.held.delete(segment)
+    this.paused.delete(segment)
     if (segment.retired) return
     if (segment.writer.dirty) this.requestFlush(segment, 'all')
     else {
@@ -198,7 +198,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     await this.running.get(segment)
     this.ready.delete(segment)
     this.backoffs.delete(segment)
-    this.held.delete(segment)
+    this.paused.delete(segment)
     this.segments.delete(segment)
     for (const waiter of this.waiters.get(segment) ?? []) waiter.resolve()
     this.waiters.delete(segment)
@@ -209,16 +209,16 @@ class Flusher implements SegmentEngine, FlushRequests {
     const { wal } = this.context
     if (wal.filesInUse <= this.env.options.walFilesMax) return
     const below = wal.oldestFileEndLsn
-    const holding = [...this.dirty].filter((segment) => (segment.lsns.at(0) ?? below) < below)
-    holding.sort((a, b) => (a.lsns.at(0) ?? 0) - (b.lsns.at(0) ?? 0))
-    for (const segment of holding) this.requestFlush(segment, 'all')
+    const pinning = [...this.dirty].filter((segment) => (segment.lsns.at(0) ?? below) < below)
+    pinning.sort((a, b) => (a.lsns.at(0) ?? 0) - (b.lsns.at(0) ?? 0))
+    for (const segment of pinning) this.requestFlush(segment, 'all')
     // No segment pins the oldest WAL file: its remaining records belong to deleted segments.
-    if (holding.length === 0) this.release()
+    if (pinning.length === 0) this.release()
   }
 
   async flush(): Promise<void> {
     const all = [...this.dirty].map((segment) => this.flushed(segment))
-    const failed = (await Promise.allSettled(all)).find((each) => each.status === 'rejected')
+    const failed = (await Promise.allSettled(all)).find((result) => result.status === 'rejected')
     if (failed !== undefined) throw failed.reason
   }
 
@@ -245,27 +245,27 @@ class Flusher implements SegmentEngine, FlushRequests {
     for (const segment of this.segments) await segment.closeFiles()
   }
 
-  private requestFlush(segment: Segment, wanted: FlushLevel): void {
-    if (this.closed || this.failure !== undefined || segment.retired || this.held.has(segment))
+  private requestFlush(segment: Segment, level: FlushLevel): void {
+    if (this.closed || this.failure !== undefined || segment.retired || this.paused.has(segment))
       return
-    if (this.ready.get(segment) !== 'all') this.ready.set(segment, wanted)
+    if (this.ready.get(segment) !== 'all') this.ready.set(segment, level)
     this.pump()
   }
 
   private pump(): void {
     const now = this.env.clock.monotonic()
-    for (const [segment, wanted] of this.ready) {
+    for (const [segment, level] of this.ready) {
       if (this.running.size >= JOBS_MAX || this.closed || this.failure !== undefined) return
       if (this.running.has(segment) || now < (this.backoffs.get(segment)?.until ?? 0)) continue
       this.ready.delete(segment)
-      this.running.set(segment, this.run(segment, wanted))
+      this.running.set(segment, this.run(segment, level))
     }
   }
 
   /** Never rejects. */
-  private async run(segment: Segment, wanted: FlushLevel): Promise<void> {
+  private async run(segment: Segment, level: FlushLevel): Promise<void> {
     try {
-      await this.job(segment, wanted)
+      await this.job(segment, level)
       this.backoffs.delete(segment)
     } catch (error) {
       this.jobFailed(segment, error)
@@ -277,17 +277,14 @@ class Flusher implements SegmentEngine, FlushRequests {
     this.pump()
   }
 
-  private async job(segment: Segment, wanted: FlushLevel): Promise<void> {
+  private async job(segment: Segment, level: FlushLevel): Promise<void> {
     const { writer } = segment
     const { blockBytes } = this.env.options
     // Entries that arrive during this job wait for the next, so that no segment starves.
     const limit = segment.flushLimit
     let blocks = 0
     while (!segment.retired) {
-      if (
-        wanted === 'blocks' &&
-        (writer.flushableBytes < blockBytes || blocks >= BLOCKS_PER_SYNC)
-      ) {
+      if (level === 'blocks' && (writer.flushableBytes < blockBytes || blocks >= BLOCKS_PER_SYNC)) {
         break
       }
       if (!(await writer.writeBlock(limit, () => this.yieldFrom(segment)))) break
@@ -307,7 +304,7 @@ class Flusher implements SegmentEngine, FlushRequests {
 
   private jobFailed(segment: Segment, error: unknown): void {
     if (segment.retired) return
-    if (error instanceof TopicGone) {
+    if (error instanceof TopicDeleted) {
       // The topic was deleted, so discard the entries. The log store drops the segment.
       void segment.retire()
       return

@@ -1,12 +1,12 @@
 // The LogStore implementation (see types.ts), which connects the WAL and the segments.
 //
 //   open     recover (recovery/) ──> new WAL generation ──> ready
-//   append   room? ──> SegmentLog.append ──> WAL ──> durable
+//   append   capacity? ──> SegmentLog.append ──> WAL ──> durable
 //   remove   rename to trash/ ──> remove
 //
-// Before an entry is numbered, `room` checks disk space above the reserve, WAL capacity, and memory
-// for unflushed entries. Free space is polled and reduced by each append, so the check needs no
-// system call.
+// Before an entry is numbered, `capacity` checks disk space above the reserve, WAL space, and
+// memory for unflushed entries. Free space is polled and reduced by each append, so the check needs
+// no system call.
 
 import { assert } from '../base/assert.ts'
 import { EastGuardError } from '../base/errors.ts'
@@ -35,15 +35,15 @@ import type { SegmentEngine } from './segment/types.ts'
 import { SegmentMap } from './segment-map.ts'
 import { listStaged } from './staged.ts'
 import { StagedFiles } from './staged-files.ts'
-import { StagedStates } from './states.ts'
-import { StagedTails } from './tails.ts'
+import { StagedStates } from './staged-states.ts'
+import { StagedTails } from './staged-tails.ts'
 import { Trash } from './trash.ts'
 import type {
+  AppendCapacity,
   Catalog,
   LogStore,
   LogStoreListener,
   LogStoreOptions,
-  Room,
   SegmentListener,
   SegmentLog,
   StagedPackage,
@@ -136,7 +136,7 @@ class Store implements LogStore {
       recordEnd: (kind, key, end) => this.recordEnd(kind, key, end),
       synced: () => this.openWal.sync(),
       failed: (error) => this.fail(error),
-      onCapacityAvailable: () => this.roomAgain(),
+      onCapacityAvailable: () => this.onCapacityFreed(),
     })
   }
 
@@ -179,7 +179,7 @@ class Store implements LogStore {
       dir: WAL_DIR,
       fileBytes: this.env.options.walFileBytes,
       identity: this.env.identity,
-      onSpace: () => this.roomAgain(),
+      onSpace: () => this.onCapacityFreed(),
       onSynced: syncObserver(this.env.metrics),
       onRotated: () => {
         if (this.wal !== undefined) this.engine.onWalRotated()
@@ -192,11 +192,11 @@ class Store implements LogStore {
     }
   }
 
-  room(bytes: number, mayUseReserve: boolean = false): Room {
+  capacity(bytes: number, mayUseReserve: boolean = false): AppendCapacity {
     const { options } = this.env
     if (!this.space.fits(bytes, mayUseReserve)) return this.refused('full')
     const wal = this.openWal
-    if (!wal.hasRoom(bytes)) {
+    if (!wal.hasCapacity(bytes)) {
       if (wal.blocked) this.space.markFull()
       return this.refused(wal.blocked ? 'full' : 'wait')
     }
@@ -207,12 +207,12 @@ class Store implements LogStore {
     return 'ok'
   }
 
-  private refused(room: Room): Room {
+  private refused(capacity: AppendCapacity): AppendCapacity {
     this.refusing = true
-    return room
+    return capacity
   }
 
-  private roomAgain(): void {
+  private onCapacityFreed(): void {
     if (!this.refusing || this.failed || this.closed) return
     this.refusing = false
     this.env.listener.onCapacityAvailable()
@@ -228,7 +228,7 @@ class Store implements LogStore {
     void this.inventory.checkpoint()
     void this.quarantined.refresh()
     if (this.wal?.blocked !== true) this.space.resumeIfFreed()
-    this.roomAgain()
+    this.onCapacityFreed()
     this.timer = this.env.clock.after(SPACE_POLL_MS, () => void this.pollSpace())
   }
 
@@ -290,7 +290,7 @@ class Store implements LogStore {
     if (tail !== undefined) writes.push(this.tails.stage(tail.of, token, tail.entries))
     // Wait for every write even after a failure, because the caller may then stage again.
     const ended = await Promise.allSettled(writes)
-    const failed = ended.find((each) => each.status === 'rejected')
+    const failed = ended.find((result) => result.status === 'rejected')
     if (failed !== undefined) await this.failOnDiskError(Promise.reject(failed.reason as Error))
   }
 
@@ -352,7 +352,7 @@ class Store implements LogStore {
     const text = keyText(key)
     const known = Array.from(catalog.segments()).find((each) => keyText(each.key) === text)
     assert(
-      known?.endEntry !== undefined && known.elsewhere === true,
+      known?.endEntry !== undefined && known.hasOtherReplicas === true,
       'only a sealed segment with other replicas can be replaced',
     )
     const segment = this.segments.get(key)

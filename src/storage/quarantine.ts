@@ -7,7 +7,7 @@ import { PrioritySemaphore } from '../base/priority-semaphore.ts'
 import { type Disk, DiskError, type DiskFile, isDiskFullError } from '../ports/disk.ts'
 import type { Log } from '../ports/log.ts'
 import type { Metrics } from '../ports/metrics.ts'
-import { listOrNothing } from './recovery/on-disk.ts'
+import { listIfExists } from './recovery/on-disk.ts'
 import { segmentBase } from './segment/paths.ts'
 import type { Catalog, SegmentLog } from './types.ts'
 
@@ -43,7 +43,7 @@ export class Quarantine {
   }
 
   async load(): Promise<void> {
-    const found = await listOrNothing(this.env.disk, QUARANTINE_DIR)
+    const found = await listIfExists(this.env.disk, QUARANTINE_DIR)
     this.files = found.map(({ name }) => name).filter((name) => name.endsWith('.log'))
   }
 

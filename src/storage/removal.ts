@@ -3,7 +3,7 @@
 import type { TopicId } from '../model/ids.ts'
 import type { SegmentKey } from '../model/segment/key.ts'
 import type { Disk } from '../ports/disk.ts'
-import { listOrNothing } from './recovery/on-disk.ts'
+import { listIfExists } from './recovery/on-disk.ts'
 import { parseSegmentFile, parseTopicDir, rangeDir, TOPICS_DIR } from './segment/paths.ts'
 import type { Catalog } from './types.ts'
 
@@ -22,7 +22,7 @@ export async function* filesOfSegments(
     byDir.set(dir, numbers.add(key.segment))
   }
   for (const [dir, numbers] of byDir) {
-    const files = (await listOrNothing(disk, dir)).filter((file) => {
+    const files = (await listIfExists(disk, dir)).filter((file) => {
       const part = parseSegmentFile(file.name)
       return part !== undefined && numbers.has(part.segment)
     })
@@ -32,7 +32,7 @@ export async function* filesOfSegments(
 
 /** Finds a topic's directories by id alone. */
 export async function dirsOfTopic(disk: Disk, topicId: TopicId): Promise<readonly string[]> {
-  const dirs = await listOrNothing(disk, TOPICS_DIR)
+  const dirs = await listIfExists(disk, TOPICS_DIR)
   const own = dirs.filter((dir) => parseTopicDir(dir.name)?.id === topicId)
   return own.map((dir) => `${TOPICS_DIR}/${dir.name}`)
 }

@@ -15,16 +15,16 @@ import { assert } from '../base/assert.ts'
 import { Deque } from '../base/deque.ts'
 import { EastGuardError } from '../base/errors.ts'
 import { withEncoding } from '../model/segment/encoded-entry.ts'
-import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../model/segment/entry.ts'
-import { placeOfKey, type SegmentKey } from '../model/segment/key.ts'
+import { ENVELOPE_BYTES, type Entry, type SegmentRef } from '../model/segment/entry.ts'
+import { type SegmentKey, segmentRefOf } from '../model/segment/key.ts'
 import { TailCache } from './cache/tail.ts'
 import { IndexSlot } from './index/index-file.ts'
 import { discardsCommitted } from './quarantine.ts'
 import type { SegmentContext } from './segment/context.ts'
-import { checkCopies } from './segment/copies.ts'
+import { checkCopied } from './segment/copied-entries.ts'
 import { EntryDigest } from './segment/digest.ts'
 import { LogFile } from './segment/file.ts'
-import { placeSeed } from './segment/format.ts'
+import { checksumSeed } from './segment/format.ts'
 import { SCAN_ENTRIES, SegmentReads } from './segment/reads.ts'
 import type { StoredSegment } from './segment/types.ts'
 import { FileVerifier } from './segment/verifier.ts'
@@ -45,7 +45,7 @@ export interface SegmentFiles {
 
 export class Segment implements StoredSegment {
   readonly key: SegmentKey
-  readonly place: SegmentPlace
+  readonly ref: SegmentRef
   readonly context: SegmentContext
   readonly writer: SegmentWriter
   readonly verifier: FileVerifier = new FileVerifier(this)
@@ -61,10 +61,10 @@ export class Segment implements StoredSegment {
   damage: string | undefined
   retired = false
   /** The running truncation. After a failure it stays rejected until the retry. */
-  cutting: Promise<void> | undefined
+  truncating: Promise<void> | undefined
   /** A truncation that has started but not completed. */
-  begunCut: PendingTruncation | undefined
-  cuts = 0
+  pendingTruncation: PendingTruncation | undefined
+  truncations = 0
   tail: TailCache
   files: SegmentFiles | undefined
   /** LSNs of the entries from syncedEnd on. */
@@ -96,10 +96,10 @@ export class Segment implements StoredSegment {
   ) {
     this.context = context
     this.key = key
-    this.place = placeOfKey(key)
+    this.ref = segmentRefOf(key)
     this.listener = listener
     this.recovered = recovered
-    this.tail = new TailCache(context.budget, this.place, 0)
+    this.tail = new TailCache(context.budget, this.ref, 0)
     this.writer = new SegmentWriter(this)
     this.reads = new SegmentReads(this, context.ahead)
   }
@@ -124,7 +124,7 @@ export class Segment implements StoredSegment {
 
   append(entry: Entry): void {
     assert(!this.sealed, 'cannot append to a sealed segment')
-    this.queue(withEncoding(this.place, entry))
+    this.queue(withEncoding(this.ref, entry))
   }
 
   private queue(entry: Entry): void {
@@ -183,7 +183,7 @@ export class Segment implements StoredSegment {
   }
 
   private async recordFence(): Promise<number> {
-    this.checkHere()
+    this.checkNotRetired()
     const { end } = this
     this.fencedAt ??= end
     this.mayFlush(this.durableEnd)
@@ -207,7 +207,7 @@ export class Segment implements StoredSegment {
       // A running flush may be writing entries that the seal truncates.
       if (this.unresolved) await flusher.pause(this)
       if (discardsCommitted(this, end)) await this.context.env.quarantine(this, end)
-      await this.sealHeld(end)
+      await this.sealWhilePaused(end)
     } catch (error) {
       this.sealed = false
       this.endEntry = undefined
@@ -224,7 +224,7 @@ export class Segment implements StoredSegment {
     if (final && !this.retired) this.context.flusher.fail(error)
   }
 
-  private async sealHeld(end: number): Promise<void> {
+  private async sealWhilePaused(end: number): Promise<void> {
     if (this.retired) return
     this.forgetFrom(Math.max(end, this.writer.writtenEnd))
     // The seal record's sync covers the entries queued before it, but not a later `install`.
@@ -253,7 +253,7 @@ export class Segment implements StoredSegment {
       this.sealed || this.unresolved,
       'copied entries can only be installed in a segment that has no leader',
     )
-    checkCopies(this, this.tail, entries)
+    checkCopied(this, this.tail, entries)
     for (const entry of entries) this.queue(entry)
     this.context.wal.commit()
     await this.context.env.synced()
@@ -271,7 +271,7 @@ export class Segment implements StoredSegment {
       const what = `segment ${this.key.segment} is unsealed or incomplete`
       throw new EastGuardError('NOT_READY', `${what}: it has no digest yet`)
     }
-    const digest = new EntryDigest(this.place)
+    const digest = new EntryDigest(this.ref)
     for (let next = 0; next < this.end; ) {
       this.checkServed()
       // Read flushed entries from the file, not the cache: the digest must verify the file.
@@ -317,10 +317,10 @@ export class Segment implements StoredSegment {
   /** Throws if the segment is damaged or deleted. */
   checkServed(): void {
     if (this.damage !== undefined) throw new EastGuardError('DAMAGED', this.damage)
-    this.checkHere()
+    this.checkNotRetired()
   }
 
-  private checkHere(): void {
+  private checkNotRetired(): void {
     if (this.retired) {
       throw new EastGuardError(
         'OFFSET_OUT_OF_RANGE',
@@ -336,11 +336,11 @@ export class Segment implements StoredSegment {
       if (this.repairable) return false
       // Report the gap once, not for every entry after it.
       const { end, damage = '' } = this
-      const one = `entry ${end} of segment ${this.key.segment} is lost`
-      if (damage.includes(one) || damage.includes(`entries ${end} to `)) return false
+      const single = `entry ${end} of segment ${this.key.segment} is lost`
+      if (damage.includes(single) || damage.includes(`entries ${end} to `)) return false
       const last = entry.entryNumber - 1
       this.markDamaged(
-        last === end ? one : `entries ${end} to ${last} of segment ${this.key.segment} are lost`,
+        last === end ? single : `entries ${end} to ${last} of segment ${this.key.segment} are lost`,
       )
       return false
     }
@@ -407,11 +407,11 @@ export class Segment implements StoredSegment {
 
   /** Sets up the segment's file objects under `base`, without any IO. */
   useFiles(base: string): SegmentFiles {
-    const { openFiles, shelf, env } = this.context
+    const { openFiles, indexCache, env } = this.context
     const log = new LogFile(openFiles, `${base}.log`)
     const indexFile = new LogFile(openFiles, `${base}.index`, 'derived')
-    const seed = placeSeed(this.place)
-    this.files = { base, log, index: new IndexSlot(shelf, log, indexFile, seed, env.log) }
+    const seed = checksumSeed(this.ref)
+    this.files = { base, log, index: new IndexSlot(indexCache, log, indexFile, seed, env.log) }
     return this.files
   }
 }

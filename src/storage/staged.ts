@@ -3,8 +3,8 @@
 import type { SegmentKey } from '../model/segment/key.ts'
 import type { Disk } from '../ports/disk.ts'
 import { segmentFiles } from './recovery/on-disk.ts'
-import { STATE_EXTENSION } from './states.ts'
-import { TAIL_EXTENSION } from './tails.ts'
+import { STATE_EXTENSION } from './staged-states.ts'
+import { TAIL_EXTENSION } from './staged-tails.ts'
 import type { LogStore, StagedFile } from './types.ts'
 
 export async function listStaged(disk: Disk): ReturnType<LogStore['staged']> {

@@ -3,7 +3,7 @@
 
 import { type Disk, DiskError } from '../ports/disk.ts'
 import { directoryOf } from './checked-file.ts'
-import { listOrNothing } from './recovery/on-disk.ts'
+import { listIfExists } from './recovery/on-disk.ts'
 
 export const TRASH_DIR = 'trash'
 
@@ -18,7 +18,7 @@ export class Trash {
   /** At start: makes the directory and removes what a crash left in it. */
   async empty(): Promise<void> {
     await this.disk.makeDir(TRASH_DIR)
-    for (const entry of await listOrNothing(this.disk, TRASH_DIR)) {
+    for (const entry of await listIfExists(this.disk, TRASH_DIR)) {
       await this.disk.remove(`${TRASH_DIR}/${entry.name}`)
     }
     await this.disk.syncDir(TRASH_DIR)

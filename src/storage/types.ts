@@ -128,7 +128,7 @@ export interface SegmentLog {
  * Whether an append can proceed. `wait`: too much is unflushed. `full`: the disk is full. In both
  * cases the store's listener is notified when to retry.
  */
-export type Room = 'ok' | 'wait' | 'full'
+export type AppendCapacity = 'ok' | 'wait' | 'full'
 
 export interface LogStoreListener {
   onCapacityAvailable(): void
@@ -140,7 +140,7 @@ export interface LogStoreListener {
 
 export interface LogStore {
   /** Checks that memory, WAL and disk can take `bytes`. Call it before numbering the entry. */
-  room(bytes: number, mayUseReserve?: boolean): Room
+  capacity(bytes: number, mayUseReserve?: boolean): AppendCapacity
   /** True from a write's rejection for lack of disk space until space is available again. */
   readonly isFull: boolean
   /** Free disk space at the last poll (once a second), less the bytes appended since. */
@@ -257,5 +257,5 @@ export interface CatalogSegment {
   /** The sealed end. Absent while the segment is open. */
   readonly endEntry?: number
   /** The segment has other replicas, which can supply missing entries once it is sealed. */
-  readonly elsewhere?: boolean
+  readonly hasOtherReplicas?: boolean
 }

@@ -12,14 +12,14 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
   {
     name: 'answer a proposal with a predicted result before it commits',
     file: 'src/broker/metadata/shards/shards.js',
-    find: 'this.leaders.note(shard, message.leader);\n                return this.proposals.onResponse(message);',
+    find: 'this.leaders.update(shard, message.leader);\n                return this.proposals.onResponse(message);',
     replace:
-      'this.leaders.note(shard, message.leader);\n' +
+      'this.leaders.update(shard, message.leader);\n' +
       'if (message.refusal === undefined) {\n' +
       '  const id = proposalId(this.proposer, message.number);\n' +
       '  const pending = this.proposals.pending.get(id);\n' +
       '  if (pending === undefined) return undefined;\n' +
-      '  const state = decodeSnapshot(encodeSnapshot(this.copyOf(shard).state));\n' +
+      '  const state = decodeSnapshot(encodeSnapshot(this.stateMachineOf(shard).state));\n' +
       '  const { result } = apply(state, decodeCommand(pending.command), state.appliedIndex + 1);\n' +
       '  return this.proposals.onApplied(id, result);\n' +
       '}\n' +
@@ -45,7 +45,7 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
   {
     name: 'accept a duplicate proposal',
     file: 'src/broker/metadata/shards/proposal-deduplicator.js',
-    find: 'return number < one.below || one.taken.has(number);',
+    find: 'return number < state.below || state.taken.has(number);',
     replace: 'return false;',
   },
   {
@@ -70,7 +70,7 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
   {
     name: 'apply metadata feed entries after a gap',
     file: 'src/broker/metadata/shards/feed-follower.js',
-    find: 'if (first > copy.appliedIndex + 1)',
+    find: 'if (first > stateMachine.appliedIndex + 1)',
     replace: 'if (false)',
   },
   {

@@ -12,7 +12,7 @@ export const COMBINED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'retention deletes a compacted segment that its proposer did not see',
     file: 'src/core/metadata/retention.js',
-    find: 'named?.has(storageNumber(one)) === false',
+    find: 'named?.has(storageNumber(segment)) === false',
     replace: 'false',
   },
   {

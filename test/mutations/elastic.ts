@@ -36,8 +36,8 @@ export const ELASTIC_MUTATIONS: readonly JudgedMutation[] = [
       test: 'one parent has a failed replica',
     },
     file: 'src/core/segment/resize.js',
-    find: 'if (given.failed.length > 0 || given.highWatermark < given.end)',
-    replace: "if (given.failed.length > 0 && this.plan.kind === 'split')",
+    find: 'if (proposed.failed.length > 0 || proposed.highWatermark < proposed.end)',
+    replace: "if (proposed.failed.length > 0 && this.plan.kind === 'split')",
   },
   {
     name: 'commit a merge after one parent has resumed writes',

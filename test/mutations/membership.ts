@@ -22,15 +22,15 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'promote a lagging learner to voter',
-    file: 'src/core/raft/leading.js',
+    file: 'src/core/raft/leader.js',
     find: 'if (!this.hasCaughtUp(node))\n            return false;',
     replace: '',
   },
   {
     name: 'keep removed brokers in their shards',
     file: 'src/broker/metadata/shards/shard-rebalancer.js',
-    find: "gone: (node) => (nodes.get(node)?.role ?? 'member') !== 'member',",
-    replace: 'gone: () => false,',
+    find: "isLeaving: (node) => (nodes.get(node)?.role ?? 'member') !== 'member',",
+    replace: 'isLeaving: () => false,',
     also: {
       file: 'src/broker/metadata/shards/shard-rebalancer.js',
       find: "return !late && nodes.get(broker.node)?.role === 'member';",
@@ -39,8 +39,8 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'never contact dead brokers again',
-    file: 'src/core/swim/probing.js',
-    find: 'if (host.now < known.probeAt)',
+    file: 'src/core/swim/failure-detector.js',
+    find: 'if (host.now < record.probeAt)',
     replace: 'if (true)',
   },
   {

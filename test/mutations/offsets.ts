@@ -42,7 +42,7 @@ export const OFFSETS_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'take over partitions from a live member',
     file: 'src/core/group/heartbeat-ages.js',
-    find: 'return this.hasLapsed(member, nowMs);',
+    find: 'return this.hasExpired(member, nowMs);',
     replace: 'return true;',
     judge: { file: TAKEOVER_TESTS, test: 'by 60000 ms' },
   },

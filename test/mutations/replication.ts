@@ -43,7 +43,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     name: 'accept writes without checking the lease',
     judge: onThreeBrokers('a leader without a lease appends nothing'),
     file: 'src/broker/range/leader.js',
-    find: 'if (!context.leased(copy.key))\n            return false;',
+    find: 'if (!context.leased(replica.key))\n            return false;',
     replace: '',
   },
   ofSegments('resume appends after a timeout while a seal is pending'),
@@ -53,22 +53,22 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     name: 'answer a fence without fencing the running follower',
     judge: onThreeBrokers('a fenced follower accepts no more entries'),
     file: 'src/broker/control/local-replicas.js',
-    find: 'await fenceLive(copy);',
+    find: 'await fenceLive(replica);',
     replace: '',
   },
   {
     name: 'fence in memory only',
     judge: onThreeBrokers('responds to a fence only after its in-flight entries are durable'),
     file: 'src/broker/control/local-replicas.js',
-    find: 'await copy.openLog().fence();',
+    find: 'await replica.openLog().fence();',
     replace: '',
   },
   {
     name: 'answer a fence before earlier entries are durable',
     judge: onThreeBrokers('responds to a fence only after its in-flight entries are durable'),
     file: 'src/broker/control/local-replicas.js',
-    find: 'await copy.openLog().fence();',
-    replace: 'void copy.openLog().fence();',
+    find: 'await replica.openLog().fence();',
+    replace: 'void replica.openLog().fence();',
     also: {
       file: 'src/broker/control/local-replicas.js',
       find: 'end: log?.durableEnd ?? 0,',
@@ -80,7 +80,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     name: 'keep a fence response after its sender has restarted',
     judge: dialogue('a fence response from an earlier boot'),
     file: 'src/core/segment/fencing.js',
-    find: 'if (held === undefined || held.answer.boot >= boot)\n            return;',
+    find: 'if (stored === undefined || stored.answer.boot >= boot)\n            return;',
     replace: 'return;',
   },
   ofSegments("guess a segment's end when no replica responds"),
@@ -88,7 +88,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'seal below a reported high watermark',
     judge: dialogue('no seal below a reported high watermark'),
-    file: 'src/core/segment/report.js',
+    file: 'src/core/segment/reconciler-log.js',
     find: 'export function isDamaged(',
     replace: 'export function isDamaged() { return false; }\nexport function wasDamaged(',
   },
@@ -107,8 +107,8 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     replace:
       'job.outcome = await this.outcome(job);\n' +
       "        if ('nextOffsets' in job.outcome && this.isCurrent(job)) {\n" +
-      "            job.copy.role.segment?.onMetadataChanged?.({ state: 'sealed', endEntry: job.order.end });\n" +
-      '            job.copy.role.onProgress?.();\n' +
+      "            job.replica.role.segment?.onMetadataChanged?.({ state: 'sealed', endEntry: job.order.end });\n" +
+      '            job.replica.role.onProgress?.();\n' +
       '        }',
   },
   ofSegments('accept a seal with a stale attempt number'),
@@ -116,7 +116,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     name: 'act as coordinator before applying an entry of the current term',
     judge: SHARDS,
     file: 'src/broker/metadata/shards/raft-groups.js',
-    find: 'this.host.copyOf(shard).appliedTerm === raft.term ? raft.term : undefined',
+    find: 'this.host.stateMachineOf(shard).appliedTerm === raft.term ? raft.term : undefined',
     replace: 'raft.term',
   },
   ofSegments('drop the old replica before the new one is verified'),

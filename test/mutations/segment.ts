@@ -20,14 +20,14 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'resume appends after a timeout while a seal is pending',
     file: 'src/core/segment/leader.js',
-    find: 'this.wantsCancel = nowMs - this.frozenSinceMs >= timing.frozenTimeoutMs;',
+    find: 'this.needsCancel = nowMs - this.frozenSinceMs >= timing.frozenTimeoutMs;',
     replace: 'if (nowMs - this.frozenSinceMs >= timing.frozenTimeoutMs) this.unfreeze();',
   },
   {
     name: 'resume appends without a new seal attempt number',
     file: 'src/core/segment/leader.js',
-    find: 'if (news.attempt <= this.attempt)',
-    replace: 'if (news.attempt < this.attempt)',
+    find: 'if (committed.attempt <= this.attempt)',
+    replace: 'if (committed.attempt < this.attempt)',
   },
   {
     name: 'accept an entry after a gap on a follower',
@@ -62,7 +62,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'serve reads above the high watermark',
     file: 'src/core/segment/follower.js',
-    find: 'return Math.min(this.heardHighWatermark, this.durableEnd);',
+    find: 'return Math.min(this.leaderHighWatermark, this.durableEnd);',
     replace: 'return this.durableEnd;',
   },
   // Leases.
@@ -75,7 +75,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'confirm the lease of a segment that is fenced',
     file: 'test/unit/core/segment/simulation/coordinator.js',
-    find: 'const withheld = care.isLeaseWithheld && open !== undefined ? [open.segment] : [];',
+    find: 'const withheld = reconciler.isLeaseWithheld && open !== undefined ? [open.segment] : [];',
     replace: 'const withheld = [];',
   },
   {
@@ -87,7 +87,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'keep the reported end of a cancelled seal attempt',
     file: 'src/core/segment/open-segment.js',
-    find: 'this.attempt = attempt;\n        this.given = undefined;',
+    find: 'this.attempt = attempt;\n        this.reportedEnd = undefined;',
     replace: 'this.attempt = attempt;',
   },
   {
@@ -128,7 +128,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'accept a seal with a stale attempt number',
     file: 'src/core/metadata/segments.js',
-    find: 'if (open.attempt !== given.attempt) {',
+    find: 'if (open.attempt !== end.attempt) {',
     replace: 'if (false) {',
   },
   {
@@ -149,14 +149,14 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'settle a segment when only one replica is complete',
     file: 'src/core/segment/sealed-segment-reconciler.js',
-    find: 'staying.every((node) => whole.includes(node))',
-    replace: 'whole.length > 0',
+    find: 'remaining.every((node) => complete.includes(node))',
+    replace: 'complete.length > 0',
   },
   {
     name: 'drop the old replica before the new one is verified',
     file: 'src/core/segment/sealed-segment-reconciler.js',
-    find: 'const proven = staying.filter((node) => candidates.alive(node) && this.isProven(node, nowMs));',
-    replace: 'const proven = staying;',
+    find: 'const proven = remaining.filter((node) => candidates.alive(node) && this.isProven(node, nowMs));',
+    replace: 'const proven = remaining;',
   },
   // Restarts.
   {

@@ -97,7 +97,7 @@ export const STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
   {
     name: 'trust a rebuilt index over the entries',
     file: 'src/storage/segment/open.js',
-    find: 'if (!believeIndex || blockEnd(block) > size)\n            return false;\n        if (block.firstEntry + block.entryCount > syncedEnd)\n            return false;',
+    find: 'if (!trustIndex || blockEnd(block) > size)\n            return false;\n        if (block.firstEntry + block.entryCount > syncedEnd)\n            return false;',
     replace: 'if (blockEnd(block) > size)\n            return false;',
   },
   {

@@ -19,12 +19,12 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
     name: 'let the latest update win within an incarnation',
     file: 'src/core/swim/membership.js',
     find: 'if (order < 0)\n            return;',
-    replace: 'if (order < 0 && compareBoots(member, known.member) !== 0)\n            return;',
+    replace: 'if (order < 0 && compareBoots(member, record.member) !== 0)\n            return;',
   },
   {
     name: 'never probe dead members again',
-    file: 'src/core/swim/probing.js',
-    find: 'if (host.now < known.probeAt)',
+    file: 'src/core/swim/failure-detector.js',
+    find: 'if (host.now < record.probeAt)',
     replace: 'if (true)',
   },
   {
@@ -41,7 +41,7 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'send no indirect probes',
-    file: 'src/core/swim/probing.js',
+    file: 'src/core/swim/failure-detector.js',
     find: '.slice(0, host.options.settings.helpers)',
     replace: '.slice(0, 0)',
   },
@@ -60,19 +60,19 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
   {
     name: 'never declare a suspected member dead',
     file: 'src/core/swim/membership.js',
-    find: 'if (now >= this.diesAt(known))',
+    find: 'if (now >= this.deathDeadline(record))',
     replace: 'if (false)',
   },
   {
     name: 'suspect peers after a local pause',
     file: 'src/core/swim/swim.js',
-    find: 'this.probing.shift(late);\n        this.membership.shift(late);',
+    find: 'this.detector.shift(late);\n        this.membership.shift(late);',
     replace: '',
   },
   {
     name: 'never extend timeouts after failed probes',
     file: 'src/core/swim/health.js',
-    find: 'Math.min(WORST, this.score + by)',
+    find: 'Math.min(SCORE_MAX, this.score + by)',
     replace: '0',
   },
   {
@@ -88,20 +88,20 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
     replace: 'if (this.gracefulLeave !== undefined)\n            return;',
     also: {
       file: 'src/core/swim/graceful-leave.js',
-      find: 'this.unaware().length === 0',
+      find: 'this.unacked().length === 0',
       replace: 'true',
     },
   },
   {
     name: 'exceed the packet size limit with gossip',
     file: 'src/core/swim/gossip.js',
-    find: 'bytes > room || count === UPDATES_MAX',
+    find: 'bytes > freeBytes || count === UPDATES_MAX',
     replace: 'count === UPDATES_MAX',
   },
   {
     name: 'retransmit gossip without limit',
     file: 'src/core/swim/gossip.js',
-    find: 'if (rumour.told >= times)',
+    find: 'if (broadcast.transmits >= times)',
     replace: 'if (false)',
   },
   {

@@ -27,7 +27,7 @@ async function rig(): Promise<Rig> {
   const world = simWorld(1)
   const brokers = HOSTS.map(() => ({ clockRate: 1, clockStartMs: 0 }))
   const violations: string[] = []
-  const watcher = { say: () => {}, violation: (what: string) => void violations.push(what) }
+  const watcher = { trace: () => {}, violation: (what: string) => void violations.push(what) }
   const { all } = new Machines(world, { ...clusterPlan(1), brokers }, watcher)
   const lost: number[] = []
   const faults = new FaultInjector({

@@ -22,7 +22,7 @@ async function run(damage: (b: Machine) => void | Promise<void>) {
   const world = simWorld(3)
   const { clock } = world
   const violations: string[] = []
-  const watcher = { say: () => {}, violation: (what: string) => void violations.push(what) }
+  const watcher = { trace: () => {}, violation: (what: string) => void violations.push(what) }
   const brokers = new Brokers(world, replicationPlan(3), watcher)
   const [a, b, c] = brokers.all as [Machine, Machine, Machine]
   const client = connect('client', { ports: world.process('client').ports, brokers: 3 })

@@ -10,16 +10,22 @@ const NODES = ['a', 'b'].map((digit) => nodeId(digit.repeat(32)))
 
 interface Part {
   readonly count: 1
-  readonly copy: ShardStateMachine
+  readonly stateMachine: ShardStateMachine
   view: () => ShardView | undefined
-  copyOf: () => ShardStateMachine
+  stateMachineOf: () => ShardStateMachine
   committed: (shard: number, from: number) => readonly Entry[]
 }
 
 function started(): Part {
   const watcher = { changed: () => {}, applied: () => {}, advanced: () => {} }
-  const copy = new ShardStateMachine(0, watcher)
-  return { count: 1, copy, view: () => undefined, copyOf: () => copy, committed: () => [] }
+  const stateMachine = new ShardStateMachine(0, watcher)
+  return {
+    count: 1,
+    stateMachine,
+    view: () => undefined,
+    stateMachineOf: () => stateMachine,
+    committed: () => [],
+  }
 }
 
 function viewOf(role: ShardView['role'], term: number, voters: readonly NodeId[]): () => ShardView {
@@ -51,7 +57,7 @@ function rig(): Rig {
       return parts[i]
     },
   }))
-  const watcher = { say: () => {}, violation: (what: string) => void violations.push(what) }
+  const watcher = { trace: () => {}, violation: (what: string) => void violations.push(what) }
   const copies = new MetadataChecker(machines, watcher)
   const look = (): readonly string[] => {
     copies.check()
@@ -63,25 +69,25 @@ function rig(): Rig {
 test('the metadata checker reports replicas that differ at one index, even if one has advanced', () => {
   const { parts, look } = rig()
   const [one, other] = parts
-  one.copy.state.appliedIndex = 5
+  one.stateMachine.state.appliedIndex = 5
   assert.deepEqual(look(), [])
-  one.copy.state.appliedIndex = 6
-  one.copy.state.nextProducerId = 1000
+  one.stateMachine.state.appliedIndex = 6
+  one.stateMachine.state.nextProducerId = 1000
   assert.deepEqual(look(), [])
-  other.copy.state.appliedIndex = 5
+  other.stateMachine.state.appliedIndex = 5
   assert.deepEqual(look(), [])
-  other.copy.state.appliedIndex = 6
+  other.stateMachine.state.appliedIndex = 6
   assert.match(look()[0] ?? '', /b2: its copy of shard 0 at 6 differs from another broker's/)
 })
 
 test('the metadata checker reports an applied index that decreases, except after a restart', () => {
   const { parts, look } = rig()
-  parts[0].copy.state.appliedIndex = 5
+  parts[0].stateMachine.state.appliedIndex = 5
   assert.deepEqual(look(), [])
   parts[0] = started()
-  parts[0].copy.state.appliedIndex = 4
+  parts[0].stateMachine.state.appliedIndex = 4
   assert.deepEqual(look(), [])
-  parts[0].copy.state.appliedIndex = 3
+  parts[0].stateMachine.state.appliedIndex = 3
   assert.match(look()[0] ?? '', /fell from 4 to 3/)
 })
 

@@ -29,7 +29,7 @@ class Cluster {
     this.world = simWorld(seed)
     const brokers = [0, 1, 2].map(() => ({ clockRate: 1, clockStartMs: 0 }))
     const watcher = {
-      say: (line: string) => void this.story.push(line),
+      trace: (line: string) => void this.story.push(line),
       violation: (what: string) => void this.violations.push(what),
     }
     this.whole = new Machines(this.world, { ...clusterPlan(seed), brokers }, watcher)

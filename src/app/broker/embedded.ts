@@ -85,8 +85,8 @@ const OPTION_NAMES: readonly string[] = [
 const warnedNames = new Set<string>()
 
 /** The directory and the ports are checked with the rest of the configuration. */
-function checkBrokerOptions(given: unknown): TestBrokerOptions {
-  const options = optionalObject('the options argument of startBroker', given)
+function checkBrokerOptions(input: unknown): TestBrokerOptions {
+  const options = optionalObject('the options argument of startBroker', input)
   for (const name of Object.keys(options)) {
     if (OPTION_NAMES.includes(name) || warnedNames.has(name)) continue
     warnedNames.add(name)

@@ -27,11 +27,11 @@ export function openFilesMax(): number | undefined {
   return Number.isSafeInteger(soft) ? soft : undefined
 }
 
-/** Caps `wanted` client connections so that the reserved descriptors stay free. */
-export function clientsWithin(limit: number | undefined, wanted: number): number {
-  if (limit === undefined) return wanted
+/** Caps `needed` client connections so that the reserved descriptors stay free. */
+export function clientsWithin(limit: number | undefined, needed: number): number {
+  if (limit === undefined) return needed
   const reserve = Math.min(RESERVE_MAX, Math.ceil(limit / 2))
-  return Math.max(1, Math.min(wanted, limit - reserve))
+  return Math.max(1, Math.min(needed, limit - reserve))
 }
 
 /** Segment and index files get half of what clients leave; the rest is for the WAL and sockets. */
@@ -39,13 +39,13 @@ export function segmentFilesWithin(limit: number | undefined): number | undefine
   return limit === undefined ? undefined : Math.ceil(limit / 4)
 }
 
-/** The effective connection limit. Logs a warning if it is below `wanted`. */
-export function clientsMax(wanted: number, log: Log, limit: number | undefined): number {
-  const within = clientsWithin(limit, wanted)
-  if (within < wanted) {
-    const enough = wanted + Math.min(RESERVE_MAX, wanted)
+/** The effective connection limit. Logs a warning if it is below `needed`. */
+export function clientsMax(needed: number, log: Log, limit: number | undefined): number {
+  const within = clientsWithin(limit, needed)
+  if (within < needed) {
+    const sufficient = needed + Math.min(RESERVE_MAX, needed)
     log.warn(
-      `no more than ${within} clients are served at once, though connections_max is ${wanted}: this process may open only ${limit} files and connections. To serve all, ${HOW_TO_RAISE} to ${enough}`,
+      `no more than ${within} clients are served at once, though connections_max is ${needed}: this process may open only ${limit} files and connections. To serve all, ${HOW_TO_RAISE} to ${sufficient}`,
     )
   }
   return within

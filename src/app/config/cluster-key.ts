@@ -20,35 +20,35 @@ export function readClusterKeys(
     faults.push('cluster_key and cluster_key_file are both set: set only one')
     return []
   }
-  const where = `the file ${path} (cluster_key_file)`
+  const source = `the file ${path} (cluster_key_file)`
   if (readFile === undefined) {
-    faults.push(`${where} is not read by an embedded broker: set cluster_key instead`)
+    faults.push(`${source} is not read by an embedded broker: set cluster_key instead`)
     return []
   }
   let text: string | undefined
   try {
     text = readFile(path)
   } catch (error) {
-    faults.push(`${where} cannot be read: ${(error as Error).message}`)
+    faults.push(`${source} cannot be read: ${(error as Error).message}`)
     return []
   }
   if (text === undefined) {
-    faults.push(`${where} does not exist`)
+    faults.push(`${source} does not exist`)
     return []
   }
   const lines = text.split('\n').map((line) => line.trim())
   const keys = lines.filter((line) => line !== '')
   if (keys.length === 0 || keys.length > KEYS_MAX) {
-    faults.push(`${where} has ${keys.length} lines with keys: 1 to ${KEYS_MAX} are needed`)
+    faults.push(`${source} has ${keys.length} lines with keys: 1 to ${KEYS_MAX} are needed`)
     return []
   }
-  return checked(where, keys, faults)
+  return checked(source, keys, faults)
 }
 
-function checked(where: string, keys: readonly string[], faults: string[]): readonly Uint8Array[] {
+function checked(source: string, keys: readonly string[], faults: string[]): readonly Uint8Array[] {
   if (keys.some((key) => key.length < CHARACTERS_MIN)) {
     faults.push(
-      `${where} has a key of less than ${CHARACTERS_MIN} characters: 'openssl rand -base64 32' generates a suitable key`,
+      `${source} has a key of less than ${CHARACTERS_MIN} characters: 'openssl rand -base64 32' generates a suitable key`,
     )
   }
   return keys.map(utf8)

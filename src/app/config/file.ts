@@ -66,8 +66,8 @@ function parse(path: string, text: string, faults: string[]): ConfigFile['values
     document = parseYaml(text.replace(/\r\n?/g, '\n')) ?? {}
   } catch (error) {
     // The lines after the first quote the file, which may hold secrets.
-    const [why] = (error as Error).message.split('\n')
-    faults.push(`the file ${path} is not valid YAML: ${why}${pasteHint(text)}`)
+    const [reason] = (error as Error).message.split('\n')
+    faults.push(`the file ${path} is not valid YAML: ${reason}${pasteHint(text)}`)
     return {}
   }
   if (typeof document === 'object' && !Array.isArray(document)) return { ...document }

@@ -57,7 +57,7 @@ export interface LoadedConfig {
 
 const DEFAULT_SOURCE: ConfigSource = { kind: 'default', where: 'default' }
 
-interface Given {
+interface SourcedValue {
   readonly raw: unknown
   readonly source: ConfigSource
 }
@@ -76,7 +76,7 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
   const values: Record<string, ConfigValue> = {}
   const sources: Record<string, ConfigSource> = {}
   for (const key of CONFIG_KEYS) {
-    let given: Given | undefined
+    let given: SourcedValue | undefined
     for (const layer of layers) given = layer.get(key) ?? given
     const spec = keySpec(key)
     const source = given?.source ?? DEFAULT_SOURCE
@@ -145,8 +145,8 @@ function keyedLayer(
   values: Readonly<Record<string, unknown>>,
   sourceOf: (key: string) => ConfigSource,
   faults: string[],
-): ReadonlyMap<ConfigKey, Given> {
-  const layer = new Map<ConfigKey, Given>()
+): ReadonlyMap<ConfigKey, SourcedValue> {
+  const layer = new Map<ConfigKey, SourcedValue>()
   for (const [key, raw] of Object.entries(values)) {
     if (raw === undefined) continue
     const source = sourceOf(key)
@@ -156,8 +156,8 @@ function keyedLayer(
   return layer
 }
 
-function environmentLayer(env: Environment): ReadonlyMap<ConfigKey, Given> {
-  const layer = new Map<ConfigKey, Given>()
+function environmentLayer(env: Environment): ReadonlyMap<ConfigKey, SourcedValue> {
+  const layer = new Map<ConfigKey, SourcedValue>()
   for (const key of CONFIG_KEYS) {
     const where = findVariable(env, key)
     if (where !== undefined)
@@ -246,7 +246,7 @@ function relationFaults(config: ResolvedConfig): string[] {
   if (!isShardCount(config.metadataShards)) {
     faults.push(`metadata_shards is ${config.metadataShards}: it must be a power of two`)
   }
-  for (const [key, text, most] of [
+  for (const [key, text, max] of [
     ['display_name', config.displayName, NAME_BYTES_MAX],
     ['host_label', config.hostLabel, NAME_BYTES_MAX],
     ['rack_label', config.rackLabel, NAME_BYTES_MAX],
@@ -254,7 +254,7 @@ function relationFaults(config: ResolvedConfig): string[] {
     ['advertise_kafka_host', config.advertiseKafkaHost, HOST_BYTES_MAX],
   ] as const) {
     const bytes = utf8(text).length
-    if (bytes > most) faults.push(`${key} has ${bytes} bytes: at most ${most} are allowed`)
+    if (bytes > max) faults.push(`${key} has ${bytes} bytes: at most ${max} are allowed`)
   }
   const ports = [
     ['client_port', config.clientPort],

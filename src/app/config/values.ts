@@ -7,8 +7,8 @@ import { durationAmbiguity, parseDuration, parseInteger, parseSize } from './uni
 
 function numberSchema(spec: KeySpec, parse: (text: string) => number | undefined, what: string) {
   const least = spec.least ?? 0
-  const most = spec.most ?? Number.MAX_SAFE_INTEGER
-  const range = most === Number.MAX_SAFE_INTEGER ? `at least ${least}` : `${least} to ${most}`
+  const max = spec.most ?? Number.MAX_SAFE_INTEGER
+  const range = max === Number.MAX_SAFE_INTEGER ? `at least ${least}` : `${least} to ${max}`
   const message = `${what}, ${range}${spec.unlimited === true ? ', or -1 for no limit' : ''}`
   return z.preprocess(
     (raw) => (typeof raw === 'string' ? (parse(raw) ?? raw) : raw),
@@ -17,7 +17,7 @@ function numberSchema(spec: KeySpec, parse: (text: string) => number | undefined
       .refine(
         (n) =>
           Number.isSafeInteger(n) &&
-          ((n >= least && n <= most) || (spec.unlimited === true && n === -1)),
+          ((n >= least && n <= max) || (spec.unlimited === true && n === -1)),
         message,
       ),
   )

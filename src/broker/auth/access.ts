@@ -39,8 +39,8 @@ export function accessApi(deps: AuthDependencies, wallClocks: WallClocks): Acces
       user: principal?.name ?? '',
       method: principal?.method ?? 'none',
     }),
-    async check({ principal }, action, given) {
-      const name = given || principal?.name
+    async check({ principal }, action, supplied) {
+      const name = supplied || principal?.name
       if (name === undefined)
         return { allowed: true, reason: 'auth is optional, so anonymous clients need no grants' }
       await Promise.all([catchUp(deps), catchUp(deps, { name: action.name })])

@@ -29,12 +29,12 @@ export class AuditLog {
   }
 
   /** Repeats are counted instead of logged, except for changes. */
-  record(event: AuditEvent, { remote, principal }: RequestContext, given: LogFields): void {
+  record(event: AuditEvent, { remote, principal }: RequestContext, supplied: LogFields): void {
     const fields = {
       user: principal?.name,
       method: principal?.method,
       token: principal?.tokenId,
-      ...given,
+      ...supplied,
     }
     const suppressed =
       event === 'change' ? 0 : this.repeats(event, JSON.stringify([remote?.host, fields]))

@@ -74,8 +74,8 @@ export class Authenticator {
     const { hashes } = this.deps.auth
     const account = this.find(name, 'SCRAM-SHA-256') ?? this.find(name, 'SCRAM-SHA-512')
     const stored = verifierOf(account) ?? this.decoy(name, 'SCRAM-SHA-256')
-    const given = await deriveCredential(hashes, stored, password)
-    return this.decide(host, name, account, hashes.equal(given.storedKey, stored.storedKey))
+    const supplied = await deriveCredential(hashes, stored, password)
+    return this.decide(host, name, account, hashes.equal(supplied.storedKey, stored.storedKey))
   }
 
   async token(host: string, secret: string): Promise<Account> {

@@ -8,6 +8,6 @@ export function toEastGuardError(error: unknown): EastGuardError {
     const code = error.fault === 'full' ? 'STORAGE_FULL' : 'DISK_FAILED'
     return new EastGuardError(code, error.message, { cause: error })
   }
-  const what = messageOf(error)
-  return new EastGuardError('INTERNAL', what, { cause: error })
+  const message = messageOf(error)
+  return new EastGuardError('INTERNAL', message, { cause: error })
 }

@@ -24,7 +24,7 @@ export interface BrokerPorts {
 }
 
 /** The last known members and leader of a metadata shard. */
-interface ShardPlace {
+interface ShardMembers {
   readonly members: readonly NodeId[]
   readonly leader: NodeId | undefined
 }
@@ -74,7 +74,7 @@ export interface BrokerOptions extends ReplicationOptions {
   /** The other brokers of the cluster, as far as they are known. */
   others(): readonly PeerInfo[]
   /** The members and leader of each metadata shard. */
-  shards(): readonly ShardPlace[]
+  shards(): readonly ShardMembers[]
   /** Absent if the metadata is not replicated by Raft. */
   quorum?(): QuorumStatus
   /** The default topic policy for a replication factor. */
@@ -95,5 +95,5 @@ export interface BrokerOptions extends ReplicationOptions {
   /** This node's boot count, including the current boot. */
   readonly boot: number
   /** Broker-wide limit on produce bytes queued for a range load, a roll or storage capacity. */
-  readonly heldBytesMax: number
+  readonly queuedProduceBytesMax: number
 }

@@ -72,11 +72,11 @@ export class WallClocks {
 
   /**
    * The lower median, for computing ages. -Infinity, so that nothing expires, if the broker has
-   * peers (`alone` is false) but no reading from any.
+   * peers (`isAlone` is false) but no reading from any.
    */
-  earliest(alone: boolean): number {
+  earliest(isAlone: boolean): number {
     const others = this.others()
-    if (!alone && this.peerReadings.size === 0) return Number.NEGATIVE_INFINITY
+    if (!isAlone && this.peerReadings.size === 0) return Number.NEGATIVE_INFINITY
     return medians([...others, this.ports.clock.wall()])[0]
   }
 
@@ -85,9 +85,9 @@ export class WallClocks {
     return medians([...this.others(), this.ports.clock.wall()])[1]
   }
 
-  now(alone: boolean): ClusterTime {
+  now(isAlone: boolean): ClusterTime {
     const uptimeMs = this.ports.clock.monotonic() - this.startedAtMs
-    return { earliestMs: this.earliest(alone), latestMs: this.latest(), uptimeMs }
+    return { earliestMs: this.earliest(isAlone), latestMs: this.latest(), uptimeMs }
   }
 
   /** The estimated current time of each reference clock. Never empty. */

@@ -302,7 +302,7 @@ export class Compactor {
     )
     for (const { firstPartition } of unrolled) {
       const leader = this.runtimes.get(topicId)?.leaderOf(firstPartition)
-      if (leader?.segment?.mayAppend === true && leader.copy.end > 0) leader.roll('old')
+      if (leader?.segment?.mayAppend === true && leader.replica.end > 0) leader.roll('old')
     }
     this.checkSoon(topicId)
     const isPending =

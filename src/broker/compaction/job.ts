@@ -76,7 +76,7 @@ export class Job {
     // New segments are read twice.
     this.bytesTotal = totalBytes([
       ...inputs,
-      ...inputs.filter((one) => one.generation === undefined),
+      ...inputs.filter((segment) => segment.generation === undefined),
     ])
   }
 
@@ -87,12 +87,12 @@ export class Job {
     await this.begin()
     const replacements: Replacement[] = []
     await this.deps.worker.use(async (worker) => {
-      for (const one of plan.ranges) {
-        const inputs = one.inputs.map(({ segment }) => segment)
+      for (const rangePlan of plan.ranges) {
+        const inputs = rangePlan.inputs.map(({ segment }) => segment)
         replacements.push({
-          range: one.range.range,
+          range: rangePlan.range.range,
           inputs,
-          outputs: await this.rewrite(one, worker),
+          outputs: await this.rewrite(rangePlan, worker),
         })
       }
     })
@@ -130,7 +130,7 @@ export class Job {
     // Another job may have committed since the plan was made.
     const { ranges } = result.answer.topic
     const isCurrent = plan.ranges.every(({ range, inputs }) => {
-      const segments = ranges.find((one) => one.range === range.range)?.segments
+      const segments = ranges.find((other) => other.range === range.range)?.segments
       return inputs.every(({ digest }, i) => segments?.[i]?.digest === digest)
     })
     if (!isCurrent) throw new EastGuardError('METADATA_CONFLICT', 'the segments have changed')

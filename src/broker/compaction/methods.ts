@@ -3,7 +3,7 @@
 import * as z from 'zod'
 import type * as s from '../../base/schema.ts'
 import type { Entry } from '../../model/segment/entry.ts'
-import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
+import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import { COMPACTION_PHASES } from '../../model/topic/compaction.ts'
 import { decodeEntries, encodeEntries } from '../../wire/data/entries.ts'
 import { KEY } from '../../wire/data/types.ts'
@@ -23,9 +23,9 @@ const CHUNK: s.Schema<Chunk> = {
   minBytes: KEY.minBytes + 8,
   write(w, { key, entries }) {
     KEY.write(w, key)
-    const { count, bytes, pieces } = encodeEntries(placeOfKey(key), entries)
+    const { count, bytes, pieces } = encodeEntries(segmentRefOf(key), entries)
     w.u32(count).u32(bytes)
-    for (const piece of pieces) w.raw(piece)
+    for (const chunk of pieces) w.raw(chunk)
   },
   read(r) {
     const key = KEY.read(r)

@@ -6,7 +6,7 @@ import { batchEndOffset } from '../../model/batch/decode.ts'
 import { baseOffset } from '../../model/batch/header.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Entry } from '../../model/segment/entry.ts'
-import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
+import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import { EntryDigest } from '../../storage/segment/digest.ts'
 import { entryBytes } from '../../wire/data/entries.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
@@ -30,7 +30,7 @@ export class OutputWriter implements BatchSink {
     this.calls = calls
     this.key = key
     this.replicas = replicas
-    this.digest = new EntryDigest(placeOfKey(key))
+    this.digest = new EntryDigest(segmentRefOf(key))
   }
 
   async add(partition: number, batch: Uint8Array): Promise<void> {

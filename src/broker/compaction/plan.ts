@@ -63,7 +63,7 @@ export function firstFrom(
   segment: number,
 ): SegmentOfPartition {
   // Outputs end before the open segment, so there always is one.
-  return chain.find((one) => one.segment.segment >= segment) as SegmentOfPartition
+  return chain.find((located) => located.segment.segment >= segment) as SegmentOfPartition
 }
 
 /** The possible jobs, on disjoint partitions. `assumeSettled` predicts those that are coming. */
@@ -91,7 +91,7 @@ export function planJobs(topic: Topic, now: ClusterTime, assumeSettled: boolean 
   const ranges = topic.ranges.filter(isReachable).map((range): RangePlan => {
     const inputs = eligible(range)
     if (ancestors.has(range)) return { range, inputs, outputs: [] }
-    const sources = [...ancestors].filter((one) => overlap(one, range))
+    const sources = [...ancestors].filter((other) => overlap(other, range))
     const sizes = [...sources, range].flatMap((source) =>
       eligible(source).map((input, index) => {
         const { openedMs, sealedMs = now.latestMs } = timeOf(source, index)
@@ -106,13 +106,13 @@ export function planJobs(topic: Topic, now: ClusterTime, assumeSettled: boolean 
 /** Ranges that share partitions belong to one job. */
 function connect(topic: Topic, now: ClusterTime, ranges: readonly RangePlan[]): Plan[] {
   const groups: { firstPartition: number; endPartition: number; ranges: RangePlan[] }[] = []
-  for (const one of ranges.toSorted((a, b) => a.range.firstPartition - b.range.firstPartition)) {
-    const { firstPartition, endPartition } = one.range
+  for (const plan of ranges.toSorted((a, b) => a.range.firstPartition - b.range.firstPartition)) {
+    const { firstPartition, endPartition } = plan.range
     const last = groups.at(-1)
-    if (last !== undefined && overlap(last, one.range)) {
+    if (last !== undefined && overlap(last, plan.range)) {
       last.endPartition = Math.max(last.endPartition, endPartition)
-      last.ranges.push(one)
-    } else groups.push({ firstPartition, endPartition, ranges: [one] })
+      last.ranges.push(plan)
+    } else groups.push({ firstPartition, endPartition, ranges: [plan] })
   }
   return groups.map((group) => ({ ...group, topic, now }))
 }
@@ -124,8 +124,8 @@ function groupInputs(
   const { retentionMs, retentionBytes } = retentionLimits(policy)
   const share = (limit: number): number =>
     limit >= 0 ? limit * RETENTION_SHARE : Number.POSITIVE_INFINITY
-  const wantedBytes = Math.max(policy.segmentBytes, totalBytes(inputs) / OUTPUTS_TARGET)
-  const bytesMax = Math.min(wantedBytes, share(retentionBytes))
+  const targetBytes = Math.max(policy.segmentBytes, totalBytes(inputs) / OUTPUTS_TARGET)
+  const bytesMax = Math.min(targetBytes, share(retentionBytes))
   const outputs: PlannedOutput[] = []
   let size = 0
   let sinceMs = 0
@@ -203,10 +203,10 @@ export function hasPendingWork(plan: Plan, requested: readonly number[]): boolea
       if (checkpoint.tombstoneOffset > 0 && !hasTombstoneDeadline(plan, checkpoint)) return true
       const chain = segmentsOf(topic, partition)
       const rewritten = chain.find(({ segment }) => segment.generation === undefined)?.firstOffset
-      const wanted = Math.max(rewritten ?? 0, requested[partition] ?? 0)
+      const target = Math.max(rewritten ?? 0, requested[partition] ?? 0)
       return (
         firstDirtyOffset(topic, partition) <
-        Math.min(wanted, firstFrom(chain, last.belowSegment).firstOffset)
+        Math.min(target, firstFrom(chain, last.belowSegment).firstOffset)
       )
     })
   })

@@ -59,9 +59,10 @@ export class CompactionReplica {
     if (entries[0]?.entryNumber === 0) await this.create(key)
     for (;;) {
       const log = this.output(key)
-      const room = store.room(entriesBytes(entries))
-      if (room === 'full') throw new EastGuardError('STORAGE_FULL', 'the disk of a replica is full')
-      if (room === 'ok') {
+      const capacity = store.capacity(entriesBytes(entries))
+      if (capacity === 'full')
+        throw new EastGuardError('STORAGE_FULL', 'the disk of a replica is full')
+      if (capacity === 'ok') {
         // The batches are views of a receive buffer.
         await log.install(
           entries.map((entry) => ({ ...entry, batch: new Uint8Array(entry.batch) })),

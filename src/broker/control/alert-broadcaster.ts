@@ -16,7 +16,7 @@ const ALERTS_MAX = 256
 const TEXT_MAX = 1024
 
 interface PeerAlerts {
-  readonly troubles: readonly RangeAlert[]
+  readonly alerts: readonly RangeAlert[]
   readonly atMs: number
 }
 
@@ -42,14 +42,14 @@ export class AlertBroadcaster {
   /** All active alerts, local ones first. */
   all(): readonly RangeAlert[] {
     this.forgetOld()
-    return [...this.own(), ...[...this.byNode.values()].flatMap(({ troubles }) => troubles)]
+    return [...this.own(), ...[...this.byNode.values()].flatMap(({ alerts }) => alerts)]
   }
 
   /** Stores a known peer's alerts. Without a cluster key, unknown sender ids are unbounded. */
-  onAlerts(from: NodeId, told: readonly RangeAlert[]): void {
+  onAlerts(from: NodeId, received: readonly RangeAlert[]): void {
     if (!this.options.brokers().some(({ node }) => node === from)) return
-    const troubles = told.filter(({ text }) => text.length <= TEXT_MAX).slice(0, ALERTS_MAX)
-    this.byNode.set(from, { troubles, atMs: this.options.ports.clock.monotonic() })
+    const alerts = received.filter(({ text }) => text.length <= TEXT_MAX).slice(0, ALERTS_MAX)
+    this.byNode.set(from, { alerts, atMs: this.options.ports.clock.monotonic() })
   }
 
   stop(): void {

@@ -56,7 +56,10 @@ export class ControlPlane implements CoordinatorClient {
     this.requestHandler = new CoordinatorRequestHandler(options, send)
     this.coordinator = new Coordinator(options, send)
     this.alertBroadcaster = new AlertBroadcaster(options, send, () => this.coordinator.alerts())
-    this.hooks = { ...this.requestHandler.hooks, waits: () => this.leases.onProducerBlocked() }
+    this.hooks = {
+      ...this.requestHandler.hooks,
+      onProducerBlocked: () => this.leases.onProducerBlocked(),
+    }
   }
 
   /** Whether this broker holds a valid lease to accept writes for the segment. */
@@ -65,7 +68,7 @@ export class ControlPlane implements CoordinatorClient {
   }
 
   /** Active alerts from all coordinators. */
-  troubles(): readonly RangeAlert[] {
+  alerts(): readonly RangeAlert[] {
     return this.alertBroadcaster.all()
   }
 
@@ -141,13 +144,13 @@ export class ControlPlane implements CoordinatorClient {
   /** Moves open segments to other brokers. Resolves when done, stalled or timed out. */
   async drain(withinMs: number): Promise<void> {
     const { clock } = this.options.ports
-    const began = clock.monotonic()
+    const startMs = clock.monotonic()
     let left = this.countOpen()
-    let movedMs = began
+    let movedMs = startMs
     this.leases.drain()
     while (!this.stopped && left > 0 && this.hasOthers()) {
       const now = clock.monotonic()
-      if (now - began >= withinMs) return
+      if (now - startMs >= withinMs) return
       if (now - movedMs >= DRAIN_STALL_MS && this.countOpen(this.countEligibleBrokers()) === 0)
         return
       await sleep(clock, DRAIN_POLL_MS)

@@ -21,7 +21,7 @@ export type CoordinatorRequest = Extract<
 >
 
 export class CoordinatorRequestHandler {
-  readonly hooks: Required<Pick<ReplicaHooks, 'gave' | 'staged'>>
+  readonly hooks: Required<Pick<ReplicaHooks, 'onEndProposed' | 'onStaged'>>
   private readonly replicas: Replicas
   private readonly boot: number
   private readonly log: Log
@@ -35,14 +35,15 @@ export class CoordinatorRequestHandler {
     this.boot = boot
     this.log = options.ports.log
     this.send = send
-    const tell = (key: SegmentKey, message: SegmentMessage): void => {
+    const notifyCoordinator = (key: SegmentKey, message: SegmentMessage): void => {
       const leader = shards.leaderOf(shardOfTopic(key.topicId, shards.count))
       // With no known coordinator the report is dropped and retried later.
       if (leader !== undefined) send(leader.node, message)
     }
     this.hooks = {
-      gave: (key, given) => tell(key, { kind: 'give-end', key, boot, given }),
-      staged: (key, token, report) => tell(key, { kind: 'stage-report', key, token, report }),
+      onEndProposed: (key, given) => notifyCoordinator(key, { kind: 'give-end', key, boot, given }),
+      onStaged: (key, token, report) =>
+        notifyCoordinator(key, { kind: 'stage-report', key, token, report }),
     }
   }
 
@@ -51,9 +52,9 @@ export class CoordinatorRequestHandler {
     const { key } = message
     switch (message.kind) {
       case 'ask-end':
-        return replicas.giveEndAsked(key, message.attempt, message.why)
+        return replicas.requestRoll(key, message.attempt, message.why)
       case 'end-refused':
-        return replicas.endRefused(key, message.code, message.text)
+        return replicas.onRollRefused(key, message.code, message.text)
       case 'stage-order':
         return replicas.stage(message)
       case 'fence':
@@ -63,7 +64,7 @@ export class CoordinatorRequestHandler {
         })
       case 'inspect':
         if (this.inFlight.has(nameOf(from, message))) {
-          const answer = { kind: 'reading', digested: replicas.digested() } as const
+          const answer = { kind: 'reading', digested: replicas.digestedBlocks() } as const
           return this.send(from, { kind: 'inspect-answer', key, boot, answer })
         }
         return this.answer(from, message, async () => {
@@ -75,10 +76,10 @@ export class CoordinatorRequestHandler {
 
   private answer(
     from: NodeId,
-    asked: CoordinatorRequest,
+    request: CoordinatorRequest,
     find: () => Promise<SegmentMessage>,
   ): void {
-    const name = nameOf(from, asked)
+    const name = nameOf(from, request)
     if (this.inFlight.has(name)) return
     this.inFlight.add(name)
     find().then(
@@ -90,9 +91,9 @@ export class CoordinatorRequestHandler {
         this.inFlight.delete(name)
         // No error response is needed: a disk failure stops the broker, which peers detect.
         if (!(error instanceof EastGuardError || error instanceof DiskError)) throw error
-        const { topicId, range, segment } = asked.key
+        const { topicId, range, segment } = request.key
         const fields = { topicId, range, segment, node: from, why: error.message }
-        this.log.debug(`could not serve a coordinator's ${asked.kind} request`, fields)
+        this.log.debug(`could not serve a coordinator's ${request.kind} request`, fields)
       },
     )
   }

@@ -55,11 +55,11 @@ export class LeaseRenewer {
   private stopped = false
   /** A producer is blocked and the coordinator has not been notified yet. */
   private urgent = false
-  private askedMs = Number.NEGATIVE_INFINITY
+  private lastRequestMs = Number.NEGATIVE_INFINITY
   /** Shards in which this broker may lead its first segment now. */
   private readonly fresh = new Set<number>()
   private readonly unlisten: () => void
-  private turnIsDue = false
+  private roundScheduled = false
   private draining = false
 
   constructor(options: ControlOptions, send: (to: NodeId, message: SegmentMessage) => void) {
@@ -104,7 +104,7 @@ export class LeaseRenewer {
     return this.table.hasLease(
       shard,
       key,
-      shards.copyOf(shard).appliedIndex,
+      shards.stateMachineOf(shard).appliedIndex,
       ports.clock.monotonic(),
     )
   }
@@ -114,23 +114,23 @@ export class LeaseRenewer {
     const { ports, leaseSyncMs } = this.options
     this.ticker.wake()
     // Rate-limit early rounds; each one reports all blocked segments.
-    if (ports.clock.monotonic() - this.askedMs < leaseSyncMs / URGENT_SPEEDUP) return
+    if (ports.clock.monotonic() - this.lastRequestMs < leaseSyncMs / URGENT_SPEEDUP) return
     this.urgent = true
-    this.soon()
+    this.scheduleRound()
   }
 
   /** Requests a missing lease early, in case the change made this broker a leader. */
   private onShardChanged(shard: number): void {
     if (this.table.has(shard, this.options.ports.clock.monotonic())) return
     this.fresh.add(shard)
-    this.soon()
+    this.scheduleRound()
   }
 
-  private soon(): void {
-    if (this.turnIsDue || this.stopped) return
-    this.turnIsDue = true
+  private scheduleRound(): void {
+    if (this.roundScheduled || this.stopped) return
+    this.roundScheduled = true
     this.options.ports.clock.nextTurn(() => {
-      this.turnIsDue = false
+      this.roundScheduled = false
       if (this.stopped) return
       if (this.urgent) this.round()
       else this.requestFresh()
@@ -155,52 +155,52 @@ export class LeaseRenewer {
   private round(): boolean {
     const { replicas, ports, leaseSyncMs } = this.options
     const nowMs = ports.clock.monotonic()
-    const asked = new Map<NodeId, RequestDraft>()
-    this.addUnfit(asked)
-    if (this.draining || this.options.diskFull()) this.addAll(asked)
-    let busy = asked.size > 0
+    const drafts = new Map<NodeId, RequestDraft>()
+    this.addUnfit(drafts)
+    if (this.draining || this.options.diskFull()) this.addAll(drafts)
+    let busy = drafts.size > 0
     const led = replicas.ledShards()
     for (const at of led) {
       // Rounded, because ticks are not exact.
       const ageMs = Math.round((nowMs - this.table.renewedMs(at)) / leaseSyncMs) * leaseSyncMs
-      const pressing = this.urgent || ageMs > this.idleMs || replicas.isActive(at.shard)
-      busy ||= pressing
+      const isUrgent = this.urgent || ageMs > this.idleMs || replicas.isActive(at.shard)
+      busy ||= isUrgent
       // The next round may be two intervals away.
-      if (pressing || ageMs + 2 * leaseSyncMs > this.idleMs) this.draftFor(asked, at.shard)
+      if (isUrgent || ageMs + 2 * leaseSyncMs > this.idleMs) this.draftFor(drafts, at.shard)
     }
     this.urgent = false
     this.fresh.clear()
-    if (asked.size === 0) return busy
+    if (drafts.size === 0) return busy
     // A request covers all shards of its coordinator, so that they fall due together.
     for (const at of led) {
       const to = this.options.shards.leaderOf(at.shard)?.node
-      if (to !== undefined) asked.get(to)?.shards.push(at)
+      if (to !== undefined) drafts.get(to)?.shards.push(at)
     }
-    this.askedMs = nowMs
-    this.sendRequests(asked)
+    this.lastRequestMs = nowMs
+    this.sendRequests(drafts)
     return busy
   }
 
   private requestFresh(): void {
-    const asked = new Map<NodeId, RequestDraft>()
+    const drafts = new Map<NodeId, RequestDraft>()
     for (const at of this.options.replicas.ledShards()) {
-      if (this.fresh.has(at.shard)) this.draftFor(asked, at.shard)?.shards.push(at)
+      if (this.fresh.has(at.shard)) this.draftFor(drafts, at.shard)?.shards.push(at)
     }
     this.fresh.clear()
-    if (asked.size > 0) this.ticker.wake()
-    this.sendRequests(asked)
+    if (drafts.size > 0) this.ticker.wake()
+    this.sendRequests(drafts)
   }
 
-  private sendRequests(asked: ReadonlyMap<NodeId, RequestDraft>): void {
+  private sendRequests(drafts: ReadonlyMap<NodeId, RequestDraft>): void {
     const { options } = this
     const { ports, boot } = options
     const diskFull = options.diskFull()
-    if (asked.size === 0) return
+    if (drafts.size === 0) return
     const seq = ++this.seq
     this.table.onRequestSent(seq, ports.clock.monotonic())
     const oldestSyncMs = Math.ceil(options.oldestSyncMs())
     const stopping = this.draining
-    for (const [to, { shards, unfit }] of asked) {
+    for (const [to, { shards, unfit }] of drafts) {
       this.send(to, {
         kind: 'lease-request',
         seq,
@@ -214,29 +214,32 @@ export class LeaseRenewer {
     }
   }
 
-  private draftFor(asked: Map<NodeId, RequestDraft>, shard: number): RequestDraft | undefined {
+  private draftFor(drafts: Map<NodeId, RequestDraft>, shard: number): RequestDraft | undefined {
     const to = this.options.shards.leaderOf(shard)?.node
     if (to === undefined) return undefined
-    let one = asked.get(to)
-    if (one === undefined) {
-      one = { shards: [], unfit: [] }
-      asked.set(to, one)
+    let draft = drafts.get(to)
+    if (draft === undefined) {
+      draft = { shards: [], unfit: [] }
+      drafts.set(to, draft)
     }
-    return one
+    return draft
   }
 
-  private addUnfit(asked: Map<NodeId, RequestDraft>): void {
-    let looked = 0
-    for (const unfit of this.options.replicas.unfit()) {
-      if (looked++ >= UNFIT_SCAN_MAX) return
-      const one = this.draftFor(asked, shardOfTopic(unfit.key.topicId, this.options.shards.count))
-      if (one !== undefined && one.unfit.length < UNFIT_MAX) one.unfit.push(unfit)
+  private addUnfit(drafts: Map<NodeId, RequestDraft>): void {
+    let scanned = 0
+    for (const unfit of this.options.replicas.unfitSegments()) {
+      if (scanned++ >= UNFIT_SCAN_MAX) return
+      const draft = this.draftFor(
+        drafts,
+        shardOfTopic(unfit.key.topicId, this.options.shards.count),
+      )
+      if (draft !== undefined && draft.unfit.length < UNFIT_MAX) draft.unfit.push(unfit)
     }
   }
 
   /** Adds a request for every coordinator. */
-  private addAll(asked: Map<NodeId, RequestDraft>): void {
+  private addAll(drafts: Map<NodeId, RequestDraft>): void {
     const { shards } = this.options
-    for (let shard = 0; shard < shards.count; shard++) this.draftFor(asked, shard)
+    for (let shard = 0; shard < shards.count; shard++) this.draftFor(drafts, shard)
   }
 }

@@ -4,7 +4,7 @@ import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { EndReason, FenceAnswer, InspectAnswer } from '../../model/segment/ends.ts'
-import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
+import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import { EntryDigest } from '../../storage/segment/digest.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { RangeRate, ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
@@ -42,51 +42,52 @@ export class LocalReplicas implements Replicas {
   }
 
   /** The local replica whose open segment is `key`, if any. */
-  private copyOf({ topicId, range, segment }: SegmentKey): RangeReplica | undefined {
-    const copy = this.options.runtimes.get(topicId)?.copyOfRange(range)
-    return copy?.key.segment === segment ? copy : undefined
+  private replicaOf({ topicId, range, segment }: SegmentKey): RangeReplica | undefined {
+    const replica = this.options.runtimes.get(topicId)?.replicaOfRange(range)
+    return replica?.key.segment === segment ? replica : undefined
   }
 
   async fence(key: SegmentKey): Promise<FenceAnswer> {
-    const copy = this.copyOf(key)
-    if (copy === undefined || copy.status === 'gone') throw notHeld(key)
+    const replica = this.replicaOf(key)
+    if (replica === undefined || replica.status === 'gone') throw notReplicaError(key)
     // Staging needs the range state. A replica that fails to rebuild it responds as unsure.
-    await copy.ensureLoaded()?.catch(() => {})
-    if (this.copyOf(key) !== copy) throw notHeld(key)
-    if (copy.status === 'live' && copy.state === undefined) {
-      throw new EastGuardError('NOT_READY', `${copy.name} cannot be read at the moment`)
+    await replica.ensureLoaded()?.catch(() => {})
+    if (this.replicaOf(key) !== replica) throw notReplicaError(key)
+    if (replica.status === 'live' && replica.state === undefined) {
+      throw new EastGuardError('NOT_READY', `${replica.name} cannot be read at the moment`)
     }
-    if (!copy.fenced && copy.status === 'live') {
-      this.noteFenced(copy)
-      await fenceLive(copy)
+    if (!replica.fenced && replica.status === 'live') {
+      this.reportFenced(replica)
+      await fenceLive(replica)
     }
-    if (this.copyOf(key) !== copy) throw notHeld(key)
-    const log = copy.log ?? this.options.context.store.find(key)
+    if (this.replicaOf(key) !== replica) throw notReplicaError(key)
+    const log = replica.log ?? this.options.context.store.find(key)
     const { boot } = this.options
-    const heard = copy.role instanceof RangeFollower ? copy.role.segment.answer?.highWatermark : 0
+    const leaderHighWatermark =
+      replica.role instanceof RangeFollower ? replica.role.segment.answer?.highWatermark : 0
     return {
       boot,
       end: log?.durableEnd ?? 0,
-      highWatermark: Math.max(log?.knownHighWatermark ?? 0, heard ?? 0),
-      unsure: log?.damage ?? copy.fault?.message,
+      highWatermark: Math.max(log?.knownHighWatermark ?? 0, leaderHighWatermark ?? 0),
+      unsure: log?.damage ?? replica.fault?.message,
     }
   }
 
   /** Reports the fence in lease requests, so that a new coordinator also learns of it. */
-  private noteFenced(copy: RangeReplica): void {
-    if (copy.fencedHere) return
-    copy.fencedHere = true
-    this.options.context.replicaIndex.update(copy, copy.role instanceof RangeLeader)
+  private reportFenced(replica: RangeReplica): void {
+    if (replica.fencedHere) return
+    replica.fencedHere = true
+    this.options.context.replicaIndex.update(replica, replica.role instanceof RangeLeader)
   }
 
-  giveEndAsked(key: SegmentKey, attempt: number, why: EndReason): void {
-    const copy = this.copyOf(key)
-    if (copy === undefined || copy.open.attempt !== attempt) return
-    if (copy.role instanceof RangeLeader) copy.role.roll(why)
+  requestRoll(key: SegmentKey, attempt: number, why: EndReason): void {
+    const replica = this.replicaOf(key)
+    if (replica === undefined || replica.open.attempt !== attempt) return
+    if (replica.role instanceof RangeLeader) replica.role.roll(why)
   }
 
-  endRefused(key: SegmentKey, code: ErrorCode, text: string): void {
-    const role = this.copyOf(key)?.role
+  onRollRefused(key: SegmentKey, code: ErrorCode, text: string): void {
+    const role = this.replicaOf(key)?.role
     if (role instanceof RangeLeader) role.onRollRejected({ code, message: text })
   }
 
@@ -95,8 +96,8 @@ export class LocalReplicas implements Replicas {
   }
 
   stage(order: Omit<StageOrder, 'kind'>): void {
-    const copy = this.copyOf(order.key)
-    if (copy !== undefined) this.options.stager.stage(copy, order)
+    const replica = this.replicaOf(order.key)
+    if (replica !== undefined) this.options.stager.stage(replica, order)
   }
 
   async inspect(key: SegmentKey): Promise<InspectAnswer> {
@@ -127,35 +128,37 @@ export class LocalReplicas implements Replicas {
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
     const end = segment?.endEntry
     // Never vouch for a copy that local metadata does not assign here: it may be deleted soon.
-    const holds = segment?.replicas.includes(context.nodeId) === true
-    if (end === undefined || !holds) throw notHeld(key)
+    const isAssigned = segment?.replicas.includes(context.nodeId) === true
+    if (end === undefined || !isAssigned) throw notReplicaError(key)
     const log = context.store.find(key)
     repairs.check(key)
     if (log === undefined) {
       return end === 0
-        ? { kind: 'whole', digest: new EntryDigest(placeOfKey(key)).hex(), bytes: 0 }
-        : repairs.part(key, 0)
+        ? { kind: 'whole', digest: new EntryDigest(segmentRefOf(key)).hex(), bytes: 0 }
+        : repairs.partialAnswer(key, 0)
     }
     if (log.damage !== undefined) return { kind: 'damaged', why: log.damage }
     // Report only durable entries, since the coordinator may drop another replica as a result.
-    if (log.durableEnd < end || !log.sealed) return repairs.part(key, Math.min(log.durableEnd, end))
+    if (log.durableEnd < end || !log.sealed)
+      return repairs.partialAnswer(key, Math.min(log.durableEnd, end))
     return log
   }
 
-  digested(): number {
+  digestedBlocks(): number {
     return this.blocksDigested
   }
 
   /** Yields failed replicas, starting with those that block producers. */
-  *unfit(): Generator<UnfitSegment> {
+  *unfitSegments(): Generator<UnfitSegment> {
     const { blockedLeaders, replicaIndex } = this.options.context
     const waited = new Set<RangeReplica>()
-    for (const { copy } of blockedLeaders.all()) {
-      if (!replicaIndex.unfit.has(copy)) continue
-      waited.add(copy)
-      yield unfitSegment(copy, true)
+    for (const { replica } of blockedLeaders.all()) {
+      if (!replicaIndex.unfit.has(replica)) continue
+      waited.add(replica)
+      yield unfitSegment(replica, true)
     }
-    for (const copy of replicaIndex.unfit) if (!waited.has(copy)) yield unfitSegment(copy, false)
+    for (const replica of replicaIndex.unfit)
+      if (!waited.has(replica)) yield unfitSegment(replica, false)
   }
 
   sampleRates(elapsedMs: number): readonly RangeRate[] {
@@ -172,23 +175,23 @@ export class LocalReplicas implements Replicas {
   }
 }
 
-function unfitSegment(copy: RangeReplica, waited: boolean): UnfitSegment {
-  const { key, status, fenced } = copy
+function unfitSegment(replica: RangeReplica, waited: boolean): UnfitSegment {
+  const { key, status, fenced } = replica
   const why = status === 'broken' ? 'damaged' : fenced ? 'restarted' : 'fenced'
   return { key, why, waited }
 }
 
-async function fenceLive(copy: RangeReplica): Promise<void> {
-  const { role } = copy
+async function fenceLive(replica: RangeReplica): Promise<void> {
+  const { role } = replica
   // Capture the segment now: the role may move to the next one during the await.
   const follower = role instanceof RangeFollower ? role.segment : undefined
   if (role instanceof RangeLeader) role.fence()
   follower?.fence()
-  await copy.openLog().fence()
+  await replica.openLog().fence()
   follower?.onFenceDurable()
 }
 
-function notHeld({ topicId, range, segment }: SegmentKey): EastGuardError {
+function notReplicaError({ topicId, range, segment }: SegmentKey): EastGuardError {
   const what = `segment ${segment} of range ${range} of the topic with the id ${topicId}`
   return new EastGuardError('METADATA_CONFLICT', `this broker has no replica of ${what}`)
 }

@@ -27,7 +27,7 @@ export class BrokerStatusTracker {
   /** Roles of known brokers at the last refresh. */
   private roles = new Map<NodeId, NodeRecord['role'] | undefined>()
   private inStartupGrace = true
-  private readonly goneSince = new Map<NodeId, number>()
+  private readonly downSince = new Map<NodeId, number>()
   /** The boot in which each broker announced its shutdown. */
   private readonly stopping = new Map<NodeId, number>()
   /** Brokers whose disk is full, and when they last said so. */
@@ -43,20 +43,20 @@ export class BrokerStatusTracker {
   refresh(nowMs: number): boolean {
     const nodes = this.options.nodes()
     const seen = this.options.seen()
-    const isKnown = (one: SeenBroker): boolean =>
-      isSame(one, this.known.get(one.node)) &&
-      this.roles.get(one.node) === nodes.get(one.node)?.role
+    const isKnown = (broker: SeenBroker): boolean =>
+      isSame(broker, this.known.get(broker.node)) &&
+      this.roles.get(broker.node) === nodes.get(broker.node)?.role
     let differs = seen.length !== this.known.size || !seen.every(isKnown)
     if (differs) {
-      this.known = new Map(seen.map((one) => [one.node, one]))
+      this.known = new Map(seen.map((broker) => [broker.node, broker]))
       this.roles = new Map(seen.map(({ node }) => [node, nodes.get(node)?.role]))
     }
     if (this.inStartupGrace && nowMs - this.startedMs >= UNKNOWN_ALIVE_MS) {
       this.inStartupGrace = false
       differs = true
     }
-    for (const [node, saidMs] of this.full) {
-      if (nowMs - saidMs < FULL_FRESH_MS) continue
+    for (const [node, reportedMs] of this.full) {
+      if (nowMs - reportedMs < FULL_FRESH_MS) continue
       this.full.delete(node)
       differs = true
     }
@@ -66,25 +66,25 @@ export class BrokerStatusTracker {
 
   private trackDowntime(nowMs: number): void {
     for (const { node, alive } of this.known.values()) {
-      if (alive) this.goneSince.delete(node)
-      else if (!this.goneSince.has(node)) this.goneSince.set(node, nowMs)
+      if (alive) this.downSince.delete(node)
+      else if (!this.downSince.has(node)) this.downSince.set(node, nowMs)
     }
     if (this.inStartupGrace) return
     // Registered brokers not seen since start-up count as down from now.
     for (const node of this.options.nodes().keys()) {
-      if (!this.known.has(node) && !this.goneSince.has(node)) this.goneSince.set(node, nowMs)
+      if (!this.known.has(node) && !this.downSince.has(node)) this.downSince.set(node, nowMs)
     }
   }
 
-  goneFor(ms: number, nowMs: number): ReadonlySet<NodeId> {
-    const gone = new Set<NodeId>()
-    for (const [node, since] of this.goneSince) if (nowMs - since >= ms) gone.add(node)
-    return gone
+  downFor(ms: number, nowMs: number): ReadonlySet<NodeId> {
+    const down = new Set<NodeId>()
+    for (const [node, since] of this.downSince) if (nowMs - since >= ms) down.add(node)
+    return down
   }
 
   /** When this broker first saw the node as down. */
   deadSince(node: NodeId): number | undefined {
-    return this.goneSince.get(node)
+    return this.downSince.get(node)
   }
 
   isAlive(node: NodeId): boolean {
@@ -117,9 +117,9 @@ export class BrokerStatusTracker {
   /** Records a disk status report. Returns whether the status changed. */
   setDiskFull(node: NodeId, full: boolean, nowMs: number): boolean {
     if (!full) return this.full.delete(node)
-    const news = !this.full.has(node)
+    const isNew = !this.full.has(node)
     this.full.set(node, nowMs)
-    return news
+    return isNew
   }
 
   isFull(node: NodeId): boolean {

@@ -82,7 +82,7 @@ export class Coordinator {
   private checkedPeriod = -1
   private hasOverdueLease = false
   /** Brokers whose replicas others should hold. */
-  private gone: ReadonlySet<NodeId> = new Set()
+  private lostBrokers: ReadonlySet<NodeId> = new Set()
 
   constructor(options: ControlOptions, send: (to: NodeId, message: SegmentMessage) => void) {
     const { ports, metadata, timing } = options
@@ -101,18 +101,22 @@ export class Coordinator {
       nowMs: this.now,
     })
     const effects = new EffectExecutor(options, send, {
-      range: (one, outcome, of) => {
-        if (this.ranges.of(one.key) !== one) return
-        this.ranges.notify(one.key, (care, nowMs) => care.onProposalOutcome(outcome, nowMs, of))
+      range: (task, outcome, of) => {
+        if (this.ranges.of(task.key) !== task) return
+        this.ranges.notify(task.key, (reconciler, nowMs) =>
+          reconciler.onProposalOutcome(outcome, nowMs, of),
+        )
       },
-      sealed: (one, outcome) => {
-        if (!this.sealed.isRunning(one)) return
-        this.sealed.notify(one.key, (care, nowMs) => care.onProposalOutcome(outcome, nowMs))
+      sealed: (task, outcome) => {
+        if (!this.sealed.isRunning(task)) return
+        this.sealed.notify(task.key, (reconciler, nowMs) =>
+          reconciler.onProposalOutcome(outcome, nowMs),
+        )
       },
     })
     this.load = new SegmentLoad(metadata)
     this.placer = new Placer(options, this.brokers, this.load, send)
-    const among = {
+    const common = {
       clock: ports.clock,
       timing,
       topic: (topicId: TopicId): Topic | undefined => metadata.state.topics.get(topicId),
@@ -122,15 +126,15 @@ export class Coordinator {
       (range: string): Candidates =>
         this.placer.candidates(range, state)
     this.ranges = new RangeReconcileQueue({
-      ...among,
+      ...common,
       candidatesOf: forAny('open'),
       random: ports.random,
-      perform: (one, effect) => effects.range(one, effect),
+      perform: (task, effect) => effects.range(task, effect),
     })
     this.sealed = new SealedReconcileQueue({
-      ...among,
+      ...common,
       candidatesOf: forAny('sealed'),
-      perform: (one, effect) => effects.sealed(one, effect),
+      perform: (task, effect) => effects.sealed(task, effect),
     })
     this.resizer = new Resizer(options, {
       send,
@@ -274,9 +278,10 @@ export class Coordinator {
   /** Updates the brokers down for longer than the repair delay. Returns whether they changed. */
   private refreshLostBrokers(): boolean {
     const { repairDelayMs } = this.options.timing
-    const lost = this.brokers.goneFor(repairDelayMs, this.now)
-    const changed = lost.size !== this.gone.size || [...lost].some((node) => !this.gone.has(node))
-    this.gone = lost
+    const lost = this.brokers.downFor(repairDelayMs, this.now)
+    const changed =
+      lost.size !== this.lostBrokers.size || [...lost].some((node) => !this.lostBrokers.has(node))
+    this.lostBrokers = lost
     return changed
   }
 
@@ -290,7 +295,7 @@ export class Coordinator {
     if (led?.term === term) return led
     if (led !== undefined) this.dropShard(led)
     if (term === undefined) return undefined
-    const { topics } = shards.copyOf(shard).state
+    const { topics } = shards.stateMachineOf(shard).state
     led = new LedShard({
       shard,
       term,
@@ -326,7 +331,7 @@ export class Coordinator {
       this.ranges.onTopicChanged(topicId)
       this.sealed.onTopicChanged(topicId)
       this.resizer.onTopicChanged(topicId)
-      if (topic !== undefined) this.scanTopic(led, topic, this.factsOf(led))
+      if (topic !== undefined) this.scanTopic(led, topic, this.statusOf(led))
     }
   }
 
@@ -337,32 +342,32 @@ export class Coordinator {
     for (const led of this.unscanned) {
       if (left-- === 0) return
       this.unscanned.delete(led)
-      const { topics } = this.options.shards.copyOf(led.shard).state
-      const facts = this.factsOf(led)
-      for (const topic of topics.values()) this.scanTopic(led, topic, facts)
+      const { topics } = this.options.shards.stateMachineOf(led.shard).state
+      const status = this.statusOf(led)
+      for (const topic of topics.values()) this.scanTopic(led, topic, status)
     }
   }
 
-  private scanTopic(led: LedShard, topic: Topic, facts: ClusterStatus): void {
+  private scanTopic(led: LedShard, topic: Topic, status: ClusterStatus): void {
     const { topicId } = topic
     this.autoscaler.observe(topic)
-    for (const { range, urgent } of findUnhealthyRanges(topic, facts)) {
+    for (const { range, urgent } of findUnhealthyRanges(topic, status)) {
       this.ranges.enqueue(led, { topicId, range }, urgent)
     }
-    for (const { range, segment } of findUnhealthySegments(topic, facts)) {
+    for (const { range, segment } of findUnhealthySegments(topic, status)) {
       this.sealed.enqueue(led, { topicId, range, segment })
     }
   }
 
-  private factsOf(led: LedShard): ClusterStatus {
+  private statusOf(led: LedShard): ClusterStatus {
     const { brokers } = this
     return {
       alive: (node) => brokers.isAlive(node),
       leaving: (node) => brokers.isLeaving(node),
       stopping: (node) => brokers.isStopping(node),
       full: (node) => brokers.isFull(node),
-      lapsed: (node) => led.isLeaseExpired(node),
-      lost: (node) => this.gone.has(node),
+      leaseExpired: (node) => led.isLeaseExpired(node),
+      lost: (node) => this.lostBrokers.has(node),
       healthy: brokers.healthy().length,
     }
   }
@@ -376,8 +381,8 @@ export class Coordinator {
     if (led === undefined) return
     if (message.kind === 'inspect-answer') {
       const { boot, answer } = message
-      return this.sealed.notify(key, (care, nowMs) =>
-        care.onInspectAnswer(from, answer, nowMs, boot),
+      return this.sealed.notify(key, (reconciler, nowMs) =>
+        reconciler.onInspectAnswer(from, answer, nowMs, boot),
       )
     }
     if (message.kind === 'partition-load') return this.autoscaler.onReport(key, message.written)
@@ -388,17 +393,17 @@ export class Coordinator {
         const { boot, given } = message
         this.ranges.enqueue(led, key, true, {
           name: `give-end ${from}`,
-          deliver: (care, nowMs) => care.onLeaderEnd(from, boot, given, nowMs),
+          deliver: (reconciler, nowMs) => reconciler.onLeaderEnd(from, boot, given, nowMs),
         })
         return
       }
       case 'fence-answer':
-        return this.ranges.notify(key, (care, nowMs) => {
-          care.onFenceAnswer(from, message.answer, nowMs)
+        return this.ranges.notify(key, (reconciler, nowMs) => {
+          reconciler.onFenceAnswer(from, message.answer, nowMs)
         })
       case 'stage-report':
-        return this.ranges.notify(key, (care, nowMs) => {
-          care.onStageReport(from, message.token, message.report, nowMs)
+        return this.ranges.notify(key, (reconciler, nowMs) => {
+          reconciler.onStageReport(from, message.token, message.report, nowMs)
         })
     }
   }
@@ -406,7 +411,7 @@ export class Coordinator {
   /** The number of the range's open segment. */
   private openSegment({ topicId, range }: SegmentKey): number | undefined {
     const topic = this.options.metadata.state.topics.get(topicId)
-    const found = topic?.active.find((one) => one.range === range)
+    const found = topic?.active.find((other) => other.range === range)
     return found?.segments.at(-1)?.segment
   }
 
@@ -416,10 +421,10 @@ export class Coordinator {
     const { shards, ports } = this.options
     const { boot, seq, oldestSyncMs } = request
     const withheld = this.withheldFrom(from)
-    const sure =
-      withheld.length > WITHHELD_MAX ? [] : request.shards.filter((one) => this.canGrant(from, one))
-    const asked = { from, boot, oldestSyncMs, shards: sure.map(({ shard }) => shard) }
-    const { shards: confirmed, stuck } = this.grantor.request(asked, this.now)
+    const grantable =
+      withheld.length > WITHHELD_MAX ? [] : request.shards.filter((at) => this.canGrant(from, at))
+    const grantRequest = { from, boot, oldestSyncMs, shards: grantable.map(({ shard }) => shard) }
+    const { shards: confirmed, stuck } = this.grantor.request(grantRequest, this.now)
     if (!stuck) this.stuck.delete(from)
     else if (!this.stuck.has(from)) {
       this.stuck.add(from)
@@ -429,7 +434,7 @@ export class Coordinator {
       })
     }
     const answer = confirmed.map((shard): ShardAt => {
-      const { appliedIndex: index } = shards.copyOf(shard)
+      const { appliedIndex: index } = shards.stateMachineOf(shard)
       return { shard, index }
     })
     this.send(from, { kind: 'lease-answer', seq, shards: answer, withheld })
@@ -442,7 +447,7 @@ export class Coordinator {
     const { shards, timing, ports } = this.options
     const led = shard < shards.count ? this.ledOf(shard) : undefined
     if (led === undefined || !shards.holdsLease(shard)) return false
-    const latest = shards.copyOf(shard).appliedIndex
+    const latest = shards.stateMachineOf(shard).appliedIndex
     const lag = led.metadataLag.check(node, index, latest, this.now, timing.leaseTtlMs)
     if (lag === 'detected') {
       timeoutCounter(ports.metrics)('metadata_lag')
@@ -453,8 +458,8 @@ export class Coordinator {
 
   private withheldFrom(leader: NodeId): readonly SegmentKey[] {
     const withheld: SegmentKey[] = []
-    for (const { reconciler: care, key, open } of this.ranges.all()) {
-      if (care.isLeaseWithheld && open.replicas[0] === leader) {
+    for (const { reconciler, key, open } of this.ranges.all()) {
+      if (reconciler.isLeaseWithheld && open.replicas[0] === leader) {
         withheld.push({ ...key, segment: open.segment })
       }
     }
@@ -463,9 +468,9 @@ export class Coordinator {
 
   private notifyConfirmed(shards: ReadonlySet<number>, leader: NodeId, boot: number): void {
     if (shards.size === 0) return
-    for (const one of this.ranges.all()) {
-      if (one.open.replicas[0] !== leader || !shards.has(one.led.shard)) continue
-      one.reconciler.onLeaseConfirmed(leader, this.now, boot)
+    for (const task of this.ranges.all()) {
+      if (task.open.replicas[0] !== leader || !shards.has(task.led.shard)) continue
+      task.reconciler.onLeaseConfirmed(leader, this.now, boot)
     }
   }
 
@@ -479,7 +484,7 @@ export class Coordinator {
       this.ticker.wake()
       this.ranges.enqueue(led, key, waited, {
         name: `unfit ${from} ${keyText(key)}`,
-        deliver: (care) => care.onReplicaUnfit(from, boot, why),
+        deliver: (reconciler) => reconciler.onReplicaUnfit(from, boot, why),
       })
     }
   }

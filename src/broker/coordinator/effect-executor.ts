@@ -48,8 +48,8 @@ interface EffectSource {
 
 export interface OutcomeListener {
   /** Reports a proposal's outcome. The reconciler may have been dropped by then. */
-  range(one: RangeTask, outcome: ProposalOutcome, of: RollEffect | CancelEffect): void
-  sealed(one: SealedTask, outcome: ProposalOutcome): void
+  range(task: RangeTask, outcome: ProposalOutcome, of: RollEffect | CancelEffect): void
+  sealed(task: SealedTask, outcome: ProposalOutcome): void
 }
 
 export class EffectExecutor {
@@ -70,8 +70,8 @@ export class EffectExecutor {
     this.counters = makeCounters(options.ports.metrics)
   }
 
-  range(one: RangeTask, effect: ReconcilerEffect): void {
-    const key: SegmentKey = { ...one.key, segment: one.open.segment }
+  range(task: RangeTask, effect: ReconcilerEffect): void {
+    const key: SegmentKey = { ...task.key, segment: task.open.segment }
     switch (effect.kind) {
       case 'ask-end': {
         const { attempt, why } = effect
@@ -92,25 +92,25 @@ export class EffectExecutor {
         return this.send(effect.to, { kind: 'end-refused', key, code, text })
       }
       case 'roll':
-        return this.propose(one, this.rollOf(key, effect), (outcome) => {
-          if (outcome === 'applied') this.onRolled(one, key, effect)
-          this.settled.range(one, outcome, effect)
+        return this.propose(task, this.rollOf(key, effect), (outcome) => {
+          if (outcome === 'applied') this.onRolled(task, key, effect)
+          this.settled.range(task, outcome, effect)
         })
       case 'cancel': {
         const { attempt } = effect
-        return this.propose(one, { kind: 'CancelEnd', ...key, attempt }, (outcome) => {
-          if (outcome === 'applied') this.onCancelled(one, key)
-          this.settled.range(one, outcome, effect)
+        return this.propose(task, { kind: 'CancelEnd', ...key, attempt }, (outcome) => {
+          if (outcome === 'applied') this.onCancelled(task, key)
+          this.settled.range(task, outcome, effect)
         })
       }
       case 'log':
-        return this.log(one, effect)
+        return this.log(task, effect)
     }
   }
 
-  sealed(one: SealedTask, effect: SealedEffect): void {
-    const { key } = one
-    const settled = (outcome: ProposalOutcome): void => this.settled.sealed(one, outcome)
+  sealed(task: SealedTask, effect: SealedEffect): void {
+    const { key } = task
+    const settled = (outcome: ProposalOutcome): void => this.settled.sealed(task, outcome)
     switch (effect.kind) {
       case 'inspect':
         for (const to of effect.to) this.send(to, { kind: 'inspect', key })
@@ -118,16 +118,16 @@ export class EffectExecutor {
       case 'settle': {
         const { kind: _settle, ...found } = effect
         this.counters.settlings.add(1)
-        return this.propose(one, { kind: 'SettleSegment', ...key, ...found }, settled)
+        return this.propose(task, { kind: 'SettleSegment', ...key, ...found }, settled)
       }
       case 'reassign': {
         const { change, replica, seen } = effect
         this.counters.repairs.add(1)
         const command = { kind: 'ReassignSegment', ...key, change, replica, seen } as const
-        return this.propose(one, command, settled)
+        return this.propose(task, command, settled)
       }
       case 'log':
-        return this.log(one, effect)
+        return this.log(task, effect)
     }
   }
 

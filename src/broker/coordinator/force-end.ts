@@ -8,26 +8,26 @@ import type { RangeReconcileQueue } from './range-reconcile-queue.ts'
 
 /** An undefined `end` makes this a dry run. Throws END_NOT_FORCED. */
 export function forceEnd(
-  cares: RangeReconcileQueue,
+  reconcilers: RangeReconcileQueue,
   key: SegmentKey,
   end: number | undefined,
 ): Forceable {
   const { segment } = key
-  const one = cares.of(key)
-  const known = one?.open.segment === segment ? one.reconciler.forceable : undefined
+  const task = reconcilers.of(key)
+  const known = task?.open.segment === segment ? task.reconciler.forceable : undefined
   if (known === undefined) {
     const what = `segment ${segment} of range ${key.range}`
-    const why = one?.reconciler.trouble
+    const reason = task?.reconciler.fault
     const message =
-      why === undefined
+      reason === undefined
         ? `${what} is not known to be stuck; the coordinator may still be waiting for its replicas`
-        : `${what} cannot be ended by force: ${why}`
+        : `${what} cannot be ended by force: ${reason}`
     throw new EastGuardError('END_NOT_FORCED', message)
   }
   if (end === undefined) return known
   let refused: string | undefined
-  cares.notify(key, (care) => {
-    refused = care.force(end)
+  reconcilers.notify(key, (reconciler) => {
+    refused = reconciler.force(end)
   })
   if (refused === undefined) return known
   throw new EastGuardError(

@@ -7,12 +7,12 @@ import { MetadataLagDetector } from '../../core/segment/metadata-lag-detector.ts
 import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 
-interface Leading {
+interface LeaderLease {
   /** Number of open segments that the broker leads. */
   count: number
   /** When it became a leader. Its grace period starts no earlier. */
   readonly sinceMs: number
-  lapsed: boolean
+  expired: boolean
 }
 
 interface LedShardOptions {
@@ -30,15 +30,15 @@ export class LedShard {
   readonly term: number
   readonly metadataLag: MetadataLagDetector = new MetadataLagDetector()
   private readonly grantor: LeaseGrantor
-  private readonly leading = new Map<NodeId, Leading>()
+  private readonly leading = new Map<NodeId, LeaderLease>()
   /** Leaders of open segments, by topic. */
   private readonly leaders = new Map<TopicId, readonly NodeId[]>()
 
-  constructor({ shard, term, topics, grantor: desk, nowMs }: LedShardOptions) {
+  constructor({ shard, term, topics, grantor, nowMs }: LedShardOptions) {
     this.shard = shard
     this.term = term
-    this.grantor = desk
-    desk.onElected(shard, nowMs)
+    this.grantor = grantor
+    grantor.onElected(shard, nowMs)
     for (const topic of topics) this.onTopicChanged(topic.topicId, topic, nowMs)
   }
 
@@ -56,7 +56,7 @@ export class LedShard {
   private count(node: NodeId, nowMs: number): void {
     const leading = this.leading.get(node)
     if (leading !== undefined) leading.count++
-    else this.leading.set(node, { count: 1, sinceMs: nowMs, lapsed: false })
+    else this.leading.set(node, { count: 1, sinceMs: nowMs, expired: false })
   }
 
   private uncount(node: NodeId): void {
@@ -81,13 +81,13 @@ export class LedShard {
   }
 
   isLeaseExpired(node: NodeId): boolean {
-    return this.leading.get(node)?.lapsed ?? false
+    return this.leading.get(node)?.expired ?? false
   }
 
   /** Whether an unexpired lease was last confirmed before `ms`. */
   hasLeaseOlderThan(ms: number): boolean {
-    for (const [node, { lapsed }] of this.leading) {
-      if (!lapsed && this.confirmedMs(node) < ms) return true
+    for (const [node, { expired }] of this.leading) {
+      if (!expired && this.confirmedMs(node) < ms) return true
     }
     return false
   }
@@ -96,9 +96,9 @@ export class LedShard {
   expireLeases(nowMs: number, { leaseGraceMs }: SegmentTiming): boolean {
     let found = false
     for (const [node, leading] of this.leading) {
-      const lapsed = nowMs - this.confirmedMs(node) >= leaseGraceMs
-      if (lapsed && !leading.lapsed) found = true
-      leading.lapsed = lapsed
+      const expired = nowMs - this.confirmedMs(node) >= leaseGraceMs
+      if (expired && !leading.expired) found = true
+      leading.expired = expired
     }
     return found
   }

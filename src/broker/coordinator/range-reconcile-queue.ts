@@ -38,10 +38,10 @@ export type RangeKey = Pick<SegmentKey, 'topicId' | 'range'>
 export interface RangeEvent {
   /** Deduplication key: a later event replaces a queued one with the same name. */
   readonly name: string
-  deliver(care: RangeReconciler, nowMs: number): void
+  deliver(reconciler: RangeReconciler, nowMs: number): void
 }
 
-interface Waiting {
+interface QueuedTask {
   readonly led: LedShard
   readonly key: RangeKey
   urgent: boolean
@@ -66,13 +66,13 @@ export interface RangeReconcileQueueOptions {
   topic(topicId: TopicId): Topic | undefined
   /** Placement candidates for the range. */
   candidatesOf(range: string): Candidates
-  perform(one: RangeTask, effect: ReconcilerEffect): void
+  perform(task: RangeTask, effect: ReconcilerEffect): void
 }
 
 export class RangeReconcileQueue {
   private readonly options: RangeReconcileQueueOptions
   private readonly running = new Map<string, RangeTask>()
-  private readonly waiting = new Map<string, Waiting>()
+  private readonly waiting = new Map<string, QueuedTask>()
   /** Ranges with a roll in progress, which count against the concurrency limit. */
   private readonly ending = new Set<RangeTask>()
   private readonly stagingLimiter: StagingLimiter
@@ -99,11 +99,11 @@ export class RangeReconcileQueue {
   /** Queues a range for reconciliation, starting immediately if a slot is free. */
   enqueue(led: LedShard, key: RangeKey, urgent: boolean, event?: RangeEvent): void {
     const text = textOf(key)
-    const one = this.running.get(text)
-    if (one !== undefined) {
-      if (event !== undefined) event.deliver(one.reconciler, this.now)
-      else one.reconciler.updateBrokers(one.candidates)
-      this.step(one)
+    const task = this.running.get(text)
+    if (task !== undefined) {
+      if (event !== undefined) event.deliver(task.reconciler, this.now)
+      else task.reconciler.updateBrokers(task.candidates)
+      this.step(task)
       return
     }
     const waiting = this.waiting.get(text) ?? { led, key, urgent, events: new Map() }
@@ -114,11 +114,11 @@ export class RangeReconcileQueue {
   }
 
   /** Delivers an event if the range has a reconciler; otherwise drops it. */
-  notify(key: RangeKey, tell: (care: RangeReconciler, nowMs: number) => void): void {
-    const one = this.running.get(textOf(key))
-    if (one === undefined) return
-    tell(one.reconciler, this.now)
-    this.step(one)
+  notify(key: RangeKey, deliver: (reconciler: RangeReconciler, nowMs: number) => void): void {
+    const task = this.running.get(textOf(key))
+    if (task === undefined) return
+    deliver(task.reconciler, this.now)
+    this.step(task)
   }
 
   /** The range's running task, if any. */
@@ -132,64 +132,64 @@ export class RangeReconcileQueue {
 
   /** Updates the reconcilers of a changed or deleted topic. */
   onTopicChanged(topicId: TopicId): void {
-    for (const one of Array.from(this.running.values())) {
-      if (one.key.topicId !== topicId) continue
-      const view = this.viewOf(one.key)
+    for (const task of Array.from(this.running.values())) {
+      if (task.key.topicId !== topicId) continue
+      const view = this.viewOf(task.key)
       if (view === undefined) {
-        this.forget(one)
+        this.forget(task)
         continue
       }
-      one.open = view.segment
-      one.reconciler.onMetadataApplied(view, this.now)
-      this.step(one)
+      task.open = view.segment
+      task.reconciler.onMetadataApplied(view, this.now)
+      this.step(task)
     }
   }
 
   /** Drops all work for a shard whose leadership term has ended. */
   drop(led: LedShard): void {
-    for (const one of Array.from(this.running.values())) if (one.led === led) this.forget(one)
-    for (const [text, one] of this.waiting) if (one.led === led) this.waiting.delete(text)
+    for (const task of Array.from(this.running.values())) if (task.led === led) this.forget(task)
+    for (const [text, waiting] of this.waiting) if (waiting.led === led) this.waiting.delete(text)
   }
 
   /** Re-evaluates all reconcilers after a change in broker status. */
   brokersChanged(): void {
-    for (const one of Array.from(this.running.values())) {
-      one.reconciler.updateBrokers(one.candidates)
-      this.step(one)
+    for (const task of Array.from(this.running.values())) {
+      task.reconciler.updateBrokers(task.candidates)
+      this.step(task)
     }
   }
 
   tick(): void {
-    let looks = 0
-    for (const one of Array.from(this.running.values())) {
-      if (one.idleMs !== undefined) {
-        if (this.now - one.idleMs >= LINGER_MS) this.forget(one)
-      } else if (this.ending.has(one)) this.step(one)
-      else if (looks++ < CHECKS_MAX) {
+    let checks = 0
+    for (const task of Array.from(this.running.values())) {
+      if (task.idleMs !== undefined) {
+        if (this.now - task.idleMs >= LINGER_MS) this.forget(task)
+      } else if (this.ending.has(task)) this.step(task)
+      else if (checks++ < CHECKS_MAX) {
         // Move to the back of the map, for round robin.
-        const text = textOf(one.key)
+        const text = textOf(task.key)
         this.running.delete(text)
-        this.running.set(text, one)
-        this.step(one)
+        this.running.set(text, task)
+        this.step(task)
       }
     }
     this.fill()
   }
 
-  private forget(one: RangeTask): void {
-    this.running.delete(textOf(one.key))
-    this.ending.delete(one)
+  private forget(task: RangeTask): void {
+    this.running.delete(textOf(task.key))
+    this.ending.delete(task)
   }
 
   alerts(): readonly RangeAlert[] {
-    const troubles: RangeAlert[] = []
-    for (const { reconciler: care, key, open } of this.running.values()) {
-      const text = care.trouble
+    const alerts: RangeAlert[] = []
+    for (const { reconciler, key, open } of this.running.values()) {
+      const text = reconciler.fault
       if (text === undefined) continue
-      const stuck = care.forceable !== undefined
-      troubles.push({ key: { ...key, segment: open.segment }, text, stuck })
+      const stuck = reconciler.forceable !== undefined
+      alerts.push({ key: { ...key, segment: open.segment }, text, stuck })
     }
-    return troubles
+    return alerts
   }
 
   private get now(): number {
@@ -201,7 +201,7 @@ export class RangeReconcileQueue {
     range,
   }: RangeKey): (ReconcilerView & { segment: Segment }) | undefined {
     const topic = this.options.topic(topicId)
-    const found = topic?.active.find((one) => one.range === range)
+    const found = topic?.active.find((other) => other.range === range)
     const segment = found?.segments.at(-1)
     if (topic === undefined || segment?.state !== 'open') return undefined
     const { replicationFactor, minInsyncReplicas } = topic.policy
@@ -210,11 +210,11 @@ export class RangeReconcileQueue {
 
   private fill(): void {
     for (const urgent of [true, false]) {
-      for (const [text, one] of this.waiting) {
+      for (const [text, waiting] of this.waiting) {
         if (!this.canRoll(urgent)) break
-        if (one.urgent !== urgent) continue
+        if (waiting.urgent !== urgent) continue
         this.waiting.delete(text)
-        this.begin(text, one)
+        this.begin(text, waiting)
       }
     }
   }
@@ -224,7 +224,7 @@ export class RangeReconcileQueue {
     return this.ending.size < (urgent ? ROLLS_MAX : NON_URGENT_ROLLS_MAX)
   }
 
-  private begin(text: string, { led, key, events }: Waiting): void {
+  private begin(text: string, { led, key, events }: QueuedTask): void {
     const view = this.viewOf(key)
     const topic = this.options.topic(key.topicId)
     if (view === undefined || topic === undefined) return
@@ -233,49 +233,49 @@ export class RangeReconcileQueue {
     const nowMs = this.now
     const [leader] = view.segment.replicas
     assert(leader !== undefined, 'an open segment has a leader')
-    const care = new RangeReconciler({
+    const reconciler = new RangeReconciler({
       view,
       timing,
       confirmedMs: led.confirmedMs(leader),
       token: () => toHex(random.bytes(TOKEN_BYTES)),
-      mayAsk: (soon) => this.canRoll(soon),
+      mayAsk: (urgent) => this.canRoll(urgent),
       mayStage: () => this.mayStage(),
-      stagingTook: (ms) => this.stagingLimiter.recordDuration(ms),
+      onStagingEnd: (ms) => this.stagingLimiter.recordDuration(ms),
     })
-    const one: RangeTask = {
+    const task: RangeTask = {
       led,
       key,
       topicName: topic.name,
-      reconciler: care,
+      reconciler,
       candidates,
       open: view.segment,
       idleMs: undefined,
     }
-    this.running.set(text, one)
-    care.updateBrokers(candidates)
-    for (const event of events.values()) event.deliver(care, nowMs)
-    this.step(one)
+    this.running.set(text, task)
+    reconciler.updateBrokers(candidates)
+    for (const event of events.values()) event.deliver(reconciler, nowMs)
+    this.step(task)
   }
 
   private mayStage(): boolean {
     let stages = 0
-    for (const { reconciler: care } of this.ending) if (care.isStaging) stages++
+    for (const { reconciler } of this.ending) if (reconciler.isStaging) stages++
     return stages < this.stagingLimiter.count
   }
 
-  private step(one: RangeTask): void {
+  private step(task: RangeTask): void {
     // An effect may synchronously cause another event; do not step re-entrantly.
-    if (this.stepping === one) return
+    if (this.stepping === task) return
     const outer = this.stepping
-    this.stepping = one
+    this.stepping = task
     try {
-      for (const effect of one.reconciler.tick(this.now)) this.options.perform(one, effect)
+      for (const effect of task.reconciler.tick(this.now)) this.options.perform(task, effect)
     } finally {
       this.stepping = outer
     }
-    one.idleMs = one.reconciler.idle ? (one.idleMs ?? this.now) : undefined
-    if (one.reconciler.isRolling && this.of(one.key) === one) this.ending.add(one)
-    else this.ending.delete(one)
+    task.idleMs = task.reconciler.idle ? (task.idleMs ?? this.now) : undefined
+    if (task.reconciler.isRolling && this.of(task.key) === task) this.ending.add(task)
+    else this.ending.delete(task)
   }
 }
 

@@ -21,14 +21,14 @@ const RUNNING_MAX = 32
 /** A reconciler without progress for this long is requeued if others are waiting. */
 const STALL_MS = 180_000
 
-interface Waiting {
+interface QueuedTask {
   readonly led: LedShard
   readonly key: SegmentKey
 }
 
-export interface SealedTask extends Waiting {
+export interface SealedTask extends QueuedTask {
   readonly topicName: string
-  readonly care: SealedSegmentReconciler
+  readonly reconciler: SealedSegmentReconciler
   readonly candidates: Candidates
   readonly sinceMs: number
 }
@@ -39,13 +39,13 @@ export interface SealedReconcileQueueOptions {
   topic(topicId: TopicId): Topic | undefined
   /** Placement candidates for the range. */
   candidatesOf(range: string): Candidates
-  perform(one: SealedTask, effect: SealedEffect): void
+  perform(task: SealedTask, effect: SealedEffect): void
 }
 
 export class SealedReconcileQueue {
   private readonly options: SealedReconcileQueueOptions
   private readonly running = new Map<string, SealedTask>()
-  private readonly waiting = new Map<string, Waiting>()
+  private readonly waiting = new Map<string, QueuedTask>()
   /** Keys of running tasks by topic, to avoid a full scan on each change. */
   private readonly keysOf = new Map<TopicId, Set<string>>()
 
@@ -66,58 +66,61 @@ export class SealedReconcileQueue {
     if (!this.running.has(text)) this.waiting.set(text, { led, key })
   }
 
-  notify(key: SegmentKey, tell: (care: SealedSegmentReconciler, nowMs: number) => void): void {
-    const one = this.running.get(keyText(key))
-    if (one === undefined) return
-    tell(one.care, this.now)
-    this.step(one)
+  notify(
+    key: SegmentKey,
+    deliver: (reconciler: SealedSegmentReconciler, nowMs: number) => void,
+  ): void {
+    const task = this.running.get(keyText(key))
+    if (task === undefined) return
+    deliver(task.reconciler, this.now)
+    this.step(task)
   }
 
-  isRunning(one: SealedTask): boolean {
-    return this.running.get(keyText(one.key)) === one
+  isRunning(task: SealedTask): boolean {
+    return this.running.get(keyText(task.key)) === task
   }
 
   /** Updates the reconcilers of a changed or deleted topic. */
   onTopicChanged(topicId: TopicId): void {
     for (const text of Array.from(this.keysOf.get(topicId) ?? [])) {
-      const one = this.running.get(text)
-      if (one === undefined) continue
-      const view = this.viewOf(one.key)
+      const task = this.running.get(text)
+      if (task === undefined) continue
+      const view = this.viewOf(task.key)
       if (view === undefined) {
-        this.forget(one)
+        this.forget(task)
         continue
       }
-      one.care.onMetadataApplied(view)
-      this.step(one)
+      task.reconciler.onMetadataApplied(view)
+      this.step(task)
     }
   }
 
   drop(led: LedShard): void {
-    for (const one of Array.from(this.running.values())) if (one.led === led) this.forget(one)
-    for (const [text, one] of this.waiting) if (one.led === led) this.waiting.delete(text)
+    for (const task of Array.from(this.running.values())) if (task.led === led) this.forget(task)
+    for (const [text, waiting] of this.waiting) if (waiting.led === led) this.waiting.delete(text)
   }
 
   brokersChanged(): void {
-    for (const one of Array.from(this.running.values())) {
-      one.care.updateBrokers(one.candidates, this.now)
-      this.step(one)
+    for (const task of Array.from(this.running.values())) {
+      task.reconciler.updateBrokers(task.candidates, this.now)
+      this.step(task)
     }
   }
 
   tick(): void {
-    for (const one of Array.from(this.running.values())) {
-      this.step(one)
-      const stillMs = this.now - Math.max(one.sinceMs, one.care.progressMs)
+    for (const task of Array.from(this.running.values())) {
+      this.step(task)
+      const stillMs = this.now - Math.max(task.sinceMs, task.reconciler.progressMs)
       if (this.waiting.size === 0 || stillMs < STALL_MS) continue
-      this.forget(one)
-      this.enqueue(one.led, one.key)
+      this.forget(task)
+      this.enqueue(task.led, task.key)
     }
     this.fill()
   }
 
   alerts(): readonly RangeAlert[] {
-    return [...this.running.values()].flatMap(({ care, key }) => {
-      return care.trouble === undefined ? [] : [{ key, text: care.trouble }]
+    return [...this.running.values()].flatMap(({ reconciler, key }) => {
+      return reconciler.fault === undefined ? [] : [{ key, text: reconciler.fault }]
     })
   }
 
@@ -138,34 +141,34 @@ export class SealedReconcileQueue {
   private fill(): void {
     if (this.waiting.size === 0) return
     let left = RUNNING_MAX
-    for (const { care } of this.running.values()) if (care.trouble === undefined) left--
-    for (const [text, one] of this.waiting) {
+    for (const { reconciler } of this.running.values()) if (reconciler.fault === undefined) left--
+    for (const [text, waiting] of this.waiting) {
       if (left <= 0) return
       this.waiting.delete(text)
-      if (this.begin(text, one)) left--
+      if (this.begin(text, waiting)) left--
     }
   }
 
-  private begin(text: string, { led, key }: Waiting): boolean {
+  private begin(text: string, { led, key }: QueuedTask): boolean {
     const view = this.viewOf(key)
     const topic = this.options.topic(key.topicId)
     if (view === undefined || topic === undefined) return false
     const nowMs = this.now
-    const care = new SealedSegmentReconciler(view, this.options.timing)
+    const reconciler = new SealedSegmentReconciler(view, this.options.timing)
     const candidates = this.options.candidatesOf(`${key.topicId}/${key.range}`)
     const { name: topicName } = topic
-    const one = { led, key, topicName, care, candidates, sinceMs: nowMs }
-    this.running.set(text, one)
+    const task = { led, key, topicName, reconciler, candidates, sinceMs: nowMs }
+    this.running.set(text, task)
     const keys = this.keysOf.get(key.topicId) ?? new Set()
     this.keysOf.set(key.topicId, keys.add(text))
-    care.updateBrokers(candidates, nowMs)
-    this.step(one)
+    reconciler.updateBrokers(candidates, nowMs)
+    this.step(task)
     return true
   }
 
-  private step(one: SealedTask): void {
-    for (const effect of one.care.tick(this.now)) this.options.perform(one, effect)
-    if (one.care.idle) this.forget(one)
+  private step(task: SealedTask): void {
+    for (const effect of task.reconciler.tick(this.now)) this.options.perform(task, effect)
+    if (task.reconciler.idle) this.forget(task)
   }
 
   private forget({ key }: SealedTask): void {

@@ -39,7 +39,7 @@ export interface ControlOptions {
   readonly nodeId: NodeId
   readonly boot: number
   readonly metadata: MetadataLog
-  readonly shards: Pick<Shards, 'count' | 'leads' | 'holdsLease' | 'copyOf'> & {
+  readonly shards: Pick<Shards, 'count' | 'leads' | 'holdsLease' | 'stateMachineOf'> & {
     leaderOf(shard: number): ShardLeader | undefined
     /** Whether this broker may soon be elected in a shard. */
     isElecting(): boolean

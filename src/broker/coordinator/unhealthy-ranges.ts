@@ -14,7 +14,7 @@ export interface ClusterStatus {
   /** The broker's disk is full. */
   full(node: NodeId): boolean
   /** The leader's lease has expired. */
-  lapsed(leader: NodeId): boolean
+  leaseExpired(leader: NodeId): boolean
   /** The broker has been down for longer than the repair delay. */
   lost(node: NodeId): boolean
   /** How many brokers may be given a segment. */
@@ -27,21 +27,24 @@ export interface UnhealthyRange {
   readonly urgent: boolean
 }
 
-export function findUnhealthyRanges(topic: Topic, facts: ClusterStatus): readonly UnhealthyRange[] {
+export function findUnhealthyRanges(
+  topic: Topic,
+  status: ClusterStatus,
+): readonly UnhealthyRange[] {
   const unhealthy: UnhealthyRange[] = []
-  const wanted = Math.min(topic.policy.replicationFactor, facts.healthy)
+  const target = Math.min(topic.policy.replicationFactor, status.healthy)
   for (const { range, segments } of topic.active) {
     const replicas = segments.at(-1)?.replicas ?? []
     const [leader] = replicas
     if (leader === undefined) continue
     const urgent =
-      facts.lapsed(leader) ||
-      !facts.alive(leader) ||
-      replicas.some((node) => facts.stopping(node) || facts.full(node))
+      status.leaseExpired(leader) ||
+      !status.alive(leader) ||
+      replicas.some((node) => status.stopping(node) || status.full(node))
     const lost = replicas.some((node) => {
-      return !facts.alive(node) || facts.leaving(node)
+      return !status.alive(node) || status.leaving(node)
     })
-    if (urgent || lost || replicas.length < wanted) unhealthy.push({ range, urgent })
+    if (urgent || lost || replicas.length < target) unhealthy.push({ range, urgent })
   }
   return unhealthy
 }
@@ -49,28 +52,28 @@ export function findUnhealthyRanges(topic: Topic, facts: ClusterStatus): readonl
 /** Sealed segments that need digest verification or replica reassignment. */
 export function findUnhealthySegments(
   topic: Topic,
-  facts: ClusterStatus,
+  status: ClusterStatus,
 ): readonly { readonly range: number; readonly segment: number }[] {
   const unhealthy: { range: number; segment: number }[] = []
-  const wanted = Math.min(topic.policy.replicationFactor, facts.healthy)
+  const target = Math.min(topic.policy.replicationFactor, status.healthy)
   for (const { range, segments } of topic.ranges) {
-    for (const one of segments) {
-      const { state, replicas, digest } = one
-      const segment = storageNumber(one)
+    for (const other of segments) {
+      const { state, replicas, digest } = other
+      const segment = storageNumber(other)
       if (state !== 'sealed') continue
-      const short = replicas.length !== topic.policy.replicationFactor && wanted > replicas.length
-      const many = replicas.length > topic.policy.replicationFactor
-      const staying = replicas.filter((node) => !facts.leaving(node) && !facts.lost(node))
+      const short = replicas.length !== topic.policy.replicationFactor && target > replicas.length
+      const overReplicated = replicas.length > topic.policy.replicationFactor
+      const remaining = replicas.filter((node) => !status.leaving(node) && !status.lost(node))
       // A lost replica is replaced only if another broker is available.
       const moves =
-        replicas.some((node) => facts.leaving(node)) ||
-        staying.length < Math.min(replicas.length, wanted)
+        replicas.some((node) => status.leaving(node)) ||
+        remaining.length < Math.min(replicas.length, target)
       // Verification needs every remaining replica. A broker's return or loss triggers a rescan.
       const unsettled =
         digest === '' &&
-        staying.length >= Math.max(1, topic.policy.minInsyncReplicas) &&
-        staying.every((node) => facts.alive(node))
-      if (short || many || moves || unsettled) unhealthy.push({ range, segment })
+        remaining.length >= Math.max(1, topic.policy.minInsyncReplicas) &&
+        remaining.every((node) => status.alive(node))
+      if (short || overReplicated || moves || unsettled) unhealthy.push({ range, segment })
     }
   }
   return unhealthy

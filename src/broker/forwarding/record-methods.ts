@@ -11,7 +11,7 @@ import { ERROR_CODEC } from '../rpc/method.ts'
 
 const KEYED_BATCH: s.Schema<Pick<Entry, 'batch' | 'leastKeyHash' | 'greatestKeyHash'>> = {
   minBytes: 12,
-  write: (w, one) => void w.u32(one.leastKeyHash).u32(one.greatestKeyHash).blob(one.batch),
+  write: (w, entry) => void w.u32(entry.leastKeyHash).u32(entry.greatestKeyHash).blob(entry.batch),
   read: (r) => ({ leastKeyHash: r.u32(), greatestKeyHash: r.u32(), batch: r.blob() }),
 }
 

@@ -48,7 +48,7 @@ export class RemoteTails {
     const position = { topicId: ref.runtime.topic.topicId, partition: ref.partition, offset }
     const node = ref.runtime.deleted
       ? undefined
-      : openReplicas(ref).find((one) => !router.isSkipped(one))
+      : openReplicas(ref).find((other) => !router.isSkipped(other))
     if (node !== undefined) {
       try {
         const end = await router.calls.call(node, WAIT, position, POLL_TIMEOUT_MS)

@@ -103,7 +103,7 @@ export class GroupService {
     const offset = await this.append(group, message).catch(async (error: unknown) => {
       const isFull = error instanceof EastGuardError && error.code === 'GROUP_FULL'
       if (!isFull || message.kind !== 'join') throw error
-      await this.makeRoom(group)
+      await this.evictTimedOut(group)
       return this.append(group, message)
     })
     return this.read(group, (table, nextOffset) => {
@@ -134,7 +134,7 @@ export class GroupService {
       const timeMs =
         message.kind === 'join'
           ? await this.read(group, (table) =>
-              table.joinTime(clock.wall(), (member) => ages.hasLapsed(member, startMs)),
+              table.joinTime(clock.wall(), (member) => ages.hasExpired(member, startMs)),
             )
           : clock.wall()
       const partition = groupPartition(group)
@@ -163,7 +163,7 @@ export class GroupService {
   }
 
   /** Evicts the timed-out members of a full group. */
-  private async makeRoom(group: string): Promise<void> {
+  private async evictTimedOut(group: string): Promise<void> {
     const [ages, nowMs] = [this.agesOf(group), this.ports.clock.monotonic()]
     const request = await this.read(group, (table): PublishRequest | undefined => {
       const state = table.get(group)

@@ -88,11 +88,11 @@ export class OffsetCoordinator {
       const others = sender === 'native' ? await this.leftOut(group, offsets) : []
       await this.append({ ...request, offsets: [...offsets, ...others], type: 'reset', version })
     }
-    await (sender === 'kafka' ? run() : this.inTurn(group, run))
+    await (sender === 'kafka' ? run() : this.runSerially(group, run))
   }
 
   /** One at a time, or a reset could mark a partition that another has just set. */
-  private async inTurn(group: string, run: () => Promise<void>): Promise<void> {
+  private async runSerially(group: string, run: () => Promise<void>): Promise<void> {
     const done = (this.resets.get(group) ?? Promise.resolve()).then(run, run)
     this.resets.set(group, done)
     await done.finally(() => {
@@ -103,12 +103,12 @@ export class OffsetCoordinator {
   /** Marks the partitions that a topic's first reset omits, so that `from` still applies to them. */
   private leftOut(group: string, offsets: readonly OffsetCommit[]): Promise<OffsetCommit[]> {
     return this.read(group, (state) => {
-      const given = new Set(offsets.map(positionKey))
+      const requested = new Set(offsets.map(positionKey))
       return [...unreadTopics(state, offsets)].flatMap((topicId) => {
         const count = this.deps.metadata.state.topics.get(topicId)?.policy.partitions ?? 0
         if (count > GROUP_PARTITIONS_MAX) return []
         return Array.from({ length: count }, (_, partition) => ({ topicId, partition }))
-          .filter((id) => !given.has(positionKey(id)))
+          .filter((id) => !requested.has(positionKey(id)))
           .map(notStarted)
       })
     })
@@ -119,7 +119,7 @@ export class OffsetCoordinator {
    * claimant commits, they would look like topics that came to match its pattern later.
    */
   private markUnread({ group, partitions }: ClaimRequest): Promise<void> {
-    return this.inTurn(group, async () => {
+    return this.runSerially(group, async () => {
       const offsets = await this.read(group, (state) => {
         if (!hasOnlyResets(state?.header)) return []
         const unread = unreadTopics(state, partitions)

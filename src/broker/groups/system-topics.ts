@@ -113,7 +113,7 @@ export class SystemTopics {
     const builder = new BatchBuilder(BATCH_HEADER_BYTES + recordBytesMax(key, value))
     builder.append(key, value, [], timeMs)
     const batch = builder.finish()
-    const level = batchLevel(sectionTypesOf(leader.copy.topic), batch)
+    const level = batchLevel(sectionTypesOf(leader.replica.topic), batch)
     requireFeatureLevel(this.context.metadata, { feature: `this record of ${name}`, level })
     const hash = xxh32(key)
     return new Promise((resolve, reject) => {
@@ -128,7 +128,7 @@ export class SystemTopics {
         },
       }
       leader.produce({
-        topicIdBytes: fromHex(leader.copy.topic.topicId),
+        topicIdBytes: fromHex(leader.replica.topic.topicId),
         topicIdAt: 0,
         partition,
         batch,
@@ -158,18 +158,18 @@ export class SystemTopics {
     const deadline = clock.monotonic() + WAIT_MS
     for (;;) {
       const leader = this.localLeader(await this.ensure(name), partition)
-      const { copy } = leader
-      await copy.ensureLoaded()?.catch((error: unknown) => {
-        if (copy.fault === undefined) throw error
+      const { replica } = leader
+      await replica.ensureLoaded()?.catch((error: unknown) => {
+        if (replica.fault === undefined) throw error
       })
-      const { state, writeFault: fault, key } = copy
+      const { state, writeFault: fault, key } = replica
       if (fault !== undefined) throw new EastGuardError(fault.code, fault.message)
-      if (leader.segment === undefined || !this.context.leased(key)) hooks.waits(key)
+      if (leader.segment === undefined || !this.context.leased(key)) hooks.onProducerBlocked(key)
       else if (state !== undefined && leader.segment.mayAppend) {
         return view(state.sections.get(type, partition), state.committedOffset(partition))
       }
       if (clock.monotonic() >= deadline) {
-        throw new EastGuardError('NOT_LEADER', `${copy.name} is rolling or has no leader lease`)
+        throw new EastGuardError('NOT_LEADER', `${replica.name} is rolling or has no leader lease`)
       }
       await sleep(clock, POLL_MS)
     }

@@ -151,8 +151,8 @@ function rollOldSegments(runtime: TopicRuntime, { latestMs }: ClusterTime): void
   for (const leader of runtime.allLeaders()) {
     // The retention of a system topic only trims what its snapshots have made redundant.
     leader.rollWhenOld(isSystemTopic(topic.name) || retentionMs < 0 ? undefined : retentionMs)
-    const { segment, copy } = leader
-    const { isPlausible } = timeOf(copy.range, copy.range.segments.length - 1)
+    const { segment, replica } = leader
+    const { isPlausible } = timeOf(replica.range, replica.range.segments.length - 1)
     if (segment?.mayAppend === true && !isPlausible) leader.roll('old')
   }
 }

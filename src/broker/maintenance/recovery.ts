@@ -18,10 +18,10 @@ export interface RecoveryDeps {
 
 /** Removes the dropped segments and deleted topics that a crash left on disk. */
 export async function finishDeletions(
-  parts: RecoveryDeps,
+  deps: RecoveryDeps,
   includes: (topicId: TopicId) => boolean = () => true,
 ): Promise<void> {
-  const { store, metadata, ports } = parts
+  const { store, metadata, ports } = deps
   const dropped: SegmentKey[] = []
   for (const key of store.keys()) {
     const topic = metadata.state.topics.get(key.topicId)
@@ -42,17 +42,17 @@ export async function finishDeletions(
  * the high watermark recorded in its entries; the rest waits for the seal.
  */
 export async function settleRecovered(
-  parts: RecoveryDeps,
+  deps: RecoveryDeps,
   onProgress: (done: number, of: number) => void = () => {},
-  topics: ReadonlyMap<TopicId, Topic> = parts.metadata.state.topics,
+  topics: ReadonlyMap<TopicId, Topic> = deps.metadata.state.topics,
 ): Promise<void> {
-  const keys = parts.store.keys()
+  const keys = deps.store.keys()
   for (const [done, key] of keys.entries()) {
     onProgress(done, keys.length)
     const topic = topics.get(key.topicId)
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
-    if (segment !== undefined) await settle(parts.store, key, segment)
+    if (segment !== undefined) await settle(deps.store, key, segment)
   }
 }
 

@@ -84,7 +84,7 @@ function bytesAfterSealing(
   }
   return ({ segments, children }, index) =>
     bytesFrom.get(segments[index + 1]) ??
-    Math.max(0, ...relatives(topic, children).map((one) => bytesFrom.get(one.segments[0]) ?? 0))
+    Math.max(0, ...relatives(topic, children).map((range) => bytesFrom.get(range.segments[0]) ?? 0))
 }
 
 /**
@@ -92,7 +92,7 @@ function bytesAfterSealing(
  */
 export async function applyRetention(
   deps: RetentionDeps,
-  runtime: Pick<TopicRuntime, 'topic' | 'copyOfRange'>,
+  runtime: Pick<TopicRuntime, 'topic' | 'replicaOfRange'>,
   now: ClusterTime,
 ): Promise<number> {
   const { store, metadata, nodeId } = deps
@@ -102,7 +102,7 @@ export async function applyRetention(
     const log = store.find({ topicId, range, segment })
     // Entries above a sealed end are about to be truncated, and uncommitted ones may be.
     if (log === undefined || log.end > (endEntry ?? log.end)) return 0
-    const pending = endEntry === undefined ? runtime.copyOfRange(range)?.pending : undefined
+    const pending = endEntry === undefined ? runtime.replicaOfRange(range)?.pending : undefined
     const committed = log.end - (pending?.size ?? 0)
     return Math.max(0, log.bytes - (pending?.bytes ?? 0) - committed * ENVELOPE_BYTES)
   }

@@ -33,7 +33,9 @@ export function segmentTimes(topic: Topic, latestMs: number): SegmentTimes {
       ? [next]
       : relatives(topic, children).flatMap((child) => child.segments[0] ?? [])
     const sealedMs =
-      successors.length === 0 ? undefined : Math.min(...successors.map((one) => one.openedAtMs))
+      successors.length === 0
+        ? undefined
+        : Math.min(...successors.map((segment) => segment.openedAtMs))
     const { openedAtMs } = segments[index] as Segment
     return { openedMs: openedAtMs, isPlausible: true, sealedMs }
   }
@@ -42,8 +44,8 @@ export function segmentTimes(topic: Topic, latestMs: number): SegmentTimes {
 function needsNoCorrection(topic: Topic, range: Range, latestMs: number): boolean {
   const { segments, parents } = range
   if (!isOrdered.has(range)) {
-    const follows = (one: Segment, i: number): boolean =>
-      one.openedAtMs >= (segments[i - 1]?.openedAtMs ?? 0)
+    const follows = (segment: Segment, i: number): boolean =>
+      segment.openedAtMs >= (segments[i - 1]?.openedAtMs ?? 0)
     isOrdered.set(range, segments.every(follows))
   }
   const ends = relatives(topic, parents).map((parent) => lastSegment(parent).openedAtMs)

@@ -44,8 +44,8 @@ export class StorageGarbageCollector {
   /** Collects the garbage left by earlier boots. */
   async collectAtStartup(): Promise<void> {
     const { states, tails, ranges } = await this.context.store.staged()
-    for (const { key, token } of states) note(this.states, key, token)
-    for (const { key, token } of tails) note(this.tails, key, token)
+    for (const { key, token } of states) addStaged(this.states, key, token)
+    for (const { key, token } of tails) addStaged(this.tails, key, token)
     for (const topic of this.context.metadata.state.topics.values())
       this.onTopicChanged(topic, undefined)
     for (const { topicId, range } of ranges) {
@@ -56,10 +56,10 @@ export class StorageGarbageCollector {
 
   /** Tracks a snapshot that was written, perhaps partly, for segment `key`. */
   onStaged(key: SegmentKey, token: string): void {
-    note(this.states, key, token)
+    addStaged(this.states, key, token)
     // The child of a split or merge has no tail.
     if (parentOfToken(token) === undefined)
-      note(this.tails, { ...key, segment: key.segment - 1 }, token)
+      addStaged(this.tails, { ...key, segment: key.segment - 1 }, token)
     const topic = this.context.metadata.state.topics.get(key.topicId)
     if (topic === undefined) return this.onTopicDeleted(key.topicId)
     const needed = neededState(topic, key.range)
@@ -82,7 +82,7 @@ export class StorageGarbageCollector {
     for (const range of before?.nextRange === topic.nextRange ? [] : (before?.active ?? [])) {
       if (neededState(topic, range.range) !== NO_STATE) continue
       const { segment, token } = lastSegment(range)
-      note(this.states, { topicId: topic.topicId, range: range.range, segment }, token)
+      addStaged(this.states, { topicId: topic.topicId, range: range.range, segment }, token)
     }
     this.dropStates(topic)
     this.dropTails(topic)
@@ -98,16 +98,16 @@ export class StorageGarbageCollector {
     if (all === undefined) return
     const left: Staged[] = []
     const passed = new Map<number, NeededState>()
-    for (const one of all) {
-      const open = neededState(topic, one.key.range)
-      if (open !== undefined && open.segment >= one.key.segment) {
-        passed.set(one.key.range, open)
+    for (const staged of all) {
+      const open = neededState(topic, staged.key.range)
+      if (open !== undefined && open.segment >= staged.key.segment) {
+        passed.set(staged.key.range, open)
         // The replica has already used the cached state or will read it from disk.
-        this.context.staged.forget(one.key)
-      } else if (isResizeOver(topic, one.token)) {
-        this.context.staged.forgetToken(one.key, one.token)
-        this.logFailure(this.context.store.dropState(one.key, one.token), 'a range state')
-      } else left.push(one)
+        this.context.staged.forget(staged.key)
+      } else if (isResizeOver(topic, staged.token)) {
+        this.context.staged.forgetToken(staged.key, staged.token)
+        this.logFailure(this.context.store.dropState(staged.key, staged.token), 'a range state')
+      } else left.push(staged)
     }
     if (left.length > 0) this.states.set(topic.topicId, left)
     else this.states.delete(topic.topicId)
@@ -124,9 +124,9 @@ export class StorageGarbageCollector {
     if (left.length === all.length) return
     if (left.length > 0) this.tails.set(topic.topicId, left)
     else this.tails.delete(topic.topicId)
-    for (const one of all) {
-      if (left.includes(one)) continue
-      this.logFailure(this.context.store.dropTail(one.key, one.token), 'a segment tail')
+    for (const staged of all) {
+      if (left.includes(staged)) continue
+      this.logFailure(this.context.store.dropTail(staged.key, staged.token), 'a segment tail')
     }
   }
 
@@ -142,14 +142,14 @@ export class StorageGarbageCollector {
   /** Deletes the local copies of segments that retention or compaction has removed. */
   private removeExpired(topic: Topic, before: Topic): void {
     const { topicId } = topic
-    const fell = before.ranges.some((old) => {
+    const hasDropped = before.ranges.some((old) => {
       const now = rangeByNumber(topic, old.range)
       if (now === old) return false
       if (now === undefined) return true
       const added = lastSegment(now).segment - lastSegment(old).segment
       return now.segments.length < old.segments.length + added
     })
-    if (!fell && topic.compaction === before.compaction) return
+    if (!hasDropped && topic.compaction === before.compaction) return
     const dropped = this.context.store.keys(topicId).filter((key) => isObsolete(topic, key))
     if (dropped.length > 0)
       this.logFailure(this.context.store.dropSegments(dropped), 'dropped segments')
@@ -165,14 +165,14 @@ export class StorageGarbageCollector {
   private removeIfReassigned(topic: Topic, { range }: Range, segment: Segment): void {
     const { topicId } = topic
     const key = { topicId, range, segment: storageNumber(segment) }
-    if (!this.isElsewhere(segment) || this.context.store.find(key) === undefined) return
+    if (!this.isReassigned(segment) || this.context.store.find(key) === undefined) return
     const text = keyText(key)
     if (this.removing.has(text)) return
     this.removing.add(text)
     void this.confirmAndRemove(key, segment.endEntry ?? 0).finally(() => this.removing.delete(text))
   }
 
-  private isElsewhere({ state, digest, replicas }: Segment): boolean {
+  private isReassigned({ state, digest, replicas }: Segment): boolean {
     return state === 'sealed' && digest !== '' && !replicas.includes(this.context.nodeId)
   }
 
@@ -191,7 +191,7 @@ export class StorageGarbageCollector {
     const topic = metadata.state.topics.get(topicId)
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
-    if (segment === undefined || !this.isElsewhere(segment)) return
+    if (segment === undefined || !this.isReassigned(segment)) return
     log.info('removing the local copy of a reassigned segment', { ...key })
     this.logFailure(store.dropSegments([key]), 'a reassigned segment')
   }
@@ -221,7 +221,7 @@ function isResizeOver(topic: Topic, token: string): boolean {
   return open.segment === parent.segment && open.attempt > parent.attempt
 }
 
-function note(all: Map<TopicId, Staged[]>, key: SegmentKey, token: string): void {
+function addStaged(all: Map<TopicId, Staged[]>, key: SegmentKey, token: string): void {
   const ofTopic = all.get(key.topicId)
   if (ofTopic === undefined) all.set(key.topicId, [{ key, token }])
   else ofTopic.push({ key, token })

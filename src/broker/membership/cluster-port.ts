@@ -84,7 +84,7 @@ export class ClusterPort {
         : encryptedStreams(ports.streams, clusterKeys, keyRefusals)
     this.streams = {
       listen: async (_, onConnection) => this.link(onConnection),
-      connect: (to, how) => this.connections.connect(to, how),
+      connect: (to, connectOptions) => this.connections.connect(to, connectOptions),
     }
   }
 
@@ -119,16 +119,16 @@ export class ClusterPort {
   }
 
   private accept(connection: Connection): void {
-    const timer = this.options.ports.clock.after(DETECT_TIMEOUT_MS, () => arrival.destroy())
-    const arrival = new ProtocolDetector(connection, {
-      onDetected: (one, kind) => this.route(one, kind),
-      onFinished: (one) => {
+    const timer = this.options.ports.clock.after(DETECT_TIMEOUT_MS, () => pending.destroy())
+    const pending = new ProtocolDetector(connection, {
+      onDetected: (detector, kind) => this.route(detector, kind),
+      onFinished: (detector) => {
         timer.cancel()
-        this.detecting.delete(one)
+        this.detecting.delete(detector)
       },
     })
-    this.detecting.add(arrival)
-    if (this.closed) arrival.destroy()
+    this.detecting.add(pending)
+    if (this.closed) pending.destroy()
     if (this.detecting.size <= DETECTING_MAX) return
     // Brokers send immediately, so evicting the oldest stops idle sockets from blocking them.
     const [oldest] = this.detecting
@@ -137,9 +137,9 @@ export class ClusterPort {
   }
 
   private route(connection: Connection, kind: number | 'tls'): void {
-    const mine = kind === FRAME.SYNC || kind === 'tls'
-    if (mine && this.syncs.size < SYNCS_MAX) this.serve(connection, kind === 'tls')
-    else if (mine || this.onLink === undefined) connection.destroy()
+    const isSync = kind === FRAME.SYNC || kind === 'tls'
+    if (isSync && this.syncs.size < SYNCS_MAX) this.serve(connection, kind === 'tls')
+    else if (isSync || this.onLink === undefined) connection.destroy()
     else this.onLink(connection)
   }
 
@@ -175,7 +175,7 @@ export class ClusterPort {
   async close(): Promise<void> {
     this.closed = true
     this.onLink = undefined
-    for (const one of [...this.detecting, ...this.syncs]) one.destroy()
+    for (const connection of [...this.detecting, ...this.syncs]) connection.destroy()
     await Promise.all([this.listener?.close(), this.socket?.close()])
     this.socket = undefined
   }

@@ -44,8 +44,8 @@ export class MembersMetrics {
       'eastguard_members_unopened_packets_total',
       'Membership packets that no configured cluster key could decrypt',
     )
-    this.counters = COUNTED.map(([kept, name, help]) => [
-      kept,
+    this.counters = COUNTED.map(([field, name, help]) => [
+      field,
       metrics.counter(`eastguard_members_${name}_total`, help),
     ])
     for (const [state, help] of STATES) {
@@ -60,12 +60,12 @@ export class MembersMetrics {
   }
 
   update(): void {
-    const { exported: told, swim } = this
-    for (const [kept, counter] of this.counters) {
-      const more = swim.counters[kept] - told[kept]
+    const { exported, swim } = this
+    for (const [field, counter] of this.counters) {
+      const more = swim.counters[field] - exported[field]
       if (more === 0) continue
       counter.add(more)
-      told[kept] += more
+      exported[field] += more
     }
   }
 }

@@ -23,20 +23,22 @@ interface Line {
 
 function changeOf(
   now: MemberState,
-  was: MemberState | undefined,
+  previous: MemberState | undefined,
   restarted: boolean,
 ): Line | undefined {
-  const wasThere = was === 'alive' || was === 'suspect'
+  const wasLive = previous === 'alive' || previous === 'suspect'
   if (now === 'dead') {
     const message = 'a broker was declared dead after failed probes'
-    return was === 'dead' ? undefined : { level: 'warn', message }
+    return previous === 'dead' ? undefined : { level: 'warn', message }
   }
   if (now === 'left') {
-    return was === 'left' ? undefined : { level: 'info', message: 'a broker has left the cluster' }
+    return previous === 'left'
+      ? undefined
+      : { level: 'info', message: 'a broker has left the cluster' }
   }
-  if (was === undefined) return { level: 'info', message: 'discovered a broker' }
+  if (previous === undefined) return { level: 'info', message: 'discovered a broker' }
   if (restarted) return { level: 'info', message: 'a broker restarted' }
-  return wasThere ? undefined : { level: 'info', message: 'a broker is reachable again' }
+  return wasLive ? undefined : { level: 'info', message: 'a broker is reachable again' }
 }
 
 function fieldsOf({ node, boot, profile }: Member): Readonly<Record<string, unknown>> {
@@ -55,8 +57,8 @@ export function logFlapping(
 
 /** `seeded`: seeds were given, and all of them were this broker itself. */
 export function logFounded(log: Log, { id, shards }: ClusterIdentity, seeded: boolean): void {
-  const why = seeded ? ', since join_seed_nodes lists only this broker' : ''
-  log[seeded ? 'warn' : 'info'](`a new cluster was founded${why}`, {
+  const reason = seeded ? ', since join_seed_nodes lists only this broker' : ''
+  log[seeded ? 'warn' : 'info'](`a new cluster was founded${reason}`, {
     cluster: id,
     shards,
     hint: 'to join another one instead, stop this broker, empty its data directory and name brokers of that cluster in join_seed_nodes',

@@ -73,7 +73,7 @@ export class Members {
   private performing = false
   /** True while the cluster id is being persisted. All effects are held back. */
   private writing = false
-  private held: Effects | undefined
+  private deferredEffects: Effects | undefined
   /** Version of the view last sent to listeners. */
   private notifiedVersion = 0
   private notifiedStableSince: number | undefined
@@ -94,7 +94,7 @@ export class Members {
         profile,
         settings,
         sizes: SIZES,
-        chance: () => ports.random.float(),
+        rng: () => ports.random.float(),
       },
       ports.clock.monotonic(),
     )
@@ -109,8 +109,8 @@ export class Members {
       timeoutMs: settings.syncTimeoutMs,
       malformed: this.metrics.malformed,
       answered: (to, answer) => this.onSyncAnswer(to, answer),
-      failed: (to, why) => {
-        if (this.awaits(to)) this.seedLogger.onUnavailable(to, why)
+      failed: (to, reason) => {
+        if (this.awaits(to)) this.seedLogger.onUnavailable(to, reason)
         this.bootstrap?.record(to, undefined)
         this.step((now) => this.swim.syncFailed(to, now))
       },
@@ -332,8 +332,8 @@ export class Members {
     this.performing = true
     try {
       while (!this.writing && !this.stopped) {
-        const effects = this.held ?? this.swim.take()
-        this.held = undefined
+        const effects = this.deferredEffects ?? this.swim.take()
+        this.deferredEffects = undefined
         if (isEmpty(effects)) break
         this.execute(effects)
       }
@@ -348,9 +348,9 @@ export class Members {
   private execute(effects: Effects): void {
     for (const event of effects.events) {
       if (event.kind !== 'cluster') continue
-      const events = effects.events.filter((one) => one !== event)
+      const events = effects.events.filter((other) => other !== event)
       this.write(event.cluster, false, () => {
-        this.held = { ...effects, events }
+        this.deferredEffects = { ...effects, events }
       })
       return
     }
@@ -363,13 +363,13 @@ export class Members {
   }
 
   /** Persists the cluster identity, holding back all effects meanwhile. */
-  private write(cluster: ClusterIdentity, founder: boolean, then: () => void): void {
+  private write(cluster: ClusterIdentity, founder: boolean, onWritten: () => void): void {
     this.writing = true
     this.options.hooks.onCluster(cluster, founder).then(
       () => {
         this.writing = false
         if (this.stopped) return
-        then()
+        onWritten()
         this.perform()
       },
       (error: unknown) => {

@@ -11,9 +11,9 @@ import { peekKind } from '../../wire/peer/frame.ts'
 
 export interface DetectorOwner {
   /** Must synchronously attach handlers to the connection or destroy it. */
-  onDetected(arrival: ProtocolDetector, kind: number | 'tls'): void
+  onDetected(detector: ProtocolDetector, kind: number | 'tls'): void
   /** Detection ended: the kind is known or the connection closed. */
-  onFinished(arrival: ProtocolDetector): void
+  onFinished(detector: ProtocolDetector): void
 }
 
 export class ProtocolDetector implements Connection {

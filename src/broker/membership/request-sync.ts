@@ -21,9 +21,9 @@ export async function requestSync(options: RequestSyncOptions): Promise<Uint8Arr
   const connection = await ports.streams.connect(to, { timeoutMs, signal })
   return new Promise((resolve, reject) => {
     const reader = new SyncReader(FRAME.SYNC_ANSWER)
-    const fail = (why: string): void => {
+    const fail = (reason: string): void => {
       end(connection)
-      reject(new Error(why))
+      reject(new Error(reason))
     }
     const end = (ended: Connection): void => {
       timer.cancel()

@@ -20,7 +20,7 @@ export interface SyncsOptions {
   readonly timeoutMs: number
   readonly malformed: Counter
   answered(to: Address, answer: SyncAnswer): void
-  failed(to: Address, why: string): void
+  failed(to: Address, reason: string): void
 }
 
 export class Syncs {
@@ -33,20 +33,20 @@ export class Syncs {
 
   /** Starts a sync. Exactly one callback follows, unless it is superseded or stopped. */
   start(to: Address, request: SyncRequest): void {
-    const { inFlight: underWay } = this
+    const { inFlight } = this
     const key = `${to.host}:${to.port}`
     const controller = new AbortController()
     const { signal } = controller
-    const before = underWay.get(key)
-    underWay.set(key, controller)
+    const before = inFlight.get(key)
+    inFlight.set(key, controller)
     before?.abort()
     this.exchange(to, request, signal).then(
       (answer) => {
         if (this.ended(key, controller)) this.options.answered(to, answer)
       },
       (error: unknown) => {
-        const why = messageOf(error)
-        if (this.ended(key, controller)) this.options.failed(to, why)
+        const reason = messageOf(error)
+        if (this.ended(key, controller)) this.options.failed(to, reason)
       },
     )
   }

@@ -33,8 +33,8 @@ interface MembersHooks {
    * a rejection fails `join`.
    */
   onCluster(cluster: ClusterIdentity, founder: boolean): Promise<void>
-  /** A member changed. `was` is undefined for a new member; `restarted` means a new boot. */
-  onMember?(member: Member, was: MemberState | undefined, restarted: boolean): void
+  /** A member changed. `previous` is undefined for a new member; `restarted` means a new boot. */
+  onMember?(member: Member, previous: MemberState | undefined, restarted: boolean): void
   /** Peers know a conflicting or later boot of this node. The broker must stop. */
   onRefused(boot: number): void
   /**

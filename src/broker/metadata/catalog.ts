@@ -18,8 +18,10 @@ function* segmentsOf(state: MetadataView, node: NodeId): Generator<CatalogSegmen
         const { endEntry, replicas } = segment
         if (!replicas.includes(node)) continue
         const key = { topicId, range, segment: storageNumber(segment) }
-        const elsewhere = replicas.length > 1
-        yield endEntry === undefined ? { key, elsewhere } : { key, endEntry, elsewhere }
+        const hasOtherReplicas = replicas.length > 1
+        yield endEntry === undefined
+          ? { key, hasOtherReplicas }
+          : { key, endEntry, hasOtherReplicas }
       }
     }
   }

@@ -20,8 +20,7 @@ export function segmentFacts(state: MetadataView, node: NodeId): readonly Segmen
           firstPartition: range.firstPartition,
           firstOffsets: segment.firstOffsets,
           endEntry: segment.endEntry,
-          endOffsets:
-            range.segments[at + 1]?.firstOffsets ?? childrensOffsets(topic, range, segment),
+          endOffsets: range.segments[at + 1]?.firstOffsets ?? childOffsets(topic, range, segment),
           token: segment.token,
         })
       }
@@ -31,11 +30,7 @@ export function segmentFacts(state: MetadataView, node: NodeId): readonly Segmen
 }
 
 /** First offsets of a split or merged range's children; undefined if there are none left. */
-function childrensOffsets(
-  topic: Topic,
-  range: Range,
-  segment: Segment,
-): readonly number[] | undefined {
+function childOffsets(topic: Topic, range: Range, segment: Segment): readonly number[] | undefined {
   if (range.children.length === 0) return undefined
   const offsets = segment.firstOffsets.slice()
   for (const number of range.children) {

@@ -53,26 +53,26 @@ export class ShardedLog implements MetadataLog {
     const { topics, topicsByName } = this
     const shards = new Shards(
       { ...options, isGrowing: (bytes) => GROWING.has(decodeCommand(bytes).kind) },
-      (copy, changed) => this.onShardChanged(copy, changed),
+      (stateMachine, changed) => this.onShardChanged(stateMachine, changed),
     )
     this.shards = shards
     this.state = {
       topics,
       topicsByName,
       get nextProducerId() {
-        return shards.copyOf(CLUSTER_SHARD).state.nextProducerId
+        return shards.stateMachineOf(CLUSTER_SHARD).state.nextProducerId
       },
       get cluster() {
-        return shards.copyOf(CLUSTER_SHARD).state.cluster
+        return shards.stateMachineOf(CLUSTER_SHARD).state.cluster
       },
       get access() {
-        return shards.copyOf(CLUSTER_SHARD).state.access
+        return shards.stateMachineOf(CLUSTER_SHARD).state.access
       },
       get nodes() {
-        return shards.copyOf(CLUSTER_SHARD).state.nodes
+        return shards.stateMachineOf(CLUSTER_SHARD).state.nodes
       },
       get appliedIndex() {
-        return shards.copyOf(CLUSTER_SHARD).appliedIndex
+        return shards.stateMachineOf(CLUSTER_SHARD).appliedIndex
       },
     }
   }
@@ -113,7 +113,7 @@ export class ShardedLog implements MetadataLog {
   }
 
   appliedOf(shard: number): number {
-    return this.shards.copyOf(shard).appliedIndex
+    return this.shards.stateMachineOf(shard).appliedIndex
   }
 
   /**
@@ -125,7 +125,7 @@ export class ShardedLog implements MetadataLog {
     for (let round = 0, partialRounds = 0; ; round++) {
       const failures = await Promise.all(waiting.map((shard) => this.tryCatchUp(shard)))
       waiting = waiting.filter((_, i) => failures[i] !== undefined)
-      const failure = failures.find((one) => one !== undefined)
+      const failure = failures.find((error) => error !== undefined)
       if (failure === undefined) return
       if (round === 0) this.log.warn(`waiting for metadata: ${failure.message}`)
       if (waiting.length < this.shards.count) partialRounds++
@@ -152,7 +152,7 @@ export class ShardedLog implements MetadataLog {
     this.log.warn('starting without the topics of metadata shards that have no quorum', { shards })
     for (const shard of shards) {
       this.deferred.add(shard)
-      for (const { topicId, name } of this.shards.copyOf(shard).state.topics.values()) {
+      for (const { topicId, name } of this.shards.stateMachineOf(shard).state.topics.values()) {
         this.topics.delete(topicId)
         this.topicsByName.delete(name)
       }
@@ -162,7 +162,7 @@ export class ShardedLog implements MetadataLog {
   /** Adds the topics of a deferred shard to `state`. `catchUp` must have resolved. */
   activate(shard: number): void {
     this.deferred.delete(shard)
-    const machine = this.shards.copyOf(shard)
+    const machine = this.shards.stateMachineOf(shard)
     this.onShardChanged(machine, [...machine.state.topics.keys()])
   }
 

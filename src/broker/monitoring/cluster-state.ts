@@ -35,7 +35,7 @@ export function clusterStateOf(deps: Dependencies): () => ClusterState {
   const isFull = (node: NodeId): boolean =>
     node === options.nodeId ? store.isFull : control.diskFull(node)
   return () => {
-    const faults = control.troubles()
+    const faults = control.alerts()
     const unknownSpace = { totalBytes: 0, freeBytes: 0 }
     const cluster = describeCluster(options, metadata.state, totals, unknownSpace, faults, isFull)
     const drains = cluster.brokers

@@ -7,7 +7,7 @@ import type { RedirectBroker } from '../../model/topic/redirect.ts'
 import { userTopicCount } from '../../model/topic/system-topics.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
 import type { BrokerOptions, PeerInfo } from '../common/options.ts'
-import { usablePlaces } from '../coordinator/placement/new-ranges.ts'
+import { eligibleLocations } from '../coordinator/placement/new-ranges.ts'
 import type { RangeAlert } from '../coordinator/types.ts'
 import type { ReplicaIndex } from '../range/replica-index.ts'
 import type { Liveness } from './health.ts'
@@ -30,7 +30,7 @@ export function describeCluster(
   state: MetadataView,
   totals: TopicTotals,
   space: DiskSpace,
-  troubles: readonly RangeAlert[] = [],
+  alerts: readonly RangeAlert[] = [],
   diskFull: (node: NodeId) => boolean = () => false,
 ): DescribeClusterResponse {
   const shards = leaderships(options)
@@ -39,7 +39,7 @@ export function describeCluster(
     topics: userTopicCount(state.topicsByName),
     shards: shards.length,
     shardsLed: shards.filter(({ leader }) => leader !== undefined).length,
-    ...totals.read(livenessOf(options, state), troubles),
+    ...totals.read(livenessOf(options, state), alerts),
     brokers: describeBrokers(options, state, shards, space, diskFull),
   }
 }
@@ -52,9 +52,9 @@ export function localDamageAlerts({ unfit }: Pick<ReplicaIndex, 'unfit'>): reado
 }
 
 function livenessOf(options: BrokerOptions, { nodes }: MetadataView): Liveness {
-  const there = options.others().filter(({ state }) => state === 'alive' || state === 'suspect')
-  const alive = new Set([options.nodeId, ...there.map(({ nodeId }) => nodeId)])
-  return { alive, usable: usablePlaces(options, nodes).length }
+  const peers = options.others().filter(({ state }) => state === 'alive' || state === 'suspect')
+  const alive = new Set([options.nodeId, ...peers.map(({ nodeId }) => nodeId)])
+  return { alive, usable: eligibleLocations(options, nodes).length }
 }
 
 function describeBrokers(
@@ -110,7 +110,7 @@ function knownBrokers(
   const { nodeId, displayName, advertised: client, hostLabel, rackLabel } = options
   const known = new Map<NodeId, Known>()
   known.set(nodeId, { displayName, client, state: 'alive', hostLabel, rackLabel })
-  for (const peer of options.others()) if (!isGone(peer, nodes)) known.set(peer.nodeId, peer)
+  for (const peer of options.others()) if (!isDown(peer, nodes)) known.set(peer.nodeId, peer)
   // Gossip is not stored, so after a full restart only the metadata knows an absent broker.
   for (const [node, { role }] of nodes) {
     if (!known.has(node) && role !== 'removed') known.set(node, UNSEEN)
@@ -146,6 +146,6 @@ function leaderships(options: BrokerOptions): ReturnType<BrokerOptions['shards']
 }
 
 /** A stopped broker is still listed until an operator removes it, because it still holds shards. */
-function isGone({ nodeId, state }: PeerInfo, nodes: MetadataView['nodes']): boolean {
+function isDown({ nodeId, state }: PeerInfo, nodes: MetadataView['nodes']): boolean {
   return state === 'left' && (nodes.get(nodeId)?.role ?? 'removed') === 'removed'
 }

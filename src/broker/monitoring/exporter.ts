@@ -112,8 +112,8 @@ export function largest(
   limit: number,
   values: readonly [string, number][],
 ): readonly Series[] {
-  const kept = values.toSorted((a, b) => b[1] - a[1])
-  const rest = kept.splice(limit)
-  if (rest.length > 0) kept.push([OTHER, rest.reduce((sum, [, value]) => sum + value, 0)])
-  return kept.map(([name, value]) => ({ labels: { [label]: name }, value }))
+  const sorted = values.toSorted((a, b) => b[1] - a[1])
+  const rest = sorted.splice(limit)
+  if (rest.length > 0) sorted.push([OTHER, rest.reduce((sum, [, value]) => sum + value, 0)])
+  return sorted.map(([name, value]) => ({ labels: { [label]: name }, value }))
 }

@@ -22,13 +22,13 @@ const NO_LIVE_REPLICA = 'no broker that holds it is alive'
 /** At most one issue per range. `alerts` must belong to the topic. */
 export function issuesOf(
   topic: Topic,
-  living: Liveness,
+  liveness: Liveness,
   alerts: readonly RangeAlert[],
 ): readonly RangeIssue[] {
   const issues: RangeIssue[] = []
   for (const range of topic.ranges) {
     const ofRange = alerts.filter(({ key }) => key.range === range.range)
-    const issue = issueOf(topic, range, living, ofRange)
+    const issue = issueOf(topic, range, liveness, ofRange)
     if (issue !== undefined) issues.push(issue)
   }
   return issues
@@ -37,20 +37,21 @@ export function issuesOf(
 function issueOf(
   topic: Topic,
   range: Range,
-  living: Liveness,
-  troubles: readonly RangeAlert[],
+  liveness: Liveness,
+  alerts: readonly RangeAlert[],
 ): RangeIssue | undefined {
   const at = { topic: topic.name, range: range.range }
   const open = openOf(range)
-  const ofOpen = troubles.find(({ key }) => key.segment === open?.segment)
+  const ofOpen = alerts.find(({ key }) => key.segment === open?.segment)
   // An alert on a sealed segment means suspect records, which outranks missing replicas.
-  const ofSealed = troubles.find(({ key }) => key.segment !== open?.segment)
+  const ofSealed = alerts.find(({ key }) => key.segment !== open?.segment)
   if (open !== undefined) {
-    const why = whyUnavailable(topic, open, living, ofOpen)
+    const why = unavailableReason(topic, open, liveness, ofOpen)
     if (why !== undefined) return { ...at, segment: open.segment, kind: 'unavailable', why }
   }
   const lost = replicaSetsOf(range).find(
-    ({ replicas, endEntry }) => endEntry !== 0 && !replicas.some((node) => living.alive.has(node)),
+    ({ replicas, endEntry }) =>
+      endEntry !== 0 && !replicas.some((node) => liveness.alive.has(node)),
   )
   if (lost !== undefined) {
     return {
@@ -65,7 +66,7 @@ function issueOf(
   }
   const { replicationFactor } = topic.policy
   for (const { segment, replicas } of replicaSetsOf(range)) {
-    const count = replicas.filter((node) => living.alive.has(node)).length
+    const count = replicas.filter((node) => liveness.alive.has(node)).length
     if (count >= replicationFactor) continue
     const why = `${count} of ${replicationFactor} replicas are alive`
     return { ...at, segment, kind: 'under-replicated', why }
@@ -74,20 +75,20 @@ function issueOf(
   return { ...at, segment: ofOpen.key.segment, kind: 'under-replicated', why: ofOpen.text }
 }
 
-function whyUnavailable(
+function unavailableReason(
   { policy }: Topic,
   { replicas }: Segment,
-  living: Liveness,
-  trouble: RangeAlert | undefined,
+  liveness: Liveness,
+  alert: RangeAlert | undefined,
 ): string | undefined {
-  const there = replicas.filter((node) => living.alive.has(node)).length
-  if (there === 0) return NO_LIVE_REPLICA
-  if (trouble?.stuck === true) return trouble.text
-  if (there === replicas.length) return undefined
-  if (living.usable < policy.minInsyncReplicas) {
-    return `a replica is down, and only ${living.usable} of the ${policy.minInsyncReplicas} brokers required for writes are available`
+  const aliveCount = replicas.filter((node) => liveness.alive.has(node)).length
+  if (aliveCount === 0) return NO_LIVE_REPLICA
+  if (alert?.stuck === true) return alert.text
+  if (aliveCount === replicas.length) return undefined
+  if (liveness.usable < policy.minInsyncReplicas) {
+    return `a replica is down, and only ${liveness.usable} of the ${policy.minInsyncReplicas} brokers required for writes are available`
   }
-  return trouble?.text
+  return alert?.text
 }
 
 /**

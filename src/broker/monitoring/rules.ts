@@ -142,8 +142,8 @@ export function* clusterConditions(cluster: ClusterState): Generator<Condition> 
   }
   for (const { broker, remaining } of cluster.drains) {
     if (remaining === 0) continue
-    const held = `shards and segments left on broker ${broker}: ${remaining}`
-    const message = [held, ...obstacles].join('; ')
+    const subject = `shards and segments left on broker ${broker}: ${remaining}`
+    const message = [subject, ...obstacles].join('; ')
     yield { name: 'DrainStalled', subject: String(broker), message, progress: remaining }
   }
 }

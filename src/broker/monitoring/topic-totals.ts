@@ -30,7 +30,7 @@ export class TopicTotals {
   private readonly stale = new Set<TopicId>()
   private readonly unavailable = new IssueList('unavailable')
   private readonly underReplicated = new IssueList('under-replicated')
-  private readonly held = new Map<NodeId, number>()
+  private readonly segmentsByNode = new Map<NodeId, number>()
   private readonly topicsByMinInsync: number[] = []
   private ranges = 0
   private segments = 0
@@ -43,14 +43,14 @@ export class TopicTotals {
     })
   }
 
-  read(living: Liveness, alerts: readonly RangeAlert[]): Totals {
+  read(liveness: Liveness, alerts: readonly RangeAlert[]): Totals {
     const { stale, unavailable, underReplicated } = this
-    const livenessKey = `${living.usable} ${[...living.alive].sort().join()}`
+    const livenessKey = `${liveness.usable} ${[...liveness.alive].sort().join()}`
     if (livenessKey !== this.livenessKey) for (const id of this.state.topics.keys()) stale.add(id)
     this.livenessKey = livenessKey
     const alerted = byTopic(alerts)
     for (const topicId of alerted.keys()) stale.add(topicId)
-    for (const topicId of stale) this.update(topicId, living, alerted.get(topicId) ?? [])
+    for (const topicId of stale) this.update(topicId, liveness, alerted.get(topicId) ?? [])
     stale.clear()
     // The alerts may have cleared by the next read.
     for (const topicId of alerted.keys()) stale.add(topicId)
@@ -65,8 +65,8 @@ export class TopicTotals {
 
   /** The broker's segments as of the last read. Only the first call for a broker scans. */
   segmentsOn(node: NodeId): number {
-    const count = this.held.get(node) ?? segmentsHeld(this.counted.values(), node)
-    this.held.set(node, count)
+    const count = this.segmentsByNode.get(node) ?? segmentsHeld(this.counted.values(), node)
+    this.segmentsByNode.set(node, count)
     return count
   }
 
@@ -75,9 +75,9 @@ export class TopicTotals {
     return this.topicsByMinInsync.findLastIndex((topics) => topics > 0)
   }
 
-  private update(topicId: TopicId, living: Liveness, alerts: readonly RangeAlert[]): void {
+  private update(topicId: TopicId, liveness: Liveness, alerts: readonly RangeAlert[]): void {
     const topic = this.state.topics.get(topicId)
-    const issues = topic === undefined ? [] : issuesOf(topic, living, alerts)
+    const issues = topic === undefined ? [] : issuesOf(topic, liveness, alerts)
     this.unavailable.replace(topicId, issues)
     this.underReplicated.replace(topicId, issues)
     const before = this.counted.get(topicId)
@@ -91,8 +91,8 @@ export class TopicTotals {
   }
 
   private count(topic: Topic, sign: 1 | -1): void {
-    for (const [node, count] of this.held) {
-      this.held.set(node, count + sign * segmentsHeld([topic], node))
+    for (const [node, count] of this.segmentsByNode) {
+      this.segmentsByNode.set(node, count + sign * segmentsHeld([topic], node))
     }
     if (isSystemTopic(topic.name)) return
     const { minInsyncReplicas: minInsync } = topic.policy
@@ -132,9 +132,9 @@ class IssueList {
 function byTopic(alerts: readonly RangeAlert[]): ReadonlyMap<TopicId, readonly RangeAlert[]> {
   const all = new Map<TopicId, RangeAlert[]>()
   for (const alert of alerts) {
-    const some = all.get(alert.key.topicId)
-    if (some === undefined) all.set(alert.key.topicId, [alert])
-    else some.push(alert)
+    const list = all.get(alert.key.topicId)
+    if (list === undefined) all.set(alert.key.topicId, [alert])
+    else list.push(alert)
   }
   return all
 }

@@ -8,8 +8,8 @@
 
 import { SegmentFollower } from '../../core/segment/follower.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/segment/entry.ts'
-import { placeOfKey } from '../../model/segment/key.ts'
+import { ENVELOPE_BYTES, type Entry, type SegmentRef } from '../../model/segment/entry.ts'
+import { segmentRefOf } from '../../model/segment/key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LogStore } from '../../storage/types.ts'
 import { ACKS_NONE } from '../common/sinks.ts'
@@ -33,11 +33,11 @@ export interface LeaderConnection {
 }
 
 export class RangeFollower implements RangeRole {
-  readonly copy: RangeReplica
+  readonly replica: RangeReplica
   private readonly context: FollowerDeps
   segment: SegmentFollower
   /** Identifies the open segment in entry envelopes. */
-  place: SegmentPlace
+  ref: SegmentRef
   /** Undefined unless the leader's stream is open. */
   private connection: LeaderConnection | undefined
   /**
@@ -48,24 +48,24 @@ export class RangeFollower implements RangeRole {
   /** The leader's boot count when it first opened the stream. */
   leaderBoot: number | undefined
   /** Received entries that wait for capacity in the log store. */
-  private parked: Entry[] = []
+  private bufferedEntries: Entry[] = []
 
-  constructor(context: FollowerDeps, copy: RangeReplica) {
-    this.copy = copy
+  constructor(context: FollowerDeps, replica: RangeReplica) {
+    this.replica = replica
     this.context = context
     this.segment = this.makeSegment()
-    this.place = placeOfKey(copy.key)
+    this.ref = segmentRefOf(replica.key)
     // Everything before a new segment is committed, so the high watermark is current.
-    if (!copy.fenced) this.lastUpdateMs = context.clock.monotonic()
+    if (!replica.fenced) this.lastUpdateMs = context.clock.monotonic()
   }
 
   private makeSegment(): SegmentFollower {
-    const { copy, context } = this
-    const log = copy.log ?? context.store.find(copy.key)
+    const { replica, context } = this
+    const log = replica.log ?? context.store.find(replica.key)
     return new SegmentFollower({
-      leader: copy.open.replicas[0] as NodeId,
+      leader: replica.open.replicas[0] as NodeId,
       next: log?.durableEnd ?? 0,
-      fencedByRestart: copy.fenced,
+      fencedByRestart: replica.fenced,
       highWatermark: log?.knownHighWatermark ?? 0,
     })
   }
@@ -75,21 +75,23 @@ export class RangeFollower implements RangeRole {
     this.leave()
     this.leaderBoot = undefined
     this.segment = this.makeSegment()
-    this.place = placeOfKey(this.copy.key)
+    this.ref = segmentRefOf(this.replica.key)
   }
 
   onLoaded(): void {}
 
   /** Monotonic time of the last contact with the leader; undefined if none in this boot. */
   get lastContactMs(): number | undefined {
-    const { connection: ends, lastUpdateMs: toldAtMs } = this
-    return ends === undefined ? toldAtMs : Math.max(ends.lastHeartbeatMs, toldAtMs ?? 0)
+    const { connection, lastUpdateMs } = this
+    return connection === undefined
+      ? lastUpdateMs
+      : Math.max(connection.lastHeartbeatMs, lastUpdateMs ?? 0)
   }
 
   /** Opens or reopens the leader's stream at the next expected entry. */
-  openStream(ends: LeaderConnection): SegmentFollower {
-    this.connection = ends
-    this.parked = []
+  openStream(connection: LeaderConnection): SegmentFollower {
+    this.connection = connection
+    this.bufferedEntries = []
     return this.segment
   }
 
@@ -100,13 +102,13 @@ export class RangeFollower implements RangeRole {
   ): { entryNumber: number; why: string } | undefined {
     let taken = false
     for (const [i, entry] of entries.entries()) {
-      if (this.parked.length > 0) {
-        this.parked.push(...entries.slice(i))
+      if (this.bufferedEntries.length > 0) {
+        this.bufferedEntries.push(...entries.slice(i))
         break
       }
       const refusal = this.appendOne(from, entry)
       if (refusal === 'wait') {
-        this.parked.push(...entries.slice(i))
+        this.bufferedEntries.push(...entries.slice(i))
         this.context.parked.add(this)
         break
       }
@@ -122,44 +124,47 @@ export class RangeFollower implements RangeRole {
 
   /** Appends the parked entries once the log store has capacity. */
   resume(): void {
-    const { parked } = this
-    this.parked = []
-    const refused = this.append(this.segment.leader, parked)
+    const { bufferedEntries } = this
+    this.bufferedEntries = []
+    const refused = this.append(this.segment.leader, bufferedEntries)
     if (refused !== undefined) this.onRefused(refused.entryNumber, refused.why)
   }
 
   /** Called when a parked entry is rejected. */
-  onRefused: (entryNumber: number, why: string) => void = () => {}
+  onRefused: (entryNumber: number, reason: string) => void = () => {}
 
   private appendOne(from: NodeId, entry: Entry): string | undefined {
-    const { copy, segment } = this
-    const { state } = copy
-    if (state === undefined || copy.status !== 'live') return 'the range is not served here'
+    const { replica, segment } = this
+    const { state } = replica
+    if (state === undefined || replica.status !== 'live') return 'the range is not served here'
     const checked = segment.check(from, entry.entryNumber)
     if (checked !== 'take') return checked.refuse
     const { partition, baseOffset } = entry
-    if (partition < copy.range.firstPartition || partition >= copy.range.endPartition) {
+    if (partition < replica.range.firstPartition || partition >= replica.range.endPartition) {
       return `partition ${partition} is not in the range`
     }
     const next = state.nextOffset(partition)
     if (baseOffset !== next) {
       return `expected offset ${next} for partition ${partition}, got ${baseOffset}`
     }
-    const room = this.context.store.room(entry.batch.length + ENVELOPE_BYTES, copy.isSystem)
-    if (room === 'wait') return 'wait'
-    if (room === 'full') return 'its disk is full'
-    copy.append(entry, undefined, 0, ACKS_NONE)
+    const capacity = this.context.store.capacity(
+      entry.batch.length + ENVELOPE_BYTES,
+      replica.isSystem,
+    )
+    if (capacity === 'wait') return 'wait'
+    if (capacity === 'full') return 'its disk is full'
+    replica.append(entry, undefined, 0, ACKS_NONE)
     segment.onAppended()
     return undefined
   }
 
   onDurable(): void {
-    const { copy, segment } = this
-    if (copy.log === undefined) return
+    const { replica, segment } = this
+    if (replica.log === undefined) return
     const before = segment.ackable
-    segment.onDurable(copy.log.durableEnd)
+    segment.onDurable(replica.log.durableEnd)
     if (segment.ackable > before) this.connection?.onAckable(this)
-    copy.commitTo(segment.highWatermark)
+    replica.commitTo(segment.highWatermark)
   }
 
   /** Handles a high watermark update that was sent without entries. */
@@ -171,7 +176,7 @@ export class RangeFollower implements RangeRole {
   /** Commits up to the leader's high watermark. */
   updateHighWatermark(highWatermark: number): void {
     this.segment.onHighWatermark(highWatermark)
-    this.copy.commitTo(this.segment.highWatermark)
+    this.replica.commitTo(this.segment.highWatermark)
   }
 
   onEnded(): void {
@@ -179,14 +184,14 @@ export class RangeFollower implements RangeRole {
   }
 
   private leave(): void {
-    const { connection: ends } = this
-    ends?.onFollowerLeft(this)
-    if (ends !== undefined) this.onStreamClosed(ends)
-    this.parked = []
+    const { connection } = this
+    connection?.onFollowerLeft(this)
+    if (connection !== undefined) this.onStreamClosed(connection)
+    this.bufferedEntries = []
   }
 
-  onStreamClosed(ends: LeaderConnection): void {
-    if (this.connection !== ends) return
+  onStreamClosed(connection: LeaderConnection): void {
+    if (this.connection !== connection) return
     this.lastUpdateMs = this.lastContactMs
     this.connection = undefined
   }

@@ -16,7 +16,7 @@ export class LeaderTicker {
   readonly detector: FollowerFailureDetector
   private readonly clock: Clock
   private readonly syncAgeMs: () => number
-  private readonly all = new Set<Tickable>()
+  private readonly tickables = new Set<Tickable>()
   private timer: Timer | undefined
   private stopped = false
 
@@ -26,13 +26,13 @@ export class LeaderTicker {
     this.clock = clock
   }
 
-  add(one: Tickable): void {
-    this.all.add(one)
+  add(tickable: Tickable): void {
+    this.tickables.add(tickable)
     this.schedule()
   }
 
-  delete(one: Tickable): void {
-    this.all.delete(one)
+  delete(tickable: Tickable): void {
+    this.tickables.delete(tickable)
   }
 
   stop(): void {
@@ -41,7 +41,7 @@ export class LeaderTicker {
   }
 
   private schedule(): void {
-    if (this.stopped || this.timer !== undefined || this.all.size === 0) return
+    if (this.stopped || this.timer !== undefined || this.tickables.size === 0) return
     const dueMs = this.clock.monotonic() + TICK_MS
     this.timer = this.clock.after(TICK_MS, () => {
       this.timer = undefined
@@ -49,7 +49,8 @@ export class LeaderTicker {
       const lateMs = now - dueMs
       const stalledMs = lateMs >= TICK_MS ? lateMs : 0
       this.detector.onLocalSample(now, stalledMs, this.syncAgeMs())
-      for (const one of Array.from(this.all)) if (!one.tick(now, stalledMs)) this.all.delete(one)
+      for (const tickable of Array.from(this.tickables))
+        if (!tickable.tick(now, stalledMs)) this.tickables.delete(tickable)
       this.schedule()
     })
   }

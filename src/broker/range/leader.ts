@@ -44,7 +44,7 @@ export interface LeaderDeps extends RollDeps {
   readonly replicaIndex: Pick<ReplicaIndex, 'writes'>
   /** Plain counters for the hot path, read when metrics are collected. */
   readonly totals: { batches: number; bytes: number }
-  readonly counters: RollDeps['counters'] & { readonly heldTimeouts: Counter }
+  readonly counters: RollDeps['counters'] & { readonly queueTimeouts: Counter }
   /** True if this broker holds a valid leader lease for the segment. */
   leased(key: SegmentKey): boolean
 }
@@ -59,12 +59,12 @@ const LEASE_WAIT_TIMEOUT_MS = 2000
 const ROLL_BACKOFF_MIN_MS = 1000
 
 export class RangeLeader implements RangeRole {
-  readonly copy: RangeReplica
+  readonly replica: RangeReplica
   /** Undefined if the segment predates this boot. Such a segment is never appended to. */
   segment: SegmentLeader | undefined
   private readonly context: LeaderDeps
   private readonly queue: ProduceQueue
-  private readonly retries = new DuplicateBatchWaiters()
+  private readonly duplicateWaiters = new DuplicateBatchWaiters()
   private readonly pendingRoll: PendingRoll
   private readonly replicator: Replicator
   private logTimeBase = 0
@@ -79,32 +79,32 @@ export class RangeLeader implements RangeRole {
   private ageTimer: Timer | undefined
   private refusal: { readonly fault: Fault; readonly untilMs: number } | undefined
 
-  constructor(context: LeaderDeps, copy: RangeReplica) {
-    this.copy = copy
+  constructor(context: LeaderDeps, replica: RangeReplica) {
+    this.replica = replica
     this.context = context
-    this.limits = segmentLimits(copy.topic)
+    this.limits = segmentLimits(replica.topic)
     this.queue = new ProduceQueue(this.context.produceBudget)
     this.pendingRoll = new PendingRoll(context, this)
     this.replicator = this.context.replicators.create(this)
     this.onSegmentOpened()
-    if (copy.state !== undefined) this.onLoaded()
+    if (replica.state !== undefined) this.onLoaded()
   }
 
   get followers(): readonly NodeId[] {
-    return this.copy.open.replicas.slice(1)
+    return this.replica.open.replicas.slice(1)
   }
 
   /** Starts leading the replica's new open segment. */
   onSegmentOpened(): void {
-    const { copy } = this
+    const { replica } = this
     this.pendingRoll.clear()
     this.refusal = undefined
     this.cancelledRolls = 0
     this.rollAfterMs = 0
     this.leasedAtMs = this.context.clock.monotonic()
     const { timing, ticker } = this.context
-    const { attempt } = copy.open
-    this.segment = copy.fenced
+    const { attempt } = replica.open
+    this.segment = replica.fenced
       ? undefined
       : new SegmentLeader({ followers: this.followers, attempt, timing, detector: ticker.detector })
     this.replicator.open(this.segment)
@@ -114,7 +114,7 @@ export class RangeLeader implements RangeRole {
 
   /** Resumes log time from the loaded range state. */
   onLoaded(): void {
-    const { state, open } = this.copy
+    const { state, open } = this.replica
     // Only the first entry uses the wall clock, so that a clock jump cannot expire producers.
     this.logTimeBase =
       state !== undefined && state.logTimeMs > 0 ? state.logTimeMs : open.openedAtMs
@@ -124,13 +124,13 @@ export class RangeLeader implements RangeRole {
   produce(request: ProduceRequest): void {
     const { batch, acks, sink, slot } = request
     const fault =
-      validateProducedBatch(batch, this.copy.topic.policy.maxMessageBytes) ??
-      idempotenceFault(this.copy.topic.policy, batch, acks === ACKS_ALL)
+      validateProducedBatch(batch, this.replica.topic.policy.maxMessageBytes) ??
+      idempotenceFault(this.replica.topic.policy, batch, acks === ACKS_ALL)
     if (fault !== undefined) {
       sink.refused(slot, fault.code, fault.message)
       return
     }
-    if (this.copy.topic.policy.timestampType === 'log_append')
+    if (this.replica.topic.policy.timestampType === 'log_append')
       setLogAppendTime(batch, this.context.clock.wall())
     if (this.queue.size === 0 && this.tryAppend(request)) return
     request.deadline = this.context.clock.monotonic() + request.timeoutMs
@@ -140,30 +140,30 @@ export class RangeLeader implements RangeRole {
   /** Appends or answers a validated batch. Returns false if the batch must be queued. */
   private tryAppend(request: ProduceRequest): boolean {
     const { partition, batch, acks, sink, slot } = request
-    const { copy, segment, context } = this
-    const { state } = copy
+    const { replica, segment, context } = this
+    const { state } = replica
     // The range state may still be loading from the staged snapshot.
     if (state === undefined || segment === undefined || !segment.mayAppend) return false
     if (acks === ACKS_ALL && this.hasTooFewReplicas()) {
       sink.refused(slot, 'NOT_ENOUGH_REPLICAS', this.tooFewReplicasMessage())
       return true
     }
-    if (!context.leased(copy.key)) return false
+    if (!context.leased(replica.key)) return false
     const verdict = isPipelineBatch(batch)
-      ? state.sources.check(partition, batch, copy.topic.policy.partitions)
+      ? state.sources.check(partition, batch, replica.topic.policy.partitions)
       : state.check(partition, batch, sink.allowsAnyFirstSequence?.(slot))
     if (verdict !== 'accept') {
-      this.retries.answer(verdict, this.logTime(), sink, slot)
+      this.duplicateWaiters.answer(verdict, this.logTime(), sink, slot)
       return true
     }
-    if (copy.pending.bytes > IN_FLIGHT_BYTES_MAX) return false
-    const room = context.store.room(batch.length + ENVELOPE_BYTES, copy.isSystem)
-    if (room === 'wait') return false
-    if (room === 'full') {
+    if (replica.pending.bytes > IN_FLIGHT_BYTES_MAX) return false
+    const capacity = context.store.capacity(batch.length + ENVELOPE_BYTES, replica.isSystem)
+    if (capacity === 'wait') return false
+    if (capacity === 'full') {
       sink.refused(slot, 'STORAGE_FULL', 'the disk of the broker is full')
       return true
     }
-    const log = copy.openLog()
+    const log = replica.openLog()
     const now = context.clock.monotonic()
     const baseOffset = state.nextOffset(partition)
     placeBatch(batch, baseOffset, log.key.segment)
@@ -178,35 +178,35 @@ export class RangeLeader implements RangeRole {
       greatestKeyHash: request.greatestKeyHash,
       batch,
     }
-    copy.append(entry, sink, slot, acks)
+    replica.append(entry, sink, slot, acks)
     segment.onAppended(now)
     // Start the ticker before the local sync ends, so that it sees a stall of this broker.
-    if (copy.pending.size === 1) this.pendingRoll.onProgress()
+    if (replica.pending.size === 1) this.pendingRoll.onProgress()
     this.replicator.onAppended()
     context.totals.batches++
     context.totals.bytes += batch.length
-    context.partitionMeter.record(copy, partition, batch.length)
-    context.replicaIndex.writes.record(copy.key, batch.length)
+    context.partitionMeter.record(replica, partition, batch.length)
+    context.replicaIndex.writes.record(replica.key, batch.length)
     if (this.isFull(log, now) || this.reachesRecordLimit(entry, now)) this.roll('full')
     else if (log.end === 1) this.startAgeTimer()
     return true
   }
 
   private hasTooFewReplicas(): boolean {
-    const { open, topic } = this.copy
+    const { open, topic } = this.replica
     return open.replicas.length < topic.policy.minInsyncReplicas
   }
 
   private tooFewReplicasMessage(): string {
-    const { open, topic } = this.copy
+    const { open, topic } = this.replica
     const { minInsyncReplicas } = topic.policy
-    return `${this.copy.name} has ${open.replicas.length} replicas, min_insync_replicas is ${minInsyncReplicas}`
+    return `${this.replica.name} has ${open.replicas.length} replicas, min_insync_replicas is ${minInsyncReplicas}`
   }
 
   private reachesRecordLimit(entry: Entry, now: number): boolean {
-    const limit = this.copy.topic.policy.segmentRecords
+    const limit = this.replica.topic.policy.segmentRecords
     if (limit === undefined || now < this.rollAfterMs) return false
-    const { open, range } = this.copy
+    const { open, range } = this.replica
     const first = open.firstOffsets[entry.partition - range.firstPartition] ?? 0
     return entry.baseOffset + entry.recordCount - first >= limit
   }
@@ -214,7 +214,7 @@ export class RangeLeader implements RangeRole {
   /** The caller must roll if it is. */
   private isFull(log: SegmentLog, now: number, ageMs: number = this.limits.ms): boolean {
     if (now < this.rollAfterMs) return false
-    const { segmentEntries, segmentBytes } = this.copy.topic.policy
+    const { segmentEntries, segmentBytes } = this.replica.topic.policy
     return (
       log.end >= segmentEntries ||
       log.bytes >= segmentBytes ||
@@ -231,11 +231,11 @@ export class RangeLeader implements RangeRole {
   // Replication progress.
 
   onDurable(): void {
-    const { segment, copy } = this
-    if (segment === undefined || copy.log === undefined) return
-    const { durableEnd } = copy.log
+    const { segment, replica } = this
+    if (segment === undefined || replica.log === undefined) return
+    const { durableEnd } = replica.log
     segment.onDurable(durableEnd)
-    if (segment.highWatermark < durableEnd) copy.pending.answerLeaderAcks(durableEnd)
+    if (segment.highWatermark < durableEnd) replica.pending.answerLeaderAcks(durableEnd)
     this.onProgress()
   }
 
@@ -244,19 +244,19 @@ export class RangeLeader implements RangeRole {
     this.onProgress()
   }
 
-  onFollowerFailed(node: NodeId, why: string): void {
-    this.segment?.onFollowerFailed(node, why)
+  onFollowerFailed(node: NodeId, reason: string): void {
+    this.segment?.onFollowerFailed(node, reason)
     this.onProgress()
   }
 
   /** Acts on a new high watermark or roll state of the segment. */
   onProgress(): void {
-    const { segment, copy } = this
+    const { segment, replica } = this
     if (segment === undefined) return
-    const before = copy.log?.highWatermark ?? 0
+    const before = replica.log?.highWatermark ?? 0
     if (segment.highWatermark > before) {
-      copy.commitTo(segment.highWatermark)
-      this.retries.onCommitted(segment.highWatermark, this.logTime())
+      replica.commitTo(segment.highWatermark)
+      this.duplicateWaiters.onCommitted(segment.highWatermark, this.logTime())
       this.replicator.onCommitted()
       if (this.queue.size > 0) this.resumeQueued()
     }
@@ -273,20 +273,21 @@ export class RangeLeader implements RangeRole {
 
   /** Rolls an idle segment that is past its limits, or whose first entry is `ageMs` old. */
   rollWhenOld(ageMs: number = Infinity): void {
-    const { copy, context, limits } = this
-    if (this.segment?.mayAppend !== true || copy.log === undefined || copy.log.end === 0) return
-    if (this.isFull(copy.log, context.clock.monotonic(), Math.min(ageMs, limits.ms)))
+    const { replica, context, limits } = this
+    if (this.segment?.mayAppend !== true || replica.log === undefined || replica.log.end === 0)
+      return
+    if (this.isFull(replica.log, context.clock.monotonic(), Math.min(ageMs, limits.ms)))
       this.roll('old')
   }
 
   private updateLimits(): void {
-    this.limits = segmentLimits(this.copy.topic)
+    this.limits = segmentLimits(this.replica.topic)
     this.startAgeTimer()
   }
 
   private startAgeTimer(): void {
     const { clock } = this.context
-    const firstAppendAt = this.copy.log?.firstAppendAt
+    const firstAppendAt = this.replica.log?.firstAppendAt
     this.ageTimer?.cancel()
     if (!this.limits.needsTimer || firstAppendAt === undefined || !this.segment?.mayAppend) return
     const waitMs = Math.max(firstAppendAt + this.limits.ms, this.rollAfterMs) - clock.monotonic()
@@ -298,9 +299,9 @@ export class RangeLeader implements RangeRole {
 
   /** Handles a metadata change that left the segment open, such as a cancelled roll. */
   onMetadataChanged(): void {
-    const given = this.segment?.given
-    this.segment?.onMetadataChanged({ state: 'open', attempt: this.copy.open.attempt })
-    if (given !== undefined && this.segment?.mayAppend === true) {
+    const proposed = this.segment?.proposedEnd
+    this.segment?.onMetadataChanged({ state: 'open', attempt: this.replica.open.attempt })
+    if (proposed !== undefined && this.segment?.mayAppend === true) {
       const pause = backoffDelayMs(++this.cancelledRolls, ROLL_BACKOFF_MIN_MS)
       this.rollAfterMs = this.context.clock.monotonic() + pause
     }
@@ -325,8 +326,8 @@ export class RangeLeader implements RangeRole {
     const fail = (sink: ProduceSink, slot: number): void => {
       sink.refused(slot, code, message, redirect)
     }
-    this.copy.pending.failWaiting(fail)
-    this.retries.clear(fail)
+    this.replica.pending.failWaiting(fail)
+    this.duplicateWaiters.clear(fail)
     this.failQueued(fault)
   }
 
@@ -339,7 +340,7 @@ export class RangeLeader implements RangeRole {
 
   /** Stops appends and returns the number of entries in the local segment. */
   fence(): number {
-    return this.segment?.fence() ?? this.copy.end
+    return this.segment?.fence() ?? this.replica.end
   }
 
   // Queued produce requests.
@@ -350,7 +351,7 @@ export class RangeLeader implements RangeRole {
   }
 
   enqueue(request: ProduceRequest): void {
-    const fault = this.copy.writeFault ?? this.rollRejection()
+    const fault = this.replica.writeFault ?? this.rollRejection()
     if (fault !== undefined) {
       request.sink.refused(request.slot, fault.code, fault.message, fault.redirect)
       return
@@ -371,10 +372,11 @@ export class RangeLeader implements RangeRole {
 
   /** Requests what queued batches need: a lease, a new segment or the range state. */
   private wakeUp(): void {
-    const { context, copy } = this
-    if (this.segment === undefined || !context.leased(copy.key)) context.hooks.waits(copy.key)
+    const { context, replica } = this
+    if (this.segment === undefined || !context.leased(replica.key))
+      context.hooks.onProducerBlocked(replica.key)
     // A damaged range fails the queue itself. Other load errors are retried by the next request.
-    this.copy.ensureLoaded()?.then(
+    this.replica.ensureLoaded()?.then(
       () => this.resumeQueued(),
       () => {},
     )
@@ -390,14 +392,14 @@ export class RangeLeader implements RangeRole {
       taken = true
     }
     if (this.queue.size === 0) this.context.blockedLeaders.delete(this)
-    else if (this.copy.state === undefined) this.wakeUp()
+    else if (this.replica.state === undefined) this.wakeUp()
     if (taken) this.context.store.commit()
   }
 
   /** Times out queued requests. Called periodically while the queue is not empty. */
   expireQueued(now: number): void {
     this.queue.expire(now, (request) => {
-      this.context.counters.heldTimeouts.add(1)
+      this.context.counters.queueTimeouts.add(1)
       request.sink.refused(
         request.slot,
         'TIMEOUT',
@@ -414,22 +416,22 @@ export class RangeLeader implements RangeRole {
    * clients look up the leader again.
    */
   checkLease(now: number): void {
-    const { copy } = this
+    const { replica } = this
     if (this.segment === undefined || this.unleasedForMs(now) < LEASE_WAIT_TIMEOUT_MS) return
-    const message = `${copy.name}: this broker has no leader lease; the coordinator is unreachable or another broker is the leader`
+    const message = `${replica.name}: this broker has no leader lease; the coordinator is unreachable or another broker is the leader`
     this.failWaiting({ code: 'NOT_LEADER', message })
   }
 
   /** Time since the lease was last found valid; 0 while it is valid. */
   unleasedForMs(now: number): number {
-    if (this.segment !== undefined && this.context.leased(this.copy.key)) this.leasedAtMs = now
+    if (this.segment !== undefined && this.context.leased(this.replica.key)) this.leasedAtMs = now
     return now - this.leasedAtMs
   }
 
   private blockedReason(): string {
-    if (this.copy.state === undefined) return 'loading'
+    if (this.replica.state === undefined) return 'loading'
     if (this.segment?.mayAppend !== true) return 'rolling'
-    return this.context.leased(this.copy.key) ? 'waiting for write capacity' : 'without a lease'
+    return this.context.leased(this.replica.key) ? 'waiting for write capacity' : 'without a lease'
   }
 
   /** Fails waiting requests after this broker lost leadership or the range was closed. */
@@ -438,7 +440,7 @@ export class RangeLeader implements RangeRole {
     this.pendingRoll.clear()
     this.ageTimer?.cancel()
     this.replicator.close()
-    this.retries.clear((sink, slot) => sink.refused(slot, code, message, redirect))
+    this.duplicateWaiters.clear((sink, slot) => sink.refused(slot, code, message, redirect))
     this.failQueued(fault)
   }
 
@@ -449,10 +451,10 @@ export class RangeLeader implements RangeRole {
   onSealed(end: number | undefined): void {
     if (end !== undefined) this.segment?.onMetadataChanged({ state: 'sealed', endEntry: end })
     this.pendingRoll.clear()
-    this.retries.onCommitted(end ?? 0, this.logTime())
+    this.duplicateWaiters.onCommitted(end ?? 0, this.logTime())
     // Entry numbers restart in the next segment, so the remaining waiters cannot carry over.
-    const message = `${this.copy.name} was sealed before the batch had been replicated`
-    this.retries.clear((sink, slot) => sink.refused(slot, 'NOT_LEADER', message))
+    const message = `${this.replica.name} was sealed before the batch had been replicated`
+    this.duplicateWaiters.clear((sink, slot) => sink.refused(slot, 'NOT_LEADER', message))
   }
 }
 

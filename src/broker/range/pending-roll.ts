@@ -27,7 +27,7 @@ export interface RollDeps {
 }
 
 interface RollingLeader {
-  readonly copy: RangeReplica
+  readonly replica: RangeReplica
   readonly segment: SegmentLeader | undefined
   onProgress(): void
   checkLease(nowMs: number): void
@@ -37,7 +37,7 @@ export class PendingRoll implements Tickable {
   private readonly context: RollDeps
   private readonly leader: RollingLeader
   private sentAtMs: number | undefined
-  private cancelAgainAtMs = 0
+  private cancelRetryAtMs = 0
   private cancelling = false
 
   constructor(context: RollDeps, leader: RollingLeader) {
@@ -46,55 +46,55 @@ export class PendingRoll implements Tickable {
   }
 
   onProgress(): void {
-    const { segment, copy } = this.leader
+    const { segment, replica } = this.leader
     if (segment === undefined) return
-    if (segment.given !== undefined && this.sentAtMs === undefined) {
-      this.log(segment.given)
+    if (segment.proposedEnd !== undefined && this.sentAtMs === undefined) {
+      this.log(segment.proposedEnd)
       this.sendEnd()
     }
-    if (segment.given === undefined) this.sentAtMs = undefined
+    if (segment.proposedEnd === undefined) this.sentAtMs = undefined
     // Without followers, only a roll can time out.
-    const follows = copy.pending.size > 0 && copy.open.replicas.length > 1
-    if (segment.given !== undefined || follows) this.context.ticker.add(this)
+    const follows = replica.pending.size > 0 && replica.open.replicas.length > 1
+    if (segment.proposedEnd !== undefined || follows) this.context.ticker.add(this)
   }
 
   private log({ end, highWatermark, failed }: LeadersEnd): void {
     if (failed.length === 0) return
-    const { copy } = this.leader
+    const { replica } = this.leader
     this.context.counters.endsWithoutFollowers.add(1)
     const what = 'rolling a segment because followers have failed'
-    this.context.log.warn(what, { ...copy.fields, end, highWatermark, failed })
+    this.context.log.warn(what, { ...replica.fields, end, highWatermark, failed })
   }
 
   private sendEnd(): void {
-    const { segment, copy } = this.leader
-    if (segment?.given === undefined) return
+    const { segment, replica } = this.leader
+    if (segment?.proposedEnd === undefined) return
     this.sentAtMs = this.context.clock.monotonic()
-    this.context.hooks.gave(copy.key, segment.given)
+    this.context.hooks.onEndProposed(replica.key, segment.proposedEnd)
   }
 
   tick(nowMs: number, stalledMs: number): boolean {
     const { leader } = this
-    const { segment, copy } = leader
-    if (segment === undefined || copy.status !== 'live') return false
+    const { segment, replica } = leader
+    if (segment === undefined || replica.status !== 'live') return false
     segment.tick(nowMs, stalledMs)
     leader.onProgress()
-    if (copy.pending.size > 0) leader.checkLease(nowMs)
-    if (segment.given === undefined) return copy.pending.size > 0
+    if (replica.pending.size > 0) leader.checkLease(nowMs)
+    if (segment.proposedEnd === undefined) return replica.pending.size > 0
     if (this.sentAtMs === undefined || nowMs - this.sentAtMs >= this.context.timing.retryMs)
       this.sendEnd()
-    if (segment.wantsCancel) this.cancel(segment.given.attempt, nowMs)
+    if (segment.needsCancel) this.cancel(segment.proposedEnd.attempt, nowMs)
     return true
   }
 
   private cancel(attempt: number, nowMs: number): void {
-    const { copy } = this.leader
-    if (this.cancelling || nowMs < this.cancelAgainAtMs) return
+    const { replica } = this.leader
+    if (this.cancelling || nowMs < this.cancelRetryAtMs) return
     this.cancelling = true
-    this.cancelAgainAtMs = nowMs + CANCEL_RETRY_MS
+    this.cancelRetryAtMs = nowMs + CANCEL_RETRY_MS
     this.context.counters.endsTakenBack.add(1)
-    this.context.log.warn('cancelling a segment roll that timed out', copy.fields)
-    const { topicId, range, segment } = copy.key
+    this.context.log.warn('cancelling a segment roll that timed out', replica.fields)
+    const { topicId, range, segment } = replica.key
     this.context.metadata.propose({ kind: 'CancelEnd', topicId, range, segment, attempt }).then(
       () => {
         this.cancelling = false

@@ -17,7 +17,7 @@ export class ProduceQueueBudget {
 }
 
 interface BlockedLeader {
-  readonly copy: RangeReplica
+  readonly replica: RangeReplica
   resumeQueued(): void
   expireQueued(now: number): void
 }

@@ -25,7 +25,7 @@ import type { Log } from '../../ports/log.ts'
 import type { SegmentListener, SegmentLog } from '../../storage/types.ts'
 import type { ProduceSink } from '../common/sinks.ts'
 import { type LoadDeps, replay, stagedState } from './load.ts'
-import { PendingRing } from './pending.ts'
+import { PendingRing } from './pending-ring.ts'
 import type { SegmentSealer } from './segment-sealer.ts'
 import { Watchers } from './watchers.ts'
 
@@ -39,7 +39,7 @@ export interface ReplicaDeps extends LoadDeps {
   readonly hwStaleMs: number
   /** Replicas that have, or recently had, readers waiting for new records. */
   readonly watched: Set<RangeReplica>
-  readonly replicaIndex: { update(copy: RangeReplica, leads: boolean): void }
+  readonly replicaIndex: { update(replica: RangeReplica, leads: boolean): void }
   /** The known client addresses of these brokers. */
   reachable(nodes: readonly NodeId[]): readonly RedirectBroker[]
   /** Called when a segment is no longer open here: it rolled or its replica was closed. */
@@ -142,7 +142,7 @@ export class RangeReplica implements SegmentListener {
       await this.replayOpenSegment()
     } catch (error) {
       // A broker that has left the range's replicas has no snapshot of the new segment.
-      if (this.status === 'gone') throw this.goneError()
+      if (this.status === 'gone') throw this.removedError()
       const damaged = error instanceof EastGuardError && error.code === 'DAMAGED'
       if (!damaged || this.fault !== undefined) throw error
       const unreadable = error.cause instanceof DiskError
@@ -162,7 +162,7 @@ export class RangeReplica implements SegmentListener {
       if (log?.damage !== undefined) throw this.markDamaged(log.damage)
       const state = await stagedState(this.context, this)
       if (log !== undefined) await replay(state, log)
-      if (this.status === 'gone') throw this.goneError()
+      if (this.status === 'gone') throw this.removedError()
       // The segment may have rolled during the scan.
       if (this.key !== key) continue
       this.state = state
@@ -173,7 +173,7 @@ export class RangeReplica implements SegmentListener {
     }
   }
 
-  private goneError(): EastGuardError {
+  private removedError(): EastGuardError {
     const { fault } = this
     return new EastGuardError(fault?.code ?? 'INTERNAL', fault?.message ?? 'the range is closed')
   }
@@ -247,8 +247,9 @@ export class RangeReplica implements SegmentListener {
     const log = this.log ?? context.store.find(key)
     const end = segmentByNumber(this.range, key.segment)?.endEntry
     // Commit up to the sealed end even if the successor has rolled as well.
-    const whole = this.status === 'live' && this.commitToSealedEnd(end)
-    const goesOn = whole && open.segment === key.segment + 1 && this.hasCommittedDigest(open)
+    const isComplete = this.status === 'live' && this.commitToSealedEnd(end)
+    const canContinue =
+      isComplete && open.segment === key.segment + 1 && this.hasCommittedDigest(open)
     if (end !== undefined) context.seals.seal(key, log, end)
     this.refusePending(end)
     context.onSegmentClosed(key)
@@ -256,7 +257,7 @@ export class RangeReplica implements SegmentListener {
     this.key = { ...key, segment: open.segment }
     this.fenced = !context.staged.has(this.key, open.token)
     this.fencedHere = false
-    if (goesOn) {
+    if (canContinue) {
       state?.begin(0)
       context.staged.forget(this.key)
     } else this.state = undefined
@@ -283,10 +284,10 @@ export class RangeReplica implements SegmentListener {
   /** Compares the state with the committed digest. On a mismatch the staged snapshot is used. */
   private hasCommittedDigest(open: Segment): boolean {
     const { state, context, fields } = this
-    const alike = state !== undefined && state.digest() === open.stateDigest
+    const matches = state !== undefined && state.digest() === open.stateDigest
     const what = 'range state differs from the committed digest; reloading the staged snapshot'
-    if (!alike) context.log.error(what, fields)
-    return alike
+    if (!matches) context.log.error(what, fields)
+    return matches
   }
 
   /** Fails uncommitted requests. `end` is undefined if the segment has already been dropped. */

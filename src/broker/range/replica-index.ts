@@ -29,13 +29,13 @@ export class ReplicaIndex {
   }
 
   /** Records the replica's current role and status. */
-  update(copy: RangeReplica, leads: boolean): void {
-    const shard = this.shardOf(copy.key.topicId)
+  update(replica: RangeReplica, leads: boolean): void {
+    const shard = this.shardOf(replica.key.topicId)
     const led = this.byShard.get(shard)
-    if (leads) this.byShard.set(shard, (led ?? new Set<RangeReplica>()).add(copy))
-    else if (led?.delete(copy) === true && led.size === 0) this.byShard.delete(shard)
-    const fenced = copy.status === 'live' && (copy.fenced || copy.fencedHere)
-    if (copy.status === 'broken' || fenced) this.unfit.add(copy)
-    else this.unfit.delete(copy)
+    if (leads) this.byShard.set(shard, (led ?? new Set<RangeReplica>()).add(replica))
+    else if (led?.delete(replica) === true && led.size === 0) this.byShard.delete(shard)
+    const fenced = replica.status === 'live' && (replica.fenced || replica.fencedHere)
+    if (replica.status === 'broken' || fenced) this.unfit.add(replica)
+    else this.unfit.delete(replica)
   }
 }

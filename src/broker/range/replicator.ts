@@ -17,11 +17,11 @@ export interface Replicator {
 
 /** What a replicator reads from its leader and reports to it. */
 export interface ReplicatedLeader {
-  readonly copy: RangeReplica
+  readonly replica: RangeReplica
   readonly followers: readonly NodeId[]
   unleasedForMs(now: number): number
   onFollowerAck(node: NodeId, end: number): void
-  onFollowerFailed(node: NodeId, why: string): void
+  onFollowerFailed(node: NodeId, reason: string): void
 }
 
 export interface ReplicatorFactory {

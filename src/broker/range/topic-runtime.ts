@@ -22,11 +22,11 @@ export class TopicRuntime {
   topic: Topic
   readonly idBytes: Uint8Array
   deleted = false
-  private readonly copies = new Map<number, RangeReplica>()
+  private readonly replicas = new Map<number, RangeReplica>()
   private readonly context: RuntimeDeps
   /** Local leaders by partition, so that a produce request needs a single lookup. */
   private leaderBy: (RangeLeader | undefined)[] = []
-  private copyBy: (RangeReplica | undefined)[] = []
+  private replicaByPartition: (RangeReplica | undefined)[] = []
 
   /** Pass `restarted` if the topic predates this boot. Its open segments then start fenced. */
   constructor(context: RuntimeDeps, topic: Topic, restarted: boolean) {
@@ -40,16 +40,16 @@ export class TopicRuntime {
     return this.leaderBy[partition]
   }
 
-  copyOf(partition: number): RangeReplica | undefined {
-    return this.copyBy[partition]
+  replicaOf(partition: number): RangeReplica | undefined {
+    return this.replicaByPartition[partition]
   }
 
-  copyOfRange(range: number): RangeReplica | undefined {
-    return this.copies.get(range)
+  replicaOfRange(range: number): RangeReplica | undefined {
+    return this.replicas.get(range)
   }
 
   *allLeaders(): Generator<RangeLeader> {
-    for (const { role } of this.copies.values()) if (role instanceof RangeLeader) yield role
+    for (const { role } of this.replicas.values()) if (role instanceof RangeLeader) yield role
   }
 
   update(topic: Topic): void {
@@ -61,29 +61,34 @@ export class TopicRuntime {
     const { topic } = this
     let changed = topic.policy.partitions !== this.leaderBy.length
     for (const range of topic.active) {
-      const copy = this.copies.get(range.range)
+      const replica = this.replicas.get(range.range)
       const open = openOf(range)
       if (open === undefined) continue
-      if (copy === undefined) changed = this.addReplica(range, open, restarted) || changed
-      else changed = this.updateReplica(copy, range, open) || changed
+      if (replica === undefined) changed = this.addReplica(range, open, restarted) || changed
+      else changed = this.updateReplica(replica, range, open) || changed
     }
     const parents: RangeReplica[] = []
-    for (const [number, copy] of this.copies) {
-      if (activeRange(topic, copy.range.firstPartition)?.range === number) continue
-      this.copies.delete(number)
-      parents.push(copy)
+    for (const [number, replica] of this.replicas) {
+      if (activeRange(topic, replica.range.firstPartition)?.range === number) continue
+      this.replicas.delete(number)
+      parents.push(replica)
     }
     // Index first, so that the parents' waiting readers and producers find the children.
     if (changed || parents.length > 0) this.index()
-    for (const copy of parents) this.closeParent(copy)
+    for (const replica of parents) this.closeParent(replica)
   }
 
   private addReplica(range: Range, open: Segment, restarted: boolean): boolean {
     if (!open.replicas.includes(this.context.nodeId)) return false
-    const copy = new RangeReplica(this.context, this.topic, range, restarted || open.token !== '')
-    if (!restarted && copy.fenced) copy.fenced = this.isFromEarlierBoot(copy, open)
-    this.copies.set(range.range, copy)
-    this.assignRole(copy)
+    const replica = new RangeReplica(
+      this.context,
+      this.topic,
+      range,
+      restarted || open.token !== '',
+    )
+    if (!restarted && replica.fenced) replica.fenced = this.isFromEarlierBoot(replica, open)
+    this.replicas.set(range.range, replica)
+    this.assignRole(replica)
     return true
   }
 
@@ -93,28 +98,28 @@ export class TopicRuntime {
   }
 
   /** Applies new metadata to a replica. Returns true if it was removed or changed role. */
-  private updateReplica(copy: RangeReplica, range: Range, open: Segment): boolean {
-    const before = copy.open.segment
-    if (!copy.update(this.topic, range)) {
-      if (copy.role instanceof RangeLeader) copy.role.onMetadataChanged()
+  private updateReplica(replica: RangeReplica, range: Range, open: Segment): boolean {
+    const before = replica.open.segment
+    if (!replica.update(this.topic, range)) {
+      if (replica.role instanceof RangeLeader) replica.role.onMetadataChanged()
       return false
     }
     const end = segmentByNumber(range, before)?.endEntry
-    if (copy.role instanceof RangeLeader) copy.role.onSealed(end)
+    if (replica.role instanceof RangeLeader) replica.role.onSealed(end)
     this.context.counters.rolls.add(1)
     if (!open.replicas.includes(this.context.nodeId)) {
-      this.copies.delete(range.range)
-      copy.stop('gone', this.notLedHere(range, open))
+      this.replicas.delete(range.range)
+      replica.stop('gone', this.notLedHere(range, open))
       return true
     }
-    return this.assignRole(copy)
+    return this.assignRole(replica)
   }
 
   /** Assigns the leader or follower role. Returns true if the role changed. */
-  private assignRole(copy: RangeReplica): boolean {
-    const { role, open } = copy
+  private assignRole(replica: RangeReplica): boolean {
+    const { role, open } = replica
     const leads = open.replicas[0] === this.context.nodeId
-    this.context.replicaIndex.update(copy, leads)
+    this.context.replicaIndex.update(replica, leads)
     if (leads && role instanceof RangeLeader) {
       role.onSegmentOpened()
       return false
@@ -123,46 +128,53 @@ export class TopicRuntime {
       role.onSegmentOpened()
       return false
     }
-    role.onEnded(this.notLedHere(copy.range, open))
-    copy.role = leads ? new RangeLeader(this.context, copy) : new RangeFollower(this.context, copy)
+    role.onEnded(this.notLedHere(replica.range, open))
+    replica.role = leads
+      ? new RangeLeader(this.context, replica)
+      : new RangeFollower(this.context, replica)
     // A follower needs the range state to validate the leader's first entry.
-    if (!leads && !copy.fenced) copy.ensureLoaded()?.catch(() => {})
+    if (!leads && !replica.fenced) replica.ensureLoaded()?.catch(() => {})
     return true
   }
 
   /** Closes the replica of a range that was split or merged. */
-  private closeParent(copy: RangeReplica): void {
-    const { key, role } = copy
+  private closeParent(replica: RangeReplica): void {
+    const { key, role } = replica
     const range = rangeByNumber(this.topic, key.range)
     const end = range === undefined ? undefined : segmentByNumber(range, key.segment)?.endEntry
     const message = `range ${key.range} of topic ${this.topic.name} was split or merged`
     const redirect = (sink: ProduceSink, slot: number, partition: number): void => {
       const open = this.openSegment(partition)
-      sink.refused(slot, 'NOT_LEADER', message, open && this.notLedHere(copy.range, open).redirect)
+      sink.refused(
+        slot,
+        'NOT_LEADER',
+        message,
+        open && this.notLedHere(replica.range, open).redirect,
+      )
     }
-    if (end !== undefined) copy.sealAt(end)
-    copy.pending.clear(redirect)
+    if (end !== undefined) replica.sealAt(end)
+    replica.pending.clear(redirect)
     if (role instanceof RangeLeader) {
       role.onSealed(end)
       for (const queued of role.takeQueued()) {
         // A system topic's writer reads its result from the state of the range it wrote to.
-        const child = copy.isSystem ? undefined : this.leaderOf(queued.partition)
+        const child = replica.isSystem ? undefined : this.leaderOf(queued.partition)
         if (child === undefined) redirect(queued.sink, queued.slot, queued.partition)
         else child.enqueue(queued)
       }
     }
-    copy.stop('gone', { code: 'NOT_LEADER', message })
+    replica.stop('gone', { code: 'NOT_LEADER', message })
   }
 
   private index(): void {
     const length = this.topic.policy.partitions
     this.leaderBy = Array.from({ length })
-    this.copyBy = Array.from({ length })
-    for (const copy of this.copies.values()) {
-      const { firstPartition, endPartition } = copy.range
-      this.copyBy.fill(copy, firstPartition, endPartition)
-      if (copy.role instanceof RangeLeader) {
-        this.leaderBy.fill(copy.role, firstPartition, endPartition)
+    this.replicaByPartition = Array.from({ length })
+    for (const replica of this.replicas.values()) {
+      const { firstPartition, endPartition } = replica.range
+      this.replicaByPartition.fill(replica, firstPartition, endPartition)
+      if (replica.role instanceof RangeLeader) {
+        this.leaderBy.fill(replica.role, firstPartition, endPartition)
       }
     }
   }
@@ -177,12 +189,13 @@ export class TopicRuntime {
   delete(): void {
     this.deleted = true
     const message = `the topic ${this.topic.name} was deleted`
-    for (const copy of this.copies.values()) copy.stop('gone', { code: 'UNKNOWN_TOPIC', message })
+    for (const replica of this.replicas.values())
+      replica.stop('gone', { code: 'UNKNOWN_TOPIC', message })
   }
 
   stop(): void {
-    for (const copy of this.copies.values()) {
-      copy.stop('gone', { code: 'BROKER_STOPPED', message: 'the broker stopped' })
+    for (const replica of this.replicas.values()) {
+      replica.stop('gone', { code: 'BROKER_STOPPED', message: 'the broker stopped' })
     }
   }
 

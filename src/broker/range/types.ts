@@ -33,9 +33,9 @@ export interface Replicas {
    */
   fence(key: SegmentKey): Promise<FenceAnswer>
   /** Asks the local leader, if any, to roll. It proposes the end through `ReplicaHooks`. */
-  giveEndAsked(key: SegmentKey, attempt: number, why: EndReason): void
+  requestRoll(key: SegmentKey, attempt: number, why: EndReason): void
   /** The coordinator cannot roll the segment. Waiting produce requests fail with this error. */
-  endRefused(key: SegmentKey, code: ErrorCode, text: string): void
+  onRollRefused(key: SegmentKey, code: ErrorCode, text: string): void
   /** Retries queued produce requests, which may have been waiting for a lease. */
   resumeQueued(): void
   /** Starts staging. A repeated order reports progress; a new token cancels the previous order. */
@@ -43,12 +43,12 @@ export interface Replicas {
   /** Reports the state of the local copy of a sealed segment. Rejects like `fence`. */
   inspect(key: SegmentKey): Promise<InspectAnswer>
   /** Number of blocks hashed in this boot. Growth shows that inspections are making progress. */
-  digested(): number
+  digestedBlocks(): number
   /**
    * Open segments whose local replica is fenced, damaged or from an earlier boot. Those with
    * waiting producers come first, so the caller may stop early.
    */
-  unfit(): Iterable<UnfitSegment>
+  unfitSegments(): Iterable<UnfitSegment>
   /** Shards in which this broker leads open segments, each with its applied index. */
   ledShards(): readonly ShardAt[]
   /** Whether this broker has accepted writes for a topic of the shard in the last few seconds. */
@@ -59,10 +59,10 @@ export interface Replicas {
 
 /** Reports from replicas to the topic's coordinator. They may be lost, so callers repeat them. */
 export interface ReplicaHooks {
-  gave(key: SegmentKey, given: LeadersEnd): void
-  staged(key: SegmentKey, token: string, report: StageReport): void
+  onEndProposed(key: SegmentKey, proposed: LeadersEnd): void
+  onStaged(key: SegmentKey, token: string, report: StageReport): void
   /** A producer is blocked on this segment, so its lease or roll should be prioritised. */
-  waits(key: SegmentKey): void
+  onProducerBlocked(key: SegmentKey): void
 }
 
 /** Another broker coordinates the topic. */
@@ -86,7 +86,7 @@ export interface CoordinatorClient {
   /** Reports a local leader's recent writes to its coordinator. */
   reportLoad(key: SegmentKey, written: readonly PartitionBytes[]): void
   /** Range faults that coordinators cannot resolve. */
-  troubles(): readonly RangeAlert[]
+  alerts(): readonly RangeAlert[]
   /** True if `node` has reported a full disk to this broker. */
   diskFull(node: NodeId): boolean
   /** True if `node` has announced its shutdown to this broker. */

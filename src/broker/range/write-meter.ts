@@ -31,11 +31,11 @@ export class WriteMeter {
 
   /** Ends a sampling period of `elapsedMs` and returns the rates, highest first. */
   sample(elapsedMs: number): readonly RangeRate[] {
-    const kept = Math.exp(-elapsedMs / SMOOTHING_MS)
-    for (const one of this.rates.values()) one.rate *= kept
+    const decay = Math.exp(-elapsedMs / SMOOTHING_MS)
+    for (const meter of this.rates.values()) meter.rate *= decay
     for (const [key, bytes] of this.written) {
       const before = this.rates.get(rangeId(key))?.rate ?? 0
-      this.rates.set(rangeId(key), { key, rate: before + ((1 - kept) * bytes * 1000) / elapsedMs })
+      this.rates.set(rangeId(key), { key, rate: before + ((1 - decay) * bytes * 1000) / elapsedMs })
     }
     this.written.clear()
     this.period++

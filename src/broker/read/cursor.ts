@@ -35,7 +35,7 @@ export type CursorDeps = Pick<
   'clock' | 'damaged' | 'leased' | 'metadata' | 'nodeId' | 'reachable' | 'store' | 'traffic'
 >
 
-const NOTHING: readonly Entry[] = []
+const NO_ENTRIES: readonly Entry[] = []
 /** The read-ahead size to budget for in a sequential file read. */
 const READ_AHEAD_BYTES = 1024 * 1024
 
@@ -45,7 +45,7 @@ export class Cursor implements PartitionReader {
   offset: number
   private readonly context: CursorDeps
   private readonly reads: FileReads
-  private readonly client: ReadAccount
+  private readonly account: ReadAccount
   private log: SegmentLog | undefined
   private watched: RangeReplica | undefined
 
@@ -55,9 +55,9 @@ export class Cursor implements PartitionReader {
     runtime: TopicRuntime,
     partition: number,
     offset: number,
-    client: ReadAccount,
+    account: ReadAccount,
   ) {
-    this.client = client
+    this.account = account
     this.context = context
     this.reads = reads
     this.runtime = runtime
@@ -78,37 +78,37 @@ export class Cursor implements PartitionReader {
   }
 
   highWatermark(): number | Promise<number> {
-    const copy = this.replica()
-    const loading = copy?.ensureLoaded()
-    if (copy === undefined || loading === undefined) return this.committedEnd()
-    return this.loaded(copy, loading).then(() => this.highWatermark())
+    const replica = this.replica()
+    const loading = replica?.ensureLoaded()
+    if (replica === undefined || loading === undefined) return this.committedEnd()
+    return this.loaded(replica, loading).then(() => this.highWatermark())
   }
 
   /** Ignores a load failure that broke the replica: its sealed segments are still readable. */
-  private loaded(copy: RangeReplica, loading: Promise<void>): Promise<void> {
+  private loaded(replica: RangeReplica, loading: Promise<void>): Promise<void> {
     return loading.catch((error: unknown) => {
-      if (copy.status !== 'broken') throw error
+      if (replica.status !== 'broken') throw error
     })
   }
 
   /** The error to report at the log end if the local open segment is damaged, stale or absent. */
   get tailError(): EastGuardError | undefined {
-    const copy = this.replica()
-    if (copy === undefined) return this.redirectToReplicas(this.openSegment())
-    const { status, fault } = copy
-    if (status !== 'broken' || fault === undefined) return this.staleness(copy)
+    const replica = this.replica()
+    if (replica === undefined) return this.redirectToReplicas(this.openSegment())
+    const { status, fault } = replica
+    if (status !== 'broken' || fault === undefined) return this.staleness(replica)
     // Another replica may be intact.
-    const { open } = copy
+    const { open } = replica
     if (open.replicas.length > 1) return this.redirectToReplicas(open)
     return new EastGuardError(fault.code, fault.message)
   }
 
   /** The reason this broker cannot report the latest offset, if any. Requires a loaded range. */
   get latestOffsetError(): EastGuardError | undefined {
-    const copy = this.replica()
-    if (copy === undefined || copy.status !== 'live' || this.hasAuthoritativeEnd)
+    const replica = this.replica()
+    if (replica === undefined || replica.status !== 'live' || this.hasAuthoritativeEnd)
       return this.tailError
-    const { open } = copy
+    const { open } = replica
     const leader = `topic ${this.runtime.topic.name}, partition ${this.partition}: only the leader knows its end`
     const brokers = this.context.reachable(open.replicas.slice(0, 1))
     return redirectError('NOT_LEADER', leader, { segment: open.segment, brokers })
@@ -116,11 +116,11 @@ export class Cursor implements PartitionReader {
 
   /** Without a loaded replica of the open segment, this is the end of the sealed segments. */
   committedEnd(): number {
-    const copy = this.replica()
-    if (copy === undefined) return this.firstOffset(this.openSegment())
-    return copy.state === undefined
-      ? this.firstOffset(copy.open)
-      : copy.committedEnd(this.partition)
+    const replica = this.replica()
+    if (replica === undefined) return this.firstOffset(this.openSegment())
+    return replica.state === undefined
+      ? this.firstOffset(replica.open)
+      : replica.committedEnd(this.partition)
   }
 
   offsetError(): EastGuardError | undefined {
@@ -150,28 +150,28 @@ export class Cursor implements PartitionReader {
 
   /** Only a leader that holds the lease, or is the sole replica, knows the log end for certain. */
   private get hasAuthoritativeEnd(): boolean {
-    const copy = this.replica()
+    const replica = this.replica()
     return (
-      copy?.role instanceof RangeLeader &&
-      copy.status === 'live' &&
-      copy.state !== undefined &&
-      (copy.open.replicas.length === 1 || (!copy.fenced && this.context.leased(copy.key)))
+      replica?.role instanceof RangeLeader &&
+      replica.status === 'live' &&
+      replica.state !== undefined &&
+      (replica.open.replicas.length === 1 || (!replica.fenced && this.context.leased(replica.key)))
     )
   }
 
   next(maxBytes: number): readonly Entry[] | Promise<readonly Entry[]> {
-    const copy = this.replica()
-    const loading = copy?.ensureLoaded()
-    if (copy !== undefined && loading !== undefined) {
-      return this.loaded(copy, loading).then(() => this.next(maxBytes))
+    const replica = this.replica()
+    const loading = replica?.ensureLoaded()
+    if (replica !== undefined && loading !== undefined) {
+      return this.loaded(replica, loading).then(() => this.next(maxBytes))
     }
     const end = this.committedEnd()
     const misplaced = this.offsetError()
     if (misplaced !== undefined) throw misplaced
     if (this.offset >= end) {
-      const { tailError: broken } = this
-      if (broken !== undefined) throw broken
-      return NOTHING
+      const { tailError } = this
+      if (tailError !== undefined) throw tailError
+      return NO_ENTRIES
     }
     const refreshing = this.refreshGenerations()
     return refreshing === undefined
@@ -241,12 +241,12 @@ export class Cursor implements PartitionReader {
   /** Runs a file read once the read budget can cover `bytes` plus one batch. */
   withReadBudget<T>(bytes: number, read: () => Promise<T>): Promise<T> {
     const { maxMessageBytes } = this.runtime.topic.policy
-    const most = Math.max(bytes, READ_AHEAD_BYTES) + maxMessageBytes
-    return this.reads.run(this.client, this, most, read)
+    const max = Math.max(bytes, READ_AHEAD_BYTES) + maxMessageBytes
+    return this.reads.run(this.account, this, max, read)
   }
 
   cancelRead(): void {
-    this.reads.cancel(this.client, this)
+    this.reads.cancel(this.account, this)
   }
 
   private onReadFailed(
@@ -257,8 +257,8 @@ export class Cursor implements PartitionReader {
     // The topic may have been deleted or trimmed during the read; report that instead.
     this.replica()
     if (this.offset < this.logStart) throw this.outOfRange(this.committedEnd())
-    const why = this.readError(log, error)
-    if (why !== undefined) throw why
+    const failure = this.readError(log, error)
+    if (failure !== undefined) throw failure
     this.log = undefined
     return this.next(maxBytes)
   }
@@ -277,9 +277,9 @@ export class Cursor implements PartitionReader {
    */
   private withoutHoles(entries: readonly Entry[]): readonly Entry[] {
     const hole = entries.findIndex(({ batch, recordCount }) => recordCount > 0 && isHole(batch))
-    const some = hole < 0 ? entries : entries.slice(0, hole)
+    const part = hole < 0 ? entries : entries.slice(0, hole)
     // Skip holes that cover no offsets.
-    if (some.length > 0) return some.filter(({ batch }) => !isHole(batch))
+    if (part.length > 0) return part.filter(({ batch }) => !isHole(batch))
     let nextOffset = this.offset
     for (const { batch, baseOffset, recordCount } of entries) {
       if (!isHole(batch)) break
@@ -294,14 +294,14 @@ export class Cursor implements PartitionReader {
   }
 
   private locate(): SegmentLog {
-    const place = segmentAt(this.runtime.topic, this.partition, this.offset)
-    if (place === undefined) throw this.outOfRange(this.committedEnd())
-    const log = this.logOf(place.range, place.segment)
+    const located = segmentAt(this.runtime.topic, this.partition, this.offset)
+    if (located === undefined) throw this.outOfRange(this.committedEnd())
+    const log = this.logOf(located.range, located.segment)
     if (log !== undefined) return log
     const { name } = this.runtime.topic
     throw new EastGuardError(
       'DAMAGED',
-      `topic ${name}, partition ${this.partition}, segment ${place.segment.segment}: its data is not on this disk`,
+      `topic ${name}, partition ${this.partition}, segment ${located.segment.segment}: its data is not on this disk`,
     )
   }
 
@@ -309,17 +309,17 @@ export class Cursor implements PartitionReader {
    * The segment's local log, or undefined if it has no entries here. If it is incomplete or
    * damaged, throws NOT_REPLICA, or DAMAGED when there is no other replica.
    */
-  logOf({ range }: Range, wanted: Segment): SegmentLog | undefined {
+  logOf({ range }: Range, target: Segment): SegmentLog | undefined {
     const { topicId, name } = this.runtime.topic
-    const { segment, endEntry, replicas } = wanted
-    const log = this.context.store.find({ topicId, range, segment: storageNumber(wanted) })
+    const { segment, endEntry, replicas } = target
+    const log = this.context.store.find({ topicId, range, segment: storageNumber(target) })
     const whole =
       endEntry === undefined ||
       ((log?.highWatermark ?? 0) >= endEntry &&
         (log === undefined || !isPastForcedEnd(log, endEntry)))
     if (log?.damage === undefined && whole) return log
     if (log?.damage !== undefined) this.context.damaged(log.key)
-    if (replicas.some((node) => node !== this.context.nodeId)) throw this.redirectToReplicas(wanted)
+    if (replicas.some((node) => node !== this.context.nodeId)) throw this.redirectToReplicas(target)
     const what = log?.damage ?? 'its data is not on this disk'
     throw new EastGuardError(
       'DAMAGED',
@@ -348,8 +348,8 @@ export class Cursor implements PartitionReader {
   }
 
   /** Redirects readers away from a stale replica, which may lag by any amount. */
-  private staleness(copy: RangeReplica): EastGuardError | undefined {
-    return isStale(copy) ? this.redirectToReplicas(copy.open) : undefined
+  private staleness(replica: RangeReplica): EastGuardError | undefined {
+    return isStale(replica) ? this.redirectToReplicas(replica.open) : undefined
   }
 
   private missing(log: SegmentLog): EastGuardError {
@@ -390,29 +390,29 @@ export class Cursor implements PartitionReader {
     if (runtime.deleted) {
       throw new EastGuardError('UNKNOWN_TOPIC', `the topic ${runtime.topic.name} was deleted`)
     }
-    const copy = runtime.copyOf(partition)
-    if (copy === undefined) {
+    const replica = runtime.replicaOf(partition)
+    if (replica === undefined) {
       this.openSegment()
       return undefined
     }
     // The open segment has moved to other brokers; sealed segments may still be local.
-    if (copy.fault?.code === 'NOT_LEADER') return undefined
-    if (copy.fault !== undefined && copy.status === 'gone') {
-      throw new EastGuardError(copy.fault.code, copy.fault.message)
+    if (replica.fault?.code === 'NOT_LEADER') return undefined
+    if (replica.fault !== undefined && replica.status === 'gone') {
+      throw new EastGuardError(replica.fault.code, replica.fault.message)
     }
-    return copy
+    return replica
   }
 
   watch(watcher: Watcher): void {
-    const copy = this.replica()
-    if (copy === undefined) {
+    const replica = this.replica()
+    if (replica === undefined) {
       // Without a local replica, no commit would ever wake the watcher.
       watcher.wake()
       return
     }
-    copy.watchers.add(this.partition, watcher)
-    copy.context.watched.add(copy)
-    this.watched = copy
+    replica.watchers.add(this.partition, watcher)
+    replica.context.watched.add(replica)
+    this.watched = replica
   }
 
   unwatch(watcher: Watcher): void {

@@ -36,7 +36,7 @@ export interface FetchLimits {
   readonly skipsGaps?: boolean
 }
 
-const NOTHING: readonly Entry[] = []
+const NO_ENTRIES: readonly Entry[] = []
 
 export class Fetch implements Watcher {
   /** When the latest read began. Earlier time was spent waiting for records. */
@@ -48,7 +48,7 @@ export class Fetch implements Watcher {
   private deadline: number
   private timer: Timer | undefined
   private running = false
-  private again = false
+  private rerun = false
   private completed = false
 
   constructor(
@@ -85,14 +85,14 @@ export class Fetch implements Watcher {
 
   wake(): void {
     if (this.completed) return
-    if (this.running) this.again = true
+    if (this.running) this.rerun = true
     else void this.run()
   }
 
   private async run(): Promise<void> {
     this.running = true
     do {
-      this.again = false
+      this.rerun = false
       this.release()
       this.readStartMs = this.clock.monotonic()
       const read = await this.readAll()
@@ -104,7 +104,7 @@ export class Fetch implements Watcher {
         return
       }
       this.wait(read.partitions)
-    } while (this.again)
+    } while (this.rerun)
     this.running = false
   }
 
@@ -115,9 +115,9 @@ export class Fetch implements Watcher {
       try {
         cursor.watch(this)
         // A commit between the read and the watch triggers no wake-up, so check for one.
-        if (cursor.committedEnd() !== read[i]?.highWatermark) this.again = true
+        if (cursor.committedEnd() !== read[i]?.highWatermark) this.rerun = true
       } catch {
-        this.again = true
+        this.rerun = true
       }
     }
     this.timer = this.clock.after(Math.max(0, this.deadline - this.clock.monotonic()), () =>
@@ -142,17 +142,17 @@ export class Fetch implements Watcher {
     let bytes = 0
     let blocked = false
     for (const { cursor, maxBytes } of this.parts) {
-      const most = Math.min(maxBytes, this.limits.maxBytes - bytes)
-      let one = await this.readOne(cursor, most)
-      if (!(cursor instanceof EastGuardError) && this.wantsMore(one, bytes, cursor.offset)) {
-        const more = await this.readOn(cursor, one, bytes, most)
-        one = more.partition
+      const max = Math.min(maxBytes, this.limits.maxBytes - bytes)
+      let fetched = await this.readOne(cursor, max)
+      if (!(cursor instanceof EastGuardError) && this.wantsMore(fetched, bytes, cursor.offset)) {
+        const more = await this.readOn(cursor, fetched, bytes, max)
+        fetched = more.partition
         blocked ||= more.blocked
       }
       // Empty batches do not end the wait, or a client that ignores them would poll in a loop.
-      if (hasRecords(one)) bytes += bytesOf(one.entries)
-      if (one.error !== undefined) blocked = true
-      partitions.push(one)
+      if (hasRecords(fetched)) bytes += bytesOf(fetched.entries)
+      if (fetched.error !== undefined) blocked = true
+      partitions.push(fetched)
     }
     return { partitions, bytes, blocked }
   }
@@ -180,14 +180,14 @@ export class Fetch implements Watcher {
     let partition = first
     let blocked = false
     while (this.wantsMore(partition, otherBytes, offset)) {
-      const held = bytesOf(partition.entries)
+      const bytesRead = bytesOf(partition.entries)
       const needsRecord = mayLackRecords(partition.entries, offset)
       cursor.advance(partition.entries)
-      const next = await this.readOne(cursor, needsRecord ? 1 : maxBytes - held)
+      const next = await this.readOne(cursor, needsRecord ? 1 : maxBytes - bytesRead)
       const { entries, error } = next
       if (error !== undefined && this.limits.skipsGaps === true && !hasRecords(partition))
         partition = next
-      const total = held + bytesOf(entries)
+      const total = bytesRead + bytesOf(entries)
       blocked = error !== undefined || otherBytes + total > this.limits.maxBytes
       if (entries.length === 0 || (total > maxBytes && !needsRecord)) break
       partition = withEntries(cursor, partition.highWatermark, partition.entries.concat(entries))
@@ -206,7 +206,7 @@ export class Fetch implements Watcher {
     try {
       highWatermark = await cursor.highWatermark()
       if (maxBytes <= 0) {
-        return { error: undefined, highWatermark, logStart: cursor.logStart, entries: NOTHING }
+        return { error: undefined, highWatermark, logStart: cursor.logStart, entries: NO_ENTRIES }
       }
       const entries = await cursor.next(maxBytes)
       return withEntries(cursor, highWatermark, entries)
@@ -261,7 +261,7 @@ function bytesOf(entries: readonly Entry[]): number {
 }
 
 function failure(error: EastGuardError, highWatermark: number, logStart: number): FetchedPartition {
-  return { error, highWatermark, logStart, entries: NOTHING }
+  return { error, highWatermark, logStart, entries: NO_ENTRIES }
 }
 
 /**

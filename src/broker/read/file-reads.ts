@@ -14,7 +14,7 @@ const CLIENT_BYTES_MAX: number = 8 * 1024 * 1024
 /** A queued read. */
 interface QueuedRead {
   readonly bytes: number
-  readonly go: () => void
+  readonly start: () => void
 }
 
 /** The read accounting of one connection or internal caller. */
@@ -44,56 +44,56 @@ export class FileReads {
    * Queues a read; at most one per `reader`. The promise never settles if the read is cancelled.
    */
   async run<T>(
-    client: ReadAccount,
+    account: ReadAccount,
     reader: object,
     bytes: number,
     read: () => Promise<T>,
   ): Promise<T> {
-    await new Promise<void>((go) => {
-      client.waiting.set(reader, { bytes, go })
-      this.dispatch(client)
+    await new Promise<void>((start) => {
+      account.waiting.set(reader, { bytes, start })
+      this.dispatch(account)
     })
     try {
       return await read()
     } finally {
       this.bytes -= bytes
-      client.bytes -= bytes
-      this.dispatch(client)
+      account.bytes -= bytes
+      this.dispatch(account)
     }
   }
 
-  cancel(client: ReadAccount, reader: object): void {
-    if (client.waiting.delete(reader)) this.dispatch(client)
+  cancel(account: ReadAccount, reader: object): void {
+    if (account.waiting.delete(reader)) this.dispatch(account)
   }
 
   /** Pauses the client's reads while it is not draining its responses. */
-  setPaused(client: ReadAccount, behind: boolean): void {
-    client.paused = behind
-    this.dispatch(client)
+  setPaused(account: ReadAccount, paused: boolean): void {
+    account.paused = paused
+    this.dispatch(account)
   }
 
   /** Updates the client's eligibility and starts the reads that fit the budget. */
   private dispatch(changed: ReadAccount): void {
     if (nextOf(changed) === undefined) this.ready.delete(changed)
     else this.ready.add(changed)
-    for (const client of this.ready) {
-      const next = nextOf(client)
+    for (const account of this.ready) {
+      const next = nextOf(account)
       if (next === undefined) continue
-      const [reader, { bytes, go }] = next
+      const [reader, { bytes, start }] = next
       if (this.bytes > 0 && this.bytes + bytes > this.bytesMax) return
-      client.waiting.delete(reader)
-      client.bytes += bytes
+      account.waiting.delete(reader)
+      account.bytes += bytes
       this.bytes += bytes
       // Move the client to the back of the queue.
-      this.ready.delete(client)
-      if (nextOf(client) !== undefined) this.ready.add(client)
-      go()
+      this.ready.delete(account)
+      if (nextOf(account) !== undefined) this.ready.add(account)
+      start()
     }
   }
 }
 
-function nextOf({ waiting, bytes, paused: behind }: ReadAccount): [object, QueuedRead] | undefined {
-  if (behind) return undefined
+function nextOf({ waiting, bytes, paused }: ReadAccount): [object, QueuedRead] | undefined {
+  if (paused) return undefined
   for (const next of waiting) {
     return bytes === 0 || bytes + next[1].bytes <= CLIENT_BYTES_MAX ? next : undefined
   }

@@ -11,8 +11,8 @@ import type { FoundOffset, TimeSearch } from './time-search.ts'
 export async function latestOffset(cursor: Cursor): Promise<FoundOffset> {
   await cursor.refreshEnd()
   const offset = await cursor.highWatermark()
-  const { latestOffsetError: endUnknown } = cursor
-  if (endUnknown !== undefined) throw endUnknown
+  const { latestOffsetError } = cursor
+  if (latestOffsetError !== undefined) throw latestOffsetError
   return { offset, timestamp: -1 }
 }
 
@@ -32,7 +32,7 @@ export async function offsetByTime(
   await cursor.refreshEnd()
   const known = await cursor.highWatermark()
   // Also read first: a later redirect could name a segment beyond those searched.
-  const { tailError: broken } = cursor
+  const { tailError } = cursor
   const segments = segmentsOf(cursor.runtime.topic, cursor.partition)
   if (segments.every(({ segment }) => segment.segment < fromSegment)) {
     const message = `this broker has no metadata for segment ${fromSegment} yet`
@@ -51,12 +51,12 @@ export async function offsetByTime(
       )
       if (found !== undefined) return found
     } catch (error) {
-      const why = cursor.readError(log, error)
-      if (why !== undefined) throw why
+      const failure = cursor.readError(log, error)
+      if (failure !== undefined) throw failure
       return offsetByTime(search, cursor, timestamp, segment.segment)
     }
   }
-  if (broken !== undefined) throw broken
+  if (tailError !== undefined) throw tailError
   // No match. Return the high watermark from before the search; a newer one could skip a match.
   return { offset: known, timestamp: -1 }
 }

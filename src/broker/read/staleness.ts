@@ -14,8 +14,8 @@ const CHECKS_PER_PERIOD = 4
 export function isStale({ role, open, context }: RangeReplica): boolean {
   const now = context.clock.monotonic()
   if (role instanceof RangeFollower) {
-    const { lastContactMs: heardAtMs } = role
-    return heardAtMs === undefined || now - heardAtMs >= context.hwStaleMs
+    const { lastContactMs } = role
+    return lastContactMs === undefined || now - lastContactMs >= context.hwStaleMs
   }
   if (!(role instanceof RangeLeader) || open.replicas.length === 1) return false
   return role.unleasedForMs(now) >= context.hwStaleMs
@@ -41,9 +41,9 @@ export class StaleReplicaMonitor {
   }
 
   private check(): void {
-    for (const copy of Array.from(this.watched)) {
-      if (copy.watchers.none) this.watched.delete(copy)
-      else if (isStale(copy)) copy.watchers.wakeAll()
+    for (const replica of Array.from(this.watched)) {
+      if (replica.watchers.none) this.watched.delete(replica)
+      else if (isStale(replica)) replica.watchers.wakeAll()
     }
   }
 

@@ -16,7 +16,7 @@ import type { Watcher } from '../common/sinks.ts'
 import type { PartitionReader } from './partition-reader.ts'
 
 /** Bytes that one partition may push per round. */
-const TURN_BYTES = 512 * 1024
+const READ_BYTES_MAX = 512 * 1024
 /** Limit on concurrent file reads per stream. */
 const READS_MAX = 2
 
@@ -139,9 +139,9 @@ export class ConsumeStream {
   }
 
   private readPartition(partition: StreamPartition): void {
-    const most = Math.min(this.credit, TURN_BYTES)
+    const max = Math.min(this.credit, READ_BYTES_MAX)
     try {
-      const read = partition.cursor.next(most)
+      const read = partition.cursor.next(max)
       if (read instanceof Promise) this.await(partition, read)
       else this.deliver(partition, read)
     } catch (error) {
@@ -176,11 +176,12 @@ export class ConsumeStream {
       cursor.watch(partition)
       return
     }
-    const wanted = this.span === undefined ? entries : entries.filter((entry) => this.wants(entry))
+    const matching =
+      this.span === undefined ? entries : entries.filter((entry) => this.matches(entry))
     cursor.advance(entries)
-    for (const entry of wanted) this.credit -= entry.batch.length
+    for (const entry of matching) this.credit -= entry.batch.length
     const highWatermark = cursor.committedEnd()
-    if (!this.sink.push(index, highWatermark, cursor.logStart, cursor.offset, wanted)) {
+    if (!this.sink.push(index, highWatermark, cursor.logStart, cursor.offset, matching)) {
       this.blocked = true
     }
     if (this.closed) return
@@ -188,7 +189,7 @@ export class ConsumeStream {
     this.queue.push(partition)
   }
 
-  private wants(entry: Entry): boolean {
+  private matches(entry: Entry): boolean {
     const span = this.span as KeySpan
     return entry.leastKeyHash <= span.greatest && entry.greatestKeyHash >= span.least
   }

@@ -79,8 +79,8 @@ export class DamageTracker {
   }
 
   private missingEntries(key: SegmentKey): number {
-    const held = this.context.store.find(key)?.durableEnd ?? 0
-    return Math.max(0, (this.assigned(key)?.endEntry ?? 0) - held)
+    const localEnd = this.context.store.find(key)?.durableEnd ?? 0
+    return Math.max(0, (this.assigned(key)?.endEntry ?? 0) - localEnd)
   }
 
   /** The segment's metadata, if this broker is one of its replicas. */

@@ -4,8 +4,8 @@
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { type Entry, type SegmentPlace, samePlace } from '../../model/segment/entry.ts'
-import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
+import { type Entry, type SegmentRef, sameSegmentRef } from '../../model/segment/entry.ts'
+import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import type { Timer } from '../../ports/clock.ts'
 import { dataFrame } from '../../wire/data/codec.ts'
 import { encodeEntries, entryBytes, NO_ENTRIES } from '../../wire/data/entries.ts'
@@ -38,19 +38,19 @@ export class RepairServer {
   }
 
   onLinkChanged(node: NodeId): void {
-    for (const serving of this.running.get(node) ?? []) serving.flow.close()
+    for (const response of this.running.get(node) ?? []) response.flow.close()
     this.running.delete(node)
   }
 
   receive(from: NodeId, fetch: Fetch): void {
     const ofPeer = this.running.get(from) ?? new Set<RepairResponse>()
     this.running.set(from, ofPeer)
-    const serving = new RepairResponse(this.links, from, fetch, () => ofPeer.delete(serving))
-    ofPeer.add(serving)
-    if (ofPeer.size > FETCHES_MAX) return serving.end('too many concurrent repair requests')
+    const response = new RepairResponse(this.links, from, fetch, () => ofPeer.delete(response))
+    ofPeer.add(response)
+    if (ofPeer.size > FETCHES_MAX) return response.end('too many concurrent repair requests')
     this.read(fetch).then(
-      (entries) => serving.give(entries),
-      (error: unknown) => serving.end(messageOf(error)),
+      (entries) => response.setEntries(entries),
+      (error: unknown) => response.end(messageOf(error)),
     )
   }
 
@@ -94,29 +94,33 @@ class RepairResponse {
   private entries: readonly Entry[] = []
   private at = 0
   private failed: string | undefined
-  private given = false
+  private hasEntries = false
   private last = false
 
   constructor(links: Lane, node: NodeId, fetch: Fetch, onEnd: () => void) {
     this.fetch = fetch
     this.onEnd = onEnd
-    this.flow = links.flow(node, { way: 'in', bulk: true, fill: (budget) => this.fill(budget) })
+    this.flow = links.flow(node, {
+      direction: 'in',
+      bulk: true,
+      fill: (budget) => this.fill(budget),
+    })
   }
 
-  give(entries: readonly Entry[]): void {
+  setEntries(entries: readonly Entry[]): void {
     this.entries = entries
-    this.given = true
+    this.hasEntries = true
     this.flow.ready()
   }
 
   end(failed: string): void {
     this.failed = failed
-    this.given = true
+    this.hasEntries = true
     this.flow.ready()
   }
 
   private fill(budgetBytes: number): readonly Uint8Array[] {
-    if (!this.given || this.last) return NO_FRAMES
+    if (!this.hasEntries || this.last) return NO_FRAMES
     const budget = Math.min(budgetBytes, PART_BYTES)
     const from = this.at
     let bytes = 0
@@ -130,7 +134,7 @@ class RepairResponse {
     const { id, key } = this.fetch
     const frames = dataFrame(
       { kind: 'fetched', id, failed: this.failed, last: this.last },
-      part.length === 0 ? NO_ENTRIES : encodeEntries(placeOfKey(key), part),
+      part.length === 0 ? NO_ENTRIES : encodeEntries(segmentRefOf(key), part),
     )
     if (this.last) {
       this.flow.close()
@@ -142,7 +146,7 @@ class RepairResponse {
 
 interface PendingRequest {
   readonly node: NodeId
-  readonly place: SegmentPlace
+  readonly ref: SegmentRef
   readonly entries: Entry[]
   timer: Timer
   /** The request, while it waits for the connection. */
@@ -178,10 +182,10 @@ export class RepairClient {
     const id = ++this.lastId
     return new Promise((resolve, reject) => {
       const settle = (result: readonly Entry[] | Error): void => {
-        const one = this.pending.get(id)
-        if (one === undefined) return
+        const pending = this.pending.get(id)
+        if (pending === undefined) return
         this.pending.delete(id)
-        one.timer.cancel()
+        pending.timer.cancel()
         if (result instanceof Error) reject(result)
         else resolve(result)
       }
@@ -189,7 +193,7 @@ export class RepairClient {
       const sent = this.links.send(node, request)
       const timer = this.startTimeout(id, sent ? FETCH_TIMEOUT_MS : CONNECT_MS)
       const unsent = sent ? undefined : request
-      this.pending.set(id, { node, place: placeOfKey(key), entries: [], timer, unsent, settle })
+      this.pending.set(id, { node, ref: segmentRefOf(key), entries: [], timer, unsent, settle })
       if (!sent && this.dialled.has(node)) settle(notReady('the source broker cannot be reached'))
       this.dialled.add(node)
     })
@@ -202,30 +206,30 @@ export class RepairClient {
   }
 
   onLinkChanged(node: NodeId, up: boolean): void {
-    for (const [id, one] of Array.from(this.pending)) {
-      if (one.node !== node) continue
-      if (!up) one.settle(notReady('the connection to the source broker was lost'))
-      else if (one.unsent !== undefined && this.links.send(node, one.unsent)) {
-        one.unsent = undefined
-        one.timer.cancel()
-        one.timer = this.startTimeout(id)
+    for (const [id, request] of Array.from(this.pending)) {
+      if (request.node !== node) continue
+      if (!up) request.settle(notReady('the connection to the source broker was lost'))
+      else if (request.unsent !== undefined && this.links.send(node, request.unsent)) {
+        request.unsent = undefined
+        request.timer.cancel()
+        request.timer = this.startTimeout(id)
       }
     }
   }
 
   receive(from: NodeId, { id, place, entries, failed, last }: Fetched): void {
-    const one = this.pending.get(id)
-    if (one === undefined || one.node !== from) return
-    if (place !== undefined && !samePlace(place, one.place)) {
-      one.settle(notReady('the source broker sent entries of another segment'))
+    const request = this.pending.get(id)
+    if (request === undefined || request.node !== from) return
+    if (place !== undefined && !sameSegmentRef(place, request.ref)) {
+      request.settle(notReady('the source broker sent entries of another segment'))
       return
     }
-    one.entries.push(...entries)
-    if (failed !== undefined) one.settle(notReady(failed))
-    else if (last) one.settle(one.entries)
+    request.entries.push(...entries)
+    if (failed !== undefined) request.settle(notReady(failed))
+    else if (last) request.settle(request.entries)
     else {
-      one.timer.cancel()
-      one.timer = this.startTimeout(id)
+      request.timer.cancel()
+      request.timer = this.startTimeout(id)
     }
   }
 }

@@ -133,8 +133,8 @@ export class ScrubPass {
     }
   }
 
-  private withOutcome(wanted: Finding['outcome']): readonly Finding[] {
-    return this.findings.filter(({ outcome }) => outcome === wanted)
+  private withOutcome(expected: Finding['outcome']): readonly Finding[] {
+    return this.findings.filter(({ outcome }) => outcome === expected)
   }
 
   private async sleep(ms: number): Promise<void> {

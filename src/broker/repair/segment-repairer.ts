@@ -31,7 +31,7 @@ const RETRY_MS_MAX = 30_000
 interface RepairJob {
   readonly key: SegmentKey
   /** The cause. Logged on completion with `copied` and `sources`, which span all attempts. */
-  readonly why: string
+  readonly reason: string
   copied: number
   readonly sources: Set<NodeId>
   retryMs: number
@@ -46,7 +46,7 @@ interface Fetched {
 
 export class SegmentRepairer {
   private readonly context: RepairerDeps
-  private readonly fetches: RepairClient
+  private readonly repairClient: RepairClient
   private readonly jobs = new Map<string, RepairJob>()
   private running = 0
   /** Total number of entries copied in this boot. */
@@ -55,9 +55,9 @@ export class SegmentRepairer {
   fetched = 0
   private stopped = false
 
-  constructor(context: RepairerDeps, fetches: RepairClient) {
+  constructor(context: RepairerDeps, repairClient: RepairClient) {
     this.context = context
-    this.fetches = fetches
+    this.repairClient = repairClient
   }
 
   get pendingCount(): number {
@@ -79,9 +79,9 @@ export class SegmentRepairer {
   }
 
   /** The inspection result for a copy that has only the entries below `end`. */
-  part(key: SegmentKey, end: number): InspectAnswer {
-    const wanted = this.jobs.get(keyText(key))
-    const queued = wanted !== undefined && !wanted.running && wanted.timer === undefined
+  partialAnswer(key: SegmentKey, end: number): InspectAnswer {
+    const job = this.jobs.get(keyText(key))
+    const queued = job !== undefined && !job.running && job.timer === undefined
     return queued ? { kind: 'part', end, ahead: this.copied } : { kind: 'part', end }
   }
 
@@ -108,7 +108,7 @@ export class SegmentRepairer {
     if (this.jobs.has(text)) return
     this.jobs.set(text, {
       key,
-      why: repairReason(log, endEntry),
+      reason: repairReason(log, endEntry),
       copied: 0,
       sources: new Set(),
       retryMs: RETRY_MS_MIN,
@@ -126,21 +126,21 @@ export class SegmentRepairer {
   }
 
   private pump(): void {
-    for (const wanted of this.jobs.values()) {
+    for (const job of this.jobs.values()) {
       if (this.running >= COPIES_MAX || this.stopped) return
-      if (wanted.running || wanted.timer !== undefined) continue
-      wanted.running = true
+      if (job.running || job.timer !== undefined) continue
+      job.running = true
       this.running++
-      void this.run(wanted)
+      void this.run(job)
     }
   }
 
-  private async run(wanted: RepairJob): Promise<void> {
-    const { key } = wanted
+  private async run(job: RepairJob): Promise<void> {
+    const { key } = job
     const { log } = this.context
     let done = false
     try {
-      done = await this.copy(wanted)
+      done = await this.copy(job)
     } catch (error) {
       log.warn('a segment could not be repaired and will be tried again', {
         ...this.logFields(key),
@@ -148,22 +148,22 @@ export class SegmentRepairer {
       })
     }
     this.running--
-    wanted.running = false
+    job.running = false
     if (done || this.stopped) this.jobs.delete(keyText(key))
     else {
-      wanted.timer = this.context.clock.after(wanted.retryMs, () => {
-        wanted.timer = undefined
+      job.timer = this.context.clock.after(job.retryMs, () => {
+        job.timer = undefined
         this.pump()
       })
-      wanted.retryMs = Math.min(RETRY_MS_MAX, 2 * wanted.retryMs)
+      job.retryMs = Math.min(RETRY_MS_MAX, 2 * job.retryMs)
     }
     this.pump()
   }
 
   /** Returns true if the copy is complete or no longer needed, and false to retry later. */
-  private async copy(wanted: RepairJob): Promise<boolean> {
+  private async copy(job: RepairJob): Promise<boolean> {
     const { store } = this.context
-    const { key } = wanted
+    const { key } = job
     for (;;) {
       const segment = this.segmentOf(key)
       if (this.stopped || segment?.endEntry === undefined) return true
@@ -188,7 +188,7 @@ export class SegmentRepairer {
       const log = await this.openCopy(key, segment.endEntry)
       if (log === undefined) continue
       if (isComplete(log, segment.endEntry)) {
-        this.logRepaired(wanted)
+        this.logRepaired(job)
         return true
       }
       const fetched = await this.fetch(key, segment, log.end)
@@ -198,8 +198,8 @@ export class SegmentRepairer {
       await this.waitForCapacity(entries)
       await log.install(entries)
       this.copied += entries.length
-      wanted.copied += entries.length
-      wanted.sources.add(source)
+      job.copied += entries.length
+      job.sources.add(source)
     }
   }
 
@@ -207,10 +207,10 @@ export class SegmentRepairer {
     return { topic: this.context.metadata.state.topics.get(key.topicId)?.name, ...key }
   }
 
-  private logRepaired({ key, why, copied, sources }: RepairJob): void {
+  private logRepaired({ key, reason, copied, sources }: RepairJob): void {
     if (copied === 0) return
     const fields = { ...this.logFields(key), entries: copied, sources: [...sources] }
-    this.context.log.info(`a segment was repaired: ${why}`, fields)
+    this.context.log.info(`a segment was repaired: ${reason}`, fields)
   }
 
   /**
@@ -258,9 +258,9 @@ export class SegmentRepairer {
       if (!found.sealed) await found.seal(end)
       return found
     }
-    const made = store.create(key, { durable: () => {} })
-    await made.seal(end)
-    return made
+    const created = store.create(key, { durable: () => {} })
+    await created.seal(end)
+    return created
   }
 
   /** Fetches the next entries from the first source that has them. */
@@ -273,9 +273,9 @@ export class SegmentRepairer {
     const { nodeId } = this.context
     if (tail !== undefined && from >= tail.from) {
       const own = tail.holders.includes(nodeId) ? await this.ownTail(key, tail.token) : undefined
-      const wanted = own?.filter(({ entryNumber }) => entryNumber >= from) ?? []
+      const missing = own?.filter(({ entryNumber }) => entryNumber >= from) ?? []
       // Copy the batches: as views, they would keep the whole tail buffer alive.
-      const copies = wanted.map((one) => ({ ...one, batch: one.batch.slice() }))
+      const copies = missing.map((entry) => ({ ...entry, batch: entry.batch.slice() }))
       if (copies.length > 0) return { source: nodeId, entries: copies }
       for (const node of tail.holders) {
         const entries = await this.ask(node, key, tail.token, from, endEntry)
@@ -314,7 +314,7 @@ export class SegmentRepairer {
   ): Promise<readonly Entry[]> {
     if (node === this.context.nodeId) return []
     try {
-      const entries = await this.fetches.fetch(node, key, token, from, below, CHUNK_BYTES)
+      const entries = await this.repairClient.fetch(node, key, token, from, below, CHUNK_BYTES)
       const dense = entries.every((entry, i) => entry.entryNumber === from + i)
       if (dense) this.fetched += entries.length
       return dense ? entries : []
@@ -331,7 +331,7 @@ export class SegmentRepairer {
     let bytes = 0
     for (const { batch } of entries) bytes += batch.length
     for (;;) {
-      if (this.stopped || this.context.store.room(bytes) === 'ok') return
+      if (this.stopped || this.context.store.capacity(bytes) === 'ok') return
       await sleep(this.context.clock, RETRY_MS_MIN)
     }
   }

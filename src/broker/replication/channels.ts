@@ -96,9 +96,9 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
 
   queueWatermark(stream: FollowerStream): void {
     const { node } = stream
-    const news = this.pendingWatermarks.get(node)
-    if (news === undefined) this.pendingWatermarks.set(node, new Set([stream]))
-    else news.add(stream)
+    const pending = this.pendingWatermarks.get(node)
+    if (pending === undefined) this.pendingWatermarks.set(node, new Set([stream]))
+    else pending.add(stream)
     this.watermarkTimer ??= this.clock.after(WATERMARK_DELAY_MS, () => this.flushAll())
   }
 
@@ -111,10 +111,10 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
    * Sends the peer's pending high watermarks now, so that they can share a write with an append.
    */
   flushWatermarks(node: NodeId): void {
-    const news = this.pendingWatermarks.get(node)
-    if (news === undefined) return
+    const pending = this.pendingWatermarks.get(node)
+    if (pending === undefined) return
     this.pendingWatermarks.delete(node)
-    const streams = Array.from(news).filter(({ hasUnsentWatermark: hasNews }) => hasNews)
+    const streams = Array.from(pending).filter(({ hasUnsentWatermark }) => hasUnsentWatermark)
     this.sendWatermarks(node, streams)
   }
 
@@ -150,8 +150,8 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
   }
 
   private sendHeartbeat(node: NodeId, streams: readonly FollowerStream[]): void {
-    const sure = streams.filter(({ hasLease: leased }) => leased)
-    if (sure.length < streams.length) this.sendWatermarks(node, sure)
+    const withLease = streams.filter(({ hasLease: leased }) => leased)
+    if (withLease.length < streams.length) this.sendWatermarks(node, withLease)
     else this.links.send(node, { kind: 'watermarks', of: [] })
   }
 

@@ -8,7 +8,7 @@
 // lags further gets its own encoding. A run is evicted when all followers have read it, and the
 // cache is cleared once everything is committed, so that idle segments hold no memory.
 
-import type { Entry, SegmentPlace } from '../../model/segment/entry.ts'
+import type { Entry, SegmentRef } from '../../model/segment/entry.ts'
 import { type EncodedEntries, encodeEntries } from '../../wire/data/entries.ts'
 
 /** Maximum number of cached runs: roughly what a link sends in one turn. */
@@ -26,36 +26,36 @@ interface CachedRun {
   /** True if the byte budget ended this run before the end of the log. */
   readonly full: boolean
   /** Number of followers that have not read this run. */
-  wanted: number
+  pendingReaders: number
 }
 
 export class EntrySource {
   private readonly log: () => SourceLog | undefined
-  private readonly place: SegmentPlace
+  private readonly ref: SegmentRef
   private readonly followers: number
   private cache: CachedRun[] = []
 
-  constructor(log: () => SourceLog | undefined, place: SegmentPlace, followers: number) {
+  constructor(log: () => SourceLog | undefined, ref: SegmentRef, followers: number) {
     this.log = log
-    this.place = place
+    this.ref = ref
     this.followers = followers
   }
 
   /** Returns one follower's next run, or undefined if entry `from` is no longer in memory. */
   read(from: number, budgetBytes: number): EncodedEntries | undefined {
     const log = this.log()
-    const kept = this.cache.find((one) => one.from === from)
-    if (kept !== undefined && isReusable(kept, budgetBytes, log?.end ?? 0)) {
-      if (--kept.wanted === 0) this.drop(kept)
-      return kept.encoded
+    const cached = this.cache.find((run) => run.from === from)
+    if (cached !== undefined && isReusable(cached, budgetBytes, log?.end ?? 0)) {
+      if (--cached.pendingReaders === 0) this.drop(cached)
+      return cached.encoded
     }
     const entries = log?.readEntries(from, budgetBytes)
     if (log === undefined || entries === undefined) return undefined
-    const encoded = encodeEntries(this.place, entries)
-    if (kept !== undefined) this.drop(kept)
+    const encoded = encodeEntries(this.ref, entries)
+    if (cached !== undefined) this.drop(cached)
     if (this.followers > 1 && encoded.count > 0) {
       const full = from + encoded.count < log.end
-      this.cache.push({ from, encoded, full, wanted: this.followers - 1 })
+      this.cache.push({ from, encoded, full, pendingReaders: this.followers - 1 })
       if (this.cache.length > CACHED_RUNS_MAX) this.cache.shift()
     }
     return encoded
@@ -66,8 +66,8 @@ export class EntrySource {
     if (this.cache.length > 0) this.cache = []
   }
 
-  private drop(kept: CachedRun): void {
-    this.cache = this.cache.filter((one) => one !== kept)
+  private drop(cached: CachedRun): void {
+    this.cache = this.cache.filter((run) => run !== cached)
   }
 }
 

@@ -4,7 +4,7 @@
 
 import { openOf, rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { samePlace } from '../../model/segment/entry.ts'
+import { sameSegmentRef } from '../../model/segment/entry.ts'
 import type {
   Append,
   DataControlMessage,
@@ -51,25 +51,26 @@ export class ReplicationReceiver {
 
   private answer(from: NodeId, boot: number, { key, token }: Open): RangeFollower | OpenedResult {
     const runtime = this.runtimes.get(key.topicId)
-    const copy = runtime?.copyOfRange(key.range)
-    if (runtime === undefined || copy?.key.segment !== key.segment) {
+    const replica = runtime?.replicaOfRange(key.range)
+    if (runtime === undefined || replica?.key.segment !== key.segment) {
       const range = runtime === undefined ? undefined : rangeByNumber(runtime.topic, key.range)
       const open = range === undefined ? undefined : openOf(range)
       const passed = open !== undefined && open.segment > key.segment
       return passed ? { kind: 'refused', why: 'the segment is sealed' } : { kind: 'not-yet' }
     }
-    const { role } = copy
-    if (!(role instanceof RangeFollower) || copy.open.replicas[0] !== from) {
+    const { role } = replica
+    if (!(role instanceof RangeFollower) || replica.open.replicas[0] !== from) {
       return { kind: 'refused', why: 'the sender does not lead the segment' }
     }
-    if (copy.open.token !== token)
+    if (replica.open.token !== token)
       return { kind: 'refused', why: 'the staging token does not match' }
-    if (copy.status !== 'live') return { kind: 'refused', why: copy.fault?.message ?? 'damaged' }
+    if (replica.status !== 'live')
+      return { kind: 'refused', why: replica.fault?.message ?? 'damaged' }
     if (role.segment.fenced) return { kind: 'refused', why: 'the segment is fenced here' }
     role.leaderBoot ??= boot
     if (role.leaderBoot !== boot) return { kind: 'refused', why: 'its leader has restarted' }
-    if (copy.state !== undefined) return role
-    copy.ensureLoaded()?.catch(() => {})
+    if (replica.state !== undefined) return role
+    replica.ensureLoaded()?.catch(() => {})
     return { kind: 'not-yet' }
   }
 
@@ -117,8 +118,8 @@ class IncomingPeer implements LeaderConnection {
   private scheduleResend(): void {
     this.context.clock.after(RESEND_MS, () => {
       if (this.closed) return
-      const said = this.unsent.findIndex((message) => !this.send(message()))
-      this.unsent = said < 0 ? [] : this.unsent.slice(said)
+      const firstUnsent = this.unsent.findIndex((message) => !this.send(message()))
+      this.unsent = firstUnsent < 0 ? [] : this.unsent.slice(firstUnsent)
       if (this.unsent.length > 0) this.scheduleResend()
     })
   }
@@ -132,7 +133,7 @@ class IncomingPeer implements LeaderConnection {
     this.followers.set(channel, follower)
     this.channels.set(follower, channel)
     const segment = follower.openStream(this)
-    follower.onRefused = (entryNumber, why) => this.refuse(channel, entryNumber, why)
+    follower.onRefused = (entryNumber, reason) => this.refuse(channel, entryNumber, reason)
     this.respond(() => {
       const { next, ackable: durableEnd } = segment
       return { kind: 'opened', channel, result: { kind: 'ready', next, durableEnd } }
@@ -144,7 +145,7 @@ class IncomingPeer implements LeaderConnection {
     const follower = this.followers.get(channel)
     if (follower === undefined) return
     const [first] = entries
-    if (first !== undefined && (place === undefined || !samePlace(place, follower.place))) {
+    if (first !== undefined && (place === undefined || !sameSegmentRef(place, follower.ref))) {
       this.refuse(channel, first.entryNumber, 'the entry belongs to another segment')
       return
     }

@@ -9,7 +9,7 @@
 
 import type { SegmentLeader } from '../../core/segment/leader.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
+import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { appendFrame } from '../../wire/data/codec.ts'
 import { DATA_FRAME_BYTES_TARGET } from '../../wire/data/frame.ts'
@@ -49,9 +49,9 @@ export class ReplicationSender implements Replicator {
     this.close()
     if (segment === undefined) return
     const { leader, channels } = this
-    const { key } = leader.copy
+    const { key } = leader.replica
     const { followers } = leader
-    const source = new EntrySource(() => leader.copy.log, placeOfKey(key), followers.length)
+    const source = new EntrySource(() => leader.replica.log, segmentRefOf(key), followers.length)
     this.source = source
     this.streams = followers.map((node) => new FollowerStream(leader, node, key, source, channels))
   }
@@ -61,7 +61,7 @@ export class ReplicationSender implements Replicator {
   }
 
   onCommitted(): void {
-    const { log } = this.leader.copy
+    const { log } = this.leader.replica
     if (log !== undefined && log.highWatermark === log.end) this.source?.forget()
     for (const stream of this.streams) stream.onCommitted()
   }
@@ -105,7 +105,7 @@ export class FollowerStream {
     this.channels = channels
     this.channel = channels.add(this)
     this.flow = channels.links.flow(node, {
-      way: 'out',
+      direction: 'out',
       bulk: false,
       fill: (budget) => this.fill(budget),
     })
@@ -113,11 +113,11 @@ export class FollowerStream {
   }
 
   get highWatermark(): number {
-    return this.leader.copy.log?.highWatermark ?? 0
+    return this.leader.replica.log?.highWatermark ?? 0
   }
 
   private get end(): number {
-    return this.leader.copy.log?.end ?? 0
+    return this.leader.replica.log?.end ?? 0
   }
 
   /** Polled on each heartbeat, which also keeps an idle leader's lease timestamp current. */
@@ -139,7 +139,7 @@ export class FollowerStream {
     if (this.state === 'over') return
     this.state = 'opening'
     const { key, channel, end, highWatermark } = this
-    const { token } = this.leader.copy.open
+    const { token } = this.leader.replica.open
     const sent = this.channels.links.send(this.node, {
       kind: 'open',
       channel,
@@ -148,14 +148,14 @@ export class FollowerStream {
       end,
       highWatermark,
     })
-    if (!sent) this.openAgain()
+    if (!sent) this.reopen()
   }
 
   linkDown(): void {
     if (this.state !== 'over') this.state = 'down'
   }
 
-  private openAgain(): void {
+  private reopen(): void {
     this.state = 'down'
     const ms = this.reopenMs
     this.reopenMs = Math.min(REOPEN_MS_MAX, 2 * ms)
@@ -166,7 +166,7 @@ export class FollowerStream {
 
   onOpened(boot: number, result: OpenedResult): void {
     if (this.state !== 'opening') return
-    if (result.kind === 'not-yet') return this.openAgain()
+    if (result.kind === 'not-yet') return this.reopen()
     if (result.kind === 'refused')
       return this.fail(`the follower rejected the segment: ${result.why}`)
     this.boot ??= boot
@@ -187,13 +187,13 @@ export class FollowerStream {
     if (this.state === 'streaming') this.leader.onFollowerAck(this.node, end)
   }
 
-  onRefused(entryNumber: number, why: string): void {
-    if (this.state !== 'over') this.fail(`the follower rejected entry ${entryNumber}: ${why}`)
+  onRefused(entryNumber: number, reason: string): void {
+    if (this.state !== 'over') this.fail(`the follower rejected entry ${entryNumber}: ${reason}`)
   }
 
-  private fail(why: string): void {
+  private fail(reason: string): void {
     this.close()
-    this.leader.onFollowerFailed(this.node, why)
+    this.leader.onFollowerFailed(this.node, reason)
   }
 
   onAppended(): void {

@@ -19,7 +19,7 @@ export const CALLS_MAX = 20_000
 export const CALL_BYTES_MAX: number = 64 * MIB
 
 /** The calls received on one connection. */
-interface Session {
+interface PeerCallState {
   readonly flow: Flow
   readonly replies: Deque<Reply>
   replyBytes: number
@@ -30,7 +30,7 @@ interface Session {
 export class CallServer {
   private readonly links: Lane
   private readonly handlers = new Map<string, PeerHandler<Uint8Array, Uint8Array>>()
-  private readonly sessions = new Map<NodeId, Session>()
+  private readonly peers = new Map<NodeId, PeerCallState>()
 
   constructor(links: Lane) {
     this.links = links
@@ -53,60 +53,64 @@ export class CallServer {
   }
 
   async receive(from: NodeId, call: Call): Promise<void> {
-    const session = this.sessionOf(from)
-    const outcome = await this.admit(session, from, call).catch(toEastGuardError)
-    if (this.sessions.get(from) !== session) return
+    const state = this.stateOf(from)
+    const outcome = await this.admit(state, from, call).catch(toEastGuardError)
+    if (this.peers.get(from) !== state) return
     const failed = outcome instanceof EastGuardError
     const body = failed ? encodeBody(ERROR_CODEC, outcome) : outcome
     // If the peer is not reading its replies, this one is dropped and the call times out.
-    if (session.replyBytes >= 2 * CALL_BYTES_MAX) return
-    if (!session.replies.push({ kind: 'reply', id: call.id, failed, body })) return
-    session.replyBytes += body.length
-    session.flow.ready()
+    if (state.replyBytes >= 2 * CALL_BYTES_MAX) return
+    if (!state.replies.push({ kind: 'reply', id: call.id, failed, body })) return
+    state.replyBytes += body.length
+    state.flow.ready()
   }
 
   /** Discards the replies of the previous connection: a restarted peer reuses call ids. */
   onLinkChanged(node: NodeId): void {
-    this.sessions.get(node)?.flow.close()
-    this.sessions.delete(node)
+    this.peers.get(node)?.flow.close()
+    this.peers.delete(node)
   }
 
-  private async admit(session: Session, from: NodeId, call: Call): Promise<Uint8Array> {
+  private async admit(state: PeerCallState, from: NodeId, call: Call): Promise<Uint8Array> {
     const { method, body, timeoutMs } = call
-    const bytes = session.requestBytes + session.replyBytes
-    if (session.running >= CALLS_MAX || bytes >= CALL_BYTES_MAX) {
+    const bytes = state.requestBytes + state.replyBytes
+    if (state.running >= CALLS_MAX || bytes >= CALL_BYTES_MAX) {
       throw new EastGuardError('TOO_MANY_REQUESTS', `too many calls from broker ${from}`)
     }
-    session.running++
-    session.requestBytes += body.length
+    state.running++
+    state.requestBytes += body.length
     try {
       return await this.run(method, body, { from, timeoutMs })
     } finally {
-      session.running--
-      session.requestBytes -= body.length
+      state.running--
+      state.requestBytes -= body.length
     }
   }
 
-  private sessionOf(node: NodeId): Session {
-    const session: Session = this.sessions.get(node) ?? {
-      flow: this.links.flow(node, { way: 'in', bulk: false, fill: (n) => takeReplies(session, n) }),
+  private stateOf(node: NodeId): PeerCallState {
+    const state: PeerCallState = this.peers.get(node) ?? {
+      flow: this.links.flow(node, {
+        direction: 'in',
+        bulk: false,
+        fill: (n) => takeReplies(state, n),
+      }),
       replies: new Deque(2 * CALLS_MAX),
       replyBytes: 0,
       running: 0,
       requestBytes: 0,
     }
-    this.sessions.set(node, session)
-    return session
+    this.peers.set(node, state)
+    return state
   }
 }
 
-function takeReplies(session: Session, budgetBytes: number): Uint8Array[] {
+function takeReplies(state: PeerCallState, budgetBytes: number): Uint8Array[] {
   const frames: Uint8Array[] = []
-  const stopAt = session.replyBytes - budgetBytes
-  while (session.replyBytes >= stopAt) {
-    const reply = session.replies.shift()
+  const stopAt = state.replyBytes - budgetBytes
+  while (state.replyBytes >= stopAt) {
+    const reply = state.replies.shift()
     if (reply === undefined) break
-    session.replyBytes -= reply.body.length
+    state.replyBytes -= reply.body.length
     frames.push(...dataFrame(reply))
   }
   return frames

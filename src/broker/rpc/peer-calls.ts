@@ -53,8 +53,8 @@ export class PeerCalls {
     this.links = links
     this.server = new CallServer(links)
     this.bulk = links.bulk && new PeerCalls(nodeId, clock, links.bulk)
-    links.onLink((node, way, up) => {
-      if (way === 'in') this.server.onLinkChanged(node)
+    links.onLink((node, direction, up) => {
+      if (direction === 'in') this.server.onLinkChanged(node)
       else if (up) this.connected.add(node)
       else this.onDisconnected(node)
     })
@@ -141,7 +141,7 @@ export class PeerCalls {
     this.targets.set(node, target)
     if (node === this.nodeId) return target
     const fill = (budgetBytes: number): Uint8Array[] => this.takeUnsent(target, budgetBytes)
-    target.flow = this.links.flow(node, { way: 'out', bulk: false, fill })
+    target.flow = this.links.flow(node, { direction: 'out', bulk: false, fill })
     if (this.connected.has(node)) return target
     target.connectTimer = this.clock.after(CONNECT_MS, () => {
       if (!this.connected.has(node)) this.onDisconnected(node)

@@ -45,7 +45,7 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
     },
     async describe() {
       const space = await deps.space()
-      const alerts = [...control.troubles(), ...localDamageAlerts(deps.context.replicaIndex)]
+      const alerts = [...control.alerts(), ...localDamageAlerts(deps.context.replicaIndex)]
       return describeCluster(options, metadata.state, deps.totals, space, alerts, (node) =>
         node === options.nodeId ? store.isFull : control.diskFull(node),
       )
@@ -84,19 +84,19 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
 /** Finds the range's open segment and passes the request to the topic's coordinator. */
 export function forceEnd(
   topic: Topic,
-  asked: ForceEndRequest,
+  request: ForceEndRequest,
   control: Pick<CoordinatorClient, 'forceEnd'>,
   reach: (node: NodeId) => readonly RedirectBroker[],
 ): ForceEndResponse {
-  const { range: number, end } = asked
-  const range = topic.active.find((one) => one.range === number)
+  const { range: number, end } = request
+  const range = topic.active.find((other) => other.range === number)
   const segment = range === undefined ? undefined : openOf(range)?.segment
   if (segment === undefined) {
-    const message = `topic ${asked.topic} has no active range ${number}`
+    const message = `topic ${request.topic} has no active range ${number}`
     throw new EastGuardError('END_NOT_FORCED', message, { hint: 'describe-topic shows its ranges' })
   }
-  if (end !== FORCE_END_DRY_RUN && asked.segment !== segment) {
-    const message = `segment ${asked.segment} of range ${number} is not the open one: that is ${segment}`
+  if (end !== FORCE_END_DRY_RUN && request.segment !== segment) {
+    const message = `segment ${request.segment} of range ${number} is not the open one: that is ${segment}`
     throw new EastGuardError('END_NOT_FORCED', message)
   }
   const key = { topicId: topic.topicId, range: number, segment }

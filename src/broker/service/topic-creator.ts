@@ -13,10 +13,10 @@ import type { CreateTopicRequest } from '../api/topics.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import {
+  type BrokerLocation,
+  eligibleLocations,
   PendingPlacements,
-  type Place,
   placeRanges,
-  usablePlaces,
 } from '../coordinator/placement/new-ranges.ts'
 import type { NodeLoad } from '../metadata/segment-load.ts'
 import type { MetadataLog } from '../metadata/types.ts'
@@ -25,7 +25,7 @@ import { findFresh, refused } from './topic-lookup.ts'
 
 export interface TopicCreatorDeps {
   readonly metadata: MetadataLog
-  readonly store: Pick<LogStore, 'room'>
+  readonly store: Pick<LogStore, 'capacity'>
   readonly ports: Pick<BrokerPorts, 'random'>
   readonly wallClocks: Pick<WallClocks, 'latest'>
 }
@@ -90,24 +90,24 @@ export class TopicCreator {
     return findFresh(this.parts.metadata, { name })
   }
 
-  policyOf(given: Partial<TopicPolicy>): TopicPolicy {
-    const asked = given.replicationFactor ?? 0
-    const replicationFactor = asked > 0 ? asked : this.replicasByDefault()
+  policyOf(overrides: Partial<TopicPolicy>): TopicPolicy {
+    const requested = overrides.replicationFactor ?? 0
+    const replicationFactor = requested > 0 ? requested : this.replicasByDefault()
     this.checkBrokers(replicationFactor)
-    const ranges = given.ranges ?? 1
+    const ranges = overrides.ranges ?? 1
     const defaults = this.options.defaultPolicy(replicationFactor)
     // With fewer replicas than the default, lower min ISR so that one failure need not stop writes.
     const fewer = replicationFactor < this.options.defaultReplicationFactor
-    const minInsyncMost = fewer ? minInsyncDefault(replicationFactor) : replicationFactor
+    const minInsyncMax = fewer ? minInsyncDefault(replicationFactor) : replicationFactor
     const policy: TopicPolicy = {
       ...defaults,
       producerIdExpiryMs: this.options.producerIdExpiryMs,
-      ...withoutGatedDefaults(given, undefined),
+      ...withoutGatedDefaults(overrides, undefined),
       replicationFactor,
       minInsyncReplicas:
-        given.minInsyncReplicas ?? Math.min(defaults.minInsyncReplicas, minInsyncMost),
+        overrides.minInsyncReplicas ?? Math.min(defaults.minInsyncReplicas, minInsyncMax),
       ranges,
-      rangeMode: given.rangeMode ?? (ranges > 1 ? 'fixed' : 'auto'),
+      rangeMode: overrides.rangeMode ?? (ranges > 1 ? 'fixed' : 'auto'),
     }
     checkPolicy(policy)
     return policy
@@ -122,47 +122,47 @@ export class TopicCreator {
    * factor.
    */
   private members(): number {
-    const members = new Set(this.places().map(({ node }) => node))
+    const members = new Set(this.locations().map(({ node }) => node))
     for (const [node, { role }] of this.parts.metadata.state.nodes) {
       if (role === 'member') members.add(node)
     }
     return members.size
   }
 
-  private places(): readonly Place[] {
-    return usablePlaces(this.options, this.parts.metadata.state.nodes)
+  private locations(): readonly BrokerLocation[] {
+    return eligibleLocations(this.options, this.parts.metadata.state.nodes)
   }
 
   /**
    * Excludes stopping brokers and full disks if enough others remain; missing replicas are added
    * later. Otherwise new topics could delay a graceful shutdown indefinitely.
    */
-  private fitPlaces(leastReplicas: number): readonly Place[] {
-    const fit = usablePlaces(this.options, this.parts.metadata.state.nodes, this.brokers)
-    return fit.length >= leastReplicas ? fit : this.places()
+  private healthyLocations(leastReplicas: number): readonly BrokerLocation[] {
+    const healthy = eligibleLocations(this.options, this.parts.metadata.state.nodes, this.brokers)
+    return healthy.length >= leastReplicas ? healthy : this.locations()
   }
 
   checkBrokers(asked: number): void {
     const brokers = this.members()
     if (asked <= brokers) return
-    const there = brokers === 1 ? '1 broker' : `${brokers} brokers`
-    const message = `${asked} replicas were requested, but the cluster has ${there} to hold them`
+    const available = brokers === 1 ? '1 broker' : `${brokers} brokers`
+    const message = `${asked} replicas were requested, but the cluster has ${available} to hold them`
     throw new EastGuardError('NOT_ENOUGH_BROKERS', message, { detail: { asked, brokers } })
   }
 
   placements(topicId: TopicId, ranges: number, policy: TopicPolicy): readonly Placement[] {
-    const places = this.fitPlaces(policy.minInsyncReplicas)
+    const locations = this.healthyLocations(policy.minInsyncReplicas)
     // Every broker sees the same loads and may be making the same choice, so a pending range counts
     // once per broker.
     const load = (node: NodeId): NodeLoad =>
-      this.pending.addTo(node, this.brokers.loadOf(node), places.length)
-    const nodes = placeRanges(ranges, policy.replicationFactor, places, load, topicId)
+      this.pending.addTo(node, this.brokers.loadOf(node), locations.length)
+    const nodes = placeRanges(ranges, policy.replicationFactor, locations, load, topicId)
     return nodes.map((chosen) => ({ replicas: chosen, token: '', stateDigest: '' }))
   }
 
   /** Rejects growth on a full disk, keeping the remaining space for deletions. */
   checkSpace(mayUseReserve: boolean = false): void {
-    if (this.parts.store.room(0, mayUseReserve) !== 'full') return
+    if (this.parts.store.capacity(0, mayUseReserve) !== 'full') return
     throw new EastGuardError('STORAGE_FULL', 'the disk of the broker is full')
   }
 }

@@ -171,7 +171,7 @@ async function deleteRecords(
  */
 async function compact(
   { metadata, records, calls }: ServiceDeps,
-  ...[context, ref, given]: Parameters<TopicsApi['compact']>
+  ...[context, ref, requested]: Parameters<TopicsApi['compact']>
 ): ReturnType<TopicsApi['compact']> {
   const topic = await findFresh(metadata, ref)
   const { topicId, name, policy } = topic
@@ -182,8 +182,8 @@ async function compact(
         : "set its cleanup_policy to 'compact' or 'compact,delete'",
     })
   }
-  const first = given.length === 0
-  const endOffsets = first ? await logEnds(records, context, topic) : given
+  const first = requested.length === 0
+  const endOffsets = first ? await logEnds(records, context, topic) : requested
   const leaders = new Set(topic.active.flatMap((range) => openReplicasOf(topic, range)[0] ?? []))
   const replies = await Promise.all(
     [...leaders].map((node) =>
@@ -199,7 +199,8 @@ async function compact(
   return {
     endOffsets,
     phase:
-      COMPACTION_PHASES.find((phase) => replies.some((one) => one.phase === phase)) ?? 'waiting',
+      COMPACTION_PHASES.find((phase) => replies.some((reply) => reply.phase === phase)) ??
+      'waiting',
     bytesRead: replies.reduce((sum, { bytesRead }) => sum + bytesRead, 0),
     bytesTotal: replies.reduce((sum, { bytesTotal }) => sum + bytesTotal, 0),
     sealedBytes: totalBytes(ranges.flatMap(({ segments }) => segments)),
@@ -224,7 +225,7 @@ async function logEnds(
 /** Adds the sizes of this broker's undamaged segment replicas. */
 function withLocalSizes(topic: Topic, store: Pick<LogStore, 'find'>): TopicView {
   const { topicId } = topic
-  const held = (range: number, view: SegmentView): SegmentView => {
+  const withLocalSize = (range: number, view: SegmentView): SegmentView => {
     const log = store.find({ topicId, range, segment: storageNumber(view) })
     return log === undefined || log.damage !== undefined || log.verifier.fault !== undefined
       ? view
@@ -234,7 +235,7 @@ function withLocalSizes(topic: Topic, store: Pick<LogStore, 'find'>): TopicView 
     ...topic,
     ranges: topic.ranges.map((range) => ({
       ...range,
-      segments: range.segments.map((segment) => held(range.range, segment)),
+      segments: range.segments.map((segment) => withLocalSize(range.range, segment)),
     })),
   }
 }

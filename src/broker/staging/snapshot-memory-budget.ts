@@ -18,7 +18,7 @@ export function memoryLimit(small: boolean): number {
 
 interface Waiter {
   readonly bytes: number
-  readonly wanted: () => boolean
+  readonly isNeeded: () => boolean
   readonly enter: () => void
 }
 
@@ -29,7 +29,7 @@ export class SnapshotMemoryBudget {
   private readonly large = new Deque<Waiter>(Number.POSITIVE_INFINITY)
 
   /** Resolves with a release function once memory is available or the snapshot is cancelled. */
-  reserve(bytes: number, wanted: () => boolean): Promise<() => void> {
+  reserve(bytes: number, isNeeded: () => boolean): Promise<() => void> {
     return new Promise((resolve) => {
       const leave = (): void => {
         this.reservedBytes -= bytes
@@ -40,7 +40,7 @@ export class SnapshotMemoryBudget {
         resolve(leave)
       }
       const queue = bytes <= PART_BYTES ? this.small : this.large
-      queue.push({ bytes, wanted, enter })
+      queue.push({ bytes, isNeeded, enter })
       this.admitWaiters()
     })
   }
@@ -51,11 +51,11 @@ export class SnapshotMemoryBudget {
     this.admit(this.large, memoryLimit(false))
   }
 
-  private admit(queue: Deque<Waiter>, most: number): void {
+  private admit(queue: Deque<Waiter>, max: number): void {
     for (let first = queue.peek(); first !== undefined; first = queue.peek()) {
       // A snapshot may exceed the limit if it is the only one.
-      const fits = this.reservedBytes === 0 || this.reservedBytes + first.bytes <= most
-      if (!fits && first.wanted()) return
+      const fits = this.reservedBytes === 0 || this.reservedBytes + first.bytes <= max
+      if (!fits && first.isNeeded()) return
       queue.shift()
       first.enter()
     }

@@ -16,10 +16,10 @@ import { BATCH_BYTES_MAX, IN_FLIGHT_BYTES_MAX } from '../../model/limits.ts'
 import {
   ENVELOPE_BYTES,
   type Entry,
-  type SegmentPlace,
-  samePlace,
+  type SegmentRef,
+  sameSegmentRef,
 } from '../../model/segment/entry.ts'
-import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
+import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
 import { dataFrame } from '../../wire/data/codec.ts'
@@ -51,18 +51,18 @@ const NO_FRAMES: readonly Uint8Array[] = []
 
 interface Transfer {
   readonly node: NodeId
-  readonly pack: RangeSnapshot
+  readonly snapshot: RangeSnapshot
   readonly flow: Flow
-  readonly moved: (bytes: number) => void
+  readonly onProgress: (bytes: number) => void
   timer: Timer
   /** This and the next three fields are the send position on the current connection. */
   stateAt: number
   tailAt: number
   last: boolean
   bytes: number
-  /** Most bytes sent on any connection so far. `movedMs` is when that last grew. */
-  farthest: number
-  movedMs: number
+  /** Most bytes sent on any connection so far. `lastProgressMs` is when that last grew. */
+  maxSentBytes: number
+  lastProgressMs: number
   readonly settle: (failed: string | undefined) => void
 }
 
@@ -70,63 +70,67 @@ interface Transfer {
 export class SnapshotSender implements SnapshotTransport {
   private readonly context: TransferDeps
   private readonly links: DataLinks
-  private readonly orders = new Map<number, Transfer>()
-  private lastOrder = 0
+  private readonly transfers = new Map<number, Transfer>()
+  private lastTransferId = 0
 
   constructor(context: TransferDeps, links: DataLinks) {
     this.context = context
     this.links = links
   }
 
-  async store(node: NodeId, pack: RangeSnapshot, moved: (bytes: number) => void): Promise<void> {
-    if (node === this.context.nodeId) return await storeSnapshot(this.context, pack)
-    const failed = await this.send(node, pack, moved)
+  async store(
+    node: NodeId,
+    snapshot: RangeSnapshot,
+    onProgress: (bytes: number) => void,
+  ): Promise<void> {
+    if (node === this.context.nodeId) return await storeSnapshot(this.context, snapshot)
+    const failed = await this.send(node, snapshot, onProgress)
     if (failed !== undefined) throw new EastGuardError('NOT_READY', failed)
   }
 
   cancel(token: string): void {
-    for (const { pack, settle } of this.orders.values()) {
-      if (pack.token === token) settle('the snapshot transfer was cancelled')
+    for (const { snapshot, settle } of this.transfers.values()) {
+      if (snapshot.token === token) settle('the snapshot transfer was cancelled')
     }
   }
 
   private send(
     node: NodeId,
-    pack: RangeSnapshot,
-    moved: (bytes: number) => void,
+    snapshot: RangeSnapshot,
+    onProgress: (bytes: number) => void,
   ): Promise<string | undefined> {
-    const id = ++this.lastOrder
+    const id = ++this.lastTransferId
     return new Promise((resolve) => {
       const settle = (failed: string | undefined): void => {
-        const order = this.orders.get(id)
-        if (order === undefined) return
-        this.orders.delete(id)
-        order.timer.cancel()
-        order.flow.close()
-        const begun = order.bytes > 0
-        if (failed !== undefined && begun)
+        const transfer = this.transfers.get(id)
+        if (transfer === undefined) return
+        this.transfers.delete(id)
+        transfer.timer.cancel()
+        transfer.flow.close()
+        const started = transfer.bytes > 0
+        if (failed !== undefined && started)
           this.links.send(node, { kind: 'stage-dropped', order: id })
         resolve(failed)
       }
       const flow = this.links.flow(node, {
-        way: 'out',
+        direction: 'out',
         bulk: true,
         fill: (budget) => this.fill(id, budget),
       })
       const { clock, timing } = this.context
       const timer = clock.after(timing.stageTimeoutMs, () => this.checkTimeout(id))
-      this.orders.set(id, {
+      this.transfers.set(id, {
         node,
-        pack,
+        snapshot,
         flow,
-        moved,
+        onProgress,
         timer,
         stateAt: 0,
         tailAt: 0,
         last: false,
         bytes: 0,
-        farthest: 0,
-        movedMs: clock.monotonic(),
+        maxSentBytes: 0,
+        lastProgressMs: clock.monotonic(),
         settle,
       })
       flow.ready()
@@ -134,47 +138,51 @@ export class SnapshotSender implements SnapshotTransport {
   }
 
   private checkTimeout(id: number): void {
-    const order = this.orders.get(id)
-    if (order === undefined) return
+    const transfer = this.transfers.get(id)
+    if (transfer === undefined) return
     const { clock, timing } = this.context
-    const patienceMs = timing.stageTimeoutMs + (order.last ? transferAllowanceMs(order.bytes) : 0)
-    const leftMs = order.movedMs + patienceMs - clock.monotonic()
-    if (leftMs > 0) order.timer = clock.after(leftMs, () => this.checkTimeout(id))
-    else if (order.last)
-      order.settle(`the replica has not stored the snapshot within ${patienceMs} ms`)
-    else order.settle(`the snapshot transfer made no progress for ${patienceMs} ms`)
+    const timeoutMs =
+      timing.stageTimeoutMs + (transfer.last ? transferAllowanceMs(transfer.bytes) : 0)
+    const leftMs = transfer.lastProgressMs + timeoutMs - clock.monotonic()
+    if (leftMs > 0) transfer.timer = clock.after(leftMs, () => this.checkTimeout(id))
+    else if (transfer.last)
+      transfer.settle(`the replica has not stored the snapshot within ${timeoutMs} ms`)
+    else transfer.settle(`the snapshot transfer made no progress for ${timeoutMs} ms`)
   }
 
   onLinkChanged(node: NodeId, up: boolean): void {
-    for (const order of this.orders.values()) {
-      if (order.node !== node) continue
-      order.stateAt = 0
-      order.tailAt = 0
-      order.last = false
-      order.bytes = 0
-      if (up) order.flow.ready()
+    for (const transfer of this.transfers.values()) {
+      if (transfer.node !== node) continue
+      transfer.stateAt = 0
+      transfer.tailAt = 0
+      transfer.last = false
+      transfer.bytes = 0
+      if (up) transfer.flow.ready()
     }
   }
 
   onStored(from: NodeId, { order: id, failed }: StageStored): void {
-    const order = this.orders.get(id)
-    if (order?.node === from) order.settle(failed)
+    const transfer = this.transfers.get(id)
+    if (transfer?.node === from) transfer.settle(failed)
   }
 
   private fill(id: number, budgetBytes: number): readonly Uint8Array[] {
-    const order = this.orders.get(id)
-    if (order === undefined || order.last) return NO_FRAMES
-    const { pack, stateAt } = order
+    const transfer = this.transfers.get(id)
+    if (transfer === undefined || transfer.last) return NO_FRAMES
+    const { snapshot, stateAt } = transfer
     const budget = Math.min(budgetBytes, PART_BYTES)
     const state =
-      stateAt < pack.state.length ? pack.state.subarray(stateAt, stateAt + budget) : NO_STATE
-    order.stateAt += state.length
+      stateAt < snapshot.state.length
+        ? snapshot.state.subarray(stateAt, stateAt + budget)
+        : NO_STATE
+    transfer.stateAt += state.length
     const entries =
-      order.stateAt < pack.state.length ? [] : nextEntries(order, budget - state.length)
-    order.tailAt += entries.length
-    order.last = order.stateAt === pack.state.length && order.tailAt === pack.tail.length
-    this.recordProgress(order, state.length + entriesBytes(entries))
-    const { key, token, tailFrom, tail } = pack
+      transfer.stateAt < snapshot.state.length ? [] : nextEntries(transfer, budget - state.length)
+    transfer.tailAt += entries.length
+    transfer.last =
+      transfer.stateAt === snapshot.state.length && transfer.tailAt === snapshot.tail.length
+    this.recordProgress(transfer, state.length + entriesBytes(entries))
+    const { key, token, tailFrom, tail } = snapshot
     return dataFrame(
       {
         kind: 'stage',
@@ -183,40 +191,40 @@ export class SnapshotSender implements SnapshotTransport {
         token,
         tailFrom,
         end: tailFrom + tail.length,
-        stateBytes: pack.state.length,
+        stateBytes: snapshot.state.length,
         stateOffset: stateAt,
         state,
-        last: order.last,
+        last: transfer.last,
       },
-      entries.length === 0 ? NO_ENTRIES : encodeEntries(placeBefore(key), entries),
+      entries.length === 0 ? NO_ENTRIES : encodeEntries(predecessorRef(key), entries),
     )
   }
 
-  private recordProgress(order: Transfer, bytes: number): void {
-    order.bytes += bytes
-    const more = order.bytes - order.farthest
+  private recordProgress(transfer: Transfer, bytes: number): void {
+    transfer.bytes += bytes
+    const more = transfer.bytes - transfer.maxSentBytes
     if (more <= 0) return
-    order.farthest = order.bytes
-    order.movedMs = this.context.clock.monotonic()
-    order.moved(more)
+    transfer.maxSentBytes = transfer.bytes
+    transfer.lastProgressMs = this.context.clock.monotonic()
+    transfer.onProgress(more)
   }
 }
 
 /** Identifies the predecessor segment, to which the tail entries belong. */
-function placeBefore(successor: SegmentKey): SegmentPlace {
-  return placeOfKey({ ...successor, segment: successor.segment - 1 })
+function predecessorRef(successor: SegmentKey): SegmentRef {
+  return segmentRefOf({ ...successor, segment: successor.segment - 1 })
 }
 
-function nextEntries({ pack, tailAt, stateAt }: Transfer, budget: number): readonly Entry[] {
+function nextEntries({ snapshot, tailAt, stateAt }: Transfer, budget: number): readonly Entry[] {
   let end = tailAt
   let bytes = 0
-  while (end < pack.tail.length) {
-    bytes += entryBytes(pack.tail[end] as Entry)
+  while (end < snapshot.tail.length) {
+    bytes += entryBytes(snapshot.tail[end] as Entry)
     // An entry larger than a part is sent in a part of its own.
-    if (bytes > budget && (end > tailAt || stateAt < pack.state.length)) break
+    if (bytes > budget && (end > tailAt || stateAt < snapshot.state.length)) break
     end++
   }
-  return pack.tail.slice(tailAt, end)
+  return snapshot.tail.slice(tailAt, end)
 }
 
 interface Assembly {
@@ -225,7 +233,7 @@ interface Assembly {
   readonly tail: Entry[]
   /** Memory reserved for the state and the tail. */
   bytes: number
-  heardMs: number
+  receivedMs: number
 }
 
 /** Partial snapshots on a peer's current connection, by transfer id. */
@@ -252,42 +260,42 @@ export class SnapshotReceiver {
   }
 
   onDropped(from: NodeId, { order }: StageDropped): void {
-    const orders = this.peers.get(from)
-    if (orders !== undefined) this.drop(orders, order)
+    const assemblies = this.peers.get(from)
+    if (assemblies !== undefined) this.drop(assemblies, order)
   }
 
   receive(from: NodeId, part: Stage): void {
     const { order } = part
-    const orders: Assemblies = this.peers.get(from) ?? new Map<number, Assembly>()
-    this.peers.set(from, orders)
+    const assemblies: Assemblies = this.peers.get(from) ?? new Map<number, Assembly>()
+    this.peers.set(from, assemblies)
     try {
-      const known = orders.get(order)
+      const known = assemblies.get(order)
       // Ignore the remaining parts of a discarded snapshot.
       if (known === undefined && part.stateOffset > 0) return
-      const assembly = known ?? { state: NO_STATE, stateAt: 0, tail: [], bytes: 0, heardMs: 0 }
-      orders.set(order, assembly)
+      const assembly = known ?? { state: NO_STATE, stateAt: 0, tail: [], bytes: 0, receivedMs: 0 }
+      assemblies.set(order, assembly)
       this.reserve(assembly, part, known === undefined)
       const whole = assemble(assembly, part)
       if (whole === undefined) return
-      orders.delete(order)
+      assemblies.delete(order)
       this.store(whole, assembly.bytes).then(
-        () => this.answer(from, orders, order, undefined),
-        (error: unknown) => this.answer(from, orders, order, messageOf(error)),
+        () => this.answer(from, assemblies, order, undefined),
+        (error: unknown) => this.answer(from, assemblies, order, messageOf(error)),
       )
     } catch (error) {
-      this.drop(orders, order)
-      this.answer(from, orders, order, messageOf(error))
+      this.drop(assemblies, order)
+      this.answer(from, assemblies, order, messageOf(error))
     }
   }
 
   private answer(
     from: NodeId,
-    orders: Assemblies,
+    assemblies: Assemblies,
     order: number,
     failed: string | undefined,
   ): void {
     // The connection changed. A restarted peer may have reused the id for another snapshot.
-    if (this.peers.get(from) !== orders) return
+    if (this.peers.get(from) !== assemblies) return
     this.links.send(from, { kind: 'stage-stored', order, failed })
   }
 
@@ -298,10 +306,10 @@ export class SnapshotReceiver {
   private reserve(assembly: Assembly, { stateBytes, entries, last }: Stage, first: boolean): void {
     const bytes = (first ? stateBytes : 0) + entriesBytes(entries)
     if (assembly.bytes + bytes > SNAPSHOT_BYTES_MAX) throw tooLarge()
-    assembly.heardMs = this.context.clock.monotonic()
-    const most = memoryLimit(first && last)
-    if (this.reservedBytes + bytes > most) this.dropIdle()
-    if (this.reservedBytes + bytes > most) throw memoryLimitReached(this.reservedBytes)
+    assembly.receivedMs = this.context.clock.monotonic()
+    const max = memoryLimit(first && last)
+    if (this.reservedBytes + bytes > max) this.dropIdle()
+    if (this.reservedBytes + bytes > max) throw memoryLimitReached(this.reservedBytes)
     this.reservedBytes += bytes
     assembly.bytes += bytes
     if (first) assembly.state = new Uint8Array(stateBytes)
@@ -310,28 +318,28 @@ export class SnapshotReceiver {
   /** Discards stalled transfers. Their `stage-dropped` message can be lost on a congested link. */
   private dropIdle(): void {
     const sinceMs = this.context.clock.monotonic() - this.context.timing.stageTimeoutMs
-    for (const [node, orders] of this.peers) {
-      for (const [order, { heardMs }] of orders) {
-        if (heardMs >= sinceMs) continue
-        this.drop(orders, order)
-        this.answer(node, orders, order, 'timed out waiting for the rest of the snapshot')
+    for (const [node, assemblies] of this.peers) {
+      for (const [order, { receivedMs }] of assemblies) {
+        if (receivedMs >= sinceMs) continue
+        this.drop(assemblies, order)
+        this.answer(node, assemblies, order, 'timed out waiting for the rest of the snapshot')
       }
     }
   }
 
-  private drop(orders: Assemblies, order: number): void {
-    this.reservedBytes -= orders.get(order)?.bytes ?? 0
-    orders.delete(order)
+  private drop(assemblies: Assemblies, order: number): void {
+    this.reservedBytes -= assemblies.get(order)?.bytes ?? 0
+    assemblies.delete(order)
   }
 
-  private async store(pack: RangeSnapshot, bytes: number): Promise<void> {
-    const { key, token } = pack
+  private async store(snapshot: RangeSnapshot, bytes: number): Promise<void> {
+    const { key, token } = snapshot
     try {
       // A snapshot may be resent after a reconnect. Concurrent writes of one file would conflict.
       if (this.context.staged.has(key, token)) return
       const before = this.storing.get(token)
       if (before !== undefined) return await before
-      const stored = storeSnapshot(this.context, pack).finally(() => this.storing.delete(token))
+      const stored = storeSnapshot(this.context, snapshot).finally(() => this.storing.delete(token))
       this.storing.set(token, stored)
       await stored
     } finally {
@@ -347,7 +355,7 @@ function assemble(assembly: Assembly, part: Stage): RangeSnapshot | undefined {
   if (!known || stateOffset !== assembly.stateAt) throw outOfOrder()
   assembly.state.set(state, stateOffset)
   assembly.stateAt += state.length
-  if (place !== undefined && !samePlace(place, placeBefore(part.key))) throw outOfOrder()
+  if (place !== undefined && !sameSegmentRef(place, predecessorRef(part.key))) throw outOfOrder()
   for (const entry of entries) {
     if (entry.entryNumber !== tailFrom + assembly.tail.length) throw outOfOrder()
     assembly.tail.push(entry)

@@ -58,15 +58,15 @@ interface EncodedState {
 /** Delivers snapshots to the disks of replicas. */
 export interface SnapshotTransport {
   /**
-   * Resolves when `node` has stored the snapshot. Calls `moved` with each increase in bytes sent.
+   * Resolves when `node` has stored the snapshot. Calls `onProgress` as more bytes are sent.
    */
-  store(node: NodeId, pack: RangeSnapshot, moved: (bytes: number) => void): Promise<void>
+  store(node: NodeId, snapshot: RangeSnapshot, onProgress: (bytes: number) => void): Promise<void>
   /** Cancels all transfers with this token. */
   cancel(token: string): void
 }
 
 interface Job {
-  readonly copy: RangeReplica
+  readonly replica: RangeReplica
   readonly order: StageOrder
   /** Progress counter: the snapshot's size once it is built, plus all bytes sent. */
   moved: number
@@ -80,21 +80,21 @@ export class Stager {
   private readonly jobs = new Map<string, readonly Job[]>()
   private readonly budget = new SnapshotMemoryBudget()
 
-  constructor(context: StagerDeps, roads: SnapshotTransport) {
+  constructor(context: StagerDeps, transport: SnapshotTransport) {
     this.context = context
-    this.transport = roads
+    this.transport = transport
   }
 
   /** Stages the successor of the replica's open segment. A repeated order only reports progress. */
-  stage(copy: RangeReplica, order: StageOrder): void {
+  stage(replica: RangeReplica, order: StageOrder): void {
     const text = keyText(order.key)
     const jobs = this.jobs.get(text) ?? []
-    const running = jobs.find((one) => one.order.token === order.token)
+    const running = jobs.find((other) => other.order.token === order.token)
     if (running !== undefined) return this.report(running)
-    const sibling = jobs.find((one) => areSiblings(one.order, order))
-    const job: Job = { copy, order, moved: 0, outcome: undefined }
+    const sibling = jobs.find((other) => areSiblings(other.order, order))
+    const job: Job = { replica, order, moved: 0, outcome: undefined }
     this.jobs.set(text, sibling === undefined ? [job] : [sibling, job])
-    this.abandon(jobs.filter((one) => one !== sibling))
+    this.abandon(jobs.filter((other) => other !== sibling))
     void this.run(job)
   }
 
@@ -113,7 +113,7 @@ export class Stager {
   }
 
   private report({ order: { key, token }, outcome, moved }: Job): void {
-    this.context.hooks.staged(key, token, outcome ?? { moved })
+    this.context.hooks.onStaged(key, token, outcome ?? { moved })
   }
 
   private async run(job: Job): Promise<void> {
@@ -129,7 +129,7 @@ export class Stager {
   /** Records progress and extends the local leader's roll time-out accordingly. */
   private onProgress(job: Job, bytes: number): void {
     job.moved += bytes
-    const { role } = job.copy
+    const { role } = job.replica
     if (role instanceof RangeLeader) {
       role.segment?.extendRollTimeout(
         this.context.clock.monotonic() + transferAllowanceMs(job.moved),
@@ -138,19 +138,19 @@ export class Stager {
   }
 
   private async outcome(job: Job): Promise<StageOutcome> {
-    const { copy, order } = job
+    const { replica, order } = job
     let leave = (): void => {}
     try {
-      await copy.ensureLoaded()
+      await replica.ensureLoaded()
       const tail = await this.entries(order.key, order.tailFrom, order.end)
-      const bytes = (copy.state?.encodedBytesMax ?? 0) + entriesBytes(tail)
+      const bytes = (replica.state?.encodedBytesMax ?? 0) + entriesBytes(tail)
       leave = await this.budget.reserve(bytes, () => this.isCurrent(job))
       if (!this.isCurrent(job)) return { failed: [] }
-      return await this.distribute(job, await this.successorState(copy, order), tail)
+      return await this.distribute(job, await this.successorState(replica, order), tail)
     } catch (error) {
       const why = messageOf(error)
       const { nodeId, log } = this.context
-      log.warn('failed to stage the snapshot for a segment roll', { ...copy.fields, why })
+      log.warn('failed to stage the snapshot for a segment roll', { ...replica.fields, why })
       return { failed: [{ node: nodeId, why }] }
     } finally {
       leave()
@@ -166,45 +166,45 @@ export class Stager {
     const { token, tailFrom } = order
     const { range = order.key.range, segment = order.key.segment + 1 } = order.child ?? {}
     const key = { ...order.key, range, segment }
-    const pack = { key, token, state: fold.bytes, tailFrom, tail }
+    const snapshot = { key, token, state: fold.bytes, tailFrom, tail }
     if (!this.isCurrent(job)) return { failed: [] }
-    this.onProgress(job, pack.state.length + entriesBytes(pack.tail))
-    const moved = (bytes: number): void => this.onProgress(job, bytes)
-    const stored = order.replicas.map((node) => this.storedAt(node, pack, moved))
-    const failed = (await Promise.all(stored)).filter((one) => one !== undefined)
+    this.onProgress(job, snapshot.state.length + entriesBytes(snapshot.tail))
+    const onProgress = (bytes: number): void => this.onProgress(job, bytes)
+    const stored = order.replicas.map((node) => this.storedAt(node, snapshot, onProgress))
+    const failed = (await Promise.all(stored)).filter((failure) => failure !== undefined)
     if (failed.length > 0) return { failed }
     return { nextOffsets: fold.nextOffsets, stateDigest: fold.digest }
   }
 
   private async storedAt(
     node: NodeId,
-    pack: RangeSnapshot,
-    moved: (bytes: number) => void,
+    snapshot: RangeSnapshot,
+    onProgress: (bytes: number) => void,
   ): Promise<FailedReplica | undefined> {
     try {
-      await this.transport.store(node, pack, moved)
+      await this.transport.store(node, snapshot, onProgress)
       return undefined
     } catch (error) {
       return { node, why: messageOf(error) }
     }
   }
 
-  private async successorState(copy: RangeReplica, order: StageOrder): Promise<EncodedState> {
-    const atEnd = await this.stateAtEnd(copy, order)
+  private async successorState(replica: RangeReplica, order: StageOrder): Promise<EncodedState> {
+    const atEnd = await this.stateAtEnd(replica, order)
     if (order.child === undefined) return atEnd
-    return await encoded(await childState(copy, atEnd.bytes, order.child), this.context.clock)
+    return await encoded(await childState(replica, atEnd.bytes, order.child), this.context.clock)
   }
 
   /** Returns the range state after exactly the entries below the order's end. */
-  private async stateAtEnd(copy: RangeReplica, order: StageOrder): Promise<EncodedState> {
+  private async stateAtEnd(replica: RangeReplica, order: StageOrder): Promise<EncodedState> {
     const { key, end } = order
     const { clock } = this.context
-    if (copy.status === 'broken' && copy.key.segment === key.segment) {
-      return await encoded(await this.salvageState(copy, end), clock)
+    if (replica.status === 'broken' && replica.key.segment === key.segment) {
+      return await encoded(await this.salvageState(replica, end), clock)
     }
-    await copy.ensureLoaded()
-    const { state } = copy
-    if (state === undefined || copy.key.segment !== key.segment) {
+    await replica.ensureLoaded()
+    const { state } = replica
+    if (state === undefined || replica.key.segment !== key.segment) {
       throw new EastGuardError('METADATA_CONFLICT', 'the segment has a successor already')
     }
     const committed = state.nextEntry - state.pendingEntries
@@ -214,21 +214,21 @@ export class Stager {
     }
     const now = await encoded(state, clock)
     // More entries committed during encoding. Start again from the new state.
-    if (state.digest() !== now.digest) return await this.stateAtEnd(copy, order)
+    if (state.digest() !== now.digest) return await this.stateAtEnd(replica, order)
     if (committed === end) return now
     const own = await runStepsYielding(
       RangeState.decoding(now.bytes, state.expiryMs, state.sections.types),
       clock,
     )
     own.begin(committed)
-    await runStepsYielding(folding(own, await this.entries(key, committed, end)), clock)
+    await runStepsYielding(foldSteps(own, await this.entries(key, committed, end)), clock)
     return await encoded(own, clock)
   }
 
   /** Rebuilds the state from a damaged copy, after an operator has forced the segment's end. */
-  private async salvageState(copy: RangeReplica, end: number): Promise<RangeState> {
-    const { key } = copy
-    const state = await stagedState(copy.context, copy)
+  private async salvageState(replica: RangeReplica, end: number): Promise<RangeState> {
+    const { key } = replica
+    const state = await stagedState(replica.context, replica)
     const log = this.context.store.find(key)
     let next = 0
     if (log !== undefined && end > 0) {
@@ -271,7 +271,7 @@ async function encoded(state: RangeState, clock: Clock): Promise<EncodedState> {
   return { digest, nextOffsets, bytes: await runStepsYielding(state.encoding(), clock) }
 }
 
-function* folding(state: RangeState, entries: readonly Entry[]): Steps<void> {
+function* foldSteps(state: RangeState, entries: readonly Entry[]): Steps<void> {
   for (const [i, entry] of entries.entries()) {
     state.fold(entry)
     if ((i + 1) % ENTRIES_PER_STEP === 0) yield
@@ -280,9 +280,9 @@ function* folding(state: RangeState, entries: readonly Entry[]): Steps<void> {
 
 export async function storeSnapshot(
   context: SnapshotStoreDeps,
-  pack: RangeSnapshot,
+  snapshot: RangeSnapshot,
 ): Promise<void> {
-  const { key, token, state, tail: entries } = pack
+  const { key, token, state, tail: entries } = snapshot
   const of = { ...key, segment: key.segment - 1 }
   const tail = entries.length === 0 ? {} : { tail: { of, entries } }
   try {

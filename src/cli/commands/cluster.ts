@@ -76,14 +76,14 @@ async function lossesOf(context: CommandContext, named: string): Promise<readonl
   if (state === 'alive' && role === 'member') {
     losses.push(`broker ${nodeNumber} is alive and was not drained; run drain-broker first`)
   }
-  const alone = await countUnreplicatedTopics(context, nodeId)
-  if (alone === undefined) {
+  const unreplicated = await countUnreplicatedTopics(context, nodeId)
+  if (unreplicated === undefined) {
     losses.push(
       'metadata is unavailable, so records stored only on this broker cannot be identified',
     )
-  } else if (alone > 0) {
+  } else if (unreplicated > 0) {
     losses.push(
-      `the records of ${plural(alone, 'topic')} are stored on broker ${nodeNumber} alone, and are lost with it`,
+      `the records of ${plural(unreplicated, 'topic')} are stored on broker ${nodeNumber} alone, and are lost with it`,
     )
   }
   return losses
@@ -250,7 +250,7 @@ async function show(
 ): Promise<void> {
   const { out, client, call } = context
   const usages = await ifSupported(client.admin().describeUsage(call))
-  const usage = new Map(usages.map((one) => [one.nodeId, one]))
+  const usage = new Map(usages.map((broker) => [broker.nodeId, broker]))
   if (out.json) {
     await out.document({
       cluster_id: info.clusterId,

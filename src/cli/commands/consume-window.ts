@@ -38,7 +38,7 @@ export async function resolveWindow(
   const offsetsAt = async (at: OffsetAt): Promise<Map<number, number>> => {
     const options = partition === undefined ? call : { ...call, partitions: [partition] }
     const found = await client.admin().listOffsets(topic, at, options)
-    return new Map(found.map((one) => [one.partition, one.offset]))
+    return new Map(found.map((entry) => [entry.partition, entry.offset]))
   }
   const startBefore = async (end: OffsetAt): Promise<ConsumeFrom | undefined> => {
     if (last === undefined) return undefined

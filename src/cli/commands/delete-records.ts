@@ -46,16 +46,16 @@ async function deleteRecords(
   const options = partition === undefined ? call : { ...call, partitions: [partition] }
   const starts = await client.admin().deleteRecords(topic, before, options)
   if (out.json) {
-    const partitions = starts.map((one) => ({
-      partition: one.partition,
-      log_start_offset: one.offset,
+    const partitions = starts.map((entry) => ({
+      partition: entry.partition,
+      log_start_offset: entry.offset,
     }))
     await out.document({ topic, partitions })
     return
   }
   await out.table(
     ['partition', 'starts at offset'],
-    starts.map((one) => [one.partition, one.offset]),
+    starts.map((entry) => [entry.partition, entry.offset]),
   )
 }
 

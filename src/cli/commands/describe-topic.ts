@@ -78,13 +78,13 @@ async function showRanges(
       ]
     }),
   )
-  const copies = policy.replicationFactor
-  const shown = ranges.flatMap((range) => shownOf(range, copies))
+  const replicationFactor = policy.replicationFactor
+  const shown = ranges.flatMap((range) => shownOf(range, replicationFactor))
   const left = ranges.reduce((sum, { segments }) => sum + segments.length, 0) - shown.length
   const rows = shown.map(({ range, segment }) => [
     range.range,
     segment.segment,
-    stateOf(segment, copies),
+    stateOf(segment, replicationFactor),
     segment.endEntry ?? segment.held?.entries ?? '-',
     segment.held === undefined ? '-' : showBytesCount(segment.held.bytes),
     replicasOf(segment, brokers),
@@ -98,7 +98,7 @@ async function showRanges(
 
 function shownOf(
   range: ComparedRange,
-  copies: number,
+  replicationFactor: number,
 ): readonly { readonly range: ComparedRange; readonly segment: ComparedSegment }[] {
   const { segments } = range
   return segments
@@ -106,15 +106,17 @@ function shownOf(
       (segment, at) =>
         at >= segments.length - SEGMENTS_SHOWN ||
         isSettling(segment) ||
-        segment.inSync.length < Math.max(copies, segment.replicas.length),
+        segment.inSync.length < Math.max(replicationFactor, segment.replicas.length),
     )
     .map((segment) => ({ range, segment }))
 }
 
-function stateOf(segment: ComparedSegment, copies: number): string {
+function stateOf(segment: ComparedSegment, replicationFactor: number): string {
   const state = isSettling(segment) ? 'settling' : segment.state
   const count = segment.inSync.length
-  return count < copies ? `${state}, ${count} of ${plural(copies, 'replica')}` : state
+  return count < replicationFactor
+    ? `${state}, ${count} of ${plural(replicationFactor, 'replica')}`
+    : state
 }
 
 /** Whether a sealed segment's replicas are still being completed or compared by digest. */
@@ -123,9 +125,11 @@ export function isSettling({ state, digest = '', tail, replicas }: SegmentView):
 }
 
 function replicasOf(segment: ComparedSegment, brokers: Brokers): string {
-  const good = segment.inSync
+  const inSync = segment.inSync
   return segment.replicas
-    .map((node) => (good.includes(node) ? numberOf(node, brokers) : `(${numberOf(node, brokers)})`))
+    .map((node) =>
+      inSync.includes(node) ? numberOf(node, brokers) : `(${numberOf(node, brokers)})`,
+    )
     .join(' ')
 }
 

@@ -47,7 +47,7 @@ async function forceEnd(
   context: CommandContext,
   topic: string,
   number: number,
-  { end: asked, yes }: Options,
+  { end: requested, yes }: Options,
 ): Promise<void> {
   const { client, call, confirm, signal, out } = context
   const admin = client.admin()
@@ -60,11 +60,11 @@ async function forceEnd(
     const missing = known.silent.map((node) => nameOf(node, brokers)).join(', ')
     throw new Error(`${what} cannot be ended: start one of its replicas: ${missing}`)
   }
-  const most = Math.max(...known.answers.map((one) => one.end))
-  const end = asked ?? most
-  if (end > most) {
+  const max = Math.max(...known.answers.map((answer) => answer.end))
+  const end = requested ?? max
+  if (end > max) {
     throw new UsageError(
-      `--end ${end}: no reachable broker has that many entries of ${what}; at most ${most} can be kept`,
+      `--end ${end}: no reachable broker has that many entries of ${what}; at most ${max} can be kept`,
     )
   }
   const losses = lossesOf(known, end, brokers)
@@ -125,7 +125,7 @@ function lossesOf(
     if (held <= from) continue
     losses.push(`${entriesFrom(from, held)}, which ${nameOf(node, brokers)} has`)
   }
-  const unsure = answers.filter((one) => one.unsure !== undefined).map(({ node }) => node)
+  const unsure = answers.filter((answer) => answer.unsure !== undefined).map(({ node }) => node)
   const others = [...silent, ...unsure].map((node) => nameOf(node, brokers)).join(', ')
   if (others !== '') {
     losses.push(
@@ -165,7 +165,7 @@ async function report(context: CommandContext, forced: Forced): Promise<void> {
   const { out } = context
   const { topic, number, segment, end, known, losses } = forced
   const range = await waitForNextSegment(context, forced)
-  const next = range?.segments.find((one) => one.segment === segment + 1)
+  const next = range?.segments.find((other) => other.segment === segment + 1)
   const first = range?.firstPartition ?? 0
   const kept = (next?.firstOffsets ?? []).map((offset, i) => ({ partition: first + i, offset }))
   if (out.json) {
@@ -175,10 +175,10 @@ async function report(context: CommandContext, forced: Forced): Promise<void> {
       segment,
       end_entry: end,
       high_watermark: known.highWatermark,
-      answers: known.answers.map((one) => ({
-        node_id: one.node,
-        entries: one.end,
-        unsure: one.unsure ?? null,
+      answers: known.answers.map((answer) => ({
+        node_id: answer.node,
+        entries: answer.end,
+        unsure: answer.unsure ?? null,
       })),
       silent: [...known.silent],
       lost: [...losses],
@@ -210,7 +210,7 @@ async function waitForNextSegment(
   const deadline = performance.now() + OPENS_WITHIN_MS
   while (performance.now() < deadline) {
     const range = await rangeOf(context, topic, number)
-    if (range.segments.some((one) => one.segment > segment)) return range
+    if (range.segments.some((other) => other.segment > segment)) return range
     await sleepUnlessInterrupted(POLL_MS, signal)
   }
   return undefined
@@ -222,7 +222,7 @@ async function rangeOf(
   number: number,
 ): Promise<RangeView> {
   const { ranges } = await client.admin().describeTopic(topic, call)
-  const range = ranges.find((one) => one.range === number)
+  const range = ranges.find((other) => other.range === number)
   if (range === undefined) throw new UsageError(`topic ${topic} has no range ${number}`)
   return range
 }

@@ -141,11 +141,11 @@ function runLoad(
   })
 }
 
-async function perfConsume(context: CommandContext, topic: string, most: number): Promise<void> {
+async function perfConsume(context: CommandContext, topic: string, max: number): Promise<void> {
   const { out, client, signal, call } = context
   await client.admin().describeTopic(topic, call)
   const consumer = client.consumer({ topic, stopAtEnd: true, signal })
-  const progress = out.progress(Number.isFinite(most) ? most : 0, 'records')
+  const progress = out.progress(Number.isFinite(max) ? max : 0, 'records')
   const started = performance.now()
   let records = 0
   let bytes = 0
@@ -153,10 +153,10 @@ async function perfConsume(context: CommandContext, topic: string, most: number)
     for await (const batch of consumer.batches()) {
       for (const record of batch.records) {
         bytes += (record.value?.length ?? 0) + (record.key?.length ?? 0)
-        if (++records >= most) break
+        if (++records >= max) break
       }
       progress.update(records, rateText(records, performance.now() - started))
-      if (records >= most) break
+      if (records >= max) break
     }
   } finally {
     progress.stop()

@@ -58,7 +58,7 @@ function isNamed(row: PolicyKey, name: string): boolean {
 export function policyOf(settings: readonly string[]): PolicyChanges {
   const policy: Record<string, unknown> = {}
   for (const setting of settings) {
-    const invalid = (why: string): UsageError => new UsageError(`--config ${setting}: ${why}`)
+    const invalid = (reason: string): UsageError => new UsageError(`--config ${setting}: ${reason}`)
     const at = setting.indexOf('=')
     if (at < 0) throw invalid('name=value is expected')
     const name = setting.slice(0, at)

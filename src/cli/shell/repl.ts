@@ -8,7 +8,7 @@ import { mayHoldSecret } from '../credentials.ts'
 import { EXIT_OK, printFailure, UsageError } from '../failure.ts'
 import { ask } from './ask.ts'
 import { buildProgram, completions, DEFAULT_SEEDS } from './program.ts'
-import { type Clients, runCommand, type Session } from './run.ts'
+import { type Clients, runCommand, type Shell } from './run.ts'
 import { quoteWord, splitPromptWords } from './words.ts'
 
 const HISTORY_LINES = 1000
@@ -16,8 +16,8 @@ const PROMPT = 'eastguard> '
 const COMPLETION_TIMEOUT_MS = 1000
 
 /** Resolves when the user exits, with the exit code of the first failed command or 0. */
-export async function runRepl(session: Session, clients: Clients): Promise<number> {
-  const historyPath = session.env['EASTGUARD_HISTORY'] ?? join(homedir(), '.eastguard_history')
+export async function runRepl(shell: Shell, clients: Clients): Promise<number> {
+  const historyPath = shell.env['EASTGUARD_HISTORY'] ?? join(homedir(), '.eastguard_history')
   const repl = createInterface({
     input: process.stdin,
     output: process.stdout,
@@ -26,7 +26,7 @@ export async function runRepl(session: Session, clients: Clients): Promise<numbe
     historySize: HISTORY_LINES,
     removeHistoryDuplicates: true,
     completer: (line: string, done: (error: null, result: [string[], string]) => void) => {
-      complete(session, clients, line).then(
+      complete(shell, clients, line).then(
         (result) => done(null, result),
         () => done(null, [[], line]),
       )
@@ -37,13 +37,13 @@ export async function runRepl(session: Session, clients: Clients): Promise<numbe
     history = lines.filter((line) => !mayHoldSecret(line))
   })
   process.stdout.write("EastGuard. 'help' lists the commands, 'exit' leaves.\n")
-  const exitCode = await promptLoop(session, clients, repl)
+  const exitCode = await promptLoop(shell, clients, repl)
   repl.close()
   if (history.length > 0) writeHistory(historyPath, history)
   return exitCode
 }
 
-async function promptLoop(session: Session, clients: Clients, repl: Interface): Promise<number> {
+async function promptLoop(shell: Shell, clients: Clients, repl: Interface): Promise<number> {
   let exitCode = EXIT_OK
   let running: AbortController | undefined
   repl.on('SIGINT', () => {
@@ -53,18 +53,18 @@ async function promptLoop(session: Session, clients: Clients, repl: Interface): 
       repl.prompt()
     }
   })
-  const asking: Session = {
-    ...session,
+  const interactive: Shell = {
+    ...shell,
     confirm: (question, signal) => ask(repl, question, signal),
   }
   repl.prompt()
   for await (const line of repl) {
-    const words = wordsOf(session, line)
+    const words = wordsOf(shell, line)
     if (words?.[0] === 'exit' || words?.[0] === 'quit') break
     if (words !== undefined && words.length > 0) {
       running = new AbortController()
       const { signal } = running
-      const code = await runCommand(asking, clients, words, {
+      const code = await runCommand(interactive, clients, words, {
         signal,
         stdin: undefined,
         atPrompt: true,
@@ -77,25 +77,21 @@ async function promptLoop(session: Session, clients: Clients, repl: Interface): 
   return exitCode
 }
 
-function wordsOf(session: Session, line: string): string[] | undefined {
+function wordsOf(shell: Shell, line: string): string[] | undefined {
   try {
     return splitPromptWords(line)
   } catch (error) {
-    printFailure(session.out, new UsageError((error as Error).message))
+    printFailure(shell.out, new UsageError((error as Error).message))
     return undefined
   }
 }
 
-async function complete(
-  session: Session,
-  clients: Clients,
-  line: string,
-): Promise<[string[], string]> {
+async function complete(shell: Shell, clients: Clients, line: string): Promise<[string[], string]> {
   const words = line.trimStart().split(/\s+/)
   const last = words.at(-1) ?? ''
   const command = words.length > 1 ? words[0] : undefined
   const program = buildProgram(
-    session.version,
+    shell.version,
     () => {
       throw new UsageError('commands cannot run during completion')
     },
@@ -104,7 +100,7 @@ async function complete(
   const candidates = completions(program, command)
   const takesTopic = command !== undefined && command !== 'create-topic' && command !== 'help'
   if (takesTopic && !last.startsWith('-')) {
-    const client = clients.get(session.seeds ?? DEFAULT_SEEDS)
+    const client = clients.get(shell.seeds ?? DEFAULT_SEEDS)
     const topics = await client.admin().listTopics({ timeoutMs: COMPLETION_TIMEOUT_MS })
     candidates.push(...topics.map(quoteWord))
   }

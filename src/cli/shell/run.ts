@@ -12,7 +12,7 @@ const CALL_TIMEOUT_MS = 5000
 
 type Connect = (seeds: readonly string[], log: ClientLog) => Client
 
-export interface Session {
+export interface Shell {
   readonly version: string
   readonly out: Output
   readonly env: Readonly<Record<string, string | undefined>>
@@ -65,18 +65,18 @@ export interface RunOptions {
 }
 
 export async function runCommand(
-  session: Session,
+  shell: Shell,
   clients: Clients,
   words: readonly string[],
   options: RunOptions,
 ): Promise<number> {
   // Detect --json before parsing, so that parse errors are JSON too.
-  let out = words.includes('--json') ? session.out.withJson() : session.out
+  let out = words.includes('--json') ? shell.out.withJson() : shell.out
   const program = buildProgram(
-    session.version,
+    shell.version,
     (globals) => {
-      if (globals.json === true) out = session.out.withJson()
-      const seeds = globals.seeds ?? session.seeds ?? DEFAULT_SEEDS
+      if (globals.json === true) out = shell.out.withJson()
+      const seeds = globals.seeds ?? shell.seeds ?? DEFAULT_SEEDS
       return {
         out,
         client: clients.get(seeds, out),
@@ -84,10 +84,10 @@ export async function runCommand(
         call: { signal: options.signal, timeoutMs: CALL_TIMEOUT_MS },
         stdin: options.stdin,
         atPrompt: options.atPrompt === true,
-        confirm: session.confirm,
+        confirm: shell.confirm,
       }
     },
-    (text) => session.out.print(text),
+    (text) => shell.out.print(text),
   )
   try {
     await program.parseAsync([...words], { from: 'user' })

@@ -15,14 +15,14 @@ import {
   UsageError,
 } from '../failure.ts'
 import { showBytesCount } from '../output.ts'
-import { type Clients, runCommand, type Session } from './run.ts'
+import { type Clients, runCommand, type Shell } from './run.ts'
 import { SCRIPT_LINE_BYTES_MAX, scriptLines } from './script-lines.ts'
 import { splitWords } from './words.ts'
 
 const LINE_TOO_LONG = `a command is longer than the limit of ${showBytesCount(SCRIPT_LINE_BYTES_MAX)}; to write data to a topic, pipe it to 'eg-cli produce <topic>'`
 
 export async function runScript(
-  session: Session,
+  shell: Shell,
   clients: Clients,
   input: Readable,
   signal: AbortSignal,
@@ -35,28 +35,28 @@ export async function runScript(
       const where = `line ${number}: `
       let words: string[]
       try {
-        words = wordsOf(session, line, where)
+        words = wordsOf(shell, line, where)
       } catch (error) {
-        printFailure(session.out, new UsageError(messageOf(error)), where)
+        printFailure(shell.out, new UsageError(messageOf(error)), where)
         exitCode ||= EXIT_USAGE
         continue
       }
       if (words.length === 0) continue
       if (words[0] === 'exit' || words[0] === 'quit') break
-      const code = await runCommand(session, clients, words, { signal, stdin: undefined, where })
+      const code = await runCommand(shell, clients, words, { signal, stdin: undefined, where })
       exitCode ||= code
       if (code === EXIT_INTERRUPTED || code === EXIT_PIPE_CLOSED) break
     }
   } catch (error) {
     const tooLong = error instanceof EastGuardError && error.code === 'RECORD_TOO_LARGE'
     const failure = tooLong ? new UsageError(LINE_TOO_LONG) : error
-    printFailure(session.out, failure, `line ${number + 1}: `)
+    printFailure(shell.out, failure, `line ${number + 1}: `)
     exitCode ||= exitCodeOf(failure)
   }
   return exitCode
 }
 
-function wordsOf({ out }: Session, bytes: Uint8Array, where: string): string[] {
+function wordsOf({ out }: Shell, bytes: Uint8Array, where: string): string[] {
   const valid = isUtf8(bytes)
   const line = valid ? fromUtf8(bytes) : Buffer.from(bytes).toString()
   const words = splitWords(line)

@@ -41,9 +41,9 @@ const TOKEN = z.object({
 
 export function clusterAccess(cluster: Cluster, options: CallOptions): Access {
   const { ports, settings } = cluster
-  const given = cluster.callOptions.read('access', options, ['timeoutMs', 'signal'])
+  const input = cluster.callOptions.read('access', options, ['timeoutMs', 'signal'])
   const deadline = (): Deadline =>
-    deadlineIn(ports.clock, timeoutOption(given) ?? settings.requestTimeoutMs, signalOption(given))
+    deadlineIn(ports.clock, timeoutOption(input) ?? settings.requestTimeoutMs, signalOption(input))
   const alter = async (change: AccessChange): Promise<boolean> => {
     const what = `changing user '${shortText('user', change.user)}'`
     refuseIf(changeFault(change, ports.clock.wall()))
@@ -109,16 +109,16 @@ function shortText(name: string, value: unknown): string {
   throw invalidArgument(name, value, 'a short string is needed')
 }
 
-function grantOf(given: unknown): Grant {
-  const grant = checkOptions('a grant', GRANT, given)
+function grantOf(input: unknown): Grant {
+  const grant = checkOptions('a grant', GRANT, input)
   // Otherwise an unset variable would turn a prefix into the wildcard.
-  if (grant.prefix && (given as Partial<Grant>).name === undefined)
+  if (grant.prefix && (input as Partial<Grant>).name === undefined)
     refuseIf("a prefix grant needs a name; '' matches everything")
   refuseIf(grantFault(grant))
   return grant
 }
 
-function grantsOf(given: unknown): Grant[] {
-  if (Array.isArray(given)) return given.map(grantOf)
-  throw invalidArgument('grants', given, 'a list is needed')
+function grantsOf(input: unknown): Grant[] {
+  if (Array.isArray(input)) return input.map(grantOf)
+  throw invalidArgument('grants', input, 'a list is needed')
 }

@@ -96,11 +96,11 @@ export class ClusterAdmin implements Admin {
 
   async createTopic(name: string, options: CreateTopicOptions = {}): Promise<CreatedTopic> {
     checkTopicName(topicArgument(name))
-    const given = optionalObject('the options argument of createTopic', options)
-    checkNames('createTopic', given, CREATE_OPTIONS)
-    const policy = policyArgument(optionalObject('the policy', given['policy']))
-    const ifNotExists = flagArgument('ifNotExists', given['ifNotExists'])
-    const deadline = this.deadlineOf(given)
+    const input = optionalObject('the options argument of createTopic', options)
+    checkNames('createTopic', input, CREATE_OPTIONS)
+    const policy = policyArgument(optionalObject('the policy', input['policy']))
+    const ifNotExists = flagArgument('ifNotExists', input['ifNotExists'])
+    const deadline = this.deadlineOf(input)
     // All attempts share one idempotency token, so a retry gets the result of the first attempt.
     const token = toHex(this.cluster.ports.random.bytes(TOKEN_BYTES))
     const request = { name, token, ifNotExists, policy }
@@ -128,8 +128,8 @@ export class ClusterAdmin implements Admin {
       await this.cluster.call(what, deleteTopic, { name }, deadline, undefined, onRetry)
     } catch (error) {
       // UNKNOWN_TOPIC on a retry means that an earlier attempt deleted the topic.
-      const gone = error instanceof EastGuardError && error.code === 'UNKNOWN_TOPIC'
-      if (!gone || !retried) throw error
+      const isDeleted = error instanceof EastGuardError && error.code === 'UNKNOWN_TOPIC'
+      if (!isDeleted || !retried) throw error
     }
     this.cluster.forgetTopic(name)
   }
@@ -199,12 +199,12 @@ export class ClusterAdmin implements Admin {
   async listTopics(
     options: CallOptions & { readonly internal?: boolean } = {},
   ): Promise<readonly string[]> {
-    const given = this.cluster.callOptions.read('listTopics', options, [
+    const input = this.cluster.callOptions.read('listTopics', options, [
       ...CALL_OPTIONS,
       'internal',
     ])
-    const deadline = this.deadlineOf(given)
-    if (!flagArgument('internal', given['internal'])) return this.names(deadline)
+    const deadline = this.deadlineOf(input)
+    if (!flagArgument('internal', input['internal'])) return this.names(deadline)
     const request = { names: [ASSIGNMENTS_TOPIC, OFFSETS_TOPIC], brief: true }
     const { topics } = await this.cluster.call('listing topics', describeTopics, request, deadline)
     const system = topics.flatMap((item) => ('error' in item ? [] : item.topic.name))
@@ -225,9 +225,9 @@ export class ClusterAdmin implements Admin {
     to: ResetTarget,
     options: ResetOffsetsOptions & CallOptions = {},
   ): Promise<readonly OffsetReset[]> {
-    const given = optionalObject('the options argument of resetOffsets', options)
-    checkNames('resetOffsets', given, [...CALL_OPTIONS, 'topic', 'partitions', 'dryRun'])
-    return resetOffsets(this.cluster, group, to, given, this.deadlineOf(given))
+    const input = optionalObject('the options argument of resetOffsets', options)
+    checkNames('resetOffsets', input, [...CALL_OPTIONS, 'topic', 'partitions', 'dryRun'])
+    return resetOffsets(this.cluster, group, to, input, this.deadlineOf(input))
   }
 
   async deleteGroup(group: string, options: CallOptions = {}): Promise<void> {
@@ -238,11 +238,11 @@ export class ClusterAdmin implements Admin {
     const { cluster } = this
     const deadline = this.deadline('describeCluster', options)
     const answer = await cluster.call('describing the cluster', describeCluster, {}, deadline)
-    const welcome = cluster.at(undefined).welcome
+    const hello = cluster.at(undefined).hello
     return {
       ...answer,
-      nodeId: welcome?.nodeId ?? '',
-      brokerVersion: welcome?.brokerVersion ?? '',
+      nodeId: hello?.nodeId ?? '',
+      brokerVersion: hello?.brokerVersion ?? '',
     }
   }
 
@@ -270,9 +270,9 @@ export class ClusterAdmin implements Admin {
     range: number,
     options: CallOptions & { readonly at?: number } = {},
   ): Promise<readonly [RangeView, RangeView]> {
-    const given = optionalObject('the options argument of splitRange', options)
-    checkNames('splitRange', given, [...CALL_OPTIONS, 'at'])
-    const at = given['at'] === undefined ? undefined : wholeArgument('at', given['at'])
+    const input = optionalObject('the options argument of splitRange', options)
+    checkNames('splitRange', input, [...CALL_OPTIONS, 'at'])
+    const at = input['at'] === undefined ? undefined : wholeArgument('at', input['at'])
     if (at === 0)
       throw new EastGuardError('INVALID_ARGUMENT', 'a range cannot be split at partition 0')
     const change = {
@@ -280,7 +280,7 @@ export class ClusterAdmin implements Admin {
       range: wholeArgument('range', range),
       ...(at && { at }),
     } as const
-    const child = await this.resize(topicArgument(topic), change, this.deadlineOf(given))
+    const child = await this.resize(topicArgument(topic), change, this.deadlineOf(input))
     return [child(0), child(1)]
   }
 
@@ -331,9 +331,9 @@ export class ClusterAdmin implements Admin {
     options: CallOptions = {},
   ): Promise<ForceableEnd> {
     const target = { topic: topicArgument(topic), range: wholeArgument('range', range) }
-    const given = objectArgument('{ segment, end }', at)
-    const segment = wholeArgument('segment', given['segment'], Number.MAX_SAFE_INTEGER)
-    const end = wholeArgument('end', given['end'], Number.MAX_SAFE_INTEGER)
+    const input = objectArgument('{ segment, end }', at)
+    const segment = wholeArgument('segment', input['segment'], Number.MAX_SAFE_INTEGER)
+    const end = wholeArgument('end', input['end'], Number.MAX_SAFE_INTEGER)
     const deadline = this.deadline('forceEnd', options)
     const what = `ending segment ${segment} of range ${range} of '${topic}'`
     await this.cluster.checkSeeds(what, deadline)
@@ -341,12 +341,12 @@ export class ClusterAdmin implements Admin {
   }
 
   async scrub(topic?: string, options: ScrubOptions = {}): Promise<ScrubReport> {
-    const given = optionalObject('the options argument of scrub', options)
-    checkNames('scrub', given, [...CALL_OPTIONS, 'onProgress'])
-    if (given['onProgress'] !== undefined && typeof given['onProgress'] !== 'function') {
+    const input = optionalObject('the options argument of scrub', options)
+    checkNames('scrub', input, [...CALL_OPTIONS, 'onProgress'])
+    if (input['onProgress'] !== undefined && typeof input['onProgress'] !== 'function') {
       throw new EastGuardError('INVALID_ARGUMENT', 'onProgress must be a function')
     }
-    const deadline = this.deadlineOf(given)
+    const deadline = this.deadlineOf(input)
     const timeoutMs = Math.ceil(deadline.atMs - this.cluster.ports.clock.monotonic())
     const view =
       topic === undefined ? undefined : await this.describe(topicArgument(topic), deadline)
@@ -358,13 +358,13 @@ export class ClusterAdmin implements Admin {
     at: OffsetAt,
     options: CallOptions & { readonly partitions?: readonly number[] } = {},
   ): Promise<readonly PartitionOffset[]> {
-    const given = this.cluster.callOptions.read('listOffsets', options, [
+    const input = this.cluster.callOptions.read('listOffsets', options, [
       ...CALL_OPTIONS,
       'partitions',
     ])
-    const chosen = partitionsArgument(given['partitions'])
+    const chosen = partitionsArgument(input['partitions'])
     const position = offsetAtArgument(at)
-    const deadline = this.deadlineOf(given)
+    const deadline = this.deadlineOf(input)
     const route = await this.cluster.freshRoute(topicArgument(topic), deadline)
     const count = route.view.policy.partitions
     const partitions = chosen ?? Array.from({ length: count }, (_, i) => i)
@@ -372,9 +372,9 @@ export class ClusterAdmin implements Admin {
   }
 
   async compactTopic(topic: string, options: CompactOptions = {}): Promise<CompactionProgress> {
-    const given = optionalObject('the options argument of compactTopic', options)
-    checkNames('compactTopic', given, [...CALL_OPTIONS, 'onProgress'])
-    return compactAndWait(this.cluster, topicArgument(topic), given, () => this.deadlineOf(given))
+    const input = optionalObject('the options argument of compactTopic', options)
+    checkNames('compactTopic', input, [...CALL_OPTIONS, 'onProgress'])
+    return compactAndWait(this.cluster, topicArgument(topic), input, () => this.deadlineOf(input))
   }
 
   async deleteRecords(
@@ -382,10 +382,10 @@ export class ClusterAdmin implements Admin {
     before: number | OffsetAt,
     options: CallOptions & { readonly partitions?: readonly number[] } = {},
   ): Promise<readonly PartitionOffset[]> {
-    const given = optionalObject('the options argument of deleteRecords', options)
-    checkNames('deleteRecords', given, [...CALL_OPTIONS, 'partitions'])
-    const chosen = partitionsArgument(given['partitions'])
-    const deadline = this.deadlineOf(given)
+    const input = optionalObject('the options argument of deleteRecords', options)
+    checkNames('deleteRecords', input, [...CALL_OPTIONS, 'partitions'])
+    const chosen = partitionsArgument(input['partitions'])
+    const deadline = this.deadlineOf(input)
     return deleteRecordsBefore(this.cluster, topicArgument(topic), before, chosen, deadline)
   }
 

@@ -18,11 +18,11 @@ import { checkNames } from '../validation/names.ts'
 
 /** Returns a copy, so that a retry sends the same. The broker checks the range of each value. */
 export function policyArgument(value: unknown): Partial<TopicPolicy> {
-  const given = objectArgument('the policy', value)
-  checkNames('a policy', given, POLICY_PROPERTIES)
+  const input = objectArgument('the policy', value)
+  checkNames('a policy', input, POLICY_PROPERTIES)
   const policy: Record<string, unknown> = {}
   for (const name of POLICY_PROPERTIES) {
-    const field = given[name]
+    const field = input[name]
     if (field === undefined) continue
     const isWord = typeof field === 'string' && field.length <= TEXT_LENGTH_MAX
     if (!isWord && typeof field !== 'number' && typeof field !== 'bigint') {

@@ -20,12 +20,12 @@ export async function queryReplicas(
   const { brokers } = await cluster.call('describing the cluster', describeCluster, {}, deadline)
   const segments = topic.ranges.flatMap((range) => range.segments)
   const holders = new Set(segments.flatMap(({ replicas }) => replicas))
-  const asked = brokers.filter(
+  const targets = brokers.filter(
     ({ nodeId, state }) => holders.has(nodeId) && (state === 'alive' || state === 'suspect'),
   )
   const views = new Map<NodeId, TopicView>()
   await Promise.all(
-    asked.map(async (broker) => {
+    targets.map(async (broker) => {
       const view = await viewAt(cluster, broker, topic.name, deadline)
       if (view?.topicId === topic.topicId) views.set(broker.nodeId, view)
     }),
@@ -45,7 +45,7 @@ async function viewAt(
   try {
     const [item] = (await connection.request(describeTopics, request, withinMs, signal)).topics
     // Another broker may have the address by now.
-    if (item === undefined || 'error' in item || connection.welcome?.nodeId !== nodeId)
+    if (item === undefined || 'error' in item || connection.hello?.nodeId !== nodeId)
       return undefined
     return item.topic
   } catch (error) {

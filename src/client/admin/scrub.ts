@@ -74,7 +74,7 @@ class ScrubPoller {
     try {
       const withinMs = Math.min(ANSWER_MS, this.timeoutMs)
       const status = await connection.request(scrub, request, withinMs, signal)
-      if (connection.welcome?.nodeId !== nodeId) {
+      if (connection.hello?.nodeId !== nodeId) {
         throw new EastGuardError('CONNECTION_FAILED', `another broker answers at ${host}:${port}`)
       }
       this.result = { ...this.result, ...status }
@@ -94,7 +94,8 @@ function isHealthy({ phase, damaged, repaired, unchecked }: BrokerScrub): boolea
 }
 
 function sumCounts(all: readonly ScrubCounts[]): ScrubCounts {
-  const sum = (name: keyof ScrubCounts): number => all.reduce((total, one) => total + one[name], 0)
+  const sum = (name: keyof ScrubCounts): number =>
+    all.reduce((total, counts) => total + counts[name], 0)
   return {
     segmentsTotal: sum('segmentsTotal'),
     segmentsDone: sum('segmentsDone'),

@@ -5,16 +5,16 @@ import type { EastGuardError } from '../../base/errors.ts'
 import type { Consumer, ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { partitionsArgument, wholeArgument } from '../validation/arguments.ts'
+import { type BatchDecoder, type RecordFilter, unpack, unpackSmall } from './batch-decoder.ts'
 import { Feed, type FeedPartition, type FetchedBatch } from './feed.ts'
 import type { ConsumerSettings } from './settings.ts'
-import { type BatchDecoder, type RecordFilter, unpack, unpackSmall } from './unpack.ts'
 import { reportUnreadable } from './unreadable.ts'
 
 /** A batch that is being unpacked. */
 interface OpenBatch {
   readonly taken: FetchedBatch
   /** Undefined if there are no records and only the position advances. */
-  readonly unpacking: BatchDecoder | undefined
+  readonly decoder: BatchDecoder | undefined
 }
 
 /** Decoded records of one batch, awaiting delivery. */
@@ -212,7 +212,7 @@ export class LogConsumer implements Consumer {
       this.opened ??= await this.openNext()
       const { opened } = this
       if (opened === undefined) return undefined
-      const { taken, unpacking } = opened
+      const { taken, decoder } = opened
       const { from, epoch, highWatermark } = taken
       // A seek or pause has invalidated the batch.
       if (from.epoch !== epoch) {
@@ -221,17 +221,17 @@ export class LogConsumer implements Consumer {
       }
       let records: readonly ConsumerRecord[] = []
       try {
-        if (unpacking !== undefined) records = unpacking.next()
+        if (decoder !== undefined) records = decoder.next()
       } catch (error) {
         this.opened = await this.skipOrFail(taken, error)
         continue
       }
       const last = records.at(-1)
-      const whole = unpacking === undefined || unpacking.done
+      const whole = decoder === undefined || decoder.done
       if (whole) this.opened = undefined
       // A compacted batch can extend past the offset to stop at.
       const batchEnd =
-        unpacking === undefined ? taken.nextOffset : Math.min(taken.nextOffset, from.end)
+        decoder === undefined ? taken.nextOffset : Math.min(taken.nextOffset, from.end)
       const nextOffset = whole || last === undefined ? batchEnd : last.offset + 1
       if (records.length > 0) return { from, epoch, records, nextOffset, highWatermark }
       if (whole) this.feed.skip(taken, nextOffset)
@@ -254,16 +254,16 @@ export class LogConsumer implements Consumer {
     }
     const { from, batch, lost } = taken
     if (lost !== undefined) return await this.skipOrFail(taken, lost)
-    if (batch === undefined) return { taken, unpacking: undefined }
-    const wanted = this.filterOf(from)
+    if (batch === undefined) return { taken, decoder: undefined }
+    const filter = this.filterOf(from)
     try {
       const unpacking = unpack(
         batch,
-        wanted,
+        filter,
         this.cluster.ports.compute,
         this.cluster.decompression,
       )
-      return { taken, unpacking: unpacking instanceof Promise ? await unpacking : unpacking }
+      return { taken, decoder: unpacking instanceof Promise ? await unpacking : unpacking }
     } catch (error) {
       return await this.skipOrFail(taken, error)
     }
@@ -275,7 +275,7 @@ export class LogConsumer implements Consumer {
       // A seek or a pause during decompression discards the batch.
       if (taken.from.epoch === taken.epoch)
         await reportUnreadable(this.settings, this.cluster.ports.log, taken, cause)
-      return { taken, unpacking: undefined }
+      return { taken, decoder: undefined }
     } catch (error) {
       this.failure = { error }
       await this.close()
@@ -286,12 +286,12 @@ export class LogConsumer implements Consumer {
   /** Serialises overlapping calls to `next`. */
   private runSerially<T>(run: () => Promise<T>): Promise<T> {
     this.busy = true
-    const mine = this.last.then(run, run)
-    this.last = mine
+    const result = this.last.then(run, run)
+    this.last = result
     const free = (): void => {
-      if (this.last === mine) this.busy = false
+      if (this.last === result) this.busy = false
     }
-    mine.then(free, free)
-    return mine
+    result.then(free, free)
+    return result
   }
 }

@@ -7,7 +7,7 @@
 //   broker ──push──> [ queue: bounded by credit ] ──take──> application
 //                     fetchOffset moves           position moves
 //
-// When a partition switches broker (readers.ts), it resumes at its fetch offset and keeps its
+// When a partition switches broker (fetcher.ts), it resumes at its fetch offset and keeps its
 // queued batches. Seek, pause and resume invalidate them by incrementing `epoch`, reset the fetch
 // offset to the position, and reopen the streams. Credit is returned as batches are dequeued, so
 // the queue holds at most `prefetchBytes` plus one batch per broker.
@@ -21,7 +21,7 @@ import type { ConsumeData } from '../../wire/native/consume-data.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { type LogRange, OFFSET_RESET, outOfRange } from '../offsets/lookup.ts'
 import { type ReadPartition } from './fetch-state.ts'
-import { asError, Fetcher } from './readers.ts'
+import { asError, Fetcher } from './fetcher.ts'
 import type { ConsumerSettings } from './settings.ts'
 import { pinnedRoute, routeFor, startOffsets } from './start.ts'
 
@@ -74,7 +74,7 @@ export class Feed implements Abortable {
   private readonly settings: ConsumerSettings
   /** Bounded by credit, not by count. A ring buffer, so dequeued batches are released at once. */
   private queue: Deque<FetchedBatch> = unbounded()
-  private readonly readers: Fetcher<FeedPartition>
+  private readonly fetcher: Fetcher<FeedPartition>
   private starting: Promise<void> | undefined
   private readonly seeks = new Map<number, number>()
   private readonly pauses = new Set<number>()
@@ -88,7 +88,7 @@ export class Feed implements Abortable {
   constructor(cluster: Cluster, settings: ConsumerSettings) {
     this.cluster = cluster
     this.settings = settings
-    this.readers = new Fetcher<FeedPartition>(cluster, settings, {
+    this.fetcher = new Fetcher<FeedPartition>(cluster, settings, {
       pushed: (state, data) => this.onData(state, data),
       outOfRange: (state, range) => this.onOutOfRange(state, range),
       lost: (state, nextOffset, error) => this.onRecordsLost(state, nextOffset, error),
@@ -139,7 +139,7 @@ export class Feed implements Abortable {
   /** Removes the batch that `peek` returned, and returns its credit. */
   dequeue(): void {
     const queued = this.queue.shift()
-    if (queued !== undefined) this.readers.returnCredit(queued.from, queued.batch?.length ?? 0)
+    if (queued !== undefined) this.fetcher.returnCredit(queued.from, queued.batch?.length ?? 0)
   }
 
   /**
@@ -168,13 +168,13 @@ export class Feed implements Abortable {
 
   /** The idle timeout is an error unless every partition has been read to its end. */
   private onIdleTimeout(): void {
-    const unread = this.readers.unread()
+    const unread = this.fetcher.unread()
     if (unread === undefined) this.close()
     else this.fail(unread)
   }
 
   unread(): EastGuardError | undefined {
-    return this.readers.unread()
+    return this.fetcher.unread()
   }
 
   /** Moves the position past a batch that has no records for the application. */
@@ -200,7 +200,7 @@ export class Feed implements Abortable {
     state.position = offset
     state.reset = undefined
     this.restart(state)
-    this.readers.reopen()
+    this.fetcher.reopen()
   }
 
   setPaused(partitions: readonly number[] | undefined, paused: boolean): void {
@@ -221,7 +221,7 @@ export class Feed implements Abortable {
       state.paused = paused
       this.restart(state)
     }
-    this.readers.reopen()
+    this.fetcher.reopen()
   }
 
   close(): void {
@@ -233,7 +233,7 @@ export class Feed implements Abortable {
   private end(): void {
     const { signal } = this.settings
     if (signal !== undefined) unwatchAbort(signal, this)
-    this.readers.close()
+    this.fetcher.close()
     this.closeController.abort()
     this.wakeUp()
   }
@@ -280,7 +280,7 @@ export class Feed implements Abortable {
       })
       if (isReset) settings.onMoved?.(partition, position, true)
     }
-    if (!this.closed) this.readers.start(route, this.partitions.values())
+    if (!this.closed) this.fetcher.start(route, this.partitions.values())
   }
 
   /** Invalidates the partition's prefetched batches and rewinds fetching to its position. */
@@ -309,7 +309,7 @@ export class Feed implements Abortable {
     this.queue.push(new FetchedBatch(from, undefined, nextOffset, nextOffset, lost))
     from.fetchOffset = nextOffset
     this.wakeUp()
-    this.readers.restart(from)
+    this.fetcher.restart(from)
   }
 
   /** Applies `onOffsetOutOfRange`: fails, or resets to the earliest or latest offset. */
@@ -326,6 +326,6 @@ export class Feed implements Abortable {
     state.reset = new FetchedBatch(state, undefined, to, to)
     this.queue.push(state.reset)
     this.wakeUp()
-    this.readers.restart(state)
+    this.fetcher.restart(state)
   }
 }

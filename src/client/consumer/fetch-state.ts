@@ -6,8 +6,8 @@ import type { Backoff } from '../../base/timing.ts'
 import { redirectIn, redirects, SEGMENT_UNKNOWN } from '../../model/topic/redirect.ts'
 import type { Locality } from '../network/cluster.ts'
 import { addressName, type Replica, routeTo, type TopicRoute } from '../network/route.ts'
+import type { FetchStream } from './fetch-stream.ts'
 import { FailedBrokers, sortByLocality } from './replica-selection.ts'
-import type { Session } from './session.ts'
 
 /** The partition state that Feed shares with the fetcher. */
 export interface ReadPartition {
@@ -22,9 +22,9 @@ export interface ReadPartition {
 export interface FetchState<P extends ReadPartition> {
   readonly state: P
   /** Round-robin index that breaks ties between equally near replicas. */
-  readonly turn: number
+  readonly rotation: number
   readonly avoided: FailedBrokers
-  session: Session | undefined
+  stream: FetchStream | undefined
   /** Bytes received but not yet dequeued. */
   queuedBytes: number
   openedAtMs: number
@@ -35,7 +35,7 @@ export interface FetchState<P extends ReadPartition> {
   /** Broker switches since data was last received. */
   hops: number
   /** The current replica may not be the preferred one. */
-  away: boolean
+  offPreferred: boolean
   retryState: RetryState | undefined
 }
 
@@ -48,18 +48,18 @@ interface RetryState {
   backingOff: boolean
 }
 
-export function newFetchState<P extends ReadPartition>(state: P, firstTurn: number): FetchState<P> {
+export function newFetchState<P extends ReadPartition>(state: P, rotation: number): FetchState<P> {
   return {
     state,
-    turn: firstTurn + state.partition,
+    rotation: rotation + state.partition,
     avoided: new FailedBrokers(),
-    session: undefined,
+    stream: undefined,
     queuedBytes: 0,
     openedAtMs: Infinity,
     knownEnd: Infinity,
     redirectTargets: [],
     hops: 0,
-    away: false,
+    offPreferred: false,
     retryState: undefined,
   }
 }
@@ -67,61 +67,64 @@ export function newFetchState<P extends ReadPartition>(state: P, firstTurn: numb
 type AnyFetchState = FetchState<ReadPartition>
 
 /** Whether the partition may have records that have not been fetched. */
-export function isBehind({ state, session, knownEnd }: AnyFetchState): boolean {
+export function isBehind({ state, stream, knownEnd }: AnyFetchState): boolean {
   if (state.paused) return false
   if (state.end !== Infinity) return state.fetchOffset < state.end
-  return session === undefined || state.fetchOffset < knownEnd
+  return stream === undefined || state.fetchOffset < knownEnd
 }
 
 /** Picks the next replica. Undefined if none is known; any broker can then redirect. */
 export function chooseReplica(
   route: TopicRoute,
-  reading: AnyFetchState,
+  fetchState: AnyFetchState,
   near: Locality,
   nowMs: number,
 ): Replica | undefined {
-  const { partition } = reading.state
-  const asked = sortByLocality(reading.redirectTargets, near, reading.turn).find(
-    (replica) => !reading.avoided.has(replica, nowMs),
+  const { partition } = fetchState.state
+  const previous = sortByLocality(fetchState.redirectTargets, near, fetchState.rotation).find(
+    (replica) => !fetchState.avoided.has(replica, nowMs),
   )
-  if (asked !== undefined) {
-    reading.away = true
-    return asked
+  if (previous !== undefined) {
+    fetchState.offPreferred = true
+    return previous
   }
-  reading.redirectTargets = []
-  const replicas = sortByLocality(routeTo(route, partition).replicas, near, reading.turn)
-  const chosen = replicas.find((replica) => !reading.avoided.has(replica, nowMs)) ?? replicas[0]
-  reading.away = chosen !== replicas[0]
+  fetchState.redirectTargets = []
+  const replicas = sortByLocality(routeTo(route, partition).replicas, near, fetchState.rotation)
+  const chosen = replicas.find((replica) => !fetchState.avoided.has(replica, nowMs)) ?? replicas[0]
+  fetchState.offPreferred = chosen !== replicas[0]
   return chosen
 }
 
 /** The address of the preferred replica; undefined if it failed recently. */
 export function preferredBroker(
   route: TopicRoute,
-  { state: { partition }, turn, avoided }: AnyFetchState,
+  { state: { partition }, rotation, avoided }: AnyFetchState,
   near: Locality,
   nowMs: number,
 ): string | undefined {
-  const [best] = sortByLocality(routeTo(route, partition).replicas, near, turn)
+  const [best] = sortByLocality(routeTo(route, partition).replicas, near, rotation)
   return best === undefined || avoided.has(best, nowMs) ? undefined : addressName(best.address)
 }
 
 /** Whether any replica has not failed recently. */
-export function hasOther(route: TopicRoute, reading: AnyFetchState, nowMs: number): boolean {
-  const replicas = [...reading.redirectTargets, ...routeTo(route, reading.state.partition).replicas]
-  return replicas.some((replica) => !reading.avoided.has(replica, nowMs))
+export function hasOther(route: TopicRoute, fetchState: AnyFetchState, nowMs: number): boolean {
+  const replicas = [
+    ...fetchState.redirectTargets,
+    ...routeTo(route, fetchState.state.partition).replicas,
+  ]
+  return replicas.some((replica) => !fetchState.avoided.has(replica, nowMs))
 }
 
 /** The redirect targets in `error`. Ignores a NOT_LEADER that is older than the route. */
 export function redirectTargetsOf(
   route: TopicRoute,
-  reading: AnyFetchState,
+  fetchState: AnyFetchState,
   from: string,
   error: EastGuardError,
 ): readonly Replica[] {
   if (!redirects(error.code)) return []
   const { segment, brokers } = redirectIn(error)
-  const known = routeTo(route, reading.state.partition).segment
+  const known = routeTo(route, fetchState.state.partition).segment
   const behind = segment !== SEGMENT_UNKNOWN && segment < known
   if (error.code === 'NOT_LEADER' && behind) return []
   return brokers
@@ -129,7 +132,7 @@ export function redirectTargetsOf(
     .map(({ nodeId, address }) => {
       const replica = route.brokers.get(addressName(address))
       return (
-        replica ?? { nodeId, nodeNumber: 0, address, hostLabel: '', rackLabel: '', gone: false }
+        replica ?? { nodeId, nodeNumber: 0, address, hostLabel: '', rackLabel: '', isDown: false }
       )
     })
 }

@@ -133,7 +133,7 @@ export class ReadToEnd implements Consumer {
         }
         // An overlapping call may already have begun the next pass.
         if (consumer !== this.consumer) return next()
-        return (this.ending ??= this.endPass()).then((goesOn) => (goesOn ? next() : END), fail)
+        return (this.ending ??= this.endPass()).then((hasMore) => (hasMore ? next() : END), fail)
       }
       return () => items.next().then(onResult, fail)
     }
@@ -162,7 +162,9 @@ export class ReadToEnd implements Consumer {
 
   private async endPass(): Promise<boolean> {
     const { consumer, closing, settings } = this
-    const ends = new Map(consumer.partitions().map((one) => [one, consumer.position(one) ?? 0]))
+    const ends = new Map(
+      consumer.partitions().map((partition) => [partition, consumer.position(partition) ?? 0]),
+    )
     for (const [partition, end] of ends) this.tracker.reach(partition, end)
     const topic = await this.overtaken(ends).catch((error: unknown) => {
       if (!closing.signal.aborted) throw error
@@ -183,7 +185,9 @@ export class ReadToEnd implements Consumer {
     const from = { offsets: Object.fromEntries(this.starts) }
     const rest = { ...settings, topicId: topic.topicId, partitions: [...ends.keys()], from }
     this.consumer = new LogConsumer(this.cluster, rest, () => {})
-    this.consumer.pause([...ends.keys()].filter((one) => this.toggled.has(one) !== this.pausedAll))
+    this.consumer.pause(
+      [...ends.keys()].filter((partition) => this.toggled.has(partition) !== this.pausedAll),
+    )
     this.tracker.gaps.clear()
     this.ending = undefined
     return true

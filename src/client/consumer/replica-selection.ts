@@ -18,7 +18,7 @@ export function randomRotation(random: Random): number {
 export function sortByLocality(
   replicas: readonly Replica[],
   near: Locality,
-  turn: number,
+  rotation: number,
 ): readonly Replica[] {
   const steady = [...replicas].sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1))
   const ranks = new Map<number, Replica[]>()
@@ -31,13 +31,13 @@ export function sortByLocality(
   return [...ranks]
     .sort(([a], [b]) => a - b)
     .flatMap(([, equals]) => {
-      const first = turn % equals.length
+      const first = rotation % equals.length
       return [...equals.slice(first), ...equals.slice(0, first)]
     })
 }
 
-function distance({ hostLabel, rackLabel, gone }: Replica, near: Locality): number {
-  if (gone) return 3
+function distance({ hostLabel, rackLabel, isDown }: Replica, near: Locality): number {
+  if (isDown) return 3
   if (near.hostLabel !== '' && hostLabel === near.hostLabel) return 0
   return near.rackLabel !== '' && rackLabel === near.rackLabel ? 1 : 2
 }

@@ -65,7 +65,7 @@ const OPTIONS = z.object({
   onOffsetOutOfRange: oneOf(['error', 'earliest', 'latest']).default('error'),
   onUnreadable: z
     .custom<ConsumerSettings['onUnreadable']>(
-      (given) => given === 'error' || given === 'skip' || typeof given === 'function',
+      (input) => input === 'error' || input === 'skip' || typeof input === 'function',
       "'error', 'skip' or a function is allowed",
     )
     .default('error'),
@@ -74,7 +74,7 @@ const OPTIONS = z.object({
     .default(120_000),
   idleTimeoutMs: milliseconds(1).default(Infinity),
   signal: z
-    .custom<AbortSignal>((given) => given instanceof AbortSignal, 'an AbortSignal is needed')
+    .custom<AbortSignal>((input) => input instanceof AbortSignal, 'an AbortSignal is needed')
     .optional(),
 })
 

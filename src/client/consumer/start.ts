@@ -27,7 +27,7 @@ export async function routeFor(
 ): Promise<TopicRoute> {
   const route = await cluster.freshRoute(topic, deadline)
   if (partitions.every((each) => each < route.partitions.length)) return route
-  cluster.doubtRoute(topic)
+  cluster.invalidateRoute(topic)
   return await cluster.freshRoute(topic, deadline)
 }
 
@@ -94,8 +94,8 @@ export async function startOffsets(
       const range = await logRange(cluster, route, partition, deadline)
       throw outOfRange(settings.topic, partition, offset, range)
     }
-    const [place] = await list([partition], onOffsetOutOfRange)
-    return { partition, offset: Math.min(place?.offset ?? end, end), end, isReset: true }
+    const [entry] = await list([partition], onOffsetOutOfRange)
+    return { partition, offset: Math.min(entry?.offset ?? end, end), end, isReset: true }
   }
 }
 

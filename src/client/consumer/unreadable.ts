@@ -38,10 +38,10 @@ function describe(topic: string, taken: FetchedBatch, cause: unknown): Unreadabl
   const lost = batch === undefined
   const offset = lost ? position : Math.max(position, baseOffset(batch))
   const nextOffset = lost ? taken.nextOffset : batchEndOffset(batch)
-  let why = lost ? 'the records were lost' : messageOf(cause)
-  if (exceedsLimit(cause)) why = `the batch exceeds ${DECOMPRESSION_LIMIT}`
+  let reason = lost ? 'the records were lost' : messageOf(cause)
+  if (exceedsLimit(cause)) reason = `the batch exceeds ${DECOMPRESSION_LIMIT}`
   const where = `offsets ${offset} to ${nextOffset - 1} of '${topic}', partition ${partition}`
-  const message = `${where}: ${why}; the next offset that can be read is ${nextOffset}`
+  const message = `${where}: ${reason}; the next offset that can be read is ${nextOffset}`
   const detail = { topic, partition, offset, nextOffset }
   const code = lost ? 'RECORDS_LOST' : 'DECODE_FAILED'
   return { ...detail, error: new EastGuardError(code, message, { cause, detail, hint: HINT }) }

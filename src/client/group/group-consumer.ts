@@ -107,7 +107,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
 
   async commit(offsets?: readonly TopicPartitionOffset[]): Promise<void> {
     const commits =
-      optionalList(offsets, (given) => this.offsetArgument(given)) ?? this.finishedOffsets()
+      optionalList(offsets, (input) => this.offsetArgument(input)) ?? this.finishedOffsets()
     // The loop's record may belong to an earlier ownership, or to a topic that was since recreated.
     const { delivered } = this
     const isLost = offsets !== undefined && delivered?.assigned === false
@@ -173,10 +173,10 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     void this.shutDown(false)
   }
 
-  private shutDown(stay: boolean): Promise<void> {
+  private shutDown(keepMembership: boolean): Promise<void> {
     const { signal } = this.settings.reading
     if (signal !== undefined) unwatchAbort(signal, this)
-    this.closing ??= this.member.close(stay).then(this.onClosed)
+    this.closing ??= this.member.close(keepMembership).then(this.onClosed)
     this.wake?.()
     this.tasks?.wake()
     return this.closing
@@ -336,11 +336,11 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     return [...this.assigned.values()].map((owned) => ({ owned, offset: owned.finished }))
   }
 
-  private offsetArgument(given: unknown): Commit {
-    const partition = partitionArgument(given)
+  private offsetArgument(input: unknown): Commit {
+    const partition = partitionArgument(input)
     const offset = wholeArgument(
       'offset',
-      objectArgument('an offset', given)['offset'],
+      objectArgument('an offset', input)['offset'],
       Number.MAX_SAFE_INTEGER,
     )
     const owned = this.assigned.get(nameOf(partition))
@@ -361,7 +361,7 @@ function nameOf({ topic, partition }: TopicPartition): string {
   return `${topic}:${partition}`
 }
 
-function partitionArgument(given: unknown): TopicPartition {
-  const { topic, partition } = objectArgument('a { topic, partition } argument', given)
+function partitionArgument(input: unknown): TopicPartition {
+  const { topic, partition } = objectArgument('a { topic, partition } argument', input)
   return { topic: topicArgument(topic), partition: wholeArgument('partition', partition) }
 }

@@ -61,10 +61,10 @@ export class MemberOffsets {
         owned.metadata = commitMetadata?.(owned, metadata) ?? ''
         if (offset === NO_OFFSET) unread.push({ owned, at: startOf(owned.partition, metadata) })
       }
-      for (const [one, ...others] of groupBy(unread, ({ at }) => JSON.stringify(at))) {
-        const some = [one.owned, ...others.map(({ owned }) => owned)] as const
-        const found = await this.findOffsets(some, one.at, deadline)
-        for (const [i, owned] of some.entries()) owned.position = found[i] ?? 0
+      for (const [entry, ...others] of groupBy(unread, ({ at }) => JSON.stringify(at))) {
+        const batch = [entry.owned, ...others.map(({ owned }) => owned)] as const
+        const found = await this.findOffsets(batch, entry.at, deadline)
+        for (const [i, owned] of batch.entries()) owned.position = found[i] ?? 0
       }
       const [resumed, ...more] = partitions.filter(({ committed }) => committed !== NO_OFFSET)
       if (resumed !== undefined && reading.onOffsetOutOfRange === 'latest')
@@ -118,12 +118,13 @@ export class MemberOffsets {
     const rewinds = ({ owned, seeks }: PlannedCommit): boolean => seeks > owned.committedSeeks
     const requests = groupBy(
       due,
-      (one) => `${byTopic && one.owned.topicId} ${one.owned.incarnation} ${rewinds(one)}`,
+      (planned) =>
+        `${byTopic && planned.owned.topicId} ${planned.owned.incarnation} ${rewinds(planned)}`,
     )
     const results = await Promise.allSettled(
-      requests.map(async (some) => {
-        await this.send(some, rewinds(some[0]), deadline, byTopic)
-        for (const { owned, seeks } of some) owned.committedSeeks = seeks
+      requests.map(async (batch) => {
+        await this.send(batch, rewinds(batch[0]), deadline, byTopic)
+        for (const { owned, seeks } of batch) owned.committedSeeks = seeks
       }),
     )
     for (const result of results) if (result.status === 'rejected') throw result.reason
@@ -161,8 +162,8 @@ export class MemberOffsets {
   ): Promise<void> {
     const { group } = this.settings
     const incarnation = commits[0]?.owned.incarnation ?? 0
-    for (const some of inRequests(commits)) {
-      const offsets = some.map(({ owned: { topicId, partition, epoch, metadata }, offset }) => ({
+    for (const batch of inRequests(commits)) {
+      const offsets = batch.map(({ owned: { topicId, partition, epoch, metadata }, offset }) => ({
         topicId,
         partition,
         epoch,
@@ -173,10 +174,11 @@ export class MemberOffsets {
         await commitOffsets(this.cluster, { group, incarnation, rewind, offsets }, deadline)
       } catch (error) {
         // A claim is retried instead: it may include partitions that were released meanwhile.
-        if (oneTopic && isFenced(error)) for (const { owned } of some) owned.fenced = owned.assigned
+        if (oneTopic && isFenced(error))
+          for (const { owned } of batch) owned.fenced = owned.assigned
         throw error
       }
-      for (const { owned, offset } of some) owned.committed = offset
+      for (const { owned, offset } of batch) owned.committed = offset
     }
   }
 

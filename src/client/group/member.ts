@@ -78,7 +78,7 @@ export class Member {
   }
 
   /** Never rejects. */
-  async close(stay: boolean): Promise<void> {
+  async close(keepMembership: boolean): Promise<void> {
     this.closed.abort()
     await this.rebalancer?.close().catch((err: unknown) => {
       if (this.session?.signal.aborted === true) return
@@ -87,7 +87,7 @@ export class Member {
         err,
       })
     })
-    await this.session?.leave(stay)
+    await this.session?.leave(keepMembership)
   }
 
   private async firstJoin(): Promise<void> {
@@ -144,12 +144,12 @@ export class Member {
     session.background(rebalancer.commitPeriodically())
   }
 
-  private async recover(rebalancer: Rebalancer, error: unknown, lastedMs: number): Promise<void> {
+  private async recover(rebalancer: Rebalancer, error: unknown, durationMs: number): Promise<void> {
     await rebalancer.abandon()
     if (!(error instanceof EastGuardError) || error.code !== 'UNKNOWN_MEMBER') throw error
     const { clock, log } = this.cluster.ports
     const { group, sessionTimeoutMs, reading } = this.settings
-    this.evictions = lastedMs > STABLE_MS + sessionTimeoutMs ? 1 : this.evictions + 1
+    this.evictions = durationMs > STABLE_MS + sessionTimeoutMs ? 1 : this.evictions + 1
     const delayMs =
       this.evictions === 1 ? 0 : backoffMs(this.evictions - 1, REJOIN_MS, REJOIN_MS_MAX)
     log.warn(

@@ -80,13 +80,14 @@ export class Rebalancer {
     this.updateTarget()
     const gained = this.adoptAcquired()
     const losing = [...owned].filter(
-      ([key, each]) =>
-        (each.phase === 'active' || each.phase === 'claiming') &&
-        (each.fenced || !this.target.has(key)),
+      ([key, partition]) =>
+        (partition.phase === 'active' || partition.phase === 'claiming') &&
+        (partition.fenced || !this.target.has(key)),
     )
-    if (losing.length > 0) session.background(this.handOver(losing.map(([, each]) => each)))
-    for (const some of groupBy(gained, ({ topicId }) => topicId))
-      session.background(this.start(some))
+    if (losing.length > 0)
+      session.background(this.handOver(losing.map(([, partition]) => partition)))
+    for (const batch of groupBy(gained, ({ topicId }) => topicId))
+      session.background(this.start(batch))
     const free = [...this.target].filter(
       ([key]) => !session.state.owners.has(key) && !owned.has(key),
     )
@@ -163,17 +164,17 @@ export class Rebalancer {
   private async start(gained: readonly [OwnedPartition, ...OwnedPartition[]]): Promise<void> {
     // The application knows partitions by name, so a recreated topic waits for the old one's end.
     const [{ topic: name, topicId: id }] = gained
-    const isOld = (each: OwnedPartition): boolean =>
-      each.assigned && each.topic === name && each.topicId !== id
+    const isOld = (owned: OwnedPartition): boolean =>
+      owned.assigned && owned.topic === name && owned.topicId !== id
     while ([...this.owned.values()].some(isOld))
       await sleep(this.ports.clock, CLAIM_RETRY_MS, this.session.signal)
-    const wanted = await withRunningTime(
+    const claiming = await withRunningTime(
       this.ports.clock,
       this.settings.reading.unavailableTimeoutMs,
       this.session.signal,
       (deadline) => this.claim(gained, deadline),
     )
-    const claimed = wanted.filter(isClaiming)
+    const claimed = claiming.filter(isClaiming)
     if (claimed.length === 0) return
     for (const owned of claimed) {
       owned.phase = 'starting'
@@ -203,10 +204,10 @@ export class Rebalancer {
     const { clock, log } = this.ports
     const { signal } = this.session
     for (let warnedMs = clock.monotonic(); ; await sleep(clock, CLAIM_RETRY_MS, signal)) {
-      const wanted = gained.filter(isClaiming)
+      const claiming = gained.filter(isClaiming)
       try {
-        await this.offsets.claim(wanted, this.groupStart, signal)
-        return wanted
+        await this.offsets.claim(claiming, this.groupStart, signal)
+        return claiming
       } catch (err) {
         const nowMs = clock.monotonic()
         if (!isTransient(err) || nowMs >= deadline.atMs) throw err

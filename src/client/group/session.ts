@@ -107,8 +107,8 @@ export class GroupSession {
     this.stopped.abort()
   }
 
-  /** Stops and frees the member's partitions. With `stay`, it keeps its place on the ring. */
-  async leave(stay: boolean): Promise<void> {
+  /** Stops and frees the member's partitions. With `keepMembership`, it stays on the ring. */
+  async leave(keepMembership: boolean): Promise<void> {
     const { clock } = this.ports
     const deadline = deadlineIn(clock, LEAVE_MS)
     // A join in flight may succeed, and the member can leave only with the id in its response.
@@ -117,7 +117,7 @@ export class GroupSession {
     const { memberId } = this
     if (memberId < 0) return
     const partitions = [...this.state.owners.values()].filter((each) => each.memberId === memberId)
-    const message: GroupMessage = stay
+    const message: GroupMessage = keepMembership
       ? { kind: 'release', memberId, partitions }
       : { kind: 'leave', memberId }
     await this.send(message, deadline).catch((err: unknown) =>
@@ -134,7 +134,7 @@ export class GroupSession {
       // An overdue heartbeat skips the timer, which a blocking handler could delay once more.
       const waitMs = dueMs - clock.monotonic()
       if (waitMs > 0) await sleep(clock, waitMs, this.signal)
-      const lapse = clock.after(Math.max(0, liveness.leaseEndMs - clock.monotonic()), () =>
+      const leaseTimer = clock.after(Math.max(0, liveness.leaseEndMs - clock.monotonic()), () =>
         log.warn(
           'delivery is paused until a heartbeat succeeds: the event loop was blocked, or the group is unreachable',
           { group: this.settings.group },
@@ -142,7 +142,7 @@ export class GroupSession {
       )
       const { response, sentMs } = await this.limited((deadline) =>
         this.send({ kind: 'heartbeat', memberId }, deadline, previous),
-      ).finally(() => lapse.cancel())
+      ).finally(() => leaseTimer.cancel())
       previous = response.offset
       this.update(response.update)
       liveness.onAcknowledged(sentMs, clock.monotonic(), response.silent)

@@ -112,10 +112,10 @@ export class TopicReader {
   }
 
   private open(): LogConsumer | undefined {
-    const wanted = [...this.partitions.values()].filter((owned) => !this.host.isPaused(owned))
-    const [first] = wanted
+    const active = [...this.partitions.values()].filter((owned) => !this.host.isPaused(owned))
+    const [first] = active
     if (first === undefined) return undefined
-    const opened = new Map(wanted.map((owned) => [owned.partition, { owned, seeks: owned.seeks }]))
+    const opened = new Map(active.map((owned) => [owned.partition, { owned, seeks: owned.seeks }]))
     const onMoved = (partition: number, position: number, isReset: boolean): void => {
       const reading = opened.get(partition)
       if (this.consumer !== consumer || reading === undefined) return
@@ -133,9 +133,9 @@ export class TopicReader {
       ...this.settings.reading,
       topic: first.topic,
       topicId: first.topicId,
-      partitions: wanted.map(({ partition }) => partition),
+      partitions: active.map(({ partition }) => partition),
       from: {
-        offsets: Object.fromEntries(wanted.map((owned) => [owned.partition, owned.position])),
+        offsets: Object.fromEntries(active.map((owned) => [owned.partition, owned.position])),
       },
       prefetchBytes: this.host.prefetchBytes(),
       idleTimeoutMs: Infinity,

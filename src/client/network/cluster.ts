@@ -44,7 +44,7 @@ interface KnownRoute {
 /** A topic lookup shared by concurrent callers, with its most informative failure so far. */
 interface Lookup {
   readonly found: Promise<TopicRoute>
-  readonly trouble: { last: EastGuardError | undefined }
+  readonly errors: { last: EastGuardError | undefined }
 }
 
 interface CallDeadline extends Deadline {
@@ -82,7 +82,7 @@ export class Cluster {
   private readonly routes = new Map<string, KnownRoute>()
   private readonly lookups = new Map<string, Lookup>()
   /** The topics whose next lookup must be linearizable. */
-  private readonly doubted = new Set<string>()
+  private readonly needsFreshLookup = new Set<string>()
   /** Discovered brokers, tried when the seeds do not respond. */
   private discovered: readonly Address[] = []
   private seed = 0
@@ -142,7 +142,7 @@ export class Cluster {
     for (let limitMs = deadline.firstAttemptMs ?? Infinity; ; limitMs *= 2) {
       if (deadline.signal?.aborted === true) throw aborted(deadline.signal, what)
       const leftMs = deadline.atMs - clock.monotonic()
-      const asked = this.seed
+      const seedIndex = this.seed
       try {
         const { answerMs, helloMs } = this.attemptTimeouts(to, Math.max(1, leftMs), limitMs)
         return await this.at(to).request(message, request, answerMs, deadline.signal, helloMs)
@@ -154,7 +154,7 @@ export class Cluster {
         if (!error.retriable && !skip) throw error
         if (error.code === 'NOT_LEADER') to = redirectIn(error).brokers[0]?.address ?? to
         if (TRY_NEXT_BROKER.has(error.code)) {
-          if (to === undefined) this.nextSeed(asked)
+          if (to === undefined) this.nextSeed(seedIndex)
           to = undefined
         }
         onRetry?.(error)
@@ -179,7 +179,7 @@ export class Cluster {
       return await within(this.ports.clock, deadline, what, lookup.found)
     } catch (error) {
       const late = error instanceof EastGuardError && error.code === 'TIMEOUT'
-      const { last } = lookup.trouble
+      const { last } = lookup.errors
       throw late && last !== undefined ? retriesTimedOut(what, last) : error
     }
   }
@@ -203,7 +203,7 @@ export class Cluster {
 
   /** The most informative failure of the topic's pending lookup. */
   lookupError(topic: string): EastGuardError | undefined {
-    return this.lookups.get(topic)?.trouble.last
+    return this.lookups.get(topic)?.errors.last
   }
 
   /** The cached route, unless it is stale or expired. */
@@ -242,9 +242,9 @@ export class Cluster {
   }
 
   /** Drops the cached route. The next lookup fails rather than return a broker's stale metadata. */
-  doubtRoute(name: string): void {
+  invalidateRoute(name: string): void {
     this.routes.delete(name)
-    this.doubted.add(name)
+    this.needsFreshLookup.add(name)
   }
 
   /** Bypasses the cache, in case another client has recreated the topic. */
@@ -287,29 +287,29 @@ export class Cluster {
     return { answerMs, helloMs: this.at(to).ready ? answerMs : SEED_HELLO_MS }
   }
 
-  private nextSeed(asked: number): void {
+  private nextSeed(seedIndex: number): void {
     // Concurrent failures of one seed advance the index only once.
-    if (this.seed === asked) this.seed++
+    if (this.seed === seedIndex) this.seed++
   }
 
   /** The newer of `view` and the cached view: a partitioned broker returns stale metadata. */
-  private newest(view: TopicView, asked: number): TopicView {
+  private newest(view: TopicView, seedIndex: number): TopicView {
     const before = this.routes.get(view.name)
     const known = before?.route.view
     if (before === undefined || known?.topicId !== view.topicId) return view
-    if (before.denied && view.version <= known.version) this.nextSeed(asked)
+    if (before.denied && view.version <= known.version) this.nextSeed(seedIndex)
     return view.version < known.version ? known : view
   }
 
   private lookUp(topic: string): Lookup {
     const running = this.lookups.get(topic)
     if (running !== undefined) return running
-    const trouble: Lookup['trouble'] = { last: undefined }
-    const note = (error: EastGuardError): void => {
-      trouble.last = mostInformative(trouble.last, error)
+    const errors: Lookup['errors'] = { last: undefined }
+    const onError = (error: EastGuardError): void => {
+      errors.last = mostInformative(errors.last, error)
     }
-    const found = this.load(topic, note).finally(() => this.lookups.delete(topic))
-    const lookup = { found, trouble }
+    const found = this.load(topic, onError).finally(() => this.lookups.delete(topic))
+    const lookup = { found, errors }
     this.lookups.set(topic, lookup)
     return lookup
   }
@@ -323,12 +323,12 @@ export class Cluster {
       firstAttemptMs: SEED_ATTEMPT_MS_MIN,
     }
     const what = `looking up topic '${topic}'`
-    const asked = this.seed
+    const seedIndex = this.seed
     const [topics, cluster] = await Promise.all([
       this.call(
         what,
         describeTopics,
-        { names: [topic], brief: !this.doubted.delete(topic) },
+        { names: [topic], brief: !this.needsFreshLookup.delete(topic) },
         deadline,
         undefined,
         onRetry,
@@ -345,7 +345,7 @@ export class Cluster {
     }
     const view = description.topic
     this.remember(cluster.brokers)
-    const route = routeOf(this.newest(view, asked), cluster, clock.monotonic())
+    const route = routeOf(this.newest(view, seedIndex), cluster, clock.monotonic())
     this.cacheRoute(topic, route)
     return route
   }

@@ -57,7 +57,7 @@ const REQUEST_ID_AT = 6
 export class BrokerConnection {
   readonly address: Address
   /** The broker's latest handshake response. */
-  welcome: HelloResponse | undefined
+  hello: HelloResponse | undefined
   private readonly ports: ClientPorts
   private readonly settings: ConnectionSettings
   private readonly cluster: ClusterIdentity
@@ -138,7 +138,7 @@ export class BrokerConnection {
       this.calls.take(requestId)
       const message = `${this.waiting.limit} requests wait for ${this.name}`
       reply.onFailure(new EastGuardError('TOO_MANY_REQUESTS', message), false)
-    } else if (this.state === 'idle') this.openSoon()
+    } else if (this.state === 'idle') this.scheduleOpen()
     return requestId
   }
 
@@ -229,16 +229,16 @@ export class BrokerConnection {
   /** Closes the connection. Pending requests fail with CLOSED. */
   close(): void {
     if (this.state === 'closed') return
-    const greeted = this.state === 'ready'
+    const wasReady = this.state === 'ready'
     this.state = 'closed'
     this.opening.abort()
     this.pauseTimer?.cancel()
     this.keepAlive.stop()
     const { stream } = this
     this.stream = undefined
-    this.failEverything(closed(this.name))
+    this.failAll(closed(this.name))
     // Before the handshake there is nothing to flush, and the peer may be unresponsive.
-    if (greeted) stream?.end()
+    if (wasReady) stream?.end()
     else stream?.destroy()
   }
 
@@ -284,7 +284,7 @@ export class BrokerConnection {
     }
   }
 
-  private openSoon(): void {
+  private scheduleOpen(): void {
     const pauseMs = this.notBeforeMs - this.ports.clock.monotonic()
     if (pauseMs <= 0) {
       this.open()
@@ -364,26 +364,26 @@ export class BrokerConnection {
 
   private onHelloResponse(stream: Stream, payload: Uint8Array): void {
     // Throws if the broker rejected the handshake; `read` then drops the connection.
-    const welcome = readResponse(hello, payload)
+    const response = readResponse(hello, payload)
     const expected = this.cluster.clusterId
-    if (expected !== undefined && expected !== welcome.clusterId) {
-      const message = `${this.name} belongs to cluster ${welcome.clusterId}, not ${expected}`
+    if (expected !== undefined && expected !== response.clusterId) {
+      const message = `${this.name} belongs to cluster ${response.clusterId}, not ${expected}`
       this.drop(stream, new EastGuardError('CLUSTER_MISMATCH', message))
       return
     }
-    this.cluster.clusterId = welcome.clusterId
-    this.welcome = welcome
+    this.cluster.clusterId = response.clusterId
+    this.hello = response
     const { logIn } = this.settings
-    if (logIn === undefined) return this.onReady(stream, welcome)
+    if (logIn === undefined) return this.onReady(stream, response)
     logIn((frame, onResponse) => this.sendHandshake(stream, frame, onResponse)).then(
-      () => this.onReady(stream, welcome),
+      () => this.onReady(stream, response),
       (cause: unknown) => this.drop(stream, this.protocolError(cause, true)),
     )
   }
 
-  private onReady(stream: Stream, welcome: HelloResponse): void {
+  private onReady(stream: Stream, response: HelloResponse): void {
     if (this.stream !== stream) return
-    this.inFlightMax = Math.max(1, welcome.requestsInFlightMax)
+    this.inFlightMax = Math.max(1, response.requestsInFlightMax)
     this.state = 'ready'
     this.lastError = undefined
     this.backoff.reset()
@@ -415,8 +415,8 @@ export class BrokerConnection {
   /** The error for a peer that accepts the connection but does not complete the handshake. */
   private handshakeError(cause: unknown): EastGuardError {
     const silent = cause instanceof EastGuardError && cause.code === 'TIMEOUT'
-    const why = silent ? 'it does not answer' : 'the peer is not an EastGuard broker'
-    return new EastGuardError('CONNECTION_FAILED', `no connection to ${this.name}: ${why}`, {
+    const reason = silent ? 'it does not answer' : 'the peer is not an EastGuard broker'
+    return new EastGuardError('CONNECTION_FAILED', `no connection to ${this.name}: ${reason}`, {
       cause,
     })
   }
@@ -435,18 +435,18 @@ export class BrokerConnection {
 
   private openFailed(cause: unknown): void {
     if (this.state === 'closed') return
-    const why = messageOf(cause)
-    const message = `no connection to ${this.name}: ${why}`
+    const reason = messageOf(cause)
+    const message = `no connection to ${this.name}: ${reason}`
     this.resetAfterFailure(new EastGuardError('CONNECTION_FAILED', message, { cause }))
   }
 
   private onDisconnected(cause: Error | undefined): void {
-    const why = cause === undefined ? 'the broker closed it' : cause.message
-    const greeted = this.state === 'ready'
-    const message = greeted
-      ? `the connection to ${this.name} was lost: ${why}`
-      : closedBeforeHandshake(this.name, why, this.stream?.tls !== undefined)
-    const code = greeted ? 'CONNECTION_LOST' : 'CONNECTION_FAILED'
+    const reason = cause === undefined ? 'the broker closed it' : cause.message
+    const wasReady = this.state === 'ready'
+    const message = wasReady
+      ? `the connection to ${this.name} was lost: ${reason}`
+      : closedBeforeHandshake(this.name, reason, this.stream?.tls !== undefined)
+    const code = wasReady ? 'CONNECTION_LOST' : 'CONNECTION_FAILED'
     this.resetAfterFailure(new EastGuardError(code, message, { cause }))
   }
 
@@ -463,10 +463,10 @@ export class BrokerConnection {
     this.lastError = error
     this.notBeforeMs = this.ports.clock.monotonic() + this.backoff.next()
     this.ports.log.debug(error.message, { code: error.code })
-    this.failEverything(error)
+    this.failAll(error)
   }
 
-  private failEverything(error: EastGuardError): void {
+  private failAll(error: EastGuardError): void {
     const calls = this.calls.takeAll()
     const streams = [...this.streams.values()]
     this.streams.clear()

@@ -26,7 +26,7 @@ export class KeepAlive {
   private readonly clock: Clock
   private readonly hooks: KeepAliveHooks
   private timer: Timer | undefined
-  private heardSince = false
+  private receivedData = false
   private silentTicks = 0
   private pinged = false
 
@@ -45,7 +45,7 @@ export class KeepAlive {
 
   /** Records that data arrived. */
   onData(): void {
-    this.heardSince = true
+    this.receivedData = true
   }
 
   stop(): void {
@@ -58,11 +58,11 @@ export class KeepAlive {
       this.timer = undefined
       return
     }
-    if (this.heardSince) {
+    if (this.receivedData) {
       this.silentTicks = 0
       this.pinged = false
     } else this.silentTicks++
-    this.heardSince = false
+    this.receivedData = false
     if (this.silentTicks >= (this.pinged ? DEAD_TICKS : DEAD_WITHOUT_PING_TICKS)) {
       this.hooks.onDead()
       return

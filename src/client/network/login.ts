@@ -32,9 +32,9 @@ export function hashesOf({ hashes }: ClientPorts): Hashes {
 /** Validates the `credentials` option. Throws INVALID_ARGUMENT. */
 export function loginOf(ports: ClientPorts, credentials: unknown): LogIn | undefined {
   if (credentials === undefined) return undefined
-  const given = hasFields(credentials) ? credentials : {}
-  checkNames('credentials', given, ['user', 'password', 'mechanism', 'token'])
-  const { user, password, token, mechanism: named = 'SCRAM-SHA-256' } = given
+  const input = hasFields(credentials) ? credentials : {}
+  checkNames('credentials', input, ['user', 'password', 'mechanism', 'token'])
+  const { user, password, token, mechanism: named = 'SCRAM-SHA-256' } = input
   if (typeof token === 'string' && user === undefined && password === undefined) {
     const id = tokenIdOf(token.trim())
     if (id === undefined)

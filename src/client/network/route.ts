@@ -17,7 +17,7 @@ export interface Replica {
   readonly hostLabel: string
   readonly rackLabel: string
   /** The broker is dead or has left, so it is tried last. */
-  readonly gone: boolean
+  readonly isDown: boolean
 }
 
 export interface PartitionRoute {
@@ -78,7 +78,9 @@ export function routeOf(
       range.endPartition,
     )
   }
-  const byAddress = [...replicas.values()].map((each) => [addressName(each.address), each] as const)
+  const byAddress = [...replicas.values()].map(
+    (replica) => [addressName(replica.address), replica] as const,
+  )
   return { view, loadedAtMs, partitions, brokers: new Map(byAddress) }
 }
 
@@ -107,7 +109,7 @@ function replicaOf(broker: BrokerView): Replica {
     address,
     hostLabel,
     rackLabel,
-    gone: state === 'dead' || state === 'left',
+    isDown: state === 'dead' || state === 'left',
   }
 }
 

@@ -92,7 +92,7 @@ export class SeedCheck {
     let brokers: readonly BrokerView[] = []
     try {
       await probe.request(describeTopics, { names: [], brief: true }, PROBE_MS)
-      if (probe.welcome?.clusterId !== expected) {
+      if (probe.hello?.clusterId !== expected) {
         brokers = (await probe.request(describeCluster, {}, PROBE_MS)).brokers
       }
     } catch (error) {
@@ -101,7 +101,7 @@ export class SeedCheck {
       probe.close()
       this.probes.delete(probe)
     }
-    const clusterId = probe.welcome?.clusterId ?? ''
+    const clusterId = probe.hello?.clusterId ?? ''
     return clusterId === '' ? undefined : { seed: addressName(seed), clusterId, brokers }
   }
 }
@@ -117,8 +117,8 @@ function listsAll(whole: Membership, part: Membership): boolean {
 }
 
 function mismatch({ clusterId, brokers }: Membership, other: SeedAnswer): EastGuardError {
-  const some = brokers.slice(0, 3).map(addressOf).join(', ')
-  const message = `the seeds belong to different clusters: ${clusterId} (${some}) answered first, but ${other.seed} is in ${other.clusterId}`
+  const examples = brokers.slice(0, 3).map(addressOf).join(', ')
+  const message = `the seeds belong to different clusters: ${clusterId} (${examples}) answered first, but ${other.seed} is in ${other.clusterId}`
   return new EastGuardError('CLUSTER_MISMATCH', message, {
     hint: 'a broker that lost its data may have started a new cluster; make it rejoin or remove it from the seeds, then restart this client',
     detail: { clusterId, seed: other.seed, seedClusterId: other.clusterId, maybeStored: false },

@@ -34,11 +34,12 @@ export class StallReporter {
     if (this.reportedAtMs !== undefined && nowMs - this.reportedAtMs < GATHER_MS) return
     const first = this.reported.size === 0
     this.reportedAtMs = nowMs
-    const lasting = [...this.sinceMs].filter(([, ms]) => nowMs - ms >= STALL_WARNING_MS)
-    const news = lasting.map(([one]) => one).filter((one) => !this.reported.has(one))
-    for (const one of news) this.reported.add(one)
+    const stalled = [...this.sinceMs].filter(([, ms]) => nowMs - ms >= STALL_WARNING_MS)
+    const unreported = stalled.map(([one]) => one).filter((one) => !this.reported.has(one))
+    for (const one of unreported) this.reported.add(one)
     const more = first ? '' : 'more '
-    const which = news.length === 1 ? `partition ${partition}` : `${news.length} ${more}partitions`
+    const which =
+      unreported.length === 1 ? `partition ${partition}` : `${unreported.length} ${more}partitions`
     const seconds = Math.round((nowMs - since) / 1000)
     const { code, message } = error
     this.log.warn(

@@ -8,8 +8,8 @@ import { AT_EARLIEST, AT_LATEST, listOffsets, resumeSearch } from '../../wire/na
 import type { OffsetAt, PartitionOffset } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { mostInformative } from '../network/failures.ts'
-import { unreachableError } from '../network/out-of-reach.ts'
 import { inRequests, routeTo, type TopicRoute } from '../network/route.ts'
+import { unreachableError } from '../network/unreachable-error.ts'
 import { RedirectHistory } from './redirect-history.ts'
 
 /** Returns offsets in the order of `partitions`. Retries retriable errors until the deadline. */
@@ -20,8 +20,8 @@ export async function offsetsAt(
   at: OffsetAt,
   deadline: Deadline,
 ): Promise<PartitionOffset[]> {
-  const asked = await lookUpOffsets(cluster, topic, partitions, atNumber(at), deadline)
-  return partitions.map((partition) => found(asked, partition))
+  const offsets = await lookUpOffsets(cluster, topic, partitions, atNumber(at), deadline)
+  return partitions.map((partition) => found(offsets, partition))
 }
 
 export interface LogRange {
@@ -38,8 +38,8 @@ export async function logRange(
 ): Promise<LogRange> {
   const [earliest = -1, latest = -1] = await Promise.all(
     (['earliest', 'latest'] as const).map(async (at) => {
-      const [place] = await offsetsAt(cluster, topic, [partition], at, deadline)
-      return place?.offset ?? -1
+      const [result] = await offsetsAt(cluster, topic, [partition], at, deadline)
+      return result?.offset ?? -1
     }),
   )
   return { earliest, latest }
@@ -81,7 +81,7 @@ interface OffsetLookup {
   /** Partitions not yet resolved. */
   left: readonly number[]
   /** The most informative error so far. */
-  trouble: EastGuardError | undefined
+  lastError: EastGuardError | undefined
 }
 
 async function lookUpOffsets(
@@ -91,32 +91,32 @@ async function lookUpOffsets(
   at: number,
   deadline: Deadline,
 ): Promise<Map<number, PartitionOffset>> {
-  const asking: OffsetLookup = { route: topic, left: partitions, trouble: undefined }
+  const lookup: OffsetLookup = { route: topic, left: partitions, lastError: undefined }
   try {
-    return await lookUpWithRetries(cluster, asking, at, deadline)
+    return await lookUpWithRetries(cluster, lookup, at, deadline)
   } catch (error) {
     if (!(error instanceof EastGuardError) || !error.retriable) throw error
-    const { route, left, trouble } = asking
-    throw unreachableError(route, left[0] ?? 0, mostInformative(trouble, error))
+    const { route, left, lastError } = lookup
+    throw unreachableError(route, left[0] ?? 0, mostInformative(lastError, error))
   }
 }
 
 async function lookUpWithRetries(
   cluster: Cluster,
-  asking: OffsetLookup,
+  lookup: OffsetLookup,
   at: number,
   deadline: Deadline,
 ): Promise<Map<number, PartitionOffset>> {
   const { ports, settings } = cluster
-  const { name, topicId } = asking.route.view
+  const { name, topicId } = lookup.route.view
   const what = `listing offsets of '${name}'`
   const backoff = new Backoff(ports.random, settings.backoffMs, settings.backoffMaxMs)
   const results = new Map<number, PartitionOffset>()
-  const redirects = new Map(asking.left.map((partition) => [partition, new RedirectHistory()]))
+  const redirects = new Map(lookup.left.map((partition) => [partition, new RedirectHistory()]))
   for (;;) {
-    const { route, left } = asking
+    const { route, left } = lookup
     const groups = [...byLeader(route, left, redirects)].flatMap(([leader, group]) =>
-      inRequests(group).map((some) => [leader, some] as const),
+      inRequests(group).map((batch) => [leader, batch] as const),
     )
     const answers = await Promise.all(
       groups.map(([leader, group]) => {
@@ -131,7 +131,7 @@ async function lookUpWithRetries(
     )
     let failure: EastGuardError | undefined
     let further = false
-    const again: number[] = []
+    const retries: number[] = []
     for (const [i, answer] of answers.entries()) {
       const group = groups[i]?.[1] ?? []
       for (const [j, partition] of group.entries()) {
@@ -147,22 +147,22 @@ async function lookUpWithRetries(
         if (!failure.retriable) throw failure
         if (result.error === 'NOT_LEADER') cluster.onNotLeader(route)
         if (redirects.get(partition)?.follow(route, groups[i]?.[0], result) === true) further = true
-        again.push(partition)
+        retries.push(partition)
       }
     }
     if (failure === undefined) return results
-    asking.left = again
+    lookup.left = retries
     if (further) {
       if (ports.clock.monotonic() < deadline.atMs) continue
       throw new EastGuardError('TIMEOUT', `${what}: the search timed out`)
     }
-    asking.trouble = mostInformative(asking.trouble, failure)
+    lookup.lastError = mostInformative(lookup.lastError, failure)
     const restMs = backoff.next()
     if (ports.clock.monotonic() + restMs >= deadline.atMs) throw failure
     await sleep(ports.clock, restMs, deadline.signal)
     cluster.markRouteStale(route)
-    asking.route = await cluster.route(name, deadline, route)
-    if (asking.route.view.topicId !== topicId) {
+    lookup.route = await cluster.route(name, deadline, route)
+    if (lookup.route.view.topicId !== topicId) {
       throw new EastGuardError('UNKNOWN_TOPIC', `the topic '${name}' was deleted and recreated`)
     }
   }
@@ -171,10 +171,10 @@ async function lookUpWithRetries(
 /** An unknown topic is retriable, as the broker may lag. The next route lookup detects deletion. */
 function failureOf(code: ErrorCode, what: string): EastGuardError {
   if (code === 'DECODE_FAILED') {
-    const why = `the seek by time could not decode its batches within ${DECOMPRESSION_LIMIT}`
+    const reason = `the seek by time could not decode its batches within ${DECOMPRESSION_LIMIT}`
     const hint =
       'seek in fewer partitions at once or start at an offset, and produce smaller batches'
-    return new EastGuardError(code, `${what}: ${why}`, { hint })
+    return new EastGuardError(code, `${what}: ${reason}`, { hint })
   }
   const message = `${what}: ${ERRORS[code].meaning}`
   const behind = code === 'UNKNOWN_TOPIC' || code === 'UNKNOWN_PARTITION'

@@ -15,20 +15,20 @@ export class RedirectHistory {
   /** Brokers queried since `fromSegment` last advanced. */
   private readonly tried = new Set<string>()
 
-  /** Picks the next broker after an error from `asked`. Returns true if the search advanced. */
-  follow(route: TopicRoute, asked: Address | undefined, { error, redirect }: Redirecting): boolean {
+  /** Picks the next broker after an error from `from`. Returns true if the search advanced. */
+  follow(route: TopicRoute, from: Address | undefined, { error, redirect }: Redirecting): boolean {
     const { segment = 0, brokers = [] } = redirect ?? {}
     const further = error === 'NOT_REPLICA' && segment > this.fromSegment
     if (further) {
       this.fromSegment = segment
       this.tried.clear()
     }
-    if (asked !== undefined) this.tried.add(addressName(asked))
+    if (from !== undefined) this.tried.add(addressName(from))
     // Reuse the route's Address objects, because requests are grouped by object identity.
     const left = brokers
       .filter(({ address }) => !this.tried.has(addressName(address)))
-      .map(({ address }) => route.brokers.get(addressName(address)) ?? { address, gone: false })
-    this.to = (left.find(({ gone }) => !gone) ?? left[0])?.address
+      .map(({ address }) => route.brokers.get(addressName(address)) ?? { address, isDown: false })
+    this.to = (left.find(({ isDown }) => !isDown) ?? left[0])?.address
     if (this.to === undefined) this.tried.clear()
     return further
   }

@@ -51,7 +51,7 @@ export class OutputWriter {
     this.route = route
     this.sender = new Sender(cluster, {
       closeBatch: (lane) => void lane.queue.closeBatch(),
-      topicGone: (topic, error) => cancel(topic as Topic, error),
+      onTopicDeleted: (topic, error) => cancel(topic as Topic, error),
     })
   }
 
@@ -64,7 +64,7 @@ export class OutputWriter {
     watchAbort(signal, watcher)
     try {
       const byPartition = groupBy(outputs, ({ partition }) => String(partition))
-      await Promise.all(byPartition.map((some) => this.writePartition(topic, source, some)))
+      await Promise.all(byPartition.map((batch) => this.writePartition(topic, source, batch)))
     } catch (error) {
       watcher.onAbort()
       throw error
@@ -108,9 +108,9 @@ export class OutputWriter {
   private send(topic: Topic, source: string, outputs: readonly Output[]): Promise<unknown> {
     const [first, last] = [outputs[0], outputs.at(-1)]
     if (first === undefined || last === undefined) return Promise.resolve()
-    if (topic.gone) throw new EastGuardError('ABORTED', 'writing the output was cancelled')
+    if (topic.deleted) throw new EastGuardError('ABORTED', 'writing the output was cancelled')
     const { name, policy } = topic.route.view
-    const most = policy.maxMessageBytes - BATCH_OVERHEAD_BYTES
+    const max = policy.maxMessageBytes - BATCH_OVERHEAD_BYTES
     const batch = new PipelineBatch(new BatchBuilder(0), 'none', 0, Infinity)
     return new Promise((stored, failed) => {
       const completion = { timestamp: 0, generation: { live: 0 }, stored, failed }
@@ -123,7 +123,7 @@ export class OutputWriter {
           headers.push({ key: HEADER_KEY, value: encodeSpan({ source, first, last }) })
         bytes += recordSize({ ...record, headers })
         if (
-          bytes > most ||
+          bytes > max ||
           !batch.builder.append(
             record.key,
             record.value,
@@ -132,7 +132,7 @@ export class OutputWriter {
             policy.maxMessageBytes,
           )
         )
-          throw tooLarge(bytes, most, `topic '${name}' takes`)
+          throw tooLarge(bytes, max, `topic '${name}' takes`)
         batch.add(completion, record.key === null ? undefined : xxh32(record.key))
       }
       const lane = laneOf(topic, first.partition, this.cluster, () => undefined)
@@ -144,6 +144,6 @@ export class OutputWriter {
 }
 
 function cancel(topic: Topic, error: EastGuardError): void {
-  topic.gone = true
+  topic.deleted = true
   for (const lane of topic.lanes) lane?.queue.failAll(error)
 }

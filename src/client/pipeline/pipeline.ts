@@ -210,12 +210,12 @@ export class ExactlyOncePipeline implements Pipeline {
   }
 
   private place(
-    given: unknown,
+    input: unknown,
     inputPartition: number,
     { outputPartitions }: Source,
   ): Pick<Output, 'record' | 'partition'> {
     const { topic, partitioner } = this.output
-    const fields = objectArgument("the transform's result", given)
+    const fields = objectArgument("the transform's result", input)
     if ((fields['topic'] ?? topic) !== topic)
       throw invalidArgument(
         "the topic of the transform's result",

@@ -3,8 +3,8 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { mostInformative } from '../network/failures.ts'
-import { unreachableError } from '../network/out-of-reach.ts'
 import { addressName } from '../network/route.ts'
+import { unreachableError } from '../network/unreachable-error.ts'
 import type { Lane } from './sender.ts'
 import { targetOf } from './target.ts'
 
@@ -12,15 +12,15 @@ export function deliveryTimeout(
   cluster: Cluster,
   deliveryTimeoutMs: number,
   topic: string,
-  trouble?: EastGuardError,
+  lastError?: EastGuardError,
   lane?: Lane,
 ): EastGuardError {
   const within = `within deliveryTimeoutMs (${deliveryTimeoutMs} ms)`
   const detail = { maybeStored: false }
   const lookup = cluster.lookupError(topic)
   // With a known leader, its silence says more than that of the broker that was asked for a route.
-  const asking = lane !== undefined && lookup?.code === 'TIMEOUT' ? undefined : lookup
-  const last = trouble === undefined ? asking : mostInformative(asking, trouble)
+  const lookupError = lane !== undefined && lookup?.code === 'TIMEOUT' ? undefined : lookup
+  const last = lastError === undefined ? lookupError : mostInformative(lookupError, lastError)
   if (last === undefined) {
     const address = lane === undefined ? undefined : targetOf(lane).address
     const from = address === undefined ? '' : ` from ${addressName(address)}`
@@ -35,8 +35,8 @@ export function deliveryTimeout(
   return new EastGuardError(code, message, { cause: last, hint: reported.hint, detail })
 }
 
-export function tooLarge(size: number, most: number, who: string): EastGuardError {
-  return new EastGuardError('RECORD_TOO_LARGE', `a record of ${size} bytes; ${who} ${most}`, {
-    detail: { sizeBytes: size, mostBytes: most, maybeStored: false },
+export function tooLarge(size: number, max: number, who: string): EastGuardError {
+  return new EastGuardError('RECORD_TOO_LARGE', `a record of ${size} bytes; ${who} ${max}`, {
+    detail: { sizeBytes: size, mostBytes: max, maybeStored: false },
   })
 }

@@ -18,9 +18,9 @@ export class LookupWarning {
     this.warned = true
     const { ports, settings } = this.cluster
     const error = this.cluster.lookupError(topic)
-    const why = error?.message ?? `no answer from ${settings.seeds.map(addressName).join(', ')}`
+    const reason = error?.message ?? `no answer from ${settings.seeds.map(addressName).join(', ')}`
     const seconds = Math.round(waitedMs / 1000)
-    ports.log.warn(`'${topic}' could not be written for ${seconds} s, still retrying: ${why}`, {
+    ports.log.warn(`'${topic}' could not be written for ${seconds} s, still retrying: ${reason}`, {
       code: error?.code ?? 'TIMEOUT',
     })
   }

@@ -182,12 +182,12 @@ export class PartitionQueue {
     const wasFirst = this.isFirst(batch)
     if (!this.leaveFlight(batch)) return false
     if (error.code === 'OUT_OF_ORDER_SEQUENCE' || error.code === 'UNKNOWN_PRODUCER_ID') {
-      if (wasFirst && batch.restarts >= RESTARTS_MAX) return this.giveUp(batch, error)
+      if (wasFirst && batch.restarts >= RESTARTS_MAX) return this.abandon(batch, error)
       if (wasFirst) this.hasSequenceGap = true
       return this.requeue(batch)
     }
     if (error.code === 'PRODUCER_FENCED') this.identity = undefined
-    return error.retriable ? this.requeue(batch) : this.giveUp(batch, error)
+    return error.retriable ? this.requeue(batch) : this.abandon(batch, error)
   }
 
   /** Handles a request without a response. `maybeArrived`: the broker may have received it. */
@@ -195,25 +195,25 @@ export class PartitionQueue {
     if (maybeArrived) batch.inDoubt = true
     batch.lastError = error
     if (!this.leaveFlight(batch)) return false
-    return error.retriable ? this.requeue(batch) : this.giveUp(batch, error)
+    return error.retriable ? this.requeue(batch) : this.abandon(batch, error)
   }
 
   /** Fails batches past their deadline. In-flight ones stay tracked until their request ends. */
-  expire(nowMs: number, why: (batch: ProducerBatch) => EastGuardError): void {
+  expire(nowMs: number, errorOf: (batch: ProducerBatch) => EastGuardError): void {
     for (const batch of this.inFlight) {
       if (batch.deadlineMs <= nowMs && !batch.settled)
-        batch.failed(withMaybeStored(why(batch), true))
+        batch.failed(withMaybeStored(errorOf(batch), true))
     }
     for (const line of [this.retries, this.closed]) {
       while (line.length > 0 && (line[0] as ProducerBatch).deadlineMs <= nowMs) {
         const batch = line.shift() as ProducerBatch
-        this.giveUp(batch, why(batch))
+        this.abandon(batch, errorOf(batch))
       }
     }
     const { open } = this
     if (open !== undefined && open.deadlineMs <= nowMs) {
       this.open = undefined
-      this.giveUp(open, why(open))
+      this.abandon(open, errorOf(open))
     }
   }
 
@@ -260,7 +260,7 @@ export class PartitionQueue {
     return true
   }
 
-  private giveUp(batch: ProducerBatch, error: EastGuardError): boolean {
+  private abandon(batch: ProducerBatch, error: EastGuardError): boolean {
     if (batch.sequenced) {
       this.hasSequenceGap = true
       this.recovering = true
@@ -285,7 +285,7 @@ export class PartitionQueue {
     const retries = this.retries
     this.retries = []
     for (const batch of retries) {
-      if (batch.inDoubt) this.giveUpInDoubt(batch)
+      if (batch.inDoubt) this.abandonInDoubt(batch)
       else {
         batch.clearSequence()
         this.retries.push(batch)
@@ -293,17 +293,17 @@ export class PartitionQueue {
     }
   }
 
-  private giveUpInDoubt(batch: ProducerBatch): void {
-    const { lastError: trouble } = batch
-    const why =
-      trouble === undefined
+  private abandonInDoubt(batch: ProducerBatch): void {
+    const { lastError } = batch
+    const reason =
+      lastError === undefined
         ? ''
-        : `; the last attempt ended with ${trouble.code}: ${trouble.message}`
+        : `; the last attempt ended with ${lastError.code}: ${lastError.message}`
     const error = new EastGuardError(
       'OUT_OF_ORDER_SEQUENCE',
-      `a batch for ${this.topic}/${this.partition} may or may not be stored: its response was lost and an earlier batch is missing${why}`,
+      `a batch for ${this.topic}/${this.partition} may or may not be stored: its response was lost and an earlier batch is missing${reason}`,
       {
-        cause: trouble,
+        cause: lastError,
         hint: 'check the topic for the records, or resend them if duplicates are acceptable',
       },
     )

@@ -85,7 +85,7 @@ export class BatchingProducer implements Producer {
       {
         onInFlight: (requests) => this.linger.onInFlight?.(requests),
         closeBatch: (lane) => this.closeBatch(lane),
-        topicGone: (topic, error) => this.topicGone(topic as Topic, error),
+        onTopicDeleted: (topic, error) => this.onTopicDeleted(topic as Topic, error),
       },
       settings.name,
     )
@@ -182,8 +182,8 @@ export class BatchingProducer implements Producer {
   }
 
   private checkSize(size: number): void {
-    const most = this.settings.maxBatchBytes - BATCH_OVERHEAD_BYTES
-    if (size > most) throw tooLarge(size, most, 'maxBatchBytes allows')
+    const max = this.settings.maxBatchBytes - BATCH_OVERHEAD_BYTES
+    if (size > max) throw tooLarge(size, max, 'maxBatchBytes allows')
   }
 
   private fits(sizeBytes: number): boolean {
@@ -264,12 +264,12 @@ export class BatchingProducer implements Producer {
     // This may join a lookup that started before the partition was added.
     let failure = await this.sender.refresh(topic)
     while (isUnknown() && !outgoing.done) {
-      this.cluster.doubtRoute(name)
+      this.cluster.invalidateRoute(name)
       failure = await this.sender.refresh(topic)
       if (failure?.retriable !== true || clock.monotonic() >= deadlineMs) break
     }
     if (outgoing.done) this.release(outgoing, sizeBytes)
-    else if (topic.gone) {
+    else if (topic.deleted) {
       const message = `the topic '${name}' was deleted`
       this.fail(outgoing, sizeBytes, new EastGuardError('UNKNOWN_TOPIC', message))
     } else if (failure !== undefined && isUnknown()) this.fail(outgoing, sizeBytes, failure)
@@ -296,8 +296,8 @@ export class BatchingProducer implements Producer {
     }
     const sizeMax = Math.min(this.settings.maxBatchBytes, policy.maxMessageBytes)
     if (sizeBytes > sizeMax - BATCH_OVERHEAD_BYTES) {
-      const most = sizeMax - BATCH_OVERHEAD_BYTES
-      this.fail(outgoing, sizeBytes, tooLarge(sizeBytes, most, `topic '${name}' takes`))
+      const max = sizeMax - BATCH_OVERHEAD_BYTES
+      this.fail(outgoing, sizeBytes, tooLarge(sizeBytes, max, `topic '${name}' takes`))
       return
     }
     const partition =
@@ -384,8 +384,8 @@ export class BatchingProducer implements Producer {
       for (const lane of topic.lanes) if (lane !== undefined) this.closeBatch(lane)
   }
 
-  private topicGone(topic: Topic, error: EastGuardError): void {
-    topic.gone = true
+  private onTopicDeleted(topic: Topic, error: EastGuardError): void {
+    topic.deleted = true
     const { name } = topic.route.view
     this.cluster.markRouteStale(topic.route)
     if (this.topics.get(name) === topic) this.topics.delete(name)
@@ -451,10 +451,10 @@ export class BatchingProducer implements Producer {
       for (const lane of topic.lanes) {
         if (lane === undefined) continue
         const { name } = topic.route.view
-        const trouble = this.sender.producerIdErrorOf(lane)
-        if (trouble !== undefined) topic.stallReporter.onFailure(lane.queue.partition, trouble)
+        const lastError = this.sender.producerIdErrorOf(lane)
+        if (lastError !== undefined) topic.stallReporter.onFailure(lane.queue.partition, lastError)
         lane.queue.expire(nowMs, (batch) =>
-          this.timeoutError(name, batch.lastError ?? trouble, lane),
+          this.timeoutError(name, batch.lastError ?? lastError, lane),
         )
         this.sender.ready(lane)
       }
@@ -475,8 +475,8 @@ export class BatchingProducer implements Producer {
     }
   }
 
-  private timeoutError(topic: string, trouble?: EastGuardError, lane?: Lane): EastGuardError {
-    return deliveryTimeout(this.cluster, this.settings.deliveryTimeoutMs, topic, trouble, lane)
+  private timeoutError(topic: string, lastError?: EastGuardError, lane?: Lane): EastGuardError {
+    return deliveryTimeout(this.cluster, this.settings.deliveryTimeoutMs, topic, lastError, lane)
   }
 }
 

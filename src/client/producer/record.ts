@@ -100,8 +100,8 @@ function headerEntry(entry: unknown): RecordHeaderBytes {
   throw invalidType('a header', entry, '{ key, value } or [key, value] is needed')
 }
 
-function header(given: unknown, value: unknown): RecordHeaderBytes {
-  const key = Buffer.isBuffer(given) ? given.toString() : given
+function header(input: unknown, value: unknown): RecordHeaderBytes {
+  const key = Buffer.isBuffer(input) ? input.toString() : input
   if (typeof key !== 'string') throw invalidType('a header key', key, 'a string is needed')
   return { key: utf8(key), value: dataBytes(`header '${key}'`, value) }
 }

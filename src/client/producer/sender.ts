@@ -18,9 +18,9 @@ import {
 import { allocateProducerId } from '../../wire/native/records.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { BrokerConnection } from '../network/connection.ts'
-import { unreachableError } from '../network/out-of-reach.ts'
 import { routeTo, type TopicRoute } from '../network/route.ts'
 import type { StallReporter } from '../network/stall-reporter.ts'
+import { unreachableError } from '../network/unreachable-error.ts'
 import type { ProducerBatch, ProducerIdentity } from './batch.ts'
 import { type InFlightRequest, InFlightRequests, Part } from './in-flight-requests.ts'
 import type { PartitionQueue } from './partition-queue.ts'
@@ -35,7 +35,7 @@ export interface ProducerTopic {
   /** The pending route refresh, if any. */
   refreshing: Promise<EastGuardError | undefined> | undefined
   /** The topic was deleted, and possibly recreated under a new id. */
-  gone: boolean
+  deleted: boolean
   readonly stallReporter: StallReporter
   /** Lanes in back-off, each with its target when the back-off began. */
   readonly backingOff: Map<Lane, { readonly target: Target; readonly timer: Timer }>
@@ -64,7 +64,7 @@ export interface SenderHooks {
   /** Closes and queues the lane's open batch. */
   closeBatch(lane: Lane): void
   /** Fails all pending batches of a deleted topic. */
-  topicGone(topic: ProducerTopic, error: EastGuardError): void
+  onTopicDeleted(topic: ProducerTopic, error: EastGuardError): void
 }
 
 /** Size limit for combining batches in a request. A larger batch is sent alone. */
@@ -261,7 +261,7 @@ export class Sender {
     { lane, batch, moved }: Part,
     error: EastGuardError,
   ): void {
-    if (moved || lane.topic.gone) return
+    if (moved || lane.topic.deleted) return
     const notLeader = error.code === 'NOT_LEADER'
     const atOnce = notLeader && follow(lane, error, connection.address)
     if (notLeader) this.cluster.onNotLeader(lane.topic.route)
@@ -273,7 +273,7 @@ export class Sender {
   private onFailure(draft: Draft, error: EastGuardError, maybeArrived: boolean): void {
     this.flights.end(draft)
     for (const { lane, batch, moved } of draft.parts) {
-      if (moved || lane.topic.gone) continue
+      if (moved || lane.topic.deleted) continue
       lane.redirect = undefined
       void this.refresh(lane.topic)
       if (lane.queue.onNoResponse(batch, error, maybeArrived)) this.backOff(lane, error)
@@ -284,8 +284,8 @@ export class Sender {
   /** Starts a back-off. Failures of other in-flight batches do not extend it. */
   private backOff(lane: Lane, error: EastGuardError): void {
     const { queue } = lane
-    const { stallReporter: patience, route } = lane.topic
-    patience.onFailure(queue.partition, unreachableError(route, queue.partition, error))
+    const { stallReporter, route } = lane.topic
+    stallReporter.onFailure(queue.partition, unreachableError(route, queue.partition, error))
     if (queue.backingOff) return
     queue.backingOff = true
     const { address, segment } = targetOf(lane)
@@ -316,7 +316,7 @@ export class Sender {
 
   /** Reloads the route to detect new leaders or deletion. Resolves with the lookup's error, if any. */
   refresh(topic: ProducerTopic): Promise<EastGuardError | undefined> {
-    if (topic.gone) return Promise.resolve(undefined)
+    if (topic.deleted) return Promise.resolve(undefined)
     topic.refreshing ??= this.lookUp(topic).finally(() => {
       topic.refreshing = undefined
     })
@@ -333,14 +333,14 @@ export class Sender {
         if (route.view.topicId === view.topicId) this.onRouteLoaded(topic, route)
         else {
           const message = `the topic '${view.name}' was deleted and recreated`
-          this.hooks.topicGone(topic, new EastGuardError('UNKNOWN_TOPIC', message))
+          this.hooks.onTopicDeleted(topic, new EastGuardError('UNKNOWN_TOPIC', message))
         }
         return undefined
       })
       .catch((error: unknown) => {
         if (!(error instanceof EastGuardError)) return undefined
         // Other errors surface through the batches' own retries and deadlines.
-        if (error.code === 'UNKNOWN_TOPIC') this.hooks.topicGone(topic, error)
+        if (error.code === 'UNKNOWN_TOPIC') this.hooks.onTopicDeleted(topic, error)
         return error
       })
   }
@@ -369,14 +369,14 @@ export class Sender {
     } else if (this.identity === undefined || lane.identifiedBefore) {
       const deadline = deadlineIn(this.cluster.ports.clock, this.cluster.settings.requestTimeoutMs)
       const what = 'getting a producer id'
-      const note = (error: EastGuardError): void => {
+      const onError = (error: EastGuardError): void => {
         this.producerIdError = error
       }
       this.producerIdError = undefined
-      this.identity = this.cluster.call(what, allocateProducerId, {}, deadline, undefined, note)
+      this.identity = this.cluster.call(what, allocateProducerId, {}, deadline, undefined, onError)
     }
-    const asked = this.identity
-    asked.then(
+    const pending = this.identity
+    pending.then(
       (identity) => {
         lane.identifying = false
         lane.identifiedBefore = true
@@ -385,7 +385,7 @@ export class Sender {
       },
       (error: unknown) => {
         lane.identifying = false
-        if (this.identity === asked) this.identity = undefined
+        if (this.identity === pending) this.identity = undefined
         if (error instanceof EastGuardError && error.retriable) this.backOff(lane, error)
         else if (error instanceof EastGuardError) lane.queue.failAll(error)
         else {

@@ -39,7 +39,7 @@ export const BATCH_OVERHEAD_BYTES: number = BATCH_HEADER_BYTES
 const OPTIONS = z.object({
   acks: z
     .preprocess(
-      (given) => (typeof given === 'number' ? String(given) : given),
+      (input) => (typeof input === 'number' ? String(input) : input),
       z.enum(ACKS, "0, 1 or 'all' is allowed").optional(),
     )
     .optional(),

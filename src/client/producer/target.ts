@@ -22,7 +22,7 @@ export interface Redirected {
   readonly address: Address
   readonly segment: number
   /** The route that the redirect overrides. */
-  readonly insteadOf: TopicRoute
+  readonly overrides: TopicRoute
 }
 
 /** Redirects followed before backing off, which slows down redirect loops. */
@@ -33,7 +33,7 @@ export function targetOf({ topic, queue, redirect }: Lane): Target {
   const route = { address: leader, segment }
   if (redirect === undefined || redirect.segment > segment) return redirect ?? route
   const equal = redirect.segment === segment || redirect.segment === SEGMENT_UNKNOWN
-  return equal && redirect.insteadOf === topic.route ? redirect : route
+  return equal && redirect.overrides === topic.route ? redirect : route
 }
 
 /** Whether `now` is a later segment with a different leader. */
@@ -53,11 +53,11 @@ export function follow(lane: Lane, error: EastGuardError, from: Address): boolea
   if (to === addressName(from)) return false
   // An earlier in-flight batch has already received the same redirect.
   if (now.address !== undefined && to === addressName(now.address)) return true
-  lane.redirect = { address, segment, insteadOf: lane.topic.route }
+  lane.redirect = { address, segment, overrides: lane.topic.route }
   lane.hops++
   return lane.hops <= HOPS_BEFORE_BACKOFF
 }
 
-function isOlder(segment: number, than: number): boolean {
-  return segment !== SEGMENT_UNKNOWN && segment < than
+function isOlder(segment: number, other: number): boolean {
+  return segment !== SEGMENT_UNKNOWN && segment < other
 }

@@ -30,7 +30,7 @@ export function topicOf(route: TopicRoute, settings: ProducerSettings, ports: Cl
     idempotent: acks === 'all' && settings.idempotent !== false,
     named: settings.name !== undefined,
     refreshing: undefined,
-    gone: false,
+    deleted: false,
     stallReporter: new StallReporter(ports.clock, ports.log, name, 'written'),
     backingOff: new Map(),
     lanes: [],

@@ -35,8 +35,9 @@ export function deadLetters(
   const added = { group, topic, partition, offset, timestamp, error: errorText(error) }
   const key = record.key ?? (to.needsKey ? utf8(name) : null)
   const headers = record.headers.filter((each) => !each.key.startsWith(HEADER_PREFIX))
-  const room = to.recordBytesMax - sizeOf({ key, value, headers })
-  if (room >= 0) return [{ key, value, headers: [...headers, ...headersWithin(added, room)] }]
+  const freeBytes = to.recordBytesMax - sizeOf({ key, value, headers })
+  if (freeBytes >= 0)
+    return [{ key, value, headers: [...headers, ...headersWithin(added, freeBytes)] }]
   const origin = headersWithin(added, to.recordBytesMax / 3)
   const partBytes =
     to.recordBytesMax - PART_OVERHEAD_BYTES - sizeOf({ key: null, value: null, headers: origin })
@@ -73,8 +74,8 @@ function header(name: string, text: string): DeadLetter['headers'][number] {
   return { key: HEADER_PREFIX + name, value: utf8(text) }
 }
 
-function headerBytes(one: RecordHeaderBytes): number {
-  return recordBytesMax(null, null, [one]) - recordBytesMax(null, null)
+function headerBytes(item: RecordHeaderBytes): number {
+  return recordBytesMax(null, null, [item]) - recordBytesMax(null, null)
 }
 
 function sizeOf({ key, value, headers }: DeadLetter): number {

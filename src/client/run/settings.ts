@@ -25,7 +25,7 @@ export const CONCURRENCY_MAX = 10_000
 const RETRY = z.object({
   attempts: z
     .preprocess(
-      (given) => (given === Infinity ? Number.MAX_SAFE_INTEGER : given),
+      (input) => (input === Infinity ? Number.MAX_SAFE_INTEGER : input),
       whole(1, Number.MAX_SAFE_INTEGER),
     )
     .default(3),
@@ -40,7 +40,7 @@ export const FAILURE_OPTIONS: {
   deadLetterTopic: text().optional(),
   onFailure: z
     .custom<FailureSettings['onFailure']>(
-      (given) => given === 'error' || given === 'skip' || typeof given === 'function',
+      (input) => input === 'error' || input === 'skip' || typeof input === 'function',
       "'error', 'skip' or a function is allowed",
     )
     .default('error'),
@@ -54,11 +54,11 @@ const OPTIONS = z.object({
   ...FAILURE_OPTIONS,
 })
 
-export function retrySettings(given: unknown): RetrySettings {
+export function retrySettings(input: unknown): RetrySettings {
   const { isRetriable = () => true, ...retry } = checkOptions(
     'retry',
     RETRY,
-    given ?? { attempts: 1 },
+    input ?? { attempts: 1 },
   )
   return { ...retry, backoffMaxMs: Math.max(retry.backoffMs, retry.backoffMaxMs), isRetriable }
 }

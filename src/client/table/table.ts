@@ -34,9 +34,9 @@ export class TopicTable implements Table {
   private failure: { readonly error: unknown } | undefined
 
   constructor(cluster: Cluster, topic: string, options: TableOptions, onClosed: () => void) {
-    const given = optionalObject('the options argument of table', options)
-    checkNames('table', given, ['onChange', 'signal'])
-    const { onChange, ...rest }: TableOptions = given
+    const input = optionalObject('the options argument of table', options)
+    checkNames('table', input, ['onChange', 'signal'])
+    const { onChange, ...rest }: TableOptions = input
     if (onChange !== undefined && typeof onChange !== 'function') {
       throw invalidArgument('onChange', onChange, 'a function is needed')
     }
@@ -100,7 +100,7 @@ export class TopicTable implements Table {
   /** Reads the whole topic, applies the new records and removes the keys that are gone. */
   private async scan(): Promise<void> {
     const { cluster, offsets } = this
-    const gone = new Set(this.current().keys())
+    const staleKeys = new Set(this.current().keys())
     this.loadedAtMs = cluster.ports.clock.monotonic()
     const consumer = new ReadToEnd(cluster, { ...this.pinned(), stopAtEnd: true }, () => {})
     this.consumer = consumer
@@ -108,13 +108,13 @@ export class TopicTable implements Table {
       const applied = offsets[partition] ?? 0
       for (const { key, value, offset } of records) {
         if (key === null) continue
-        if (gone.size > 0) gone.delete(Buffer.from(key).toString('latin1'))
+        if (staleKeys.size > 0) staleKeys.delete(Buffer.from(key).toString('latin1'))
         if (offset >= applied) this.apply(key, value)
       }
       offsets[partition] = Math.max(applied, nextOffset)
     }
     this.current()
-    for (const key of gone) this.apply(Buffer.from(key, 'latin1'), null)
+    for (const key of staleKeys) this.apply(Buffer.from(key, 'latin1'), null)
     for (const partition of consumer.partitions())
       offsets[partition] = consumer.position(partition) ?? 0
   }

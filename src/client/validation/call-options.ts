@@ -18,15 +18,15 @@ export class CallOptionsReader {
   }
 
   /** Returns the options of `call` as an object, and warns about those that are not in `names`. */
-  read(call: string, given: unknown, names: readonly string[], advice: string = ''): Fields {
-    if (isSignal(given)) return { signal: given }
+  read(call: string, input: unknown, names: readonly string[], advice: string = ''): Fields {
+    if (isSignal(input)) return { signal: input }
     // `list.map(call)` passes an index here.
-    if (typeof given === 'number') {
+    if (typeof input === 'number') {
       if (this.isFirst(call))
         this.log.warn(`${call} ignores a number in place of its options`, { call })
       return {}
     }
-    const options = optionalObject(`the options argument of ${call}`, given)
+    const options = optionalObject(`the options argument of ${call}`, input)
     for (const option of Object.keys(options)) {
       if (names.includes(option) || !this.isFirst(`${call} ${option}`)) continue
       const { message } = unknownName(call, option, names)

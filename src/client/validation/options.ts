@@ -9,9 +9,9 @@ import { checkNames } from './names.ts'
 export function checkOptions<Shape extends z.ZodRawShape>(
   owner: string,
   schema: z.ZodObject<Shape>,
-  given: unknown,
+  input: unknown,
 ): z.output<z.ZodObject<Shape>> {
-  const options = optionalObject(`the options argument of ${owner}`, given)
+  const options = optionalObject(`the options argument of ${owner}`, input)
   checkNames(owner, options, Object.keys(schema.shape))
   const result = schema.safeParse(options)
   if (result.success) return result.data
@@ -23,16 +23,16 @@ export function checkOptions<Shape extends z.ZodRawShape>(
   throw invalidArgument(path.join('.'), value, message)
 }
 
-function isWhole(value: unknown, least: number, most: number): boolean {
-  return Number.isSafeInteger(value) && (value as number) >= least && (value as number) <= most
+function isWhole(value: unknown, least: number, max: number): boolean {
+  return Number.isSafeInteger(value) && (value as number) >= least && (value as number) <= max
 }
 
-function wholeRule(least: number, most: number): string {
-  return `a whole number from ${least} to ${most} is allowed`
+function wholeRule(least: number, max: number): string {
+  return `a whole number from ${least} to ${max} is allowed`
 }
 
-export function whole(least: number, most: number): z.ZodType<number> {
-  return z.custom<number>((value) => isWhole(value, least, most), wholeRule(least, most))
+export function whole(least: number, max: number): z.ZodType<number> {
+  return z.custom<number>((value) => isWhole(value, least, max), wholeRule(least, max))
 }
 
 export function milliseconds(least: number): z.ZodType<number> {
@@ -44,7 +44,7 @@ export function text(): z.ZodType<string> {
 }
 
 export function callback<F>(): z.ZodType<F> {
-  return z.custom<F>((given) => typeof given === 'function', 'a function is needed')
+  return z.custom<F>((input) => typeof input === 'function', 'a function is needed')
 }
 
 export function flag(): z.ZodType<boolean> {

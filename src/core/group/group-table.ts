@@ -66,10 +66,11 @@ export class GroupTable implements StateSection {
    * The latest time up to `wallMs` with which a join drops no group that may still deliver. After a
    * clock jump, such a group would look abandoned, and its partitions would get second owners.
    */
-  joinTime(wallMs: number, hasLapsed: (member: GroupMember) => boolean): number {
+  joinTime(wallMs: number, hasExpired: (member: GroupMember) => boolean): number {
     let latestMs = wallMs
     for (const { timeMs, state } of this.groups.values()) {
-      if (latestMs - timeMs < ABANDONED_MS || [...state.members.values()].every(hasLapsed)) continue
+      if (latestMs - timeMs < ABANDONED_MS || [...state.members.values()].every(hasExpired))
+        continue
       latestMs = timeMs + ABANDONED_MS - 1
     }
     return latestMs

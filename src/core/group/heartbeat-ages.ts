@@ -51,15 +51,15 @@ export class HeartbeatAges {
   }
 
   /** Whether the member has certainly stopped delivering. */
-  hasLapsed({ heartbeatOffset, profile, replaced }: GroupMember, nowMs: number): boolean {
+  hasExpired({ heartbeatOffset, profile, replaced }: GroupMember, nowMs: number): boolean {
     return nowMs - this.appendedBy(heartbeatOffset) >= timeoutOf(profile, replaced)
   }
 
-  /** Like `hasLapsed`, but only time in which the log took heartbeats counts. */
+  /** Like `hasExpired`, but only time in which the log took heartbeats counts. */
   hasTimedOut(member: GroupMember, nowMs: number): boolean {
     const neededMs = Math.max(RECONNECT_MS, timeoutOf(member.profile, member.replaced))
     if (this.missedCheck(nowMs) || nowMs - this.availableSinceMs < neededMs) return false
-    return this.hasLapsed(member, nowMs)
+    return this.hasExpired(member, nowMs)
   }
 
   private missedCheck(nowMs: number): boolean {

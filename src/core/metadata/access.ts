@@ -102,8 +102,11 @@ function updated(
 ): User | Refusal {
   switch (change.kind) {
     case 'setCredentials': {
-      const gone = new Set([...change.remove, ...change.credentials.map((each) => each.mechanism)])
-      const kept = user.credentials.filter(({ mechanism }) => !gone.has(mechanism))
+      const removed = new Set([
+        ...change.remove,
+        ...change.credentials.map((each) => each.mechanism),
+      ])
+      const kept = user.credentials.filter(({ mechanism }) => !removed.has(mechanism))
       return { ...user, credentials: [...kept, ...change.credentials] }
     }
     case 'setQuota':

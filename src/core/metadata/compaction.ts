@@ -25,8 +25,8 @@ export function checkpointOf(topic: Topic, partition: number): CleanerCheckpoint
 
 /** The number of replicas that outputs need so that redundancy does not drop. */
 export function replicasNeeded({ policy }: Topic, inputs: readonly Segment[]): number {
-  const most = inputs.reduce((count, { replicas }) => Math.max(count, replicas.length), 1)
-  return Math.min(policy.replicationFactor, most)
+  const maxReplicas = inputs.reduce((count, { replicas }) => Math.max(count, replicas.length), 1)
+  return Math.min(policy.replicationFactor, maxReplicas)
 }
 
 /**
@@ -37,7 +37,9 @@ export function departedReplica(
   { ranges }: Topic,
   replacements: readonly Replacement[],
 ): NodeId | undefined {
-  const holders = new Set(ranges.flatMap(({ segments }) => segments.flatMap((one) => one.replicas)))
+  const holders = new Set(
+    ranges.flatMap(({ segments }) => segments.flatMap((segment) => segment.replicas)),
+  )
   return replacements
     .flatMap(({ outputs }) => outputs.flatMap(({ replicas }) => replicas))
     .find((node) => !holders.has(node))
@@ -83,7 +85,7 @@ export function commitCompaction(
     (_, partition) =>
       command.checkpoints[partition - job.firstPartition] ?? checkpointOf(topic, partition),
   )
-  const compaction = { ...state, jobs: state.jobs.filter((one) => one !== job), checkpoints }
+  const compaction = { ...state, jobs: state.jobs.filter((other) => other !== job), checkpoints }
   const changed = { ...withRanges(topic, ranges), compaction }
   const fault = topicFault(changed)
   if (fault !== undefined) return { result: refuse('INTERNAL', `invalid compaction: ${fault}`) }
@@ -119,6 +121,6 @@ function sealedSegment(output: CompactedSegment): Segment {
   }
 }
 
-function conflict({ name }: Topic, why: string): { result: Refusal } {
-  return { result: refuse('METADATA_CONFLICT', `cannot compact '${name}': ${why}`) }
+function conflict({ name }: Topic, reason: string): { result: Refusal } {
+  return { result: refuse('METADATA_CONFLICT', `cannot compact '${name}': ${reason}`) }
 }

@@ -9,7 +9,8 @@ import type { Range, Segment, Topic } from './types.ts'
 
 export function redundantSegments({ segments }: Range): readonly Segment[] {
   return segments.filter(
-    (one, i) => isSettledEmpty(one) && isSettledEmpty(segments[i - 1]) && i < segments.length - 1,
+    (segment, i) =>
+      isSettledEmpty(segment) && isSettledEmpty(segments[i - 1]) && i < segments.length - 1,
   )
 }
 
@@ -24,7 +25,7 @@ export function dropEmptySegments(
     redundantSegments(range).filter(({ segment }) => segment < command.belowSegment),
   )
   if (dropped.size === 0) return { result }
-  const segments = range.segments.filter((one) => !dropped.has(one))
+  const segments = range.segments.filter((segment) => !dropped.has(segment))
   return { result, topic: withRange(topic, { ...range, segments }) }
 }
 

@@ -59,27 +59,31 @@ function segmentFault(
   width: number,
   sealed: boolean,
 ): string | undefined {
-  const one = segments[index] as Segment
+  const segment = segments[index] as Segment
   const before = segments[index - 1]
-  const name = `segment ${one.segment}`
-  if (one.segment < 1) return `${name}: numbers begin at 1`
-  if (before !== undefined && !follows(one, before))
+  const name = `segment ${segment.segment}`
+  if (segment.segment < 1) return `${name}: numbers begin at 1`
+  if (before !== undefined && !follows(segment, before))
     return `${name}: the previous segment is missing`
-  if (one.state !== (sealed ? 'sealed' : 'open')) return `${name}: it is ${one.state}`
-  if (sealed !== (one.endEntry !== undefined)) return `${name}: its end does not match its state`
-  if (one.replicas.length === 0) return `${name}: it has no replicas`
-  if (one.firstOffsets.length !== width) return `${name}: ${one.firstOffsets.length} first offsets`
-  const fault = settlementFault(one)
+  if (segment.state !== (sealed ? 'sealed' : 'open')) return `${name}: it is ${segment.state}`
+  if (sealed !== (segment.endEntry !== undefined))
+    return `${name}: its end does not match its state`
+  if (segment.replicas.length === 0) return `${name}: it has no replicas`
+  if (segment.firstOffsets.length !== width)
+    return `${name}: ${segment.firstOffsets.length} first offsets`
+  const fault = settlementFault(segment)
   if (fault !== undefined) return `${name}: ${fault}`
-  const back = one.firstOffsets.some((o, i) => o < (before?.firstOffsets[i] ?? 0))
+  const back = segment.firstOffsets.some((o, i) => o < (before?.firstOffsets[i] ?? 0))
   return back ? `${name}: a first offset decreases` : undefined
 }
 
 /** Compacted segments come first. Numbers may be missing after a compacted or an empty segment. */
-function follows(one: Segment, before: Segment): boolean {
-  if (before.generation !== undefined) return one.segment > before.segment
-  if (one.generation !== undefined) return false
-  return before.endEntry === 0 ? one.segment > before.segment : one.segment === before.segment + 1
+function follows(segment: Segment, before: Segment): boolean {
+  if (before.generation !== undefined) return segment.segment > before.segment
+  if (segment.generation !== undefined) return false
+  return before.endEntry === 0
+    ? segment.segment > before.segment
+    : segment.segment === before.segment + 1
 }
 
 function settlementFault({ endEntry, digest, tail }: Segment): string | undefined {

@@ -32,7 +32,8 @@ export function activeRange(topic: Topic, partition: number): Range | undefined 
 /** Finds a segment by the number in its key (see `storageNumber`). */
 export function segmentByNumber(range: Range, number: number): Segment | undefined {
   const { segments } = range
-  if (number >= GENERATION_BASE) return segments.find((one) => storageNumber(one) === number)
+  if (number >= GENERATION_BASE)
+    return segments.find((segment) => storageNumber(segment) === number)
   const at = countWhere(segments.length, (i) => (segments[i] as Segment).segment < number)
   const found = segments[at]
   return found?.segment === number && found.generation === undefined ? found : undefined

@@ -41,7 +41,7 @@ export interface Step<R extends Result = Result> {
   readonly deleted?: TopicId
 }
 
-const NOTHING: readonly TopicId[] = []
+const NO_TOPICS: readonly TopicId[] = []
 
 export function emptyState(): MetadataState {
   return {
@@ -61,7 +61,7 @@ export function apply(state: MetadataState, command: Command, index: number): Ap
   state.appliedIndex = index
   const step = stepOf(state, command)
   if (step.deleted !== undefined) return forget(state, step.result, step.deleted)
-  if (step.topic === undefined) return { result: step.result, changed: NOTHING }
+  if (step.topic === undefined) return { result: step.result, changed: NO_TOPICS }
   putTopic(state, step.topic)
   return { result: step.result, changed: [step.topic.topicId] }
 }

@@ -112,11 +112,11 @@ function refusalIn(found: Range | Refusal): Refusal | undefined {
 }
 
 /** The range's children, if it was already sealed with this segment and attempt. */
-function childrenSealedBy(topic: Topic, given: GivenEnd): readonly number[] | undefined {
-  const range = rangeByNumber(topic, given.range)
+function childrenSealedBy(topic: Topic, end: GivenEnd): readonly number[] | undefined {
+  const range = rangeByNumber(topic, end.range)
   if (range === undefined || range.state === 'active') return undefined
   const last = lastSegment(range)
-  const same = last.segment === given.segment && last.attempt === given.attempt
+  const same = last.segment === end.segment && last.attempt === end.attempt
   return same ? range.children : undefined
 }
 
@@ -157,7 +157,7 @@ function seal(range: Range, endEntry: number, children: readonly number[]): Rang
 }
 
 function withChildren(topic: Topic, parents: readonly Range[], children: readonly Range[]): Topic {
-  const kept = topic.ranges.map((one) => parents.find((p) => p.range === one.range) ?? one)
+  const kept = topic.ranges.map((range) => parents.find((p) => p.range === range.range) ?? range)
   const changed: Topic = {
     ...withRanges(topic, [...kept, ...children]),
     nextRange: topic.nextRange + children.length,

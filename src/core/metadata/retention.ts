@@ -24,16 +24,16 @@ export function dropSegments(
   }
   const named = seen && new Set(seen.segments)
   const keep = range.segments.findIndex(
-    (one) =>
-      one.state === 'open' ||
-      one.segment >= belowSegment ||
-      named?.has(storageNumber(one)) === false,
+    (segment) =>
+      segment.state === 'open' ||
+      segment.segment >= belowSegment ||
+      named?.has(storageNumber(segment)) === false,
   )
   const count = keep < 0 ? range.segments.length : keep
   if (count === 0) return { result: { ok: true, answer: { topic, dropped: [] } } }
   const older = range.parents.find((parent) => rangeByNumber(topic, parent) !== undefined)
   if (older !== undefined) return { result: olderFirst(topic, range, older) }
-  const dropped = range.segments.slice(0, count).map((one) => one.segment)
+  const dropped = range.segments.slice(0, count).map((segment) => segment.segment)
   const changed = without(topic, range, count)
   return { result: { ok: true, answer: { topic: changed, dropped } }, topic: changed }
 }
@@ -65,7 +65,7 @@ function without(topic: Topic, range: Range, count: number): Topic {
     const offsets = first.firstOffsets.slice(from - child.firstPartition, to - child.firstPartition)
     starts = raised(starts, from, offsets)
   }
-  const ranges = topic.ranges.filter((one) => one !== range)
+  const ranges = topic.ranges.filter((other) => other !== range)
   return { ...withRanges(topic, ranges), logStartOffsets: starts }
 }
 

@@ -74,23 +74,23 @@ function rolled(topic: Topic, successor: Segment, endEntry: number): ResultOf<'R
 }
 
 /** Returns the active range to seal, or a refusal if the end is stale or invalid. */
-export function rangeToSeal(topic: Topic, given: GivenEnd): Range | Refusal {
-  const range = rangeByNumber(topic, given.range)
+export function rangeToSeal(topic: Topic, end: GivenEnd): Range | Refusal {
+  const range = rangeByNumber(topic, end.range)
   const open = range === undefined ? undefined : openOf(range)
-  if (range === undefined || open === undefined) return conflict(topic, given, 'is not active')
-  if (open.segment !== given.segment) return conflict(topic, given, `has moved to ${open.segment}`)
-  if (open.attempt !== given.attempt) {
-    return conflict(topic, given, `is at attempt ${open.attempt}, not ${given.attempt}`)
+  if (range === undefined || open === undefined) return conflict(topic, end, 'is not active')
+  if (open.segment !== end.segment) return conflict(topic, end, `has moved to ${open.segment}`)
+  if (open.attempt !== end.attempt) {
+    return conflict(topic, end, `is at attempt ${open.attempt}, not ${end.attempt}`)
   }
   const first = open.firstOffsets
-  const next = given.nextOffsets
+  const next = end.nextOffsets
   if (next.length !== first.length) {
     return refuse('INTERNAL', `${next.length} next offsets for ${first.length} partitions`)
   }
   const moved = next.some((offset, i) => offset !== first[i])
   const back = next.some((offset, i) => offset < (first[i] as number))
-  if (back || moved !== given.endEntry > 0) {
-    return refuse('INTERNAL', `next offsets do not follow from ${given.endEntry} entries`)
+  if (back || moved !== end.endEntry > 0) {
+    return refuse('INTERNAL', `next offsets do not follow from ${end.endEntry} entries`)
   }
   return range
 }
@@ -167,7 +167,8 @@ export function settleSegment(
 }
 
 function withSegment(range: Range, changed: Segment): Range {
-  const put = (one: Segment): Segment => (one.segment === changed.segment ? changed : one)
+  const put = (segment: Segment): Segment =>
+    segment.segment === changed.segment ? changed : segment
   return { ...range, segments: range.segments.map(put) }
 }
 
@@ -198,7 +199,7 @@ export function reassignSegment(
   const replicas =
     change === 'add'
       ? [...segment.replicas, replica]
-      : segment.replicas.filter((one) => one !== replica)
+      : segment.replicas.filter((node) => node !== replica)
   if (replicas.length === 0) {
     return { result: conflict(topic, command, 'would lose its last replica') }
   }

@@ -58,8 +58,8 @@ function createExisting(topic: Topic, command: CommandOf<'CreateTopic'>): Result
   }
   // The expiry defaults to each broker's own configuration, so it does not make policies differ.
   const { producerIdExpiryMs: _present, ...present } = topic.policy
-  const { producerIdExpiryMs: _asked, ...asked } = command.policy
-  const different = difference(present, asked)
+  const { producerIdExpiryMs: _requested, ...requested } = command.policy
+  const different = difference(present, requested)
   if (command.ifNotExists && different === '') {
     return { ok: true, answer: { topic, outcome: 'existing' } }
   }
@@ -101,11 +101,11 @@ function firstRanges(
   const width = Math.floor(policy.partitions / policy.ranges)
   const wider = policy.partitions % policy.ranges
   let at = 0
-  return placement.map((one, range) => {
+  return placement.map((other, range) => {
     const partitions = width + (range < wider ? 1 : 0)
     const first = at
     at += partitions
-    return openRange(range, first, [], openSegment(1, zeros(partitions), one, timeMs))
+    return openRange(range, first, [], openSegment(1, zeros(partitions), other, timeMs))
   })
 }
 
@@ -134,24 +134,26 @@ export function addPartitions(
   command: CommandOf<'AddPartitions'>,
 ): Step<ResultOf<'AddPartitions'>> {
   const { partitions, rangeMode, ranges } = topic.policy
-  const wanted = command.partitions
-  if (wanted === partitions) return { result: { ok: true, answer: { topic } } }
+  const requested = command.partitions
+  if (requested === partitions) return { result: { ok: true, answer: { topic } } }
   const fault = protectedFault(topic, 'given more partitions')
   if (fault !== undefined) return { result: fault }
-  if (!Number.isSafeInteger(wanted) || wanted < partitions || wanted > PARTITIONS_MAX) {
-    const message = `'${topic.name}' has ${partitions} partitions; it can have more, at most ${PARTITIONS_MAX}, but not ${wanted}`
+  if (!Number.isSafeInteger(requested) || requested < partitions || requested > PARTITIONS_MAX) {
+    const message = `'${topic.name}' has ${partitions} partitions; it can have more, at most ${PARTITIONS_MAX}, but not ${requested}`
     return { result: refuse('INVALID_POLICY', message, { partitions }) }
   }
   const placement = placementFault(command.placement, topic.policy)
   if (placement !== undefined) return { result: placement }
-  const added = wanted - partitions
+  const added = requested - partitions
   const first = openSegment(1, zeros(added), command.placement, command.timeMs)
   const range = openRange(topic.nextRange, partitions, [], first)
   const policy: TopicPolicy = {
     ...topic.policy,
-    partitions: wanted,
+    partitions: requested,
     ranges: rangeMode === 'fixed' ? ranges + 1 : ranges,
-    ...(command.scaleRetention && { retentionBytes: scaledRetentionBytes(topic.policy, wanted) }),
+    ...(command.scaleRetention && {
+      retentionBytes: scaledRetentionBytes(topic.policy, requested),
+    }),
   }
   const changed: Topic = {
     ...withRanges(topic, [...topic.ranges, range]),
@@ -192,10 +194,10 @@ function faultOf(policy: TopicPolicy): Refusal | undefined {
 }
 
 /** Describes the keys that differ; empty if the policies are equal. */
-function difference(present: TopicPolicy, asked: TopicPolicy): string {
+function difference(present: TopicPolicy, requested: TopicPolicy): string {
   const has = new Map(policyTexts(present))
-  const wanted = new Map(policyTexts(asked))
-  return POLICY_KEYS.filter((key) => has.get(key) !== wanted.get(key))
-    .map((key) => `${key} is ${has.get(key) ?? 'unset'}, not ${wanted.get(key) ?? 'unset'}`)
+  const requestedTexts = new Map(policyTexts(requested))
+  return POLICY_KEYS.filter((key) => has.get(key) !== requestedTexts.get(key))
+    .map((key) => `${key} is ${has.get(key) ?? 'unset'}, not ${requestedTexts.get(key) ?? 'unset'}`)
     .join(', ')
 }

@@ -53,23 +53,23 @@ export function decideScaling(
 ): readonly ScalingDecision[] {
   if (policy.splitBytesPerSecond < 0) return []
   const decisions: ScalingDecision[] = []
-  let room = policy.maxRanges - ranges.length
-  const hot = ranges.filter((one) => totalRate(one) >= policy.splitBytesPerSecond)
-  for (const one of hot.sort((a, b) => totalRate(b) - totalRate(a))) {
-    const decision = splitAtMedian(one, policy)
-    if (decision.kind !== 'split' || room-- > 0) decisions.push(decision)
-    else decisions.push({ kind: 'at-limit', range: one.range, bytesPerSecond: totalRate(one) })
+  let freeRanges = policy.maxRanges - ranges.length
+  const hot = ranges.filter((range) => totalRate(range) >= policy.splitBytesPerSecond)
+  for (const range of hot.sort((a, b) => totalRate(b) - totalRate(a))) {
+    const decision = splitAtMedian(range, policy)
+    if (decision.kind !== 'split' || freeRanges-- > 0) decisions.push(decision)
+    else decisions.push({ kind: 'at-limit', range: range.range, bytesPerSecond: totalRate(range) })
   }
   return policy.mergeWindowMs < 0 ? decisions : [...decisions, ...coldPairs(ranges, policy)]
 }
 
 function totalRate({ rates }: RangeRates): number {
-  return rates.reduce((sum, one) => sum + one.bytesPerSecond, 0)
+  return rates.reduce((sum, partition) => sum + partition.bytesPerSecond, 0)
 }
 
-function splitAtMedian(one: RangeRates, policy: ScalingPolicy): ScalingDecision {
-  const { range, rates } = one
-  const total = totalRate(one)
+function splitAtMedian(other: RangeRates, policy: ScalingPolicy): ScalingDecision {
+  const { range, rates } = other
+  const total = totalRate(other)
   let best = { at: 0, left: 0, lighter: 0 }
   let left = 0
   for (const { partition, bytesPerSecond } of rates) {

@@ -33,13 +33,13 @@ interface PlacementRequest {
 /** Returns up to `count` replicas, leader first. */
 export function placeSegment(
   brokers: readonly PlacedBroker[],
-  wish: PlacementRequest,
+  request: PlacementRequest,
 ): readonly NodeId[] {
-  const { count, keep = [], first, salt } = wish
+  const { count, keep = [], first, salt } = request
   const chosen: PlacedBroker[] = []
   for (const node of first === undefined ? keep : [first, ...keep]) {
-    const one = brokers.find((broker) => broker.node === node)
-    if (one !== undefined && chosen.length < count && !chosen.includes(one)) chosen.push(one)
+    const other = brokers.find((broker) => broker.node === node)
+    if (other !== undefined && chosen.length < count && !chosen.includes(other)) chosen.push(other)
   }
   const kept = chosen.slice()
   while (chosen.length < Math.min(count, brokers.length)) {
@@ -49,7 +49,7 @@ export function placeSegment(
   const leader =
     chosen.find(({ node }) => node === first) ??
     least(kept.length > 0 ? kept : chosen, (a, b) => a.led - b.led || compareByHash(a, b, salt))
-  return [leader, ...chosen.filter((one) => one !== leader)].map(({ node }) => node)
+  return [leader, ...chosen.filter((broker) => broker !== leader)].map(({ node }) => node)
 }
 
 function nextBest(
@@ -57,10 +57,10 @@ function nextBest(
   chosen: readonly PlacedBroker[],
   salt: string,
 ): PlacedBroker {
-  const shares = (one: PlacedBroker, label: 'host' | 'rack'): number =>
-    Number(one[label] !== '' && chosen.some((other) => other[label] === one[label]))
+  const shares = (broker: PlacedBroker, label: 'host' | 'rack'): number =>
+    Number(broker[label] !== '' && chosen.some((other) => other[label] === broker[label]))
   return least(
-    brokers.filter((one) => !chosen.includes(one)),
+    brokers.filter((broker) => !chosen.includes(broker)),
     (a, b) =>
       shares(a, 'host') - shares(b, 'host') ||
       shares(a, 'rack') - shares(b, 'rack') ||
@@ -70,8 +70,8 @@ function nextBest(
   )
 }
 
-function least<T>(some: readonly T[], compare: (a: T, b: T) => number): T {
-  return some.reduce((best, one) => (compare(one, best) < 0 ? one : best))
+function least<T>(subset: readonly T[], compare: (a: T, b: T) => number): T {
+  return subset.reduce((best, item) => (compare(item, best) < 0 ? item : best))
 }
 
 function compareByHash(a: PlacedBroker, b: PlacedBroker, salt: string): number {

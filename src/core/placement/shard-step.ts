@@ -16,12 +16,12 @@ export interface ShardFacts {
   /** This broker, which leads the shard. */
   readonly self: NodeId
   /** The target members, preferred leader first. */
-  readonly wanted: readonly NodeId[]
+  readonly target: readonly NodeId[]
   /** The target replica count, which may exceed the number of brokers. */
-  readonly copies: number
+  readonly replicationFactor: number
   alive(node: NodeId): boolean
   /** Whether the broker is draining or removed. */
-  gone(node: NodeId): boolean
+  isLeaving(node: NodeId): boolean
 }
 
 export type ShardStep =
@@ -33,20 +33,20 @@ const LEARNERS_MAX = 2
 
 /** Returns candidate steps, best first. The caller runs the first one that Raft accepts. */
 export function shardSteps(facts: ShardFacts): readonly ShardStep[] {
-  const { members, wanted } = facts
+  const { members, target } = facts
   const { voters, learners } = members
   const steps: ShardStep[] = []
   for (const node of learners) {
-    if (!wanted.includes(node)) steps.push({ kind: 'remove', node })
+    if (!target.includes(node)) steps.push({ kind: 'remove', node })
     else if (facts.alive(node)) steps.push({ kind: 'promote', node })
   }
   if (learners.length < LEARNERS_MAX) {
-    for (const node of wanted) {
+    for (const node of target) {
       if (isNew(members, node) && facts.alive(node)) steps.push({ kind: 'add-learner', node })
     }
   }
-  if (wanted.every((node) => voters.includes(node))) steps.push(...removals(facts))
-  if (steps.length === 0) steps.push(...handOvers(facts))
+  if (target.every((node) => voters.includes(node))) steps.push(...removals(facts))
+  if (steps.length === 0) steps.push(...leaderTransfers(facts))
   return steps
 }
 
@@ -55,16 +55,16 @@ function isNew({ voters, learners }: Members, node: NodeId): boolean {
 }
 
 function removals(facts: ShardFacts): readonly ShardStep[] {
-  const { members, wanted, copies, self } = facts
-  const surplus = members.voters.filter((node) => !wanted.includes(node))
-  const complete = wanted.length >= copies
-  const removable = surplus.filter((node) => complete || facts.gone(node))
+  const { members, target, replicationFactor, self } = facts
+  const surplus = members.voters.filter((node) => !target.includes(node))
+  const complete = target.length >= replicationFactor
+  const removable = surplus.filter((node) => complete || facts.isLeaving(node))
   removable.sort((a, b) => Number(facts.alive(a)) - Number(facts.alive(b)))
   const steps: ShardStep[] = []
   for (const node of removable) {
     if (!canRemove(facts, node)) continue
     if (node !== self) steps.push({ kind: 'remove', node })
-    else steps.push(...handOvers(facts))
+    else steps.push(...leaderTransfers(facts))
   }
   return steps
 }
@@ -73,22 +73,22 @@ function removals(facts: ShardFacts): readonly ShardStep[] {
 function canRemove(facts: ShardFacts, removed: NodeId): boolean {
   const { voters } = facts.members
   const left = voters.filter((node) => node !== removed)
-  const spare = spareOf(facts, left)
-  if (spare < 0) return false
+  const tolerance = faultTolerance(facts, left)
+  if (tolerance < 0) return false
   // A bare quorum is enough if an operator asked for the removal or all others are alive.
-  if (facts.gone(removed) || left.every((node) => facts.alive(node))) return true
-  return spare >= Math.min(1, spareOf(facts, voters))
+  if (facts.isLeaving(removed) || left.every((node) => facts.alive(node))) return true
+  return tolerance >= Math.min(1, faultTolerance(facts, voters))
 }
 
 /** How many more voters can fail without losing the quorum. */
-function spareOf(facts: ShardFacts, voters: readonly NodeId[]): number {
-  const living = voters.filter((node) => facts.alive(node)).length
-  return living - (Math.floor(voters.length / 2) + 1)
+function faultTolerance(facts: ShardFacts, voters: readonly NodeId[]): number {
+  const alive = voters.filter((node) => facts.alive(node)).length
+  return alive - (Math.floor(voters.length / 2) + 1)
 }
 
-function handOvers(facts: ShardFacts): readonly ShardStep[] {
-  const { members, wanted, self } = facts
-  const leaders = wanted.filter((node) => members.voters.includes(node) && facts.alive(node))
+function leaderTransfers(facts: ShardFacts): readonly ShardStep[] {
+  const { members, target, self } = facts
+  const leaders = target.filter((node) => members.voters.includes(node) && facts.alive(node))
   const [best] = leaders
   if (best === undefined || best === self) return []
   return [{ kind: 'hand-over', node: best }]

@@ -87,9 +87,9 @@ export class Striping {
       const held = this.replicaCost(broker, range, true)
       return { node, host, rack, held, led: this.leaderCost(node, range) }
     })
-    const priced = (nodes: readonly NodeId[]): readonly PlacedBroker[] =>
-      nodes.flatMap((node) => costs.find((one) => one.node === node) ?? [])
-    const current = priced(replicas)
+    const withCosts = (nodes: readonly NodeId[]): readonly PlacedBroker[] =>
+      nodes.flatMap((node) => costs.find((broker) => broker.node === node) ?? [])
+    const current = withCosts(replicas)
     // A range with an ineligible replica is left to fail-over.
     if (current.length < replicas.length) return undefined
     const leaders = new Set([replicas[0]])
@@ -99,7 +99,7 @@ export class Striping {
     }
     let best = current
     for (const first of leaders) {
-      const option = priced(placeSegment(costs, { count: replicas.length, first, salt }))
+      const option = withCosts(placeSegment(costs, { count: replicas.length, first, salt }))
       if (isBetter(option, best)) best = option
     }
     return best === current ? undefined : best.map(({ node }) => node)
@@ -168,7 +168,7 @@ function isBetter(a: readonly PlacedBroker[], b: readonly PlacedBroker[]): boole
 }
 
 function domains(replicas: readonly PlacedBroker[], label: 'host' | 'rack'): number {
-  return new Set(replicas.map((one) => one[label] || one.node)).size
+  return new Set(replicas.map((broker) => broker[label] || broker.node)).size
 }
 
 function costOf(replicas: readonly PlacedBroker[]): number {

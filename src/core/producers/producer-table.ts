@@ -49,17 +49,17 @@ export interface Producer {
 
 export class ProducerTable {
   private readonly byId: (Map<number, Producer> | undefined)[]
-  private readonly most: number
+  private readonly capacity: number
   private oldest: Producer | undefined
   private newest: Producer | undefined
   private committed = 0
   /** Sum of the committed producers' hashes. The producer limit keeps it below 2^53. */
   hashSum = 0
 
-  /** Beyond `most` producers, the least recently used one expires. */
-  constructor(partitions: number, most: number = RANGE_PRODUCERS_MAX) {
+  /** Beyond `capacity` producers, the least recently used one expires. */
+  constructor(partitions: number, max: number = RANGE_PRODUCERS_MAX) {
     this.byId = Array.from({ length: partitions })
-    this.most = most
+    this.capacity = max
   }
 
   /** How many producers have something committed. */
@@ -157,16 +157,16 @@ export class ProducerTable {
    * `greatest`.
    */
   expire(timeMs: number, greatest: number): number {
-    let most = greatest
+    let max = greatest
     let producer = this.oldest
     while (producer !== undefined) {
-      if (producer.lastTimeMs > timeMs && this.committed <= this.most) break
-      most = Math.max(most, producer.id)
+      if (producer.lastTimeMs > timeMs && this.committed <= this.capacity) break
+      max = Math.max(max, producer.id)
       const newer = producer.newer
       this.forget(producer)
       producer = newer
     }
-    return most
+    return max
   }
 
   /** The committed producers, the one idle for longest first. */
@@ -203,7 +203,7 @@ export class ProducerTable {
     const byId = (this.byId[partition] ??= new Map())
     const found = byId.get(id)
     if (found !== undefined) return found
-    const made: Producer = {
+    const created: Producer = {
       partition,
       id,
       epoch: NO_EPOCH,
@@ -217,8 +217,8 @@ export class ProducerTable {
       older: undefined,
       newer: undefined,
     }
-    byId.set(id, made)
-    return made
+    byId.set(id, created)
+    return created
   }
 
   private forget(producer: Producer): void {

@@ -36,7 +36,7 @@ export class RaftLog {
     this.history = [{ index: this.baseIndex, members: snapshot?.members ?? members }]
     for (const [i, entry] of this.entries.entries()) {
       assert(entry.index === this.baseIndex + 1 + i, 'a restored log has no hole')
-      this.noteMembers(entry)
+      this.recordMembers(entry)
     }
   }
 
@@ -104,7 +104,7 @@ export class RaftLog {
   append(entry: Entry): void {
     assert(entry.index === this.lastIndex + 1, 'entries are appended one after another')
     this.entries.push(entry)
-    this.noteMembers(entry)
+    this.recordMembers(entry)
   }
 
   /** Drops the entries from `index` on. */
@@ -124,7 +124,7 @@ export class RaftLog {
   }
 
   membersAt(index: number): Members {
-    const since = this.history.findLast((one) => one.index <= index)
+    const since = this.history.findLast((entry) => entry.index <= index)
     assert(since !== undefined, 'the members of compacted entries are not known')
     return since.members
   }
@@ -157,7 +157,7 @@ export class RaftLog {
     this.history = [{ index, members }, ...later]
   }
 
-  private noteMembers({ index, payload }: Entry): void {
+  private recordMembers({ index, payload }: Entry): void {
     if (payload.kind === 'members') this.history.push({ index, members: payload.members })
   }
 }

@@ -31,8 +31,8 @@ export function quorumValue(members: Members, valueOf: (voter: NodeId) => number
   return best
 }
 
-export function hasQuorum(members: Members, holds: (voter: NodeId) => boolean): boolean {
-  return members.voters.filter(holds).length >= quorum(members)
+export function hasQuorum(members: Members, matches: (voter: NodeId) => boolean): boolean {
+  return members.voters.filter(matches).length >= quorum(members)
 }
 
 /** Applies a change. Undefined if the node has the wrong role or is the last voter. */

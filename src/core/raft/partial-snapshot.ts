@@ -11,11 +11,11 @@ export interface PartialSnapshot {
 
 /** Adds the next part and ignores others. A first part or another snapshot restarts the transfer. */
 export function addPart(
-  held: PartialSnapshot | undefined,
+  previous: PartialSnapshot | undefined,
   { index, snapshotTerm: term, offset, bytes }: SnapshotPart,
 ): PartialSnapshot {
-  const continues = held?.index === index && held.term === term && offset > 0
-  const partial: PartialSnapshot = continues ? held : { index, term, parts: [], bytes: 0 }
+  const continues = previous?.index === index && previous.term === term && offset > 0
+  const partial: PartialSnapshot = continues ? previous : { index, term, parts: [], bytes: 0 }
   if (offset === partial.bytes) {
     partial.parts.push(bytes)
     partial.bytes += bytes.length

@@ -9,7 +9,7 @@
 //      ^                                                  |                              |                         |
 //      └───────────────── another leads, a higher term, no quorum ────────────────────────┴─────────────────────────┘
 //
-// This file handles terms, elections and the follower role. The leader role is in leading.ts.
+// This file handles terms, elections and the follower role. The leader role is in leader.ts.
 //
 // Votes and acknowledgements wait in `messagesAfterSync` until they are durable. After a restart a
 // member refuses votes for one election time-out, because a leader's lease may depend on it.
@@ -31,7 +31,7 @@ import type {
   VoteRequest,
 } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { type HeartbeatSink, RaftLeader, type RaftLeaderHost } from './leading.ts'
+import { type HeartbeatSink, RaftLeader, type RaftLeaderHost } from './leader.ts'
 import { RaftLog } from './log.ts'
 import { hasQuorum, isVoter } from './members.ts'
 import { RaftOutbox } from './outbox.ts'
@@ -66,7 +66,7 @@ export class Raft implements RaftLeaderHost {
   private applied: number
   private electionDue = 0
   /** Time of the last leader contact or of start-up. Votes are refused for a time-out after it. */
-  private heardAt: number
+  private leaderContactAt: number
   private votes = new Map<NodeId, boolean>()
   private incoming: PartialSnapshot | undefined
   private readonly outbox = new RaftOutbox()
@@ -80,7 +80,7 @@ export class Raft implements RaftLeaderHost {
     this.commit = restored.snapshot?.index ?? 0
     this.applied = this.commit
     this.now = now
-    this.heardAt = now
+    this.leaderContactAt = now
     this.resetElectionTimer()
     // A sole voter can elect itself immediately.
     if (this.isSoleVoter()) this.electionDue = now
@@ -169,7 +169,7 @@ export class Raft implements RaftLeaderHost {
     if (this.role !== 'follower' || term !== this.term || commit > this.commit) return false
     if (from !== this.leader) return false
     this.now = now
-    this.heardAt = now
+    this.leaderContactAt = now
     this.resetElectionTimer()
     return true
   }
@@ -231,7 +231,7 @@ export class Raft implements RaftLeaderHost {
   }
 
   /** The hard state that must be kept when a removed member deletes its log. */
-  get remains(): HardState {
+  get retainedHardState(): HardState {
     const { term, vote } = this
     return { term, vote, deletedUpTo: this.log.end }
   }
@@ -286,14 +286,14 @@ export class Raft implements RaftLeaderHost {
   }
 
   private resetElectionTimer(): void {
-    const { electionTimeoutMs, chance } = this.options
-    this.electionDue = this.now + electionTimeoutMs * (1 + ELECTION_SPREAD * chance())
+    const { electionTimeoutMs, rng } = this.options
+    this.electionDue = this.now + electionTimeoutMs * (1 + ELECTION_SPREAD * rng())
   }
 
   private onLeaderContact(leader: NodeId): void {
     assert(this.leading === undefined, 'a term has one leader')
     if (this.role !== 'follower' || this.leader !== leader) this.becomeFollower(this.term, leader)
-    this.heardAt = this.now
+    this.leaderContactAt = this.now
     this.resetElectionTimer()
   }
 
@@ -357,7 +357,7 @@ export class Raft implements RaftLeaderHost {
   /** Leader stickiness: whether to refuse votes because a leader's lease may be valid. */
   private isInLeaderLease(): boolean {
     if (this.leading !== undefined) return true
-    return this.now - this.heardAt < this.options.electionTimeoutMs && !this.isSoleVoter()
+    return this.now - this.leaderContactAt < this.options.electionTimeoutMs && !this.isSoleVoter()
   }
 
   private onVote(message: VoteRequest): void {
@@ -386,9 +386,9 @@ export class Raft implements RaftLeaderHost {
 
   private onVoteAnswer({ from, pre, term, granted }: VoteAnswer): void {
     if (!granted && term > this.term) return this.becomeFollower(term, undefined)
-    const asked = pre ? this.role === 'pre-candidate' : this.role === 'candidate'
+    const isCandidate = pre ? this.role === 'pre-candidate' : this.role === 'candidate'
     // Ignore votes from earlier elections.
-    if (!asked || (granted && term !== (pre ? this.term + 1 : this.term))) return
+    if (!isCandidate || (granted && term !== (pre ? this.term + 1 : this.term))) return
     this.votes.set(from, granted)
     if (this.tallyVotes()) return
     const refused = hasQuorum(this.members, (voter) => this.votes.get(voter) === false)

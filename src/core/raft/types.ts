@@ -27,7 +27,7 @@ export interface RaftOptions {
   /** Validates a received snapshot. An invalid one is ignored. Default: accept all. */
   readonly isState?: (data: Uint8Array) => boolean
   /** Returns a random number in [0, 1). */
-  readonly chance: () => number
+  readonly rng: () => number
 }
 
 /** A member's persisted state. */

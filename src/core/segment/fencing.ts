@@ -51,8 +51,8 @@ export class Fencing {
 
   /** Discards a response from an earlier boot of the broker. */
   setBoot(node: NodeId, boot: number): void {
-    const held = this.answers.get(node)
-    if (held === undefined || held.answer.boot >= boot) return
+    const stored = this.answers.get(node)
+    if (stored === undefined || stored.answer.boot >= boot) return
     this.answers.delete(node)
     this.sent.delete(node)
   }
@@ -74,8 +74,10 @@ export class Fencing {
   /** Whether all expected replicas responded, or the wait since the first sure one is over. */
   isWaitOver(expected: (node: NodeId) => boolean, nowMs: number, timing: SegmentTiming): boolean {
     if (this.replicas.every((node) => this.answers.has(node) || !expected(node))) return true
-    const sure = [...this.answers.values()].filter((one) => one.answer.unsure === undefined)
-    const first = Math.min(...sure.map((one) => one.firstMs))
+    const reliable = [...this.answers.values()].filter(
+      (answer) => answer.answer.unsure === undefined,
+    )
+    const first = Math.min(...reliable.map((answer) => answer.firstMs))
     return nowMs - first >= timing.fenceWaitMs
   }
 
@@ -94,7 +96,7 @@ export class Fencing {
   }
 
   /** The reported ends, including unsure ones. */
-  held(counts: (node: NodeId) => boolean): Forceable['answers'] {
+  reportedEnds(counts: (node: NodeId) => boolean): Forceable['answers'] {
     return [...this.answers].flatMap(([node, { answer }]) => {
       const { end, unsure } = answer
       return counts(node) ? [{ node, end, unsure }] : []
@@ -103,14 +105,14 @@ export class Fencing {
 
   /** Describes each replica's response for the log. */
   describeAnswers(): Readonly<Record<string, string>> {
-    const told: Record<string, string> = {}
+    const descriptions: Record<string, string> = {}
     for (const node of this.replicas) {
       const answer = this.answers.get(node)?.answer
-      told[node] =
+      descriptions[node] =
         answer === undefined
           ? 'no answer'
           : `${answer.end} entries${answer.unsure === undefined ? '' : `, unsure: ${answer.unsure}`}`
     }
-    return told
+    return descriptions
   }
 }

@@ -43,13 +43,13 @@ export class SegmentFollower {
   private fencedAt: number | undefined
   private fenceIsDurable = false
   private sealedAt: number | undefined
-  private heardHighWatermark: number
+  private leaderHighWatermark: number
 
   constructor({ leader, next, fencedByRestart, highWatermark = 0 }: SegmentFollowerOptions) {
     this.leader = leader
     this.next = next
     this.durableEnd = next
-    this.heardHighWatermark = highWatermark
+    this.leaderHighWatermark = highWatermark
     if (fencedByRestart) {
       this.fencedAt = next
       this.fenceIsDurable = true
@@ -58,7 +58,7 @@ export class SegmentFollower {
 
   /** The limit for consumer reads. It never exceeds the locally durable end. */
   get highWatermark(): number {
-    return Math.min(this.heardHighWatermark, this.durableEnd)
+    return Math.min(this.leaderHighWatermark, this.durableEnd)
   }
 
   /** The end that may be acknowledged to the leader. */
@@ -101,7 +101,7 @@ export class SegmentFollower {
   /** Records the leader's high watermark. */
   onHighWatermark(highWatermark: number): void {
     if (this.fenced) return
-    this.heardHighWatermark = Math.max(this.heardHighWatermark, highWatermark)
+    this.leaderHighWatermark = Math.max(this.leaderHighWatermark, highWatermark)
   }
 
   /** Records that the fence was queued in the WAL, after all accepted entries. */
@@ -120,7 +120,7 @@ export class SegmentFollower {
   get answer(): Answer | undefined {
     if (!this.fenceIsDurable) return undefined
     // Not clamped: a high watermark above the durable end tells the coordinator of data loss.
-    return { end: this.durableEnd, highWatermark: this.heardHighWatermark }
+    return { end: this.durableEnd, highWatermark: this.leaderHighWatermark }
   }
 
   /**
@@ -131,6 +131,6 @@ export class SegmentFollower {
     this.sealedAt = end
     this.next = Math.min(this.next, end)
     this.durableEnd = Math.min(this.durableEnd, end)
-    this.heardHighWatermark = end
+    this.leaderHighWatermark = end
   }
 }

@@ -11,19 +11,19 @@ import type { InspectAnswer, SegmentTiming } from './types.ts'
 
 /** How long a reported digest remains valid as proof. */
 const PROOF_MS = 20_000
-const ASK_AGAIN_MS = 10_000
+const RESEND_MS = 10_000
 
 interface Inspection {
   boot: number | undefined
   answer: InspectAnswer | undefined
   answeredMs: number
   /** When the replica last reported progress, or was first asked. */
-  movedMs: number | undefined
+  lastProgressMs: number | undefined
   /** The broker's total copy and digest counters, last reported while this segment waited. */
   ahead: number
   digested: number
   /** Requests sent since the replica last changed state or reported a complete copy. */
-  asked: number
+  requestsSent: number
   nextMs: number
 }
 
@@ -52,34 +52,34 @@ export class Inspections {
   /** Discards responses from a previous boot of the broker. */
   setBoot(node: NodeId, boot: number | undefined): void {
     if (boot === undefined) return
-    const held = this.of(node)
-    if (held.boot === boot) return
-    if (held.boot !== undefined) {
+    const inspection = this.of(node)
+    if (inspection.boot === boot) return
+    if (inspection.boot !== undefined) {
       this.byNode.delete(node)
       this.of(node).boot = boot
-    } else held.boot = boot
+    } else inspection.boot = boot
   }
 
   /** Records a response. Returns whether the replica's state changed. */
   onAnswer(node: NodeId, answer: InspectAnswer, nowMs: number): boolean {
-    const held = this.of(node)
-    if (showsProgress(held, answer)) {
-      held.movedMs = nowMs
+    const inspection = this.of(node)
+    if (showsProgress(inspection, answer)) {
+      inspection.lastProgressMs = nowMs
       this.progressMs = nowMs
     }
     if (answer.kind === 'reading') {
-      held.digested = answer.digested
+      inspection.digested = answer.digested
       if (this.needed.includes(node)) this.readingUntilMs = nowMs + PROOF_MS
       return false
     }
-    if (answer.kind === 'part') held.ahead = answer.ahead ?? held.ahead
-    const news = held.answer?.kind !== answer.kind
-    if (news) held.movedMs = nowMs
-    if (news || answer.kind === 'whole') held.asked = 0
-    held.answer = answer
-    held.answeredMs = nowMs
-    held.nextMs = nowMs + (answer.kind === 'whole' ? ASK_AGAIN_MS : this.pause(held))
-    return news
+    if (answer.kind === 'part') inspection.ahead = answer.ahead ?? inspection.ahead
+    const changed = inspection.answer?.kind !== answer.kind
+    if (changed) inspection.lastProgressMs = nowMs
+    if (changed || answer.kind === 'whole') inspection.requestsSent = 0
+    inspection.answer = answer
+    inspection.answeredMs = nowMs
+    inspection.nextMs = nowMs + (answer.kind === 'whole' ? RESEND_MS : this.pause(inspection))
+    return changed
   }
 
   /** Sets the replicas whose proofs the next decision needs. */
@@ -93,20 +93,20 @@ export class Inspections {
     if (nowMs >= this.readingUntilMs) this.asOfMs = nowMs
   }
 
-  /** Returns the replicas to inspect now. Those in `doubted` are polled even if complete. */
-  due(nodes: readonly NodeId[], doubted: readonly NodeId[], nowMs: number): readonly NodeId[] {
+  /** Returns the replicas to inspect now. Those in `suspects` are polled even if complete. */
+  due(nodes: readonly NodeId[], suspects: readonly NodeId[], nowMs: number): readonly NodeId[] {
     this.age(nowMs)
     return nodes.filter((node) => {
-      const held = this.of(node)
-      if (nowMs < held.nextMs) return false
-      if (isCompleteAndIdle(held)) {
-        const old = this.needed.includes(node) && this.asOfMs - held.answeredMs >= ASK_AGAIN_MS
-        if (!old && !doubted.includes(node)) return false
-        held.movedMs = nowMs
+      const inspection = this.of(node)
+      if (nowMs < inspection.nextMs) return false
+      if (isCompleteAndIdle(inspection)) {
+        const old = this.needed.includes(node) && this.asOfMs - inspection.answeredMs >= RESEND_MS
+        if (!old && !suspects.includes(node)) return false
+        inspection.lastProgressMs = nowMs
       }
-      held.asked++
-      held.movedMs ??= nowMs
-      held.nextMs = nowMs + this.pause(held)
+      inspection.requestsSent++
+      inspection.lastProgressMs ??= nowMs
+      inspection.nextMs = nowMs + this.pause(inspection)
       return true
     })
   }
@@ -134,7 +134,7 @@ export class Inspections {
   }
 
   /** Whether the replica's last response, of any age, had this digest. */
-  holds(node: NodeId, digest: string): boolean {
+  hasDigest(node: NodeId, digest: string): boolean {
     const answer = this.byNode.get(node)?.answer
     return answer?.kind === 'whole' && answer.digest === digest
   }
@@ -142,51 +142,53 @@ export class Inspections {
   /** Whether all needed proofs are recent. A proof always ages while a request is unanswered. */
   hasFreshProofs(nowMs: number): boolean {
     return this.needed.every((node) => {
-      const held = this.of(node)
-      return (isCompleteAndIdle(held) ? this.asOfMs : nowMs) - held.answeredMs < PROOF_MS
+      const inspection = this.of(node)
+      return (
+        (isCompleteAndIdle(inspection) ? this.asOfMs : nowMs) - inspection.answeredMs < PROOF_MS
+      )
     })
   }
 
   /** Whether an incomplete or unresponsive replica has made no progress for `forMs`. */
   isStalled(node: NodeId, nowMs: number, forMs: number): boolean {
-    const held = this.byNode.get(node)
-    if (held?.movedMs === undefined || isCompleteAndIdle(held)) return false
-    return nowMs - held.movedMs >= forMs
+    const inspection = this.byNode.get(node)
+    if (inspection?.lastProgressMs === undefined || isCompleteAndIdle(inspection)) return false
+    return nowMs - inspection.lastProgressMs >= forMs
   }
 
   /** The polling interval, short enough to see progress before a replica counts as stalled. */
-  private pause({ asked }: Inspection): number {
+  private pause({ requestsSent }: Inspection): number {
     const { retryMs, repairDelayMs } = this.timing
-    return Math.min(backoffDelayMs(asked + 1, retryMs), Math.max(retryMs, repairDelayMs / 2))
+    return Math.min(backoffDelayMs(requestsSent + 1, retryMs), Math.max(retryMs, repairDelayMs / 2))
   }
 
   private of(node: NodeId): Inspection {
-    let held = this.byNode.get(node)
-    if (held === undefined) {
-      held = {
+    let inspection = this.byNode.get(node)
+    if (inspection === undefined) {
+      inspection = {
         boot: undefined,
         answer: undefined,
         answeredMs: 0,
-        movedMs: undefined,
+        lastProgressMs: undefined,
         ahead: 0,
         digested: 0,
-        asked: 0,
+        requestsSent: 0,
         nextMs: 0,
       }
-      this.byNode.set(node, held)
+      this.byNode.set(node, inspection)
     }
-    return held
+    return inspection
   }
 }
 
 /** Whether the replica is complete and has no request outstanding. */
-function isCompleteAndIdle({ answer, asked }: Inspection): boolean {
-  return answer?.kind === 'whole' && asked === 0
+function isCompleteAndIdle({ answer, requestsSent }: Inspection): boolean {
+  return answer?.kind === 'whole' && requestsSent === 0
 }
 
-function showsProgress(held: Inspection, answer: InspectAnswer): boolean {
-  if (answer.kind === 'reading') return answer.digested > held.digested
+function showsProgress(inspection: Inspection, answer: InspectAnswer): boolean {
+  if (answer.kind === 'reading') return answer.digested > inspection.digested
   if (answer.kind !== 'part') return false
-  if ((answer.ahead ?? 0) > held.ahead) return true
-  return held.answer?.kind === 'part' && answer.end > held.answer.end
+  if ((answer.ahead ?? 0) > inspection.ahead) return true
+  return inspection.answer?.kind === 'part' && answer.end > inspection.answer.end
 }

@@ -17,21 +17,21 @@ export class LeaderFaultDetector {
   private leader: NodeId | undefined
   private count = 0
 
-  onSegmentEnded({ leader, given, openedMs }: OpenSegment, nowMs: number): void {
-    if (given === undefined || given.end.failed.length === 0) {
+  onSegmentEnded({ leader, reportedEnd, openedMs }: OpenSegment, nowMs: number): void {
+    if (reportedEnd === undefined || reportedEnd.end.failed.length === 0) {
       this.leader = undefined
       return
     }
-    const soon = openedMs !== undefined && nowMs - openedMs < SHORT_LIVED_MS
-    this.count = soon && this.leader === leader ? this.count + 1 : 1
+    const shortLived = openedMs !== undefined && nowMs - openedMs < SHORT_LIVED_MS
+    this.count = shortLived && this.leader === leader ? this.count + 1 : 1
     this.leader = leader
   }
 
-  isLeaderAtFault({ leader, given, replicas }: OpenSegment, candidates: Candidates): boolean {
-    const failed = given?.end.failed ?? []
+  isLeaderAtFault({ leader, reportedEnd, replicas }: OpenSegment, candidates: Candidates): boolean {
+    const failed = reportedEnd?.end.failed ?? []
     if (failed.length === 0) return false
-    const living = failed.some(({ node }) => candidates.alive(node))
-    if (living && failed.length * 2 >= replicas.length) return true
+    const anyAlive = failed.some(({ node }) => candidates.alive(node))
+    if (anyAlive && failed.length * 2 >= replicas.length) return true
     return this.leader === leader && this.count >= FAILED_SUCCESSORS
   }
 }

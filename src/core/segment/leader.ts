@@ -54,9 +54,9 @@ export class SegmentLeader {
   highWatermark = 0
   mode: LeaderMode = 'open'
   /** The end to keep resending to the coordinator while frozen. */
-  given: LeadersEnd | undefined
+  proposedEnd: LeadersEnd | undefined
   /** The roll timed out, so the broker should keep requesting CancelEnd. */
-  wantsCancel = false
+  needsCancel = false
   /** A reported end may still commit. */
   private isEndPending = false
   private attempt: number
@@ -116,8 +116,8 @@ export class SegmentLeader {
     const follower = this.followerOf(node)
     if (follower.failure !== undefined || end <= follower.acked) return
     if (end > this.end) {
-      const why = `it acknowledged ${end} entries, but only ${this.end} exist`
-      return this.onFollowerFailed(node, why)
+      const reason = `it acknowledged ${end} entries, but only ${this.end} exist`
+      return this.onFollowerFailed(node, reason)
     }
     follower.acked = end
     this.detector.onAck(node, nowMs - follower.behindSinceMs, nowMs)
@@ -150,17 +150,17 @@ export class SegmentLeader {
   fence(): number {
     if (this.mode === 'ended') return this.highWatermark
     this.mode = 'fenced'
-    this.given = undefined
-    this.wantsCancel = false
+    this.proposedEnd = undefined
+    this.needsCancel = false
     return this.end
   }
 
   /** Pass only committed metadata: a coordinator's response may come from a deposed one. */
-  onMetadataChanged(news: CommittedSegmentState): void {
+  onMetadataChanged(committed: CommittedSegmentState): void {
     if (this.mode === 'ended') return
-    if (news.state === 'sealed') return this.onSealed(news.endEntry)
-    if (news.attempt <= this.attempt) return
-    this.attempt = news.attempt
+    if (committed.state === 'sealed') return this.onSealed(committed.endEntry)
+    if (committed.attempt <= this.attempt) return
+    this.attempt = committed.attempt
     if (this.mode === 'frozen') this.unfreeze()
   }
 
@@ -173,8 +173,8 @@ export class SegmentLeader {
     if (mode === 'frozen') {
       this.frozenSinceMs ??= nowMs
       // With a failed follower, cancelling would only discard the staging and repeat the same end.
-      if (this.failedReplicas.length > 0) this.wantsCancel = false
-      else this.wantsCancel = nowMs - this.frozenSinceMs >= timing.frozenTimeoutMs
+      if (this.failedReplicas.length > 0) this.needsCancel = false
+      else this.needsCancel = nowMs - this.frozenSinceMs >= timing.frozenTimeoutMs
       return
     }
     if (mode === 'fenced' || mode === 'ended') return
@@ -187,8 +187,8 @@ export class SegmentLeader {
     }
     for (const { node, behindSinceMs, failure } of this.following) {
       if (failure !== undefined) continue
-      const why = this.detector.check(node, nowMs - behindSinceMs, allLate, nowMs)
-      if (why !== undefined) this.onFollowerFailed(node, why)
+      const reason = this.detector.check(node, nowMs - behindSinceMs, allLate, nowMs)
+      if (reason !== undefined) this.onFollowerFailed(node, reason)
     }
   }
 
@@ -200,7 +200,7 @@ export class SegmentLeader {
   // Helpers.
 
   private followerOf(node: NodeId): FollowerProgress {
-    const follower = this.following.find((one) => one.node === node)
+    const follower = this.following.find((other) => other.node === node)
     assert(follower !== undefined, `${node} is a follower of the segment`)
     return follower
   }
@@ -210,9 +210,9 @@ export class SegmentLeader {
     const { mode } = this
     // A reported end may still commit unchanged, even after a fence.
     if (this.isEndPending || mode === 'ended') return
-    let everywhere = this.durableEnd
-    for (const { acked } of this.following) everywhere = Math.min(everywhere, acked)
-    this.highWatermark = Math.max(this.highWatermark, everywhere)
+    let minAcked = this.durableEnd
+    for (const { acked } of this.following) minAcked = Math.min(minAcked, acked)
+    this.highWatermark = Math.max(this.highWatermark, minAcked)
     if (mode === 'closing' && this.highWatermark === this.end) this.freeze()
     else if (mode === 'holding' && this.isDurableOnHealthyReplicas()) this.freeze()
   }
@@ -225,16 +225,16 @@ export class SegmentLeader {
   private freeze(): void {
     const { attempt, end, highWatermark, failedReplicas: failed, why } = this
     this.mode = 'frozen'
-    this.given = { attempt, end, highWatermark, failed, why }
+    this.proposedEnd = { attempt, end, highWatermark, failed, why }
     this.isEndPending = true
     this.frozenSinceMs = undefined
   }
 
   /** Unfreezes the leader after its end was cancelled. */
   private unfreeze(): void {
-    this.given = undefined
+    this.proposedEnd = undefined
     this.isEndPending = false
-    this.wantsCancel = false
+    this.needsCancel = false
     const failed = this.failedReplicas.length > 0
     if (failed) this.why = 'follower-failed'
     this.mode = failed ? 'holding' : 'open'
@@ -244,8 +244,8 @@ export class SegmentLeader {
   private onSealed(endEntry: number): void {
     assert(endEntry <= this.end, `a segment of ${this.end} entries is sealed at ${endEntry}`)
     this.mode = 'ended'
-    this.given = undefined
-    this.wantsCancel = false
+    this.proposedEnd = undefined
+    this.needsCancel = false
     this.highWatermark = endEntry
   }
 }

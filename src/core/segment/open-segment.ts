@@ -7,7 +7,7 @@ import type { Candidates, ReconcilerView } from './reconciler-types.ts'
 import type { EndReason, FenceAnswer, Forceable, LeadersEnd, SegmentTiming } from './types.ts'
 
 /** A frozen leader keeps resending its end. A report older than this is not used. */
-const GIVEN_FRESH_MS = 1000
+const REPORT_FRESH_MS = 1000
 /** After this many failed stagings, another holder is preferred. */
 const HOLDER_FAILURES = 2
 /** Back-off after a failed staging on brokers with full disks. */
@@ -15,7 +15,7 @@ const FULL_DISK_RETRY_MS = 10_000
 
 interface ReportedEnd {
   readonly end: LeadersEnd
-  heardMs: number
+  receivedMs: number
 }
 
 export interface FoundEnd {
@@ -24,7 +24,7 @@ export interface FoundEnd {
   readonly holders: readonly NodeId[]
   readonly why: EndReason
   /** Whether the leader itself reported this end. */
-  readonly given: boolean
+  readonly fromLeader: boolean
 }
 
 /** Why a leader is fenced: the end reason and a description for the log. */
@@ -43,15 +43,15 @@ export class OpenSegment {
   /** When the segment opened; undefined if that was before the reconciler was created. */
   readonly openedMs: number | undefined
   /** Replicas that reported that they cannot continue the segment. */
-  readonly unfits: Map<NodeId, EndReason> = new Map()
+  readonly unfitReplicas: Map<NodeId, EndReason> = new Map()
   /** The end that the leader reported under the current attempt. */
-  given: ReportedEnd | undefined
+  reportedEnd: ReportedEnd | undefined
   fencing: Fencing | undefined
   /** The end forced by an operator. Used only while no safe end exists. */
   forcedEnd: number | undefined
   /** The greatest high watermark reported by any replica. */
   highWatermark = 0
-  private fencedWhy: EndReason = 'leader-failed'
+  private fencedReason: EndReason = 'leader-failed'
   private attempt: number
   private readonly boots: Map<NodeId, number>
   private confirmedMs: number
@@ -90,7 +90,7 @@ export class OpenSegment {
     const restarted = this.leaderBoot !== undefined && boot > this.leaderBoot
     if (node === this.leader && restarted) {
       // The leader may have lost entries in the restart, so discard the end that it reported.
-      this.given = undefined
+      this.reportedEnd = undefined
       this.leaderStopped = true
     }
     return true
@@ -102,15 +102,15 @@ export class OpenSegment {
     this.leaderBoot ??= boot
     if (this.leaderStopped || end.attempt !== this.attempt) return false
     this.highWatermark = Math.max(this.highWatermark, end.highWatermark)
-    const news = this.given === undefined
-    this.given ??= { end, heardMs: nowMs }
-    this.given.heardMs = nowMs
-    return news
+    const changed = this.reportedEnd === undefined
+    this.reportedEnd ??= { end, receivedMs: nowMs }
+    this.reportedEnd.receivedMs = nowMs
+    return changed
   }
 
   onReplicaUnfit(from: NodeId, boot: number, why: EndReason): void {
     if (!this.replicas.includes(from) || !this.observeBoot(from, boot)) return
-    this.unfits.set(from, why)
+    this.unfitReplicas.set(from, why)
     // Both reasons imply a local fence. A leader with a stuck or damaged disk may still lead.
     if (from === this.leader && (why === 'restarted' || why === 'fenced')) this.leaderStopped = true
   }
@@ -130,11 +130,11 @@ export class OpenSegment {
   /** CancelEnd was applied: an end under an attempt before this one can never commit. */
   setAttempt(attempt: number): void {
     this.attempt = attempt
-    this.given = undefined
+    this.reportedEnd = undefined
   }
 
   fence(why: EndReason, nowMs: number): void {
-    this.fencedWhy = why
+    this.fencedReason = why
     this.fencing = new Fencing(this.replicas, nowMs)
   }
 
@@ -154,9 +154,10 @@ export class OpenSegment {
   }
 
   /** The leader's end, if it was reported recently. */
-  private freshlyGiven(nowMs: number): LeadersEnd | undefined {
-    if (this.given === undefined || nowMs - this.given.heardMs >= GIVEN_FRESH_MS) return undefined
-    return this.given.end
+  private freshReportedEnd(nowMs: number): LeadersEnd | undefined {
+    if (this.reportedEnd === undefined || nowMs - this.reportedEnd.receivedMs >= REPORT_FRESH_MS)
+      return undefined
+    return this.reportedEnd.end
   }
 
   /** Whether the broker has failed as holder often enough to prefer another. */
@@ -164,7 +165,7 @@ export class OpenSegment {
     return (this.holderFailures.get(node) ?? 0) >= HOLDER_FAILURES
   }
 
-  private sureEnd(candidates: Candidates): FencedEnd | undefined {
+  private reliableEnd(candidates: Candidates): FencedEnd | undefined {
     return this.fencing?.end((node) => candidates.alive(node))
   }
 
@@ -172,16 +173,16 @@ export class OpenSegment {
   forceable(candidates: Candidates): Forceable | undefined {
     const { fencing, highWatermark } = this
     const waited = this.stuck || this.forcedEnd !== undefined
-    if (fencing === undefined || !waited || this.suffices(this.sureEnd(candidates))) {
+    if (fencing === undefined || !waited || this.coversCommitted(this.reliableEnd(candidates))) {
       return undefined
     }
-    const answers = fencing.held((node) => candidates.alive(node))
-    const silent = this.replicas.filter((node) => answers.every((one) => one.node !== node))
+    const answers = fencing.reportedEnds((node) => candidates.alive(node))
+    const silent = this.replicas.filter((node) => answers.every((answer) => answer.node !== node))
     return { answers, silent, highWatermark }
   }
 
   /** Whether the end covers every entry that was readable. */
-  private suffices(found: FencedEnd | undefined): found is FencedEnd {
+  private coversCommitted(found: FencedEnd | undefined): found is FencedEnd {
     return found !== undefined && found.end >= this.highWatermark
   }
 
@@ -191,17 +192,17 @@ export class OpenSegment {
     nowMs: number,
     timing: SegmentTiming,
   ): FoundEnd | 'unavailable' | undefined {
-    const given = this.freshlyGiven(nowMs)
-    if (given !== undefined && !this.isUnreliableHolder(this.leader)) {
-      return { end: given.end, holders: [this.leader], why: given.why, given: true }
+    const proposed = this.freshReportedEnd(nowMs)
+    if (proposed !== undefined && !this.isUnreliableHolder(this.leader)) {
+      return { end: proposed.end, holders: [this.leader], why: proposed.why, fromLeader: true }
     }
     const { fencing } = this
     if (fencing === undefined) return undefined
     const alive = (node: NodeId): boolean => candidates.alive(node)
     // Ignore a holder that keeps failing to stage if another replica has enough entries.
     const useful = fencing.end((node) => alive(node) && !this.isUnreliableHolder(node))
-    const found = this.suffices(useful) ? useful : this.sureEnd(candidates)
-    const forced = this.suffices(found) ? undefined : this.forced(fencing, alive)
+    const found = this.coversCommitted(useful) ? useful : this.reliableEnd(candidates)
+    const forced = this.coversCommitted(found) ? undefined : this.forced(fencing, alive)
     if (forced !== undefined) return forced
     if (found === undefined) {
       this.stuck = nowMs - fencing.sinceMs >= timing.fenceWaitMs
@@ -211,20 +212,20 @@ export class OpenSegment {
     const silent = nowMs - this.confirmedMs >= timing.leaseGraceMs
     const expected = (node: NodeId): boolean => alive(node) && !(silent && node === this.leader)
     if (!fencing.isWaitOver(expected, nowMs, timing)) return undefined
-    return { ...found, why: this.fencedWhy, given: false }
+    return { ...found, why: this.fencedReason, fromLeader: false }
   }
 
   private forced(fencing: Fencing, alive: (node: NodeId) => boolean): FoundEnd | undefined {
     const { forcedEnd: end } = this
     if (end === undefined) return undefined
-    const holders = fencing.held(alive).filter((one) => one.end >= end)
+    const holders = fencing.reportedEnds(alive).filter((answer) => answer.end >= end)
     if (holders.length === 0) return undefined
-    return { end, holders: holders.map(({ node }) => node), why: 'forced', given: false }
+    return { end, holders: holders.map(({ node }) => node), why: 'forced', fromLeader: false }
   }
 
   /** Whether the leader can no longer accept writes, so that a successor may open. */
   canOpenSuccessor(nowMs: number, { leaseGraceMs }: SegmentTiming): boolean {
-    if (this.given !== undefined) return true
+    if (this.reportedEnd !== undefined) return true
     return this.leaderStopped || nowMs - this.confirmedMs >= leaseGraceMs
   }
 
@@ -234,16 +235,16 @@ export class OpenSegment {
     nowMs: number,
     timing: SegmentTiming,
   ): FenceReason | undefined {
-    const unfit = this.unfits.get(this.leader)
+    const unfit = this.unfitReplicas.get(this.leader)
     if (unfit !== undefined) return { why: unfit, cause: unfit }
     if (this.leaderStopped) return { why: 'restarted', cause: 'restarted' }
-    if (this.given !== undefined) {
-      if (nowMs - this.given.heardMs >= timing.frozenTimeoutMs) {
+    if (this.reportedEnd !== undefined) {
+      if (nowMs - this.reportedEnd.receivedMs >= timing.frozenTimeoutMs) {
         return leaderFailed('it stopped responding during a roll')
       }
       if (this.isUnreliableHolder(this.leader)) return leaderFailed('it cannot stage a successor')
     }
-    if (this.freshlyGiven(nowMs) !== undefined) return undefined
+    if (this.freshReportedEnd(nowMs) !== undefined) return undefined
     const silentMs = nowMs - this.confirmedMs
     if (silentMs >= timing.leaseGraceMs) return leaderFailed('its lease expired')
     const dead = !candidates.alive(this.leader)

@@ -23,8 +23,8 @@ import type { NodeId } from '../../model/ids.ts'
 import { BrokerBackoff, backoffDelayMs } from './broker-backoff.ts'
 import { LeaderFaultDetector } from './leader-fault-detector.ts'
 import { type FenceReason, leaderFailed, OpenSegment } from './open-segment.ts'
-import { planEnd } from './planning.ts'
-import { Proposal } from './proposing.ts'
+import { Proposal } from './proposal.ts'
+import { isDamaged, ReconcilerLog, reportForcedEnd } from './reconciler-log.ts'
 import type {
   CancelEffect,
   Candidates,
@@ -33,10 +33,10 @@ import type {
   ReconcilerView,
   RollEffect,
 } from './reconciler-types.ts'
-import { isDamaged, ReconcilerLog, reportForcedEnd } from './report.ts'
+import { planEnd } from './roll-plan.ts'
 import { findRollReason, type RollReason, RollRequester } from './roll-requester.ts'
 import { Staging } from './staging.ts'
-import type { Plan } from './successor.ts'
+import type { SuccessorPlan } from './successor.ts'
 import type {
   EndReason,
   FenceAnswer,
@@ -47,7 +47,7 @@ import type {
 } from './types.ts'
 
 const RETRY_MIN_MS = 100
-const REFUSE_AGAIN_MS = 500
+const REFUSAL_REPEAT_MS = 500
 
 export interface RangeReconcilerOptions {
   readonly view: ReconcilerView
@@ -56,11 +56,11 @@ export interface RangeReconcilerOptions {
   readonly confirmedMs: number
   readonly token: () => string
   /** Limits concurrent roll requests, each of which blocks producers. Default: no limit. */
-  readonly mayAsk?: (soon: boolean) => boolean
+  readonly mayAsk?: (urgent: boolean) => boolean
   /** Limits concurrent stagings. A denied staging is retried later. Default: no limit. */
   readonly mayStage?: () => boolean
   /** Reports the duration of a completed or timed-out staging. */
-  readonly stagingTook?: (ms: number) => void
+  readonly onStagingEnd?: (ms: number) => void
 }
 
 export class RangeReconciler {
@@ -85,7 +85,7 @@ export class RangeReconciler {
   /** The roll is blocked until more brokers are available. */
   private stuck = false
 
-  private readonly blame = new LeaderFaultDetector()
+  private readonly leaderFaults = new LeaderFaultDetector()
   private quiet = false
 
   constructor(options: RangeReconcilerOptions) {
@@ -114,7 +114,7 @@ export class RangeReconciler {
       this.rollRequester.isRequesting
     )
       return true
-    return (this.isLeaseWithheld || this.open.given !== undefined) && !this.stuck
+    return (this.isLeaseWithheld || this.open.reportedEnd !== undefined) && !this.stuck
   }
 
   /**
@@ -124,12 +124,12 @@ export class RangeReconciler {
   get isStaging(): boolean {
     const { staging, timing } = this
     if (staging === undefined || staging.staged !== undefined) return false
-    return staging.movedMs - staging.sinceMs < timing.stageTimeoutMs
+    return staging.lastProgressMs - staging.sinceMs < timing.stageTimeoutMs
   }
 
   /** Description of the range's current fault, for operators. */
-  get trouble(): string | undefined {
-    return this.report.trouble
+  get fault(): string | undefined {
+    return this.report.fault
   }
 
   // ---- Events
@@ -158,7 +158,7 @@ export class RangeReconciler {
     if (from !== open.leader || !open.onLeaderEnd(boot, end, nowMs)) return
     this.rollRequester.done()
     for (const { node } of end.failed) {
-      const unfit = open.unfits.get(node)
+      const unfit = open.unfitReplicas.get(node)
       // A restarted or fenced follower is healthy and may hold the next segment.
       if (unfit !== 'restarted' && unfit !== 'fenced') this.avoided.recordFailure(node, nowMs)
     }
@@ -190,7 +190,7 @@ export class RangeReconciler {
     else if ('failed' in report) this.onStagingFailed(report.failed, nowMs)
     else {
       staging.staged = report
-      this.options.stagingTook?.(nowMs - staging.sinceMs)
+      this.options.onStagingEnd?.(nowMs - staging.sinceMs)
     }
   }
 
@@ -220,8 +220,8 @@ export class RangeReconciler {
   force(end: number): string | undefined {
     const known = this.forceable
     if (known === undefined) return 'the segment can be sealed without forcing'
-    const held = known.answers.some((one) => one.end >= end)
-    if (!held) return `no reachable replica has ${end} entries`
+    const isAvailable = known.answers.some((answer) => answer.end >= end)
+    if (!isAvailable) return `no reachable replica has ${end} entries`
     this.open.forcedEnd = end
     reportForcedEnd(this.report, this.open, end)
     return undefined
@@ -234,15 +234,15 @@ export class RangeReconciler {
     const { candidates } = this
     if (candidates === undefined) return out
     this.updateBrokers(candidates)
-    const gone = this.isLeaseWithheld
+    const fenceReason = this.isLeaseWithheld
       ? undefined
       : this.open.fenceReason(candidates, nowMs, this.timing)
-    if (gone !== undefined) this.fence(gone, nowMs)
+    if (fenceReason !== undefined) this.fence(fenceReason, nowMs)
     const to = this.open.fencing?.due(nowMs, this.timing) ?? []
     if (to.length > 0) out.push({ kind: 'fence', to })
     if (this.proposal !== undefined) this.repeat(this.proposal, candidates, nowMs, out)
     else if (this.staging !== undefined) this.advanceStaging(this.staging, candidates, nowMs, out)
-    else if (this.open.given !== undefined || this.isLeaseWithheld) {
+    else if (this.open.reportedEnd !== undefined || this.isLeaseWithheld) {
       this.planRoll(candidates, nowMs, out)
     } else this.watch(candidates, nowMs, out)
     out.push(...this.report.take())
@@ -267,12 +267,17 @@ export class RangeReconciler {
   /** Asks the leader for a roll if the segment needs one. */
   private watch(candidates: Candidates, nowMs: number, out: ReconcilerEffect[]): void {
     const { view, avoided, timing } = this
-    const { unfits } = this.open
-    const found = findRollReason({ view, candidates, unfits, without: avoided.excludedAt(nowMs) })
-    this.report.trouble = found.trouble
+    const { unfitReplicas } = this.open
+    const found = findRollReason({
+      view,
+      candidates,
+      unfitReplicas,
+      without: avoided.excludedAt(nowMs),
+    })
+    this.report.fault = found.fault
     const { mayAsk = () => true } = this.options
     const ask = this.rollRequester.next(found, nowMs, timing, mayAsk)
-    this.quiet = found.calm
+    this.quiet = found.healthy
     if (ask === undefined) return
     if (ask === 'unanswered') {
       this.onRollRequestTimeout(found.reason, nowMs)
@@ -290,8 +295,8 @@ export class RangeReconciler {
   /** Plans the successor once the leader has reported an end or fencing has begun. */
   private planRoll(candidates: Candidates, nowMs: number, out: ReconcilerEffect[]): void {
     if (nowMs < this.nextTryMs) return
-    const { view, open, avoided, blame, report, timing } = this
-    const plan = planEnd({ view, open, avoided, blame, report, timing, candidates }, nowMs)
+    const { view, open, avoided, leaderFaults, report, timing } = this
+    const plan = planEnd({ view, open, avoided, leaderFaults, report, timing, candidates }, nowMs)
     this.stuck = plan === undefined ? open.stuck : 'tooFew' in plan
     if (plan === undefined) return
     if ('tooFew' in plan) this.onTooFewBrokers(plan.tooFew, candidates, nowMs, out)
@@ -306,28 +311,30 @@ export class RangeReconciler {
   ): void {
     const { minInsyncReplicas: min } = this.view.policy
     const stopped = this.open.replicas.filter((node) => candidates.stopping(node)).length
-    const few = `too few brokers: ${healthy} can hold a segment that needs ${min}`
+    const shortage = `too few brokers: ${healthy} can hold a segment that needs ${min}`
     // A shortage caused by graceful shutdowns is intended, so it is only a warning.
-    const meant = healthy + stopped >= min
-    const text = meant ? `${few}, while ${stopped} of its brokers are stopping or stopped` : few
-    this.report.reportSharedFault(meant ? 'warn' : 'error', text)
-    if (!this.isLeaseWithheld && this.open.given?.end.failed.length === 0) {
+    const intended = healthy + stopped >= min
+    const text = intended
+      ? `${shortage}, while ${stopped} of its brokers are stopping or stopped`
+      : shortage
+    this.report.reportSharedFault(intended ? 'warn' : 'error', text)
+    if (!this.isLeaseWithheld && this.open.reportedEnd?.end.failed.length === 0) {
       // All replicas are healthy, so the current segment can stay open.
-      this.propose({ kind: 'cancel', attempt: this.open.given.end.attempt }, nowMs, out)
+      this.propose({ kind: 'cancel', attempt: this.open.reportedEnd.end.attempt }, nowMs, out)
       return
     }
-    if (this.refusedMs !== undefined && nowMs - this.refusedMs < REFUSE_AGAIN_MS) return
+    if (this.refusedMs !== undefined && nowMs - this.refusedMs < REFUSAL_REPEAT_MS) return
     this.refusedMs = nowMs
     out.push({ kind: 'end-refused', to: this.open.leader, code: 'NOT_ENOUGH_REPLICAS', text })
   }
 
   private stage(
-    plan: Exclude<Plan, { tooFew: number }>,
+    plan: Exclude<SuccessorPlan, { tooFew: number }>,
     candidates: Candidates,
     nowMs: number,
     out: ReconcilerEffect[],
   ): void {
-    this.report.trouble = undefined
+    this.report.fault = undefined
     const { attempt } = this.view.segment
     this.staging = new Staging({ ...plan, attempt }, this.options.token(), nowMs)
     for (const node of this.staging.members()) {
@@ -359,8 +366,8 @@ export class RangeReconciler {
       return
     }
     // The holder may need longer to prepare, so the time-out doubles after repeated expiries.
-    const patience = 2 ** Math.min(3, Math.max(0, this.stagingTimeouts - 1))
-    if (staging.isStalled(nowMs, this.timing.stageTimeoutMs * patience)) {
+    const timeoutFactor = 2 ** Math.min(3, Math.max(0, this.stagingTimeouts - 1))
+    if (staging.isStalled(nowMs, this.timing.stageTimeoutMs * timeoutFactor)) {
       this.stagingTimeouts++
       this.onStagingFailed([], nowMs)
       return
@@ -372,8 +379,8 @@ export class RangeReconciler {
 
   /** Returns why the staging must be abandoned, or undefined. */
   private abortReason(staging: Staging, candidates: Candidates): string | undefined {
-    const needless = staging.plan.why === 'forced' && this.open.forceable(candidates) === undefined
-    if (needless) return 'a complete replica is back, so the forced end is not needed'
+    const obsolete = staging.plan.why === 'forced' && this.open.forceable(candidates) === undefined
+    if (obsolete) return 'a complete replica is back, so the forced end is not needed'
     return staging.abortReason(candidates, (node) => this.boots.get(node))
   }
 
@@ -411,8 +418,8 @@ export class RangeReconciler {
       effect.kind === 'roll' &&
       (broken !== undefined || isDamaged(this.report, this.open, effect))
     ) {
-      const why = broken ?? 'it would drop readable entries'
-      this.report.log('warn', `cancelling a roll of unknown outcome: ${why}`)
+      const reason = broken ?? 'it would drop readable entries'
+      this.report.log('warn', `cancelling a roll of unknown outcome: ${reason}`)
       this.propose({ kind: 'cancel', attempt: effect.attempt }, nowMs, out)
     } else out.push(effect)
   }
@@ -423,9 +430,9 @@ export class RangeReconciler {
     const { staging } = this
     if (staging === undefined) return
     const { holder, replicas } = staging.plan
-    const tookMs = nowMs - staging.sinceMs
+    const elapsedMs = nowMs - staging.sinceMs
     // A fast failure is no measure of staging latency.
-    if (tookMs >= this.timing.stageTimeoutMs) this.options.stagingTook?.(tookMs)
+    if (elapsedMs >= this.timing.stageTimeoutMs) this.options.onStagingEnd?.(elapsedMs)
     this.staging = undefined
     const others = replicas.filter((node) => node !== holder)
     const text =
@@ -435,7 +442,7 @@ export class RangeReconciler {
       { holder, replicas, failed },
       failed.length === 0 ? 'staging' : undefined,
     )
-    if (staging.plan.cramped === true) return this.open.onFullDiskStagingFailed(nowMs)
+    if (staging.plan.hasFullDisks === true) return this.open.onFullDiskStagingFailed(nowMs)
     if (failed.length === 0 || failed.length >= others.length) this.open.onHolderFailed(holder)
     for (const { node } of failed) this.avoided.recordFailure(node, nowMs)
     this.scheduleRetry(nowMs)
@@ -458,9 +465,9 @@ export class RangeReconciler {
     if (
       staging !== undefined &&
       staging.staged === undefined &&
-      nowMs - staging.movedMs >= longMs
+      nowMs - staging.lastProgressMs >= longMs
     ) {
-      if (staging.plan.cramped === true) open.onFullDiskStagingFailed(nowMs)
+      if (staging.plan.hasFullDisks === true) open.onFullDiskStagingFailed(nowMs)
       else open.onHolderFailed(staging.plan.holder)
     }
     this.staging = undefined
@@ -469,7 +476,7 @@ export class RangeReconciler {
   }
 
   private onSegmentOpened(nowMs: number): void {
-    this.blame.onSegmentEnded(this.open, nowMs)
+    this.leaderFaults.onSegmentEnded(this.open, nowMs)
     this.open = new OpenSegment(this.view, this.boots, nowMs, nowMs)
     this.staging = undefined
     this.proposal = undefined
@@ -479,7 +486,7 @@ export class RangeReconciler {
     this.stagingTimeouts = 0
     this.nextTryMs = 0
     this.stuck = false
-    this.report.trouble = undefined
+    this.report.fault = undefined
   }
 
   private logFields(): Readonly<Record<string, unknown>> {

@@ -53,8 +53,8 @@ export function planSplit(parent: Parent, at: number, context: PlanContext): Res
     kind: 'split',
     parents: [parent],
     children: [
-      { ...left, replicas: placeLike(parent, context) },
-      { ...right, replicas: placeApart(parent, context) },
+      { ...left, replicas: sameReplicas(parent, context) },
+      { ...right, replicas: otherReplicas(parent, context) },
     ],
   }
 }
@@ -65,17 +65,17 @@ export function planMerge(left: Parent, right: Parent, context: PlanContext): Re
     segment: Math.max(left.segment, right.segment) + 1,
     firstPartition: left.firstPartition,
     endPartition: right.endPartition,
-    replicas: placeLike(left, context),
+    replicas: sameReplicas(left, context),
   }
   return { kind: 'merge', parents: [left, right], children: [child] }
 }
 
-function placeLike({ replicas, leader }: Parent, context: PlanContext): readonly NodeId[] {
+function sameReplicas({ replicas, leader }: Parent, context: PlanContext): readonly NodeId[] {
   const count = Math.min(replicas.length, context.policy.replicationFactor)
   return context.candidates.pick(count, replicas, leader)
 }
 
-function placeApart({ replicas, leader }: Parent, context: PlanContext): readonly NodeId[] {
+function otherReplicas({ replicas, leader }: Parent, context: PlanContext): readonly NodeId[] {
   const { candidates, policy } = context
   // An under-replicated parent may have lost a broker that is not yet declared dead. Its own
   // replicas are known to work.

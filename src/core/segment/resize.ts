@@ -60,7 +60,7 @@ export class Resize {
   /** Reported ends by range. */
   private readonly ends = new Map<number, number>()
   private transfers: readonly Transfer[] = []
-  private askedMs = Number.NEGATIVE_INFINITY
+  private requestedMs = Number.NEGATIVE_INFINITY
   private failure: string | undefined
   private finished = false
 
@@ -71,25 +71,25 @@ export class Resize {
   }
 
   /** Aborts at the next tick, unless the commit has been proposed. */
-  fail(why: string): void {
-    this.failure ??= why
+  fail(reason: string): void {
+    this.failure ??= reason
   }
 
   /** Returns false if the resize does not use this end, which is then left to a roll. */
-  onLeaderEnd(range: number, segment: number, given: LeadersEnd): boolean {
-    const parent = this.plan.parents.find((one) => one.range === range)
-    if (parent?.segment !== segment || parent.attempt !== given.attempt) return false
-    if (given.failed.length > 0 || given.highWatermark < given.end) {
+  onLeaderEnd(range: number, segment: number, proposed: LeadersEnd): boolean {
+    const parent = this.plan.parents.find((other) => other.range === range)
+    if (parent?.segment !== segment || parent.attempt !== proposed.attempt) return false
+    if (proposed.failed.length > 0 || proposed.highWatermark < proposed.end) {
       this.fail(`a replica of range ${range} failed`)
       return false
     }
-    this.ends.set(range, given.end)
+    this.ends.set(range, proposed.end)
     return true
   }
 
   /** Returns false if the token belongs to another staging. */
   onStageReport(token: string, report: StageReport, nowMs: number): boolean {
-    const staging = this.transfers.find((one) => one.staging.token === token)?.staging
+    const staging = this.transfers.find((transfer) => transfer.staging.token === token)?.staging
     if (staging === undefined) return false
     if ('moved' in report) staging.onProgress(report.moved, nowMs)
     else if ('failed' in report)
@@ -102,16 +102,16 @@ export class Resize {
   tick(nowMs: number): readonly ResizeEffect[] {
     if (this.finished) return []
     const waiting = this.plan.parents.filter(({ range }) => !this.ends.has(range))
-    const effects = waiting.length > 0 ? this.askEnds(waiting, nowMs) : this.stage(nowMs)
+    const effects = waiting.length > 0 ? this.requestEnds(waiting, nowMs) : this.stage(nowMs)
     if (this.failure === undefined) return effects
     this.finished = true
     return [{ kind: 'abort', why: this.failure }]
   }
 
-  private askEnds(parents: readonly Parent[], nowMs: number): readonly ResizeEffect[] {
+  private requestEnds(parents: readonly Parent[], nowMs: number): readonly ResizeEffect[] {
     if (nowMs - this.sinceMs >= this.options.timeoutMs) this.fail('a range leader did not respond')
-    if (nowMs - this.askedMs < this.options.retryMs) return []
-    this.askedMs = nowMs
+    if (nowMs - this.requestedMs < this.options.retryMs) return []
+    this.requestedMs = nowMs
     return parents.map((parent) => ({ kind: 'ask-end', parent }))
   }
 
@@ -134,7 +134,9 @@ export class Resize {
     }
     if (children.length < this.transfers.length) return effects
     this.finished = true
-    return [{ kind: 'commit', ends: this.plan.parents.map((one) => this.endOf(one)), children }]
+    return [
+      { kind: 'commit', ends: this.plan.parents.map((parent) => this.endOf(parent)), children },
+    ]
   }
 
   private currentTransfers(nowMs: number): readonly Transfer[] {

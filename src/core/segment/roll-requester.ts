@@ -12,7 +12,7 @@ import type { EndReason, SegmentTiming } from './types.ts'
 
 /** Delay before using a newly available broker, so that flapping does not cause rolls. */
 const MORE_BROKERS_FOR_MS = 2000
-const ASK_AGAIN_MIN_MS = 1000
+const RESEND_MIN_MS = 1000
 
 export interface RollReason {
   readonly why: EndReason
@@ -21,10 +21,10 @@ export interface RollReason {
   readonly awaited?: boolean
 }
 
-interface Facts {
+interface RollInput {
   readonly view: ReconcilerView
   readonly candidates: Candidates
-  readonly unfits: ReadonlyMap<NodeId, EndReason>
+  readonly unfitReplicas: ReadonlyMap<NodeId, EndReason>
   /** Brokers excluded because they failed recently. */
   readonly without: ReadonlySet<NodeId>
 }
@@ -34,28 +34,28 @@ export interface FoundReason {
   /** A successor could open. */
   readonly possible: boolean
   /** The segment is healthy and no back-off is pending. */
-  readonly calm: boolean
-  readonly trouble: string | undefined
+  readonly healthy: boolean
+  readonly fault: string | undefined
 }
 
-export function findRollReason(facts: Facts): FoundReason {
-  const { view, candidates, without } = facts
+export function findRollReason(input: RollInput): FoundReason {
+  const { view, candidates, without } = input
   const { replicas } = view.segment
   const { replicationFactor, minInsyncReplicas } = view.policy
   const [leader] = replicas
   const keep = replicas.filter((node) => candidates.alive(node) && !candidates.leaving(node))
   const next = candidates.pick(replicationFactor, keep, leader, without)
   const possible = next.length >= Math.max(1, minInsyncReplicas)
-  const reason = failureReason(facts) ?? placementReason(facts, next.length, possible)
-  const few = replicas.length < replicationFactor
+  const reason = failureReason(input) ?? placementReason(input, next.length, possible)
+  const underReplicated = replicas.length < replicationFactor
   return {
     reason,
     possible,
-    calm:
+    healthy:
       reason === undefined &&
       replicas.every((node) => candidates.alive(node)) &&
       without.size === 0,
-    trouble: few
+    fault: underReplicated
       ? `under-replicated: on ${replicas.length} of ${replicationFactor} brokers`
       : reason !== undefined && !possible
         ? `too few brokers to roll the segment: ${reason.why}`
@@ -63,9 +63,9 @@ export function findRollReason(facts: Facts): FoundReason {
   }
 }
 
-function failureReason({ view, candidates, unfits }: Facts): RollReason | undefined {
+function failureReason({ view, candidates, unfitReplicas }: RollInput): RollReason | undefined {
   for (const node of view.segment.replicas.slice(1)) {
-    const unfit = unfits.get(node)
+    const unfit = unfitReplicas.get(node)
     if (unfit !== undefined) return { why: unfit, urgent: true }
     if (!candidates.alive(node)) return { why: 'follower-failed', urgent: true }
   }
@@ -73,7 +73,7 @@ function failureReason({ view, candidates, unfits }: Facts): RollReason | undefi
 }
 
 function placementReason(
-  { view, candidates }: Facts,
+  { view, candidates }: RollInput,
   picked: number,
   possible: boolean,
 ): RollReason | undefined {
@@ -113,27 +113,27 @@ export class RollRequester {
     found: FoundReason,
     nowMs: number,
     timing: SegmentTiming,
-    mayBegin: (soon: boolean) => boolean,
+    mayBegin: (urgent: boolean) => boolean,
   ): EndReason | 'unanswered' | undefined {
-    const why = this.why(found, nowMs)
-    if (why === undefined || !found.possible || nowMs < this.afterMs) {
+    const reason = this.dueReason(found, nowMs)
+    if (reason === undefined || !found.possible || nowMs < this.afterMs) {
       this.sinceMs = undefined
       return undefined
     }
-    const soon = found.reason?.urgent === true || found.reason?.awaited === true
-    if (!this.isRequesting && !mayBegin(soon)) return undefined
+    const urgent = found.reason?.urgent === true || found.reason?.awaited === true
+    if (!this.isRequesting && !mayBegin(urgent)) return undefined
     this.sinceMs ??= nowMs
     if (nowMs - this.sinceMs >= timing.frozenTimeoutMs) {
       this.done()
-      this.afterMs = nowMs + backoffDelayMs(++this.failures, ASK_AGAIN_MIN_MS)
+      this.afterMs = nowMs + backoffDelayMs(++this.failures, RESEND_MIN_MS)
       return 'unanswered'
     }
     if (this.sentMs !== undefined && nowMs - this.sentMs < timing.retryMs) return undefined
     this.sentMs = nowMs
-    return why
+    return reason
   }
 
-  private why({ reason }: FoundReason, nowMs: number): EndReason | undefined {
+  private dueReason({ reason }: FoundReason, nowMs: number): EndReason | undefined {
     if (reason?.why !== 'under-replicated') {
       this.betterSinceMs = undefined
       return reason?.why

@@ -13,8 +13,8 @@
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { backoffDelayMs } from './broker-backoff.ts'
 import { Inspections } from './inspections.ts'
+import { ReconcilerLog } from './reconciler-log.ts'
 import type { Candidates, LogEffect, ProposalOutcome, ReplicaPolicy } from './reconciler-types.ts'
-import { ReconcilerLog } from './report.ts'
 import type { InspectAnswer, SegmentTiming } from './types.ts'
 
 /** Delay before using a newly available broker, so that flapping does not move replicas. */
@@ -65,7 +65,7 @@ export class SealedSegmentReconciler {
   private readonly inspections: Inspections
   private readonly deadSinceMs = new Map<NodeId, number>()
   private stalled: readonly NodeId[] = []
-  private fewSinceMs: number | undefined
+  private underReplicatedSinceMs: number | undefined
   private proposal: { effect: SettleEffect | ReassignEffect; dueMs: number } | undefined
   private refusals = 0
   private pausedUntilMs = 0
@@ -84,8 +84,8 @@ export class SealedSegmentReconciler {
     return this.quiet
   }
 
-  get trouble(): string | undefined {
-    return this.report.trouble
+  get fault(): string | undefined {
+    return this.report.fault
   }
 
   /** When a replica last made progress copying or digesting. */
@@ -124,8 +124,8 @@ export class SealedSegmentReconciler {
     if (this.candidates?.alive(from) === false) return
     const known = this.candidates?.boot(from)
     if (known !== undefined && boot < known) return
-    const news = this.inspections.onAnswer(from, answer, nowMs)
-    if (answer.kind !== 'damaged' || !news) return
+    const changed = this.inspections.onAnswer(from, answer, nowMs)
+    if (answer.kind !== 'damaged' || !changed) return
     this.report.log('warn', 'a replica of a sealed segment is damaged and is being repaired', {
       replica: from,
       why: answer.why,
@@ -159,13 +159,13 @@ export class SealedSegmentReconciler {
     if (this.proposal !== undefined) this.repeat(this.proposal, nowMs, out)
     else if (nowMs >= this.pausedUntilMs) {
       const next = this.next(candidates, nowMs)
-      this.inspections.need(this.witnesses(next, candidates, nowMs), nowMs)
+      this.inspections.need(this.replicasToVerify(next, candidates, nowMs), nowMs)
       if (next !== undefined && this.inspections.hasFreshProofs(nowMs))
         this.propose(next, candidates, nowMs, out)
     }
     const to = this.quiet
       ? []
-      : this.inspections.due(this.living(candidates), this.unverifiedReplicas(), nowMs)
+      : this.inspections.due(this.aliveReplicas(candidates), this.unverifiedReplicas(), nowMs)
     if (to.length > 0) out.push({ kind: 'inspect', to })
     return [...this.report.take(), ...out]
   }
@@ -174,7 +174,7 @@ export class SealedSegmentReconciler {
   private reportStalls(candidates: Candidates, nowMs: number): void {
     const forMs = Math.max(this.timing.repairDelayMs, STALL_REPORT_MIN_MS)
     const reported = this.stalled
-    this.stalled = this.living(candidates).filter((node) =>
+    this.stalled = this.aliveReplicas(candidates).filter((node) =>
       this.inspections.isStalled(node, nowMs, forMs),
     )
     for (const replica of this.stalled) {
@@ -184,7 +184,7 @@ export class SealedSegmentReconciler {
   }
 
   /** The replicas that must be proven before the change is proposed. */
-  private witnesses(
+  private replicasToVerify(
     change: SettleEffect | ReassignEffect | undefined,
     candidates: Candidates,
     nowMs: number,
@@ -207,14 +207,15 @@ export class SealedSegmentReconciler {
   /** The change that is due, if any. */
   private next(candidates: Candidates, nowMs: number): SettleEffect | ReassignEffect | undefined {
     const { replicas, digest } = this.view.segment
-    const living = this.living(candidates)
-    if (living.length === 0) this.report.reportFault(NO_REPLICA_FAULT)
-    else if (this.isFaultCleared(living, nowMs)) this.report.trouble = undefined
+    const alive = this.aliveReplicas(candidates)
+    if (alive.length === 0) this.report.reportFault(NO_REPLICA_FAULT)
+    else if (this.isFaultCleared(alive, nowMs)) this.report.fault = undefined
     const found = this.inspections.digests(replicas)
     if (digest === '') {
       if (found.size > 1) this.reportDigestMismatch(found)
-      const one = this.agreed(found, candidates, nowMs)
-      if (one !== undefined) return { kind: 'settle', digest: one, ...this.inspections.size(one) }
+      const agreed = this.agreed(found, candidates, nowMs)
+      if (agreed !== undefined)
+        return { kind: 'settle', digest: agreed, ...this.inspections.size(agreed) }
     } else {
       found.delete(digest)
       if (found.size > 0) this.reportDigestMismatch(found)
@@ -223,16 +224,16 @@ export class SealedSegmentReconciler {
     this.quiet =
       change === undefined &&
       digest !== '' &&
-      this.isStable(living, candidates, nowMs) &&
+      this.isStable(alive, candidates, nowMs) &&
       found.size === 0
-    if (this.quiet) this.report.trouble = undefined
+    if (this.quiet) this.report.fault = undefined
     return change
   }
 
   /** Whether the reported fault has cleared. Other replicas may still be missing. */
-  private isFaultCleared(living: readonly NodeId[], nowMs: number): boolean {
-    if (this.report.trouble === NO_REPLICA_FAULT) return true
-    return this.view.segment.digest !== '' && living.every((node) => this.isProven(node, nowMs))
+  private isFaultCleared(alive: readonly NodeId[], nowMs: number): boolean {
+    if (this.report.fault === NO_REPLICA_FAULT) return true
+    return this.view.segment.digest !== '' && alive.every((node) => this.isProven(node, nowMs))
   }
 
   /** The common digest, if all remaining replicas are complete and meet the in-sync minimum. */
@@ -242,36 +243,37 @@ export class SealedSegmentReconciler {
     nowMs: number,
   ): string | undefined {
     const { segment, policy } = this.view
-    const staying = segment.replicas.filter(
+    const remaining = segment.replicas.filter(
       (node) => !this.needsReplacement(node, candidates, nowMs),
     )
-    const [one] = found
-    if (one === undefined || found.size > 1) return undefined
-    const [digest, whole] = one
-    const enough = staying.length >= Math.max(1, policy.minInsyncReplicas)
-    return enough && staying.every((node) => whole.includes(node)) ? digest : undefined
+    const [entry] = found
+    if (entry === undefined || found.size > 1) return undefined
+    const [digest, complete] = entry
+    const hasMinInsync = remaining.length >= Math.max(1, policy.minInsyncReplicas)
+    return hasMinInsync && remaining.every((node) => complete.includes(node)) ? digest : undefined
   }
 
   private reassignment(candidates: Candidates, nowMs: number): ReassignEffect | undefined {
     const { replicas } = this.view.segment
     const { replicationFactor } = this.view.policy
-    const staying = replicas.filter((node) => !this.needsReplacement(node, candidates, nowMs))
-    const others = new Set(replicas.filter((node) => !staying.includes(node)))
-    const picked = candidates.pick(replicationFactor, staying, undefined, others)
-    if (staying.length < replicationFactor) {
+    const remaining = replicas.filter((node) => !this.needsReplacement(node, candidates, nowMs))
+    const others = new Set(replicas.filter((node) => !remaining.includes(node)))
+    const picked = candidates.pick(replicationFactor, remaining, undefined, others)
+    if (remaining.length < replicationFactor) {
       const fresh = picked.find((node) => !replicas.includes(node))
-      this.fewSinceMs = fresh === undefined ? undefined : (this.fewSinceMs ?? nowMs)
-      const lost = staying.length < replicas.length
-      const longEnough = lost || nowMs - (this.fewSinceMs ?? nowMs) >= MORE_BROKERS_FOR_MS
-      if (fresh !== undefined && longEnough) {
+      this.underReplicatedSinceMs =
+        fresh === undefined ? undefined : (this.underReplicatedSinceMs ?? nowMs)
+      const lost = remaining.length < replicas.length
+      const waitOver = lost || nowMs - (this.underReplicatedSinceMs ?? nowMs) >= MORE_BROKERS_FOR_MS
+      if (fresh !== undefined && waitOver) {
         return { kind: 'reassign', change: 'add', replica: fresh, seen: replicas }
       }
-    } else this.fewSinceMs = undefined
-    return this.drop(staying, candidates, nowMs)
+    } else this.underReplicatedSinceMs = undefined
+    return this.drop(remaining, candidates, nowMs)
   }
 
   private drop(
-    staying: readonly NodeId[],
+    remaining: readonly NodeId[],
     candidates: Candidates,
     nowMs: number,
   ): ReassignEffect | undefined {
@@ -279,18 +281,18 @@ export class SealedSegmentReconciler {
     // Until the segment is settled, any replica may hold entries that the others lack.
     if (digest === '') return undefined
     const { replicationFactor, minInsyncReplicas } = this.view.policy
-    const proven = staying.filter((node) => candidates.alive(node) && this.isProven(node, nowMs))
-    const gone = replicas.filter((node) => !staying.includes(node))
+    const proven = remaining.filter((node) => candidates.alive(node) && this.isProven(node, nowMs))
+    const removed = replicas.filter((node) => !remaining.includes(node))
     // A dead replica may return, so it is dropped only once fully replaced. A draining one is also
     // dropped if the cluster is too small to replace it, but not if other brokers are just down or
     // full.
-    const leaving = gone.find((node) => candidates.leaving(node))
+    const leaving = removed.find((node) => candidates.leaving(node))
     const enough = Math.max(1, minInsyncReplicas, Math.min(replicationFactor, candidates.members()))
     if (leaving !== undefined && proven.length >= enough) return dropOf(leaving, replicas)
-    const [lost] = gone
+    const [lost] = removed
     if (lost !== undefined && proven.length >= replicationFactor) return dropOf(lost, replicas)
-    if (gone.length > 0 || staying.length <= replicationFactor) return undefined
-    const surplus = staying.findLast((node) => !proven.includes(node)) ?? staying.at(-1)
+    if (removed.length > 0 || remaining.length <= replicationFactor) return undefined
+    const surplus = remaining.findLast((node) => !proven.includes(node)) ?? remaining.at(-1)
     const without = proven.filter((node) => node !== surplus)
     return surplus !== undefined && without.length >= replicationFactor
       ? dropOf(surplus, replicas)
@@ -305,10 +307,10 @@ export class SealedSegmentReconciler {
 
   private isComplete(node: NodeId): boolean {
     const { digest, replicas } = this.view.segment
-    if (digest !== '') return this.inspections.holds(node, digest)
+    if (digest !== '') return this.inspections.hasDigest(node, digest)
     const found = this.inspections.digests(replicas)
-    const [one] = found.keys()
-    return found.size === 1 && one !== undefined && this.inspections.holds(node, one)
+    const [agreed] = found.keys()
+    return found.size === 1 && agreed !== undefined && this.inspections.hasDigest(node, agreed)
   }
 
   /** Whether to replace the replica: it is draining, or has been dead or stalled too long. */
@@ -321,20 +323,19 @@ export class SealedSegmentReconciler {
     // Replacing a stalled replica helps only if there is a complete copy to repair from.
     const { replicas } = this.view.segment
     const others = replicas.length < 2 * this.view.policy.replicationFactor
-    return others && replicas.some((one) => this.isProven(one, nowMs))
+    return others && replicas.some((other) => this.isProven(other, nowMs))
   }
 
   /** Whether there is nothing to do until cluster membership changes. */
-  private isStable(living: readonly NodeId[], candidates: Candidates, nowMs: number): boolean {
+  private isStable(alive: readonly NodeId[], candidates: Candidates, nowMs: number): boolean {
     const { replicas } = this.view.segment
-    if (living.length === 0 || this.fewSinceMs !== undefined) return false
-    const many = replicas.length > this.view.policy.replicationFactor
-    const all =
-      living.length === replicas.length && !living.some((node) => candidates.leaving(node))
-    return (all && !many) || living.every((node) => this.isProven(node, nowMs))
+    if (alive.length === 0 || this.underReplicatedSinceMs !== undefined) return false
+    const overReplicated = replicas.length > this.view.policy.replicationFactor
+    const all = alive.length === replicas.length && !alive.some((node) => candidates.leaving(node))
+    return (all && !overReplicated) || alive.every((node) => this.isProven(node, nowMs))
   }
 
-  private living(candidates: Candidates): readonly NodeId[] {
+  private aliveReplicas(candidates: Candidates): readonly NodeId[] {
     return this.view.segment.replicas.filter((node) => candidates.alive(node))
   }
 
@@ -345,7 +346,7 @@ export class SealedSegmentReconciler {
     out: SealedEffect[],
   ): void {
     this.proposal = { effect, dueMs: nowMs + OUTCOME_TIMEOUT_MS }
-    if (effect.kind === 'settle') this.report.trouble = undefined
+    if (effect.kind === 'settle') this.report.fault = undefined
     else {
       const text = this.explain(effect, candidates, nowMs)
       const { replicas } = this.view.segment
@@ -366,10 +367,10 @@ export class SealedSegmentReconciler {
         return candidates.alive(node) ? `the copy of ${node} makes no progress` : `${node} is lost`
       })
     const count = `it is on ${seen.length} of ${this.view.policy.replicationFactor} brokers`
-    const why = causes.length > 0 ? causes.join(', ') : count
+    const reason = causes.length > 0 ? causes.join(', ') : count
     return change === 'add'
-      ? `adding a replica to a sealed segment: ${why}`
-      : `removing a replica from a sealed segment: ${why}`
+      ? `adding a replica to a sealed segment: ${reason}`
+      : `removing a replica from a sealed segment: ${reason}`
   }
 
   /** Repeats a settle. A reassignment is planned again, since the replica may now be needed. */

@@ -22,7 +22,7 @@ export interface StagePlan {
   /** The successor's replicas, leader first. */
   readonly replicas: readonly NodeId[]
   /** Some of the replicas have full disks. */
-  readonly cramped?: boolean
+  readonly hasFullDisks?: boolean
   /** The attempt under which the end was found. */
   readonly attempt: number
 }
@@ -38,7 +38,7 @@ export class Staging {
   readonly sinceMs: number
   staged: Staged | undefined
   /** When the holder last reported progress. */
-  movedMs: number
+  lastProgressMs: number
   private moved = 0
   private sentMs: number | undefined
   private readonly boots = new Map<NodeId, number>()
@@ -47,19 +47,19 @@ export class Staging {
     this.plan = plan
     this.token = token
     this.sinceMs = nowMs
-    this.movedMs = nowMs
+    this.lastProgressMs = nowMs
   }
 
   /** Records the total bytes that the holder has transferred. */
   onProgress(moved: number, nowMs: number): void {
     if (moved <= this.moved) return
     this.moved = moved
-    this.movedMs = nowMs
+    this.lastProgressMs = nowMs
   }
 
   /** Whether the transfer has made no progress within the time-out. */
-  isStalled(nowMs: number, patienceMs: number): boolean {
-    return nowMs - this.movedMs >= patienceMs + transferAllowanceMs(this.moved)
+  isStalled(nowMs: number, timeoutMs: number): boolean {
+    return nowMs - this.lastProgressMs >= timeoutMs + transferAllowanceMs(this.moved)
   }
 
   /** Records the first known boot count of a participant, to detect a restart. */
@@ -79,9 +79,10 @@ export class Staging {
   ): string | undefined {
     for (const node of this.members()) {
       if (!candidates.alive(node)) return `${node} is lost`
-      const then = this.boots.get(node)
+      const stagedBoot = this.boots.get(node)
       const boot = bootOf(node)
-      if (then !== undefined && boot !== undefined && boot > then) return `${node} has restarted`
+      if (stagedBoot !== undefined && boot !== undefined && boot > stagedBoot)
+        return `${node} has restarted`
     }
     return undefined
   }

@@ -15,7 +15,7 @@ import type { EndReason } from './types.ts'
 
 const STRIPED: ReadonlySet<EndReason> = new Set(['full', 'old', 'rebalance'])
 
-interface Facts {
+interface SuccessorInput {
   readonly view: ReconcilerView
   readonly candidates: Candidates
   readonly end: number
@@ -32,7 +32,7 @@ interface Facts {
   failedHolder(node: NodeId): boolean
 }
 
-export type Plan =
+export type SuccessorPlan =
   | {
       readonly holder: NodeId
       readonly end: number
@@ -40,18 +40,18 @@ export type Plan =
       readonly tailFrom: number
       readonly replicas: readonly NodeId[]
       /** Some of the replicas have full disks. */
-      readonly cramped?: boolean
+      readonly hasFullDisks?: boolean
     }
   | { readonly tooFew: number }
 
-export function planSuccessor(facts: Facts): Plan {
-  const { view, candidates, end, tailFrom, why } = facts
+export function planSuccessor(input: SuccessorInput): SuccessorPlan {
+  const { view, candidates, end, tailFrom, why } = input
   const { replicationFactor, minInsyncReplicas } = view.policy
   const [leader] = view.segment.replicas
-  const holder = chooseHolder(facts)
-  const { without, distrusted } = facts
+  const holder = chooseHolder(input)
+  const { without, distrusted } = input
   const alive = view.segment.replicas.filter((node) => candidates.alive(node))
-  const first = distrusted ? anotherLeader(facts, alive) : holder
+  const first = distrusted ? anotherLeader(input, alive) : holder
   const min = Math.max(1, minInsyncReplicas)
   const out = new Set(without)
   const pick = (): readonly NodeId[] =>
@@ -61,28 +61,28 @@ export function planSuccessor(facts: Facts): Plan {
       first,
       out,
     )
-  let replicas = striped(facts) ?? pick()
+  let replicas = striped(input) ?? pick()
   for (const node of without) {
     if (replicas.length >= min) break
     out.delete(node)
     replicas = pick()
   }
   if (replicas.length < min) {
-    const full = fullReplicas(facts, alive)
-    const others = fullReplicas(facts, candidates.fullBrokers?.() ?? [])
+    const full = fullReplicas(input, alive)
+    const others = fullReplicas(input, candidates.fullBrokers?.() ?? [])
       .filter((node) => !full.includes(node))
       .slice(0, Math.max(0, min - full.length - replicas.length))
     const all = [...full, ...others, ...replicas].slice(0, replicationFactor)
     if (all.length < min) return { tooFew: replicas.length }
-    return { holder, end, why, tailFrom, replicas: all, cramped: true }
+    return { holder, end, why, tailFrom, replicas: all, hasFullDisks: true }
   }
   if (distrusted && replicas[0] === leader)
     replicas = [...replicas.slice(1), ...replicas.slice(0, 1)]
   return { holder, end, why, tailFrom, replicas }
 }
 
-function striped(facts: Facts): readonly NodeId[] | undefined {
-  const { view, candidates, why, without, distrusted } = facts
+function striped(input: SuccessorInput): readonly NodeId[] | undefined {
+  const { view, candidates, why, without, distrusted } = input
   if (!STRIPED.has(why) || distrusted) return undefined
   const replicas = candidates.stripe?.(view, without) ?? []
   // A set that is no smaller will do, so that leadership still rotates while a broker is down.
@@ -96,21 +96,21 @@ function striped(facts: Facts): readonly NodeId[] | undefined {
  * requests, so the successor stays empty. Under a leader with free space, every produce would fail
  * a follower and cause another roll, whose tail would use up the disk reserve.
  */
-function fullReplicas(facts: Facts, alive: readonly NodeId[]): readonly NodeId[] {
-  const { candidates, canUseFullDisks } = facts
+function fullReplicas(input: SuccessorInput, alive: readonly NodeId[]): readonly NodeId[] {
+  const { candidates, canUseFullDisks } = input
   if (!canUseFullDisks) return []
-  const failed = [...facts.without]
+  const failed = [...input.without]
   return alive
     .filter((node) => candidates.diskFull(node) && !candidates.leaving(node))
     .toSorted((a, b) => failed.indexOf(b) - failed.indexOf(a))
 }
 
 /** Picks the holder. A failed leader ranks lower, but one that only restarted does not. */
-function chooseHolder(facts: Facts): NodeId {
-  const { holders, view, candidates, why, without } = facts
+function chooseHolder(input: SuccessorInput): NodeId {
+  const { holders, view, candidates, why, without } = input
   const [leader] = view.segment.replicas
   const rank = (node: NodeId): number =>
-    (facts.failedHolder(node) ? 8 : 0) +
+    (input.failedHolder(node) ? 8 : 0) +
     (candidates.leaving(node) ? 4 : 0) +
     (without.has(node) ? 2 : 0) +
     (node === leader && why === 'leader-failed' ? 1 : 0)
@@ -118,7 +118,10 @@ function chooseHolder(facts: Facts): NodeId {
   return best as NodeId
 }
 
-function anotherLeader({ view, without }: Facts, alive: readonly NodeId[]): NodeId | undefined {
+function anotherLeader(
+  { view, without }: SuccessorInput,
+  alive: readonly NodeId[],
+): NodeId | undefined {
   const others = alive.filter((node) => node !== view.segment.replicas[0])
   return others.find((node) => !without.has(node)) ?? others[0]
 }

@@ -5,16 +5,16 @@ import type { PacketBody, ShardHint, Update } from '../../model/cluster/swim.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { PacketSizes, SwimSettings } from './types.ts'
 
-interface Rumour<V> {
+interface Broadcast<V> {
   readonly value: V
   readonly bytes: number
   readonly order: number
-  told: number
+  transmits: number
 }
 
 /** A retransmission queue with one update per subject. */
-class Rumours<K, V> {
-  private readonly bySubject = new Map<K, Rumour<V>>()
+class BroadcastQueue<K, V> {
+  private readonly bySubject = new Map<K, Broadcast<V>>()
   private order = 0
 
   get size(): number {
@@ -22,7 +22,7 @@ class Rumours<K, V> {
   }
 
   add(subject: K, value: V, bytes: number): void {
-    this.bySubject.set(subject, { value, bytes, order: this.order++, told: 0 })
+    this.bySubject.set(subject, { value, bytes, order: this.order++, transmits: 0 })
   }
 
   has(subject: K): boolean {
@@ -33,27 +33,29 @@ class Rumours<K, V> {
     this.bySubject.delete(subject)
   }
 
-  removeIf(wrong: (value: V) => boolean): void {
+  removeIf(matches: (value: V) => boolean): void {
     for (const [subject, { value }] of this.bySubject) {
-      if (wrong(value)) this.bySubject.delete(subject)
+      if (matches(value)) this.bySubject.delete(subject)
     }
   }
 
   /** Selects the updates that fit: least-sent first, then newest. */
   take(times: number, fits: (subject: K, bytes: number) => boolean): readonly V[] {
     const chosen: V[] = []
-    const byNeed = [...this.bySubject].sort(([, a], [, b]) => a.told - b.told || b.order - a.order)
-    for (const [subject, rumour] of byNeed) {
-      if (!fits(subject, rumour.bytes)) continue
-      chosen.push(rumour.value)
-      rumour.told++
-      if (rumour.told >= times) this.bySubject.delete(subject)
+    const byNeed = [...this.bySubject].sort(
+      ([, a], [, b]) => a.transmits - b.transmits || b.order - a.order,
+    )
+    for (const [subject, broadcast] of byNeed) {
+      if (!fits(subject, broadcast.bytes)) continue
+      chosen.push(broadcast.value)
+      broadcast.transmits++
+      if (broadcast.transmits >= times) this.bySubject.delete(subject)
     }
     return chosen
   }
 }
 
-export interface Load {
+export interface GossipPayload {
   readonly updates: readonly Update[]
   readonly hints: readonly ShardHint[]
 }
@@ -62,8 +64,8 @@ export interface Load {
 const UPDATES_MAX = 255
 
 export class Gossip {
-  private readonly updates = new Rumours<NodeId, Update>()
-  private readonly hints = new Rumours<number, ShardHint>()
+  private readonly updates = new BroadcastQueue<NodeId, Update>()
+  private readonly hints = new BroadcastQueue<number, ShardHint>()
   private readonly settings: SwimSettings
   private readonly sizes: PacketSizes
 
@@ -98,23 +100,23 @@ export class Gossip {
   }
 
   /** Selects the gossip to piggyback on `body`. `first` is always included. */
-  load(body: PacketBody, members: number, first: Update | undefined): Load {
+  load(body: PacketBody, members: number, first: Update | undefined): GossipPayload {
     const { sizes, settings } = this
     const times = settings.retransmits * Math.ceil(Math.log10(members + 1))
     const updates: Update[] = []
-    let room = sizes.room(body)
+    let freeBytes = sizes.room(body)
     if (first !== undefined) {
       updates.push(first)
-      room -= sizes.update(first)
+      freeBytes -= sizes.update(first)
     }
     let count = updates.length
     const more = this.updates.take(times, (node, bytes) => {
-      if (bytes > room || count === UPDATES_MAX || node === first?.member.node) return false
-      room -= bytes
+      if (bytes > freeBytes || count === UPDATES_MAX || node === first?.member.node) return false
+      freeBytes -= bytes
       count++
       return true
     })
-    let hintsLeft = Math.min(settings.hintsPerPacket, Math.floor(room / sizes.hint))
+    let hintsLeft = Math.min(settings.hintsPerPacket, Math.floor(freeBytes / sizes.hint))
     const hints = this.hints.take(times, () => hintsLeft-- > 0)
     return { updates: [...updates, ...more], hints }
   }

@@ -13,7 +13,7 @@ export class GracefulLeave {
   readonly ends: number
   private readonly host: SwimHost
   private readonly sequence: number
-  private readonly heard = new Set<NodeId>()
+  private readonly acked = new Set<NodeId>()
 
   constructor(host: SwimHost) {
     this.host = host
@@ -21,23 +21,23 @@ export class GracefulLeave {
     this.ends = host.now + host.options.settings.leaveMs
   }
 
-  private unaware(): MemberRecord[] {
-    return this.host.table.live().filter(({ member }) => !this.heard.has(member.node))
+  private unacked(): MemberRecord[] {
+    return this.host.table.live().filter(({ member }) => !this.acked.has(member.node))
   }
 
   announce(): void {
     const { host, sequence } = this
-    for (const { member } of shuffled(host, this.unaware()).slice(0, PINGS_MAX)) {
+    for (const { member } of shuffled(host, this.unacked()).slice(0, PINGS_MAX)) {
       const { node, profile } = member
       host.send(profile.cluster, node, { kind: 'ping', sequence, to: node })
     }
   }
 
   onAck(from: NodeId, sequence: number): void {
-    if (sequence === this.sequence) this.heard.add(from)
+    if (sequence === this.sequence) this.acked.add(from)
   }
 
   get isOver(): boolean {
-    return this.host.now >= this.ends || this.unaware().length === 0
+    return this.host.now >= this.ends || this.unacked().length === 0
   }
 }

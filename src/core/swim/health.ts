@@ -3,7 +3,7 @@
 //
 //   0 = well ──missed ack or nack, refutation: +1──> ... 8        every answered probe: -1
 
-const WORST = 8
+const SCORE_MAX = 8
 
 export class Health {
   private score = 0
@@ -13,11 +13,11 @@ export class Health {
     return 1 + this.score
   }
 
-  better(): void {
+  improve(): void {
     this.score = Math.max(0, this.score - 1)
   }
 
-  worse(by: number = 1): void {
-    this.score = Math.min(WORST, this.score + by)
+  degrade(by: number = 1): void {
+    this.score = Math.min(SCORE_MAX, this.score + by)
   }
 }

@@ -32,9 +32,9 @@ export function shuffled<T>(host: SwimHost, values: readonly T[]): T[] {
   const list = [...values]
   for (let i = list.length - 1; i > 0; i--) {
     const j = host.below(i + 1)
-    const kept = list[i] as T
+    const swapped = list[i] as T
     list[i] = list[j] as T
-    list[j] = kept
+    list[j] = swapped
   }
   return list
 }

@@ -32,11 +32,11 @@ const HELD_SHARE_MAX = 0.2
 
 export interface MembershipListener {
   /** A member became live. `back` is true if it had been declared dead. */
-  onLive(known: MemberRecord, back: boolean): void
+  onLive(record: MemberRecord, back: boolean): void
   /** Another member suspects this one. */
-  onSuspected(known: MemberRecord): void
+  onSuspected(record: MemberRecord): void
   /** The suspicion of a member is about to time out. */
-  onSuspicionExpiring(known: MemberRecord): void
+  onSuspicionExpiring(record: MemberRecord): void
   /** A later boot of the local node exists. */
   onSuperseded(by: Member): void
 }
@@ -57,85 +57,86 @@ export class Membership {
     const { table, now, counters } = this.host
     const { member } = update
     if (member.node === table.self.node) return this.onUpdateAboutSelf(member)
-    const known = table.get(member.node)
-    if (known === undefined) {
+    const record = table.get(member.node)
+    if (record === undefined) {
       if (!isLive(member.state)) return
       const added = table.add(member, now)
       if (added === undefined) counters.dropped++
       else this.changed(added, undefined, false, update.suspectedBy)
       return
     }
-    const order = compareUpdates(member, known.member)
+    const order = compareUpdates(member, record.member)
     if (order < 0) return
-    if (order === 0) return this.confirm(known, update.suspectedBy)
+    if (order === 0) return this.confirm(record, update.suspectedBy)
     // A stale death may date from a partition. Treat it as a suspicion, which can be refuted.
-    if (member.state === 'dead' && reporter !== undefined && isLive(known.member.state)) {
+    if (member.state === 'dead' && reporter !== undefined && isLive(record.member.state)) {
       const suspect: Update = { member: { ...member, state: 'suspect' }, suspectedBy: [reporter] }
       return this.learn(suspect, undefined)
     }
-    this.take(known, member, update.suspectedBy)
+    this.take(record, member, update.suspectedBy)
   }
 
   /** Suspects a member after a local probe failed. */
   suspect(node: NodeId): void {
-    const known = this.host.table.get(node)
-    if (known === undefined) return
+    const record = this.host.table.get(node)
+    if (record === undefined) return
     const by = [this.host.table.self.node]
-    if (known.member.state === 'suspect') this.confirm(known, by)
-    if (known.member.state !== 'alive') return
+    if (record.member.state === 'suspect') this.confirm(record, by)
+    if (record.member.state !== 'alive') return
     this.host.counters.suspicions++
-    this.take(known, { ...known.member, state: 'suspect' }, by)
+    this.take(record, { ...record.member, state: 'suspect' }, by)
   }
 
-  private take(known: MemberRecord, member: Member, suspectedBy: readonly NodeId[]): void {
-    const before = known.member
-    known.member = member
+  private take(record: MemberRecord, member: Member, suspectedBy: readonly NodeId[]): void {
+    const before = record.member
+    record.member = member
     const restarted = compareBoots(member, before) !== 0
-    this.changed(known, before, restarted, suspectedBy)
+    this.changed(record, before, restarted, suspectedBy)
   }
 
   private changed(
-    known: MemberRecord,
+    record: MemberRecord,
     before: Member | undefined,
     restarted: boolean,
     suspectedBy: readonly NodeId[],
   ): void {
     const { host } = this
     const { table, now } = host
-    const { member } = known
+    const { member } = record
     const was = before?.state
     if (restarted || was !== member.state || before?.incarnation !== member.incarnation) {
-      known.since = now
-      known.askedAt = undefined
+      record.since = now
+      record.finalPingSentAt = undefined
     }
-    known.suspectedBy = member.state === 'suspect' ? suspectedBy.slice(0, SUSPECTERS_MAX) : []
-    if (member.state === 'dead' && was !== 'dead') this.scheduleDeadProbe(known)
-    host.gossip.enqueue({ member, suspectedBy: known.suspectedBy })
-    if (before !== undefined) this.dampFlapping(known, before, restarted)
-    const comes = before === undefined || restarted || !isLive(before.state)
-    const goes = before !== undefined && isLive(before.state) !== isLive(member.state)
-    const moves = before !== undefined && changesView(before.profile, member.profile)
-    if (comes || goes || moves) table.changed(now)
-    else if (was === 'suspect' && !known.held) table.settledAt = now
+    record.suspectedBy = member.state === 'suspect' ? suspectedBy.slice(0, SUSPECTERS_MAX) : []
+    if (member.state === 'dead' && was !== 'dead') this.scheduleDeadProbe(record)
+    host.gossip.enqueue({ member, suspectedBy: record.suspectedBy })
+    if (before !== undefined) this.dampFlapping(record, before, restarted)
+    const joins = before === undefined || restarted || !isLive(before.state)
+    const livenessChanged = before !== undefined && isLive(before.state) !== isLive(member.state)
+    const viewChanged = before !== undefined && changesView(before.profile, member.profile)
+    if (joins || livenessChanged || viewChanged) table.changed(now)
+    else if (was === 'suspect' && !record.held) table.settledAt = now
     host.emit({ kind: 'member', member, was, restarted })
-    this.notifyListener(known, comes, was === 'dead')
+    this.notifyListener(record, joins, was === 'dead')
   }
 
-  private notifyListener(known: MemberRecord, comes: boolean, back: boolean): void {
+  private notifyListener(record: MemberRecord, joins: boolean, back: boolean): void {
     const { table, options } = this.host
-    const { state } = known.member
+    const { state } = record.member
     if (!isLive(state)) return this.forgetOldest(options.settings.deadMax)
-    if (comes) this.listener.onLive(known, back)
-    const own = known.suspectedBy.includes(table.self.node)
-    if (state === 'suspect' && !own) this.listener.onSuspected(known)
+    if (joins) this.listener.onLive(record, back)
+    const own = record.suspectedBy.includes(table.self.node)
+    if (state === 'suspect' && !own) this.listener.onSuspected(record)
   }
 
-  private confirm(known: MemberRecord, by: readonly NodeId[]): void {
-    if (known.member.state !== 'suspect') return
-    const all = new Set([...known.suspectedBy, ...by])
-    if (all.size === known.suspectedBy.length || known.suspectedBy.length >= SUSPECTERS_MAX) return
-    known.suspectedBy = [...all].slice(0, SUSPECTERS_MAX)
-    this.host.gossip.enqueue({ member: known.member, suspectedBy: known.suspectedBy })
+  private confirm(record: MemberRecord, by: readonly NodeId[]): void {
+    if (record.member.state !== 'suspect') return
+    const all = new Set([...record.suspectedBy, ...by])
+    if (all.size === record.suspectedBy.length || record.suspectedBy.length >= SUSPECTERS_MAX)
+      return
+    record.suspectedBy = [...all].slice(0, SUSPECTERS_MAX)
+    this.host.gossip.enqueue({ member: record.member, suspectedBy: record.suspectedBy })
   }
 
   // This member itself.
@@ -143,17 +144,17 @@ export class Membership {
   private onUpdateAboutSelf(member: Member): void {
     const { host } = this
     const { self } = host.table
-    const lives = compareBoots(member, self)
-    if (lives > 0) return this.listener.onSuperseded(member)
+    const bootOrder = compareBoots(member, self)
+    if (bootOrder > 0) return this.listener.onSuperseded(member)
     // The update is stale, so gossip this member's current state.
-    if (lives < 0 || member.incarnation < self.incarnation) {
+    if (bootOrder < 0 || member.incarnation < self.incarnation) {
       if (!host.gossip.hasUpdateFor(self.node)) this.gossipSelf()
       return
     }
     const agreed = member.state === 'alive' && member.incarnation === self.incarnation
     if (agreed || self.state === 'left') return
     host.counters.refutations++
-    host.health.worse()
+    host.health.degrade()
     this.raise(member.incarnation, {})
   }
 
@@ -174,50 +175,51 @@ export class Membership {
 
   tick(): void {
     const { table, now } = this.host
-    for (const known of table.suspects()) {
-      if (now >= this.finalPingAt(known)) {
-        known.askedAt = now
-        this.listener.onSuspicionExpiring(known)
+    for (const record of table.suspects()) {
+      if (now >= this.finalPingAt(record)) {
+        record.finalPingSentAt = now
+        this.listener.onSuspicionExpiring(record)
       }
-      if (now >= this.diesAt(known)) this.take(known, { ...known.member, state: 'dead' }, [])
+      if (now >= this.deathDeadline(record))
+        this.take(record, { ...record.member, state: 'dead' }, [])
     }
-    for (const known of table.all()) {
-      if (known.held && !known.flaps.isHeld(now)) {
-        known.held = false
-        if (isLive(known.member.state)) table.changed(now)
+    for (const record of table.all()) {
+      if (record.held && !record.flaps.isHeld(now)) {
+        record.held = false
+        if (isLive(record.member.state)) table.changed(now)
       }
     }
   }
 
   get nextTick(): number {
     let next = Number.POSITIVE_INFINITY
-    for (const known of this.host.table.all()) {
-      if (known.member.state === 'suspect') {
-        next = Math.min(next, this.finalPingAt(known), this.diesAt(known))
+    for (const record of this.host.table.all()) {
+      if (record.member.state === 'suspect') {
+        next = Math.min(next, this.finalPingAt(record), this.deathDeadline(record))
       }
-      if (known.held) next = Math.min(next, known.flaps.heldUntil)
+      if (record.held) next = Math.min(next, record.flaps.heldUntil)
     }
     return next
   }
 
   /** Extends suspicion deadlines by the length of a process pause. */
   shift(ms: number): void {
-    for (const known of this.host.table.suspects()) {
-      known.since += ms
-      if (known.askedAt !== undefined) known.askedAt += ms
+    for (const record of this.host.table.suspects()) {
+      record.since += ms
+      if (record.finalPingSentAt !== undefined) record.finalPingSentAt += ms
     }
   }
 
-  private finalPingAt(known: MemberRecord): number {
-    if (known.askedAt !== undefined) return Number.POSITIVE_INFINITY
-    return this.suspicionEnds(known) - this.host.options.settings.periodMs
+  private finalPingAt(record: MemberRecord): number {
+    if (record.finalPingSentAt !== undefined) return Number.POSITIVE_INFINITY
+    return this.suspicionEnds(record) - this.host.options.settings.periodMs
   }
 
-  private diesAt(known: MemberRecord): number {
-    if (known.askedAt === undefined) return Number.POSITIVE_INFINITY
+  private deathDeadline(record: MemberRecord): number {
+    if (record.finalPingSentAt === undefined) return Number.POSITIVE_INFINITY
     return Math.max(
-      this.suspicionEnds(known),
-      known.askedAt + this.host.options.settings.pingTimeoutMs,
+      this.suspicionEnds(record),
+      record.finalPingSentAt + this.host.options.settings.pingTimeoutMs,
     )
   }
 
@@ -237,11 +239,11 @@ export class Membership {
 
   // Flap damping.
 
-  private dampFlapping(known: MemberRecord, before: Member, restarted: boolean): void {
+  private dampFlapping(record: MemberRecord, before: Member, restarted: boolean): void {
     const { host } = this
     const { table, now } = host
     const { settings } = host.options
-    const { flaps, member } = known
+    const { flaps, member } = record
     if (!isLive(member.state)) return
     if (restarted || before.state === 'dead') flaps.onReturned(now, settings)
     else if (before.state === 'suspect' && member.state === 'alive') {
@@ -249,35 +251,35 @@ export class Membership {
     } else return
     const holdMs = flaps.holdMs(settings)
     // Widespread flapping points to the network or to this member, so holds are capped.
-    const held = table.live().filter((one) => one.held && one !== known).length
+    const held = table.live().filter((other) => other.held && other !== record).length
     if (holdMs === 0 || held >= Math.max(1, HELD_SHARE_MAX * table.liveCount)) return
     flaps.heldUntil = Math.max(flaps.heldUntil, now + holdMs)
-    if (!known.held && isLive(before.state)) table.changed(now)
-    known.held = true
+    if (!record.held && isLive(before.state)) table.changed(now)
+    record.held = true
     const leftOut = holdMs >= settings.holdMaxMs
     host.emit({ kind: 'held', node: member.node, holdMs, leftOut })
   }
 
   // Dead members.
 
-  private scheduleDeadProbe(known: MemberRecord): void {
+  private scheduleDeadProbe(record: MemberRecord): void {
     const { now, options } = this.host
     const { deadProbeMinMs } = options.settings
-    known.probeWaitMs = deadProbeMinMs
-    known.probeAt = now + deadProbeMinMs / 2 + this.host.below(deadProbeMinMs)
+    record.probeWaitMs = deadProbeMinMs
+    record.probeAt = now + deadProbeMinMs / 2 + this.host.below(deadProbeMinMs)
   }
 
   forget(): void {
     const { table, now, options } = this.host
-    for (const known of table.all()) {
-      const gone = !isLive(known.member.state)
-      if (gone && now - known.since >= options.settings.forgetMs) this.drop(known)
+    for (const record of table.all()) {
+      const gone = !isLive(record.member.state)
+      if (gone && now - record.since >= options.settings.forgetMs) this.drop(record)
     }
   }
 
-  private forgetOldest(most: number): void {
+  private forgetOldest(max: number): void {
     const gone = [...this.host.table.all()].filter(({ member }) => !isLive(member.state))
-    if (gone.length <= most) return
+    if (gone.length <= max) return
     const oldest = gone.reduce((a, b) => (b.since < a.since ? b : a))
     this.drop(oldest)
   }

@@ -8,7 +8,7 @@
 //                          └── peers know a later or conflicting boot ──> refused
 //
 // This file drops packets from other clusters and earlier boots, and dispatches the rest to
-// membership.ts, probing.ts and syncing.ts.
+// membership.ts, failure-detector.ts and state-sync.ts.
 //
 // After a process pause all deadlines are extended, so that healthy members are not suspected.
 
@@ -30,14 +30,14 @@ import {
   type Update,
 } from '../../model/cluster/swim.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { FailureDetector } from './failure-detector.ts'
 import { Gossip } from './gossip.ts'
 import { GracefulLeave } from './graceful-leave.ts'
 import { Health } from './health.ts'
 import { type SwimHost, shuffled } from './host.ts'
 import { Membership } from './membership.ts'
 import { compareBoots } from './order.ts'
-import { FailureDetector } from './probing.ts'
-import { StateSync } from './syncing.ts'
+import { StateSync } from './state-sync.ts'
 import { changesView, MemberTable } from './table.ts'
 import type { Counters, Effects, SwimEvent, SwimOptions, View } from './types.ts'
 
@@ -68,8 +68,8 @@ export class Swim implements SwimHost {
     dropped: 0,
   }
   private readonly membership: Membership
-  private readonly probing: FailureDetector
-  private readonly syncing: StateSync
+  private readonly detector: FailureDetector
+  private readonly stateSync: StateSync
   /** Foreign cluster ids, and whether this cluster yields to each. */
   private readonly foreign = new Map<string, boolean>()
   /** True before joining, and after departing or being refused. */
@@ -79,7 +79,7 @@ export class Swim implements SwimHost {
   private gossipAt: number
   private gracefulLeave: GracefulLeave | undefined
   private nextForgetting: number
-  private wantedProfile: Profile | undefined
+  private desiredProfile: Profile | undefined
   private profileAt = Number.NEGATIVE_INFINITY
   // Effects buffered for `take`.
   private packets: { to: Address; packet: Packet }[] = []
@@ -100,18 +100,18 @@ export class Swim implements SwimHost {
     this.gossip = new Gossip(settings, sizes)
     this.membership = new Membership(this, {
       onLive: ({ member }, back) => {
-        this.probing.addTarget(member.node)
+        this.detector.addTarget(member.node)
         if (!back) return
         // Other deaths may be false too. Stop gossiping them; a sync spreads them as suspicions.
         this.gossip.forgetDeaths()
-        this.syncing.onMemberReturned(member.profile.cluster)
+        this.stateSync.onMemberReturned(member.profile.cluster)
       },
-      onSuspected: ({ member }) => this.probing.next(member.node),
-      onSuspicionExpiring: (known) => this.probing.pingOnce(known),
+      onSuspected: ({ member }) => this.detector.next(member.node),
+      onSuspicionExpiring: (record) => this.detector.pingOnce(record),
       onSuperseded: ({ boot: later }) => this.refuse(later),
     })
-    this.probing = new FailureDetector(this, (suspect) => this.membership.suspect(suspect))
-    this.syncing = new StateSync(this)
+    this.detector = new FailureDetector(this, (suspect) => this.membership.suspect(suspect))
+    this.stateSync = new StateSync(this)
     this.membership.gossipSelf()
   }
 
@@ -134,9 +134,9 @@ export class Swim implements SwimHost {
     this.silent = false
     const own = this.table.self.profile.cluster
     const others = (all: readonly Address[]): Address[] =>
-      all.filter((one) => !sameAddress(one, own))
-    this.syncing.join(others(seeds), others(this.options.peers))
-    if (!this.syncing.hasCandidates) this.withoutSeeds()
+      all.filter((address) => !sameAddress(address, own))
+    this.stateSync.join(others(seeds), others(this.options.peers))
+    if (!this.stateSync.hasCandidates) this.withoutSeeds()
   }
 
   private withoutSeeds(): void {
@@ -173,18 +173,18 @@ export class Swim implements SwimHost {
 
   setProfile(profile: Profile, now: number): void {
     this.advanceClock(now)
-    this.wantedProfile = profile
+    this.desiredProfile = profile
     this.gossipProfile()
   }
 
   private gossipProfile(): void {
-    const { wantedProfile: profile, now, table, options } = this
+    const { desiredProfile: profile, now, table, options } = this
     if (profile === undefined) return
-    const moves = changesView(profile, table.self.profile)
-    if (!moves && now < this.profileAt + options.settings.loadEveryMs) return
-    this.wantedProfile = undefined
+    const viewChanged = changesView(profile, table.self.profile)
+    if (!viewChanged && now < this.profileAt + options.settings.loadEveryMs) return
+    this.desiredProfile = undefined
     this.profileAt = now
-    if (moves) table.changed(now)
+    if (viewChanged) table.changed(now)
     this.membership.raise(0, { profile })
   }
 
@@ -213,10 +213,10 @@ export class Swim implements SwimHost {
   tick(now: number): void {
     this.advanceClock(now)
     if (this.silent) return
-    const { gracefulLeave: farewell } = this
-    if (farewell === undefined) {
-      this.syncing.tick()
-      this.probing.tick()
+    const { gracefulLeave } = this
+    if (gracefulLeave === undefined) {
+      this.stateSync.tick()
+      this.detector.tick()
       this.membership.tick()
       this.gossipProfile()
     }
@@ -225,7 +225,7 @@ export class Swim implements SwimHost {
       this.membership.forget()
     }
     if (now >= this.gossipDue) this.sendGossip()
-    if (farewell?.isOver === true) {
+    if (gracefulLeave?.isOver === true) {
       this.silent = true
       this.emit({ kind: 'departed' })
     }
@@ -241,14 +241,14 @@ export class Swim implements SwimHost {
     if (this.silent) return Number.POSITIVE_INFINITY
     const { settings } = this.options
     const profileDue =
-      this.wantedProfile === undefined
+      this.desiredProfile === undefined
         ? Number.POSITIVE_INFINITY
         : this.profileAt + settings.loadEveryMs
-    const { probing, membership, syncing, gracefulLeave: farewell } = this
+    const { detector, membership, stateSync, gracefulLeave } = this
     const parts =
-      farewell !== undefined
-        ? [farewell.isOver ? this.now : farewell.ends]
-        : [probing.nextTick, membership.nextTick, syncing.nextTick, profileDue]
+      gracefulLeave !== undefined
+        ? [gracefulLeave.isOver ? this.now : gracefulLeave.ends]
+        : [detector.nextTick, membership.nextTick, stateSync.nextTick, profileDue]
     const due = Math.min(...parts, this.gossipDue, this.nextForgetting)
     // A deadline in the past would be mistaken for a process pause.
     return Math.max(this.now, due)
@@ -276,10 +276,10 @@ export class Swim implements SwimHost {
     this.now = now
     this.due = undefined
     if (late <= SLEEP_PERIODS * this.options.settings.periodMs) return
-    this.probing.shift(late)
+    this.detector.shift(late)
     this.membership.shift(late)
-    this.syncing.shift(late)
-    this.health.worse()
+    this.stateSync.shift(late)
+    this.health.degrade()
   }
 
   // Packets.
@@ -300,9 +300,9 @@ export class Swim implements SwimHost {
     const reporter = this.reportsSelfAsFailed(packet) ? packet.from : undefined
     for (const update of packet.updates) this.membership.learn(update, reporter)
     for (const hint of packet.hints) this.learnHint(hint)
-    const known = this.table.get(packet.from)
-    if (known === undefined || compareBoots(known.member, packet) < 0) {
-      this.syncing.onUnknownSender(from, packet.from, packet.boot)
+    const record = this.table.get(packet.from)
+    if (record === undefined || compareBoots(record.member, packet) < 0) {
+      this.stateSync.onUnknownSender(from, packet.from, packet.boot)
     }
     this.answerTo(packet.from, packet.body, from)
   }
@@ -315,12 +315,12 @@ export class Swim implements SwimHost {
         else this.counters.misdirected++
         return
       case 'ping-request':
-        return this.probing.onPingRequest(node, from, body)
+        return this.detector.onPingRequest(node, from, body)
       case 'ack':
         this.gracefulLeave?.onAck(node, body.sequence)
-        return this.probing.onAck(node, body.sequence)
+        return this.detector.onAck(node, body.sequence)
       case 'nack':
-        return this.probing.onNack(node, body.sequence)
+        return this.detector.onNack(node, body.sequence)
       case 'refused':
         if (compareBoots(body.refused, self) === 0) this.refuse(body.boot)
         return
@@ -404,7 +404,7 @@ export class Swim implements SwimHost {
     const { self } = this.table
     const refusal = { kind: 'sync-refused' } as const
     if (this.isOwn(request)) return { ...refusal, reason: 'itself' }
-    if (cluster === undefined) this.syncing.retrySoon()
+    if (cluster === undefined) this.stateSync.resetBackoff()
     if (this.silent || cluster === undefined || self.state === 'left') {
       return { ...refusal, reason: 'no-member' }
     }
@@ -417,19 +417,19 @@ export class Swim implements SwimHost {
       return { ...refusal, reason: 'old-life', boot }
     }
     this.merge(request)
-    return this.syncing.answer(cluster)
+    return this.stateSync.answer(cluster)
   }
 
   syncAnswered(to: Address, answer: SyncAnswer, now: number): void {
     this.advanceClock(now)
-    this.syncing.ended(to)
+    this.stateSync.ended(to)
     if (this.silent) return
     if (answer.kind === 'sync-refused') {
       if (answer.reason === 'old-life') this.refuse(answer.boot)
       else if (answer.reason === 'other-cluster') this.onForeignCluster(answer.cluster, to)
       else if (answer.reason === 'itself') {
-        this.syncing.dropOwnAddress(to)
-        if (!this.joined && !this.syncing.hasCandidates) this.withoutSeeds()
+        this.stateSync.dropOwnAddress(to)
+        if (!this.joined && !this.stateSync.hasCandidates) this.withoutSeeds()
       }
       return
     }
@@ -444,7 +444,7 @@ export class Swim implements SwimHost {
 
   syncFailed(to: Address, now: number): void {
     this.advanceClock(now)
-    this.syncing.failed(to)
+    this.stateSync.failed(to)
   }
 
   private merge({ from, updates, hints }: SyncState): void {
@@ -469,9 +469,9 @@ export class Swim implements SwimHost {
   private requiredUpdate(node: NodeId | undefined): Update | undefined {
     const { self } = this.table
     if (self.state === 'left') return { member: self, suspectedBy: [] }
-    const known = node === undefined ? undefined : this.table.get(node)
-    if (known === undefined) return undefined
-    const { member, suspectedBy } = known
+    const record = node === undefined ? undefined : this.table.get(node)
+    if (record === undefined) return undefined
+    const { member, suspectedBy } = record
     return member.state === 'suspect' || member.state === 'dead'
       ? { member, suspectedBy }
       : undefined
@@ -486,7 +486,7 @@ export class Swim implements SwimHost {
   }
 
   below(below: number): number {
-    return Math.floor(this.options.chance() * below)
+    return Math.floor(this.options.rng() * below)
   }
 
   take(): Effects {

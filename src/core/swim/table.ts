@@ -14,7 +14,7 @@ export interface MemberRecord {
   /** The members that independently suspect this member. */
   suspectedBy: readonly NodeId[]
   /** When the suspect was sent its final ping; undefined before that. */
-  askedAt: number | undefined
+  finalPingSentAt: number | undefined
   /** When to probe a dead member next. `probeWaitMs` is the current back-off. */
   probeAt: number
   probeWaitMs: number
@@ -47,18 +47,18 @@ export class MemberTable {
   /** Returns undefined if the table is full. */
   add(member: Member, now: number): MemberRecord | undefined {
     if (this.byNode.size >= MEMBERS_MAX) return undefined
-    const known: MemberRecord = {
+    const record: MemberRecord = {
       member,
       since: now,
       suspectedBy: [],
-      askedAt: undefined,
+      finalPingSentAt: undefined,
       probeAt: 0,
       probeWaitMs: 0,
       flaps: new FlapDamper(),
       held: false,
     }
-    this.byNode.set(member.node, known)
-    return known
+    this.byNode.set(member.node, record)
+    return record
   }
 
   remove(node: NodeId): void {

@@ -92,7 +92,7 @@ export interface SwimOptions extends BootIdentity {
   readonly settings: SwimSettings
   readonly sizes: PacketSizes
   /** Returns a random number in [0, 1). */
-  readonly chance: () => number
+  readonly rng: () => number
 }
 
 export type SwimEvent =

@@ -45,10 +45,10 @@ export const nodeCompute: Compute = {
       if (content.length > maxBytes) throw outputLimitError(content.length, maxBytes)
       return content
     } catch (cause) {
-      const why = messageOf(cause)
+      const reason = messageOf(cause)
       throw new EastGuardError(
         'DECODE_FAILED',
-        `cannot decompress ${bytes.length} bytes with ${codec}: ${why}`,
+        `cannot decompress ${bytes.length} bytes with ${codec}: ${reason}`,
         { cause },
       )
     }

@@ -38,21 +38,21 @@ export async function decompressZstd(
   sync: boolean,
 ): Promise<Uint8Array> {
   // openZstd also rejects truncated frames, which the built-in decoder would accept.
-  const pieces = openZstd(input, maxBytes)
-  let step = pieces.next()
+  const chunks = openZstd(input, maxBytes)
+  let step = chunks.next()
   while (step.done !== true) {
-    const piece = step.value as Buffer
-    step = pieces.next(await decode(piece, maxBytes, sync))
+    const chunk = step.value as Buffer
+    step = chunks.next(await decode(chunk, maxBytes, sync))
   }
   return step.value
 }
 
-function decode(piece: Buffer, maxBytes: number, sync: boolean): Buffer | Promise<Buffer> {
+function decode(chunk: Buffer, maxBytes: number, sync: boolean): Buffer | Promise<Buffer> {
   if (builtIn !== undefined && builtInDecompress !== undefined) {
     const options = { maxOutputLength: Math.max(1, maxBytes) }
-    return sync ? builtIn.zstdDecompressSync(piece, options) : builtInDecompress(piece, options)
+    return sync ? builtIn.zstdDecompressSync(chunk, options) : builtInDecompress(chunk, options)
   }
   const decoder = new Decoder()
-  const buffer = Buffer.from(piece.buffer, piece.byteOffset, piece.length)
+  const buffer = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
   return sync ? decoder.decodeSync(buffer) : decoder.decode(buffer)
 }

@@ -28,19 +28,19 @@ export function meaningOf(fault: DiskFault): string {
   return MEANINGS[fault]
 }
 
-/** `doing` completes "cannot ...": "write", "open". */
-export function diskError(doing: string, path: string, cause: unknown): DiskError {
+/** `action` completes "cannot ...": "write", "open". */
+export function diskError(action: string, path: string, cause: unknown): DiskError {
   const code = errorCode(cause) ?? 'unknown error'
   const fault = FAULTS[code] ?? 'io'
-  return new DiskError(fault, path, `cannot ${doing} ${path}: ${MEANINGS[fault]} (${code})`, cause)
+  return new DiskError(fault, path, `cannot ${action} ${path}: ${MEANINGS[fault]} (${code})`, cause)
 }
 
 /**
  * Reports ENOSPC from a sync as an IO failure. Earlier writes may be lost, so it must not be
  * retried like an ordinary full disk.
  */
-export function syncError(doing: string, path: string, cause: unknown): DiskError {
-  const error = diskError(doing, path, cause)
+export function syncError(action: string, path: string, cause: unknown): DiskError {
+  const error = diskError(action, path, cause)
   return error.fault === 'full' ? new DiskError('io', path, error.message, cause) : error
 }
 

@@ -113,7 +113,7 @@ export function fileDisk(root: string, missed: NoDescriptor = () => {}): Disk {
 
 /** Node's recursive mkdir loops forever if an existing parent gives ENOENT, as /proc does. */
 async function makeDirs(dir: string): Promise<void> {
-  if (await isThere(dir)) return
+  if (await exists(dir)) return
   const parent = dirname(dir)
   if (parent !== dir) await makeDirs(parent)
   try {
@@ -123,7 +123,7 @@ async function makeDirs(dir: string): Promise<void> {
   }
 }
 
-async function isThere(dir: string): Promise<boolean> {
+async function exists(dir: string): Promise<boolean> {
   try {
     await fs.stat(dir)
     return true
@@ -134,7 +134,7 @@ async function isThere(dir: string): Promise<boolean> {
 }
 
 async function attempt<T>(
-  doing: string,
+  action: string,
   path: string,
   work: Promise<T>,
   mapError: typeof diskError = diskError,
@@ -142,6 +142,6 @@ async function attempt<T>(
   try {
     return await work
   } catch (error) {
-    throw errorCode(error) === undefined ? error : mapError(doing, path, error)
+    throw errorCode(error) === undefined ? error : mapError(action, path, error)
   }
 }

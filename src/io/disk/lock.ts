@@ -112,16 +112,16 @@ type Owner = 'dead' | 'gone' | { readonly owner: string }
 async function probe(dir: string, number: number): Promise<Owner> {
   return onSocketPath(dir, String(number), (socketPath) => {
     return new Promise<Owner>((resolve, reject) => {
-      let who = ''
+      let owner = ''
       const socket = net.connect(socketPath)
       const alive = (): void => {
         socket.destroy()
-        resolve({ owner: who === '' ? 'another process' : `process ${who}` })
+        resolve({ owner: owner === '' ? 'another process' : `process ${owner}` })
       }
       socket.setEncoding('latin1')
       socket.setTimeout(PID_TIMEOUT_MS, alive)
       socket.on('data', (text: string) => {
-        who = (who + text).slice(0, 20)
+        owner = (owner + text).slice(0, 20)
       })
       socket.on('end', alive)
       socket.on('error', (error) => {

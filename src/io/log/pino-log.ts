@@ -39,12 +39,12 @@ function wrap(logger: Logger): Log {
 /** `12:04:05.123 INFO  the message  key=value`. */
 function asText(line: string): string {
   const { level, time, msg, err, ...fields } = JSON.parse(line) as Record<string, unknown>
-  const words = Object.entries(fields).map(
+  const pairs = Object.entries(fields).map(
     ([key, value]) => `${key}=${typeof value === 'string' ? value : JSON.stringify(value)}`,
   )
   const error = isRecord(err) ? `\n${String(err['stack'] ?? err['message'])}` : ''
   const head = `${String(time).slice(11, 23)} ${String(level).toUpperCase().padEnd(5)} ${String(msg)}`
-  return `${printable([head, ...words].join('  '))}${error.split('\n').map(printable).join('\n')}\n`
+  return `${printable([head, ...pairs].join('  '))}${error.split('\n').map(printable).join('\n')}\n`
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {

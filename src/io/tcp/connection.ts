@@ -29,7 +29,7 @@ export class TcpConnection implements Connection, ScheduledReader {
   highWaterBytes: number = HIGH_WATER_BYTES
   hasReadPriority = false
   private readonly socket: net.Socket
-  private readonly lender: ReadSink
+  private readonly sink: ReadSink
   private readonly flushLater: (connection: TcpConnection) => void
   private handlers: ConnectionHandlers | undefined
   /** Buffers queued in this event loop turn and not yet passed to the socket. */
@@ -45,17 +45,17 @@ export class TcpConnection implements Connection, ScheduledReader {
   private closeSeen = false
   private closeNotified = false
 
-  /** `socket` is paused until there are handlers, and gives what it reads to `lender`. */
+  /** `socket` is paused until there are handlers, and gives what it reads to `sink`. */
   constructor(
     socket: net.Socket,
-    lender: ReadSink,
+    sink: ReadSink,
     remote: Address,
     flushLater: (connection: TcpConnection) => void,
     tls?: TlsSession,
   ) {
     this.tls = tls
     this.socket = socket
-    this.lender = lender
+    this.sink = sink
     this.remote = remote
     this.flushLater = flushLater
     socket.on('error', (error) => {
@@ -78,12 +78,12 @@ export class TcpConnection implements Connection, ScheduledReader {
       queueMicrotask(() => this.notifyClose())
       return
     }
-    this.lender.onChunk = (chunk) => {
+    this.sink.onChunk = (chunk) => {
       if (this.socket.destroyed) return
       if (chunk.length < BACKLOG_BYTES) return handlers.onData(chunk)
-      const beganMs = performance.now()
+      const startMs = performance.now()
       handlers.onData(chunk)
-      reads.onRead(this, performance.now() - beganMs)
+      reads.onRead(this, performance.now() - startMs)
     }
     this.resume()
   }

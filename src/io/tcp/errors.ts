@@ -18,11 +18,11 @@ const MEANINGS: Readonly<Record<string, string>> = {
   ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: 'the broker requires a client certificate',
 }
 
-export function networkError(doing: string, cause: Error): Error {
+export function networkError(action: string, cause: Error): Error {
   const code = (cause as NodeJS.ErrnoException).code
   const meaning = code === undefined ? cause.message : MEANINGS[code]
   const what = meaning === undefined ? String(code) : code ? `${meaning} (${code})` : meaning
-  return new Error(`${doing}: ${what}`, { cause })
+  return new Error(`${action}: ${what}`, { cause })
 }
 
 export function showAddress(address: Address): string {

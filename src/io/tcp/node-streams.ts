@@ -101,10 +101,10 @@ function listen(
     const options = { allowHalfOpen: true, noDelay: true, pauseOnConnect: true, ...KEEP_ALIVE }
     const server = net.createServer(options, (accepted) => {
       if (acceptor !== undefined) return acceptor.accept(accepted)
-      const lender = newReadSink()
-      const socket = acceptWithSharedBuffer(accepted, lender)
+      const sink = newReadSink()
+      const socket = acceptWithSharedBuffer(accepted, sink)
       const remote = { host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 }
-      onConnection(new TcpConnection(socket, lender, remote, flushLater))
+      onConnection(new TcpConnection(socket, sink, remote, flushLater))
     })
     const refuse = (error: Error): void => {
       reject(networkError(`cannot listen on ${showAddress(address)}`, error))
@@ -135,13 +135,13 @@ function connect(
 ): Promise<Connection> {
   const clientTls = options.psk === undefined ? certificates : pskClient(options.psk)
   return new Promise((resolve, reject) => {
-    const doing = `cannot connect to ${showAddress(address)}`
+    const action = `cannot connect to ${showAddress(address)}`
     const { signal, timeoutMs } = options
     if (signal?.aborted === true) {
-      reject(new Error(`${doing}: aborted`, { cause: signal.reason }))
+      reject(new Error(`${action}: aborted`, { cause: signal.reason }))
       return
     }
-    const lender = newReadSink()
+    const sink = newReadSink()
     let socket = net.connect({
       ...KEEP_ALIVE,
       host: address.host,
@@ -149,7 +149,7 @@ function connect(
       allowHalfOpen: true,
       noDelay: true,
       lookup,
-      ...(clientTls === undefined && { onread: sharedBufferReads(lender) }),
+      ...(clientTls === undefined && { onread: sharedBufferReads(sink) }),
     })
     socket.pause()
     const settle = (): void => {
@@ -157,24 +157,24 @@ function connect(
       signal?.removeEventListener('abort', abort)
       socket.off('error', fail)
     }
-    const giveUp = (error: Error): void => {
+    const onError = (error: Error): void => {
       settle()
       socket.on('error', () => undefined)
       socket.destroy()
       reject(error)
     }
     const fail = (error: Error): void =>
-      giveUp((socket instanceof tls.TLSSocket ? handshakeError : networkError)(doing, error))
-    const abort = (): void => giveUp(new Error(`${doing}: aborted`, { cause: signal?.reason }))
+      onError((socket instanceof tls.TLSSocket ? handshakeError : networkError)(action, error))
+    const abort = (): void => onError(new Error(`${action}: aborted`, { cause: signal?.reason }))
     const timer = setTimeout(() => {
-      giveUp(new Error(`${doing}: timed out after ${timeoutMs} ms`))
+      onError(new Error(`${action}: timed out after ${timeoutMs} ms`))
     }, timeoutMs)
     socket.once('error', fail)
     signal?.addEventListener('abort', abort, { once: true })
     socket.once('connect', () => {
       if (clientTls === undefined) {
         settle()
-        return resolve(new TcpConnection(socket, lender, address, flushLater))
+        return resolve(new TcpConnection(socket, sink, address, flushLater))
       }
       socket = startTls(socket.off('error', fail), address.host, clientTls).once('error', fail)
       socket.once('secureConnect', () => {

@@ -37,13 +37,13 @@ export class ReadScheduler {
   }
 
   /** Call after handling a read of at least `BACKLOG_BYTES`. */
-  onRead(reader: ScheduledReader, tookMs: number): void {
-    if (!this.inTurn) this.beginTurn(this.clock.monotonic() - tookMs)
-    this.spentMs += tookMs
+  onRead(reader: ScheduledReader, elapsedMs: number): void {
+    if (!this.inTurn) this.beginTurn(this.clock.monotonic() - elapsedMs)
+    this.spentMs += elapsedMs
     if (this.spentMs < TURN_BUDGET_MS) return
     reader.setThrottled(true)
     if (reader.hasReadPriority) this.waitingWithPriority.add(reader)
-    else this.waiting.set(reader, tookMs)
+    else this.waiting.set(reader, elapsedMs)
   }
 
   private beginTurn(nowMs: number): void {
@@ -51,13 +51,13 @@ export class ReadScheduler {
     this.clock.nextTurn(() => this.endTurn(nowMs))
   }
 
-  private endTurn(beganMs: number): void {
+  private endTurn(startMs: number): void {
     const nowMs = this.clock.monotonic()
     this.inTurn = false
     this.spentMs = 0
     for (const reader of this.waitingWithPriority) reader.setThrottled(false)
     this.waitingWithPriority.clear()
-    if (nowMs - beganMs >= SLOW_TURN_MS && this.skippedTurns < SKIPPED_TURNS_MAX)
+    if (nowMs - startMs >= SLOW_TURN_MS && this.skippedTurns < SKIPPED_TURNS_MAX)
       this.skippedTurns++
     else this.resumeOldest()
     if (this.waiting.size > 0) this.beginTurn(nowMs)
@@ -66,10 +66,10 @@ export class ReadScheduler {
   private resumeOldest(): void {
     this.skippedTurns = 0
     let expectedMs = 0
-    for (const [reader, tookMs] of this.waiting) {
+    for (const [reader, elapsedMs] of this.waiting) {
       this.waiting.delete(reader)
       reader.setThrottled(false)
-      expectedMs += tookMs
+      expectedMs += elapsedMs
       if (expectedMs >= TURN_BUDGET_MS) return
     }
   }

@@ -23,25 +23,25 @@ export interface ReadSink {
 }
 
 /** For `net.connect`. */
-export function sharedBufferReads(lender: ReadSink): net.OnReadOpts {
+export function sharedBufferReads(sink: ReadSink): net.OnReadOpts {
   return {
     buffer: RECEIVED,
     callback: (bytes) => {
-      lender.onChunk(RECEIVED.subarray(0, bytes))
+      sink.onChunk(RECEIVED.subarray(0, bytes))
       return true
     },
   }
 }
 
 /** Replaces a socket accepted with `pauseOnConnect` by a paused one on the shared buffer. */
-export function acceptWithSharedBuffer(accepted: net.Socket, lender: ReadSink): net.Socket {
+export function acceptWithSharedBuffer(accepted: net.Socket, sink: ReadSink): net.Socket {
   const inside = accepted as unknown as { _handle?: { useUserBuffer?: unknown } | null }
   const handle = inside._handle
   if (typeof handle?.useUserBuffer !== 'function') {
-    accepted.on('data', (chunk: Uint8Array) => lender.onChunk(chunk))
+    accepted.on('data', (chunk: Uint8Array) => sink.onChunk(chunk))
     return accepted.pause()
   }
   inside._handle = null
-  const options: object = { handle, allowHalfOpen: true, onread: sharedBufferReads(lender) }
+  const options: object = { handle, allowHalfOpen: true, onread: sharedBufferReads(sink) }
   return new net.Socket(options).pause()
 }

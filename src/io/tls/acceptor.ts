@@ -20,7 +20,7 @@ const SECURE_OPTIONS = constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTI
 export interface ServerTls {
   /** Read for each connection. Replace the object to change the certificate. */
   readonly options: tls.TlsOptions
-  onRefused(from: Address, fault: TlsFault, why: string): void
+  onRefused(from: Address, fault: TlsFault, reason: string): void
 }
 
 interface Handshake {
@@ -109,11 +109,11 @@ export class TlsAcceptor {
     socket.destroy()
     if (from === undefined) return
     const code: unknown = socket.authorizationError
-    const why =
+    const cause =
       typeof code === 'string' ? `the client certificate ${certificateProblem(code)}` : reason
     // OpenSSL falls back to certificates when it does not know the offered pre-shared key.
     const rejected = /no suitable signature algorithm|no shared cipher/.test(reason)
-    this.source.onRefused(from, rejected ? 'rejected' : 'other', why)
+    this.source.onRefused(from, rejected ? 'rejected' : 'other', cause)
   }
 
   private drop(socket: net.Socket): void {

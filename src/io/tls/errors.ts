@@ -27,14 +27,14 @@ export function reasonOf(error: unknown): string {
 }
 
 /** Explains why the handshake of an outgoing connection failed. */
-export function handshakeError(doing: string, cause: NodeJS.ErrnoException): TlsHandshakeError {
+export function handshakeError(action: string, cause: NodeJS.ErrnoException): TlsHandshakeError {
   const { code = '' } = cause
   const reason = reasonOf(cause)
   if (/wrong version number|packet length too long/.test(reason)) {
-    return new TlsHandshakeError('plaintext', `${doing}: the port does not use TLS`, { cause })
+    return new TlsHandshakeError('plaintext', `${action}: the port does not use TLS`, { cause })
   }
   const fault = reason.includes('alert handshake failure') ? 'rejected' : 'other'
-  return new TlsHandshakeError(fault, `${doing}: ${explain(code, reason)}`, { cause })
+  return new TlsHandshakeError(fault, `${action}: ${explain(code, reason)}`, { cause })
 }
 
 function explain(code: string, reason: string): string {

@@ -20,7 +20,7 @@ export function pskServer(psk: PskListenOptions): ServerTls {
       ca: [],
       pskCallback: (_, identity) => psk.keys.find((key) => key.identity === identity)?.key ?? null,
     },
-    onRefused: (from, fault, why) => psk.onRefused(from, fault, why),
+    onRefused: (from, fault, reason) => psk.onRefused(from, fault, reason),
   }
 }
 

@@ -31,8 +31,8 @@ async function answer(state: AdminState, request: HttpRequest): Promise<HttpResp
     case '/healthz':
       return text(200, 'ok\n')
     case '/readyz': {
-      const why = state.notReady()
-      return why === undefined ? text(200, 'ready\n') : text(503, `${why}\n`)
+      const reason = state.notReady()
+      return reason === undefined ? text(200, 'ready\n') : text(503, `${reason}\n`)
     }
     case '/metrics':
       return {

@@ -21,8 +21,8 @@ export function pageOf<T>(
   nameOf: (item: T) => string,
   { search, skip, limit }: PageQuery,
 ): ApiList<T> {
-  const wanted = search.toLowerCase()
+  const needle = search.toLowerCase()
   const matches =
-    wanted === '' ? all : all.filter((item) => nameOf(item).toLowerCase().includes(wanted))
+    needle === '' ? all : all.filter((item) => nameOf(item).toLowerCase().includes(needle))
   return { total: matches.length, items: matches.slice(skip, skip + limit) }
 }

@@ -80,15 +80,15 @@ export class NativeConnection extends ClientConnection {
   /** A login step is running. Later frames wait for its outcome. */
   private authenticating = false
   /** Frames received after the in-flight limits were reached, in arrival order. */
-  private held: Uint8Array[] = []
-  private takesHeld = false
+  private queuedFrames: Uint8Array[] = []
+  private drainScheduled = false
   private awaitsHello = true
   private version = 0
   private inFlight = 0
   private inFlightBytes = 0
   /** The hello deadline, then the start times of the other timeouts, on the monotonic clock. */
   private helloDeadline: number
-  private frameBegunAt: number | undefined
+  private frameStartedAt: number | undefined
   private blockedSince: number | undefined
   private lastSentBytes = 0
   private framesSeen = 0
@@ -113,8 +113,8 @@ export class NativeConnection extends ClientConnection {
     }
     const answered = (bytes: number): void => this.onResponded(bytes)
     this.produces = new ProduceHandler(this.writer, taken, answered)
-    const one = (bytes: number): void => taken(1, bytes)
-    this.fetches = new FetchHandler(this.writer, one, answered)
+    const takenOne = (bytes: number): void => taken(1, bytes)
+    this.fetches = new FetchHandler(this.writer, takenOne, answered)
     this.streams = new StreamHandler(broker, this.writer, this.context)
     this.login = broker.login.open(this.context, {
       listener: 'native',
@@ -141,17 +141,17 @@ export class NativeConnection extends ClientConnection {
       this.fatal(0, 0, error)
     }
     this.broker.records.commit()
-    if (!this.reader.midFrame) this.frameBegunAt = undefined
-    else if (this.frameBegunAt === undefined || this.framesSeen !== seen) {
-      this.frameBegunAt = this.now()
+    if (!this.reader.midFrame) this.frameStartedAt = undefined
+    else if (this.frameStartedAt === undefined || this.framesSeen !== seen) {
+      this.frameStartedAt = this.now()
     }
     this.updateFlowControl()
   }
 
   private readonly onFrame = (frame: Uint8Array): boolean => {
     this.framesSeen++
-    if (this.held.length === 0 && !this.isFull) return this.handleFrame(frame)
-    this.held.push(frame)
+    if (this.queuedFrames.length === 0 && !this.isFull) return this.handleFrame(frame)
+    this.queuedFrames.push(frame)
     return true
   }
 
@@ -177,20 +177,20 @@ export class NativeConnection extends ClientConnection {
     if (operation !== OPERATION.HELLO) {
       throw new EastGuardError('HELLO_REQUIRED', `operation ${operation} came before the hello`)
     }
-    const asked = readRequest(hello, frame)
+    const request = readRequest(hello, frame)
     const { identity } = this.broker
-    const version = agreeVersion(asked.versionMin, asked.versionMax)
+    const version = agreeVersion(request.versionMin, request.versionMax)
     if (version === undefined) {
       throw new EastGuardError(
         'UNSUPPORTED_VERSION',
-        `the client speaks versions ${asked.versionMin} to ${asked.versionMax}, this broker ${VERSION_MIN} to ${VERSION_MAX}`,
+        `the client speaks versions ${request.versionMin} to ${request.versionMax}, this broker ${VERSION_MIN} to ${VERSION_MAX}`,
         { detail: { versionMin: VERSION_MIN, versionMax: VERSION_MAX } },
       )
     }
-    if (asked.clusterId !== '' && asked.clusterId !== identity.clusterId) {
+    if (request.clusterId !== '' && request.clusterId !== identity.clusterId) {
       throw new EastGuardError(
         'CLUSTER_MISMATCH',
-        `the client expects cluster ${asked.clusterId}, this is ${identity.clusterId}`,
+        `the client expects cluster ${request.clusterId}, this is ${identity.clusterId}`,
         { detail: { clusterId: identity.clusterId } },
       )
     }
@@ -308,13 +308,13 @@ export class NativeConnection extends ClientConnection {
     }
     if (this.phase !== 'open') return
     const { isFull: full } = this
-    if (!full && this.held.length > 0) {
-      this.handleHeldFrames()
+    if (!full && this.queuedFrames.length > 0) {
+      this.handleQueuedFrames()
       return
     }
     if (full === this.paused) return
     // Time spent paused does not count towards the frame timeout.
-    if (!full && this.frameBegunAt !== undefined) this.frameBegunAt = this.now()
+    if (!full && this.frameStartedAt !== undefined) this.frameStartedAt = this.now()
     this.setPaused(full)
   }
 
@@ -330,16 +330,16 @@ export class NativeConnection extends ClientConnection {
   }
 
   /** Handles held frames in a microtask, because the caller may be in the middle of a commit. */
-  private handleHeldFrames(): void {
-    if (this.takesHeld) return
-    this.takesHeld = true
+  private handleQueuedFrames(): void {
+    if (this.drainScheduled) return
+    this.drainScheduled = true
     queueMicrotask(() => {
-      this.takesHeld = false
+      this.drainScheduled = false
       let at = 0
-      while (at < this.held.length && this.phase === 'open' && !this.isFull) {
-        this.handleFrame(this.held[at++] as Uint8Array)
+      while (at < this.queuedFrames.length && this.phase === 'open' && !this.isFull) {
+        this.handleFrame(this.queuedFrames[at++] as Uint8Array)
       }
-      this.held = this.held.slice(at)
+      this.queuedFrames = this.queuedFrames.slice(at)
       this.broker.records.commit()
       this.updateFlowControl()
     })
@@ -375,8 +375,8 @@ export class NativeConnection extends ClientConnection {
       this.disconnect('did not close its end')
     } else if (
       !this.paused &&
-      this.frameBegunAt !== undefined &&
-      now - this.frameBegunAt >= frameTimeoutMs
+      this.frameStartedAt !== undefined &&
+      now - this.frameStartedAt >= frameTimeoutMs
     ) {
       this.disconnect('did not finish a frame')
     } else if (this.blockedSince !== undefined) {
@@ -389,9 +389,9 @@ export class NativeConnection extends ClientConnection {
     }
   }
 
-  private disconnect(why: string): void {
+  private disconnect(reason: string): void {
     const { host, port } = this.socket.remote
-    this.ports.log.info(`a client ${why} in time and was disconnected`, {
+    this.ports.log.info(`a client ${reason} in time and was disconnected`, {
       client: `${host}:${port}`,
     })
     this.socket.destroy()
@@ -405,7 +405,7 @@ export class NativeConnection extends ClientConnection {
 
   protected onDraining(): void {
     this.streams.closeAll()
-    this.held = []
+    this.queuedFrames = []
     this.fetches.finish()
     this.updateFlowControl()
   }
@@ -414,7 +414,7 @@ export class NativeConnection extends ClientConnection {
     this.phase = 'closed'
     this.login.close()
     this.streams.closeAll()
-    this.held = []
+    this.queuedFrames = []
     this.fetches.cancel()
     this.broker.records.setReadsPaused(this.context, true)
     this.onClosed()

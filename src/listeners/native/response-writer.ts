@@ -40,10 +40,10 @@ export class ResponseWriter {
       this.from = 0
       this.at = 0
     }
-    const place = this.at
+    const position = this.at
     this.at += bytes
     this.schedule()
-    return place
+    return position
   }
 
   get buffer(): Uint8Array {

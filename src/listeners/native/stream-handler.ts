@@ -166,19 +166,19 @@ class FrameSink implements StreamSink {
   ): void {
     let bytes = 0
     for (const entry of entries) bytes += entry.batch.length
-    const place = this.indexes[index] as number
+    const slot = this.indexes[index] as number
     const { requestId, writer } = this
     writer.push(
-      consumeDataHead(requestId, undefined, place, highWatermark, logStart, nextOffset, bytes),
+      consumeDataHead(requestId, undefined, slot, highWatermark, logStart, nextOffset, bytes),
     )
     for (const entry of entries) writer.push(entry.batch)
   }
 
   ended(index: number, error: EastGuardError): boolean {
-    const place = this.indexes[index] as number
+    const slot = this.indexes[index] as number
     const { nextOffset } = error.detail
     const next = typeof nextOffset === 'number' ? nextOffset : -1
-    this.writer.push(consumeEndFrame(this.requestId, place, next, statusOf(error)))
+    this.writer.push(consumeEndFrame(this.requestId, slot, next, statusOf(error)))
     return this.canContinue()
   }
 

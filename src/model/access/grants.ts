@@ -35,13 +35,13 @@ export function explain(user: User, action: Action, tier?: Tier): Verdict {
   }
   const broad = user.grants.find((each) => matches(each, action))
   const kind = isSystemTopic(action.name) ? 'system' : 'critical'
-  const why =
+  const reason =
     broad === undefined
       ? ''
       : `: ${showGrant(broad)} does not apply, because a ${kind} topic must be named`
   return {
     allowed: false,
-    reason: `user '${user.name}' has no grant for ${showGrant(action)}${why}`,
+    reason: `user '${user.name}' has no grant for ${showGrant(action)}${reason}`,
   }
 }
 

@@ -129,10 +129,10 @@ export class BatchBuilder {
   }
 
   /** Returns the batch with base offset 0. It shares the builder's buffer, so stop appending. */
-  finish(how: BatchFinish = NOT_IDEMPOTENT): Uint8Array {
+  finish(options: BatchFinish = NOT_IDEMPOTENT): Uint8Array {
     assert(this.records_ > 0, 'a batch has a record')
-    const packed = how.compressedRecords
-    const codec = packed === undefined ? 0 : CODECS.indexOf(how.codec ?? 'none')
+    const packed = options.compressedRecords
+    const codec = packed === undefined ? 0 : CODECS.indexOf(options.codec ?? 'none')
     let batch: Uint8Array
     if (packed === undefined) {
       batch = this.bytes.subarray(0, this.at)
@@ -149,9 +149,9 @@ export class BatchBuilder {
     putU32(batch, 23, this.records_ - 1)
     putI64(batch, 27, this.baseTimestamp)
     putI64(batch, 35, this.maxTimestamp)
-    putI64(batch, 43, how.producerId)
-    putU16(batch, 51, how.producerEpoch & 0xffff)
-    putU32(batch, 53, how.baseSequence)
+    putI64(batch, 43, options.producerId)
+    putU16(batch, 51, options.producerEpoch & 0xffff)
+    putU32(batch, 53, options.baseSequence)
     putU32(batch, 57, this.records_)
     setBatchCrc(batch)
     return batch

@@ -111,8 +111,8 @@ export class VarintReader {
   }
 }
 
-export function decodeFailed(why: string, cause?: unknown): EastGuardError {
-  return new EastGuardError('DECODE_FAILED', `a record batch could not be decoded: ${why}`, {
+export function decodeFailed(reason: string, cause?: unknown): EastGuardError {
+  return new EastGuardError('DECODE_FAILED', `a record batch could not be decoded: ${reason}`, {
     cause,
   })
 }

@@ -26,7 +26,7 @@ export type Starts = readonly [Start, ...Start[]]
 
 /** Stores the latest boot seen of each node. */
 export interface StartMemory {
-  met(node: NodeId): Start | undefined
+  lastStartOf(node: NodeId): Start | undefined
   /** Resolves once durable. Does nothing if a later boot is already stored. */
   remember(node: NodeId, start: Start): Promise<void>
 }
@@ -40,9 +40,9 @@ export function newestStart(starts: Starts): Start {
   return starts.at(-1) ?? starts[0]
 }
 
-/** Whether the history `starts` includes the boot `met`, or begins after it. */
-export function isInBootHistory(met: Start, starts: Starts): boolean {
-  if (met.bootCount > newestStart(starts).bootCount) return false
-  if (met.bootCount < starts[0].bootCount) return true
-  return starts.some(({ bootCount, id }) => bootCount === met.bootCount && id === met.id)
+/** Whether the history `starts` includes the boot `lastStartOf`, or begins after it. */
+export function isInBootHistory(known: Start, starts: Starts): boolean {
+  if (known.bootCount > newestStart(starts).bootCount) return false
+  if (known.bootCount < starts[0].bootCount) return true
+  return starts.some(({ bootCount, id }) => bootCount === known.bootCount && id === known.id)
 }

@@ -23,7 +23,7 @@ export interface RingNode {
 const BOUND = 1.02
 
 interface Token {
-  readonly place: number
+  readonly position: number
   readonly owner: Owner
 }
 
@@ -32,21 +32,21 @@ interface Owner extends RingNode {
   led: number
 }
 
-/** Returns up to `copies` brokers for each shard, preferred leader first. */
+/** Returns up to `replicationFactor` brokers for each shard, preferred leader first. */
 export function shardPlan(
   nodes: readonly RingNode[],
   shards: number,
-  copies: number,
+  replicationFactor: number,
   vnodes: number,
 ): readonly (readonly NodeId[])[] {
   const owners = nodes.map((node) => ({ ...node, held: 0, led: 0 }))
   const tokens = owners.flatMap((owner) => tokensOf(owner, vnodes))
-  tokens.sort((a, b) => a.place - b.place || (a.owner.node < b.owner.node ? -1 : 1))
-  const each = Math.min(copies, owners.length)
-  const heldMax = Math.ceil((BOUND * shards * each) / Math.max(1, owners.length))
+  tokens.sort((a, b) => a.position - b.position || (a.owner.node < b.owner.node ? -1 : 1))
+  const perShard = Math.min(replicationFactor, owners.length)
+  const heldMax = Math.ceil((BOUND * shards * perShard) / Math.max(1, owners.length))
   return Array.from({ length: shards }, (_, shard) => {
-    const order = clockwise(tokens, placeOf(shard), owners.length)
-    const holders = choose(neededFirst(order, shards - shard, each, heldMax), each, heldMax)
+    const order = clockwise(tokens, positionOf(shard), owners.length)
+    const holders = choose(neededFirst(order, shards - shard, perShard, heldMax), perShard, heldMax)
     for (const holder of holders) holder.held++
     return leaderFirst(holders)
   })
@@ -57,24 +57,24 @@ function tokensOf(owner: Owner, vnodes: number): readonly Token[] {
   bytes.set(fromHex(owner.node))
   return Array.from({ length: vnodes }, (_, i) => {
     putU32(bytes, 16, i)
-    return { place: xxh32(bytes), owner }
+    return { position: xxh32(bytes), owner }
   })
 }
 
-function placeOf(shard: number): number {
+function positionOf(shard: number): number {
   const bytes = new Uint8Array(4)
   putU32(bytes, 0, shard)
   return xxh32(bytes)
 }
 
-/** Brokers in the order of their first token clockwise from `place`. */
-function clockwise(tokens: readonly Token[], place: number, count: number): readonly Owner[] {
+/** Brokers in the order of their first token clockwise from `position`. */
+function clockwise(tokens: readonly Token[], position: number, count: number): readonly Owner[] {
   const order = new Set<Owner>()
   let low = 0
   let high = tokens.length
   while (low < high) {
     const middle = (low + high) >>> 1
-    if ((tokens[middle] as Token).place < place) low = middle + 1
+    if ((tokens[middle] as Token).position < position) low = middle + 1
     else high = middle
   }
   for (let i = 0; i < tokens.length && order.size < count; i++) {
@@ -90,13 +90,13 @@ function clockwise(tokens: readonly Token[], place: number, count: number): read
 function neededFirst(
   order: readonly Owner[],
   shardsLeft: number,
-  each: number,
+  perShard: number,
   heldMax: number,
 ): readonly Owner[] {
-  const places = order.reduce((sum, { held }) => sum + Math.min(heldMax - held, shardsLeft), 0)
-  const spare = places - shardsLeft * each
-  const roomy = order.filter(({ held }) => heldMax - held >= shardsLeft)
-  const needed = roomy.slice(0, Math.max(0, roomy.length - spare))
+  const freeSlots = order.reduce((sum, { held }) => sum + Math.min(heldMax - held, shardsLeft), 0)
+  const surplus = freeSlots - shardsLeft * perShard
+  const underloaded = order.filter(({ held }) => heldMax - held >= shardsLeft)
+  const needed = underloaded.slice(0, Math.max(0, underloaded.length - surplus))
   return needed.length === 0 ? order : [...new Set([...needed, ...order])]
 }
 

@@ -2,7 +2,7 @@
 // once; the WALs, the replication stream, the caches and the segment files copy those bytes.
 
 import { allocTransient } from '../../base/slab.ts'
-import { ENVELOPE_BYTES, type Entry, putEnvelope, type SegmentPlace } from './entry.ts'
+import { ENVELOPE_BYTES, type Entry, putEnvelope, type SegmentRef } from './entry.ts'
 
 /** Larger batches are passed by reference, because copying costs more than a new envelope. */
 export const SMALL_BATCH_BYTES = 4096
@@ -40,10 +40,10 @@ export class EncodedEntry implements Entry {
 }
 
 /** Attaches the stored form to an entry with a small batch. */
-export function withEncoding(place: SegmentPlace, entry: Entry): Entry {
+export function withEncoding(ref: SegmentRef, entry: Entry): Entry {
   if (entry instanceof EncodedEntry || entry.batch.length >= SMALL_BATCH_BYTES) return entry
   const bytes = allocTransient(ENVELOPE_BYTES + entry.batch.length)
-  putEntry(bytes, 0, place, entry)
+  putEntry(bytes, 0, ref, entry)
   return new EncodedEntry(entry, bytes)
 }
 
@@ -56,12 +56,12 @@ export function inlineBytes(batchBytes: number): number {
 export function putEntry(
   into: Uint8Array,
   at: number,
-  place: SegmentPlace,
+  ref: SegmentRef,
   entry: Entry,
 ): Uint8Array | undefined {
   if (entry instanceof EncodedEntry) into.set(entry.bytes, at)
   else {
-    putEnvelope(into, at, place, entry)
+    putEnvelope(into, at, ref, entry)
     if (entry.batch.length >= SMALL_BATCH_BYTES) return entry.batch
     into.set(entry.batch, at + ENVELOPE_BYTES)
   }

@@ -40,25 +40,25 @@ export interface Entry {
 }
 
 /** The segment identifier stored in every envelope. */
-export interface SegmentPlace {
+export interface SegmentRef {
   readonly topicIdBytes: Uint8Array
   readonly range: number
   readonly segment: number
 }
 
-export function samePlace(a: SegmentPlace, b: SegmentPlace): boolean {
+export function sameSegmentRef(a: SegmentRef, b: SegmentRef): boolean {
   return (
     a.segment === b.segment && a.range === b.range && equalBytes(a.topicIdBytes, b.topicIdBytes)
   )
 }
 
 /** Writes the envelope, checksum included, at `at` in `into`. */
-export function putEnvelope(into: Uint8Array, at: number, place: SegmentPlace, entry: Entry): void {
-  const { topicIdBytes } = place
+export function putEnvelope(into: Uint8Array, at: number, ref: SegmentRef, entry: Entry): void {
+  const { topicIdBytes } = ref
   // For 16 bytes, a loop costs a third as much as `set`.
   for (let i = 0; i < 16; i++) into[at + 4 + i] = topicIdBytes[i] as number
-  putU32(into, at + 20, place.range)
-  putI64(into, at + 24, place.segment)
+  putU32(into, at + 20, ref.range)
+  putI64(into, at + 24, ref.segment)
   putI64(into, at + 32, entry.entryNumber)
   putU32(into, at + 40, entry.partition)
   putI64(into, at + 44, entry.baseOffset)
@@ -74,7 +74,7 @@ export function putEnvelope(into: Uint8Array, at: number, place: SegmentPlace, e
 }
 
 export interface DecodedEnvelope {
-  readonly place: SegmentPlace
+  readonly ref: SegmentRef
   readonly entry: Entry
 }
 
@@ -84,7 +84,7 @@ export interface DecodedEnvelope {
  */
 export function getEnvelope(bytes: Uint8Array, at: number): DecodedEnvelope | undefined {
   const entry = getCheckedEntry(bytes, at)
-  return entry && { place: getPlace(bytes, at), entry }
+  return entry && { ref: getSegmentRef(bytes, at), entry }
 }
 
 /** Like `getEnvelope`, without the place. */
@@ -113,7 +113,7 @@ export function getEntry(bytes: Uint8Array, at: number, batch: Uint8Array): Entr
   }
 }
 
-export function getPlace(bytes: Uint8Array, at: number): SegmentPlace {
+export function getSegmentRef(bytes: Uint8Array, at: number): SegmentRef {
   return {
     topicIdBytes: bytes.subarray(at + 4, at + 20),
     range: getU32(bytes, at + 20),
@@ -122,7 +122,7 @@ export function getPlace(bytes: Uint8Array, at: number): SegmentPlace {
 }
 
 /** True if the envelopes at `a` and `b` name the same segment. */
-export function samePlaceAt(bytes: Uint8Array, a: number, b: number): boolean {
+export function sameSegmentRefAt(bytes: Uint8Array, a: number, b: number): boolean {
   for (let i = 4; i < 32; i++) if (bytes[a + i] !== bytes[b + i]) return false
   return true
 }

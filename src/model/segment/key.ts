@@ -4,7 +4,7 @@
 import { fromHex } from '../../base/bytes.ts'
 import * as s from '../../base/schema.ts'
 import { type TopicId, topicId } from '../ids.ts'
-import type { SegmentPlace } from './entry.ts'
+import type { SegmentRef } from './entry.ts'
 
 export interface SegmentKey {
   readonly topicId: TopicId
@@ -43,6 +43,6 @@ export const STAGING_TOKEN = s.checked(s.text, (token) =>
   TOKEN.test(token) ? undefined : 'invalid staging token',
 )
 
-export function placeOfKey({ topicId, range, segment }: SegmentKey): SegmentPlace {
+export function segmentRefOf({ topicId, range, segment }: SegmentKey): SegmentRef {
   return { topicIdBytes: fromHex(topicId), range, segment }
 }

@@ -17,7 +17,7 @@ export interface RemovalOptions {
   /** Whether the metadata marks this broker as removed. */
   removed(): boolean
   /** The number of shards and segments that committed metadata assigns to this broker. */
-  held(): number
+  assignedCount(): number
   onEmpty(): void
 }
 
@@ -44,7 +44,7 @@ export class DecommissionWatcher {
 
   private isDrained(): boolean {
     const { clock, log } = this.options
-    const held = this.options.held()
+    const held = this.options.assignedCount()
     if (this.reason === undefined) {
       log.warn(
         'this broker was permanently removed from the cluster; it stops once its shards and segments have moved',

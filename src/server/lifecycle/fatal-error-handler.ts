@@ -56,13 +56,13 @@ export class FatalErrorHandler {
     const { code, hint } = error
     this.log.error(`the broker stops: ${error.message}`, { code, hint })
     // The process may exit only after the attempt to mark the directory.
-    const tell = (): void => {
+    const notify = (): void => {
       this.endStart(error)
       this.hooks.onFatal(error)
     }
-    dataDir.refuse(by).then(tell, (cause: unknown) => {
+    dataDir.refuse(by).then(notify, (cause: unknown) => {
       this.log.error('could not mark the data directory as an outdated copy', { err: cause })
-      tell()
+      notify()
     })
   }
 

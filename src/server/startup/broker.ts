@@ -91,7 +91,7 @@ function brokerOptions(
     displayName: settings.displayName,
     hostLabel: settings.hostLabel,
     rackLabel: settings.membership?.rackLabel ?? '',
-    shards: () => metadata.shards.places(),
+    shards: () => metadata.shards.memberships(),
     quorum() {
       const addresses = new Map(discovery.known().map((peer) => [peer.nodeId, peer.cluster]))
       const port = discovery.address?.port
@@ -110,7 +110,7 @@ function brokerOptions(
     compaction: settings.compaction,
     scrub: settings.scrub,
     producerIdExpiryMs: settings.producerIdExpiryMs,
-    heldBytesMax: settings.unflushedBytesMax,
+    queuedProduceBytesMax: settings.unflushedBytesMax,
     boot: dataDir.bootCount,
     others: () => discovery.known(),
     segmentTiming: settings.segmentTiming,

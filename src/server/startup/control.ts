@@ -32,7 +32,7 @@ export function openControl(
       leads: (shard) => (metadata.deferred.has(shard) ? undefined : shards.leads(shard)),
       holdsLease: (shard) => shards.holdsLease(shard),
       isElecting: () => shards.isElecting,
-      copyOf: (shard) => shards.copyOf(shard),
+      stateMachineOf: (shard) => shards.stateMachineOf(shard),
       leaderOf: (shard) => shards.leaderOf(shard),
     },
     timing: settings.segmentTiming,

@@ -17,7 +17,7 @@ export function activateDeferredShards(
   let queue = Promise.resolve()
   const activate = async (shard: number): Promise<void> => {
     if (stopped) return
-    await settleRecovered(parts, undefined, metadata.shards.copyOf(shard).state.topics)
+    await settleRecovered(parts, undefined, metadata.shards.stateMachineOf(shard).state.topics)
     if (stopped) return
     broker.whileRecovering(() => metadata.activate(shard))
     parts.ports.log.info('a metadata shard has a quorum again; its topics are served', { shard })

@@ -130,7 +130,7 @@ async function gossipDiscovery(
       onRefused: (boot) => options.onFatal(refusedAsOld(dataDir.nodeId, dataDir.bootCount, boot)),
       onForeign: (other, yields, from) => {
         const own = dataDir.cluster
-        if (yields && own?.founder === true) guard.met(own, other, from)
+        if (yields && own?.founder === true) guard.onOtherCluster(own, other, from)
       },
       onHint: (hint) => listener(hint),
     },
@@ -166,8 +166,8 @@ async function gossipDiscovery(
       membershipView: () => membershipViewOf(members),
       lead: (shard, term) => members.lead(shard, term),
       advertiseListeners: (bound) => members.setProfile(clientAddresses(settings, bound)),
-      onHint: (heard) => {
-        listener = heard
+      onHint: (handler) => {
+        listener = handler
       },
       metadataLoaded: (metadata) => {
         guard.metadataLoaded(metadata)
@@ -220,10 +220,10 @@ function profileOf(settings: ServerSettings, membership: MembershipSettings): Pr
 
 function membershipViewOf(members: Members): LiveBrokers {
   const { stableSince, members: all } = members.view()
-  const there = all.filter(({ held }) => !held)
+  const present = all.filter(({ held }) => !held)
   return {
     stableSince,
-    brokers: there.map(({ member: { node, profile } }) => ({
+    brokers: present.map(({ member: { node, profile } }) => ({
       node,
       hostLabel: profile.hostLabel,
       rackLabel: profile.rackLabel,

@@ -43,12 +43,12 @@ export class LoneFounderGuard {
     this.stop = stop
   }
 
-  met(own: ClusterIdentity, other: ClusterIdentity, from: Address | undefined): void {
+  onOtherCluster(own: ClusterIdentity, other: ClusterIdentity, from: Address | undefined): void {
     const isSeed = from !== undefined && this.seeds.some((seed) => sameAddress(seed, from))
     if (isSeed || this.metadata?.topics.size === 0) {
       this.stop(foundedByMistake(own, other, from))
     } else if (this.metadata === undefined) {
-      this.deferred = () => this.met(own, other, from)
+      this.deferred = () => this.onOtherCluster(own, other, from)
     } else {
       this.log.warn('another cluster is ignored: this broker has topics of its own', {
         cluster: other.id,

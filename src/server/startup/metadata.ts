@@ -32,7 +32,7 @@ const ENTRIES_KEPT = 256
 /** The fraction of a journal file that a shard must write before its next snapshot. */
 const SNAPSHOT_SHARE = 1 / 16
 /** Timeout for transferring shard leadership at shutdown. */
-const HAND_OVER_MS = 1500
+const TRANSFER_TIMEOUT_MS = 1500
 
 export interface MetadataOptions {
   readonly ports: ServerPorts
@@ -58,7 +58,7 @@ export interface OpenedMetadata {
   /** Subscribes to all control messages from peers, including shard messages. */
   onMessages(listener: Receive): void
   /** Transfers leadership of this broker's shards to peers, where possible. */
-  handOver(): Promise<void>
+  transferLeadership(): Promise<void>
   close(): Promise<void>
 }
 
@@ -74,12 +74,12 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     listener(from, messages)
   }
   const peers = address === undefined ? undefined : linksOf(options, receive)
-  const handOver = async (): Promise<void> => {
+  const transferLeadership = async (): Promise<void> => {
     rebalancer?.stop()
-    await log?.shards.handAllOver(HAND_OVER_MS)
+    await log?.shards.transferAllLeaderships(TRANSFER_TIMEOUT_MS)
   }
   const close = async (): Promise<void> => {
-    await handOver()
+    await transferLeadership()
     await (log ?? journal).close()
     await peers?.stop()
   }
@@ -96,10 +96,10 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
       send: (to, messages) => {
         peers?.send(to, messages)
       },
-      onMessages: (heard) => {
-        listener = heard
+      onMessages: (handler) => {
+        listener = handler
       },
-      handOver,
+      transferLeadership,
       close,
     }
   } catch (error) {
@@ -127,7 +127,7 @@ function linksOf(options: MetadataOptions, receive: Receive): ControlTransport {
 export function memoryOf(options: MetadataOptions): StartMemory {
   const { dataDir } = options
   return {
-    met: (node) => dataDir.met(node),
+    lastStartOf: (node) => dataDir.lastStartOf(node),
     remember: async (node, start) => {
       try {
         await dataDir.remember(node, start)
@@ -145,7 +145,7 @@ function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined)
   const { nodeId } = dataDir
   const { founder, shards } = cluster
   // Includes peers marked dead, which may still be reachable from this broker.
-  const others = (): readonly NodeId[] => discovery.activePeers().map((one) => one.nodeId)
+  const others = (): readonly NodeId[] => discovery.activePeers().map((peer) => peer.nodeId)
   return openShardedLog({
     ports,
     journal,
@@ -176,12 +176,12 @@ function createRebalancer(
     log: ports.log,
     shards: log.shards,
     nodeId: dataDir.nodeId,
-    copies: membership.metadataReplicationFactor,
+    replicationFactor: membership.metadataReplicationFactor,
     vnodes: membership.vnodesPerNode,
     stableMs: membership.stableMs,
     replaceMs: membership.replaceMs,
-    sight: () => discovery.membershipView() ?? EMPTY_VIEW,
-    hasTopics: (shard) => log.shards.copyOf(shard).state.topics.size > 0,
+    liveBrokers: () => discovery.membershipView() ?? EMPTY_VIEW,
+    hasTopics: (shard) => log.shards.stateMachineOf(shard).state.topics.size > 0,
     nodes: () => log.state.nodes,
   })
 }

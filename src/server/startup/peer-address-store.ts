@@ -42,8 +42,8 @@ export class PeerAddressStore {
     this.unseen = this.unseen.filter(
       (peer) => !known.some(({ cluster }) => sameAddress(cluster, peer)),
     )
-    const there = known.filter(({ state }) => state !== 'left').map(({ cluster }) => cluster)
-    dataDir.savePeers([...there, ...this.unseen]).catch((error: unknown) => this.failed(error))
+    const present = known.filter(({ state }) => state !== 'left').map(({ cluster }) => cluster)
+    dataDir.savePeers([...present, ...this.unseen]).catch((error: unknown) => this.failed(error))
   }
 
   stop(): void {

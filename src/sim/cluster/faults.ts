@@ -81,7 +81,7 @@ export class FaultInjector {
         this.options.membership?.move(step.shard, step.broker)
         return true
       case 'hand-over':
-        return this.options.membership?.handOver(step.shard, step.broker) ?? false
+        return this.options.membership?.transferLeadership(step.shard, step.broker) ?? false
       case 'power-cut':
         return this.cutPower(step)
       case 'pause':
@@ -103,13 +103,13 @@ export class FaultInjector {
     const { network } = world
     switch (step.kind) {
       case 'reset':
-        watcher.say(`network: all connections of ${step.host} are reset`)
+        watcher.trace(`network: all connections of ${step.host} are reset`)
         network.resetConnections(step.host)
         return true
       case 'reset-after': {
         const from = this.peerOf(step.to, step.peer)
         if (from === undefined) return false
-        watcher.say(`network: byte ${step.bytes} from ${from} to ${step.to} will be the last`)
+        watcher.trace(`network: byte ${step.bytes} from ${from} to ${step.to} will be the last`)
         network.resetAfter(from, step.to, step.bytes)
         // The network counts this fault if and when the byte is sent.
         return false
@@ -117,7 +117,7 @@ export class FaultInjector {
       case 'half-open': {
         const other = this.peerOf(step.gone, step.peer)
         if (other === undefined) return false
-        watcher.say(`network: ${step.gone} silently drops its connections to ${other}`)
+        watcher.trace(`network: ${step.gone} silently drops its connections to ${other}`)
         return network.halfOpen(step.gone, other) > 0
       }
     }
@@ -133,12 +133,12 @@ export class FaultInjector {
     this.active.add(step)
     this.applyLinkFaults()
     const lasts = step.forMs === Number.POSITIVE_INFINITY
-    watcher.say(`network: ${describeFault(step)}${lasts ? ' (permanent)' : ''}`)
+    watcher.trace(`network: ${describeFault(step)}${lasts ? ' (permanent)' : ''}`)
     if (lasts) return
     world.clock.after(step.forMs, () => {
       if (!this.active.delete(step)) return
       this.applyLinkFaults()
-      watcher.say(`network: fault ended: ${describeFault(step)}`)
+      watcher.trace(`network: fault ended: ${describeFault(step)}`)
     })
   }
 

@@ -5,7 +5,7 @@ import type { PeerInfo } from '../../broker/common/options.ts'
 import { type ClusterId, clusterId } from '../../model/ids.ts'
 import type { ServerSettings } from '../../server/types.ts'
 import { Machine, type Watcher } from '../machine.ts'
-import { plannedClock } from '../ports/own-clock.ts'
+import { plannedClock } from '../ports/machine-clock.ts'
 import { brokerSettings, DATA_PORT } from '../storage/machine.ts'
 import type { World } from '../world.ts'
 import type { ClusterPlan } from './plan.ts'
@@ -19,9 +19,9 @@ export const METADATA_TIMING = { electionTimeoutMs: 1000, heartbeatMs: 300, time
 export class Machines {
   readonly all: readonly Machine[]
   /** Generation, incremented when a disk loss destroys the metadata. */
-  metadataLife = 1
+  metadataGeneration = 1
   /** Generation, incremented on every disk loss because records have only one replica here. */
-  recordsLife = 1
+  recordsGeneration = 1
   private founded: ClusterId | undefined
 
   constructor(world: World, plan: ClusterPlan, watcher: Watcher) {
@@ -49,9 +49,9 @@ export class Machines {
   }
 
   diskLost(): void {
-    this.recordsLife++
+    this.recordsGeneration++
     if (this.all.length > 1) return
-    this.metadataLife++
+    this.metadataGeneration++
     this.founded = undefined
   }
 

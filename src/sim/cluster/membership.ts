@@ -47,17 +47,17 @@ export class Membership {
     const wanted = this.wanted[shard]
     if (wanted === undefined || wanted.length < REPLICAS) return
     this.wanted[shard] = wanted.map((_, i) => (first + i) % this.machines.length)
-    this.watcher.say(`membership: shard ${shard} is reassigned to ${this.told(shard)}`)
+    this.watcher.trace(`membership: shard ${shard} is reassigned to ${this.told(shard)}`)
   }
 
-  handOver(shard: number, broker: number): boolean {
+  transferLeadership(shard: number, broker: number): boolean {
     const leader = this.leaderOf(shard)
     const to = this.machines[broker]?.nodeId
     if (leader === undefined || to === undefined) return false
-    const refusal = leader.shards.handOver(shard, to)
+    const refusal = leader.shards.transferLeadership(shard, to)
     const how =
       refusal === undefined ? 'transfers leadership' : `cannot transfer leadership (${refusal})`
-    this.watcher.say(`membership: shard ${shard} ${how} from ${leader.host} to b${broker + 1}`)
+    this.watcher.trace(`membership: shard ${shard} ${how} from ${leader.host} to b${broker + 1}`)
     return refusal === undefined
   }
 
@@ -77,16 +77,16 @@ export class Membership {
     const { shards, host } = leader
     const leaves = change.kind === 'remove' && change.node === leader.nodeId
     // Transfer leadership before removing the leader.
-    const heir = leaves
+    const successor = leaves
       ? leader.view.members.voters.find((node) => node !== change.node)
       : undefined
-    if (heir !== undefined) {
-      shards.handOver(shard, heir)
+    if (successor !== undefined) {
+      shards.transferLeadership(shard, successor)
       return
     }
     const refusal = shards.change(shard, change)
     if (refusal !== undefined) return
-    this.watcher.say(
+    this.watcher.trace(
       `membership: shard ${shard}, proposed on ${host}: ${change.kind} ${this.nameOf(change.node)}`,
     )
   }

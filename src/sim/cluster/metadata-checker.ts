@@ -14,7 +14,7 @@ import type { Entry, ProposalId } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Machine, Watcher } from '../machine.ts'
 
-type Part = Pick<NonNullable<Machine['shards']>, 'count' | 'copyOf' | 'view' | 'committed'>
+type Part = Pick<NonNullable<Machine['shards']>, 'count' | 'stateMachineOf' | 'view' | 'committed'>
 
 export interface CheckedMachine extends Pick<Machine, 'host' | 'nodeId'> {
   readonly shards: Part | undefined
@@ -69,7 +69,7 @@ export class MetadataChecker {
   }
 
   private checkState(part: Part, shard: number, host: string): void {
-    const { state } = part.copyOf(shard)
+    const { state } = part.stateMachineOf(shard)
     const index = state.appliedIndex
     const seen = this.seenOf(part, shard)
     const before = seen.applied
@@ -82,7 +82,7 @@ export class MetadataChecker {
     }
     const bytes = encodeSnapshot(state)
     const sum = crc32cOf(bytes, 0, bytes.length)
-    const { states } = this.truth(shard)
+    const { states } = this.expectedState(shard)
     const known = states.get(index)
     if (known === undefined) states.set(index, sum)
     else if (known !== sum) {
@@ -95,7 +95,7 @@ export class MetadataChecker {
     const view = part.view(shard)
     if (view === undefined) return
     const { term, role, members } = view
-    const { leaders, led } = this.truth(shard)
+    const { leaders, led } = this.expectedState(shard)
     const newest = led.get(node) ?? 0
     if (term < newest) {
       const what = `term ${term} of shard ${shard}, after it led in ${newest}`
@@ -119,7 +119,7 @@ export class MetadataChecker {
   }
 
   private checkEntry({ index, term, payload }: Entry, shard: number, host: string): void {
-    const { entries, proposals } = this.truth(shard)
+    const { entries, proposals } = this.expectedState(shard)
     const id = payload.kind === 'command' ? payload.id : undefined
     const told = `${payload.kind} ${id ?? ''} of term ${term}`
     const known = entries.get(index)
@@ -147,15 +147,15 @@ export class MetadataChecker {
     return all[shard] as Seen
   }
 
-  private truth(shard: number): ShardHistory {
+  private expectedState(shard: number): ShardHistory {
     while (this.truths.length <= shard) {
-      this.truths = [...this.truths, emptyTruth()]
+      this.truths = [...this.truths, emptyExpectedState()]
     }
     return this.truths[shard] as ShardHistory
   }
 }
 
-function emptyTruth(): ShardHistory {
+function emptyExpectedState(): ShardHistory {
   return {
     states: new Map(),
     entries: new Map(),

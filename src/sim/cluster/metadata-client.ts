@@ -51,7 +51,7 @@ interface ClusterScope {
   readonly name: string
   readonly brokers: readonly number[]
   /** Generation, incremented when the cluster loses its metadata. */
-  readonly life: number
+  readonly generation: number
 }
 
 export interface MetadataClientOptions {
@@ -65,7 +65,7 @@ export interface MetadataClientOptions {
   readonly nowMs: () => number
   /** Maximum pause between attempts. By default derived from ATTEMPTS_WANTED. */
   readonly thinkMsMax?: number
-  readonly watcher: Pick<Watcher, 'say'>
+  readonly watcher: Pick<Watcher, 'trace'>
 }
 
 interface Request<Q, S> {
@@ -82,13 +82,13 @@ export class MetadataClient {
   private readonly rng: Prng
   private cluster: Cluster
   /** The cluster generation that the connections belong to. */
-  private life: number
+  private generation: number
   private stopped = false
 
   constructor(options: MetadataClientOptions) {
     this.options = options
     this.rng = prng(options.seed)
-    this.life = options.realm.life
+    this.generation = options.realm.generation
     this.cluster = this.connect()
   }
 
@@ -98,7 +98,7 @@ export class MetadataClient {
     while (!this.stopped && nowMs() < untilMs) {
       await this.pause(this.rng.float() * this.thinkMsMax(untilMs))
       this.renew()
-      const name = `${this.options.realm.name}-${this.life}-${this.rng.below(NAMES)}`
+      const name = `${this.options.realm.name}-${this.generation}-${this.rng.below(NAMES)}`
       const timeoutMs = this.pick(TIMEOUTS_MS)
       const kind = this.rng.below(100)
       if (kind < 25) await this.create(name, timeoutMs)
@@ -127,7 +127,7 @@ export class MetadataClient {
    */
   async prove(broker: number | undefined, untilMs: number): Promise<string | undefined> {
     this.renew()
-    const name = `${this.options.realm.name}-${this.life}-${this.options.host}-${broker ?? 'any'}`
+    const name = `${this.options.realm.name}-${this.generation}-${this.options.host}-${broker ?? 'any'}`
     const todo: readonly Operation[] = [
       { kind: 'create', policy: this.policy(), token: this.token(), ifNotExists: false },
       { kind: 'describe' },
@@ -172,14 +172,14 @@ export class MetadataClient {
     const { host, realm, nowMs, watcher } = this.options
     const broker = at ?? this.pick(realm.brokers)
     const callMs = nowMs()
-    const life = this.life
+    const generation = this.generation
     const outcome = await this.ask(broker, name, operation, timeoutMs)
     // Ignore responses from a later cluster generation.
-    const known = realm.life === life ? outcome : UNKNOWN
+    const known = realm.generation === generation ? outcome : UNKNOWN
     const returnMs = known.kind === 'unknown' ? undefined : nowMs()
     this.attempts.push({ process: host, name, callMs, returnMs, operation, outcome: known })
     if (known.kind !== 'unknown' && known.kind !== 'refused') this.done++
-    watcher.say(`${host}: ${operation.kind} ${name} at ${brokerHost(broker)}: ${known.kind}`)
+    watcher.trace(`${host}: ${operation.kind} ${name} at ${brokerHost(broker)}: ${known.kind}`)
     return known
   }
 
@@ -272,9 +272,9 @@ export class MetadataClient {
 
   /** Reconnects after total metadata loss, which changes the cluster id. */
   private renew(): void {
-    const { life } = this.options.realm
-    if (life === this.life) return
-    this.life = life
+    const { generation } = this.options.realm
+    if (generation === this.generation) return
+    this.generation = generation
     this.cluster.close()
     this.cluster = this.connect()
   }

@@ -8,7 +8,7 @@
 //   liveness   faults end after two thirds, except for one optional cut; the cluster must recover
 
 import { type Prng, prng } from '../../base/prng.ts'
-import { CLOCK_RATES, type ClockPlan } from '../ports/own-clock.ts'
+import { CLOCK_RATES, type ClockPlan } from '../ports/machine-clock.ts'
 import { type StoragePlan, storagePlan } from '../storage/plan.ts'
 import { type FaultKind, randomFault } from './random-fault.ts'
 import type { Hosts, TimedStep } from './step.ts'
@@ -99,13 +99,13 @@ function steps(rng: Prng, hosts: Hosts, untilMs: number): readonly TimedStep[] {
   if (kinds.length === 0) return []
   // Only one broker may lose its disk, which a three-member shard tolerates.
   const loser = hosts.brokers === 2 ? undefined : rng.below(hosts.brokers)
-  const made: TimedStep[] = []
+  const planned: TimedStep[] = []
   for (let left = 3 + rng.below(25); left > 0; left--) {
     const kind = kinds[rng.below(kinds.length)] as FaultKind
     const atMs = rng.below(untilMs)
     for (const step of randomFault(rng, kind, hosts, loser)) {
-      made.push({ ...step, atMs: Math.min(untilMs, atMs + (step.afterMs ?? 0)) })
+      planned.push({ ...step, atMs: Math.min(untilMs, atMs + (step.afterMs ?? 0)) })
     }
   }
-  return made.sort((a, b) => a.atMs - b.atMs)
+  return planned.sort((a, b) => a.atMs - b.atMs)
 }

@@ -27,7 +27,7 @@ export interface RecordClientOptions {
   readonly ports: ProcessPorts
   readonly seed: number
   readonly nowMs: () => number
-  readonly judge: RecordChecker
+  readonly checker: RecordChecker
   readonly watcher: Watcher
 }
 
@@ -40,15 +40,15 @@ export class RecordClient {
   private client: EastGuardClient
   private producer: Producer
   /** The record generation when the client connected. */
-  private life: number
+  private generation: number
   private readonly sending = new Set<Promise<void>>()
   /** Topics known to exist. */
-  private readonly there = new Set<string>()
+  private readonly knownTopics = new Set<string>()
 
   constructor(options: RecordClientOptions) {
     this.options = options
     this.rng = prng(options.seed)
-    this.life = options.machines.recordsLife
+    this.generation = options.machines.recordsGeneration
     this.client = this.connect()
     this.producer = this.client.producer({ deliveryTimeoutMs: TIMEOUT_MS, acks: 'all' })
   }
@@ -69,21 +69,22 @@ export class RecordClient {
   async prove(timeoutMs: number): Promise<string | undefined> {
     this.renew()
     for (let topic = 0; topic < TOPICS; topic++) {
-      const failure = (await this.made(topic, timeoutMs)) ?? (await this.read(topic, timeoutMs))
+      const failure =
+        (await this.ensureTopic(topic, timeoutMs)) ?? (await this.read(topic, timeoutMs))
       if (failure !== undefined) return `${this.log(topic)}: ${failure}`
     }
     return undefined
   }
 
   /** Creates the topic if needed. Resolves with an error code on failure. */
-  private async made(topic: number, timeoutMs: number): Promise<string | undefined> {
+  private async ensureTopic(topic: number, timeoutMs: number): Promise<string | undefined> {
     const name = this.log(topic)
-    if (this.there.has(name)) return undefined
+    if (this.knownTopics.has(name)) return undefined
     try {
       const policy = { partitions: PARTITIONS, segmentEntries: 30, retentionMs: -1 }
       const options = { policy, ifNotExists: true, timeoutMs }
       await this.client.admin().createTopic(name, options)
-      this.there.add(name)
+      this.knownTopics.add(name)
       return undefined
     } catch (error) {
       return codeOf(error)
@@ -91,24 +92,29 @@ export class RecordClient {
   }
 
   private async write(topic: number): Promise<void> {
-    const { judge, number, host, watcher, machines } = this.options
-    const { life, producer } = this
+    const { checker, number, host, watcher, machines } = this.options
+    const { generation, producer } = this
     const log = this.log(topic)
-    if ((await this.made(topic, TIMEOUT_MS)) !== undefined || machines.recordsLife !== life) return
+    if (
+      (await this.ensureTopic(topic, TIMEOUT_MS)) !== undefined ||
+      machines.recordsGeneration !== generation
+    )
+      return
     const partition = this.rng.below(PARTITIONS)
     const count = 1 + this.rng.below(RECORDS_MAX)
-    watcher.say(`${host}: writes ${count} records to ${log} ${partition}`)
+    watcher.trace(`${host}: writes ${count} records to ${log} ${partition}`)
     for (let i = 0; i < count; i++) {
       const bytes = this.rng.below(RECORD_BYTES_MAX)
-      const { name, value } = judge.send(log, number, partition, bytes)
+      const { name, value } = checker.send(log, number, partition, bytes)
       const sent = producer.send({ topic: log, partition, value }).then(
         (place) => {
-          if (machines.recordsLife === life) judge.acknowledge(name, place.partition, place.offset)
+          if (machines.recordsGeneration === generation)
+            checker.acknowledge(name, place.partition, place.offset)
         },
         (error: unknown) => {
           const { code, maybeStored } = rejectionOf(error)
-          watcher.say(`${host}: ${name} is rejected: ${code}, maybe stored: ${maybeStored}`)
-          if (machines.recordsLife === life) judge.reject(name, maybeStored)
+          watcher.trace(`${host}: ${name} is rejected: ${code}, maybe stored: ${maybeStored}`)
+          if (machines.recordsGeneration === generation) checker.reject(name, maybeStored)
         },
       )
       const tracked = sent.finally(() => this.sending.delete(tracked))
@@ -118,10 +124,10 @@ export class RecordClient {
 
   /** Reads a topic to its end. Resolves with the reason on failure. */
   private async read(topic: number, timeoutMs: number): Promise<string | undefined> {
-    const { judge, host, watcher, machines } = this.options
-    const { life } = this
+    const { checker, host, watcher, machines } = this.options
+    const { generation } = this
     const log = this.log(topic)
-    const reading = judge.beginRead(log)
+    const reading = checker.beginRead(log)
     this.readings++
     let count = 0
     try {
@@ -131,30 +137,30 @@ export class RecordClient {
         unavailableTimeoutMs: timeoutMs,
       })
       for await (const { partition, offset, value } of consumer) {
-        if (machines.recordsLife !== life) return 'the disk was lost'
+        if (machines.recordsGeneration !== generation) return 'the disk was lost'
         reading.record(partition, offset, value ?? new Uint8Array(0))
         count++
       }
-      if (machines.recordsLife !== life) return 'the disk was lost'
+      if (machines.recordsGeneration !== generation) return 'the disk was lost'
       reading.end()
       this.readToEnd++
-      watcher.say(`${host}: has read ${count} records of ${log}`)
+      watcher.trace(`${host}: has read ${count} records of ${log}`)
       return undefined
     } catch (error) {
       const code = codeOf(error)
-      watcher.say(`${host}: reading ${log} ended with ${code} after ${count} records`)
+      watcher.trace(`${host}: reading ${log} ended with ${code} after ${count} records`)
       return code
     }
   }
 
   private log(topic: number): string {
-    return `log-${this.life}-${topic}`
+    return `log-${this.generation}-${topic}`
   }
 
   private renew(): void {
-    const life = this.options.machines.recordsLife
-    if (life === this.life) return
-    this.life = life
+    const generation = this.options.machines.recordsGeneration
+    if (generation === this.generation) return
+    this.generation = generation
     const left = this.client
     this.client = this.connect()
     this.producer = this.client.producer({ deliveryTimeoutMs: TIMEOUT_MS, acks: 'all' })

@@ -30,7 +30,7 @@ export interface ClusterOutcome {
 const START_MS_MAX = 30_000
 /** Time allowed for recovery after the last fault. */
 const CONVERGE_MS = 40_000
-const LOOK_AT_COPIES_MS = 100
+const REPLICA_CHECK_MS = 100
 
 export async function runCluster(plan: ClusterPlan, loop: Loop): Promise<ClusterOutcome> {
   const run = new Run(plan, loop)
@@ -40,10 +40,10 @@ export async function runCluster(plan: ClusterPlan, loop: Loop): Promise<Cluster
 
 class Run extends Simulation {
   private readonly plan: ClusterPlan
-  private readonly judge = new RecordChecker()
+  private readonly checker = new RecordChecker()
   private readonly machines: Machines
   private readonly membership: Membership
-  private readonly copies: MetadataChecker
+  private readonly metadataChecker: MetadataChecker
   private readonly faults: FaultInjector
   private readonly metadata: readonly MetadataClient[]
   private readonly records: readonly RecordClient[]
@@ -55,7 +55,7 @@ class Run extends Simulation {
     this.machines = machines
     const { all } = machines
     this.membership = new Membership(this.world, all, SHARDS, this)
-    this.copies = new MetadataChecker(all, this)
+    this.metadataChecker = new MetadataChecker(all, this)
     this.faults = new FaultInjector({
       world: this.world,
       machines: all,
@@ -64,7 +64,7 @@ class Run extends Simulation {
       watcher: this,
       onDiskLost: () => {
         machines.diskLost()
-        if (all.length === 1) this.copies.forget()
+        if (all.length === 1) this.metadataChecker.forget()
       },
     })
     const common = (host: string, i: number, salt: number) => ({
@@ -77,8 +77,8 @@ class Run extends Simulation {
     const realm = {
       name: 'topic',
       brokers: all.map((_, broker) => broker),
-      get life(): number {
-        return machines.metadataLife
+      get generation(): number {
+        return machines.metadataGeneration
       },
     }
     this.metadata = plan.metadataClients.map(
@@ -86,7 +86,7 @@ class Run extends Simulation {
     )
     this.records = plan.recordClients.map(
       (host, i) =>
-        new RecordClient({ ...common(host, i, 1000), number: i, judge: this.judge, machines }),
+        new RecordClient({ ...common(host, i, 1000), number: i, checker: this.checker, machines }),
     )
   }
 
@@ -98,7 +98,7 @@ class Run extends Simulation {
     await this.until('the first broker is up', () => founder?.ready === true, START_MS_MAX)
     machines.found()
     membership.start()
-    this.lookAtCopies()
+    this.checkReplicas()
     const begun = (): boolean => machines.ready && membership.settled
     await this.until('all brokers are up and keep their shards', begun, START_MS_MAX)
     const begin = clock.monotonic()
@@ -109,24 +109,24 @@ class Run extends Simulation {
     const work = clients.map((client) => client.work(begin + RUN_MS))
     await this.untilAll('all clients have ended', work, RUN_MS + CONVERGE_MS)
     if (live) await this.proveAll()
-    else await this.lookOnce()
+    else await this.finalCheck()
     this.checkHistories(this.metadata.flatMap(({ attempts }) => attempts))
   }
 
-  private lookAtCopies(): void {
-    this.copies.check()
-    this.world.clock.after(LOOK_AT_COPIES_MS, () => this.lookAtCopies())
+  private checkReplicas(): void {
+    this.metadataChecker.check()
+    this.world.clock.after(REPLICA_CHECK_MS, () => this.checkReplicas())
   }
 
   private calm(): void {
     const { faults, machines, membership, plan } = this
-    this.say('the faults end')
+    this.trace('the faults end')
     faults.clearFaults()
     const cut = plan.mode === 'liveness' ? plan.lastingCut : undefined
     if (cut === undefined) return
     const cutNow = (): void => faults.cutForEver(brokerHost(cut[0]), brokerHost(cut[1]))
     // After a disk loss, cutting before the member is replaced could lose the quorum.
-    if (machines.recordsLife === 1) cutNow()
+    if (machines.recordsGeneration === 1) cutNow()
     else this.when(() => machines.ready && membership.settled, cutNow)
   }
 
@@ -149,7 +149,7 @@ class Run extends Simulation {
   }
 
   /** Final safety check: validates whatever is readable, without requiring availability. */
-  private async lookOnce(): Promise<void> {
+  private async finalCheck(): Promise<void> {
     const looks = this.records.map((client) => client.prove(5000).then(() => {}))
     await this.untilAll('the final read completes', looks, CONVERGE_MS)
   }
@@ -160,10 +160,10 @@ class Run extends Simulation {
     const readings = this.records.reduce((sum, client) => sum + client.readings, 0)
     const toEnd = this.records.reduce((sum, client) => sum + client.readToEnd, 0)
     return {
-      violations: [...this.wrong, ...this.judge.violations],
+      violations: [...this.violations, ...this.checker.violations],
       story: this.story,
-      operations: attempts + this.judge.sent + readings,
-      answered: done + this.judge.acknowledged + toEnd,
+      operations: attempts + this.checker.sent + readings,
+      answered: done + this.checker.acknowledged + toEnd,
       virtualMs: this.world.clock.monotonic(),
       hits: { ...Object.fromEntries(this.faults.hits), ...this.world.network.counts },
     }

@@ -11,7 +11,7 @@ import { brokerHost } from '../cluster/step.ts'
 import { Machine } from '../machine.ts'
 import { membershipOf } from '../membership/brokers.ts'
 import { Operator } from '../membership/operator.ts'
-import { type MachineClock, plannedClock } from '../ports/own-clock.ts'
+import { type MachineClock, plannedClock } from '../ports/machine-clock.ts'
 import { DataFaults } from '../replication/data-faults.ts'
 import { brokerSettings, SMALL_FILES } from '../storage/machine.ts'
 import type { Context, Workload } from './context.ts'
@@ -73,7 +73,7 @@ export class Brokers implements Workload {
     let newest: Topic | undefined
     for (const { shards } of this.machines) {
       for (let shard = 0; shard < (shards?.count ?? 0); shard++) {
-        const topic = shards?.copyOf(shard).state.topicsByName.get(name)
+        const topic = shards?.stateMachineOf(shard).state.topicsByName.get(name)
         if (topic !== undefined && topic.version > (newest?.version ?? -1)) newest = topic
       }
     }

@@ -43,7 +43,7 @@ export class CompactionRace implements Workload {
     for (; !this.ended && context.nowMs() < untilMs; await context.sleep(POLL_MS)) {
       const topic = brokers.metadataOf(name)
       const job = topic?.compaction?.jobs.find(({ generation }) => generation >= before)
-      const range = topic?.ranges.find((one) => one.firstPartition === job?.firstPartition)
+      const range = topic?.ranges.find((other) => other.firstPartition === job?.firstPartition)
       const second = range?.segments[1]
       if (range === undefined || second?.state !== 'sealed') continue
       const admin = this.admins.get(name) as TopicAdmin
@@ -52,7 +52,7 @@ export class CompactionRace implements Workload {
           admin.deleteRecords(range.firstPartition + i, offset),
         ),
       )
-      context.say(`journals: a write takes ${journalMs} ms`)
+      context.trace(`journals: a write takes ${journalMs} ms`)
       brokers.slowJournals(journalMs, SLOW_MS)
       return context.count('races')
     }

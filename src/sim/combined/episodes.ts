@@ -115,7 +115,9 @@ export function oneOf<const T>(rng: Prng, choices: readonly T[]): T {
 }
 
 export function drawSteps(rng: Prng, setup: Setup): TimedStep[] {
-  const episodes = Object.values(EPISODES).filter((one) => one === fault || rng.below(3) > 0)
+  const episodes = Object.values(EPISODES).filter(
+    (episode) => episode === fault || rng.below(3) > 0,
+  )
   const written = setup.topics.filter(({ valueBytes }) => valueBytes > 0)
   return Array.from({ length: EPISODES_PER_RUN }, () => {
     const group = oneOf(rng, setup.groups)

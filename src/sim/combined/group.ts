@@ -106,7 +106,7 @@ export class Group implements Workload {
     const { host } = slot
     const life = context.world.process(host, undefined, (line) => {
       if (line.level === 'warn')
-        context.say(
+        context.trace(
           `${host}: ${line.message} ${JSON.stringify({ ...line.fields, err: undefined })}`,
         )
       member.onLog?.(line)
@@ -117,9 +117,11 @@ export class Group implements Workload {
       context.nowMs() < slot.slowUntilMs ? sleep(ports.clock, SLOW_RECORD_MS) : undefined
     const member = this.create({ context, plan, host, ports, historyOf, work })
     slot.running = { member, life }
-    context.say(`${host}: starts`)
+    context.trace(`${host}: starts`)
     // The first join has a time-out.
-    await member.run().catch((error) => context.say(`${host}: exits with ${expected(error).code}`))
+    await member
+      .run()
+      .catch((error) => context.trace(`${host}: exits with ${expected(error).code}`))
     life.kill()
     if (slot.running?.life === life) slot.running = undefined
   }

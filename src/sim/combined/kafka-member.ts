@@ -94,7 +94,7 @@ export class KafkaMember implements Member {
 
   private onFailure(error: unknown): void {
     if (!(error instanceof KafkaRetry)) throw error
-    this.options.context.say(`${this.options.host}: ${error.message}`)
+    this.options.context.trace(`${this.options.host}: ${error.message}`)
   }
 
   private check(request: { readonly name: string }, errorCode: number): void {
@@ -120,8 +120,8 @@ export class KafkaMember implements Member {
     while (!this.closed) {
       await this.refreshMetadata().catch((error) => this.onFailure(error))
       if (this.partitionCount > (this.assigned ?? Infinity)) return
-      for (const one of this.paused ? [] : owned)
-        await this.fetch(one).catch((error) => this.onFailure(error))
+      for (const other of this.paused ? [] : owned)
+        await this.fetch(other).catch((error) => this.onFailure(error))
       await this.commit(owned.filter(({ position, committed }) => position > committed))
       const beat = await client.call(coordinator, HEARTBEAT, 4, { groupId, memberId, generationId })
       this.check(HEARTBEAT, beat.errorCode)
@@ -270,6 +270,6 @@ export class KafkaMember implements Member {
     })
     for (const { errorCode } of topics.flatMap(({ partitions }) => partitions))
       this.check(OFFSET_COMMIT, errorCode)
-    for (const one of moved) one.committed = one.position
+    for (const owned of moved) owned.committed = owned.position
   }
 }

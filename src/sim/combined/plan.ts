@@ -2,7 +2,7 @@
 
 import { type Prng, prng } from '../../base/prng.ts'
 import { MIB, type TopicPolicy } from '../../model/topic/policy.ts'
-import { type ClockPlan, drawnClock } from '../ports/own-clock.ts'
+import { type ClockPlan, drawnClock } from '../ports/machine-clock.ts'
 import { drawSteps, oneOf } from './episodes.ts'
 import type { Cleanup, TimedStep } from './step.ts'
 

@@ -113,11 +113,11 @@ export function wrongRemoval(topic: TopicHistory, hasReliableTime: boolean): str
       if (offset <= (trimmed.get(partition) ?? -1)) continue
       trimmed.set(partition, offset)
       const left = topic.writes.filter(
-        (one) =>
-          one.sentMs <= atMs &&
-          (one.storedMs >= write.sentMs || !keepsNewest) &&
-          !one.refused &&
-          (one.offset ?? Infinity) > (trimmed.get(one.partition) ?? -1),
+        (other) =>
+          other.sentMs <= atMs &&
+          (other.storedMs >= write.sentMs || !keepsNewest) &&
+          !other.refused &&
+          (other.offset ?? Infinity) > (trimmed.get(other.partition) ?? -1),
       )
       const bytes = payloadBytes(left) + left.length * OVERHEAD_BYTES_MAX
       if (bytes < topic.policy.retentionBytes)
@@ -137,14 +137,14 @@ export function pendingRemoval(topic: TopicHistory, read: readonly Write[]): str
   const newest = new Map(read.map((write) => [write.key, write]))
   for (const write of read) {
     const { partition, offset = 0, key, value } = write
-    const remains = (why: string): string => `${topic.describe(write)} remains ${why}`
-    if (deletions.some((one) => one.partition === partition && offset < one.before))
+    const remains = (reason: string): string => `${topic.describe(write)} remains ${reason}`
+    if (deletions.some((deletion) => deletion.partition === partition && offset < deletion.before))
       return remains('after delete-records')
     if (expires(policy)) return remains('after retention_ms')
     if (!compacts(policy)) continue
     if (newest.get(key) !== write || hasStoredSuccessor(write)) return remains('after compaction')
     // Compaction keeps a partition's last record, so that clients can commit the end offset.
-    const isLast = write === read.findLast((one) => one.partition === partition)
+    const isLast = write === read.findLast((other) => other.partition === partition)
     if (value === null && !isLast) return remains('after delete_retention_ms')
   }
   const bytes = payloadBytes(read)

@@ -80,7 +80,7 @@ class CombinedRun extends Simulation implements Context {
       this.count('compaction outputs', nextGeneration - 1)
     }
     this.count('virtual seconds', this.nowMs() / 1000)
-    return { violations: this.wrong, story: this.story, counts: this.counts }
+    return { violations: this.violations, story: this.story, counts: this.counts }
   }
 
   private async work(): Promise<string | undefined> {
@@ -92,14 +92,14 @@ class CombinedRun extends Simulation implements Context {
     for (const workload of workloads) workload.start?.()
     for (const { atMs, ...step } of this.plan.steps) {
       this.world.clock.after(atMs, () => {
-        this.say(`step: ${JSON.stringify(step)}`)
+        this.trace(`step: ${JSON.stringify(step)}`)
         for (const workload of workloads) workload.take?.(step)
       })
     }
     await this.pause(FAULTS_END_MS)
-    this.say('the faults end')
+    this.trace('the faults end')
     for (const workload of workloads) await workload.recover?.()
-    this.say('the writes end')
+    this.trace('the writes end')
     for (const workload of workloads) await workload.stop?.()
     return await this.settle(workloads)
   }
@@ -111,7 +111,7 @@ class CombinedRun extends Simulation implements Context {
       const results = await Promise.all(workloads.map(async (workload) => workload.pending?.()))
       const pending = results.find((result) => result !== undefined)
       if (pending === undefined || isLast) return pending
-      this.say(`waiting: ${pending}`)
+      this.trace(`waiting: ${pending}`)
       await this.pause(SETTLE_POLL_MS)
     }
   }

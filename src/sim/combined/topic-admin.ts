@@ -55,7 +55,7 @@ export class TopicAdmin implements Workload {
     const { context, admin, topic } = this
     if (before === 0) return
     const { name } = topic.plan
-    context.say(`admin: deletes the records of ${name} ${partition} before ${before}`)
+    context.trace(`admin: deletes the records of ${name} ${partition} before ${before}`)
     topic.deletions.push({ partition, before, requestedMs: context.nowMs() })
     await retry(context, () => admin.deleteRecords(name, before, { partitions: [partition] }))
     context.count('deletions')
@@ -80,8 +80,8 @@ export class TopicAdmin implements Workload {
     await retry(context, () => admin.alterTopic(topic.plan.name, to))
     const nowMs = context.nowMs()
     if (nowMs - version.requestedMs > SINGLE_ATTEMPT_MS) this.delayed.add(version)
-    for (const one of earlier) {
-      if (!this.delayed.has(one)) one.replacedMs = Math.min(one.replacedMs, nowMs)
+    for (const other of earlier) {
+      if (!this.delayed.has(other)) other.replacedMs = Math.min(other.replacedMs, nowMs)
     }
     context.count('policy changes')
   }

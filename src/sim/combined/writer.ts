@@ -67,7 +67,7 @@ export class Writer implements Workload {
     } catch (error) {
       // A send that timed out leaves a gap in the sequence of those behind it.
       const { code, maybeStored } = rejectionOf(expected(error, 'OUT_OF_ORDER_SEQUENCE'))
-      context.say(`writer: write ${id} of ${name} failed with ${code}`)
+      context.trace(`writer: write ${id} of ${name} failed with ${code}`)
       context.count('failed sends')
       if (!maybeStored) topic.onRefused(write)
     }

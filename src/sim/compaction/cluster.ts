@@ -71,7 +71,7 @@ export class CompactionCluster extends Simulation {
     }
     await this.untilAll('the workload ends', [work()], RUN_MS_MAX)
     await this.untilConverged(() => this.obsoleteFile(), 30_000)
-    return { violations: this.wrong, story: this.story }
+    return { violations: this.violations, story: this.story }
   }
 
   override pause(ms: number): Promise<void> {
@@ -108,7 +108,7 @@ export class CompactionCluster extends Simulation {
   private watch(): void {
     this.world.clock.after(WATCH_MS, () => this.watch())
     for (const { shards } of this.machines) {
-      const topic = shards?.copyOf(0)?.state.topicsByName.get(TOPIC)
+      const topic = shards?.stateMachineOf(0)?.state.topicsByName.get(TOPIC)
       if (topic === undefined || topic.version <= (this.topic?.version ?? -1)) continue
       this.topic = topic
       this.checkDurable(topic)
@@ -141,7 +141,7 @@ export class CompactionCluster extends Simulation {
     if (this.topic === undefined) return 'the topic does not exist'
     const { topicId, ranges } = this.topic
     const live = ranges.flatMap(({ range, segments }) =>
-      segments.map((one) => keyText({ topicId, range, segment: storageNumber(one) })),
+      segments.map((segment) => keyText({ topicId, range, segment: storageNumber(segment) })),
     )
     for (const { host, disk } of this.machines) {
       const key = disk

@@ -163,7 +163,7 @@ class CompactionRun extends CompactionCluster {
   }
 
   private async take({ kind, target }: Step): Promise<void> {
-    this.say(`${kind} ${target}`)
+    this.trace(`${kind} ${target}`)
     const machine = this.machines[target] as Machine
     const crash = (downMs: number): void =>
       machine.kill({ keepUnsynced: 'some' }, downMs, 'crashes')

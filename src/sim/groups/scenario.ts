@@ -85,7 +85,7 @@ class GroupSimulation extends Simulation {
       return this.ends.map((end) => this.missingIn(end)).find((what) => what !== undefined)
     }, CONVERGE_MS)
     return {
-      violations: this.wrong,
+      violations: this.violations,
       story: this.story,
       counts: { ...this.checker.counts, ...Object.fromEntries(this.faults.hits) },
     }
@@ -110,7 +110,7 @@ class GroupSimulation extends Simulation {
       void producer.sendBatch(records).catch(ignoreTransient)
       await this.pause(WRITE_MS)
     }
-    this.say('the faults end')
+    this.trace('the faults end')
     this.faults.clearFaults()
     await this.topicChanges
     await producer.close()
@@ -127,7 +127,7 @@ class GroupSimulation extends Simulation {
     else if (!('slot' in step))
       this.topicChanges = this.topicChanges.then(() => this.changeTopic(step.kind))
     else if (this.changeMember(step)) {
-      this.say(`${memberHost(step.slot)}: ${step.kind}`)
+      this.trace(`${memberHost(step.slot)}: ${step.kind}`)
       this.faults.hit(step.kind)
     }
   }
@@ -152,7 +152,7 @@ class GroupSimulation extends Simulation {
   private async changeTopic(kind: 'recreate' | 'add-partitions'): Promise<void> {
     if (this.plan.fromLatest && !this.checker.hasStarted) return
     const admin = this.client.admin()
-    this.say(`topics: ${kind}`)
+    this.trace(`topics: ${kind}`)
     this.faults.hit(kind)
     if (kind === 'recreate') {
       await admin.deleteTopic(RECREATED, { timeoutMs: CONVERGE_MS }).catch(ignoreTransient)

@@ -38,7 +38,7 @@ export class Worker {
     this.plan = plan.slots[slot] as SlotPlan
     this.healthy = plan.healthyMembers
     this.process = sim.world.process(host, undefined, ({ level, message }) => {
-      if (level === 'warn') sim.say(`${host}: ${message}`)
+      if (level === 'warn') sim.trace(`${host}: ${message}`)
     })
     this.client = connect(host, { ports: this.process.ports, brokers: BROKERS })
     this.consumer = this.client.consumer({
@@ -68,7 +68,7 @@ export class Worker {
         error instanceof EastGuardError &&
         ((error.retriable && !this.wasAssigned) ||
           (error.code === 'INSTANCE_FENCED' && !this.healthy))
-      if (expected) this.sim.say(`${this.host} exits: ${error.code}`)
+      if (expected) this.sim.trace(`${this.host} exits: ${error.code}`)
       else this.sim.violation(`${this.host} failed: ${String(error)}`)
     }
     await this.client.close()
@@ -105,7 +105,7 @@ export class Worker {
     this.checker.hasStarted = true
     for (const each of partitions) {
       const name = `${each.topic}:${each.partition}`
-      this.sim.say(`${this.host} is assigned ${name} at ${each.offset}, epoch ${each.epoch}`)
+      this.sim.trace(`${this.host} is assigned ${name} at ${each.offset}, epoch ${each.epoch}`)
       assert(!this.owned.has(name), 'a partition is revoked before it is assigned again')
       this.owned.set(name, each)
       this.checker.of(each).onAssigned(each.epoch, each.offset)
@@ -114,7 +114,7 @@ export class Worker {
 
   private onRevoked(partitions: readonly TopicPartition[], reason: RevokeReason): void {
     const names = partitions.map(({ topic, partition }) => `${topic}:${partition}`)
-    this.sim.say(`${this.host} gives up ${names.join(' ')}: ${reason}`)
+    this.sim.trace(`${this.host} gives up ${names.join(' ')}: ${reason}`)
     this.checker.count(`revoked: ${reason}`)
     for (const name of names) this.owned.delete(name)
     if (reason === 'lost' && this.healthy)

@@ -41,7 +41,9 @@ function loosen(
   let loosened = candidates
   let last = stuck
   const tryOn = (from: number, to: number): void => {
-    const looser = loosened.map((one, at) => (at >= from && at < to ? loose(one) : one))
+    const looser = loosened.map((candidate, at) =>
+      at >= from && at < to ? loose(candidate) : candidate,
+    )
     const verdict = search(looser, stepsMax)
     if (verdict.kind === 'stuck') {
       loosened = looser
@@ -56,8 +58,8 @@ function loosen(
   return { loosened, last }
 }
 
-function loose(one: Candidate): Candidate {
-  return one.mode === 'fixed' ? { ...one, mode: 'optional' } : one
+function loose(candidate: Candidate): Candidate {
+  return candidate.mode === 'fixed' ? { ...candidate, mode: 'optional' } : candidate
 }
 
 function attemptText({ process, callMs, returnMs, operation, outcome }: Attempt): string {

@@ -145,6 +145,6 @@ function isGone(state: State, topicId: string): boolean {
 }
 
 /** Whether the response matches every known policy value. */
-function agrees(known: PolicyValues, said: PolicyValues): boolean {
-  return Object.keys(known).every((key) => known[key] === said[key])
+function agrees(known: PolicyValues, values: PolicyValues): boolean {
+  return Object.keys(known).every((key) => known[key] === values[key])
 }

@@ -117,7 +117,8 @@ class Search {
   private lead(from: readonly Configuration[], target: number, reached: ConfigurationSet): void {
     const known = new ConfigurationSet()
     const waiting: Configuration[] = []
-    for (const one of from) if (known.add(one, this.keys)) waiting.push(one)
+    for (const configuration of from)
+      if (known.add(configuration, this.keys)) waiting.push(configuration)
     // Breadth first, so dominating configurations are found before those they prune.
     for (let i = 0; i < waiting.length && this.stepsLeft > 0; i++) {
       for (const led of this.steps(waiting[i] as Configuration)) {
@@ -192,17 +193,17 @@ class ConfigurationSet {
   /** Returns false if an equal or dominating configuration is present. */
   add(configuration: Configuration, keys: readonly string[]): boolean {
     const key = `${configuration.done.join()};${stateKey(configuration.state, keys)}`
-    const alike = this.known.get(key) ?? []
-    if (alike.some(({ used }) => isSubset(used, configuration.used))) return false
-    const kept = alike.filter(({ used }) => !isSubset(configuration.used, used))
-    this.size += 1 + kept.length - alike.length
+    const equivalent = this.known.get(key) ?? []
+    if (equivalent.some(({ used }) => isSubset(used, configuration.used))) return false
+    const kept = equivalent.filter(({ used }) => !isSubset(configuration.used, used))
+    this.size += 1 + kept.length - equivalent.length
     kept.push(configuration)
     this.known.set(key, kept)
     return true
   }
 
   *[Symbol.iterator](): Generator<Configuration> {
-    for (const alike of this.known.values()) yield* alike
+    for (const equivalent of this.known.values()) yield* equivalent
   }
 
   states(): readonly State[] {

@@ -7,12 +7,12 @@ import type { MembershipSettings, ServerSettings } from '../../server/types.ts'
 import { CLUSTER_PORT } from '../cluster/machines.ts'
 import { brokerHost } from '../cluster/step.ts'
 import { Machine, type Watcher } from '../machine.ts'
-import { plannedClock } from '../ports/own-clock.ts'
+import { plannedClock } from '../ports/machine-clock.ts'
 import { brokerSettings } from '../storage/machine.ts'
 import type { World } from '../world.ts'
 import type { MembershipPlan } from './plan.ts'
 
-const COPIES = 3
+const REPLICAS = 3
 const VNODES = 64
 const STABLE_MS = 1000
 /** Shortened SWIM timings, to keep runs brief. */
@@ -41,7 +41,7 @@ export function membershipOf(seeds: readonly number[], replaceMs: number): Membe
     port: CLUSTER_PORT,
     seeds: seeds.map((seed) => ({ host: brokerHost(seed), port: CLUSTER_PORT })),
     rackLabel: '',
-    metadataReplicationFactor: COPIES,
+    metadataReplicationFactor: REPLICAS,
     vnodesPerNode: VNODES,
     stableMs: STABLE_MS,
     replaceMs,
@@ -51,14 +51,14 @@ export function membershipOf(seeds: readonly number[], replaceMs: number): Membe
 
 export class Brokers {
   readonly all: readonly Machine[]
-  readonly copies: number = COPIES
+  readonly replicas: number = REPLICAS
   readonly vnodes: number = VNODES
   private readonly world: World
   private readonly plan: MembershipPlan
   private readonly watcher: Watcher
   private readonly standings: Standing[]
   /** Wiped brokers, which get a fresh seed list. */
-  private readonly anew = new Set<number>()
+  private readonly wiped = new Set<number>()
 
   constructor(world: World, plan: MembershipPlan, watcher: Watcher) {
     this.world = world
@@ -117,7 +117,7 @@ export class Brokers {
   }
 
   replace(broker: number, downMs: number): void {
-    this.anew.add(broker)
+    this.wiped.add(broker)
     this.machine(broker).wipe(downMs)
   }
 
@@ -140,7 +140,7 @@ export class Brokers {
       return
     }
     this.world.clock.after(1, () => {
-      this.watcher.say(`${brokerHost(broker)}: its configuration is corrected`)
+      this.watcher.trace(`${brokerHost(broker)}: its configuration is corrected`)
       this.standings[broker] = 'member'
       this.replace(broker, 100)
     })
@@ -152,7 +152,7 @@ export class Brokers {
     const seeds = this.plan.brokers[broker]?.seeds ?? []
     const others = seeds.filter((one) => one !== broker)
     const named = others.length === 0 || others.some((one) => this.leadsHere(one))
-    if (!named || this.anew.has(broker)) return [broker, ...members]
+    if (!named || this.wiped.has(broker)) return [broker, ...members]
     // Keep other brokers from joining the accidental cluster.
     return seeds.filter((one) => this.standings[one] !== 'mistaken')
   }

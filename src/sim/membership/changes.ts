@@ -10,7 +10,7 @@ import type { Operator } from './operator.ts'
 import type { ShardMonitor } from './shard-monitor.ts'
 import type { ChangeStep } from './step.ts'
 
-const LOOK_MS = 250
+const CHECK_MS = 250
 
 export interface MembershipChangesOptions {
   readonly world: World
@@ -111,12 +111,12 @@ export class MembershipChanges {
     return brokers.members.some((one) => !brokers.machine(one).ready)
   }
 
-  restartAll(downMs: readonly number[], gently: boolean): void {
+  restartAll(downMs: readonly number[], graceful: boolean): void {
     const { brokers } = this.options
     for (const broker of brokers.members) {
       const machine = brokers.machine(broker)
       const down = downMs[broker] ?? 1
-      if (gently && machine.ready) void machine.stop(down)
+      if (graceful && machine.ready) void machine.stop(down)
       else machine.kill({ keepUnsynced: true }, down, 'is killed with all others')
     }
   }
@@ -135,7 +135,7 @@ export class MembershipChanges {
     const { world, watch, operator } = this.options
     const gone = operator.roles.get(node) === 'removed' && !watch.holds(node)
     if (gone && watch.settled !== undefined) run()
-    else world.clock.after(LOOK_MS, () => this.whenEmpty(node, run))
+    else world.clock.after(CHECK_MS, () => this.whenEmpty(node, run))
   }
 
   /** Whether shards are settled and drained or removed nodes hold none. */
@@ -160,7 +160,7 @@ export class MembershipChanges {
     return (
       this.hasRecovered &&
       this.membersBeside(node) > 0 &&
-      watch.canLose(node, (one) => this.lost.has(one))
+      watch.canLose(node, (other) => this.lost.has(other))
     )
   }
 

@@ -12,7 +12,7 @@ export interface Goal {
   /** Host of each live node. */
   readonly live: ReadonlyMap<NodeId, string>
   readonly roleOf: (node: NodeId) => NodeRole
-  readonly copies: number
+  readonly replicas: number
   readonly vnodes: number
 }
 
@@ -26,12 +26,12 @@ export function missingOfShards(goal: Goal, shards: readonly LeaderView[]): stri
   const ring = members
     .map(([node, host]) => ({ node, hostLabel: host, rackLabel: '' }))
     .sort((a, b) => (a.node < b.node ? -1 : 1))
-  const plan = shardPlan(ring, shards.length, goal.copies, goal.vnodes)
+  const plan = shardPlan(ring, shards.length, goal.replicas, goal.vnodes)
   for (const [shard, { view, leader }] of shards.entries()) {
     const wanted = plan[shard] ?? []
     const { voters, learners } = view.members
     // Two voters tolerate no failure, so the second stays a learner until there is a third.
-    const enough = wanted.length < goal.copies && voters.length === 1 ? learners : []
+    const enough = wanted.length < goal.replicas && voters.length === 1 ? learners : []
     const missing = wanted.find((node) => !voters.includes(node) && !enough.includes(node))
     if (missing !== undefined) return `shard ${shard} has no replica on ${goal.live.get(missing)}`
     const surplus = [...voters, ...learners].find(
@@ -44,12 +44,12 @@ export function missingOfShards(goal: Goal, shards: readonly LeaderView[]): stri
     if (leader !== first) return `shard ${shard} is led by ${goal.live.get(leader)}`
   }
   const nodes = members.map(([node]) => node)
-  return nodes.length < goal.copies ? undefined : unevenness(nodes, shards)
+  return nodes.length < goal.replicas ? undefined : unevenness(nodes, shards)
 }
 
 /** A dead node stays a member if there is no replacement and it was not removed. */
 function mayStay(goal: Goal, wanted: readonly NodeId[], node: NodeId): boolean {
-  return wanted.length < goal.copies && !goal.live.has(node) && goal.roleOf(node) === 'member'
+  return wanted.length < goal.replicas && !goal.live.has(node) && goal.roleOf(node) === 'member'
 }
 
 function unevenness(members: readonly NodeId[], shards: readonly LeaderView[]): string | undefined {
@@ -64,8 +64,8 @@ function unevenness(members: readonly NodeId[], shards: readonly LeaderView[]): 
   ] as const) {
     const mean = counts.reduce((sum, count) => sum + count, 0) / counts.length
     const bound = Math.max(FEW, SHARE * mean)
-    const far = counts.find((count) => count > mean + bound || count < mean - bound - least)
-    if (far !== undefined) return `one broker ${what} ${far} shards, and the mean is ${mean}`
+    const peer = counts.find((count) => count > mean + bound || count < mean - bound - least)
+    if (peer !== undefined) return `one broker ${what} ${peer} shards, and the mean is ${mean}`
   }
   return undefined
 }
@@ -76,8 +76,8 @@ export function missingOfView(goal: Goal, told: Described | undefined): string |
   const seen = told.brokers.filter(({ state }) => state === 'alive').map(({ nodeId }) => nodeId)
   const absent = [...goal.live].find(([node]) => !seen.includes(node))
   if (absent !== undefined) return `it does not see ${absent[1]}`
-  const ghost = seen.find((node) => !goal.live.has(node))
-  if (ghost !== undefined) return `it sees ${ghost}, which is gone`
+  const unexpected = seen.find((node) => !goal.live.has(node))
+  if (unexpected !== undefined) return `it sees ${unexpected}, which is gone`
   if (told.shardsLed !== told.shards) return `it knows leaders of ${told.shardsLed} shards`
   for (const { nodeId, nodeNumber, role, shards, leads } of told.brokers) {
     const host = goal.live.get(nodeId)

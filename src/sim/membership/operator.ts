@@ -14,7 +14,7 @@ import type { Watcher } from '../machine.ts'
 import type { ProcessPorts } from '../process.ts'
 
 const TIMEOUT_MS = 3000
-const LOOK_EVERY_MS = 3000
+const CHECK_EVERY_MS = 3000
 
 export interface OperatorOptions {
   readonly ports: ProcessPorts
@@ -62,7 +62,7 @@ export class Operator {
 
   /** Starts polling the brokers round-robin. */
   start(): void {
-    this.options.ports.clock.after(LOOK_EVERY_MS, () => {
+    this.options.ports.clock.after(CHECK_EVERY_MS, () => {
       void this.describe(this.looks++ % this.options.brokers)
       this.start()
     })
@@ -81,11 +81,11 @@ export class Operator {
       try {
         await this.client.admin().setBrokerRole(node, role, { timeoutMs: TIMEOUT_MS })
         this.roles.set(node, role)
-        watcher.say(`operator: ${node} is ${role}`)
+        watcher.trace(`operator: ${node} is ${role}`)
         break
       } catch (error) {
         if (!(error instanceof EastGuardError)) throw error
-        watcher.say(`operator: cannot set ${node} to ${role}: ${error.code}`)
+        watcher.trace(`operator: cannot set ${node} to ${role}: ${error.code}`)
         if (error.code === 'UNKNOWN_BROKER' || error.code === 'METADATA_CONFLICT') break
       }
       await sleep(ports.clock, 500)
@@ -105,9 +105,9 @@ export class Operator {
     const address = { host: brokerHost(broker), port: CLIENT_PORT }
     try {
       const described = await this.direct.at(address).request(describeCluster, {}, TIMEOUT_MS)
-      for (const one of described.brokers) {
-        this.judgeNumber(one)
-        this.repeat(one)
+      for (const other of described.brokers) {
+        this.checkNumber(other)
+        this.repeat(other)
       }
       return described
     } catch (error) {
@@ -116,7 +116,7 @@ export class Operator {
     }
   }
 
-  private judgeNumber({ nodeId, nodeNumber }: BrokerView): void {
+  private checkNumber({ nodeId, nodeNumber }: BrokerView): void {
     // 0 means not assigned yet.
     if (nodeNumber === 0) return
     const before = this.numbers.get(nodeId) ?? nodeNumber

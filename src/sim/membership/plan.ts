@@ -6,7 +6,7 @@
 import { type Prng, prng } from '../../base/prng.ts'
 import { type FaultKind, randomFault } from '../cluster/random-fault.ts'
 import { brokerHost, type Hosts, type Step } from '../cluster/step.ts'
-import { type ClockPlan, drawnClock } from '../ports/own-clock.ts'
+import { type ClockPlan, drawnClock } from '../ports/machine-clock.ts'
 import { type StoragePlan, storagePlan } from '../storage/plan.ts'
 import type { ChangeStep, MembershipStep, TimedStep } from './step.ts'
 
@@ -119,9 +119,9 @@ function seedsOf(rng: Prng, broker: number, first: number): readonly number[] {
 }
 
 function steps(rng: Prng, hosts: Hosts, first: number): readonly TimedStep[] {
-  const made: TimedStep[] = []
+  const planned: TimedStep[] = []
   const at = (step: MembershipStep): void => {
-    made.push({ ...step, atMs: rng.below(FAULTS_END_MS) })
+    planned.push({ ...step, atMs: rng.below(FAULTS_END_MS) })
   }
   for (let broker = first; broker < hosts.brokers; broker++) at({ kind: 'join', broker })
   const kinds = FAULT_KINDS.filter(() => rng.below(4) === 0)
@@ -131,13 +131,13 @@ function steps(rng: Prng, hosts: Hosts, first: number): readonly TimedStep[] {
       if (isPlain(step)) at(step)
     }
   }
-  const comings = CHANGE_KINDS.filter(() => rng.below(3) === 0)
-  for (let left = comings.length === 0 ? 0 : 1 + rng.below(6); left > 0; left--) {
-    const step = randomChange(rng, comings[rng.below(comings.length)] as ChangeKind, hosts)
+  const joinKinds = CHANGE_KINDS.filter(() => rng.below(3) === 0)
+  for (let left = joinKinds.length === 0 ? 0 : 1 + rng.below(6); left > 0; left--) {
+    const step = randomChange(rng, joinKinds[rng.below(joinKinds.length)] as ChangeKind, hosts)
     at(step)
     if (step.kind === 'drain' && rng.below(3) > 0) at({ kind: 'undrain', broker: step.broker })
   }
-  return made.sort((a, b) => a.atMs - b.atMs)
+  return planned.sort((a, b) => a.atMs - b.atMs)
 }
 
 function isPlain(step: Step): step is Exclude<MembershipStep, ChangeStep> {

@@ -58,7 +58,7 @@ class Run extends Simulation {
   private readonly faults: FaultInjector
   private readonly watch: ShardMonitor
   private readonly operator: Operator
-  private readonly comings: MembershipChanges
+  private readonly changes: MembershipChanges
   private readonly clients: readonly MetadataClient[]
   private readonly hosts: readonly string[]
 
@@ -82,7 +82,7 @@ class Run extends Simulation {
     const { ports } = world.process('operator')
     this.operator = new Operator({ ports, brokers: machines.length, watcher: this })
     this.clients = plan.clients.map((host, i) => this.client(host, i))
-    this.comings = new MembershipChanges({
+    this.changes = new MembershipChanges({
       world,
       brokers: this.brokers,
       watch: this.watch,
@@ -97,7 +97,7 @@ class Run extends Simulation {
     const { world, plan } = this
     return new MetadataClient({
       host,
-      realm: { name: 'topic', brokers: plan.brokers.map((_, broker) => broker), life: 1 },
+      realm: { name: 'topic', brokers: plan.brokers.map((_, broker) => broker), generation: 1 },
       ports: world.process(host).ports,
       seed: plan.seed * 31 + index,
       nowMs: () => world.clock.monotonic(),
@@ -134,11 +134,11 @@ class Run extends Simulation {
       this.faults.take(step as Step)
       return
     }
-    if (this.comings.take(step as ChangeStep)) this.faults.hit(step.kind)
+    if (this.changes.take(step as ChangeStep)) this.faults.hit(step.kind)
   }
 
   private calm(): void {
-    this.say('the faults end')
+    this.trace('the faults end')
     const { brokers, faults } = this
     brokers.all.forEach((_, broker) => {
       if (brokers.isSpare(broker)) brokers.join(broker)
@@ -158,19 +158,19 @@ class Run extends Simulation {
   // Convergence checks.
 
   private goal(): Goal {
-    const { brokers, comings } = this
+    const { brokers, changes } = this
     const live = brokers.members.flatMap((broker) => {
       const node = brokers.nodeOf(broker)
       return node === undefined ? [] : [[node, brokerHost(broker)] as const]
     })
-    const { copies, vnodes } = brokers
-    return { live: new Map(live), roleOf: (node) => comings.roleOf(node), copies, vnodes }
+    const { replicas, vnodes } = brokers
+    return { live: new Map(live), roleOf: (node) => changes.roleOf(node), replicas, vnodes }
   }
 
   /** Describes the first unmet convergence condition, if any. */
   private missing(): string | undefined {
-    const { brokers, comings, watch } = this
-    if (!comings.done) return 'operator requests are still pending'
+    const { brokers, changes, watch } = this
+    if (!changes.done) return 'operator requests are still pending'
     const down = brokers.members.find((broker) => !this.isReady(broker))
     if (down !== undefined) return `${brokerHost(down)} is not up`
     const kept = watch.settled
@@ -209,12 +209,12 @@ class Run extends Simulation {
   /** Whether all shards keep a quorum without the broker. Retired nodes may still be voters. */
   private canIsolateBroker(): boolean {
     const { brokers, watch } = this
-    const there = new Set(brokers.members.map((broker) => brokers.nodeOf(broker)))
+    const present = new Set(brokers.members.map((broker) => brokers.nodeOf(broker)))
     const hidden = brokers.nodeOf(this.hidden)
     return (
       watch.settled?.every(({ view }) => view.members.voters.length >= 3) === true &&
       hidden !== undefined &&
-      watch.canLose(hidden, (node) => !there.has(node))
+      watch.canLose(hidden, (node) => !present.has(node))
     )
   }
 
@@ -234,12 +234,12 @@ class Run extends Simulation {
       if (host !== brokerHost(hidden)) faults.cutForEver(brokerHost(hidden), host)
     }
     await this.untilAll('time passes', [this.pause(HOLE_MS)], 2 * HOLE_MS)
-    const began = this.world.clock.monotonic()
+    const startMs = this.world.clock.monotonic()
     const what = `${brokerHost(hidden)} cannot be reached, and the others work`
     await this.untilAll(what, proofs(0), CONVERGE_MS)
     for (const { attempts } of asked) {
       const slow = attempts.find(
-        ({ callMs, returnMs }) => callMs >= began && (returnMs ?? 0) - callMs > ANSWER_MS_MAX,
+        ({ callMs, returnMs }) => callMs >= startMs && (returnMs ?? 0) - callMs > ANSWER_MS_MAX,
       )
       if (slow !== undefined) this.violation(`${what}, but ${slow.operation.kind} waits for it`)
     }
@@ -247,10 +247,10 @@ class Run extends Simulation {
 
   /** Restarts all brokers within `replaceMs` and checks that no shard moves. */
   private async restart(): Promise<void> {
-    const { brokers, comings, plan, watch } = this
+    const { brokers, changes, plan, watch } = this
     const before = watch.moves
-    const gently = plan.seed % 2 === 0
-    this.say('restarting all brokers')
+    const graceful = plan.seed % 2 === 0
+    this.trace('restarting all brokers')
     const { seed, replaceMs } = plan
     const last = brokers.members.at(-1)
     // In half the runs, the last broker returns long after the others have settled.
@@ -260,9 +260,9 @@ class Run extends Simulation {
         : broker === last
           ? replaceMs / 2
           : 1
-    comings.restartAll(
+    changes.restartAll(
       brokers.all.map((_, broker) => downMs(broker)),
-      gently,
+      graceful,
     )
     await this.untilAll('all brokers stop', [this.pause(STOP_MS)], 2 * STOP_MS)
     const up = (): boolean => brokers.members.every((one) => this.isReady(one))
@@ -275,7 +275,7 @@ class Run extends Simulation {
 
   outcome(): MembershipOutcome {
     return {
-      violations: this.wrong,
+      violations: this.violations,
       story: this.story,
       operations: this.clients.reduce((sum, { attempts }) => sum + attempts.length, 0),
       answered: this.clients.reduce((sum, { done }) => sum + done, 0),

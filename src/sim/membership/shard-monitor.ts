@@ -59,9 +59,9 @@ export class ShardMonitor {
   private readonly shards: readonly Shard[]
   /** Promotions seen in the last poll. */
   private promoted: Promotion[] = []
-  private readonly lastThere = new Map<NodeId, number>()
+  private readonly lastSeen = new Map<NodeId, number>()
   /** Each node's latest boot and when it was first seen. */
-  private readonly lives = new Map<NodeId, { readonly shards: unknown; readonly sinceMs: number }>()
+  private readonly boots = new Map<NodeId, { readonly shards: unknown; readonly sinceMs: number }>()
 
   constructor(options: ShardMonitorOptions) {
     this.options = options
@@ -124,9 +124,9 @@ export class ShardMonitor {
     const now = world.clock.monotonic()
     for (const { shards, nodeId } of machines()) {
       if (nodeId === undefined || shards === undefined) continue
-      this.lastThere.set(nodeId, now)
-      if (this.lives.get(nodeId)?.shards !== shards)
-        this.lives.set(nodeId, { shards, sinceMs: now })
+      this.lastSeen.set(nodeId, now)
+      if (this.boots.get(nodeId)?.shards !== shards)
+        this.boots.set(nodeId, { shards, sinceMs: now })
     }
     const { promoted } = this
     this.promoted = []
@@ -163,7 +163,7 @@ export class ShardMonitor {
     if ([...members.voters].sort().join() === [...old.voters].sort().join()) return
     shard.moves++
     const { watcher } = this.options
-    watcher.say(`shard ${number}: its voters are now ${this.names(members.voters)}`)
+    watcher.trace(`shard ${number}: its voters are now ${this.names(members.voters)}`)
     this.checkQuorum(number, kept)
     const settled = commits[0]?.commit ?? 0
     for (const node of members.voters) {
@@ -175,9 +175,9 @@ export class ShardMonitor {
 
   private checkQuorum(number: number, { view: { members }, atMs }: LeaderView): void {
     const { voters } = members
-    const there = voters.filter((node) => atMs - (this.lastThere.get(node) ?? -GONE_MS) < GONE_MS)
-    if (there.length >= Math.floor(voters.length / 2) + 1) return
-    const who = `${this.names(voters)}, of which only ${this.names(there)} were recently alive`
+    const present = voters.filter((node) => atMs - (this.lastSeen.get(node) ?? -GONE_MS) < GONE_MS)
+    if (present.length >= Math.floor(voters.length / 2) + 1) return
+    const who = `${this.names(voters)}, of which only ${this.names(present)} were recently alive`
     this.options.watcher.violation(`shard ${number} changed its voters to ${who}`)
   }
 
@@ -193,7 +193,7 @@ export class ShardMonitor {
   }
 
   private sinceMs(node: NodeId): number {
-    return this.lives.get(node)?.sinceMs ?? Number.POSITIVE_INFINITY
+    return this.boots.get(node)?.sinceMs ?? Number.POSITIVE_INFINITY
   }
 
   private checkLeader(number: number, shard: Shard, now: number): void {

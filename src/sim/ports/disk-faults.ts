@@ -66,8 +66,8 @@ const REASONS: Readonly<Record<DiskFault, string>> = {
   io: 'the device reports an error',
 }
 
-export function diskFault(fault: DiskFault, doing: string, path: string): DiskError {
-  return new DiskError(fault, path, `cannot ${doing} ${path}: ${REASONS[fault]}`)
+export function diskFault(fault: DiskFault, action: string, path: string): DiskError {
+  return new DiskError(fault, path, `cannot ${action} ${path}: ${REASONS[fault]}`)
 }
 
 interface Plan extends FaultPlan {
@@ -76,12 +76,12 @@ interface Plan extends FaultPlan {
 
 export class Faults {
   rates: FaultRates
-  private readonly chance: Prng
+  private readonly rng: Prng
   private plans: readonly Plan[] = []
 
-  constructor(rates: FaultRates, chance: Prng) {
+  constructor(rates: FaultRates, rng: Prng) {
     this.rates = rates
-    this.chance = chance
+    this.rng = rng
   }
 
   /** Schedules a fault. Returns a function that cancels it. */
@@ -102,7 +102,7 @@ export class Faults {
       this.planned(kind, path) ?? (this.happens(this.rates[kind] ?? 0) ? 'io' : undefined)
     return {
       error: fault === undefined ? undefined : diskFault(fault, kind, path),
-      slowMs: this.happens(slow) ? this.chance.float() * slowMs : 0,
+      slowMs: this.happens(slow) ? this.rng.float() * slowMs : 0,
     }
   }
 
@@ -117,6 +117,6 @@ export class Faults {
   }
 
   private happens(share: number): boolean {
-    return share > 0 && this.chance.float() < share
+    return share > 0 && this.rng.float() < share
   }
 }

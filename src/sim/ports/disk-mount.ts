@@ -26,8 +26,8 @@ import type { Step } from './sim-tree.ts'
 export interface DiskWork<T> {
   readonly what: Omit<Operation, 'number'>
   run(): T
-  stopped?(luck: SurvivalOdds): void
-  failed?(chance: Prng): void
+  stopped?(odds: SurvivalOdds): void
+  failed?(rng: Prng): void
 }
 
 /** Fill buffer for a durable `allocate`. */
@@ -65,8 +65,8 @@ export class MountedDisk implements Disk {
     return this.operate({
       what: { kind: 'open', path },
       run: () => new MountedFile(this.device, this.mount, path, opened(), options),
-      stopped: ({ chance }) => {
-        if (chance.below(2) === 0) ifPossible(opened)
+      stopped: ({ rng }) => {
+        if (rng.below(2) === 0) ifPossible(opened)
       },
     })
   }
@@ -93,15 +93,15 @@ export class MountedDisk implements Disk {
   /** Applies directory changes. A crash or error applies a random prefix of them. */
   private change(what: DiskWork<void>['what'], steps: () => readonly Step[]): Promise<void> {
     const { device } = this
-    const part = (chance: Prng): void =>
+    const part = (rng: Prng): void =>
       ifPossible(() => {
         const all = steps()
-        device.tree.take(all.slice(0, chance.below(all.length + 1)))
+        device.tree.take(all.slice(0, rng.below(all.length + 1)))
       })
     return this.operate({
       what,
       run: () => device.tree.take(steps()),
-      stopped: ({ chance }) => part(chance),
+      stopped: ({ rng }) => part(rng),
       failed: part,
     })
   }
@@ -178,8 +178,7 @@ class MountedFile implements DiskFile {
     return this.operate({
       what: { kind: 'read', path: this.path, position, bytes: into.length },
       run: () => this.file.read(into, position),
-      failed: (chance) =>
-        void this.file.read(into.subarray(0, chance.below(into.length + 1)), position),
+      failed: (rng) => void this.file.read(into.subarray(0, rng.below(into.length + 1)), position),
     })
   }
 
@@ -199,8 +198,8 @@ class MountedFile implements DiskFile {
         if (this.options.durable === true) this.file.writeDurable(bytes, position)
         else this.file.write(bytes, position)
       },
-      stopped: (luck) => {
-        if (this.options.mode !== 'read') this.file.writeSome(bytes, position, luck)
+      stopped: (odds) => {
+        if (this.options.mode !== 'read') this.file.writeSome(bytes, position, odds)
       },
       failed: () => {
         if (this.options.mode !== 'read') this.writePrefix(bytes, position, bytes.length)
@@ -208,11 +207,11 @@ class MountedFile implements DiskFile {
     })
   }
 
-  /** A partial write of up to `most` bytes. With O_DSYNC it is also a failed sync. */
-  private writePrefix(bytes: Uint8Array, position: number, most: number): void {
-    const chance = this.device.failing
-    this.file.write(bytes.slice(0, chance.below(most + 1)), position)
-    if (this.options.durable === true) this.file.failSync(this.file.beginSync(), chance)
+  /** A partial write of up to `max` bytes. With O_DSYNC it is also a failed sync. */
+  private writePrefix(bytes: Uint8Array, position: number, max: number): void {
+    const rng = this.device.failing
+    this.file.write(bytes.slice(0, rng.below(max + 1)), position)
+    if (this.options.durable === true) this.file.failSync(this.file.beginSync(), rng)
   }
 
   sync(): Promise<void> {
@@ -220,7 +219,7 @@ class MountedFile implements DiskFile {
     return this.operate({
       what: { kind: 'sync', path: this.path },
       run: () => this.file.endSync(ticket),
-      failed: (chance) => this.file.failSync(ticket, chance),
+      failed: (rng) => this.file.failSync(ticket, rng),
     })
   }
 
@@ -238,8 +237,8 @@ class MountedFile implements DiskFile {
         this.checkWritable()
         this.file.truncate(length)
       },
-      stopped: ({ chance }) => {
-        if (this.options.mode !== 'read' && chance.below(2) === 0) this.file.truncate(length)
+      stopped: ({ rng }) => {
+        if (this.options.mode !== 'read' && rng.below(2) === 0) this.file.truncate(length)
       },
     })
   }
@@ -257,10 +256,10 @@ class MountedFile implements DiskFile {
           this.file.writeDurable(ZEROS.subarray(0, length - at), at)
         }
       },
-      stopped: ({ chance }) => {
+      stopped: ({ rng }) => {
         const { size } = this.file
         if (this.options.mode === 'read' || length <= size) return
-        this.file.truncate(size + chance.below(length - size + 1))
+        this.file.truncate(size + rng.below(length - size + 1))
       },
     })
   }

@@ -105,17 +105,18 @@ export class DiskDevice implements SimDisk {
   /** Decides the partial effects of failed operations. */
   readonly failing: Prng
   private readonly crashing: Prng
-  private readonly misfortunes: Faults
+  private readonly faultPlans: Faults
   private readonly traced: boolean
   private readonly later: (run: () => void, slowMs: number) => void
   private readonly unfinished: Set<DiskWork<unknown>> = new Set<DiskWork<unknown>>()
-  private planned: { readonly at: number; readonly crash: Crash; readonly told: () => void }[] = []
+  private planned: { readonly at: number; readonly crash: Crash; readonly notify: () => void }[] =
+    []
 
   constructor(options: SimDiskOptions) {
-    const chance = prng(options.seed ?? 1)
-    this.crashing = prng(chance.u32())
-    this.failing = prng(chance.u32())
-    this.misfortunes = new Faults(options.faults ?? {}, prng(chance.u32()))
+    const rng = prng(options.seed ?? 1)
+    this.crashing = prng(rng.u32())
+    this.failing = prng(rng.u32())
+    this.faultPlans = new Faults(options.faults ?? {}, prng(rng.u32()))
     this.tree = options.image?.tree.copy() ?? new SimTree()
     this.capacityBytes = options.capacityBytes ?? Number.POSITIVE_INFINITY
     this.traced = options.trace ?? false
@@ -130,29 +131,29 @@ export class DiskDevice implements SimDisk {
     this.crashes++
     this.locks.clear()
     const { keepUnsynced } = crash
-    const luck = randomSurvivalOdds(this.crashing)
+    const odds = randomSurvivalOdds(this.crashing)
     const stopped = [...this.unfinished]
     this.unfinished.clear()
-    if (keepUnsynced !== false) for (const work of stopped) work.stopped?.(luck)
-    if (keepUnsynced !== true) this.tree.powerCut(keepUnsynced === 'some' ? luck : undefined)
+    if (keepUnsynced !== false) for (const work of stopped) work.stopped?.(odds)
+    if (keepUnsynced !== true) this.tree.powerCut(keepUnsynced === 'some' ? odds : undefined)
   }
 
   crashAt(operation: number, crash: Crash): Promise<void> {
-    return new Promise((told) => {
-      this.planned.push({ at: operation, crash, told })
+    return new Promise((notify) => {
+      this.planned.push({ at: operation, crash, notify })
     })
   }
 
   get faults(): FaultRates {
-    return this.misfortunes.rates
+    return this.faultPlans.rates
   }
 
   set faults(rates: FaultRates) {
-    this.misfortunes.rates = rates
+    this.faultPlans.rates = rates
   }
 
   fail(plan: FaultPlan): () => void {
-    return this.misfortunes.plan(plan)
+    return this.faultPlans.plan(plan)
   }
 
   forgetTrace(): void {
@@ -167,7 +168,7 @@ export class DiskDevice implements SimDisk {
     this.unfinished.add(work)
     this.crashAsPlanned()
     if (mount !== this.crashes) return never()
-    const { error, slowMs } = this.misfortunes.decide(operation)
+    const { error, slowMs } = this.faultPlans.decide(operation)
     return new Promise((resolve, reject) => {
       const fail = (cause: Error): void => {
         this.failures++
@@ -202,9 +203,9 @@ export class DiskDevice implements SimDisk {
     const due = this.planned.filter((plan) => plan.at === this.operations)
     if (due.length === 0) return
     this.planned = this.planned.filter((plan) => plan.at !== this.operations)
-    for (const { crash, told } of due) {
+    for (const { crash, notify } of due) {
       this.crash(crash)
-      told()
+      notify()
     }
   }
 
@@ -286,7 +287,7 @@ function never(): Promise<never> {
 }
 
 /** Picks a survival rate per crash. A fixed rate would almost never keep or lose nearly all. */
-function randomSurvivalOdds(chance: Prng): SurvivalOdds {
-  const shares = [0.02, 0.5, 0.98, chance.float()]
-  return { chance, share: shares[chance.below(shares.length)] as number }
+function randomSurvivalOdds(rng: Prng): SurvivalOdds {
+  const shares = [0.02, 0.5, 0.98, rng.float()]
+  return { rng, share: shares[rng.below(shares.length)] as number }
 }

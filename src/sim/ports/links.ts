@@ -61,10 +61,10 @@ export class Link {
   latency(): number {
     const { latencyMs, stragglers, stragglerMs } = this.conditions
     const [least, greatest] = latencyMs
-    const { delay, trouble } = this.chances
+    const { delay, faults } = this.chances
     const ms = least + delay.float() * (greatest - least)
-    if (stragglers === 0 || trouble.float() >= stragglers) return ms
-    return ms + trouble.float() * stragglerMs
+    if (stragglers === 0 || faults.float() >= stragglers) return ms
+    return ms + faults.float() * stragglerMs
   }
 
   /** Reserves bandwidth for `bytes` and returns the delay until they arrive, in ms. */
@@ -77,8 +77,8 @@ export class Link {
   }
 
   get chunkBytesMax(): number {
-    const most = Math.max(CHUNK_BYTES_MIN, this.conditions.bytesPerMs * CHUNK_MS_MAX)
-    return Math.min(CHUNK_BYTES_MAX, Math.floor(most))
+    const max = Math.max(CHUNK_BYTES_MIN, this.conditions.bytesPerMs * CHUNK_MS_MAX)
+    return Math.min(CHUNK_BYTES_MAX, Math.floor(max))
   }
 
   /** The queue of a slow link has no room for another packet. */
@@ -89,7 +89,7 @@ export class Link {
   /** Decides whether a stream chunk is lost. Datagram loss is decided separately. */
   losesChunk(): boolean {
     const { packetLoss } = this.conditions
-    return packetLoss > 0 && this.chances.trouble.float() < packetLoss
+    return packetLoss > 0 && this.chances.faults.float() < packetLoss
   }
 
   /** Resets the connection that carries the `bytes`-th byte from now. */
@@ -118,7 +118,7 @@ export class Link {
 /** Separate generators, so that fault decisions do not alter the sequence of delays. */
 export interface LinkPrngs {
   readonly delay: Prng
-  readonly trouble: Prng
+  readonly faults: Prng
 }
 
 export interface LinkWorld {
@@ -137,13 +137,13 @@ function changed(before: LinkConditions, change: Partial<LinkConditions>): LinkC
 
 export class Links {
   private readonly world: LinkWorld
-  private readonly calmly: LinkConditions
+  private readonly baseline: LinkConditions
   private readonly machines = new Map<string, Machine>()
   private readonly links = new Map<string, Map<string, Link>>()
 
-  constructor(world: LinkWorld, calmly: LinkConditions) {
+  constructor(world: LinkWorld, baseline: LinkConditions) {
     this.world = world
-    this.calmly = changed(calmly, {})
+    this.baseline = changed(baseline, {})
   }
 
   machine(host: string): Machine {
@@ -157,15 +157,15 @@ export class Links {
 
   /** Returns the link, creating it on first use. */
   between(from: string, to: string): Link {
-    let ways = this.links.get(from)
-    if (ways === undefined) {
-      ways = new Map()
-      this.links.set(from, ways)
+    let links = this.links.get(from)
+    if (links === undefined) {
+      links = new Map()
+      this.links.set(from, links)
     }
-    let link = ways.get(to)
+    let link = links.get(to)
     if (link === undefined) {
-      link = new Link(this.machine(from), this.machine(to), this.calmly, this.world)
-      ways.set(to, link)
+      link = new Link(this.machine(from), this.machine(to), this.baseline, this.world)
+      links.set(to, link)
     }
     return link
   }
@@ -178,7 +178,7 @@ export class Links {
 
   /** Restores the baseline conditions of all links. */
   calm(): void {
-    for (const link of this.all()) link.conditions = this.calmly
+    for (const link of this.all()) link.conditions = this.baseline
   }
 
   disarm(): void {
@@ -186,6 +186,6 @@ export class Links {
   }
 
   private *all(): Generator<Link> {
-    for (const ways of this.links.values()) yield* ways.values()
+    for (const links of this.links.values()) yield* links.values()
   }
 }

@@ -13,9 +13,9 @@ export interface SimLog extends Log {
 }
 
 /** If a callback is given, lines are passed to it instead of being stored. */
-export function simLog(told?: (line: LogLine) => void): SimLog {
+export function simLog(notify?: (line: LogLine) => void): SimLog {
   const lines: LogLine[] = []
-  return { ...logInto(told ?? ((line) => lines.push(line)), {}), lines }
+  return { ...logInto(notify ?? ((line) => lines.push(line)), {}), lines }
 }
 
 function logInto(keep: (line: LogLine) => void, bound: LogFields): Log {

@@ -78,7 +78,7 @@ const FIRST_FREE_PORT = 20_000
 const LATENCY_MS = [0.05, 0.5] as const
 const STREAM_TIMEOUT_MS = 20_000
 /** Seed mask that makes the fault generator independent of the delay generator. */
-const TROUBLE = 0x7f4a_7c15
+const FAULT_SEED = 0x7f4a_7c15
 
 export function simNetwork(options: NetworkOptions): SimNetwork {
   return new Network(options)
@@ -97,7 +97,7 @@ class Network implements SimNetwork {
     unansweredDials: 0,
   }
   private readonly clock: SimClock
-  private readonly chance: Prng
+  private readonly rng: Prng
   private readonly streamTimeoutMs: number
   private readonly links: Links
   private readonly open: Gate
@@ -110,10 +110,10 @@ class Network implements SimNetwork {
   constructor(options: NetworkOptions) {
     const { clock, seed, packetLoss = 0, packetDoubling = 0, latencyMs = LATENCY_MS } = options
     this.clock = clock
-    this.chance = prng(seed)
+    this.rng = prng(seed)
     this.streamTimeoutMs = options.streamTimeoutMs ?? STREAM_TIMEOUT_MS
     this.open = new Gate(clock)
-    const chances = { delay: this.chance, trouble: prng(seed ^ TROUBLE) }
+    const chances = { delay: this.rng, faults: prng(seed ^ FAULT_SEED) }
     this.links = new Links(
       { clock, chances },
       {
@@ -134,9 +134,9 @@ class Network implements SimNetwork {
       gate,
       counts: this.counts,
       acceptorAt: (to) => this.acceptors.get(show(to)),
-      there: (to) => this.links.between(host, to),
+      linkTo: (to) => this.links.between(host, to),
       back: (to) => this.links.between(to, host),
-      connect: (to, far) => this.connect(host, to, gate, far.gate),
+      connect: (to, peer) => this.connect(host, to, gate, peer.gate),
     }
     return {
       listen: async (address, onConnection, psk) =>
@@ -160,7 +160,7 @@ class Network implements SimNetwork {
     return simDatagrams({
       clock: this.clock,
       gate,
-      chance: this.chance,
+      rng: this.rng,
       counts: this.counts,
       link: (from, to) => this.links.between(from, to),
       bind: (address, receiver) => this.bind(this.receivers, address, receiver),
@@ -188,13 +188,13 @@ class Network implements SimNetwork {
     host: string,
     to: Address,
     gate: Gate,
-    farGate: Gate,
+    peerGate: Gate,
   ): readonly [near: SimConnection, far: SimConnection] {
     const near = this.end(host, to, gate)
-    const far = this.end(to.host, { host, port: this.nextPort++ }, farGate)
-    near.join(far)
-    far.join(near)
-    return [near, far]
+    const peer = this.end(to.host, { host, port: this.nextPort++ }, peerGate)
+    near.join(peer)
+    peer.join(near)
+    return [near, peer]
   }
 
   private end(host: string, remote: Address, gate: Gate): SimConnection {
@@ -203,8 +203,8 @@ class Network implements SimNetwork {
       remote,
       gate,
       clock: this.clock,
-      chance: this.chance,
-      there: this.links.between(host, remote.host),
+      rng: this.rng,
+      link: this.links.between(host, remote.host),
       back: this.links.between(remote.host, host),
       timeoutMs: this.streamTimeoutMs,
       counts: this.counts,

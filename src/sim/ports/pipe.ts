@@ -23,7 +23,7 @@ interface Chunk {
 
 export interface PipeOptions {
   readonly clock: SimClock
-  readonly there: Link
+  readonly link: Link
   readonly back: Link
   /** How long to retransmit before failing the connection. */
   readonly timeoutMs: number
@@ -56,20 +56,20 @@ export class Pipe {
     this.leave({ order: this.sent++, bytes, deliver })
   }
 
-  private leave(parcel: Chunk): void {
-    const { clock, there } = this.options
+  private leave(chunk: Chunk): void {
+    const { clock, link } = this.options
     const left = this.passes()
-    this.lastArrival = Math.max(this.lastArrival, clock.monotonic() + there.delay(parcel.bytes))
-    clock.after(this.lastArrival - clock.monotonic(), () => this.arrive(parcel, left))
+    this.lastArrival = Math.max(this.lastArrival, clock.monotonic() + link.delay(chunk.bytes))
+    clock.after(this.lastArrival - clock.monotonic(), () => this.arrive(chunk, left))
   }
 
   /** Sends a window update. The callback runs when it reaches the sender. */
-  tellSender(tell: () => void): void {
+  notifySender(notify: () => void): void {
     if (this.options.back.passes && this.withheld.length === 0 && this.state === 'open') {
-      tell()
+      notify()
       return
     }
-    this.withheld.push(tell)
+    this.withheld.push(notify)
     this.stall()
   }
 
@@ -93,24 +93,24 @@ export class Pipe {
   }
 
   private passes(): boolean {
-    return this.state !== 'dark' && this.options.there.passes
+    return this.state !== 'dark' && this.options.link.passes
   }
 
-  private arrive(parcel: Chunk, left: boolean): void {
+  private arrive(chunk: Chunk, left: boolean): void {
     if (this.state === 'dropped') return
-    const { back, there } = this.options
-    if (!left || !this.passes() || there.losesChunk()) {
-      this.lost.push(parcel)
+    const { back, link } = this.options
+    if (!left || !this.passes() || link.losesChunk()) {
+      this.lost.push(chunk)
       this.stall()
       return
     }
     // Chunks in flight overtake a retransmission, so buffer them.
-    if (parcel.order !== this.due) {
-      this.early.set(parcel.order, parcel)
+    if (chunk.order !== this.due) {
+      this.early.set(chunk.order, chunk)
       return
     }
     this.due++
-    parcel.deliver()
+    chunk.deliver()
     this.deliverEarly()
     if (!back.passes) this.stall()
     else if (this.lost.length === 0) this.recovered()
@@ -147,10 +147,10 @@ export class Pipe {
     }
     this.retryMs = Math.min(this.retryMs * 2, RETRY_MS_MAX)
     if (this.passes()) {
-      const again = this.lost
+      const resent = this.lost
       this.lost = []
-      for (const parcel of again) this.leave(parcel)
-      if (back.passes && again.length === 0) this.recovered()
+      for (const chunk of resent) this.leave(chunk)
+      if (back.passes && resent.length === 0) this.recovered()
     }
     if (this.stalledSince !== undefined) this.stall()
   }
@@ -161,8 +161,8 @@ export class Pipe {
     this.retryMs = RETRY_MS
     this.timer?.cancel()
     this.timer = undefined
-    const told = this.withheld
+    const callbacks = this.withheld
     this.withheld = []
-    for (const tell of told) tell()
+    for (const notify of callbacks) notify()
   }
 }

@@ -26,9 +26,9 @@ export interface SimConnectionOptions {
   readonly host: string
   readonly remote: Address
   readonly clock: SimClock
-  readonly chance: Prng
+  readonly rng: Prng
   readonly gate: Gate
-  readonly there: Link
+  readonly link: Link
   readonly back: Link
   /** The connection fails if data stays unacknowledged for this long. */
   readonly timeoutMs: number
@@ -74,10 +74,10 @@ export class SimConnection implements Connection {
     this.line = line
     this.host = line.host
     this.remote = line.remote
-    const { clock, there, back, timeoutMs, counts } = line
+    const { clock, link, back, timeoutMs, counts } = line
     this.out = new Pipe({
       clock,
-      there,
+      link,
       back,
       timeoutMs,
       onStall: () => {
@@ -96,7 +96,7 @@ export class SimConnection implements Connection {
     this.handlers = handlers
     this.line.clock.nextTurn(() => {
       this.readOn()
-      if (this.closeDue) this.tellClose()
+      if (this.closeDue) this.notifyClose()
     })
   }
 
@@ -135,7 +135,7 @@ export class SimConnection implements Connection {
 
   destroy(): void {
     if (this.state === 'closed') return
-    const reset = this.line.chance.below(2) === 0
+    const reset = this.line.rng.below(2) === 0
     const { peer } = this
     if (reset) this.sendReset()
     else this.out.send(0, () => peer?.receiveEnd())
@@ -172,10 +172,10 @@ export class SimConnection implements Connection {
   }
 
   private sendReset(): void {
-    const { clock, there } = this.line
+    const { clock, link } = this.line
     const { peer } = this
-    clock.after(there.latency(), () => {
-      if (there.passes) peer?.fail()
+    clock.after(link.latency(), () => {
+      if (link.passes) peer?.fail()
       else peer?.probeLater()
     })
   }
@@ -236,7 +236,7 @@ export class SimConnection implements Connection {
   /** Delivers a chunk to the peer, applying any planned reset. */
   private cross(chunk: Uint8Array): void {
     const { peer } = this
-    const last = this.line.there.countTowardsReset(chunk.length)
+    const last = this.line.link.countTowardsReset(chunk.length)
     if (last === undefined) return peer?.receive(chunk)
     this.line.counts.cutShort++
     peer?.receive(chunk.subarray(0, last))
@@ -245,9 +245,9 @@ export class SimConnection implements Connection {
 
   /** Copies a random-length chunk off the queue. Many are short, to split frames anywhere. */
   private takeChunk(bytesMax: number): Uint8Array {
-    const { chance, there } = this.line
-    const most = chance.below(4) === 0 ? 16 : there.chunkBytesMax
-    const length = Math.min(this.queueBytes, bytesMax, 1 + chance.below(most))
+    const { rng, link } = this.line
+    const max = rng.below(4) === 0 ? 16 : link.chunkBytesMax
+    const length = Math.min(this.queueBytes, bytesMax, 1 + rng.below(max))
     const chunk = allocBytes(length)
     let at = 0
     let whole = 0
@@ -294,7 +294,7 @@ export class SimConnection implements Connection {
       handlers.onData(chunk)
       // Real read buffers are reused. Overwrite this one to expose code that retains it.
       chunk.fill(SPENT)
-      this.peer?.tellTaken(length)
+      this.peer?.notifyTaken(length)
     }
     if (!this.peerEnded || this.unread.length > 0 || this.state === 'closed') return
     if (this.state === 'ended') this.close(undefined)
@@ -310,8 +310,8 @@ export class SimConnection implements Connection {
     })
   }
 
-  private tellTaken(length: number): void {
-    this.out.tellSender(() => {
+  private notifyTaken(length: number): void {
+    this.out.notifySender(() => {
       this.inFlightBytes -= length
       if (this.queueBytes > 0 || this.overHighWater) this.pumpLater()
     })
@@ -323,8 +323,8 @@ export class SimConnection implements Connection {
     this.close(this.broken('the other side reset the connection (ECONNRESET)'))
   }
 
-  private broken(why: string): Error {
-    return new Error(`connection with ${this.remote.host}:${this.remote.port} lost: ${why}`)
+  private broken(reason: string): Error {
+    return new Error(`connection with ${this.remote.host}:${this.remote.port} lost: ${reason}`)
   }
 
   private close(error: Error | undefined): void {
@@ -337,11 +337,11 @@ export class SimConnection implements Connection {
     this.line.closed()
     this.line.clock.nextTurn(() => {
       this.closeDue = true
-      if (this.handlers !== undefined) this.tellClose()
+      if (this.handlers !== undefined) this.notifyClose()
     })
   }
 
-  private tellClose(): void {
+  private notifyClose(): void {
     if (this.vanished) return
     this.closeDue = false
     this.line.gate.pass(() => this.handlers?.onClose(this.error))

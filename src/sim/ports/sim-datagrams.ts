@@ -21,7 +21,7 @@ const UNREAD_BYTES_MAX = 208 * 1024
 export interface PacketWorld {
   readonly clock: SimClock
   readonly gate: Gate
-  readonly chance: Prng
+  readonly rng: Prng
   readonly counts: PacketCounts
   readonly link: (from: string, to: string) => Link
   readonly bind: (address: Address, receiver: OnPacket) => Listener
@@ -65,29 +65,29 @@ function gated({ gate, counts }: PacketWorld, onPacket: OnPacket): OnPacket {
 }
 
 function send(
-  { clock, chance, counts, link, receiverAt }: PacketWorld,
+  { clock, rng, counts, link, receiverAt }: PacketWorld,
   packet: Uint8Array,
   from: Address,
   to: Address,
   arrivals: Map<string, number>,
 ): void {
-  const way = link(from.host, to.host)
-  const { packetLoss, packetDoubling } = way.conditions
-  if (chance.float() < packetLoss || !way.passes || way.isCongested) {
+  const path = link(from.host, to.host)
+  const { packetLoss, packetDoubling } = path.conditions
+  if (rng.float() < packetLoss || !path.passes || path.isCongested) {
     counts.lostPackets++
     return
   }
-  const copies = chance.float() < packetDoubling ? 2 : 1
+  const copies = rng.float() < packetDoubling ? 2 : 1
   counts.doubledPackets += copies - 1
   for (let i = 0; i < copies; i++) {
     // Copy, because the receiver may modify the packet.
     const copy = packet.slice()
-    const ms = way.delay(packet.length)
+    const ms = path.delay(packet.length)
     const at = clock.monotonic() + ms
     if (at < (arrivals.get(to.host) ?? 0)) counts.overtakenPackets++
     else arrivals.set(to.host, at)
     clock.after(ms, () => {
-      if (way.passes) receiverAt(to)?.(copy, from)
+      if (path.passes) receiverAt(to)?.(copy, from)
       else counts.lostPackets++
     })
   }

@@ -24,23 +24,23 @@ export interface Caller {
   readonly gate: Gate
   readonly counts: DialCounts
   readonly acceptorAt: (to: Address) => Acceptor | undefined
-  readonly there: (to: string) => Link
+  readonly linkTo: (to: string) => Link
   readonly back: (to: string) => Link
   /** Both ends of a new connection. */
   readonly connect: (
     to: Address,
-    far: Acceptor,
+    peer: Acceptor,
   ) => readonly [near: SimConnection, far: SimConnection]
 }
 
 const RETRY_MS = 1000
 
 export function dial(caller: Caller, to: Address, options: ConnectOptions): Promise<Connection> {
-  const doing = `cannot connect to ${to.host}:${to.port}`
+  const action = `cannot connect to ${to.host}:${to.port}`
   const { clock, gate } = caller
   const { signal, timeoutMs } = options
   return new Promise((resolve, reject) => {
-    if (signal?.aborted === true) return reject(new Error(`${doing}: aborted`))
+    if (signal?.aborted === true) return reject(new Error(`${action}: aborted`))
     let settled = false
     const settle = (): boolean => {
       if (settled) return false
@@ -49,8 +49,8 @@ export function dial(caller: Caller, to: Address, options: ConnectOptions): Prom
       signal?.removeEventListener('abort', abort)
       return true
     }
-    const fail = (why: string): void => {
-      if (settle()) reject(new Error(`${doing}: ${why}`))
+    const fail = (reason: string): void => {
+      if (settle()) reject(new Error(`${action}: ${reason}`))
     }
     const abort = (): void => fail('aborted')
     const timer = clock.after(timeoutMs, () =>
@@ -79,7 +79,7 @@ interface Call {
 
 function call(caller: Caller, to: Address, told: Call, retryMs: number = RETRY_MS): void {
   const { clock, counts } = caller
-  const there = caller.there(to.host)
+  const link = caller.linkTo(to.host)
   const back = caller.back(to.host)
   const unanswered = (): void => {
     counts.unansweredDials++
@@ -87,14 +87,14 @@ function call(caller: Caller, to: Address, told: Call, retryMs: number = RETRY_M
       if (!told.over()) call(caller, to, told, retryMs * 2)
     })
   }
-  const left = there.passes
-  clock.after(there.delay(0), () => {
-    if (!left || !there.passes || !back.passes) return unanswered()
+  const left = link.passes
+  clock.after(link.delay(0), () => {
+    if (!left || !link.passes || !back.passes) return unanswered()
     const acceptor = caller.acceptorAt(to)
     if (acceptor === undefined) return told.refused()
     if (told.over()) return
-    const [near, far] = caller.connect(to, acceptor)
-    acceptor.gate.pass(() => acceptor.accept(far))
+    const [near, peer] = caller.connect(to, acceptor)
+    acceptor.gate.pass(() => acceptor.accept(peer))
     clock.after(back.delay(0), () => {
       if (back.passes) told.connected(near)
       // The SYN-ACK is lost, leaving the server half-open.

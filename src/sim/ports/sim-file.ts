@@ -20,7 +20,7 @@ const SECTOR_BYTES = 512
 
 /** Each unsynced change survives a crash independently, with probability `share`. */
 export interface SurvivalOdds {
-  readonly chance: Prng
+  readonly rng: Prng
   readonly share: number
 }
 
@@ -110,11 +110,11 @@ export class SimFile {
   }
 
   /** Marks random dirty pages clean without writing them, and sometimes evicts them. */
-  failSync(ticket: number, chance: Prng): void {
-    const dropped = chance.below(4) === 0
+  failSync(ticket: number, rng: Prng): void {
+    const dropped = rng.below(4) === 0
     for (const [page, older] of this.older) {
       const [onDevice] = older
-      if (onDevice === undefined || onDevice.replacedIn > ticket || chance.below(4) === 0) continue
+      if (onDevice === undefined || onDevice.replacedIn > ticket || rng.below(4) === 0) continue
       const [next, ...left] = older.filter(({ replacedIn }) => replacedIn > ticket)
       if (next !== undefined) {
         this.older.set(page, [{ ...next, value: onDevice.value }, ...left])
@@ -131,13 +131,13 @@ export class SimFile {
     }
   }
 
-  /** If `luck` is undefined, all unsynced data is lost. */
-  powerCut(luck: SurvivalOdds | undefined): void {
+  /** If `odds` is undefined, all unsynced data is lost. */
+  powerCut(odds: SurvivalOdds | undefined): void {
     for (const [page, older] of this.older) {
-      this.setPage(page, survivingPage(older, this.page(page), luck))
+      this.setPage(page, survivingPage(older, this.page(page), odds))
     }
     for (const [page, onDevice] of this.lost) this.setPage(page, onDevice)
-    const size = survivingSize(this.olderSizes, this.lostSize ?? this.size, luck)
+    const size = survivingSize(this.olderSizes, this.lostSize ?? this.size, odds)
     this.older.clear()
     this.lost.clear()
     this.olderSizes = []
@@ -163,12 +163,12 @@ export class SimFile {
   }
 
   /** Applies an interrupted write: random pages, some torn at a sector boundary. */
-  writeSome(bytes: Uint8Array, position: number, { chance, share }: SurvivalOdds): void {
+  writeSome(bytes: Uint8Array, position: number, { rng, share }: SurvivalOdds): void {
     for (const { page, from, to, at } of parts(position, bytes.length)) {
       let length = to - from
-      if (chance.float() >= share) {
-        if (chance.below(4) > 0) continue
-        length = Math.min(length, sectorEnd(from + chance.below(length)) - from)
+      if (rng.float() >= share) {
+        if (rng.below(4) > 0) continue
+        length = Math.min(length, sectorEnd(from + rng.below(length)) - from)
       }
       this.write(bytes.slice(at, at + length), page * PAGE_BYTES + from)
     }
@@ -285,17 +285,16 @@ function cutPage(page: Page, kept: number): Page {
 function survivingPage(
   older: readonly Older<Page>[],
   newest: Page,
-  luck: SurvivalOdds | undefined,
+  odds: SurvivalOdds | undefined,
 ): Page {
   const onDevice = older[0]?.value ?? newest
-  if (luck === undefined) return onDevice
-  const { chance, share } = luck
-  const pick =
-    chance.float() < share ? newest : (older[chance.below(older.length)]?.value ?? newest)
-  if (chance.below(8) > 0) return pick
+  if (odds === undefined) return onDevice
+  const { rng, share } = odds
+  const pick = rng.float() < share ? newest : (older[rng.below(older.length)]?.value ?? newest)
+  if (rng.below(8) > 0) return pick
   // Torn write: only the first sectors reached the device.
   const torn = onDevice.slice()
-  const end = sectorEnd(chance.below(PAGE_BYTES))
+  const end = sectorEnd(rng.below(PAGE_BYTES))
   torn.set(newest.subarray(0, end))
   return torn
 }
@@ -303,18 +302,18 @@ function survivingPage(
 function survivingSize(
   older: readonly Older<number>[],
   newest: number,
-  luck: SurvivalOdds | undefined,
+  odds: SurvivalOdds | undefined,
 ): number {
   const onDevice = older[0]?.value ?? newest
-  if (luck === undefined || older.length === 0) return onDevice
-  const { chance, share } = luck
-  if (chance.float() < share) return newest
-  const pick = older[chance.below(older.length)]?.value ?? newest
-  if (newest <= pick || chance.below(2) === 0) return pick
+  if (odds === undefined || older.length === 0) return onDevice
+  const { rng, share } = odds
+  if (rng.float() < share) return newest
+  const pick = older[rng.below(older.length)]?.value ?? newest
+  if (newest <= pick || rng.below(2) === 0) return pick
   // A file that grows does so page by page.
   return Math.min(
     newest,
-    (Math.floor((pick + chance.below(newest - pick)) / PAGE_BYTES) + 1) * PAGE_BYTES,
+    (Math.floor((pick + rng.below(newest - pick)) / PAGE_BYTES) + 1) * PAGE_BYTES,
   )
 }
 

@@ -28,12 +28,12 @@ export function dialWithTls(
     const psk = acceptor?.psk
     server = psk
     if (acceptor === undefined || psk === undefined) return acceptor
-    const accept = (far: Connection): void => {
-      if (accepts(psk, offered)) return acceptor.accept(Object.assign(far, { tls: {} }))
-      psk.onRefused(far.remote, offered === undefined ? 'plaintext' : 'rejected', 'no shared key')
-      far.handle(IGNORE)
-      if (offered === undefined) far.write([psk.plaintextReply])
-      far.end()
+    const accept = (peer: Connection): void => {
+      if (accepts(psk, offered)) return acceptor.accept(Object.assign(peer, { tls: {} }))
+      psk.onRefused(peer.remote, offered === undefined ? 'plaintext' : 'rejected', 'no shared key')
+      peer.handle(IGNORE)
+      if (offered === undefined) peer.write([psk.plaintextReply])
+      peer.end()
     }
     return { ...acceptor, accept }
   }

@@ -76,9 +76,9 @@ export class SimTree {
     for (const name of path === '.' ? [] : path.split('/')) {
       const next = dir.current.get(name)
       if (next?.kind === 'file') throw new DiskError('exists', path, `${path} is a file`)
-      const made = next ?? newDir()
-      if (next === undefined) steps.push({ changes: [{ dir, name, node: made }] })
-      dir = made
+      const created = next ?? newDir()
+      if (next === undefined) steps.push({ changes: [{ dir, name, node: created }] })
+      dir = created
     }
     return steps
   }
@@ -150,19 +150,19 @@ export class SimTree {
     )
   }
 
-  /** If `luck` is undefined, all unsynced steps are lost. */
-  powerCut(luck: SurvivalOdds | undefined): void {
+  /** If `odds` is undefined, all unsynced steps are lost. */
+  powerCut(odds: SurvivalOdds | undefined): void {
     const undone = new Names()
     for (const step of this.pending) {
       const held =
         step.changes.some((change) => undone.has(change)) ||
         (step.emptied !== undefined && undone.hasAnyOf(step.emptied))
-      if (!held && luck !== undefined && luck.chance.float() < luck.share) makeDurable(step)
+      if (!held && odds !== undefined && odds.rng.float() < odds.share) makeDurable(step)
       else for (const change of step.changes) undone.add(change)
     }
     this.pending = []
     for (const [, node] of walk(this.root, 'durable')) {
-      if (node.kind === 'file') node.powerCut(luck)
+      if (node.kind === 'file') node.powerCut(odds)
       else {
         node.current.clear()
         for (const [name, child] of node.durable) node.current.set(name, child)

@@ -109,8 +109,8 @@ export function brokersByRole(
   rangeShare: number,
 ): readonly number[] | undefined {
   const ranges = machines.flatMap(({ shards }) => {
-    const copy = shards?.copyOf(shardOfTopic(topicId, shards.count))
-    return copy?.state.topics.get(topicId)?.active ?? []
+    const stateMachine = shards?.stateMachineOf(shardOfTopic(topicId, shards.count))
+    return stateMachine?.state.topics.get(topicId)?.active ?? []
   })
   const range = ranges[Math.floor(rangeShare * ranges.length)]
   if (range === undefined) return undefined

@@ -8,7 +8,7 @@ import { METADATA_TIMING } from '../cluster/machines.ts'
 import { brokerHost } from '../cluster/step.ts'
 import { Machine, type Watcher } from '../machine.ts'
 import { membershipOf } from '../membership/brokers.ts'
-import { plannedClock } from '../ports/own-clock.ts'
+import { plannedClock } from '../ports/machine-clock.ts'
 import { brokerSettings } from '../storage/machine.ts'
 import type { World } from '../world.ts'
 import type { ReplicationPlan } from './plan.ts'
@@ -23,7 +23,7 @@ export class Brokers {
   private readonly plan: ReplicationPlan
   /** Brokers that may have lost data. */
   private readonly losers = new Set<number>()
-  private readonly anew = new Set<number>()
+  private readonly wiped = new Set<number>()
 
   constructor(world: World, plan: ReplicationPlan, watcher: Watcher) {
     this.plan = plan
@@ -53,7 +53,7 @@ export class Brokers {
   }
 
   /** Records that the broker's data may be missing or corrupt. */
-  noteLoss(broker: number): void {
+  recordLoss(broker: number): void {
     this.losers.add(broker)
   }
 
@@ -62,15 +62,15 @@ export class Brokers {
   }
 
   /** Makes a wiped broker join the cluster, even if it originally bootstrapped it. */
-  noteWiped(broker: number): void {
-    this.anew.add(broker)
+  recordWiped(broker: number): void {
+    this.wiped.add(broker)
   }
 
   /** Wipes brokers that refuse to start, as an operator would. */
   renewRefused(): void {
     for (const [broker, machine] of this.all.entries()) {
       if (!machine.refuses) continue
-      this.noteWiped(broker)
+      this.recordWiped(broker)
       machine.wipe(1)
     }
   }
@@ -78,7 +78,7 @@ export class Brokers {
   private settingsOf(broker: number): ServerSettings {
     const { plan } = this
     const host = brokerHost(broker)
-    const founds = broker === 0 && !this.anew.has(0)
+    const founds = broker === 0 && !this.wiped.has(0)
     const seeds = founds ? [0] : plan.brokers.map((_, seed) => seed)
     return {
       ...brokerSettings(host, plan.settings),

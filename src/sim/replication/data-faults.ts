@@ -45,7 +45,7 @@ export class DataFaults {
         return true
       case 'lose-files':
         this.options.onFilesLost(step.broker)
-        this.options.watcher.say(`disk of ${machine.host}: loses segment files (${step.loss})`)
+        this.options.watcher.trace(`disk of ${machine.host}: loses segment files (${step.loss})`)
         return loseFiles(machine.disk, step.loss)
       case 'drain':
         return this.drain(machine, step.forMs)

@@ -52,25 +52,27 @@ export class DiskChecker {
     const must = due()
     // Stop scanning disks as soon as the requirement is met.
     let found = 0
-    const well =
+    const satisfied =
       typeof must === 'number'
-        ? machines.some((one, broker) => holds(one, broker) && ++found >= must)
+        ? machines.some((machine, broker) => holds(machine, broker) && ++found >= must)
         : must.some((nodes) =>
-            machines.every((one, broker) => !owes(one, nodes) || holds(one, broker)),
+            machines.every(
+              (machine, broker) => !isRequired(machine, nodes) || holds(machine, broker),
+            ),
           )
-    if (well) return
+    if (satisfied) return
     const holders = machines.filter(holds)
     const where = holders.map(({ host }) => host).join(' ')
     const lacking = (nodes: readonly NodeId[]): string =>
       machines
-        .filter((one) => owes(one, nodes) && !holders.includes(one))
+        .filter((machine) => isRequired(machine, nodes) && !holders.includes(machine))
         .map(({ host }) => host)
         .join(' ')
-    const owed =
+    const required =
       typeof must === 'number'
         ? `${must} copies`
         : `copies on ${must.map(lacking).join(', or ')} too`
-    watcher.violation(`${name} is ${how} and needs ${owed}, but is durable only on: ${where}`)
+    watcher.violation(`${name} is ${how} and needs ${required}, but is durable only on: ${where}`)
   }
 
   /** After a replica is dropped, checks that the nodes in `left` have entry `end - 1`. */
@@ -115,13 +117,14 @@ export class DiskChecker {
   compare(): readonly SegmentFiles[] {
     const { machines, mayBeWrong, watcher } = this.options
     const all = machines.map(({ disk }) => segmentFiles(disk))
-    const truth = new Map<string, Map<number, { bytes: Uint8Array; host: string }>>()
+    const expected = new Map<string, Map<number, { bytes: Uint8Array; host: string }>>()
     for (const [broker, files] of all.entries()) {
       if (mayBeWrong(broker)) continue
       const host = machines[broker]?.host ?? ''
       for (const [segment, entries] of files) {
-        const known = truth.get(segment) ?? new Map<number, { bytes: Uint8Array; host: string }>()
-        truth.set(segment, known)
+        const known =
+          expected.get(segment) ?? new Map<number, { bytes: Uint8Array; host: string }>()
+        expected.set(segment, known)
         for (const [entry, bytes] of entries) {
           const other = known.get(entry)
           if (other === undefined) known.set(entry, { bytes, host })
@@ -136,7 +139,7 @@ export class DiskChecker {
 }
 
 /** Whether the machine is one of `nodes`. A wiped machine has a new id and is exempt. */
-function owes({ nodeId }: Machine, nodes: readonly NodeId[]): boolean {
+function isRequired({ nodeId }: Machine, nodes: readonly NodeId[]): boolean {
   return nodeId !== undefined && nodes.includes(nodeId)
 }
 

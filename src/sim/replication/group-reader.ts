@@ -16,7 +16,7 @@ const COMMIT_EVERY = 40
 interface GroupReaderOptions extends ClientOptions {
   readonly host: string
   readonly topic: string
-  readonly judge: RecordChecker
+  readonly checker: RecordChecker
   readonly watcher: Watcher
 }
 
@@ -33,8 +33,8 @@ export class GroupReader {
   }
 
   get caughtUp(): boolean {
-    const { judge, topic } = this.options
-    return [...judge.ends(topic)].every(
+    const { checker, topic } = this.options
+    return [...checker.ends(topic)].every(
       ([partition, end]) => (this.reached.get(partition) ?? 0) >= end,
     )
   }
@@ -62,7 +62,7 @@ export class GroupReader {
       await this.read(member).catch((error: unknown) => {
         // Joining and closing have time-outs, which a fault may exceed.
         const what = `a group member failed with ${codeOf(error)}`
-        if (error instanceof EastGuardError && error.retriable) watcher.say(what)
+        if (error instanceof EastGuardError && error.retriable) watcher.trace(what)
         else watcher.violation(what)
       })
       this.members.delete(member)
@@ -71,19 +71,19 @@ export class GroupReader {
   }
 
   private async read(member: GroupConsumer): Promise<void> {
-    const { judge, topic } = this.options
+    const { checker, topic } = this.options
     for await (const { partition, offset, value } of member) {
       const reached = this.reached.get(partition) ?? 0
       const committed = this.committed.get(partition) ?? 0
       if (offset > reached || offset < committed) {
-        judge.reportViolation(
+        checker.reportViolation(
           topic,
           partition,
           offset,
           `the group had read up to ${reached} and committed ${committed}`,
         )
       }
-      judge.onRead(topic, partition, offset, value ?? new Uint8Array(0))
+      checker.onRead(topic, partition, offset, value ?? new Uint8Array(0))
       this.reached.set(partition, Math.max(reached, offset + 1))
       if (++this.records % COMMIT_EVERY !== 0) continue
       await member

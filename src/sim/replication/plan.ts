@@ -12,7 +12,7 @@ import { type Prng, prng } from '../../base/prng.ts'
 import { SEGMENT_TIMING } from '../../core/segment/types.ts'
 import { type FaultKind, randomFault } from '../cluster/random-fault.ts'
 import { brokerHost, type Hosts } from '../cluster/step.ts'
-import { type ClockPlan, drawnClock } from '../ports/own-clock.ts'
+import { type ClockPlan, drawnClock } from '../ports/machine-clock.ts'
 import { type StoragePlan, storagePlan } from '../storage/plan.ts'
 import { AIMS, type Aim, aimedSteps } from './aimed.ts'
 import type { ReplicationStep, TimedStep } from './step.ts'
@@ -200,11 +200,11 @@ function steps(
   untilMs: number,
   loss: Loss | undefined,
 ): readonly TimedStep[] {
-  const made: TimedStep[] = []
+  const planned: TimedStep[] = []
   const loser = rng.below(hosts.brokers)
   const wrong = (loser + 1) % hosts.brokers
   const add = (step: ReplicationStep, atMs: number): void => {
-    made.push({ ...step, atMs: Math.min(untilMs, atMs) })
+    planned.push({ ...step, atMs: Math.min(untilMs, atMs) })
   }
   const few = loss === 'restore' ? HARMLESS : KINDS
   const kinds = few.filter(() => rng.below(4) === 0)
@@ -229,8 +229,8 @@ function steps(
     if (rng.below(2) === 0) add({ kind: 'kill', broker: loser, downMs: 100 }, atMs + 500)
     add({ kind: 'restore', broker: loser, downMs }, atMs + 1000 + rng.below(15_000))
   }
-  if (loss !== 'restore') made.push(...aimed(rng, hosts, untilMs, loss))
-  return made.sort((a, b) => a.atMs - b.atMs)
+  if (loss !== 'restore') planned.push(...aimed(rng, hosts, untilMs, loss))
+  return planned.sort((a, b) => a.atMs - b.atMs)
 }
 
 /** Only `unsure` and `missing` lose data. */

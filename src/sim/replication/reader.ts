@@ -26,7 +26,7 @@ export interface ReaderOptions extends ClientOptions {
   readonly topic: TopicPlan
   readonly seed: number
   readonly nowMs: () => number
-  readonly judge: RecordChecker
+  readonly checker: RecordChecker
   readonly watcher: Watcher
   /** Called synchronously when a record is delivered. */
   readonly onRead: (value: Uint8Array, topic: TopicPlan) => void
@@ -65,16 +65,16 @@ export class Reader {
 
   /** Whether a tailing consumer has reached every known offset. */
   get caughtUp(): boolean {
-    const { plan, judge, topic } = this.options
+    const { plan, checker, topic } = this.options
     if (!plan.tail) return true
-    return [...judge.ends(topic.name)].every(
+    return [...checker.ends(topic.name)].every(
       ([partition, end]) => (this.reached.get(partition) ?? 0) >= end,
     )
   }
 
   private async follow(): Promise<void> {
-    const { judge, topic, plan, watcher } = this.options
-    const reading = judge.beginRead(topic.name)
+    const { checker, topic, plan, watcher } = this.options
+    const reading = checker.beginRead(topic.name)
     this.reached.clear()
     this.passes++
     try {
@@ -91,13 +91,13 @@ export class Reader {
       const code = codeOf(error)
       if (code !== 'ABORTED') this.failed(code)
     }
-    watcher.say(`${plan.host}: no longer follows ${topic.name}`)
+    watcher.trace(`${plan.host}: no longer follows ${topic.name}`)
   }
 
   /** Reads the topic to its end. Resolves with an error code on failure. */
   async pass(timeoutMs: number): Promise<string | undefined> {
-    const { judge, topic, plan, watcher } = this.options
-    const reading = judge.beginRead(topic.name)
+    const { checker, topic, plan, watcher } = this.options
+    const reading = checker.beginRead(topic.name)
     this.passes++
     let count = 0
     try {
@@ -112,11 +112,11 @@ export class Reader {
       }
       reading.end()
       this.complete++
-      watcher.say(`${plan.host}: has read ${count} records of ${topic.name}`)
+      watcher.trace(`${plan.host}: has read ${count} records of ${topic.name}`)
       return undefined
     } catch (error) {
       const code = codeOf(error)
-      watcher.say(`${plan.host}: reading ${topic.name} ended with ${code} after ${count}`)
+      watcher.trace(`${plan.host}: reading ${topic.name} ended with ${code} after ${count}`)
       this.failed(code)
       return code
     }
@@ -135,7 +135,7 @@ export class Reader {
 
   private failed(code: string): void {
     const { plan, topic, watcher } = this.options
-    if (!NEVER.has(code)) watcher.say(`${plan.host}: cannot read ${topic.name}: ${code}`)
+    if (!NEVER.has(code)) watcher.trace(`${plan.host}: cannot read ${topic.name}: ${code}`)
     else watcher.violation(`${plan.host}: reading ${topic.name} ended with ${code}`)
   }
 }

@@ -61,7 +61,7 @@ export class Resizes {
   ): Promise<void> {
     const { ports, nowMs, watcher, host } = this.options
     while (nowMs() < untilMs) {
-      await run().catch((error: unknown) => watcher.say(`${host}: ${codeOf(error)}`))
+      await run().catch((error: unknown) => watcher.trace(`${host}: ${codeOf(error)}`))
       await sleep(ports.clock, 1 + this.rng.below(restMsMax))
     }
   }

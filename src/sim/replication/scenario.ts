@@ -45,7 +45,7 @@ const START_MS_MAX = 60_000
 /** Time allowed for convergence after the last fault. */
 const CONVERGE_MS = 90_000
 /** Poll often: if a replica is dropped too early, its replacement may catch up moments later. */
-const LOOK_MS = 20
+const CHECK_MS = 20
 const STOP_MS = 15_000
 /** Low enough that automatic splits and merges compete with the requested ones. */
 const AUTO_RANGES = { splitBytesPerSecond: 3000, splitWindowMs: 1000, mergeWindowMs: 2000 }
@@ -68,7 +68,7 @@ export async function runReplication(
 
 class Run extends Simulation {
   private readonly plan: ReplicationPlan
-  private readonly judge = new RecordChecker()
+  private readonly checker = new RecordChecker()
   private readonly brokers: Brokers
   private readonly faults: FaultInjector
   private readonly dataFaults: DataFaults
@@ -96,7 +96,7 @@ class Run extends Simulation {
       machines,
       hosts: [...machines.map(({ host }) => host), ...clients, 'operator'],
       watcher: this,
-      onDiskLost: (broker) => this.brokers.noteLoss(broker),
+      onDiskLost: (broker) => this.brokers.recordLoss(broker),
     })
     const { ports } = world.process('operator')
     this.operator = new Operator({ ports, brokers: machines.length, watcher: this })
@@ -105,9 +105,9 @@ class Run extends Simulation {
       machines,
       operator: this.operator,
       watcher: this,
-      onFilesLost: (broker) => this.brokers.noteLoss(broker),
+      onFilesLost: (broker) => this.brokers.recordLoss(broker),
       onFlipped: (broker) => {
-        this.brokers.noteLoss(broker)
+        this.brokers.recordLoss(broker)
         this.flipped.add(broker)
       },
     })
@@ -131,13 +131,13 @@ class Run extends Simulation {
   }
 
   private common(host: string, salt: number) {
-    const { plan, judge, world } = this
+    const { plan, checker, world } = this
     return {
       ports: world.process(host).ports,
       brokers: plan.brokers.length,
       seed: plan.seed * 31 + salt,
       nowMs: () => world.clock.monotonic(),
-      judge,
+      checker,
       watcher: this,
     }
   }
@@ -215,7 +215,7 @@ class Run extends Simulation {
     for (const reader of this.readers) reader.end()
     this.group?.end()
     await this.untilAll('all readers have ended', following, START_MS_MAX)
-    if (!live) await this.lookOnce()
+    if (!live) await this.finalCheck()
     await this.compare(live)
   }
 
@@ -244,8 +244,10 @@ class Run extends Simulation {
       const until = this.world.clock.monotonic() + START_MS_MAX
       for (;;) {
         try {
-          const made = await client.admin().createTopic(topic.name, { policy, ifNotExists: true })
-          this.ids.set(topic.name, made.topicId)
+          const created = await client
+            .admin()
+            .createTopic(topic.name, { policy, ifNotExists: true })
+          this.ids.set(topic.name, created.topicId)
           break
         } catch (error) {
           const code = codeOf(error)
@@ -269,7 +271,7 @@ class Run extends Simulation {
       if (this.dataFaults.take(step as DataStep)) this.faults.hit(step.kind)
       return
     }
-    if (step.kind === 'wipe') this.brokers.noteWiped(step.broker)
+    if (step.kind === 'wipe') this.brokers.recordWiped(step.broker)
     this.faults.take(step as Step)
   }
 
@@ -283,7 +285,7 @@ class Run extends Simulation {
   }
 
   private calm(): void {
-    this.say('the faults end')
+    this.trace('the faults end')
     this.dataFaults.calm()
     this.faults.clearFaults()
     // A timed-out drain may apply after it was undone. The operator's polling corrects that.
@@ -292,7 +294,7 @@ class Run extends Simulation {
 
   private look(): void {
     this.ends.check()
-    this.world.clock.after(LOOK_MS, () => this.look())
+    this.world.clock.after(CHECK_MS, () => this.look())
   }
 
   // Final checks.
@@ -310,7 +312,7 @@ class Run extends Simulation {
     await this.until('tailing consumers have caught up', caughtUp, CONVERGE_MS)
     // The writes above may have rolled segments.
     await this.untilConverged(() => this.missing(), CONVERGE_MS)
-    this.say(`${brokers.all.length} brokers, ${this.ends.count} sealed segments, converged`)
+    this.trace(`${brokers.all.length} brokers, ${this.ends.count} sealed segments, converged`)
   }
 
   private missing(): string | undefined {
@@ -325,7 +327,8 @@ class Run extends Simulation {
       if (shards === undefined) return `${host} does not know the metadata`
       const topics = new Map<string, Topic>()
       for (let shard = 0; shard < shards.count; shard++) {
-        for (const [name, topic] of shards.copyOf(shard).state.topicsByName) topics.set(name, topic)
+        for (const [name, topic] of shards.stateMachineOf(shard).state.topicsByName)
+          topics.set(name, topic)
       }
       for (const topic of plan.topics) {
         const known = topics.get(topic.name)
@@ -338,7 +341,7 @@ class Run extends Simulation {
   }
 
   /** Final safety check: validates whatever is readable, without requiring availability. */
-  private async lookOnce(): Promise<void> {
+  private async finalCheck(): Promise<void> {
     const passes = this.readers.map((reader) => reader.pass(5000).then(() => {}))
     await this.untilAll('the final read completes', passes, CONVERGE_MS)
   }
@@ -390,18 +393,18 @@ class Run extends Simulation {
     const shards = this.brokers.all.find((machine) => machine.shards !== undefined)?.shards
     if (shards === undefined) return []
     return Array.from({ length: shards.count }, (_, shard) => [
-      ...shards.copyOf(shard).state.topics.values(),
+      ...shards.stateMachineOf(shard).state.topics.values(),
     ]).flat()
   }
 
   outcome(): ReplicationOutcome {
     const passes = this.readers.reduce((sum, reader) => sum + reader.passes, 0)
     return {
-      violations: [...this.wrong, ...this.judge.violations],
+      violations: [...this.violations, ...this.checker.violations],
       story: this.story,
-      operations: this.judge.sent + passes,
-      acknowledged: this.judge.acknowledged,
-      read: this.judge.read,
+      operations: this.checker.sent + passes,
+      acknowledged: this.checker.acknowledged,
+      read: this.checker.read,
       virtualMs: this.world.clock.monotonic(),
       segments: this.ends.count,
       looks: this.disks.looks,

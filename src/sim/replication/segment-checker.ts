@@ -48,11 +48,11 @@ export class SegmentChecker {
   check(): void {
     for (const { host, shards } of this.machines) {
       for (let shard = 0; shard < (shards?.count ?? 0); shard++) {
-        const copy = shards?.copyOf(shard)
-        if (copy === undefined) continue
-        const isNewest = copy.appliedIndex >= (this.newest.get(shard) ?? 0)
-        if (isNewest) this.newest.set(shard, copy.appliedIndex)
-        for (const topic of copy.state.topics.values()) {
+        const stateMachine = shards?.stateMachineOf(shard)
+        if (stateMachine === undefined) continue
+        const isNewest = stateMachine.appliedIndex >= (this.newest.get(shard) ?? 0)
+        if (isNewest) this.newest.set(shard, stateMachine.appliedIndex)
+        for (const topic of stateMachine.state.topics.values()) {
           if (!this.isNew(topic) || topic.name === EXPIRING_TOPIC) continue
           for (const range of topic.ranges) this.checkRange(topic, range, host, isNewest)
         }
@@ -85,14 +85,14 @@ export class SegmentChecker {
         this.watcher.violation(`${where} starts at a lower offset than the previous segment`)
       before = segment
       const isNew = this.isNew(segment)
-      if (isNew) this.noteBegin(topic.topicId, range.firstPartition, segment)
+      if (isNew) this.recordBegin(topic.topicId, range.firstPartition, segment)
       if (segment.state !== 'sealed') continue
       if (isNew) this.sealed(key, segment, where)
       if (isNewest) this.held(key, topic, segment)
     }
   }
 
-  private noteBegin(topicId: string, firstPartition: number, { firstOffsets }: Segment): void {
+  private recordBegin(topicId: string, firstPartition: number, { firstOffsets }: Segment): void {
     for (const [i, offset] of firstOffsets.entries()) {
       const key = `${topicId}/${firstPartition + i}`
       this.begins.set(key, Math.max(offset, this.begins.get(key) ?? 0))
@@ -112,11 +112,11 @@ export class SegmentChecker {
   ): readonly (readonly NodeId[])[] | undefined {
     let newest: { readonly topic: Topic; readonly index: number } | undefined
     for (const { shards } of this.machines) {
-      const copy = shards?.copyOf(shardOfTopic(topicId, shards.count))
-      const topic = copy?.state.topics.get(topicId)
-      if (copy === undefined || topic === undefined) continue
-      if (newest === undefined || copy.appliedIndex > newest.index) {
-        newest = { topic, index: copy.appliedIndex }
+      const stateMachine = shards?.stateMachineOf(shardOfTopic(topicId, shards.count))
+      const topic = stateMachine?.state.topics.get(topicId)
+      if (stateMachine === undefined || topic === undefined) continue
+      if (newest === undefined || stateMachine.appliedIndex > newest.index) {
+        newest = { topic, index: stateMachine.appliedIndex }
       }
     }
     const found = newest === undefined ? undefined : segmentAt(newest.topic, partition, offset)
@@ -168,9 +168,11 @@ export function newestSegment(
 ): { readonly segment: Segment; readonly begin: number } | undefined {
   let newest: { readonly segment: Segment; readonly begin: number } | undefined
   for (const { shards } of machines) {
-    const topic = shards?.copyOf(shardOfTopic(topicId, shards.count)).state.topics.get(topicId)
+    const topic = shards
+      ?.stateMachineOf(shardOfTopic(topicId, shards.count))
+      .state.topics.get(topicId)
     const range = topic?.active.find(
-      (one) => one.firstPartition <= partition && partition < one.endPartition,
+      (other) => other.firstPartition <= partition && partition < other.endPartition,
     )
     const segment = range?.segments.at(-1)
     if (range === undefined || segment === undefined) continue

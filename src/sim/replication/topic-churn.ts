@@ -9,7 +9,7 @@ import type { RecordChecker } from '../record-checker.ts'
 import { CLIENT_TIMEOUT_MS, type ClientOptions, connect } from './client.ts'
 
 const NAME = 'passing'
-const LIVES_MAX = 6
+const INCARNATIONS_MAX = 6
 const RECORDS = 5
 const REST_MS = 3000
 const POLICY = {
@@ -25,7 +25,7 @@ export interface TopicChurnOptions extends ClientOptions {
   /** Producer number for the RecordChecker. */
   readonly number: number
   readonly nowMs: () => number
-  readonly judge: RecordChecker
+  readonly checker: RecordChecker
   readonly watcher: Watcher
 }
 
@@ -33,7 +33,7 @@ export class TopicChurn {
   private readonly options: TopicChurnOptions
   private readonly client: EastGuardClient
   private readonly ids: string[] = []
-  private lives = 0
+  private incarnations = 0
 
   constructor(options: TopicChurnOptions) {
     this.options = options
@@ -42,17 +42,17 @@ export class TopicChurn {
 
   async work(untilMs: number): Promise<void> {
     const { nowMs } = this.options
-    while (nowMs() < untilMs && this.lives < LIVES_MAX) await this.life(untilMs)
+    while (nowMs() < untilMs && this.incarnations < INCARNATIONS_MAX) await this.life(untilMs)
   }
 
   private async life(untilMs: number): Promise<void> {
-    const log = `${NAME}#${++this.lives}`
+    const log = `${NAME}#${++this.incarnations}`
     const admin = this.client.admin()
-    const made = await this.retryUntil('create', untilMs, async () => {
+    const created = await this.retryUntil('create', untilMs, async () => {
       const { topicId } = await admin.createTopic(NAME, { policy: POLICY, ifNotExists: true })
       return topicId
     })
-    if (made === undefined) return
+    if (created === undefined) return
     await this.write(log)
     await this.read(log)
     await this.rest(REST_MS)
@@ -61,20 +61,20 @@ export class TopicChurn {
         // The answer to an earlier attempt was lost.
         if (codeOf(error) !== 'UNKNOWN_TOPIC') throw error
       })
-      return made
+      return created
     })
-    if (gone !== undefined) this.ids.push(made)
+    if (gone !== undefined) this.ids.push(created)
     await this.rest(REST_MS / 3)
   }
 
   private async write(log: string): Promise<void> {
-    const { judge, number } = this.options
+    const { checker, number } = this.options
     // Use a new producer: one that knew the deleted topic would fail its first send.
     const producer = this.client.producer({ acks: 'all', deliveryTimeoutMs: CLIENT_TIMEOUT_MS })
     const sent = Array.from({ length: RECORDS }, (_, i) => {
-      const { name, value } = judge.send(log, number, i % POLICY.partitions, 30)
+      const { name, value } = checker.send(log, number, i % POLICY.partitions, 30)
       return producer.send({ topic: NAME, partition: i % POLICY.partitions, value }).then(
-        ({ partition, offset }) => judge.acknowledge(name, partition, offset),
+        ({ partition, offset }) => checker.acknowledge(name, partition, offset),
         (error: unknown) => void codeOf(error),
       )
     })
@@ -83,7 +83,7 @@ export class TopicChurn {
   }
 
   private async read(log: string): Promise<void> {
-    const reading = this.options.judge.beginRead(log)
+    const reading = this.options.checker.beginRead(log)
     try {
       const consumer = this.client.consumer({
         topic: NAME,
@@ -109,11 +109,11 @@ export class TopicChurn {
     while (nowMs() < untilMs) {
       try {
         const done = await run()
-        watcher.say(`${host}: ${what} ${NAME}, incarnation ${this.lives}: done`)
+        watcher.trace(`${host}: ${what} ${NAME}, incarnation ${this.incarnations}: done`)
         return done
       } catch (error) {
         const code = codeOf(error)
-        watcher.say(`${host}: ${what} ${NAME}, incarnation ${this.lives}: ${code}`)
+        watcher.trace(`${host}: ${what} ${NAME}, incarnation ${this.incarnations}: ${code}`)
       }
       await this.rest(200)
     }

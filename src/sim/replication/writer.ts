@@ -20,7 +20,7 @@ export interface WriterOptions extends ClientOptions {
   readonly number: number
   readonly seed: number
   readonly nowMs: () => number
-  readonly judge: RecordChecker
+  readonly checker: RecordChecker
   readonly watcher: Watcher
   /** Called synchronously on an acks=all acknowledgement. */
   readonly onAcknowledged: (name: string, topic: TopicPlan, place: RecordPlace) => void
@@ -62,7 +62,7 @@ export class Writer {
     const { plan, topic, watcher } = this.options
     const partition = this.rng.below(topic.partitions)
     const count = 1 + this.rng.below(RECORDS_MAX)
-    watcher.say(`${plan.host}: writes ${count} records to ${topic.name} ${partition}`)
+    watcher.trace(`${plan.host}: writes ${count} records to ${topic.name} ${partition}`)
     for (let i = 0; i < count; i++) {
       const sent = this.send(partition, this.rng.below(RECORD_BYTES_MAX)).then(() => {})
       const tracked = sent.finally(() => this.sending.delete(tracked))
@@ -72,10 +72,10 @@ export class Writer {
 
   /** Resolves with an error code on failure. */
   private send(partition: number, bytes: number): Promise<string | undefined> {
-    const { judge, number, plan, topic, watcher, onAcknowledged, beginOf } = this.options
+    const { checker, number, plan, topic, watcher, onAcknowledged, beginOf } = this.options
     const strict = plan.acks === 'all'
     const begin = beginOf(topic, partition)
-    const { name, value } = judge.send(topic.name, number, partition, bytes, strict)
+    const { name, value } = checker.send(topic.name, number, partition, bytes, strict)
     return this.producer.send({ topic: topic.name, partition, value }).then(
       (place) => {
         if (place.offset >= 0 && place.offset < begin) {
@@ -84,14 +84,14 @@ export class Writer {
           watcher.violation(`${what}, but offsets below ${begin} were sealed before it was sent`)
         }
         if (!strict) return undefined
-        judge.acknowledge(name, place.partition, place.offset)
+        checker.acknowledge(name, place.partition, place.offset)
         onAcknowledged(name, topic, place)
         return undefined
       },
       (error: unknown) => {
         const { code, maybeStored } = rejectionOf(error)
-        watcher.say(`${plan.host}: ${name} is rejected: ${code}, maybe stored: ${maybeStored}`)
-        if (strict) judge.reject(name, maybeStored)
+        watcher.trace(`${plan.host}: ${name} is rejected: ${code}, maybe stored: ${maybeStored}`)
+        if (strict) checker.reject(name, maybeStored)
         if (strict && code === 'OUT_OF_ORDER_SEQUENCE' && !this.failed.has(partition)) {
           watcher.violation(`${topic.name} ${partition} forgot the sequence of ${plan.host}`)
         }

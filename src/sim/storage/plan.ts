@@ -187,11 +187,11 @@ export function storagePlan(seed: number): StoragePlan {
 
 function steps(rng: Prng, topics: StoragePlan['topics'], producers: number): readonly TimedStep[] {
   const kinds = FAULT_KINDS.filter(() => rng.below(3) === 0)
-  const made: Step[] = []
+  const planned: Step[] = []
   for (let left = 10 + rng.below(30); left > 0; left--) {
     const topic = rng.below(topics.length)
     const { partitions } = topics[topic] as StoragePlan['topics'][number]
-    made.push({
+    planned.push({
       kind: 'send',
       producer: rng.below(producers),
       topic,
@@ -202,17 +202,17 @@ function steps(rng: Prng, topics: StoragePlan['topics'], producers: number): rea
     })
   }
   for (let left = 1 + rng.below(3); left > 0; left--)
-    made.push({ kind: 'read', topic: rng.below(topics.length) })
+    planned.push({ kind: 'read', topic: rng.below(topics.length) })
   for (let topic = 0; topic < topics.length; topic++) {
     // The first topic lives as long as the run.
     const changes = topic === 0 ? 0 : rng.below(4)
     for (let i = 0; i < changes; i++)
-      made.push({ kind: rng.below(2) === 0 ? 'create' : 'delete', topic })
+      planned.push({ kind: rng.below(2) === 0 ? 'create' : 'delete', topic })
   }
   for (let left = rng.below(3); left > 0; left--) {
     const topic = rng.below(topics.length)
     const segmentEntries = SEGMENT_ENTRIES[rng.below(SEGMENT_ENTRIES.length)] ?? 5
-    made.push(
+    planned.push(
       rng.below(2) === 0
         ? { kind: 'widen', topic, by: 1 + rng.below(2) }
         : { kind: 'alter', topic, segmentEntries },
@@ -220,10 +220,12 @@ function steps(rng: Prng, topics: StoragePlan['topics'], producers: number): rea
   }
   if (kinds.length > 0) {
     for (let left = 1 + rng.below(6); left > 0; left--) {
-      made.push(randomFault(rng, kinds[rng.below(kinds.length)] as FaultKind))
+      planned.push(randomFault(rng, kinds[rng.below(kinds.length)] as FaultKind))
     }
   }
-  return made.map((step) => ({ ...step, atMs: rng.below(RUN_MS) })).sort((a, b) => a.atMs - b.atMs)
+  return planned
+    .map((step) => ({ ...step, atMs: rng.below(RUN_MS) }))
+    .sort((a, b) => a.atMs - b.atMs)
 }
 
 /** Record size, occasionally larger than a WAL file. */

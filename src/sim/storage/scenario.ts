@@ -38,7 +38,7 @@ export async function runStorage(plan: StoragePlan, loop: Loop): Promise<Outcome
 class Run extends Simulation {
   protected override readonly eventsMax: number = 2_000_000
   private readonly plan: StoragePlan
-  private readonly judge = new RecordChecker()
+  private readonly checker = new RecordChecker()
   private readonly machine: Machine
   private readonly workload: Workload
   private troubledOperations = 0
@@ -51,8 +51,8 @@ class Run extends Simulation {
     this.machine = storageMachine(this.world, plan, this, () => {
       this.salts = saltsOn(this.machine.disk)
     })
-    this.workload = new Workload(this.world, plan, this.judge, {
-      say: (line) => this.say(line),
+    this.workload = new Workload(this.world, plan, this.checker, {
+      trace: (line) => this.trace(line),
       violation: (what) => this.violation(what),
       mayBeDamaged: () => this.machine.isCorrupted,
       diskFailures: () => this.machine.disk.failures,
@@ -90,7 +90,7 @@ class Run extends Simulation {
 
   private async readAll(when: string): Promise<void> {
     if (this.over) return
-    this.say(`all is read ${when}`)
+    this.trace(`all is read ${when}`)
     for (let i = 0; i < this.plan.topics.length; i++) this.workload.read(i)
     this.workload.checkTopics()
     await this.until(`all is read ${when}`, () => this.workload.settled, SETTLE_MS_MAX)
@@ -153,18 +153,18 @@ class Run extends Simulation {
         machine.slowDown(step.latencyMs, step.forMs)
         return
       case 'reset':
-        this.say('network: all connections are reset')
+        this.trace('network: all connections are reset')
         this.world.network.resetConnections('client')
         return
       case 'wall':
-        this.say(`clock: jumps by ${step.byMs} ms`)
+        this.trace(`clock: jumps by ${step.byMs} ms`)
         this.world.clock.shiftWall(step.byMs)
         return
       case 'stop':
         void machine.stop(step.downMs)
         return
       case 'rot':
-        this.rot(step)
+        this.corrupt(step)
         return
     }
   }
@@ -187,38 +187,38 @@ class Run extends Simulation {
     })
   }
 
-  private rot({ when, prefix, file, byte, bit, downMs }: TimedStep & { kind: 'rot' }): void {
+  private corrupt({ when, prefix, file, byte, bit, downMs }: TimedStep & { kind: 'rot' }): void {
     const { machine, workload } = this
-    const rot = (): void => machine.flipBit(prefix, file, byte, bit)
-    if (when === 'running') rot()
-    else if (when === 'stopped') void machine.stop(downMs, rot)
+    const corrupt = (): void => machine.flipBit(prefix, file, byte, bit)
+    if (when === 'running') corrupt()
+    else if (when === 'stopped') void machine.stop(downMs, corrupt)
     else if (workload.settled && machine.ready) {
       this.world.clock.after(MARKED_AFTER_MS + machine.latencyMs + 1, () => {
         if (!workload.settled || !machine.ready) return
         machine.kill({ keepUnsynced: true }, downMs, 'is killed')
-        rot()
+        corrupt()
       })
     }
   }
 
   private calm(): void {
-    this.say('the faults end')
+    this.trace('the faults end')
     this.troubledOperations = this.machine.disk.operations
     this.machine.clearFaults()
   }
 
   outcome(): Outcome {
-    const violations = [...this.wrong, ...this.judge.violations]
+    const violations = [...this.violations, ...this.checker.violations]
     assert(
-      this.judge.acknowledged <= this.judge.sent,
+      this.checker.acknowledged <= this.checker.sent,
       'acknowledged records do not exceed sent records',
     )
     return {
       violations,
       story: this.story,
-      sent: this.judge.sent,
-      acknowledged: this.judge.acknowledged,
-      read: this.judge.read,
+      sent: this.checker.sent,
+      acknowledged: this.checker.acknowledged,
+      read: this.checker.read,
       operations: this.machine.disk.operations,
       troubledOperations: this.troubledOperations,
     }

@@ -13,7 +13,7 @@ export class TopicState {
   width: number
   state: State = 'absent'
   id: TopicId | undefined
-  private lives = 0
+  private incarnations = 0
   /** Sends in flight. */
   readonly sending: Set<Promise<void>> = new Set()
 
@@ -29,11 +29,11 @@ export class TopicState {
 
   /** The RecordChecker's name for this incarnation of the topic. */
   get log(): string {
-    return `${this.name}#${this.lives}`
+    return `${this.name}#${this.incarnations}`
   }
 
   begin(): void {
-    this.lives++
+    this.incarnations++
     this.width = this.partitions
     this.state = 'unsure'
   }

@@ -33,14 +33,14 @@ export class Workload {
   readonly topics: readonly TopicState[]
   /** Ids of deleted topics. */
   readonly deleted: TopicId[] = []
-  private readonly judge: RecordChecker
+  private readonly checker: RecordChecker
   private readonly watcher: ClientWatcher
   private readonly client: EastGuardClient
   private readonly producers: readonly { readonly producer: Producer; readonly patient: boolean }[]
   private readonly pending = new Set<Promise<void>>()
 
-  constructor(world: World, plan: StoragePlan, judge: RecordChecker, watcher: ClientWatcher) {
-    this.judge = judge
+  constructor(world: World, plan: StoragePlan, checker: RecordChecker, watcher: ClientWatcher) {
+    this.checker = checker
     this.watcher = watcher
     this.client = new EastGuardClient(
       {
@@ -71,28 +71,28 @@ export class Workload {
     const padding = (step.forged === true ? this.watcher.forgery() : undefined) ?? step.bytes
     const to = step.partition % topic.width
     for (let i = 0; i < step.records; i++) {
-      const { name, value } = this.judge.send(topic.log, step.producer, to, padding)
+      const { name, value } = this.checker.send(topic.log, step.producer, to, padding)
       const { log } = topic
       const sent = producer.send({ topic: topic.name, partition: to, value }).then(
-        ({ partition, offset }) => this.judge.acknowledge(name, partition, offset),
+        ({ partition, offset }) => this.checker.acknowledge(name, partition, offset),
         (error: unknown) => this.rejected(name, error, patient && this.lives(topic, log)),
       )
       topic.sending.add(sent)
       this.track(sent.finally(() => topic.sending.delete(sent)))
     }
     const what = `${step.records} records to ${topic.log} ${to}`
-    this.watcher.say(`client: producer ${step.producer} sends ${what}`)
+    this.watcher.trace(`client: producer ${step.producer} sends ${what}`)
   }
 
   private rejected(name: string, error: unknown, unexpected: boolean): void {
     const { code, message, detail } = asEastGuardError(error)
     const maybeStored = (detail as { maybeStored?: boolean } | undefined)?.maybeStored ?? false
-    this.watcher.say(`client: ${name} is rejected: ${code}, maybe stored: ${maybeStored}`)
+    this.watcher.trace(`client: ${name} is rejected: ${code}, maybe stored: ${maybeStored}`)
     // A producer gets UNKNOWN_TOPIC once after its topic is recreated.
     if (unexpected && code !== 'UNKNOWN_TOPIC' && !this.watcher.mayBeDamaged()) {
       this.watcher.violation(`${name} failed unexpectedly: ${code}: ${message}`)
     }
-    this.judge.reject(name, maybeStored)
+    this.checker.reject(name, maybeStored)
   }
 
   private lives(topic: TopicState, log: string): boolean {
@@ -108,7 +108,7 @@ export class Workload {
 
   private async createWhenQuiet(topic: TopicState): Promise<void> {
     await Promise.all(topic.sending)
-    this.watcher.say(`client: creates ${topic.log}`)
+    this.watcher.trace(`client: creates ${topic.log}`)
     try {
       const { partitions, segmentEntries } = topic
       const policy = {
@@ -118,10 +118,10 @@ export class Workload {
         retentionMs: -1,
         maxMessageBytes: MESSAGE_BYTES_MAX,
       }
-      const made = await this.client.admin().createTopic(topic.name, { policy })
-      topic.id = made.topicId
+      const created = await this.client.admin().createTopic(topic.name, { policy })
+      topic.id = created.topicId
       topic.state = 'present'
-      this.watcher.say(`client: ${topic.log} is created, ${made.topicId}`)
+      this.watcher.trace(`client: ${topic.log} is created, ${created.topicId}`)
     } catch (error) {
       const { code, message } = asEastGuardError(error)
       this.watcher.violation(`${topic.log} cannot be created: ${code}: ${message}`)
@@ -160,11 +160,11 @@ export class Workload {
     const { log } = topic
     try {
       await change
-      this.watcher.say(`client: ${log} is ${what}`)
+      this.watcher.trace(`client: ${log} is ${what}`)
       done()
     } catch (error) {
       const { code, message } = asEastGuardError(error)
-      this.watcher.say(`client: ${log} is not ${what}: ${code}`)
+      this.watcher.trace(`client: ${log} is not ${what}: ${code}`)
       // INVALID_POLICY is expected if a concurrent request added more partitions.
       if (this.lives(topic, log) && code !== 'INVALID_POLICY') {
         this.watcher.violation(`${log} cannot be ${what}: ${code}: ${message}`)
@@ -180,7 +180,7 @@ export class Workload {
   }
 
   private async deleteNow(topic: TopicState): Promise<void> {
-    this.watcher.say(`client: deletes ${topic.log}`)
+    this.watcher.trace(`client: deletes ${topic.log}`)
     const failuresBefore = this.watcher.diskFailures()
     try {
       await this.client.admin().deleteTopic(topic.name)
@@ -195,7 +195,7 @@ export class Workload {
     }
     this.deleted.push(topic.id as TopicId)
     topic.state = 'absent'
-    this.watcher.say(`client: ${topic.log} is deleted`)
+    this.watcher.trace(`client: ${topic.log} is deleted`)
   }
 
   read(index: number): void {
@@ -205,7 +205,7 @@ export class Workload {
 
   private async readAll(topic: TopicState): Promise<void> {
     const { log } = topic
-    const reading = this.judge.beginRead(log)
+    const reading = this.checker.beginRead(log)
     const failuresBefore = this.watcher.diskFailures()
     const consumer = this.client.consumer({
       topic: topic.name,
@@ -222,10 +222,10 @@ export class Workload {
         count++
       }
       if (this.lives(topic, log)) reading.end()
-      this.watcher.say(`client: has read ${count} records of ${log}`)
+      this.watcher.trace(`client: has read ${count} records of ${log}`)
     } catch (error) {
       const { code, message } = asEastGuardError(error)
-      this.watcher.say(`client: reading ${log} ended with ${code}`)
+      this.watcher.trace(`client: reading ${log} ended with ${code}`)
       // Read errors are acceptable if a disk fault occurred during the read.
       const failed = code === 'DAMAGED' || code === 'DISK_FAILED'
       const unreadable = failed && this.watcher.diskFailures() > failuresBefore

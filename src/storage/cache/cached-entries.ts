@@ -10,7 +10,7 @@ import {
   type Entry,
   getEntry,
   putEnvelope,
-  type SegmentPlace,
+  type SegmentRef,
 } from '../../model/segment/entry.ts'
 import type { PagePool } from './page-pool.ts'
 import { PagedBytes } from './paged-bytes.ts'
@@ -30,7 +30,7 @@ const ENVELOPE = new Uint8Array(ENVELOPE_BYTES)
 
 export class CachedEntries {
   start: number
-  readonly place: SegmentPlace
+  readonly ref: SegmentRef
   private readonly pool: PagePool
   private readonly bytes: PagedBytes
   /** The entries that are not committed yet. They follow the committed ones. */
@@ -41,8 +41,8 @@ export class CachedEntries {
   /** The entry number of the first row. */
   private firstRow: number
 
-  constructor(pool: PagePool, place: SegmentPlace, start: number) {
-    this.place = place
+  constructor(pool: PagePool, ref: SegmentRef, start: number) {
+    this.ref = ref
     this.pool = pool
     this.bytes = new PagedBytes(pool)
     this.start = start
@@ -78,7 +78,7 @@ export class CachedEntries {
 
   private copyToPages(entry: Entry): void {
     if (entry instanceof EncodedEntry) return this.bytes.append(entry.bytes)
-    putEnvelope(ENVELOPE, 0, this.place, entry)
+    putEnvelope(ENVELOPE, 0, this.ref, entry)
     this.bytes.append(ENVELOPE)
     this.bytes.append(entry.batch)
   }
@@ -111,7 +111,7 @@ export class CachedEntries {
   put(n: number, into: Uint8Array, at: number): Uint8Array | undefined {
     const bytes = inlineBytes(this.batchBytes(n))
     if (bytes === ENVELOPE_BYTES || this.kept(n) !== undefined) {
-      return putEntry(into, at, this.place, this.get(n))
+      return putEntry(into, at, this.ref, this.get(n))
     }
     this.bytes.copyTo(into, at, this.field(n, POSITION), bytes)
     return undefined

@@ -57,12 +57,12 @@ export class PagePool {
 
   private grow(): void {
     const { allocatedPages, expectedPages } = this
-    const wanted = Math.min(
+    const targetPages = Math.min(
       GROWTH * allocatedPages,
       expectedPages - allocatedPages,
       EXTENT_PAGES_MAX,
     )
-    const pages = Math.max(wanted, EXTENT_PAGES_MIN)
+    const pages = Math.max(targetPages, EXTENT_PAGES_MIN)
     this.next = this.extents.length * EXTENT_PAGES_MAX
     this.end = this.next + pages
     this.allocatedPages += pages

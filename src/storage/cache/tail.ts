@@ -8,7 +8,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { Deque } from '../../base/deque.ts'
-import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/segment/entry.ts'
+import { ENVELOPE_BYTES, type Entry, type SegmentRef } from '../../model/segment/entry.ts'
 import { type CacheBudget, ENTRY_OVERHEAD_BYTES } from './budget.ts'
 import { CachedEntries } from './cached-entries.ts'
 
@@ -30,9 +30,9 @@ export class TailCache {
   /** Entries in the file when it was opened. If nonzero, it may hold uncached partitions. */
   private readonly openedAt: number
 
-  constructor(budget: CacheBudget, place: SegmentPlace, start: number) {
+  constructor(budget: CacheBudget, ref: SegmentRef, start: number) {
     this.budget = budget
-    this.entries = new CachedEntries(budget.pages, place, start)
+    this.entries = new CachedEntries(budget.pages, ref, start)
     this.openedAt = start
   }
 

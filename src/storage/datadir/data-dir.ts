@@ -297,10 +297,10 @@ function opened(
     },
     savePeers: async (now) => {
       const kept = now.slice(0, PEERS_MAX)
-      const news = addressesOf(kept)
+      const next = addressesOf(kept)
       // The addresses are unchanged, but may not be durable yet.
-      if (news === peers) return writer.flush()
-      peers = news
+      if (next === peers) return writer.flush()
+      peers = next
       return writer.change({ peers: kept })
     },
     confirm: (part) =>
@@ -309,7 +309,7 @@ function opened(
           ? { journalBoots: bootCount }
           : { walBoots: bootCount, hasInventory: true },
       ),
-    met: (node) => met.get(node),
+    lastStartOf: (node) => met.get(node),
     remember: (node, start) =>
       keep(met, node, start) ? writer.change({ met: new Map(met) }) : writer.flush(),
     refuse: (by) => writer.change({ refusedBy: by }),
@@ -331,14 +331,14 @@ function addressesOf(peers: readonly Address[]): string {
 /** Records a peer's boot in LRU order. True if it is newer than the stored one. */
 function keep(met: Map<NodeId, Start>, node: NodeId, start: Start): boolean {
   const known = met.get(node)
-  const isNews = known === undefined || start.bootCount > known.bootCount
+  const isNewer = known === undefined || start.bootCount > known.bootCount
   met.delete(node)
-  met.set(node, isNews ? start : known)
+  met.set(node, isNewer ? start : known)
   if (met.size > PEER_BOOTS_MAX) {
-    for (const longestAgo of met.keys()) {
-      met.delete(longestAgo)
+    for (const oldest of met.keys()) {
+      met.delete(oldest)
       break
     }
   }
-  return isNews
+  return isNewer
 }

@@ -18,7 +18,7 @@ import type { Start, Starts } from '../../model/cluster/boot-history.ts'
 import type { ClusterIdentity } from '../../model/cluster/swim.ts'
 import { clusterId, type NodeId, nodeId } from '../../model/ids.ts'
 import type { Disk } from '../../ports/disk.ts'
-import { readIfThere, replaceFile } from '../checked-file.ts'
+import { readIfExists, replaceFile } from '../checked-file.ts'
 
 export const NODE_FILE = 'node.json'
 const FORMAT = 5
@@ -60,7 +60,7 @@ interface Written extends Omit<NodeRecord, 'starts' | 'met' | 'peers'> {
 
 /** Undefined if node.json does not exist. Throws DATA_DIR_NEWER or DATA_DIR_UNUSABLE. */
 export async function readNodeFile(disk: Disk): Promise<NodeRecord | undefined> {
-  const bytes = await readIfThere(disk, NODE_FILE)
+  const bytes = await readIfExists(disk, NODE_FILE)
   return bytes === undefined ? undefined : decode(bytes)
 }
 

@@ -41,7 +41,7 @@ export class IndexCache {
 }
 
 export class IndexSlot {
-  private readonly shelf: IndexCache
+  private readonly indexCache: IndexCache
   private readonly logFile: LogFile
   private readonly indexFile: LogFile
   private readonly seed: number
@@ -51,8 +51,14 @@ export class IndexSlot {
   /** Length of the index file's valid prefix. Undefined if unknown, which disables writes. */
   private writtenBytes: number | undefined
 
-  constructor(shelf: IndexCache, logFile: LogFile, indexFile: LogFile, seed: number, log: Log) {
-    this.shelf = shelf
+  constructor(
+    indexCache: IndexCache,
+    logFile: LogFile,
+    indexFile: LogFile,
+    seed: number,
+    log: Log,
+  ) {
+    this.indexCache = indexCache
     this.logFile = logFile
     this.indexFile = indexFile
     this.seed = seed
@@ -77,7 +83,7 @@ export class IndexSlot {
   /** Adds a block to the in-memory index. `write` persists its header. */
   add(block: BlockHeader): void {
     this.loaded?.add(block)
-    if (this.loaded !== undefined) this.shelf.touch(this, this.loaded.memoryBytes)
+    if (this.loaded !== undefined) this.indexCache.touch(this, this.loaded.memoryBytes)
   }
 
   /** Appends a header to the index file. A failure only means rescanning the .log later. */
@@ -108,7 +114,7 @@ export class IndexSlot {
   /** The index of the first `fileBytes()` bytes of the file; that may grow while it loads. */
   get(fileBytes: () => number): Promise<SegmentIndex> | SegmentIndex {
     if (this.loaded !== undefined) {
-      this.shelf.touch(this, this.loaded.memoryBytes)
+      this.indexCache.touch(this, this.loaded.memoryBytes)
       return this.loaded
     }
     this.loading ??= this.load(fileBytes, true).finally(() => {
@@ -182,7 +188,7 @@ export class IndexSlot {
       missingBytes += header.length
     }
     this.loaded = index
-    this.shelf.touch(this, index.memoryBytes)
+    this.indexCache.touch(this, index.memoryBytes)
     if (start !== undefined) this.writtenBytes = start + missingBytes
     if (start !== undefined && missingBytes > 0) await this.repair(missing, start)
     return index
@@ -198,7 +204,7 @@ export class IndexSlot {
   }
 
   async close(): Promise<void> {
-    this.shelf.forget(this)
+    this.indexCache.forget(this)
     this.loaded = undefined
     await this.indexFile.close()
   }

@@ -69,13 +69,13 @@ interface PartitionPieces {
 }
 
 /** Bytes [position, position + bytes) of the file hold the partition's entries from `firstOffset` on. */
-export interface PiecePlace {
+export interface PieceExtent {
   readonly firstOffset: number
   readonly position: number
   readonly bytes: number
 }
 
-export interface BlockPlace {
+export interface BlockExtent {
   readonly firstEntry: number
   readonly position: number
   readonly bytes: number
@@ -134,17 +134,17 @@ export class SegmentIndex {
    * The partition's pieces from the one containing `offset`, until they total `bytes` or number
    * `limit`. Empty if the file has nothing at or above `offset`.
    */
-  find(partition: number, offset: number, bytes: number, limit: number): readonly PiecePlace[] {
+  find(partition: number, offset: number, bytes: number, limit: number): readonly PieceExtent[] {
     const pieces = this.partitions.get(partition)
     if (pieces === undefined || offset >= pieces.nextOffset) return []
     const { rows } = pieces
     const above = rows.firstAtLeast(0, offset + 1)
-    const found: PiecePlace[] = []
+    const found: PieceExtent[] = []
     let total = 0
     for (let row = Math.max(0, above - 1); row < rows.length && found.length < limit; row++) {
-      const place = pieceAt(rows, row)
-      found.push(place)
-      total += place.bytes
+      const extent = pieceAt(rows, row)
+      found.push(extent)
+      total += extent.bytes
       if (total >= bytes) break
     }
     return found
@@ -156,14 +156,14 @@ export class SegmentIndex {
   }
 
   /** The first piece with a record timestamp >= `timestamp`. */
-  findTime(partition: number, timestamp: number): PiecePlace | undefined {
+  findTime(partition: number, timestamp: number): PieceExtent | undefined {
     const pieces = this.partitions.get(partition)
     if (pieces === undefined || timestamp > pieces.maxTimestamp) return undefined
     return pieceAt(pieces.rows, pieces.rows.firstAtLeast(3, timestamp))
   }
 
   /** The block that holds the entry, which must be in the file. */
-  blockOf(entryNumber: number): BlockPlace {
+  blockOf(entryNumber: number): BlockExtent {
     assert(entryNumber < this.entryEnd, 'the entry is in the file')
     const row = this.blocks.firstAtLeast(0, entryNumber + 1) - 1
     return {
@@ -174,6 +174,6 @@ export class SegmentIndex {
   }
 }
 
-function pieceAt(rows: Rows, row: number): PiecePlace {
+function pieceAt(rows: Rows, row: number): PieceExtent {
   return { firstOffset: rows.get(row, 0), position: rows.get(row, 1), bytes: rows.get(row, 2) }
 }

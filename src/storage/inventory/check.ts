@@ -54,11 +54,11 @@ export function checkAgainstInventory(
 ): readonly StoredSegment[] {
   const sealed = new Set<string>()
   const unreplicated = new Set<string>()
-  for (const { key, endEntry, elsewhere } of catalog.segments()) {
+  for (const { key, endEntry, hasOtherReplicas } of catalog.segments()) {
     const text = keyText(key)
     const segment = segments.get(text)
     const end = segment?.end ?? 0
-    if (elsewhere !== true) unreplicated.add(text)
+    if (hasOtherReplicas !== true) unreplicated.add(text)
     if (endEntry !== undefined && end <= endEntry) sealed.add(text)
     if (endEntry !== undefined || segment?.sealed === true) continue
     const { flushedEnd = 0, damage } = inventory.segments[text] ?? {}

@@ -10,7 +10,7 @@ import { fromUtf8, getU32, putU32, utf8 } from '../../base/bytes.ts'
 import { crc32c } from '../../base/checksum.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Disk } from '../../ports/disk.ts'
-import { readIfThere, replaceFile } from '../checked-file.ts'
+import { readIfExists, replaceFile } from '../checked-file.ts'
 
 const INVENTORY_FILE = 'inventory'
 const FORMAT = 1
@@ -35,7 +35,7 @@ export interface Inventory {
 
 /** Undefined if there is no file. Rejects with DAMAGED or DATA_DIR_NEWER. */
 export async function readInventory(disk: Disk): Promise<Inventory | undefined> {
-  const bytes = await readIfThere(disk, INVENTORY_FILE)
+  const bytes = await readIfExists(disk, INVENTORY_FILE)
   if (bytes === undefined) return undefined
   const middle = Math.floor(bytes.length / 2)
   const content = verified(bytes.subarray(0, middle)) ?? verified(bytes.subarray(middle))

@@ -45,7 +45,7 @@ export interface JournalOptions {
   /** A write or sync failed: nothing more is durable, the process must stop. Called once. */
   onFailed(error: Error): void
   /** Allows an empty journal alongside topic data: the broker may not be a member of any shard. */
-  readonly mayHoldNothing?: boolean
+  readonly mayBeEmpty?: boolean
 }
 
 interface JournalRecord {
@@ -79,7 +79,7 @@ export interface Journal {
   /** The shard with the oldest uncovered record, if any. Its snapshot would free the most log. */
   readonly oldestPinningShard: number | undefined
   /** Whether `bytes` more can be appended. False only if the disk has no space for another file. */
-  hasRoom(bytes: number): boolean
+  hasCapacity(bytes: number): boolean
   readonly filesInUse: number
   /** From now on `sync` rejects with STORAGE_FULL where it would wait for space. */
   stopWaitingForSpace(): void
@@ -101,8 +101,8 @@ export async function openJournal(options: JournalOptions): Promise<Journal> {
   const { disk } = options
   await disk.makeDir(JOURNAL_DIR)
   await disk.syncDir('.')
-  const { found, snapshots, records } = await readAll(disk, options.mayHoldNothing)
-  await carry(disk, records)
+  const { found, snapshots, records } = await readAll(disk, options.mayBeEmpty)
+  await writeCarried(disk, records)
   const log = await beginRecordLog(found, {
     ...options,
     dir: JOURNAL_DIR,
@@ -124,13 +124,13 @@ interface Found {
   readonly records: readonly ShardRecord[]
 }
 
-async function readAll(disk: Disk, mayHoldNothing: boolean = false): Promise<Found> {
+async function readAll(disk: Disk, mayBeEmpty: boolean = false): Promise<Found> {
   const found = await recoverLog(disk, JOURNAL_DIR)
   refuseDamage(found)
   const snapshots = await readSnapshots(disk)
   const records = await uncovered(disk, found, snapshots)
-  const nothing = snapshots.size === 0 && records.length === 0
-  if (nothing && !mayHoldNothing) await checkNotWiped(disk)
+  const isEmpty = snapshots.size === 0 && records.length === 0
+  if (isEmpty && !mayBeEmpty) await checkNotWiped(disk)
   return { found, snapshots, records }
 }
 
@@ -210,7 +210,7 @@ async function uncovered(
 }
 
 /** Atomically writes the recovered records to the `carried` file. */
-async function carry(disk: Disk, records: readonly ShardRecord[]): Promise<void> {
+async function writeCarried(disk: Disk, records: readonly ShardRecord[]): Promise<void> {
   if (records.length === 0) {
     await disk.remove(CARRIED)
     await disk.syncDir(JOURNAL_DIR)
@@ -314,8 +314,8 @@ class LoggedJournal implements Journal {
     return this.shards.get(shard)?.bytes ?? 0
   }
 
-  hasRoom(bytes: number): boolean {
-    return !this.log.blocked || this.log.hasRoom(RECORD_HEAD_BYTES + bytes)
+  hasCapacity(bytes: number): boolean {
+    return !this.log.blocked || this.log.hasCapacity(RECORD_HEAD_BYTES + bytes)
   }
 
   stopWaitingForSpace(): void {

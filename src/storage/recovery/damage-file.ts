@@ -45,9 +45,9 @@ export async function unreadableDamage(disk: Disk): Promise<boolean> {
 export async function forgetDamage(disk: Disk, catalog: Catalog): Promise<void> {
   const known = await readDamage(disk)
   const kept: Record<string, string> = {}
-  for (const { key, elsewhere } of catalog.segments()) {
+  for (const { key, hasOtherReplicas } of catalog.segments()) {
     const what = known.get(keyText(key))
-    if (elsewhere === true && what !== undefined) kept[keyText(key)] = what
+    if (hasOtherReplicas === true && what !== undefined) kept[keyText(key)] = what
   }
   await writeDamage(disk, kept)
 }
@@ -55,8 +55,8 @@ export async function forgetDamage(disk: Disk, catalog: Catalog): Promise<void> 
 /** Replaces an unreadable list by conservatively marking every open, replicated segment. */
 export async function renewDamage(disk: Disk, catalog: Catalog): Promise<void> {
   const marked: Record<string, string> = {}
-  for (const { key, endEntry, elsewhere } of catalog.segments()) {
-    if (elsewhere !== true || endEntry !== undefined) continue
+  for (const { key, endEntry, hasOtherReplicas } of catalog.segments()) {
+    if (hasOtherReplicas !== true || endEntry !== undefined) continue
     marked[keyText(key)] =
       'the list of damaged segments could not be read, and it may have been on it'
   }

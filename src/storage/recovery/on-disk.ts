@@ -19,7 +19,7 @@ export const DATA_EXTENSIONS: readonly string[] = ['log', 'index', 'cut', 'salva
 /** Every topic that has a directory, whatever is in it. */
 export async function listTopics(disk: Disk): Promise<readonly TopicId[]> {
   const ids: TopicId[] = []
-  for (const { name, kind } of await listOrNothing(disk, TOPICS_DIR)) {
+  for (const { name, kind } of await listIfExists(disk, TOPICS_DIR)) {
     const parsed = kind === 'directory' ? parseTopicDir(name) : undefined
     if (parsed !== undefined) ids.push(parsed.id)
   }
@@ -49,14 +49,14 @@ export async function* segmentFiles(
   disk: Disk,
   onRangeDir?: (topicId: TopicId, range: number) => void,
 ): AsyncGenerator<SegmentFileOnDisk> {
-  for (const topic of await listOrNothing(disk, TOPICS_DIR)) {
+  for (const topic of await listIfExists(disk, TOPICS_DIR)) {
     const parsed = topic.kind === 'directory' ? parseTopicDir(topic.name) : undefined
     if (parsed === undefined) continue
-    for (const dir of await listOrNothing(disk, `${TOPICS_DIR}/${topic.name}`)) {
+    for (const dir of await listIfExists(disk, `${TOPICS_DIR}/${topic.name}`)) {
       const range = dir.kind === 'directory' ? parseRangeDir(dir.name) : undefined
       if (range === undefined) continue
       onRangeDir?.(parsed.id, range)
-      for (const file of await listOrNothing(disk, `${TOPICS_DIR}/${topic.name}/${dir.name}`)) {
+      for (const file of await listIfExists(disk, `${TOPICS_DIR}/${topic.name}/${dir.name}`)) {
         const part = parseSegmentFile(file.name)
         if (part === undefined) continue
         const key = { topicId: parsed.id, range, segment: part.segment }
@@ -66,7 +66,7 @@ export async function* segmentFiles(
   }
 }
 
-export async function listOrNothing(disk: Disk, path: string): Promise<readonly DirEntry[]> {
+export async function listIfExists(disk: Disk, path: string): Promise<readonly DirEntry[]> {
   try {
     return await disk.list(path)
   } catch (error) {

@@ -15,7 +15,7 @@ import { parseTopicDir, TOPICS_DIR, topicDir } from '../segment/paths.ts'
 import type { Catalog, CatalogSegment } from '../types.ts'
 import type { LogRecovery } from '../wal/types.ts'
 import { readDamage } from './damage-file.ts'
-import { listOrNothing, listSegments } from './on-disk.ts'
+import { listIfExists, listSegments } from './on-disk.ts'
 import { placedEntries } from './wal-contents.ts'
 
 /** Not a valid topic name. */
@@ -70,7 +70,7 @@ export class ProvisionalCatalog implements Catalog {
   *segments(): Generator<CatalogSegment> {
     yield* this.catalog.segments()
     for (const key of this.found.values()) {
-      if (this.isUnavailable(key.topicId)) yield { key, elsewhere: true }
+      if (this.isUnavailable(key.topicId)) yield { key, hasOtherReplicas: true }
     }
   }
 }
@@ -81,7 +81,7 @@ export async function renameUnnamedTopics(
   catalog: Catalog,
 ): Promise<ReadonlyMap<TopicId, string>> {
   const names = new Map<TopicId, string>()
-  for (const entry of await listOrNothing(disk, TOPICS_DIR)) {
+  for (const entry of await listIfExists(disk, TOPICS_DIR)) {
     const dir = parseTopicDir(entry.name)
     if (dir === undefined) continue
     const name = dir.name === UNNAMED ? (catalog.topicName(dir.id) ?? UNNAMED) : dir.name

@@ -10,20 +10,19 @@
 //
 // If lost WAL records cannot be identified (wal-contents.ts), every segment that they could belong
 // to is marked as damaged. That excludes sealed segments with a complete file. It also excludes
-// sealed segments with other replicas (`elsewhere`): their end is known, so missing entries can be
-// copied.
+// sealed segments with other replicas: their end is known, so missing entries can be copied.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { placeBatch } from '../../model/batch/header.ts'
 import { holeBatch } from '../../model/batch/hole.ts'
 import type { Entry } from '../../model/segment/entry.ts'
-import { keyText, placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
+import { keyText, type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'
 import { segmentBase } from '../segment/paths.ts'
 import { addSalvage } from '../segment/salvage.ts'
 import type { SegmentEngine, StoredSegment } from '../segment/types.ts'
-import { TopicGone } from '../segment/writer.ts'
+import { TopicDeleted } from '../segment/writer.ts'
 import type { Catalog, CatalogSegment, LogStoreListener } from '../types.ts'
 import { KIND_ENTRY, type LogRecovery, type LostSpan } from '../wal/types.ts'
 import { listSegments, type SegmentOnDisk } from './on-disk.ts'
@@ -53,7 +52,7 @@ export async function recoverSegments(
   env: RecoveryEnv,
   wal: LogRecovery,
 ): Promise<Map<string, StoredSegment>> {
-  const { segments: inWal, untold } = await walContents(env.catalog, wal)
+  const { segments: inWal, hasUnknownLoss } = await walContents(env.catalog, wal)
   const catalog = catalogByText(env.catalog)
   const segments = await openAll(env, catalog, await listSegments(env.disk), inWal)
   await secondPass(env, segments, inWal, wal)
@@ -63,13 +62,13 @@ export async function recoverSegments(
     if (segment === undefined) continue
     if (fencedAt !== undefined) segment.recoverFence(fencedAt)
     if (sealedAt === undefined) continue
-    if (segment.end < sealedAt && catalog.get(text)?.elsewhere !== true) {
+    if (segment.end < sealedAt && catalog.get(text)?.hasOtherReplicas !== true) {
       segment.markDamaged(`it was sealed at ${sealedAt} entries, ${segment.end} are left`)
     } else await cut(segment, sealedAt)
   }
   await recoverHighWatermarks(catalog, segments)
   logLost(env.log, wal.lost)
-  if (untold) markAffectedByWalLoss(env, segments, wal.lost)
+  if (hasUnknownLoss) markAffectedByWalLoss(env, segments, wal.lost)
   markShort(env, segments)
   return segments
 }
@@ -77,16 +76,16 @@ export async function recoverSegments(
 /** Flushes and syncs segments. Drops those whose topic was deleted before they had a file. */
 async function settleAll(
   segments: Map<string, StoredSegment>,
-  some: Iterable<StoredSegment>,
+  subset: Iterable<StoredSegment>,
   recovering?: RecoveryEnv['recovering'],
 ): Promise<void> {
-  const all = Array.from(some)
+  const all = Array.from(subset)
   for (const [done, segment] of all.entries()) {
     recovering?.('flushing segments', done, all.length)
     try {
       await segment.settle()
     } catch (error) {
-      if (!(error instanceof TopicGone)) throw error
+      if (!(error instanceof TopicDeleted)) throw error
       segments.delete(keyText(segment.key))
       await segment.retire()
     }
@@ -100,7 +99,7 @@ function catalogByText(catalog: Catalog): ReadonlyMap<string, CatalogSegment> {
 }
 
 function isRepairable(segment: CatalogSegment | undefined): boolean {
-  return segment?.endEntry !== undefined && segment.elsewhere === true
+  return segment?.endEntry !== undefined && segment.hasOtherReplicas === true
 }
 
 /** For replicated segments that are open or about to be truncated. */
@@ -110,7 +109,10 @@ async function recoverHighWatermarks(
 ): Promise<void> {
   for (const [text, segment] of segments) {
     const known = catalog.get(text)
-    if (known !== undefined && (known.elsewhere !== true || segment.end <= (known.endEntry ?? 0))) {
+    if (
+      known !== undefined &&
+      (known.hasOtherReplicas !== true || segment.end <= (known.endEntry ?? 0))
+    ) {
       continue
     }
     await marked(segment, segment.recoverHighWatermark())
@@ -135,9 +137,9 @@ async function marked(segment: StoredSegment, work: Promise<void>): Promise<void
 
 /** Marks sealed, unreplicated segments whose file is missing or too short. */
 function markShort({ catalog, engine }: RecoveryEnv, segments: Map<string, StoredSegment>): void {
-  for (const { key, endEntry, elsewhere } of catalog.segments()) {
+  for (const { key, endEntry, hasOtherReplicas } of catalog.segments()) {
     const end = segments.get(keyText(key))?.end ?? 0
-    if (endEntry === undefined || end >= endEntry || elsewhere === true) continue
+    if (endEntry === undefined || end >= endEntry || hasOtherReplicas === true) continue
     markDamaged(engine, segments, key, `it was sealed at ${endEntry} entries, ${end} are left`)
   }
 }
@@ -150,9 +152,9 @@ async function openAll(
 ): Promise<Map<string, StoredSegment>> {
   const segments = new Map<string, StoredSegment>()
   const count = new Set([...onDisk.keys(), ...inWal.keys()]).size
-  const told = (): void => recovering?.('opening segments', segments.size, count)
+  const reportProgress = (): void => recovering?.('opening segments', segments.size, count)
   for (const [text, { key, topicName, salvaged }] of onDisk) {
-    told()
+    reportProgress()
     const first = inWal.get(text)?.first
     const walFirst = first === undefined || !Number.isFinite(first) ? undefined : first
     const repairable = isRepairable(catalog.get(text))
@@ -168,7 +170,7 @@ async function openAll(
     const known = catalog.get(text)
     if (known === undefined) continue
     const repairable = isRepairable(known)
-    told()
+    reportProgress()
     segments.set(text, await engine.open(key, { topicName, walFirst: first, repairable }))
   }
   return segments
@@ -180,7 +182,7 @@ async function secondPass(
   inWal: ReadonlyMap<string, WalSegment>,
   wal: LogRecovery,
 ): Promise<void> {
-  const stranded = new Map<string, Entry[]>()
+  const toSalvage = new Map<string, Entry[]>()
   let bytes = 0
   const touched = new Set<StoredSegment>()
   for await (const chunk of wal.replay()) {
@@ -194,7 +196,7 @@ async function secondPass(
       if (!segment.recover(entry)) {
         // Salvage entries after a gap, unless they can be copied from another replica.
         const lost = entry.entryNumber >= segment.end && segment.damage !== undefined
-        if (lost) queueSalvage(stranded, text, entry)
+        if (lost) queueSalvage(toSalvage, text, entry)
         continue
       }
       bytes += record.payload.length
@@ -205,10 +207,10 @@ async function secondPass(
     touched.clear()
     bytes = 0
   }
-  salvageLostEntries(env, segments, inWal, stranded)
-  for (const [text, entries] of stranded) {
+  salvageLostEntries(env, segments, inWal, toSalvage)
+  for (const [text, entries] of toSalvage) {
     const { key, topicName } = inWal.get(text) as WalSegment
-    await addSalvage(env.disk, segmentBase(topicName, key), placeOfKey(key), entries)
+    await addSalvage(env.disk, segmentBase(topicName, key), segmentRefOf(key), entries)
   }
 }
 
@@ -217,7 +219,7 @@ function salvageLostEntries(
   { catalog, engine }: RecoveryEnv,
   segments: Map<string, StoredSegment>,
   inWal: ReadonlyMap<string, WalSegment>,
-  stranded: Map<string, Entry[]>,
+  toSalvage: Map<string, Entry[]>,
 ): void {
   for (const known of catalog.segments()) {
     if (isRepairable(known)) continue
@@ -230,7 +232,7 @@ function salvageLostEntries(
       const { entryNumber } = entry
       if (entryNumber < (segments.get(text)?.end ?? 0) || entryNumber >= end) continue
       markDamaged(engine, segments, key, `entry ${entryNumber} of segment ${key.segment} is lost`)
-      queueSalvage(stranded, text, holeAt(entry, key))
+      queueSalvage(toSalvage, text, holeAt(entry, key))
     }
   }
 }
@@ -242,10 +244,10 @@ function holeAt(entry: Entry, key: SegmentKey): Entry {
 }
 
 /** Queues an entry that follows a gap for the .salvage file, before the WAL is reused. */
-function queueSalvage(stranded: Map<string, Entry[]>, text: string, entry: Entry): void {
-  const entries = stranded.get(text) ?? []
+function queueSalvage(toSalvage: Map<string, Entry[]>, text: string, entry: Entry): void {
+  const entries = toSalvage.get(text) ?? []
   entries.push({ ...entry, batch: entry.batch.slice() })
-  stranded.set(text, entries)
+  toSalvage.set(text, entries)
 }
 
 function logLost(log: Log, lost: readonly LostSpan[]): void {
@@ -265,9 +267,10 @@ function markAffectedByWalLoss(
 ): void {
   const reasons = lost.map((span) => span.reason).join('; ')
   const what = `${WAL_LOSS_REASON}: ${reasons}`
-  for (const { key, endEntry, elsewhere } of catalog.segments()) {
+  for (const { key, endEntry, hasOtherReplicas } of catalog.segments()) {
     const segment = segments.get(keyText(key))
-    if (endEntry !== undefined && ((segment?.end ?? 0) >= endEntry || elsewhere === true)) continue
+    if (endEntry !== undefined && ((segment?.end ?? 0) >= endEntry || hasOtherReplicas === true))
+      continue
     markDamaged(engine, segments, key, what)
   }
 }

@@ -12,7 +12,7 @@ import {
   ENVELOPE_BYTES,
   type Entry,
   getEnvelope,
-  type SegmentPlace,
+  type SegmentRef,
 } from '../../model/segment/entry.ts'
 import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { Catalog } from '../types.ts'
@@ -25,7 +25,7 @@ import {
   type LogRecovery,
 } from '../wal/types.ts'
 
-const NOTHING: Uint8Array = new Uint8Array(0)
+const EMPTY: Uint8Array = new Uint8Array(0)
 
 export interface WalSegment {
   readonly key: SegmentKey
@@ -45,12 +45,12 @@ export interface WalContents {
   /** Excludes segments of deleted topics. */
   readonly segments: ReadonlyMap<string, WalSegment>
   /** Some lost records are unidentified, so any segment that used the WAL may be affected. */
-  readonly untold: boolean
+  readonly hasUnknownLoss: boolean
 }
 
 export async function walContents(catalog: Catalog, wal: LogRecovery): Promise<WalContents> {
   const segments = new Map<string, WalSegment>()
-  const note = (key: SegmentKey): WalSegment | undefined => {
+  const track = (key: SegmentKey): WalSegment | undefined => {
     const text = keyText(key)
     const known = segments.get(text)
     if (known !== undefined) return known
@@ -70,30 +70,30 @@ export async function walContents(catalog: Catalog, wal: LogRecovery): Promise<W
     for (const record of chunk) {
       if (record.kind === KIND_ENTRY) {
         const { key, entry } = entryOf(record)
-        const segment = note(key)
+        const segment = track(key)
         if (segment === undefined) continue
         segment.first = Math.min(segment.first, entry.entryNumber)
         segment.end = Math.max(segment.end, entry.entryNumber + 1)
         segment.count++
       } else if (record.kind === KIND_SEAL) {
         const { key, end } = decodeSegmentEnd(record.payload)
-        const segment = note(key)
+        const segment = track(key)
         if (segment !== undefined) segment.sealedAt = end
       } else if (record.kind === KIND_FENCE) {
         const { key, end } = decodeSegmentEnd(record.payload)
-        const segment = note(key)
+        const segment = track(key)
         if (segment !== undefined) segment.fencedAt ??= end
       }
     }
   }
-  let told = 0
+  let identified = 0
   for await (const { payload } of wal.lostRecords()) {
     const decoded = getEnvelope(payload, 0)
     if (decoded?.entry.batch.length !== payload.length - ENVELOPE_BYTES) continue
-    told++
-    note(keyOf(decoded.place))?.lost.push({ ...decoded.entry, batch: NOTHING })
+    identified++
+    track(keyOf(decoded.ref))?.lost.push({ ...decoded.entry, batch: EMPTY })
   }
-  return { segments, untold: lostRecords(wal) > told + countGapEntries(segments) }
+  return { segments, hasUnknownLoss: lostRecords(wal) > identified + countGapEntries(segments) }
 }
 
 function lostRecords(wal: LogRecovery): number {
@@ -130,9 +130,9 @@ export function entryOf(record: LogRecord): { readonly key: SegmentKey; readonly
     // The record's checksum is valid, so this is not disk corruption.
     throw new EastGuardError('DAMAGED', `the log record ${record.lsn} holds no entry`)
   }
-  return { key: keyOf(envelope.place), entry: envelope.entry }
+  return { key: keyOf(envelope.ref), entry: envelope.entry }
 }
 
-function keyOf({ topicIdBytes, range, segment }: SegmentPlace): SegmentKey {
+function keyOf({ topicIdBytes, range, segment }: SegmentRef): SegmentKey {
   return { topicId: topicId(toHex(topicIdBytes)), range, segment }
 }

@@ -24,9 +24,9 @@ export interface Evidence {
   readonly mark: string | undefined
   /** Numbers and offsets of the segment's entries in corrupt WAL records. */
   readonly lost: readonly Placed[]
-  /** Describes WAL damage. `untold` is set if some lost records are unidentified. */
+  /** Describes WAL damage. `hasUnknownLoss` is set if some lost records are unidentified. */
   readonly lostInWal: string | undefined
-  readonly untold: boolean
+  readonly hasUnknownLoss: boolean
 }
 
 /** A segment that needs repair. */
@@ -44,29 +44,33 @@ export interface Finding {
 export async function assessSegment(
   disk: Disk,
   facts: SegmentFacts,
-  look: SegmentScan,
+  scan: SegmentScan,
   evidence: Evidence,
 ): Promise<Finding | undefined> {
   const { mark } = evidence
-  const doubt = evidence.untold ? evidence.lostInWal : undefined
+  const possibleLoss = evidence.hasUnknownLoss ? evidence.lostInWal : undefined
   const base = segmentBase(facts.topicName, facts.key)
   const open = facts.endEntry === undefined
-  const dense = evidence.inWal.every((entry, i) => entry.entryNumber === look.soundEnd + i)
-  const end = look.soundEnd + evidence.inWal.length
+  const dense = evidence.inWal.every((entry, i) => entry.entryNumber === scan.validEnd + i)
+  const end = scan.validEnd + evidence.inWal.length
   // A torn block is not damage if the WAL has everything after the valid prefix.
-  const torn = (evidence.walFirst ?? Number.POSITIVE_INFINITY) <= look.soundEnd
-  const damaged = look.faults.length > 0 && !torn
-  const told = evidence.lost.some(
+  const torn = (evidence.walFirst ?? Number.POSITIVE_INFINITY) <= scan.validEnd
+  const damaged = scan.faults.length > 0 && !torn
+  const lossReported = evidence.lost.some(
     ({ entryNumber }) => entryNumber >= end && entryNumber < (facts.endEntry ?? Infinity),
   )
   const whole =
-    dense && !told && !damaged && !look.salvaged && end >= (facts.endEntry ?? evidence.flushedEnd)
+    dense &&
+    !lossReported &&
+    !damaged &&
+    !scan.salvaged &&
+    end >= (facts.endEntry ?? evidence.flushedEnd)
   if (whole) {
-    const why = open ? (doubt ?? (mayBeShort(mark) ? mark : undefined)) : undefined
+    const reason = open ? (possibleLoss ?? (mayBeShort(mark) ? mark : undefined)) : undefined
     // If the WAL has the whole segment, the next boot recreates the file anyway.
-    const rebuild = look.headerPageFault && evidence.walFirst !== 0
-    if (why === undefined && mark === undefined && !rebuild) return undefined
-    const losses = why === undefined ? [] : [possibleTailLoss(facts, base, end, why)]
+    const rebuild = scan.headerPageFault && evidence.walFirst !== 0
+    if (reason === undefined && mark === undefined && !rebuild) return undefined
+    const losses = reason === undefined ? [] : [possibleTailLoss(facts, base, end, reason)]
     if (!rebuild) {
       return { facts, base, entries: [], gaps: [], losses, rebuild: false }
     }
@@ -84,28 +88,28 @@ function mayBeShort(mark: string | undefined): boolean {
 function assessDamaged(
   facts: SegmentFacts,
   base: string,
-  survey: SegmentScan,
+  scan: SegmentScan,
   evidence: Evidence,
   damaged: boolean,
 ): Finding {
-  const entries = survivingEntries(facts, survey, evidence.inWal)
+  const entries = survivingEntries(facts, scan, evidence.inWal)
   const bounds: Bounds = {
     firstPartition: facts.firstPartition,
     firstOffsets: facts.firstOffsets,
-    endOffsets: facts.endOffsets ?? witnessedEnds(facts, survey, [...entries, ...evidence.lost]),
-    endEntry: facts.endEntry ?? witnessedEnd(survey, [...entries, ...evidence.lost]),
+    endOffsets: facts.endOffsets ?? knownEnds(facts, scan, [...entries, ...evidence.lost]),
+    endEntry: facts.endEntry ?? knownEnd(scan, [...entries, ...evidence.lost]),
   }
   const gaps = gapsOf(entries, bounds)
-  const losses = gaps.map((gap) => lossOf(facts, base, survey, evidence, entries, gap))
+  const losses = gaps.map((gap) => lossOf(facts, base, scan, evidence, entries, gap))
   const { mark } = evidence
-  const doubt = evidence.untold ? evidence.lostInWal : undefined
+  const possibleLoss = evidence.hasUnknownLoss ? evidence.lostInWal : undefined
   if (facts.endEntry === undefined) {
-    const torn = damaged && survey.openEnded ? survey.faults.at(-1)?.what : undefined
+    const torn = damaged && scan.openEnded ? scan.faults.at(-1)?.what : undefined
     const { flushedEnd } = evidence
     const short =
       bounds.endEntry < flushedEnd ? describeShortfall(flushedEnd, entries.length) : undefined
-    const why = doubt ?? (mayBeShort(mark) ? mark : (torn ?? short))
-    if (why !== undefined) losses.push(possibleTailLoss(facts, base, bounds.endEntry, why))
+    const reason = possibleLoss ?? (mayBeShort(mark) ? mark : (torn ?? short))
+    if (reason !== undefined) losses.push(possibleTailLoss(facts, base, bounds.endEntry, reason))
   }
   return { facts, base, entries, gaps, losses, rebuild: true }
 }
@@ -113,11 +117,11 @@ function assessDamaged(
 /** The surviving entries below the segment's end, in order and without overlapping offsets. */
 function survivingEntries(
   facts: SegmentFacts,
-  survey: SegmentScan,
+  scan: SegmentScan,
   inWal: readonly SurvivingEntry[],
 ): readonly SurvivingEntry[] {
   const all = new Map<number, SurvivingEntry>()
-  for (const entry of [...survey.entries, ...inWal]) {
+  for (const entry of [...scan.entries, ...inWal]) {
     if (!all.has(entry.entryNumber)) all.set(entry.entryNumber, entry)
   }
   const next = facts.firstOffsets.slice()
@@ -133,20 +137,17 @@ function survivingEntries(
     })
 }
 
-function witnessedEnd(survey: SegmentScan, placed: readonly Placed[]): number {
-  return placed.reduce(
-    (end, { entryNumber }) => Math.max(end, entryNumber + 1),
-    survey.witnessedEnd,
-  )
+function knownEnd(scan: SegmentScan, placed: readonly Placed[]): number {
+  return placed.reduce((end, { entryNumber }) => Math.max(end, entryNumber + 1), scan.knownEnd)
 }
 
-function witnessedEnds(
+function knownEnds(
   facts: SegmentFacts,
-  survey: SegmentScan,
+  scan: SegmentScan,
   entries: readonly Placed[],
 ): readonly number[] {
   const ends = facts.firstOffsets.map((first, at) =>
-    Math.max(first, survey.witnessedOffsets.get(facts.firstPartition + at) ?? 0),
+    Math.max(first, scan.witnessedOffsets.get(facts.firstPartition + at) ?? 0),
   )
   for (const { partition, baseOffset, recordCount } of entries) {
     const at = partition - facts.firstPartition
@@ -158,18 +159,18 @@ function witnessedEnds(
 function lossOf(
   facts: SegmentFacts,
   base: string,
-  survey: SegmentScan,
+  scan: SegmentScan,
   evidence: Evidence,
   entries: readonly SurvivingEntry[],
   gap: Gap,
 ): Loss {
   const before = entries.findLast((e) => e.entryNumber < gap.first && e.from === 'log')
   const reached = before === undefined ? 0 : before.position + before.bytes
-  const fault: Fault = survey.faults.find(({ position }) => (position ?? -1) >= reached) ??
-    survey.faults[0] ?? {
+  const fault: Fault = scan.faults.find(({ position }) => (position ?? -1) >= reached) ??
+    scan.faults[0] ?? {
       file: `${base}.log`,
       position: undefined,
-      what: evidence.mark ?? evidence.lostInWal ?? whyMissing(survey),
+      what: evidence.mark ?? evidence.lostInWal ?? missingReason(scan),
     }
   let records = 0
   for (const { from, end } of gap.offsets) records += end - from
@@ -178,13 +179,13 @@ function lossOf(
   return { facts, file, position, what, entries: span, offsets: gap.offsets, records }
 }
 
-function whyMissing(survey: SegmentScan): string {
-  return survey.exists ? 'the entries are in no file' : 'the file is missing'
+function missingReason(scan: SegmentScan): string {
+  return scan.exists ? 'the entries are in no file' : 'the file is missing'
 }
 
 /** Reports a possible loss of unknown size from entry `end` on. */
-function possibleTailLoss(facts: SegmentFacts, base: string, end: number, why: string): Loss {
-  const what = `entries from ${end} on may be lost without a trace: ${why}`
+function possibleTailLoss(facts: SegmentFacts, base: string, end: number, reason: string): Loss {
+  const what = `entries from ${end} on may be lost without a trace: ${reason}`
   return {
     facts,
     file: `${base}.log`,

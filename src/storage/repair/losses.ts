@@ -89,17 +89,17 @@ function missingOffsets(known: readonly Placed[], bounds: Bounds): Missing[] {
 /** Hole entries for a gap. Empty ones take the next offset of the first partition. */
 export function fillsOf(gap: Gap, firstPartition: number, nextOffset: number): readonly Placed[] {
   const fills: Placed[] = []
-  let standing = nextOffset
+  let position = nextOffset
   for (let entryNumber = gap.first; entryNumber < gap.end; entryNumber++) {
     const lost = gap.offsets[entryNumber - gap.first]
     if (lost === undefined) {
       const partition = firstPartition
-      fills.push({ entryNumber, partition, baseOffset: standing, recordCount: 0 })
+      fills.push({ entryNumber, partition, baseOffset: position, recordCount: 0 })
       continue
     }
     const { partition, from, end } = lost
     fills.push({ entryNumber, partition, baseOffset: from, recordCount: end - from })
-    if (partition === firstPartition) standing = end
+    if (partition === firstPartition) position = end
   }
   return fills
 }

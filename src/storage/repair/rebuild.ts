@@ -10,7 +10,7 @@ import { assert } from '../../base/assert.ts'
 import { placeBatch } from '../../model/batch/header.ts'
 import { holeBatch } from '../../model/batch/hole.ts'
 import { ENVELOPE_BYTES, type Entry, getEnvelope } from '../../model/segment/entry.ts'
-import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
+import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import type { Disk, DiskFile } from '../../ports/disk.ts'
 import { directoryOf } from '../checked-file.ts'
 import { buildBlock } from '../segment/block.ts'
@@ -33,14 +33,14 @@ export interface Rebuild {
   readonly gaps: readonly Gap[]
 }
 
-export async function rebuildSegment(disk: Disk, what: Rebuild): Promise<void> {
-  const { base } = what
+export async function rebuildSegment(disk: Disk, rebuild: Rebuild): Promise<void> {
+  const { base } = rebuild
   const dir = directoryOf(base)
   const rebuilt = `${base}.rebuilt`
   await disk.makeDir(dir)
   await disk.remove(rebuilt)
-  const whole = what.entries.length > 0 || what.gaps.length > 0
-  if (whole) await writeRebuilt(disk, rebuilt, what)
+  const whole = rebuild.entries.length > 0 || rebuild.gaps.length > 0
+  if (whole) await writeRebuilt(disk, rebuilt, rebuild)
   for (const extension of ['index', 'cut']) await disk.remove(`${base}.${extension}`)
   await disk.syncDir(dir)
   if (whole) await disk.rename(rebuilt, `${base}.log`)
@@ -50,15 +50,15 @@ export async function rebuildSegment(disk: Disk, what: Rebuild): Promise<void> {
   await disk.syncDir(dir)
 }
 
-async function writeRebuilt(disk: Disk, path: string, what: Rebuild): Promise<void> {
+async function writeRebuilt(disk: Disk, path: string, rebuild: Rebuild): Promise<void> {
   let dir = directoryOf(path)
   const into = await disk.open(path, { mode: 'create-new' })
   try {
-    const place = placeOfKey(what.key)
-    await into.write([encodeHeaderPage(place)], 0)
+    const ref = segmentRefOf(rebuild.key)
+    await into.write([encodeHeaderPage(ref)], 0)
     let position = HEADER_PAGE_BYTES
-    for await (const entries of blocksOf(disk, what)) {
-      const block = await buildBlock(place, entries, position, () => Promise.resolve())
+    for await (const entries of blocksOf(disk, rebuild)) {
+      const block = await buildBlock(ref, entries, position, () => Promise.resolve())
       await into.write(block.buffers, position)
       position = blockEnd(block.header)
     }
@@ -69,18 +69,20 @@ async function writeRebuilt(disk: Disk, path: string, what: Rebuild): Promise<vo
   for (; dir !== '.'; dir = directoryOf(dir)) await disk.syncDir(directoryOf(dir))
 }
 
-async function* blocksOf(disk: Disk, what: Rebuild): AsyncGenerator<readonly Entry[]> {
+async function* blocksOf(disk: Disk, rebuild: Rebuild): AsyncGenerator<readonly Entry[]> {
   const salvaged = new Map<number, Entry>()
-  for (const entry of await readSalvage(disk, what.base, placeOfKey(what.key)).catch(() => [])) {
+  for (const entry of await readSalvage(disk, rebuild.base, segmentRefOf(rebuild.key)).catch(
+    () => [],
+  )) {
     salvaged.set(entry.entryNumber, entry)
   }
-  const log = await disk.open(`${what.base}.log`, { mode: 'read' }).catch(() => undefined)
+  const log = await disk.open(`${rebuild.base}.log`, { mode: 'read' }).catch(() => undefined)
   try {
     let block: Entry[] = []
     let bytes = 0
-    for (const placed of inOrder(what)) {
+    for (const placed of inOrder(rebuild)) {
       const entry =
-        'from' in placed ? await entryOf(placed, log, salvaged) : holeOf(placed, what.key, block)
+        'from' in placed ? await entryOf(placed, log, salvaged) : holeOf(placed, rebuild.key, block)
       if (
         block.length === BLOCK_ENTRIES ||
         (bytes > 0 && bytes + entry.batch.length > BLOCK_BYTES)
@@ -99,9 +101,9 @@ async function* blocksOf(disk: Disk, what: Rebuild): AsyncGenerator<readonly Ent
 }
 
 /** Yields surviving entries and holes by entry number. */
-function* inOrder(what: Rebuild): Generator<SurvivingEntry | Placed> {
-  const { entries, gaps, firstPartition } = what
-  let nextOffset = what.firstOffset
+function* inOrder(rebuild: Rebuild): Generator<SurvivingEntry | Placed> {
+  const { entries, gaps, firstPartition } = rebuild
+  let nextOffset = rebuild.firstOffset
   let next = 0
   let gap = 0
   const passed = <T extends Placed>(placed: T): T => {

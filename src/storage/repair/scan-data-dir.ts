@@ -15,10 +15,10 @@ import type { Disk } from '../../ports/disk.ts'
 import { readChecked } from '../checked-file.ts'
 import { loadInventory } from '../inventory/check.ts'
 import { readDamage } from '../recovery/damage-file.ts'
-import { listOrNothing } from '../recovery/on-disk.ts'
+import { listIfExists } from '../recovery/on-disk.ts'
 import { placedEntries, walContents } from '../recovery/wal-contents.ts'
 import { segmentBase } from '../segment/paths.ts'
-import { statePath } from '../states.ts'
+import { statePath } from '../staged-states.ts'
 import { TRASH_DIR } from '../trash.ts'
 import type { Catalog } from '../types.ts'
 import { recoverLog } from '../wal/recover.ts'
@@ -47,42 +47,42 @@ export async function scanDataDir(
   const notices: string[] = []
   const marks = await marksOf(disk, losses)
   const wal = await recoverLog(disk, walDir)
-  const { segments: inWal, untold } = await walContents(catalog, wal)
+  const { segments: inWal, hasUnknownLoss } = await walContents(catalog, wal)
   const inventory = await loadInventory(disk, wal)
   const reasons = wal.lost.map(({ reason }) => reason).join('; ')
   const lostInWal =
     reasons === '' ? undefined : `records of the write-ahead log are lost: ${reasons}`
-  const looks = new Map<string, Awaited<ReturnType<typeof scanSegmentFiles>>>()
+  const scans = new Map<string, Awaited<ReturnType<typeof scanSegmentFiles>>>()
   for (const { key, topicName } of segments) {
-    const look = await scanSegmentFiles(disk, segmentBase(topicName, key), key, false)
-    looks.set(keyText(key), look)
+    const scan = await scanSegmentFiles(disk, segmentBase(topicName, key), key, false)
+    scans.set(keyText(key), scan)
   }
-  const unfiled = await unflushedEntries(wal, (text) => looks.get(text)?.soundEnd)
+  const unfiled = await unflushedEntries(wal, (text) => scans.get(text)?.validEnd)
   const findings: Finding[] = []
   const states: SegmentFacts[] = []
   for (const facts of segments) {
     const text = keyText(facts.key)
-    const look = looks.get(text)
-    if (look === undefined) continue
+    const scan = scans.get(text)
+    if (scan === undefined) continue
     const open = facts.endEntry === undefined
     const listed = open ? inventory.segments[text] : undefined
-    const finding = await assessSegment(disk, facts, look, {
+    const finding = await assessSegment(disk, facts, scan, {
       walFirst: inWal.get(text)?.first,
       inWal: unfiled.get(text) ?? [],
       lost: inWal.get(text)?.lost ?? [],
       mark: (open ? inventory.fault : undefined) ?? marks.get(text) ?? listed?.damage,
       flushedEnd: listed?.flushedEnd ?? 0,
       lostInWal,
-      untold,
+      hasUnknownLoss,
     })
-    if (look.indexFault) notices.push(`${segmentBase(facts.topicName, facts.key)}.index`)
+    if (scan.indexFault) notices.push(`${segmentBase(facts.topicName, facts.key)}.index`)
     if (finding !== undefined) {
       findings.push(finding)
       losses.push(...finding.losses)
     }
-    if (await stateIsGone(disk, facts, losses)) states.push(facts)
+    if (await isStateMissing(disk, facts, losses)) states.push(facts)
   }
-  const trash = await listOrNothing(disk, TRASH_DIR)
+  const trash = await listIfExists(disk, TRASH_DIR)
   for (const { name } of trash) notices.push(`${TRASH_DIR}/${name}`)
   return { losses, notices, findings, states }
 }
@@ -108,23 +108,23 @@ async function marksOf(disk: Disk, losses: Loss[]): Promise<ReadonlyMap<string, 
 /** The WAL entries after each segment file's valid prefix, in entry order. */
 async function unflushedEntries(
   wal: LogRecovery,
-  soundEnd: (text: string) => number | undefined,
+  validEnd: (text: string) => number | undefined,
 ): Promise<ReadonlyMap<string, SurvivingEntry[]>> {
   const found = new Map<string, SurvivingEntry[]>()
   for await (const { key, entry } of placedEntries(wal)) {
     const text = keyText(key)
-    const end = soundEnd(text)
+    const end = validEnd(text)
     if (end === undefined || entry.entryNumber < end) continue
     const list = found.get(text) ?? []
     found.set(text, list)
     const { entryNumber, partition, baseOffset, recordCount, logTimeMs } = entry
-    const spot = { entryNumber, partition, baseOffset, recordCount, logTimeMs }
-    list.push({ ...spot, from: 'wal', position: -1, bytes: 0 })
+    const location = { entryNumber, partition, baseOffset, recordCount, logTimeMs }
+    list.push({ ...location, from: 'wal', position: -1, bytes: 0 })
   }
   return found
 }
 
-async function stateIsGone(disk: Disk, facts: SegmentFacts, losses: Loss[]): Promise<boolean> {
+async function isStateMissing(disk: Disk, facts: SegmentFacts, losses: Loss[]): Promise<boolean> {
   if (facts.endEntry !== undefined || facts.token === '') return false
   const path = statePath(facts.topicName, facts.key, facts.token)
   let fault = 'the file is missing'

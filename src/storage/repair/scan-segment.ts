@@ -9,19 +9,19 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { isHole } from '../../model/batch/hole.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
-import { ENVELOPE_BYTES, samePlace } from '../../model/segment/entry.ts'
-import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
+import { ENVELOPE_BYTES, sameSegmentRef } from '../../model/segment/entry.ts'
+import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { readWhole } from '../checked-file.ts'
 import { entriesIn, type FoundEntry } from '../segment/check.ts'
 import {
   type BlockHeader,
   blockEnd,
+  checksumSeed,
   decodeHeaderPage,
   getBlockHeader,
   HEADER_PAGE_BYTES,
   type Piece,
-  placeSeed,
 } from '../segment/format.ts'
 import { readSalvage } from '../segment/salvage.ts'
 import type { Placed } from './losses.ts'
@@ -53,9 +53,9 @@ export interface SegmentScan {
   /** In entry order, without duplicates. Empty unless `listEntries` was set. */
   readonly entries: readonly SurvivingEntry[]
   /** The number of entries in the blocks before the first fault. */
-  readonly soundEnd: number
+  readonly validEnd: number
   /** One past the highest entry number that any file mentions. */
-  readonly witnessedEnd: number
+  readonly knownEnd: number
   /** Partition -> one past the highest offset that any file mentions. */
   readonly witnessedOffsets: ReadonlyMap<number, number>
   /** No valid block follows the last fault, so the size of the loss is unknown. */
@@ -75,10 +75,10 @@ export async function scanSegmentFiles(
 ): Promise<SegmentScan> {
   const bytes = await SegmentBytes.open(disk, base)
   try {
-    const surveyor = new SegmentScanner(key, bytes, await indexCopies(disk, base, key), listEntries)
-    await surveyor.readLog()
-    await surveyor.readSalvage(disk, base)
-    return surveyor.result()
+    const scanner = new SegmentScanner(key, bytes, await indexCopies(disk, base, key), listEntries)
+    await scanner.readLog()
+    await scanner.readSalvage(disk, base)
+    return scanner.result()
   } finally {
     await bytes.close()
   }
@@ -94,7 +94,7 @@ interface IndexCopies {
 async function indexCopies(disk: Disk, base: string, key: SegmentKey): Promise<IndexCopies> {
   const headers = new Map<number, BlockHeader>()
   const bytes = await readWhole(disk, `${base}.index`).catch(() => new Uint8Array(0))
-  const seed = placeSeed(placeOfKey(key))
+  const seed = checksumSeed(segmentRefOf(key))
   let at = 0
   for (;;) {
     const header = getBlockHeader(bytes, at, seed)
@@ -106,7 +106,7 @@ async function indexCopies(disk: Disk, base: string, key: SegmentKey): Promise<I
 
 class SegmentScanner {
   private readonly key: SegmentKey
-  private readonly place: ReturnType<typeof placeOfKey>
+  private readonly ref: ReturnType<typeof segmentRefOf>
   private readonly seed: number
   private readonly bytes: SegmentBytes
   private readonly index: IndexCopies
@@ -114,8 +114,8 @@ class SegmentScanner {
   private readonly faults: Fault[] = []
   private readonly left = new Map<number, SurvivingEntry>()
   private readonly offsets = new Map<number, number>()
-  private soundEnd = 0
-  private witnessedEnd = 0
+  private validEnd = 0
+  private knownEnd = 0
   private openEnded = false
   private headerPageFault = false
   private indexed = 0
@@ -123,8 +123,8 @@ class SegmentScanner {
 
   constructor(key: SegmentKey, bytes: SegmentBytes, index: IndexCopies, listing: boolean) {
     this.key = key
-    this.place = placeOfKey(key)
-    this.seed = placeSeed(this.place)
+    this.ref = segmentRefOf(key)
+    this.seed = checksumSeed(this.ref)
     this.bytes = bytes
     this.index = index
     this.listing = listing
@@ -137,8 +137,8 @@ class SegmentScanner {
     return {
       faults: this.faults,
       entries,
-      soundEnd: this.soundEnd,
-      witnessedEnd: this.witnessedEnd,
+      validEnd: this.validEnd,
+      knownEnd: this.knownEnd,
       witnessedOffsets: this.offsets,
       openEnded: this.openEnded,
       indexFault,
@@ -157,7 +157,7 @@ class SegmentScanner {
     if (bytes.cutFault !== undefined) this.fault(undefined, bytes.cutFault)
     if (bytes.size === 0) {
       // The index of a missing file still says which offsets were used.
-      for (const header of this.index.headers.values()) this.witness(header)
+      for (const header of this.index.headers.values()) this.recordEnds(header)
       return
     }
     await this.readHeaderPage()
@@ -170,13 +170,13 @@ class SegmentScanner {
     for (const header of this.index.headers.values()) {
       if (header.position < bytes.size) continue
       this.fault(bytes.size, 'the file is truncated: its index lists more blocks')
-      this.witness(header)
+      this.recordEnds(header)
     }
   }
 
   private async readHeaderPage(): Promise<void> {
     const page = decodeHeaderPage(await this.bytes.read(0, HEADER_PAGE_BYTES))
-    if (typeof page !== 'string' && samePlace(page, this.place)) return
+    if (typeof page !== 'string' && sameSegmentRef(page, this.ref)) return
     this.headerPageFault = true
     const first = await this.bytes.blockAt(HEADER_PAGE_BYTES, this.seed)
     if (first !== undefined && typeof page === 'string') return
@@ -188,7 +188,7 @@ class SegmentScanner {
     const copy = this.index.headers.get(position)
     this.fault(position, 'no valid block header')
     if (copy !== undefined) {
-      this.witness(copy)
+      this.recordEnds(copy)
       await this.readEntries(copy)
       return Math.min(blockEnd(copy), this.bytes.size)
     }
@@ -225,14 +225,14 @@ class SegmentScanner {
 
   /** Yields this segment's valid entries in [from, end), skipping other bytes. */
   private *search(bytes: Uint8Array, from: number, end: number): Generator<FoundEntry> {
-    const { topicIdBytes } = this.place
+    const { topicIdBytes } = this.ref
     for (let at = from; at < end; ) {
       // Test two bytes of the topic id first, to avoid a checksum at every position.
       if (bytes[at + 4] !== topicIdBytes[0] || bytes[at + 19] !== topicIdBytes[15]) {
         at++
         continue
       }
-      const found = entriesIn(this.place, bytes, at, end)
+      const found = entriesIn(this.ref, bytes, at, end)
       yield* found
       const last = found.at(-1)
       if (last === undefined) at++
@@ -241,17 +241,17 @@ class SegmentScanner {
   }
 
   private async readBlock(header: BlockHeader): Promise<number> {
-    this.witness(header)
+    this.recordEnds(header)
     const { size } = this.bytes
     if (blockEnd(header) > size) this.fault(header.position, 'the block is cut off')
     const before = this.faults.length
     await this.readEntries(header)
-    const sound = this.faults.length === 0 && before === 0
-    if (sound && header.firstEntry === this.soundEnd) this.soundEnd += header.entryCount
-    else if (sound) {
+    const valid = this.faults.length === 0 && before === 0
+    if (valid && header.firstEntry === this.validEnd) this.validEnd += header.entryCount
+    else if (valid) {
       this.fault(
         header.position,
-        `the block begins with entry ${header.firstEntry} instead of ${this.soundEnd}`,
+        `the block begins with entry ${header.firstEntry} instead of ${this.validEnd}`,
       )
     }
     if (this.index.headers.has(header.position)) this.indexed++
@@ -303,27 +303,27 @@ class SegmentScanner {
     })
   }
 
-  private witness(header: BlockHeader): void {
+  private recordEnds(header: BlockHeader): void {
     for (const { partition, nextOffset } of header.pieces) {
       this.reach(header.firstEntry + header.entryCount, partition, nextOffset)
     }
   }
 
   private reach(entryEnd: number, partition: number, nextOffset: number): void {
-    this.witnessedEnd = Math.max(this.witnessedEnd, entryEnd)
+    this.knownEnd = Math.max(this.knownEnd, entryEnd)
     this.offsets.set(partition, Math.max(this.offsets.get(partition) ?? 0, nextOffset))
   }
 
   async readSalvage(disk: Disk, base: string): Promise<void> {
     try {
-      for (const entry of await readSalvage(disk, base, this.place)) {
+      for (const entry of await readSalvage(disk, base, this.ref)) {
         this.salvaged = true
         const { entryNumber, partition, baseOffset, recordCount, logTimeMs, batch } = entry
         this.reach(entryNumber + 1, partition, baseOffset + recordCount)
         if (!this.listing || this.left.has(entryNumber) || isHole(batch)) continue
-        const spot = { entryNumber, partition, baseOffset, recordCount, logTimeMs }
+        const location = { entryNumber, partition, baseOffset, recordCount, logTimeMs }
         const bytes = ENVELOPE_BYTES + batch.length
-        this.left.set(entryNumber, { ...spot, from: 'salvage', position: -1, bytes })
+        this.left.set(entryNumber, { ...location, from: 'salvage', position: -1, bytes })
       }
     } catch (error) {
       if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error

@@ -1,4 +1,4 @@
-// A read-only view of a segment file with any interrupted truncation (segment/cut.ts) applied.
+// A read-only view of a segment file with any interrupted truncation (segment/truncation.ts) applied.
 
 import { getI64, getU32 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -14,7 +14,7 @@ import {
 const POSITION_BYTES = 8
 /** Read size used to isolate bad sectors after a larger read fails. */
 const READ_BYTES = 4096
-const NOTHING: Uint8Array = new Uint8Array(0)
+const EMPTY: Uint8Array = new Uint8Array(0)
 
 export class SegmentBytes {
   readonly path: string
@@ -50,9 +50,9 @@ export class SegmentBytes {
       if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
       cutFault = error.message
     }
-    const file = await openOrNothing(disk, path)
+    const file = await openIfExists(disk, path)
     const size = file === undefined ? 0 : await file.size()
-    if (cut === undefined) return new SegmentBytes(path, file, size, NOTHING, cutFault)
+    if (cut === undefined) return new SegmentBytes(path, file, size, EMPTY, cutFault)
     const position = Math.min(size, getI64(cut, 0))
     return new SegmentBytes(path, file, position, cut.subarray(POSITION_BYTES), cutFault)
   }
@@ -64,9 +64,9 @@ export class SegmentBytes {
     let at = 0
     const inFile = Math.min(bytes.length, this.fileBytes - position)
     while (at < inFile) {
-      const got = await this.readFile(bytes.subarray(at, inFile), position + at)
-      if (got === 0) return bytes.subarray(0, at)
-      at += got
+      const bytesRead = await this.readFile(bytes.subarray(at, inFile), position + at)
+      if (bytesRead === 0) return bytes.subarray(0, at)
+      at += bytesRead
     }
     const from = position + at - this.fileBytes
     bytes.set(this.added.subarray(from, from + bytes.length - at), at)
@@ -103,7 +103,7 @@ export class SegmentBytes {
   }
 }
 
-async function openOrNothing(disk: Disk, path: string): Promise<DiskFile | undefined> {
+async function openIfExists(disk: Disk, path: string): Promise<DiskFile | undefined> {
   try {
     return await disk.open(path, { mode: 'read' })
   } catch (error) {

@@ -4,19 +4,14 @@
 
 import { maxTimestamp } from '../../model/batch/header.ts'
 import { inlineBytes, putEntry } from '../../model/segment/encoded-entry.ts'
-import {
-  ENVELOPE_BYTES,
-  type Entry,
-  getEntry,
-  type SegmentPlace,
-} from '../../model/segment/entry.ts'
+import { ENVELOPE_BYTES, type Entry, getEntry, type SegmentRef } from '../../model/segment/entry.ts'
 import {
   BLOCK_FIXED_BYTES,
   type BlockHeader,
+  checksumSeed,
   PIECE_BYTES_MAX,
   PIECE_LINE_BYTES,
   type Piece,
-  placeSeed,
   putBlockHeader,
 } from './format.ts'
 
@@ -31,7 +26,7 @@ export interface BuiltBlock {
 
 /** Entries by number, so that the cache can supply them without an object for each. */
 export interface BlockSource {
-  readonly place: SegmentPlace
+  readonly ref: SegmentRef
   partition(n: number): number
   batchBytes(n: number): number
   /** Like `putEntry`. */
@@ -51,7 +46,7 @@ type OpenPiece = { -readonly [Key in keyof Piece]: Piece[Key] }
 
 /** `entries` must be non-empty and in entry order. */
 export function buildBlock(
-  place: SegmentPlace,
+  ref: SegmentRef,
   entries: readonly Entry[],
   position: number,
   turn: () => Promise<void>,
@@ -59,10 +54,10 @@ export function buildBlock(
   const from = (entries[0] as Entry).entryNumber
   const entry = (n: number): Entry => entries[n - from] as Entry
   const source: BlockSource = {
-    place,
+    ref,
     partition: (n) => entry(n).partition,
     batchBytes: (n) => entry(n).batch.length,
-    put: (n, into, at) => putEntry(into, at, place, entry(n)),
+    put: (n, into, at) => putEntry(into, at, ref, entry(n)),
   }
   const end = from + entries.length
   const slab = new Uint8Array(slabBytes(source, from, end))
@@ -99,7 +94,7 @@ export async function buildBlockFrom(
     entryCount: end - from,
     pieces,
   }
-  putBlockHeader(headerBytes, header, placeSeed(source.place))
+  putBlockHeader(headerBytes, header, checksumSeed(source.ref))
   return { header, headerBytes, buffers: [headerBytes, ...body.finish()] }
 }
 

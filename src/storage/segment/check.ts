@@ -6,8 +6,8 @@ import {
   ENVELOPE_BYTES,
   type Entry,
   getEnvelope,
-  type SegmentPlace,
-  samePlace,
+  type SegmentRef,
+  sameSegmentRef,
 } from '../../model/segment/entry.ts'
 import type { BlockHeader } from './format.ts'
 
@@ -28,7 +28,7 @@ export interface BadEntry {
  * fault, if any.
  */
 export function readPiece(
-  place: SegmentPlace,
+  ref: SegmentRef,
   expected: Expected,
   bytes: Uint8Array,
   from: number,
@@ -43,7 +43,7 @@ export function readPiece(
     const { entry } = decoded
     const next = at + ENVELOPE_BYTES + entry.batch.length
     if (next > end) return { at, reason: 'the entry is longer than its piece' }
-    if (!samePlace(decoded.place, place)) return { at, reason: 'an entry of another segment' }
+    if (!sameSegmentRef(decoded.ref, ref)) return { at, reason: 'an entry of another segment' }
     if (entry.partition !== expected.partition || entry.baseOffset !== offset) {
       return {
         at,
@@ -70,7 +70,7 @@ export interface FoundEntry {
 
 /** Decodes consecutive entries until one is invalid or from another segment. Ignores order. */
 export function entriesIn(
-  place: SegmentPlace,
+  ref: SegmentRef,
   bytes: Uint8Array,
   from: number = 0,
   end: number = bytes.length,
@@ -78,30 +78,30 @@ export function entriesIn(
   const found: FoundEntry[] = []
   for (let at = from; at < end; ) {
     const decoded = getEnvelope(bytes, at)
-    if (decoded === undefined || !samePlace(decoded.place, place)) break
+    if (decoded === undefined || !sameSegmentRef(decoded.ref, ref)) break
     const { entry } = decoded
     const next = at + ENVELOPE_BYTES + entry.batch.length
-    if (next > end || batchBad(entry.batch)) break
+    if (next > end || batchFault(entry.batch)) break
     found.push({ at, entry })
     at = next
   }
   return found
 }
 
-function batchBad(batch: Uint8Array): boolean {
+function batchFault(batch: Uint8Array): boolean {
   if (batch.length < BATCH_HEADER_BYTES || batchSize(batch) !== batch.length) return true
   return !batchCrcMatches(batch)
 }
 
 /** A block's entries in entry order, or its first fault. `bytes` starts at the block header. */
 export function readBlock(
-  place: SegmentPlace,
+  ref: SegmentRef,
   block: BlockHeader,
   bytes: Uint8Array,
 ): readonly Entry[] | BadEntry {
   const entries: Entry[] = []
   for (const piece of block.pieces) {
-    const bad = readPiece(place, piece, bytes, piece.at, piece.at + piece.bytes, entries)
+    const bad = readPiece(ref, piece, bytes, piece.at, piece.at + piece.bytes, entries)
     if (bad !== undefined) return bad
   }
   entries.sort((a, b) => a.entryNumber - b.entryNumber)

@@ -32,7 +32,7 @@ export interface SegmentContext {
   readonly wal: Wal
   readonly budget: CacheBudget
   readonly openFiles: OpenFiles
-  readonly shelf: IndexCache
+  readonly indexCache: IndexCache
   readonly ahead: ReadAhead
   readonly slabs: SlabPool
   readonly flusher: FlushRequests

@@ -8,7 +8,7 @@ import {
   ENVELOPE_BYTES,
   type Entry,
   putEnvelope,
-  type SegmentPlace,
+  type SegmentRef,
 } from '../../model/segment/entry.ts'
 
 const GATHER_BYTES = 64 * 1024
@@ -16,19 +16,19 @@ const GATHER_BYTES = 64 * 1024
 const TURN_BYTES = 128 * 1024
 
 export class EntryDigest {
-  private readonly place: SegmentPlace
+  private readonly ref: SegmentRef
   private readonly hash = createHash('sha256')
   private readonly gathered = new Uint8Array(GATHER_BYTES)
   private length = 0
 
-  constructor(place: SegmentPlace) {
-    this.place = place
+  constructor(ref: SegmentRef) {
+    this.ref = ref
   }
 
   add(entry: Entry): void {
     const { batch } = entry
     if (this.length + ENVELOPE_BYTES + batch.length > GATHER_BYTES) this.flush()
-    putEnvelope(this.gathered, this.length, this.place, { ...entry, highWatermark: 0 })
+    putEnvelope(this.gathered, this.length, this.ref, { ...entry, highWatermark: 0 })
     this.length += ENVELOPE_BYTES
     if (this.length + batch.length > GATHER_BYTES) {
       this.flush()

@@ -161,15 +161,15 @@ export class LogFile {
   /** Reads up to `length` bytes into a new buffer; fewer at the end of the file. */
   async read(position: number, length: number): Promise<Uint8Array> {
     const into = Buffer.allocUnsafeSlow(length)
-    let got = 0
+    let bytesRead = 0
     await this.with(this.modeToRead, async (file) => {
-      while (got < length) {
-        const n = await file.read(into.subarray(got), position + got)
+      while (bytesRead < length) {
+        const n = await file.read(into.subarray(bytesRead), position + bytesRead)
         if (n === 0) break
-        got += n
+        bytesRead += n
       }
     })
-    return into.subarray(0, got)
+    return into.subarray(0, bytesRead)
   }
 
   /** The block header at `position`; undefined when there is no valid one there. */

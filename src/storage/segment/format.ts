@@ -24,7 +24,7 @@
 
 import { getI64, getU32, putI64, putU32 } from '../../base/bytes.ts'
 import { crc32c } from '../../base/checksum.ts'
-import type { SegmentPlace } from '../../model/segment/entry.ts'
+import type { SegmentRef } from '../../model/segment/entry.ts'
 
 export const HEADER_PAGE_BYTES = 4096
 export const BLOCK_FIXED_BYTES = 48
@@ -65,20 +65,20 @@ export function blockEnd(block: BlockHeader): number {
 }
 
 /** Seeds the checksums of a segment's block headers. */
-export function placeSeed(place: SegmentPlace): number {
+export function checksumSeed(ref: SegmentRef): number {
   const bytes = new Uint8Array(12)
-  putU32(bytes, 0, place.range)
-  putI64(bytes, 4, place.segment)
-  return crc32c(bytes, crc32c(place.topicIdBytes))
+  putU32(bytes, 0, ref.range)
+  putI64(bytes, 4, ref.segment)
+  return crc32c(bytes, crc32c(ref.topicIdBytes))
 }
 
-export function encodeHeaderPage(place: SegmentPlace): Uint8Array {
+export function encodeHeaderPage(ref: SegmentRef): Uint8Array {
   const page = new Uint8Array(HEADER_PAGE_BYTES)
   putU32(page, 0, FILE_MAGIC)
   putU32(page, 8, FORMAT_VERSION)
-  putU32(page, 12, place.range)
-  putI64(page, 16, place.segment)
-  page.set(place.topicIdBytes, 24)
+  putU32(page, 12, ref.range)
+  putI64(page, 16, ref.segment)
+  page.set(ref.topicIdBytes, 24)
   putU32(page, 4, crc32c(page.subarray(8)))
   return page
 }
@@ -90,7 +90,7 @@ export function headerPageChecks(page: Uint8Array): boolean {
 }
 
 /** The segment's identity, or a description of why the header page is invalid. */
-export function decodeHeaderPage(page: Uint8Array): SegmentPlace | string {
+export function decodeHeaderPage(page: Uint8Array): SegmentRef | string {
   if (page.length < HEADER_PAGE_BYTES) return `the header page has only ${page.length} bytes`
   if (getU32(page, 0) !== FILE_MAGIC) return 'the file has no segment header'
   if (getU32(page, 4) !== crc32c(page.subarray(8, HEADER_PAGE_BYTES))) {

@@ -3,7 +3,7 @@
 import { toHex } from '../../base/bytes.ts'
 import { recordCount } from '../../model/batch/header.ts'
 import { isHole } from '../../model/batch/hole.ts'
-import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/segment/entry.ts'
+import { ENVELOPE_BYTES, type Entry, type SegmentRef } from '../../model/segment/entry.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { isBad, readBlock } from './check.ts'
 import { EntryDigest } from './digest.ts'
@@ -11,9 +11,9 @@ import { LogFile, OpenFiles } from './file.ts'
 import {
   type BlockHeader,
   blockEnd,
+  checksumSeed,
   decodeHeaderPage,
   HEADER_PAGE_BYTES,
-  placeSeed,
 } from './format.ts'
 
 interface InspectedBlock {
@@ -49,9 +49,9 @@ export async function inspectSegment(
 ): Promise<InspectedSegment | { readonly fault: string }> {
   const file = new LogFile(new OpenFiles(disk), path, 'read')
   try {
-    const place = decodeHeaderPage(await file.read(0, HEADER_PAGE_BYTES))
-    if (typeof place === 'string') return { fault: place }
-    return await inspectBlocks(file, place, options.digest)
+    const ref = decodeHeaderPage(await file.read(0, HEADER_PAGE_BYTES))
+    if (typeof ref === 'string') return { fault: ref }
+    return await inspectBlocks(file, ref, options.digest)
   } finally {
     await file.close()
   }
@@ -59,11 +59,11 @@ export async function inspectSegment(
 
 async function inspectBlocks(
   file: LogFile,
-  place: SegmentPlace,
+  ref: SegmentRef,
   digest: boolean,
 ): Promise<InspectedSegment> {
   const size = await file.size()
-  const hash = digest ? new EntryDigest(place) : undefined
+  const hash = digest ? new EntryDigest(ref) : undefined
   const blocks: InspectedBlock[] = []
   let position = HEADER_PAGE_BYTES
   let entryEnd = 0
@@ -72,7 +72,7 @@ async function inspectBlocks(
   let entryBytes = 0
   let fault: string | undefined
   while (position < size) {
-    const read = await readWholeBlock(file, place, position, entryEnd)
+    const read = await readWholeBlock(file, ref, position, entryEnd)
     if (typeof read === 'string') {
       fault = `byte ${position}: ${read}`
       break
@@ -88,9 +88,9 @@ async function inspectBlocks(
     entryEnd += read.entries.length
   }
   return {
-    topicId: toHex(place.topicIdBytes),
-    range: place.range,
-    segment: place.segment,
+    topicId: toHex(ref.topicIdBytes),
+    range: ref.range,
+    segment: ref.segment,
     fileBytes: size,
     entries: entryEnd,
     records,
@@ -105,17 +105,17 @@ async function inspectBlocks(
 /** The verified block at `position`, or what is wrong with it. */
 export async function readWholeBlock(
   file: LogFile,
-  place: SegmentPlace,
+  ref: SegmentRef,
   position: number,
   entryEnd: number,
 ): Promise<{ block: BlockHeader; entries: readonly Entry[] } | string> {
-  const block = await file.readBlockHeader(position, placeSeed(place))
+  const block = await file.readBlockHeader(position, checksumSeed(ref))
   if (block === undefined) return 'no valid block header'
   if (block.firstEntry !== entryEnd) {
     return `the block begins with entry ${block.firstEntry} instead of ${entryEnd}`
   }
   const bytes = await file.read(position, block.headerBytes + block.bodyBytes)
-  const read = readBlock(place, block, bytes)
+  const read = readBlock(ref, block, bytes)
   if (isBad(read)) return `${read.reason} (${read.at} bytes into the block)`
   return { block, entries: read }
 }

@@ -9,9 +9,9 @@
 //   |<------- synced, headers ---->|<- verified ->|
 //                                  ^ walFirst
 //
-// The caller first completes any interrupted truncation (cut.ts).
+// The caller first completes any interrupted truncation (truncation.ts).
 
-import { type SegmentPlace, samePlace } from '../../model/segment/entry.ts'
+import { type SegmentRef, sameSegmentRef } from '../../model/segment/entry.ts'
 import { DiskError } from '../../ports/disk.ts'
 import type { IndexSlot } from '../index/index-file.ts'
 import { type SegmentIndex } from '../index/segment-index.ts'
@@ -19,11 +19,11 @@ import { isBad, readBlock } from './check.ts'
 import type { LogFile } from './file.ts'
 import {
   blockEnd,
+  checksumSeed,
   decodeHeaderPage,
   encodeHeaderPage,
   HEADER_PAGE_BYTES,
   headerPageChecks,
-  placeSeed,
 } from './format.ts'
 import type { OpenSegment } from './types.ts'
 
@@ -40,7 +40,7 @@ export interface OpenedFile {
 }
 
 export async function openSegmentFile(
-  place: SegmentPlace,
+  ref: SegmentRef,
   file: LogFile,
   slot: IndexSlot,
   { walFirst, repairable }: Pick<OpenSegment, 'walFirst' | 'repairable'>,
@@ -51,19 +51,19 @@ export async function openSegmentFile(
     const damage = repairable === true ? undefined : gapOf(file.path, 0, walFirst)
     return { fileBytes: 0, entryEnd: 0, entryBytes: 0, damage, absent: true }
   }
-  const what = await pageFault(place, file)
+  const what = await pageFault(ref, file)
   if (what !== undefined && walFirst === 0) {
     await file.truncate(0)
     return { fileBytes: 0, entryEnd: 0, entryBytes: 0, damage: undefined, absent: true }
   }
-  if (what !== undefined && !(await canIgnoreHeaderPage(place, file))) {
+  if (what !== undefined && !(await canIgnoreHeaderPage(ref, file))) {
     const damage = `${file.path} is damaged: ${what}`
     return { fileBytes: 0, entryEnd: 0, entryBytes: 0, damage, absent: false }
   }
-  if (walFirst === 0) await file.write([encodeHeaderPage(place)], 0)
-  let found = await walk(place, file, slot, walFirst, size, true)
+  if (walFirst === 0) await file.write([encodeHeaderPage(ref)], 0)
+  let found = await walk(ref, file, slot, walFirst, size, true)
   // The index is not synced and may be stale after a crash, so retry without it.
-  if (found.index.fileEnd < size) found = await walk(place, file, slot, walFirst, size, false)
+  if (found.index.fileEnd < size) found = await walk(ref, file, slot, walFirst, size, false)
   const { fileEnd, entryEnd } = found.index
   let damage = repairable === true ? undefined : gapOf(file.path, entryEnd, walFirst)
   if (fileEnd < size) {
@@ -73,19 +73,19 @@ export async function openSegmentFile(
   return { fileBytes: fileEnd, entryEnd, entryBytes: found.entryBytes, damage, absent: false }
 }
 
-async function pageFault(place: SegmentPlace, file: LogFile): Promise<string | undefined> {
+async function pageFault(ref: SegmentRef, file: LogFile): Promise<string | undefined> {
   const page = decodeHeaderPage(await file.read(0, HEADER_PAGE_BYTES))
   if (typeof page === 'string') return page
-  return samePlace(page, place) ? undefined : 'it belongs to another segment'
+  return sameSegmentRef(page, ref) ? undefined : 'it belongs to another segment'
 }
 
 /**
  * Whether a corrupt header page can be ignored. A valid first block header also proves the
  * segment's identity, which seeds its checksum.
  */
-async function canIgnoreHeaderPage(place: SegmentPlace, file: LogFile): Promise<boolean> {
+async function canIgnoreHeaderPage(ref: SegmentRef, file: LogFile): Promise<boolean> {
   if (headerPageChecks(await file.read(0, HEADER_PAGE_BYTES))) return false
-  return (await file.readBlockHeader(HEADER_PAGE_BYTES, placeSeed(place))) !== undefined
+  return (await file.readBlockHeader(HEADER_PAGE_BYTES, checksumSeed(ref))) !== undefined
 }
 
 interface Walked {
@@ -95,19 +95,19 @@ interface Walked {
 }
 
 async function walk(
-  place: SegmentPlace,
+  ref: SegmentRef,
   file: LogFile,
   slot: IndexSlot,
   walFirst: number | undefined,
   size: number,
-  believeIndex: boolean,
+  trustIndex: boolean,
 ): Promise<Walked> {
-  const seed = placeSeed(place)
+  const seed = checksumSeed(ref)
   const syncedEnd = walFirst ?? Number.POSITIVE_INFINITY
   let entryBytes = 0
   // Load the headers of synced blocks from the index: one read instead of one per block.
   const index = await slot.readFile((block) => {
-    if (!believeIndex || blockEnd(block) > size) return false
+    if (!trustIndex || blockEnd(block) > size) return false
     if (block.firstEntry + block.entryCount > syncedEnd) return false
     entryBytes += block.bodyBytes
     return true
@@ -121,7 +121,7 @@ async function walk(
     if (blockEnd(block) > size) return { index, entryBytes, reason: 'the block is cut off' }
     if (block.firstEntry + block.entryCount > syncedEnd) {
       const bytes = await file.read(block.position, block.headerBytes + block.bodyBytes)
-      const read = readBlock(place, block, bytes)
+      const read = readBlock(ref, block, bytes)
       if (isBad(read)) return { index, entryBytes, reason: read.reason }
       await file.write([bytes], block.position)
     }

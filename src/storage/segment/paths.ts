@@ -2,7 +2,7 @@
 //
 //   .log             the entries
 //   .index           (partition, offset or timestamp) -> position; can be rebuilt
-//   .cut             redo file of a truncation in progress (cut.ts)
+//   .cut             redo file of a truncation in progress (truncation.ts)
 //   .<token>.state   the range state at the start of the segment
 //   .<token>.tail    the segment's last entries, for replicas that lack them
 

@@ -5,9 +5,9 @@
 // call. Read-ahead slots are bounded; evicting one only costs another read.
 
 import { EastGuardError } from '../../base/errors.ts'
-import type { Entry, SegmentPlace } from '../../model/segment/entry.ts'
+import type { Entry, SegmentRef } from '../../model/segment/entry.ts'
 import { DiskError } from '../../ports/disk.ts'
-import type { PiecePlace, SegmentIndex } from '../index/segment-index.ts'
+import type { PieceExtent, SegmentIndex } from '../index/segment-index.ts'
 import { readPiece } from './check.ts'
 import type { LogFile } from './file.ts'
 
@@ -27,12 +27,12 @@ interface Span {
   readonly position: number
   bytes: number
   useful: number
-  readonly pieces: PiecePlace[]
+  readonly pieces: PieceExtent[]
 }
 
 /** Reads about `bytes` of the partition, starting with the entry that contains `offset`. */
 export async function readEntries(
-  place: SegmentPlace,
+  ref: SegmentRef,
   file: LogFile,
   index: SegmentIndex,
   partition: number,
@@ -41,31 +41,31 @@ export async function readEntries(
 ): Promise<readonly Entry[]> {
   const pieces = index.find(partition, offset, Math.min(bytes, READ_BYTES_MAX), PIECES_PER_READ_MAX)
   if (pieces.length === 0) return []
-  const entries = await readPieces(place, file, partition, pieces)
+  const entries = await readPieces(ref, file, partition, pieces)
   const from = entries.findIndex((entry) => entry.baseOffset + entry.recordCount > offset)
   if (from < 0) throw new BadFile(`${file.path} does not have offset ${offset} where it should be`)
   return from === 0 ? entries : entries.slice(from)
 }
 
 export async function readPieces(
-  place: SegmentPlace,
+  ref: SegmentRef,
   file: LogFile,
   partition: number,
-  pieces: readonly PiecePlace[],
+  pieces: readonly PieceExtent[],
 ): Promise<readonly Entry[]> {
   const spans = planSpans(pieces)
   const entries: Entry[] = []
   for (let i = 0; i < spans.length; i += SPANS_AT_ONCE) {
-    const some = spans.slice(i, i + SPANS_AT_ONCE)
-    const read = await Promise.all(some.map((span) => file.read(span.position, span.bytes)))
+    const batch = spans.slice(i, i + SPANS_AT_ONCE)
+    const read = await Promise.all(batch.map((span) => file.read(span.position, span.bytes)))
     for (const [k, bytes] of read.entries()) {
-      checkSpan(place, file, partition, some[k] as Span, bytes, entries)
+      checkSpan(ref, file, partition, batch[k] as Span, bytes, entries)
     }
   }
   return entries
 }
 
-function planSpans(pieces: readonly PiecePlace[]): readonly Span[] {
+function planSpans(pieces: readonly PieceExtent[]): readonly Span[] {
   const spans: Span[] = []
   let span: Span | undefined
   for (const piece of pieces) {
@@ -88,7 +88,7 @@ function planSpans(pieces: readonly PiecePlace[]): readonly Span[] {
 }
 
 function checkSpan(
-  place: SegmentPlace,
+  ref: SegmentRef,
   file: LogFile,
   partition: number,
   span: Span,
@@ -101,7 +101,7 @@ function checkSpan(
   for (const piece of span.pieces) {
     const from = piece.position - span.position
     const expected = { partition, firstOffset: piece.firstOffset }
-    const bad = readPiece(place, expected, bytes, from, from + piece.bytes, into)
+    const bad = readPiece(ref, expected, bytes, from, from + piece.bytes, into)
     if (bad !== undefined) {
       throw new BadFile(`${file.path} is damaged at byte ${span.position + bad.at}: ${bad.reason}`)
     }
@@ -140,7 +140,7 @@ export class ReadAhead {
 
 /** The read-ahead of one segment: a slot per partition that is being read. */
 export class SegmentReadAhead {
-  private readonly all: ReadAhead
+  private readonly readAhead: ReadAhead
   private readonly slots: Map<number, ReadAheadSlot> = new Map()
   /** Reads about `bytes` from the file. Empty at the end of the partition's data. */
   private readonly fetch: (
@@ -150,10 +150,10 @@ export class SegmentReadAhead {
   ) => Promise<readonly Entry[]>
 
   constructor(
-    all: ReadAhead,
+    readAhead: ReadAhead,
     fetch: (partition: number, offset: number, bytes: number) => Promise<readonly Entry[]>,
   ) {
-    this.all = all
+    this.readAhead = readAhead
     this.fetch = fetch
   }
 
@@ -161,7 +161,7 @@ export class SegmentReadAhead {
   async read(partition: number, offset: number, bytes: number): Promise<readonly Entry[]> {
     const slot = this.slots.get(partition)
     if (slot?.offset !== offset) return this.fetch(partition, offset, bytes)
-    this.all.used(slot)
+    this.readAhead.used(slot)
     if (slot.pending !== undefined) await slot.pending
     if (slot.offset === offset && slot.entries.length > 0) return slot.entries
     return this.fetch(partition, offset, Math.max(bytes, AHEAD_BYTES))
@@ -172,17 +172,17 @@ export class SegmentReadAhead {
     let slot = this.slots.get(partition)
     const sequential = slot?.offset === from && rest.length === 0
     if (slot === undefined) {
-      const made: ReadAheadSlot = {
+      const created: ReadAheadSlot = {
         offset,
         entries: rest,
         pending: undefined,
         forget: () => {
-          if (this.slots.get(partition) === made) this.slots.delete(partition)
+          if (this.slots.get(partition) === created) this.slots.delete(partition)
         },
       }
-      slot = made
+      slot = created
       this.slots.set(partition, slot)
-      this.all.used(slot)
+      this.readAhead.used(slot)
     }
     slot.offset = offset
     slot.entries = rest
@@ -204,7 +204,7 @@ export class SegmentReadAhead {
   }
 
   clear(): void {
-    for (const slot of this.slots.values()) this.all.forget(slot)
+    for (const slot of this.slots.values()) this.readAhead.forget(slot)
     this.slots.clear()
   }
 }

@@ -11,7 +11,7 @@ import type { SegmentIndex } from '../index/segment-index.ts'
 import type { Segment } from '../segment-log.ts'
 import { isBad, readBlock } from './check.ts'
 import type { LogFile } from './file.ts'
-import { getBlockHeader, placeSeed } from './format.ts'
+import { checksumSeed, getBlockHeader } from './format.ts'
 import {
   BadFile,
   type ReadAhead,
@@ -88,7 +88,7 @@ export class SegmentReads {
         const searchedTo = index.nextOffset(partition)
         if (piece === undefined) return { entries: [], searchedTo }
         return {
-          entries: await readPieces(this.segment.place, log, partition, [piece]),
+          entries: await readPieces(this.segment.ref, log, partition, [piece]),
           searchedTo,
         }
       })
@@ -133,8 +133,8 @@ export class SegmentReads {
     return this.guarded(async (index, log) => {
       const at = index.blockOf(entryNumber)
       const bytes = await log.read(at.position, at.bytes)
-      const header = getBlockHeader(bytes, 0, placeSeed(this.segment.place))
-      const read = header === undefined ? undefined : readBlock(this.segment.place, header, bytes)
+      const header = getBlockHeader(bytes, 0, checksumSeed(this.segment.ref))
+      const read = header === undefined ? undefined : readBlock(this.segment.ref, header, bytes)
       if (read === undefined || isBad(read)) {
         const reason = read === undefined ? 'no valid block header' : read.reason
         throw new BadFile(`${log.path} is damaged in the block at byte ${at.position}: ${reason}`)
@@ -146,7 +146,7 @@ export class SegmentReads {
   private async fetch(partition: number, offset: number, bytes: number): Promise<readonly Entry[]> {
     if (this.segment.files === undefined) return []
     return this.guarded((index, log) =>
-      readEntries(this.segment.place, log, index, partition, offset, bytes),
+      readEntries(this.segment.ref, log, index, partition, offset, bytes),
     )
   }
 
@@ -159,8 +159,8 @@ export class SegmentReads {
   private async guarded<T>(run: (index: SegmentIndex, log: LogFile) => Promise<T>): Promise<T> {
     assert(this.segment.files !== undefined, 'the segment has a file')
     const { log, index } = this.segment.files
-    await this.segment.cutting
-    const { cuts } = this.segment
+    await this.segment.truncating
+    const { truncations } = this.segment
     try {
       try {
         return await run(await this.index(), log)
@@ -171,7 +171,7 @@ export class SegmentReads {
     } catch (error) {
       this.segment.checkServed()
       // The file was truncated during the read, so retry.
-      if (cuts !== this.segment.cuts) return this.guarded(run)
+      if (truncations !== this.segment.truncations) return this.guarded(run)
       const failure = readFailed(error)
       if (failure.code !== 'DAMAGED') throw failure
       if (failure.cause === undefined) this.segment.markDamaged(failure.message)

@@ -12,7 +12,7 @@ import {
   ENVELOPE_BYTES,
   type Entry,
   putEnvelope,
-  type SegmentPlace,
+  type SegmentRef,
 } from '../../model/segment/entry.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { directoryOf, readChecked, writeChecked } from '../checked-file.ts'
@@ -26,20 +26,20 @@ function salvagePath(base: string): string {
 export async function addSalvage(
   disk: Disk,
   base: string,
-  place: SegmentPlace,
+  ref: SegmentRef,
   entries: readonly Entry[],
 ): Promise<void> {
   const path = salvagePath(base)
   const all = new Map<number, Entry>()
   for (const entry of entries) all.set(entry.entryNumber, entry)
-  for (const entry of await readSalvage(disk, base, place).catch(() => [])) {
+  for (const entry of await readSalvage(disk, base, ref).catch(() => [])) {
     if (all.has(entry.entryNumber) && isHole(entry.batch)) continue
     all.set(entry.entryNumber, entry)
   }
   const parts: Uint8Array[] = []
   for (const entry of [...all.values()].sort((a, b) => a.entryNumber - b.entryNumber)) {
     const envelope = new Uint8Array(ENVELOPE_BYTES)
-    putEnvelope(envelope, 0, place, entry)
+    putEnvelope(envelope, 0, ref, entry)
     parts.push(envelope, entry.batch)
   }
   assert(parts.length > 0, 'a salvage file must have entries')
@@ -56,8 +56,8 @@ export async function addSalvage(
 export async function readSalvage(
   disk: Disk,
   base: string,
-  place: SegmentPlace,
+  ref: SegmentRef,
 ): Promise<readonly Entry[]> {
   const content = await readChecked(disk, salvagePath(base))
-  return content === undefined ? [] : entriesIn(place, content).map(({ entry }) => entry)
+  return content === undefined ? [] : entriesIn(ref, content).map(({ entry }) => entry)
 }

@@ -10,7 +10,7 @@ export class SlabPool {
   private readonly idle: ArrayBufferLike[] = []
 
   /** Lends a slab of `bytes` with arbitrary content until `work` has settled. */
-  async lend<T>(bytes: number, work: (slab: Uint8Array) => Promise<T>): Promise<T> {
+  async withSlab<T>(bytes: number, work: (slab: Uint8Array) => Promise<T>): Promise<T> {
     if (bytes > SLAB_BYTES_MAX) return work(new Uint8Array(bytes))
     let buffer = this.idle.pop()
     if (buffer === undefined || buffer.byteLength < bytes) {

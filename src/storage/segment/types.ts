@@ -86,7 +86,7 @@ export interface SegmentEngine {
   /** Creates an empty segment. Its first flush waits for `pathFree`, the removal of old files. */
   create(key: SegmentKey, listener: SegmentListener, pathFree?: Promise<unknown>): StoredSegment
   /** Opens a segment from disk. A missing file gives an empty segment. */
-  open(key: SegmentKey, how: OpenSegment): Promise<StoredSegment>
+  open(key: SegmentKey, options: OpenSegment): Promise<StoredSegment>
   /** Memory used by unflushed entries, overhead included. */
   readonly unflushedBytes: number
   /** Call after a WAL rotation. If too many files are in use, flushes to free the oldest. */

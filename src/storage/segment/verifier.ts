@@ -2,7 +2,7 @@
 // because the tail cache hides corrupt bytes and an open handle hides a deleted or replaced file.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { type Entry, samePlace } from '../../model/segment/entry.ts'
+import { type Entry, sameSegmentRef } from '../../model/segment/entry.ts'
 import { DiskError } from '../../ports/disk.ts'
 import type { Segment } from '../segment-log.ts'
 import type { FileFault, SegmentVerifier, Throttle } from '../types.ts'
@@ -24,14 +24,14 @@ export class FileVerifier implements SegmentVerifier {
 
   async verify(throttle?: Throttle): Promise<void> {
     const { segment, fileBytes } = this
-    const { files, cuts } = segment
-    if (files === undefined || fileBytes === 0 || this.changedSince(cuts)) return
+    const { files, truncations } = segment
+    if (files === undefined || fileBytes === 0 || this.changedSince(truncations)) return
     const file = new LogFile(new OpenFiles(segment.context.env.disk), files.log.path, 'read')
     try {
       const fault =
         (await checkSize(file, fileBytes)) ??
         (throttle === undefined ? undefined : await this.checkContents(file, fileBytes, throttle))
-      if (this.changedSince(cuts)) return
+      if (this.changedSince(truncations)) return
       // Only a full verification can clear an earlier fault.
       if (fault !== undefined || throttle !== undefined) this.fault = fault
     } finally {
@@ -42,7 +42,9 @@ export class FileVerifier implements SegmentVerifier {
   /** The broker itself truncated or removed the file, so a mismatch is not damage. */
   private changedSince(cuts: number): boolean {
     const { segment } = this
-    return segment.retired || segment.begunCut !== undefined || segment.cuts !== cuts
+    return (
+      segment.retired || segment.pendingTruncation !== undefined || segment.truncations !== cuts
+    )
   }
 
   private async checkContents(
@@ -50,7 +52,7 @@ export class FileVerifier implements SegmentVerifier {
     fileBytes: number,
     throttle: Throttle,
   ): Promise<FileFault | undefined> {
-    const { place, cuts } = this.segment
+    const { ref, truncations } = this.segment
     let position = 0
     let validEntries = 0
     const fault = (reason: string): FileFault => {
@@ -58,11 +60,11 @@ export class FileVerifier implements SegmentVerifier {
     }
     const owner = await retryRead(() => file.read(0, HEADER_PAGE_BYTES).then(decodeHeaderPage))
     if (typeof owner === 'string') return fault(owner)
-    if (!samePlace(owner, place)) return fault('the file belongs to another segment')
+    if (!sameSegmentRef(owner, ref)) return fault('the file belongs to another segment')
     position = HEADER_PAGE_BYTES
     await throttle(position)
-    while (position < fileBytes && !this.changedSince(cuts)) {
-      const read = await retryRead(() => readWholeBlock(file, place, position, validEntries))
+    while (position < fileBytes && !this.changedSince(truncations)) {
+      const read = await retryRead(() => readWholeBlock(file, ref, position, validEntries))
       if (typeof read === 'string') return fault(read)
       await throttle(blockEnd(read.block) - position)
       position = blockEnd(read.block)

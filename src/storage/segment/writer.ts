@@ -13,13 +13,13 @@ import { TailCache } from '../cache/tail.ts'
 import { directoryOf } from '../checked-file.ts'
 import type { Segment, SegmentFiles } from '../segment-log.ts'
 import { buildBlock, buildBlockFrom, slabBytes } from './block.ts'
-import { applyTruncation, type Truncation, writeTruncationRedo } from './cut.ts'
 import { BLOCK_ENTRIES_MAX, blockEnd, encodeHeaderPage, HEADER_PAGE_BYTES } from './format.ts'
 import { segmentBase } from './paths.ts'
 import { readFailed } from './reader.ts'
+import { applyTruncation, type Truncation, writeTruncationRedo } from './truncation.ts'
 
 /** The topic was deleted: there is no directory to write to. */
-export class TopicGone extends Error {
+export class TopicDeleted extends Error {
   override readonly name: string = 'TopicGone'
 }
 
@@ -86,10 +86,10 @@ export class SegmentWriter {
   /** The end of the next block of unwritten entries below `limit`. */
   private nextBlockEnd(limit: number): number {
     const { tail, context } = this.segment
-    const most = Math.min(limit, this.writtenEnd + BLOCK_ENTRIES_MAX)
+    const max = Math.min(limit, this.writtenEnd + BLOCK_ENTRIES_MAX)
     let end = this.writtenEnd
     let bytes = 0
-    while (end < most) {
+    while (end < max) {
       bytes += ENVELOPE_BYTES + tail.batchBytes(end)
       if (end > this.writtenEnd && bytes > context.env.options.blockBytes) break
       end++
@@ -107,17 +107,17 @@ export class SegmentWriter {
     const end = this.nextBlockEnd(limit)
     if (end === from) return false
     const files = segment.files ?? (await this.makeFiles())
-    const made = this.fileBytes === 0
-    const position = made ? HEADER_PAGE_BYTES : this.fileBytes
+    const isNew = this.fileBytes === 0
+    const position = isNew ? HEADER_PAGE_BYTES : this.fileBytes
     const { entries } = segment.tail
     const { slabs } = segment.context
-    const block = await slabs.lend(slabBytes(entries, from, end), async (slab) => {
+    const block = await slabs.withSlab(slabBytes(entries, from, end), async (slab) => {
       const { buffers, ...headers } = await buildBlockFrom(entries, from, end, {
         position,
         turn,
         slab,
       })
-      if (made) await files.log.write([encodeHeaderPage(segment.place), ...buffers], 0)
+      if (isNew) await files.log.write([encodeHeaderPage(segment.ref), ...buffers], 0)
       else await files.log.write(buffers, position)
       return headers
     })
@@ -179,7 +179,7 @@ export class SegmentWriter {
     const { key, context } = this.segment
     await this.segment.pathFree
     const name = context.env.catalog.topicName(key.topicId)
-    if (name === undefined) throw new TopicGone(`topic ${key.topicId} was deleted`)
+    if (name === undefined) throw new TopicDeleted(`topic ${key.topicId} was deleted`)
     const base = segmentBase(name, key)
     const { disk } = context.env
     await disk.makeDir(directoryOf(base))
@@ -211,10 +211,10 @@ export interface PendingTruncation extends Truncation {
  * resumes. If the file was already modified, reads of it fail until that call succeeds.
  */
 export async function truncateSegment(segment: Segment, end: number): Promise<void> {
-  segment.begunCut ??= await beginTruncation(segment, end)
-  segment.cuts++
-  segment.cutting = endTruncation(segment, end, segment.begunCut)
-  await segment.cutting
+  segment.pendingTruncation ??= await beginTruncation(segment, end)
+  segment.truncations++
+  segment.truncating = endTruncation(segment, end, segment.pendingTruncation)
+  await segment.truncating
   const { files, writer } = segment
   await files?.index.rebuild(() => writer.fileBytes).catch(unreadable)
 }
@@ -241,23 +241,23 @@ async function beginTruncation(segment: Segment, end: number): Promise<PendingTr
   const { position } = index.blockOf(end)
   let block: Uint8Array = new Uint8Array(0)
   if (kept.length > 0) {
-    const { buffers } = await buildBlock(segment.place, kept, position, context.turn)
+    const { buffers } = await buildBlock(segment.ref, kept, position, context.turn)
     // The redo file needs one buffer. This copy happens at most once per segment.
     block = concatBytes(buffers)
   }
   const cut = { position, block, dropped }
-  await writeTruncationRedo(context.env.disk, files.base, cut).catch(noRoom)
+  await writeTruncationRedo(context.env.disk, files.base, cut).catch(rethrowIfFull)
   return cut
 }
 
 async function endTruncation(segment: Segment, end: number, cut: PendingTruncation): Promise<void> {
   const { writer, files, context } = segment
   assert(files !== undefined, 'a segment being truncated must have a file')
-  await applyTruncation(context.env.disk, files.base, files.log, cut).catch(noRoom)
-  segment.begunCut = undefined
-  segment.cutting = undefined
+  await applyTruncation(context.env.disk, files.base, files.log, cut).catch(rethrowIfFull)
+  segment.pendingTruncation = undefined
+  segment.truncating = undefined
   segment.tail.clear(writer.writtenEnd)
-  segment.tail = new TailCache(context.budget, segment.place, end)
+  segment.tail = new TailCache(context.budget, segment.ref, end)
   segment.reads.forgetAhead()
   segment.end = end
   segment.durableEnd = Math.min(segment.durableEnd, end)
@@ -266,7 +266,7 @@ async function endTruncation(segment: Segment, end: number, cut: PendingTruncati
 }
 
 /** Rethrows a full disk as the retriable STORAGE_FULL. */
-function noRoom(error: unknown): never {
+function rethrowIfFull(error: unknown): never {
   if (!isDiskFullError(error)) throw error
   throw new EastGuardError('STORAGE_FULL', error.message, { cause: error })
 }

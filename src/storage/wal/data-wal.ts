@@ -31,7 +31,7 @@ export async function beginDataWal(found: RecoveredLog, options: LogOptions): Pr
     headBytes: (kind, item) =>
       kind === KIND_ENTRY && !(item instanceof EncodedEntry) ? ENVELOPE_BYTES : 0,
     putHead(into, at, _kind, target, item) {
-      if (target !== undefined) putEnvelope(into, at, target.place, item as Entry)
+      if (target !== undefined) putEnvelope(into, at, target.ref, item as Entry)
     },
     tail(kind, item) {
       if (item instanceof EncodedEntry) return item.bytes
@@ -84,8 +84,8 @@ class GroupedWal implements DataWal {
   releaseBelow(lsn: number): void {
     this.log.releaseBelow(lsn)
   }
-  hasRoom(batchBytes: number): boolean {
-    return this.log.hasRoom(batchBytes + ENVELOPE_BYTES)
+  hasCapacity(batchBytes: number): boolean {
+    return this.log.hasCapacity(batchBytes + ENVELOPE_BYTES)
   }
   get nextLsn(): number {
     return this.log.nextLsn

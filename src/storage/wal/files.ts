@@ -87,7 +87,7 @@ export class LogFiles {
   private readonly closed: ClosedFile[] = []
   private readonly released: IdleFile[]
   /** Files of earlier generations. Recovery needs them until this generation has a file. */
-  private held: readonly IdleFile[]
+  private retained: readonly IdleFile[]
   private readonly spares: IdleFile[]
   private nextSequence: number
   private preparing: Promise<void> | undefined
@@ -101,7 +101,7 @@ export class LogFiles {
   /** `used` are files of earlier generations. They are recycled after the first rotation. */
   constructor(options: LogFilesOptions, used: readonly IdleFile[], spares: readonly IdleFile[]) {
     this.options = options
-    this.held = used
+    this.retained = used
     // A spare numbered below a used file must be renamed too. Otherwise recycling the used file
     // would leave a gap that looks like damage. A power loss that undoes a header causes this.
     const usedUpTo = Math.max(0, ...used.map((file) => file.sequence))
@@ -191,8 +191,8 @@ export class LogFiles {
     }
     this.open = { sequence, bytes, durable, salt }
     this.position = RECORDS_AT
-    this.released.push(...this.held)
-    this.held = []
+    this.released.push(...this.retained)
+    this.retained = []
     this.options.onRotated()
     void this.prepareSpares()
     return true
@@ -244,7 +244,7 @@ export class LogFiles {
   }
 
   /** Stops pausing the preallocation that is under way. */
-  hurry(): void {
+  expedite(): void {
     this.awaited = this.preparing !== undefined
   }
 
@@ -355,15 +355,15 @@ export class LogFiles {
   private async preallocate(file: DiskFile): Promise<void> {
     const { clock, fileBytes } = this.options
     for (let at = 0; at < fileBytes; ) {
-      const beganMs = clock.monotonic()
+      const startMs = clock.monotonic()
       at = Math.min(fileBytes, at + SPACE_STEP_BYTES)
       await file.allocate(at)
       await file.sync()
-      const tookMs = clock.monotonic() - beganMs
+      const elapsedMs = clock.monotonic() - startMs
       // Keep on course to finish before the current file is half full.
-      const hurry = this.stopped || this.awaited || 2 * (fileBytes - this.remaining) > at
-      if (hurry || tookMs === 0 || at === fileBytes) continue
-      const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * tookMs)
+      const urgent = this.stopped || this.awaited || 2 * (fileBytes - this.remaining) > at
+      if (urgent || elapsedMs === 0 || at === fileBytes) continue
+      const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * elapsedMs)
       await sleep(clock, pauseMs)
     }
   }
@@ -374,7 +374,7 @@ export class LogFiles {
 
   /** Waits for background recycling and preallocation. */
   async settled(): Promise<void> {
-    this.hurry()
+    this.expedite()
     await this.preparing
   }
 

@@ -125,12 +125,12 @@ export class GroupLog<Target, Item> {
     return this.files.rotate(this.next, this.floor, 0)
   }
 
-  hasRoom(payloadBytes: number, records: number = 1): boolean {
+  hasCapacity(payloadBytes: number, records: number = 1): boolean {
     const fileBytes = this.options.fileBytes
     const reserve = Math.min(CONTROL_BYTES, fileBytes >> 4)
     const need = payloadBytes + records * FRAME_BYTES + GROUP_BYTES
     const spare = this.files.spareBytes
-    if (spare === 0 && this.queuedBytes + need > fileBytes >> 1) this.files.hurry()
+    if (spare === 0 && this.queuedBytes + need > fileBytes >> 1) this.files.expedite()
     // A very large record may need a larger file. Rotation finds out if the disk has space.
     if (need > fileBytes >> 1) return spare > 0 && !this.files.blocked
     const fits = this.queuedBytes + need + reserve <= Math.max(this.files.remaining, spare)
@@ -222,10 +222,10 @@ export class GroupLog<Target, Item> {
     const salt = this.files.salt
     const firstLsn = this.firstQueuedLsn
     const limit = Math.min(this.files.remaining, WAL_GROUP_BYTES_MAX)
-    const most = Math.min(items.length, this.head + WAL_GROUP_ENTRIES_MAX)
+    const max = Math.min(items.length, this.head + WAL_GROUP_ENTRIES_MAX)
     let bytes = GROUP_BYTES
     let end = this.head
-    for (; end < most; end++) {
+    for (; end < max; end++) {
       const size = encoder.size(kinds[end] as number, items[end] as Item)
       if (bytes + size > limit && end > this.head) break
       bytes += size

@@ -63,7 +63,7 @@ export async function beginRecordLog(found: RecoveredLog, options: LogOptions): 
     get filesInUse() {
       return log.filesInUse
     },
-    hasRoom: (payloadBytes) => log.hasRoom(payloadBytes),
+    hasCapacity: (payloadBytes) => log.hasCapacity(payloadBytes),
     get blocked() {
       return log.blocked
     },

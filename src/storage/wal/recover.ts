@@ -46,7 +46,12 @@ export class RecoveredLog implements LogRecovery {
   readonly used: readonly IdleFile[]
   readonly spares: readonly IdleFile[]
 
-  constructor({ disk, dir, turn }: Place, files: Classified, accepted: Accepted, firstLsn: number) {
+  constructor(
+    { disk, dir, turn }: LogLocation,
+    files: Classified,
+    accepted: Accepted,
+    firstLsn: number,
+  ) {
     this.disk = disk
     this.dir = dir
     this.turn = turn
@@ -116,7 +121,7 @@ function* recordsOf(bytes: Uint8Array, accepted: AcceptedRun): Iterable<readonly
   if (chunk.length > 0) yield chunk
 }
 
-interface Place {
+interface LogLocation {
   readonly disk: Disk
   readonly dir: string
   readonly turn: Turn
@@ -167,14 +172,14 @@ export async function readLogIdentity(disk: Disk, dir: string): Promise<LogIdent
 
 async function findFiles(disk: Disk, dir: string): Promise<readonly FoundFile[]> {
   const files: FoundFile[] = []
-  for (const name of await listOrNothing(disk, dir)) {
+  for (const name of await listIfExists(disk, dir)) {
     const sequence = sequenceOf(name)
     if (sequence === undefined) continue
     const file = await disk.open(`${dir}/${name}`, { mode: 'read' })
     try {
       const pages = new Uint8Array(RECORDS_AT)
-      const got = await file.read(pages, 0)
-      const header = decodeHeader(pages.subarray(0, got))
+      const bytesRead = await file.read(pages, 0)
+      const header = decodeHeader(pages.subarray(0, bytesRead))
       if (header !== undefined && header.version !== LOG_FORMAT_VERSION) {
         const known = `this version supports ${LOG_FORMAT_VERSION}`
         throw new EastGuardError(
@@ -190,7 +195,7 @@ async function findFiles(disk: Disk, dir: string): Promise<readonly FoundFile[]>
   return files.sort((a, b) => a.sequence - b.sequence)
 }
 
-async function listOrNothing(disk: Disk, dir: string): Promise<readonly string[]> {
+async function listIfExists(disk: Disk, dir: string): Promise<readonly string[]> {
   try {
     return (await disk.list(dir)).map((entry) => entry.name)
   } catch (error) {

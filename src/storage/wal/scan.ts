@@ -150,7 +150,7 @@ function find(
   from: number,
   until: number,
   salt: number,
-  wanted: (kind: number) => boolean,
+  accepts: (kind: number) => boolean,
 ): number | undefined {
   const buffer = Buffer.from(
     bytes.buffer,
@@ -160,7 +160,7 @@ function find(
   let at = buffer.indexOf(needle, from + offset)
   while (at >= 0 && at - offset < until) {
     const frame = at - offset
-    if (wanted(frameKind(bytes, frame)) && frameAt(bytes, frame, salt) > 0) return frame
+    if (accepts(frameKind(bytes, frame)) && frameAt(bytes, frame, salt) > 0) return frame
     at = buffer.indexOf(needle, at + 1)
   }
   return undefined

@@ -7,11 +7,11 @@
 // Both assign the LSN on append and report durability once per group. After a failed write or sync
 // they acknowledge nothing more, and the process must stop.
 
-import type { Entry, SegmentPlace } from '../../model/segment/entry.ts'
+import type { Entry, SegmentRef } from '../../model/segment/entry.ts'
 
 /** One segment, as the WAL needs it. */
 export interface WalTarget {
-  readonly place: SegmentPlace
+  readonly ref: SegmentRef
   /** Scratch index that saves the WAL a Map lookup. Initialise it to 0 and do not modify it. */
   walSlot: number
   /** Entries below `endEntry` are synced. Called once per group, in order of first LSN. */
@@ -49,7 +49,7 @@ export interface Wal {
   /** How long the current write and sync has been running; 0 if idle. */
   readonly syncAgeMs: number
   /** Whether the allocated files can take a batch of this size in addition to the queue. */
-  hasRoom(batchBytes: number): boolean
+  hasCapacity(batchBytes: number): boolean
   /**
    * For shutdown: current and future waits for disk space reject with STORAGE_FULL. The records are
    * still written if space appears before the log closes.
@@ -70,7 +70,7 @@ export interface RecordLog {
   readonly nextLsn: number
   readonly filesInUse: number
   /** Whether the allocated files can take this payload in addition to the queue. */
-  hasRoom(payloadBytes: number): boolean
+  hasCapacity(payloadBytes: number): boolean
   /** True while the disk has no space for the next file. */
   readonly blocked: boolean
   /** See Wal. */

@@ -18,9 +18,9 @@ import {
   ENVELOPE_BYTES,
   type Entry,
   getCheckedEntry,
-  getPlace,
-  type SegmentPlace,
-  samePlaceAt,
+  getSegmentRef,
+  type SegmentRef,
+  sameSegmentRefAt,
 } from '../../model/segment/entry.ts'
 import type { Entries } from './types.ts'
 
@@ -46,7 +46,7 @@ export function entriesBytes(entries: readonly Entry[]): number {
 }
 
 /** The result references the batches, so they must not be modified afterwards. */
-export function encodeEntries(place: SegmentPlace, entries: readonly Entry[]): EncodedEntries {
+export function encodeEntries(place: SegmentRef, entries: readonly Entry[]): EncodedEntries {
   const first = entries[0]
   if (entries.length === 1 && first instanceof EncodedEntry) {
     return { count: 1, bytes: first.bytes.length, pieces: [first.bytes] }
@@ -92,7 +92,7 @@ export function decodeEntries(
     const entry = getCheckedEntry(frame, at)
     if (entry === undefined) throw new Truncated(`entry ${i} of ${count} is cut short or damaged`)
     checkBatch(entry, frame, at)
-    if (i > 0 && !samePlaceAt(frame, from, at)) {
+    if (i > 0 && !sameSegmentRefAt(frame, from, at)) {
       throw new Truncated(
         `entry ${entry.entryNumber} belongs to a different segment than the previous entries`,
       )
@@ -103,7 +103,7 @@ export function decodeEntries(
     at = end
   }
   if (at !== frame.length) throw new Truncated(`${frame.length - at} bytes after the last entry`)
-  return { place: count === 0 ? undefined : getPlace(frame, from), entries }
+  return { place: count === 0 ? undefined : getSegmentRef(frame, from), entries }
 }
 
 function checkBatch({ batch, entryNumber }: Entry, frame: Uint8Array, at: number): void {

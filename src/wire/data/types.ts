@@ -8,7 +8,7 @@
 
 import * as s from '../../base/schema.ts'
 import { TOPIC_ID } from '../../model/id-bytes.ts'
-import type { Entry, SegmentPlace } from '../../model/segment/entry.ts'
+import type { Entry, SegmentRef } from '../../model/segment/entry.ts'
 import { type SegmentKey, STAGING_TOKEN } from '../../model/segment/key.ts'
 
 export const KEY: s.Schema<SegmentKey> = s.struct({
@@ -123,7 +123,7 @@ type HeaderOf<Kind> = Extract<DataHeader, { kind: Kind }>
 /** Entries of one segment, with verified checksums. */
 export interface Entries {
   /** The entries' segment; undefined if there are no entries. */
-  readonly place: SegmentPlace | undefined
+  readonly place: SegmentRef | undefined
   readonly entries: readonly Entry[]
 }
 

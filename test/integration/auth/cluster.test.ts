@@ -146,7 +146,7 @@ test('users survive a metadata snapshot, and a repeated admin bootstrap changes 
     await c.user('app', topicGrant('produce', 'a*'))
     await c.access.setQuota('app', { connections: 3, consumeBytesPerSecond: 9 })
     await c.access.createToken('app', { label: 'deploy' })
-    const { state } = c.broker().shards.copyOf(0)
+    const { state } = c.broker().shards.stateMachineOf(0)
     const copy = decodeSnapshot(encodeSnapshot(state))
     apply(
       copy,

@@ -70,7 +70,7 @@ function cluster({ others, minInsync, unfit = [] }: Cluster) {
     metadata,
     ports,
     wallClocks,
-    store: { room: () => 'free' },
+    store: { capacity: () => 'free' },
     dropping: new Map(),
   } as unknown as ServiceDeps
   const load = new SegmentLoad(metadata)

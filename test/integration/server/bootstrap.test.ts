@@ -33,7 +33,7 @@ class Lab {
     const machine = new Machine(
       this.world,
       { host: brokerHost(at), settings: () => settingsOf(at, seeds), startMsMax: NEVER_MS },
-      { say: (line) => this.lines.push(line), violation: (what) => this.violations.push(what) },
+      { trace: (line) => this.lines.push(line), violation: (what) => this.violations.push(what) },
     )
     if (from !== undefined) machine.disk = from.disk
     machine.start()

@@ -47,7 +47,7 @@ for (const lostShard of [0, 5]) {
       const brokers = await Promise.all(disks.map((_, index) => start(index)))
       await pause(20_000)
       const voters = (shard: number) =>
-        brokers[0]?.server.shards.copyOf(shard).members?.voters ?? []
+        brokers[0]?.server.shards.stateMachineOf(shard).members?.voters ?? []
       const stopped = brokers
         .filter(({ server }) => voters(lostShard).includes(server.nodeId))
         .slice(1)
@@ -76,7 +76,7 @@ for (const lostShard of [0, 5]) {
         for (const value of ['a', 'b']) await producer.send({ topic, value })
         const shard = shardOfName(topic, SHARDS)
         const { segments = [] } =
-          one.server.shards.copyOf(shard).state.topicsByName.get(topic)?.ranges[0] ?? {}
+          one.server.shards.stateMachineOf(shard).state.topicsByName.get(topic)?.ranges[0] ?? {}
         if (voters(shard).filter(isStopped).length === 2) deferred.push(topic)
         else if (segments.every(({ replicas }) => !replicas.some(isStopped))) served.push(topic)
       }

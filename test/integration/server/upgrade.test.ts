@@ -106,7 +106,7 @@ class Cluster {
 
   assertLevel(expected: Capabilities): void {
     for (const { shards } of this.brokers)
-      assert.equal(featureLevel(shards.copyOf(CLUSTER_SHARD).state), expected.featureLevel)
+      assert.equal(featureLevel(shards.stateMachineOf(CLUSTER_SHARD).state), expected.featureLevel)
   }
 
   assertNegotiated(...releases: Capabilities[]): void {

@@ -46,7 +46,7 @@ class TrafficRun extends Simulation {
     const traffic = this.measure(plan)
     const withinMs = 120_000 + 2000 * plan.seconds
     await this.untilAll('the measurement ends', [traffic.then(() => {})], withinMs)
-    assert.deepEqual(this.wrong, [])
+    assert.deepEqual(this.violations, [])
     return traffic
   }
 
@@ -106,7 +106,7 @@ class TrafficRun extends Simulation {
     for (let last = 0; clock.monotonic() - changedMs < QUIET_MS; await this.pause(100)) {
       let applied = 0
       for (let shard = 0; shard < shards.count; shard++)
-        applied += shards.copyOf(shard).appliedIndex
+        applied += shards.stateMachineOf(shard).appliedIndex
       if (applied !== last) changedMs = clock.monotonic()
       last = applied
     }

@@ -3,14 +3,7 @@ import type { CoordinatorClient } from '../../../src/broker/range/types.ts'
 /** Defaults for a fake control plane: all brokers are healthy and no end can be forced. */
 export const CONTROL_DEFAULTS: Pick<
   CoordinatorClient,
-  | 'forceEnd'
-  | 'resize'
-  | 'reportLoad'
-  | 'troubles'
-  | 'diskFull'
-  | 'isStopping'
-  | 'loadOf'
-  | 'usageOf'
+  'forceEnd' | 'resize' | 'reportLoad' | 'alerts' | 'diskFull' | 'isStopping' | 'loadOf' | 'usageOf'
 > = {
   forceEnd: () => ({ coordinator: undefined }),
   resize: () => ({ coordinator: undefined }),
@@ -23,7 +16,7 @@ export const CONTROL_DEFAULTS: Pick<
     writeBytesPerSecond: 0,
     storedBytes: 0,
   }),
-  troubles: () => [],
+  alerts: () => [],
   diskFull: () => false,
   isStopping: () => false,
 }

@@ -137,7 +137,7 @@ export async function runBroker(
       producerIdExpiryMs: 3_600_000,
       ...REPLICATION_DEFAULTS,
       boot: 1,
-      heldBytesMax: 4 * MIB,
+      queuedProduceBytesMax: 4 * MIB,
     },
     parts,
   )

@@ -12,8 +12,8 @@ import { ENVELOPE_BYTES, type Entry } from '../../../src/model/segment/entry.ts'
 import { keyText, parseKeyText, type SegmentKey } from '../../../src/model/segment/key.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import type {
+  AppendCapacity,
   LogStore,
-  Room,
   SegmentListener,
   SegmentLog,
   StagedFile,
@@ -175,7 +175,7 @@ export class MemoryStore implements LogStore {
   readonly logs: Map<string, MemoryLog> = new Map()
   readonly states: Map<string, Uint8Array> = new Map()
   readonly tails: Map<string, readonly Entry[]> = new Map()
-  roomNow: Room = 'ok'
+  roomNow: AppendCapacity = 'ok'
   /** False: groups gather until `release`. */
   automatic = true
   commits = 0
@@ -189,7 +189,7 @@ export class MemoryStore implements LogStore {
     this.now = () => clock.monotonic()
   }
 
-  room(): Room {
+  capacity(): AppendCapacity {
     return this.roomNow
   }
 

@@ -64,11 +64,14 @@ class Alone implements ReplicaHooks {
     this.stopped = true
   }
 
-  gave(key: SegmentKey, given: { attempt: number; end: number; highWatermark: number }): void {
+  onEndProposed(
+    key: SegmentKey,
+    given: { attempt: number; end: number; highWatermark: number },
+  ): void {
     this.begin(key, given.attempt, given.end, given.highWatermark)
   }
 
-  waits(key: SegmentKey): void {
+  onProducerBlocked(key: SegmentKey): void {
     if (!this.idle(key)) return
     this.resting.add(keyText(key))
     this.replicas.fence(key).then(
@@ -100,7 +103,7 @@ class Alone implements ReplicaHooks {
     this.replicas.stage({ key, token, end, tailFrom, replicas: [this.parts.nodeId] })
   }
 
-  staged(key: SegmentKey, token: string, outcome: StageReport): void {
+  onStaged(key: SegmentKey, token: string, outcome: StageReport): void {
     const roll = this.rolls.get(keyText(key))
     if (roll?.token !== token || roll.proposing || 'moved' in outcome) return
     if ('failed' in outcome) {
@@ -133,7 +136,7 @@ class Alone implements ReplicaHooks {
         (error: unknown) => {
           if (error instanceof EastGuardError && error.code === 'DISK_FAILED') {
             const text = 'nobody knows whether the segment was rolled, the broker stops'
-            this.replicas.endRefused(key, 'BROKER_STOPPED', text)
+            this.replicas.onRollRefused(key, 'BROKER_STOPPED', text)
           } else this.failed(key, error)
         },
       )

@@ -157,7 +157,7 @@ function brokerOptions(nodeId: Broker['options']['nodeId'], clusterId: string): 
     producerIdExpiryMs: 3_600_000,
     ...REPLICATION_DEFAULTS,
     boot: 1,
-    heldBytesMax: 1024 * 1024,
+    queuedProduceBytesMax: 1024 * 1024,
   }
 }
 

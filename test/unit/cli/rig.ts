@@ -2,7 +2,7 @@
 
 import { Readable, Writable } from 'node:stream'
 import { Output } from '../../../src/cli/output.ts'
-import { Clients, runCommand, type Session } from '../../../src/cli/shell/run.ts'
+import { Clients, runCommand, type Shell } from '../../../src/cli/shell/run.ts'
 import { runScript } from '../../../src/cli/shell/script.ts'
 import { splitPromptWords } from '../../../src/cli/shell/words.ts'
 import { FakeClient } from './fake-client.ts'
@@ -17,7 +17,7 @@ export class Rig {
   readonly client: FakeClient = new FakeClient()
   readonly seeds: (readonly string[])[] = []
   /** Set it to use a real cluster. */
-  connect: Session['connect'] = () => this.client
+  connect: Shell['connect'] = () => this.client
 
   async run(words: readonly string[], stdin?: Readable): Promise<Ran> {
     return this.with(false, (session, clients) =>
@@ -40,11 +40,11 @@ export class Rig {
 
   private async with(
     json: boolean,
-    body: (session: Session, clients: Clients) => Promise<number>,
+    body: (session: Shell, clients: Clients) => Promise<number>,
   ): Promise<Ran> {
     const stdout = new Sink()
     const stderr = new Sink()
-    const session: Session = {
+    const session: Shell = {
       version: '1.2.3',
       out: new Output({ stdout, stderr, stdoutIsTerminal: false, stderrIsTerminal: false, json }),
       env: {},

@@ -19,9 +19,9 @@ function key(segment: number): SegmentKey {
   return { topicId: topicId('66'.repeat(16)), range: 0, segment }
 }
 
-const ALONE = { key: key(1), elsewhere: false }
-const SHARED = { key: key(2), elsewhere: true }
-const SEALED = { key: key(3), endEntry: 9, elsewhere: true }
+const ALONE = { key: key(1), hasOtherReplicas: false }
+const SHARED = { key: key(2), hasOtherReplicas: true }
+const SEALED = { key: key(3), endEntry: 9, hasOtherReplicas: true }
 const CATALOG: Catalog = { topicName: () => 't', segments: () => [ALONE, SHARED, SEALED] }
 
 async function listed(segments: readonly SegmentKey[]): Promise<ReturnType<typeof simDisk>> {

@@ -27,7 +27,7 @@ function open(disk: SimDisk, questions: number): Promise<LogStore> {
     identity: { nodeIdBytes: new Uint8Array(16).fill(3), bootCount: boots },
     catalog: {
       topicName: () => (there() ? 't' : undefined),
-      segments: () => (there() ? [{ key: KEY, elsewhere: true }] : []),
+      segments: () => (there() ? [{ key: KEY, hasOtherReplicas: true }] : []),
     },
     options: {
       walFileBytes: 256 * 1024,

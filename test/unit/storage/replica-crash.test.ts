@@ -89,8 +89,8 @@ class Replica {
             .filter(({ given }) => given)
             .map(({ key, endEntry }) =>
               endEntry === undefined
-                ? { key, elsewhere: true }
-                : { key, endEntry, elsewhere: true },
+                ? { key, hasOtherReplicas: true }
+                : { key, endEntry, hasOtherReplicas: true },
             ),
       },
       options: {

@@ -24,7 +24,7 @@ const ENTRIES = 60
 
 interface Known {
   readonly endEntry?: number
-  readonly elsewhere: boolean
+  readonly hasOtherReplicas: boolean
 }
 
 let boots = 0
@@ -51,7 +51,7 @@ function open(disk: SimDisk, known: Known, clock: Clock = manualClock()): Promis
   })
 }
 
-const SEALED: Known = { endEntry: ENTRIES, elsewhere: true }
+const SEALED: Known = { endEntry: ENTRIES, hasOtherReplicas: true }
 
 function entries(): readonly Entry[] {
   const chance = prng(7)
@@ -68,7 +68,7 @@ function entries(): readonly Entry[] {
 async function written(count: number, fenced: boolean): Promise<SimDisk> {
   const disk = simDisk()
   const clock = manualClock()
-  const store = await open(disk, { elsewhere: true }, clock)
+  const store = await open(disk, { hasOtherReplicas: true }, clock)
   const log = store.create(KEY, LISTENER)
   for (const entry of entries().slice(0, count)) log.append(entry)
   store.commit()
@@ -142,7 +142,7 @@ test('a sealed segment missing its end is completed, not marked damaged, despite
 
 test('missing entries of a sealed segment count as damage if there is no other replica', async () => {
   const disk = await written(40, true)
-  const store = await open(disk, { endEntry: ENTRIES, elsewhere: false })
+  const store = await open(disk, { endEntry: ENTRIES, hasOtherReplicas: false })
   assert.match(store.find(KEY)?.damage ?? '', /sealed at 60 entries, 40 are left/)
   await store.close()
 })
@@ -222,7 +222,7 @@ test('a new replica keeps its file when it races with removal of the old one', a
 
 test('the log store refuses to discard its replica of an open segment', async () => {
   const disk = await written(40, true)
-  const store = await open(disk, { elsewhere: true })
+  const store = await open(disk, { hasOtherReplicas: true })
   await assert.rejects(store.replaceSegment(KEY), /only a sealed segment/)
   await store.close()
 })
@@ -236,7 +236,7 @@ test('an open replicated segment that lost entries stays marked as damaged acros
   assert.ok(at > 0)
   disk.flipBit(wal[0] as string, at + 5, 1)
   for (let start = 0; start < 3; start++) {
-    const store = await open(disk, { elsewhere: true })
+    const store = await open(disk, { hasOtherReplicas: true })
     const damage = store.find(KEY)?.damage ?? ''
     assert.match(damage, /lost/)
     if (start === 0) assert.equal(damage, `entry 30 of segment ${KEY.segment} is lost`)
@@ -266,7 +266,7 @@ async function salvaged(log: SegmentLog | undefined): Promise<readonly Entry[]> 
 
 test("a damaged segment's remaining entries can be salvaged, and sealing at their end clears the mark", async () => {
   const disk = await withoutEnd()
-  const store = await open(disk, { elsewhere: true })
+  const store = await open(disk, { hasOtherReplicas: true })
   const log = store.find(KEY)
   assert.ok(log?.damage !== undefined)
   await assert.rejects(scanAll(log), { code: 'DAMAGED' })
@@ -277,7 +277,7 @@ test("a damaged segment's remaining entries can be salvaged, and sealing at thei
   await log.seal(30)
   assert.deepEqual(plain(await scanAll(log)), plain(entries().slice(0, 30)))
   disk.crash(CUT)
-  const again = await open(disk, { endEntry: 30, elsewhere: true })
+  const again = await open(disk, { endEntry: 30, hasOtherReplicas: true })
   assert.equal(again.find(KEY)?.damage, undefined)
   assert.deepEqual(
     plain(await scanAll(again.find(KEY) as SegmentLog)),
@@ -288,9 +288,9 @@ test("a damaged segment's remaining entries can be salvaged, and sealing at thei
 
 test('a damage mark is not cleared if an entry below the requested end is corrupt', async () => {
   const disk = await withoutEnd()
-  await (await open(disk, { elsewhere: true })).close()
+  await (await open(disk, { hasOtherReplicas: true })).close()
   disk.flipBit(LOG, 9000, 3)
-  const store = await open(disk, { elsewhere: true })
+  const store = await open(disk, { hasOtherReplicas: true })
   const log = store.find(KEY)
   await assert.rejects(salvaged(log), { code: 'DAMAGED' })
   assert.equal(await store.clearDamageIfIntact(KEY, 30), false)
@@ -315,12 +315,12 @@ test('lost WAL records leave a sealed replicated segment incomplete, not damaged
 
 test("a segment's fence is recovered from the WAL after a power cut", async () => {
   const disk = simDisk()
-  const before = await open(disk, { elsewhere: true })
+  const before = await open(disk, { hasOtherReplicas: true })
   const log = before.create(KEY, LISTENER)
   log.append(entries()[0] as Entry)
   assert.equal(await log.fence(), 1)
   disk.crash(CUT)
-  const store = await open(disk, { elsewhere: true })
+  const store = await open(disk, { hasOtherReplicas: true })
   assert.equal(store.find(KEY)?.fencedAt, 1)
   await store.close()
 })

@@ -8,7 +8,7 @@ import type { Disk } from '../../../src/ports/disk.ts'
 import { simDisk } from '../../../src/sim/ports/disk.ts'
 import { DurableDirs } from '../../../src/storage/durable-dirs.ts'
 import { StagedFiles } from '../../../src/storage/staged-files.ts'
-import { StagedStates } from '../../../src/storage/states.ts'
+import { StagedStates } from '../../../src/storage/staged-states.ts'
 
 const RANGES = 100
 /** Size of the disk IO thread pool. */

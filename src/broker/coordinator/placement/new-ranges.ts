@@ -9,18 +9,18 @@ import type { NodeLoad } from '../../metadata/segment-load.ts'
 import type { CoordinatorClient } from '../../range/types.ts'
 import { eligibleBrokers, seenBroker } from './eligibility.ts'
 
-export interface Place {
+export interface BrokerLocation {
   readonly node: NodeId
   readonly hostLabel: string
   readonly rackLabel: string
 }
 
 /** The eligible brokers. Without `status`, stopping brokers and full disks are included. */
-export function usablePlaces(
+export function eligibleLocations(
   options: Pick<BrokerOptions, 'nodeId' | 'hostLabel' | 'rackLabel' | 'boot' | 'others'>,
   nodes: ReadonlyMap<NodeId, { readonly role: NodeRole }>,
   status?: Pick<CoordinatorClient, 'isStopping' | 'diskFull'>,
-): readonly Place[] {
+): readonly BrokerLocation[] {
   const { nodeId, hostLabel, rackLabel, boot } = options
   const own = { node: nodeId, hostLabel, rackLabel, boot, alive: true }
   return eligibleBrokers([own, ...options.others().map(seenBroker)], {
@@ -38,12 +38,12 @@ export function usablePlaces(
 export function placeRanges(
   ranges: number,
   replicas: number,
-  places: readonly Place[],
+  locations: readonly BrokerLocation[],
   loadOf: (node: NodeId) => NodeLoad,
   salt: string,
 ): readonly (readonly NodeId[])[] {
   const brokers = new Map(
-    places.map(({ node, hostLabel: host, rackLabel: rack }) => [
+    locations.map(({ node, hostLabel: host, rackLabel: rack }) => [
       node,
       { node, host, rack, ...loadOf(node) },
     ]),

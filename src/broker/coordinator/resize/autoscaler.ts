@@ -55,7 +55,7 @@ export class Autoscaler {
     options.ports.metrics.gauge(
       'eastguard_hot_partitions',
       'Busy partitions that a split cannot relieve',
-      () => [...this.topics.values()].reduce((sum, one) => sum + one.hotPartitions, 0),
+      () => [...this.topics.values()].reduce((sum, tracked) => sum + tracked.hotPartitions, 0),
     )
   }
 

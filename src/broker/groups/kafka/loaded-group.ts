@@ -28,7 +28,7 @@ export class LoadedGroup {
   private readonly deps: Dependencies
   private readonly waiting = new Set<(error: unknown) => void>()
   /** Results that wait for the next save. */
-  private readonly held: (() => void)[] = []
+  private readonly awaitingSave: (() => void)[] = []
   private version: number
   private savedRevision = 0
   private isSaving = false
@@ -61,7 +61,7 @@ export class LoadedGroup {
     return new Promise((resolve, reject) => {
       this.waiting.add(reject)
       operation(this.core, this.deps.ports.clock.monotonic(), (result) => {
-        this.held.push(() => {
+        this.awaitingSave.push(() => {
           this.waiting.delete(reject)
           resolve(result)
         })
@@ -97,7 +97,7 @@ export class LoadedGroup {
 
   private flush(): void {
     if (this.isSaving || this.isUnloaded) return
-    const results = this.held.splice(0)
+    const results = this.awaitingSave.splice(0)
     if (this.savedRevision === this.core.revision) {
       for (const release of results) release()
       if (this.core.isIdle) this.unload()

@@ -21,7 +21,7 @@ export interface CheckpointsHost {
   /** Minimum journal bytes per shard between snapshots. */
   readonly snapshotBytesLeast: number
   replica(shard: number): RaftReplica | undefined
-  copyOf(shard: number): ShardStateMachine
+  stateMachineOf(shard: number): ShardStateMachine
   failed(error: Error): void
 }
 
@@ -40,8 +40,8 @@ export class Checkpoints {
   /** Starts a checkpoint if the shard's log has grown enough. */
   applied(shard: number): void {
     const { journal, snapshotBytesLeast } = this.host
-    const enough = Math.max(snapshotBytesLeast, this.lastBytes.get(shard) ?? 0)
-    if (journal.bytesSinceSnapshot(shard) >= enough) this.start(shard)
+    const thresholdBytes = Math.max(snapshotBytesLeast, this.lastBytes.get(shard) ?? 0)
+    if (journal.bytesSinceSnapshot(shard) >= thresholdBytes) this.start(shard)
   }
 
   tick(): void {
@@ -63,11 +63,11 @@ export class Checkpoints {
 
   private async checkpoint(replica: RaftReplica): Promise<void> {
     const { shard, raft } = replica
-    const copy = this.host.copyOf(shard)
+    const stateMachine = this.host.stateMachineOf(shard)
     try {
       // A feed may have advanced the state beyond the local log, which then cannot be compacted.
-      if (copy.appliedIndex === raft.appliedIndex) {
-        raft.compact(copy.appliedIndex, encodeSnapshot(copy.state))
+      if (stateMachine.appliedIndex === raft.appliedIndex) {
+        raft.compact(stateMachine.appliedIndex, encodeSnapshot(stateMachine.state))
       }
       this.lastBytes.set(shard, await replica.checkpoint())
       this.fullUntilMs = undefined

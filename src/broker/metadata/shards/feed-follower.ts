@@ -14,56 +14,56 @@ const RENEW_MS = 2000
 const LOST_MS = 2 * RENEW_MS
 const RETRY_MS = 200
 
-interface Following {
+interface FeedState {
   source: NodeId | undefined
   askDueMs: number
-  heardAtMs: number
+  lastContactMs: number
   incoming: { readonly index: number; readonly parts: Uint8Array[]; bytes: number } | undefined
 }
 
 export interface FeedHost {
   readonly clock: Clock
   leaderOf(shard: number): { readonly node: NodeId } | undefined
-  anyone(): NodeId | undefined
+  nextPeer(): NodeId | undefined
   send(to: NodeId, message: PeerMessage): void
 }
 
 export class FeedFollower {
   private readonly host: FeedHost
-  private readonly following = new Map<number, Following>()
+  private readonly following = new Map<number, FeedState>()
 
   constructor(host: FeedHost) {
     this.host = host
   }
 
   /** Called periodically while the shard is not being replicated here through Raft. */
-  tick(copy: ShardStateMachine): void {
+  tick(stateMachine: ShardStateMachine): void {
     const now = this.host.clock.monotonic()
-    let feed = this.following.get(copy.shard)
+    let feed = this.following.get(stateMachine.shard)
     if (feed === undefined) {
-      feed = { source: undefined, askDueMs: now, heardAtMs: now, incoming: undefined }
-      this.following.set(copy.shard, feed)
+      feed = { source: undefined, askDueMs: now, lastContactMs: now, incoming: undefined }
+      this.following.set(stateMachine.shard, feed)
     }
     if (now < feed.askDueMs) return
-    this.ask(copy, feed, now)
+    this.ask(stateMachine, feed, now)
   }
 
-  private ask(copy: ShardStateMachine, feed: Following, now: number): void {
+  private ask(stateMachine: ShardStateMachine, feed: FeedState, now: number): void {
     const { host } = this
-    const silent = now - feed.heardAtMs > LOST_MS
-    const leader = host.leaderOf(copy.shard)?.node
-    const source = silent || leader === undefined ? (feed.source ?? host.anyone()) : leader
+    const silent = now - feed.lastContactMs > LOST_MS
+    const leader = host.leaderOf(stateMachine.shard)?.node
+    const source = silent || leader === undefined ? (feed.source ?? host.nextPeer()) : leader
     const before = feed.source
-    feed.source = silent && source === before ? host.anyone() : source
+    feed.source = silent && source === before ? host.nextPeer() : source
     feed.askDueMs = now + (feed.source === undefined || silent ? RETRY_MS : RENEW_MS)
     // Another source's snapshot may differ byte for byte, so discard the partial one.
     if (feed.source !== before) feed.incoming = undefined
-    this.request(copy, feed)
+    this.request(stateMachine, feed)
   }
 
   private request(
     { shard, appliedIndex }: ShardStateMachine,
-    { source, incoming }: Following,
+    { source, incoming }: FeedState,
   ): void {
     if (source === undefined) return
     const held = incoming && { index: incoming.index, bytes: incoming.bytes }
@@ -82,36 +82,37 @@ export class FeedFollower {
     const now = this.host.clock.monotonic()
     feed.askDueMs = Math.min(feed.askDueMs, now)
     // Do not count the old source's silence against the new leader.
-    feed.heardAtMs = now
+    feed.lastContactMs = now
   }
 
   /** Applies a feed message. Returns the reason if it is invalid; the next request retries. */
   onMessage(
     from: NodeId,
-    copy: ShardStateMachine,
+    stateMachine: ShardStateMachine,
     message: Feed | FeedSnapshot,
   ): string | undefined {
-    if (message.kind === 'feed-snapshot') return this.onSnapshotChunk(from, copy, message)
+    if (message.kind === 'feed-snapshot') return this.onSnapshotChunk(from, stateMachine, message)
     const fault = entriesFault(message.entries)
-    if (fault === undefined) this.onEntries(from, copy, message)
+    if (fault === undefined) this.onEntries(from, stateMachine, message)
     return fault
   }
 
-  private onEntries(from: NodeId, copy: ShardStateMachine, { entries }: Feed): void {
-    const feed = this.touch(from, copy.shard)
+  private onEntries(from: NodeId, stateMachine: ShardStateMachine, { entries }: Feed): void {
+    const feed = this.touch(from, stateMachine.shard)
     if (feed === undefined) return
     const first = entries[0]?.index ?? 0
-    if (first > copy.appliedIndex + 1) this.ask(copy, feed, this.host.clock.monotonic())
-    else copy.apply(entries)
-    if ((feed.incoming?.index ?? 0) <= copy.appliedIndex) feed.incoming = undefined
+    if (first > stateMachine.appliedIndex + 1)
+      this.ask(stateMachine, feed, this.host.clock.monotonic())
+    else stateMachine.apply(entries)
+    if ((feed.incoming?.index ?? 0) <= stateMachine.appliedIndex) feed.incoming = undefined
   }
 
   private onSnapshotChunk(
     from: NodeId,
-    copy: ShardStateMachine,
+    stateMachine: ShardStateMachine,
     part: FeedSnapshot,
   ): string | undefined {
-    const feed = this.touch(from, copy.shard)
+    const feed = this.touch(from, stateMachine.shard)
     if (feed === undefined || from !== feed.source) return undefined
     const { index, term, members, totalBytes, offset, bytes } = part
     if (offset === 0) feed.incoming = { index, parts: [], bytes: 0 }
@@ -121,13 +122,13 @@ export class FeedFollower {
     incoming.bytes += bytes.length
     if (incoming.bytes < totalBytes) {
       feed.askDueMs = this.host.clock.monotonic() + RENEW_MS
-      this.request(copy, feed)
+      this.request(stateMachine, feed)
       return undefined
     }
     feed.incoming = undefined
     const data = concatBytes(incoming.parts)
     const fault = stateFault(data)
-    if (fault === undefined) copy.install({ index, term, members, data })
+    if (fault === undefined) stateMachine.install({ index, term, members, data })
     return fault
   }
 
@@ -139,10 +140,10 @@ export class FeedFollower {
     feed.askDueMs = this.host.clock.monotonic() + RETRY_MS
   }
 
-  private touch(from: NodeId, shard: number): Following | undefined {
+  private touch(from: NodeId, shard: number): FeedState | undefined {
     const feed = this.following.get(shard)
     if (feed === undefined) return undefined
-    if (from === feed.source) feed.heardAtMs = this.host.clock.monotonic()
+    if (from === feed.source) feed.lastContactMs = this.host.clock.monotonic()
     return feed
   }
 }

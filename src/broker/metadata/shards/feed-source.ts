@@ -19,7 +19,7 @@ const FORGET_MS = 7000
 interface Follower {
   /** Index of the next entry to send. */
   next: number
-  askedAtMs: number
+  lastRequestMs: number
   /** Index of the last entry that the follower proposed. */
   proposed: number
 }
@@ -47,11 +47,11 @@ export class FeedSource {
       this.followers.set(shard, all)
     }
     const proposed = all.get(node)?.proposed ?? 0
-    const follower: Follower = { next: request.fromIndex, askedAtMs: now, proposed }
+    const follower: Follower = { next: request.fromIndex, lastRequestMs: now, proposed }
     all.set(node, follower)
-    const told = this.feedSnapshot(node, follower, replica, request)
+    const sentSnapshot = this.feedSnapshot(node, follower, replica, request)
     // An empty response shows a caught-up follower that the source is alive.
-    if (!this.feed(node, follower, replica, applied, true) && !told) {
+    if (!this.feed(node, follower, replica, applied, true) && !sentSnapshot) {
       this.sender.send(node, { kind: 'feed', shard, entries: [] })
     }
   }
@@ -68,7 +68,7 @@ export class FeedSource {
     for (const [node, follower] of all) {
       const urgent =
         affected === 'all' || affected.includes(node) || follower.proposed >= follower.next
-      if (now - follower.askedAtMs > FORGET_MS) all.delete(node)
+      if (now - follower.lastRequestMs > FORGET_MS) all.delete(node)
       else this.feed(node, follower, replica, applied, urgent)
     }
   }

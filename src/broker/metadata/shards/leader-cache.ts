@@ -9,16 +9,16 @@ export class LeaderCache {
   private readonly onNewLeader: (shard: number) => void
 
   /** The callback fires when a leader with a higher term is recorded. */
-  constructor(shards: number, onNews: (shard: number) => void) {
+  constructor(shards: number, onNewLeader: (shard: number) => void) {
     this.known = Array.from({ length: shards })
-    this.onNewLeader = onNews
+    this.onNewLeader = onNewLeader
   }
 
   get(shard: number): ShardLeader | undefined {
     return this.known[shard]
   }
 
-  note(shard: number, leader: ShardLeader | undefined): void {
+  update(shard: number, leader: ShardLeader | undefined): void {
     const before = this.known[shard]?.term ?? 0
     if (leader === undefined || leader.term <= before) return
     // An implausibly high term would mask every real leader from then on.

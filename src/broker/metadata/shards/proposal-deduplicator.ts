@@ -16,12 +16,12 @@ export class ProposalDeduplicator {
       this.term = term
       this.from.clear()
     }
-    const one = this.of(proposer)
-    if (below > one.below) {
-      one.below = below
-      for (const known of one.taken) if (known < below) one.taken.delete(known)
+    const state = this.of(proposer)
+    if (below > state.below) {
+      state.below = below
+      for (const known of state.taken) if (known < below) state.taken.delete(known)
     }
-    return number < one.below || one.taken.has(number)
+    return number < state.below || state.taken.has(number)
   }
 
   add(proposer: string, number: number): void {
@@ -29,11 +29,11 @@ export class ProposalDeduplicator {
   }
 
   private of(proposer: string): ProposerState {
-    let one = this.from.get(proposer)
-    if (one === undefined) {
-      one = { below: 0, taken: new Set() }
-      this.from.set(proposer, one)
+    let state = this.from.get(proposer)
+    if (state === undefined) {
+      state = { below: 0, taken: new Set() }
+      this.from.set(proposer, state)
     }
-    return one
+    return state
   }
 }

@@ -20,7 +20,7 @@ import type { Clock } from '../../../ports/clock.ts'
 import type { ProposeAnswer, ShardLeader } from '../../../wire/peer/types.ts'
 import type { ShardStateMachine } from './shard-state-machine.ts'
 
-const OFFER_AGAIN_MS = 500
+const RESEND_MS = 500
 const RETRY_MS = 50
 /** Interval between leader lookups while no leader is known. */
 const ASK_MS = 200
@@ -44,11 +44,11 @@ export interface ProposalsHost {
   readonly proposer: string
   readonly timeoutMs: number
   /** Proposal numbers start after this value. */
-  readonly asked: number
+  readonly initialId: number
   /** The presumed leader, never from a term below the applied one. */
   leaderOf(shard: number): ShardLeader | undefined
   /** Picks a peer for a leader lookup, round robin. */
-  anyone(): NodeId | undefined
+  nextPeer(): NodeId | undefined
   /** Returns the response for a local leader; undefined if the offer was sent to a peer. */
   offer(to: NodeId, offer: Offer): ProposeAnswer | undefined
 }
@@ -63,7 +63,7 @@ interface Pending {
   offered: { readonly term: number; times: number; taken: boolean } | undefined
   dueMs: number
   /** The latest reason for not being accepted, for the error message. */
-  why: string
+  lastRefusal: string
   resolve(result: Result): void
   reject(error: EastGuardError): void
 }
@@ -78,7 +78,7 @@ export class Proposals {
 
   constructor(host: ProposalsHost) {
     this.host = host
-    this.last = host.asked
+    this.last = host.initialId
   }
 
   get size(): number {
@@ -106,7 +106,7 @@ export class Proposals {
         deadlineMs: now + timeoutMs,
         offered: undefined,
         dueMs: now,
-        why: 'no leader is known',
+        lastRefusal: 'no leader is known',
         resolve,
         reject,
       }
@@ -119,8 +119,8 @@ export class Proposals {
     const now = this.host.clock.monotonic()
     for (const [id, pending] of this.pending) {
       // Fail early if no leader has the proposal: the caller can safely retry elsewhere.
-      const patienceMs = pending.offered === undefined ? this.host.timeoutMs / 2 : 0
-      if (now >= pending.deadlineMs - patienceMs) this.giveUp(id, pending)
+      const marginMs = pending.offered === undefined ? this.host.timeoutMs / 2 : 0
+      if (now >= pending.deadlineMs - marginMs) this.expire(id, pending)
       else if (now >= pending.dueMs) this.attempt(pending, now)
     }
   }
@@ -144,7 +144,7 @@ export class Proposals {
       this.lookUpLeader(pending)
       return
     }
-    pending.dueMs = now + OFFER_AGAIN_MS
+    pending.dueMs = now + RESEND_MS
     if (offered === undefined) pending.offered = { term: leader.term, times: 1, taken: false }
     else {
       // Still no outcome, so the presumed leader may be down.
@@ -157,8 +157,8 @@ export class Proposals {
   }
 
   private lookUpLeader(pending: Pending): void {
-    const someone = this.host.anyone()
-    if (someone !== undefined) this.host.offer(someone, this.offerOf(pending, 0, EMPTY))
+    const peer = this.host.nextPeer()
+    if (peer !== undefined) this.host.offer(peer, this.offerOf(pending, 0, EMPTY))
   }
 
   private offerOf({ shard, number }: Pending, term: number, command: Uint8Array): Offer {
@@ -176,7 +176,7 @@ export class Proposals {
       offered.taken = true
       return
     }
-    pending.why = REASONS[refusal]
+    pending.lastRefusal = REASONS[refusal]
     // After a resend a refusal is not final: another copy may be in flight or accepted.
     if (offered.times > 1 || offered.taken) return
     pending.offered = undefined
@@ -194,15 +194,15 @@ export class Proposals {
   }
 
   /** Retries proposals lost in a term change; fails those a snapshot may hide (`jumped`). */
-  onAdvanced(copy: ShardStateMachine, jumped: boolean): void {
-    if (!jumped && this.terms.get(copy.shard) === copy.appliedTerm) return
-    this.terms.set(copy.shard, copy.appliedTerm)
+  onAdvanced(stateMachine: ShardStateMachine, jumped: boolean): void {
+    if (!jumped && this.terms.get(stateMachine.shard) === stateMachine.appliedTerm) return
+    this.terms.set(stateMachine.shard, stateMachine.appliedTerm)
     const now = this.host.clock.monotonic()
     for (const [id, pending] of this.pending) {
       const { shard, offered } = pending
-      if (shard !== copy.shard || offered === undefined) continue
-      if (jumped && copy.appliedTerm >= offered.term) this.rejectAsUnknown(id, pending)
-      else if (copy.appliedTerm > offered.term) {
+      if (shard !== stateMachine.shard || offered === undefined) continue
+      if (jumped && stateMachine.appliedTerm >= offered.term) this.rejectAsUnknown(id, pending)
+      else if (stateMachine.appliedTerm > offered.term) {
         pending.offered = undefined
         this.attempt(pending, now)
       }
@@ -229,15 +229,15 @@ export class Proposals {
     this.pending.clear()
   }
 
-  private giveUp(id: ProposalId, pending: Pending): void {
+  private expire(id: ProposalId, pending: Pending): void {
     this.host.countTimeout('metadata_proposal')
     if (pending.offered !== undefined) return this.rejectAsUnknown(id, pending)
-    this.refuse(pending, pending.why)
+    this.refuse(pending, pending.lastRefusal)
   }
 
-  private refuse(pending: Pending, why: string): void {
+  private refuse(pending: Pending, reason: string): void {
     this.forget(proposalId(this.host.proposer, pending.number))
-    pending.reject(unavailable(pending.shard, why))
+    pending.reject(unavailable(pending.shard, reason))
   }
 
   private rejectAsUnknown(id: ProposalId, pending: Pending): void {
@@ -259,8 +259,8 @@ const REASONS: Readonly<Record<NonNullable<ProposeAnswer['refusal']>, string>> =
   'not-understood': 'its leader runs an older version that does not support this change',
 }
 
-export function unavailable(shard: number, why: string): EastGuardError {
-  const message = `metadata shard ${shard} is unavailable: ${why}`
+export function unavailable(shard: number, reason: string): EastGuardError {
+  const message = `metadata shard ${shard} is unavailable: ${reason}`
   return new EastGuardError('METADATA_UNAVAILABLE', message, { detail: { shard } })
 }
 

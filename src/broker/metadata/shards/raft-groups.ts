@@ -30,7 +30,7 @@ import type { ShardsOptions, ShardView } from './types.ts'
 /** Heartbeats are due after this share of the interval, so they make the next shared tick. */
 const HEARTBEAT_SHARE = 0.5
 /** Tolerance for early ticks, as a share of the heartbeat interval. */
-const BEAT_EARLY = 0.25
+const HEARTBEAT_EARLY = 0.25
 const APPEND_BYTES = 256 * 1024
 const APPENDS_IN_FLIGHT = 64
 const UNCOMMITTED_BYTES_MAX = 16 * 1024 * 1024
@@ -39,11 +39,11 @@ const NODE_ID_DIGITS = 32
 const MESSAGE_OVERHEAD_BYTES = 1024
 
 export interface RaftGroupsHost {
-  copyOf(shard: number): ShardStateMachine
+  stateMachineOf(shard: number): ShardStateMachine
   /** Reports the leader known to a local replica. */
   onLeader(shard: number, node: NodeId, term: number): void
   /** Delivers a read index; undefined means the requester must retry with the leader. */
-  onReadIndex(asker: NodeId, shard: number, id: number, index: number | undefined): void
+  onReadIndex(requester: NodeId, shard: number, id: number, index: number | undefined): void
   failed(error: Error): void
 }
 
@@ -61,11 +61,15 @@ export class RaftGroups {
   private readonly checkpoints: Checkpoints
   private readonly electionGrace = new ElectionGrace()
   /** Number of the last heartbeat interval on the local clock. */
-  private beat = 0
+  private heartbeatRound = 0
 
-  constructor(options: ShardsOptions, doubts: InvalidMessageReporter, host: RaftGroupsHost) {
+  constructor(
+    options: ShardsOptions,
+    invalidMessages: InvalidMessageReporter,
+    host: RaftGroupsHost,
+  ) {
     this.options = options
-    this.invalidMessages = doubts
+    this.invalidMessages = invalidMessages
     this.host = host
     const { journal, snapshotBytesLeast, ports } = options
     this.scheduler = new RaftScheduler({
@@ -89,7 +93,7 @@ export class RaftGroups {
       log: ports.log,
       snapshotBytesLeast,
       replica: (shard) => this.replicas.get(shard),
-      copyOf: (shard) => host.copyOf(shard),
+      stateMachineOf: (shard) => host.stateMachineOf(shard),
       failed: (error) => host.failed(error),
     })
   }
@@ -97,9 +101,9 @@ export class RaftGroups {
   /** Restores replicas from the journal; a founder creates missing ones. Throws DAMAGED. */
   restore(): void {
     const { shards, founder, nodeId: own, journal } = this.options
-    const alone: Members | undefined = founder ? { voters: [own], learners: [] } : undefined
+    const soleVoter: Members | undefined = founder ? { voters: [own], learners: [] } : undefined
     for (let shard = 0; shard < shards; shard++) {
-      if (alone !== undefined || journal.recovered.has(shard)) this.add(shard, alone)
+      if (soleVoter !== undefined || journal.recovered.has(shard)) this.add(shard, soleVoter)
     }
   }
 
@@ -109,10 +113,10 @@ export class RaftGroups {
     const replica = new RaftReplica(shard, host, this.raftOptions(), founder, this.now)
     this.replicas.set(shard, replica)
     const { snapshot } = replica.raft.log
-    const copy = this.host.copyOf(shard)
-    if (snapshot !== undefined) copy.install(snapshot)
+    const stateMachine = this.host.stateMachineOf(shard)
+    if (snapshot !== undefined) stateMachine.install(snapshot)
     // No log entry records the initial membership.
-    if (replica.raft.members.voters.length > 0) copy.members ??= replica.raft.members
+    if (replica.raft.members.voters.length > 0) stateMachine.members ??= replica.raft.members
     this.scheduler.mark(replica)
     return replica
   }
@@ -129,7 +133,7 @@ export class RaftGroups {
       uncommittedBytesMax: UNCOMMITTED_BYTES_MAX,
       entriesKept,
       isState: (data) => stateFault(data) === undefined,
-      chance: () => ports.random.float(),
+      rng: () => ports.random.float(),
     }
   }
 
@@ -166,7 +170,7 @@ export class RaftGroups {
   leads(shard: number): number | undefined {
     const raft = this.replicas.get(shard)?.raft
     if (raft?.role !== 'leader') return undefined
-    return this.host.copyOf(shard).appliedTerm === raft.term ? raft.term : undefined
+    return this.host.stateMachineOf(shard).appliedTerm === raft.term ? raft.term : undefined
   }
 
   status(shard: number): RaftStatus | undefined {
@@ -190,15 +194,15 @@ export class RaftGroups {
   tick(lateMs: number): void {
     const { now } = this
     // Align the heartbeats of all led shards, so that each peer gets one frame.
-    const beat = Math.floor(now / this.options.heartbeatMs + BEAT_EARLY)
-    const leadersToo = beat !== this.beat
-    this.beat = beat
+    const heartbeatRound = Math.floor(now / this.options.heartbeatMs + HEARTBEAT_EARLY)
+    const leadersToo = heartbeatRound !== this.heartbeatRound
+    this.heartbeatRound = heartbeatRound
     const graceMs = this.electionGrace.onTick(now, lateMs, this.options)
-    const soon = now + 2 * this.options.heartbeatMs
+    const horizon = now + 2 * this.options.heartbeatMs
     this.isElecting = false
     for (const replica of this.replicas.values()) {
       const { leader, role, nextTick } = replica.raft
-      if (leader === undefined || (role !== 'leader' && nextTick < soon)) {
+      if (leader === undefined || (role !== 'leader' && nextTick < horizon)) {
         this.isElecting ||= replica.isMember
       }
       if (replica.isWaitingForSpace || nextTick > now) continue
@@ -212,7 +216,7 @@ export class RaftGroups {
 
   raftMessage(shard: number, message: Message): void {
     // Drop the message if the disk is full. The sender treats it as network loss.
-    if (hasPayload(message) && !this.options.journal.hasRoom(bytesOf(message))) return
+    if (hasPayload(message) && !this.options.journal.hasCapacity(bytesOf(message))) return
     const replica = this.replicas.get(shard) ?? this.add(shard, undefined)
     if (replica.isWaitingForSpace) return
     const fault = raftFault(message, replica.raft)
@@ -223,17 +227,17 @@ export class RaftGroups {
 
   private applyEffects(replica: RaftReplica, effects: Effects): void {
     const { shard, raft } = replica
-    const copy = this.host.copyOf(shard)
-    const before = copy.appliedIndex
-    if (effects.installed && effects.snapshot !== undefined) copy.install(effects.snapshot)
-    const affected = copy.apply(effects.committed)
-    if (copy.appliedIndex > before) {
+    const stateMachine = this.host.stateMachineOf(shard)
+    const before = stateMachine.appliedIndex
+    if (effects.installed && effects.snapshot !== undefined) stateMachine.install(effects.snapshot)
+    const affected = stateMachine.apply(effects.committed)
+    if (stateMachine.appliedIndex > before) {
       this.feedSource.onAdvanced(replica, raft.appliedIndex, affected, this.now)
       this.checkpoints.applied(shard)
     }
     for (const { id, index } of effects.reads) {
-      const asker = nodeId(id.slice(0, NODE_ID_DIGITS))
-      this.host.onReadIndex(asker, shard, Number(id.slice(NODE_ID_DIGITS)), index)
+      const requester = nodeId(id.slice(0, NODE_ID_DIGITS))
+      this.host.onReadIndex(requester, shard, Number(id.slice(NODE_ID_DIGITS)), index)
     }
     if (raft.leader !== undefined) this.host.onLeader(shard, raft.leader, raft.term)
   }
@@ -245,8 +249,8 @@ export class RaftGroups {
     const { shard, term, proposer, number, below, command } = offer
     const replica = this.replicas.get(shard)
     if (replica?.raft.role !== 'leader' || replica.raft.term !== term) return 'not-leader'
-    const accepted = this.deduplicatorOf(shard)
-    if (accepted.isDuplicate(term, proposer, number, below)) return undefined
+    const deduplicator = this.deduplicatorOf(shard)
+    if (deduplicator.isDuplicate(term, proposer, number, below)) return undefined
     const fault = commandFault(command)
     if (fault !== undefined) {
       this.invalidMessages.report(from, shard, fault)
@@ -254,34 +258,34 @@ export class RaftGroups {
     }
     // Keep the remaining disk space for deletions.
     const { options } = this
-    if (!options.journal.hasRoom(command.length) && options.isGrowing(command)) {
+    if (!options.journal.hasCapacity(command.length) && options.isGrowing(command)) {
       return 'storage-full'
     }
     const result = replica.raft.propose(proposalId(proposer, number), command)
     if (typeof result !== 'number') return result
-    accepted.add(proposer, number)
+    deduplicator.add(proposer, number)
     this.feedSource.onProposed(from, shard, result)
     this.scheduler.mark(replica)
     return undefined
   }
 
   private deduplicatorOf(shard: number): ProposalDeduplicator {
-    let accepted = this.deduplicators.get(shard)
-    if (accepted === undefined) {
-      accepted = new ProposalDeduplicator()
-      this.deduplicators.set(shard, accepted)
+    let deduplicator = this.deduplicators.get(shard)
+    if (deduplicator === undefined) {
+      deduplicator = new ProposalDeduplicator()
+      this.deduplicators.set(shard, deduplicator)
     }
-    return accepted
+    return deduplicator
   }
 
   /** Starts a ReadIndex request. The result is delivered through the host. */
-  read(asker: NodeId, shard: number, id: number): void {
+  read(requester: NodeId, shard: number, id: number): void {
     const replica = this.replicas.get(shard)
     if (replica === undefined || replica.isWaitingForSpace) {
-      this.host.onReadIndex(asker, shard, id, undefined)
+      this.host.onReadIndex(requester, shard, id, undefined)
       return
     }
-    replica.raft.read(`${asker}${id}`, this.now)
+    replica.raft.read(`${requester}${id}`, this.now)
     this.scheduler.mark(replica)
   }
 
@@ -304,7 +308,7 @@ export class RaftGroups {
   }
 
   /** Transfers leadership, only to a caught-up voter: proposals are blocked during a transfer. */
-  handOver(shard: number, to: NodeId): Refusal | undefined {
+  transferLeadership(shard: number, to: NodeId): Refusal | undefined {
     const replica = this.replicas.get(shard)
     if (replica?.raft.role !== 'leader') return 'not-leader'
     const { raft } = replica
@@ -319,7 +323,7 @@ export class RaftGroups {
   }
 
   /** Transfers each led shard to its most up-to-date voter. Returns whether any is pending. */
-  handAllOver(): boolean {
+  transferAllLeaderships(): boolean {
     let left = false
     for (const replica of this.replicas.values()) {
       const { role, successor } = replica.raft

@@ -26,7 +26,7 @@ import {
   restoreShard,
 } from './records.ts'
 
-const NOTHING = { snapshot: undefined, records: [] }
+const NOT_RECOVERED = { snapshot: undefined, records: [] }
 const SPACE_POLL_MS = 1000
 
 export interface ReplicaHost {
@@ -63,7 +63,7 @@ export class RaftReplica {
     this.host = host
     this.journal = host.journal
     const found = host.journal.recovered.get(shard)
-    const restored = restoreShard(shard, found ?? NOTHING)
+    const restored = restoreShard(shard, found ?? NOT_RECOVERED)
     if (found === undefined) this.foundedBy = founder
     const members = this.foundedBy ?? restored.members
     this.raft = new Raft(options, { ...restored, members }, now)
@@ -113,10 +113,10 @@ export class RaftReplica {
       return true
     } catch (error) {
       if (!isDiskFullError(error) || this.closing) throw error
-      const { shard, isWaitingForSpace: waits } = this
+      const { shard, isWaitingForSpace } = this
       const message =
         'No disk space for the snapshot of a metadata shard; retrying until space is free'
-      if (!waits) this.host.log.warn(message, { shard, err: error })
+      if (!isWaitingForSpace) this.host.log.warn(message, { shard, err: error })
       this.isWaitingForSpace = true
       return false
     }

@@ -16,10 +16,10 @@ export interface ReadBarriersHost {
   countTimeout(state: 'metadata_read'): void
   readonly timeoutMs: number
   /** Request ids start after this number. */
-  readonly asked: number
-  copyOf(shard: number): ShardStateMachine
+  readonly initialId: number
+  stateMachineOf(shard: number): ShardStateMachine
   leaderOf(shard: number): ShardLeader | undefined
-  anyone(): NodeId | undefined
+  nextPeer(): NodeId | undefined
   /** Requests a read index. The response may arrive synchronously. */
   ask(node: NodeId, shard: number, id: number): void
 }
@@ -42,7 +42,7 @@ export class ReadBarriers {
 
   constructor(host: ReadBarriersHost) {
     this.host = host
-    this.last = host.asked
+    this.last = host.initialId
   }
 
   get size(): number {
@@ -88,7 +88,7 @@ export class ReadBarriers {
     const { host } = this
     const leader = host.leaderOf(read.shard)
     // A leader that did not respond may be down, so try another broker.
-    const to = leader === undefined || read.sent ? host.anyone() : leader.node
+    const to = leader === undefined || read.sent ? host.nextPeer() : leader.node
     read.sent = to === leader?.node
     read.dueMs = host.clock.monotonic() + (read.sent ? RESEND_MS : RETRY_MS)
     if (to !== undefined) host.ask(to, read.shard, id)
@@ -100,8 +100,8 @@ export class ReadBarriers {
       if (now >= read.deadlineMs) {
         this.reads.delete(id)
         this.host.countTimeout('metadata_read')
-        const why = read.index === undefined ? 'no leader responded' : 'this broker lags behind'
-        for (const one of read.waiting) one.reject(unavailable(read.shard, why))
+        const reason = read.index === undefined ? 'no leader responded' : 'this broker lags behind'
+        for (const waiter of read.waiting) waiter.reject(unavailable(read.shard, reason))
       } else if (read.index === undefined && now >= read.dueMs) this.send(id, read)
     }
   }
@@ -127,19 +127,21 @@ export class ReadBarriers {
     this.settle(id, read)
   }
 
-  onAdvanced(copy: ShardStateMachine): void {
-    for (const [id, read] of this.reads) if (read.shard === copy.shard) this.settle(id, read)
+  onAdvanced(stateMachine: ShardStateMachine): void {
+    for (const [id, read] of this.reads)
+      if (read.shard === stateMachine.shard) this.settle(id, read)
   }
 
   private settle(id: number, read: Read): void {
-    if (read.index === undefined || this.host.copyOf(read.shard).appliedIndex < read.index) return
+    if (read.index === undefined || this.host.stateMachineOf(read.shard).appliedIndex < read.index)
+      return
     this.reads.delete(id)
-    for (const one of read.waiting) one.resolve()
+    for (const waiter of read.waiting) waiter.resolve()
   }
 
   close(error: EastGuardError): void {
     for (const reads of [this.reads, this.gathering]) {
-      for (const { waiting } of reads.values()) for (const one of waiting) one.reject(error)
+      for (const { waiting } of reads.values()) for (const waiter of waiting) waiter.reject(error)
       reads.clear()
     }
   }

@@ -29,8 +29,8 @@ const NEW_CLUSTER_STABLE_SHARE = 1 / 8
  * Exponential back-off between leadership transfers of a shard. Brokers with different views would
  * otherwise pass it back and forth, blocking proposals each time.
  */
-const HAND_OVER_PAUSE_MS = 2000
-const HAND_OVER_PAUSE_MAX_MS = 10_000
+const TRANSFER_PAUSE_MS = 2000
+const TRANSFER_PAUSE_MAX_MS = 10_000
 
 /** The live brokers according to SWIM. */
 export interface LiveBrokers {
@@ -42,16 +42,16 @@ export interface LiveBrokers {
 export interface ShardRebalancerOptions {
   readonly clock: Clock
   readonly log: Log
-  readonly shards: Pick<Shards, 'count' | 'view' | 'change' | 'handOver' | 'readBarrier'>
+  readonly shards: Pick<Shards, 'count' | 'view' | 'change' | 'transferLeadership' | 'readBarrier'>
   readonly nodeId: NodeId
   /** How many brokers should hold each shard. */
-  readonly copies: number
+  readonly replicationFactor: number
   readonly vnodes: number
   /** How long the view must be stable before rebalancing. */
   readonly stableMs: number
   /** How long a broker may be down before it is replaced. */
   readonly replaceMs: number
-  sight(): LiveBrokers
+  liveBrokers(): LiveBrokers
   hasTopics(shard: number): boolean
   /** Registered brokers, from shard 0. */
   nodes(): ReadonlyMap<NodeId, NodeRecord>
@@ -60,10 +60,10 @@ export interface ShardRebalancerOptions {
 export class ShardRebalancer {
   private readonly options: ShardRebalancerOptions
   private timer: Timer | undefined
-  /** Brokers seen recently. `goneSince` is undefined while the broker is alive. */
-  private readonly seen = new Map<NodeId, { broker: RingNode; goneSince: number | undefined }>()
+  /** Brokers seen recently. `absentSince` is undefined while the broker is alive. */
+  private readonly seen = new Map<NodeId, { broker: RingNode; absentSince: number | undefined }>()
   /** Last leadership transfer and current back-off, by shard. */
-  private readonly handed = new Map<number, { readonly at: number; readonly pauseMs: number }>()
+  private readonly transfers = new Map<number, { readonly at: number; readonly pauseMs: number }>()
   private readonly startedAt: number
   /** Whether the broker registry has passed a read barrier since start-up. */
   private registryLoaded: 'no' | 'asks' | 'yes' = 'no'
@@ -107,7 +107,7 @@ export class ShardRebalancer {
     const { clock, shards } = this.options
     this.followUp?.cancel()
     const now = clock.monotonic()
-    const { stableSince, brokers } = this.options.sight()
+    const { stableSince, brokers } = this.options.liveBrokers()
     this.updateLiveness(brokers, now)
     const stableMs = this.stableMsFor(stableSince)
     if (stableSince === undefined || now - stableSince < stableMs) return
@@ -131,9 +131,9 @@ export class ShardRebalancer {
    * has no other leader to disagree with, and tolerates no failure until it has acted.
    */
   private stableMsFor(stableSince: number | undefined): number {
-    const { shards, stableMs, copies } = this.options
+    const { shards, stableMs, replicationFactor } = this.options
     const view = shards.view(CLUSTER_SHARD)
-    if (copies > 1 && view?.role === 'leader' && view.members.voters.length === 1) {
+    if (replicationFactor > 1 && view?.role === 'leader' && view.members.voters.length === 1) {
       this.foundingView = stableSince
     }
     return stableSince === this.foundingView ? stableMs * NEW_CLUSTER_STABLE_SHARE : stableMs
@@ -162,21 +162,21 @@ export class ShardRebalancer {
   }
 
   private updateLiveness(brokers: readonly RingNode[], now: number): void {
-    const there = new Set(brokers.map(({ node }) => node))
-    for (const broker of brokers) this.seen.set(broker.node, { broker, goneSince: undefined })
-    for (const [node, one] of this.seen) {
-      if (there.has(node)) continue
-      one.goneSince ??= now
-      if (now - one.goneSince > this.options.replaceMs) this.seen.delete(node)
+    const present = new Set(brokers.map(({ node }) => node))
+    for (const broker of brokers) this.seen.set(broker.node, { broker, absentSince: undefined })
+    for (const [node, seen] of this.seen) {
+      if (present.has(node)) continue
+      seen.absentSince ??= now
+      if (now - seen.absentSince > this.options.replaceMs) this.seen.delete(node)
     }
   }
 
   private plan(now: number): readonly (readonly NodeId[])[] {
-    const { shards, copies, vnodes, replaceMs } = this.options
+    const { shards, replicationFactor, vnodes, replaceMs } = this.options
     const nodes = this.options.nodes()
     const ring = [...this.seen.values()]
-      .filter(({ broker, goneSince }) => {
-        const late = goneSince !== undefined && now - goneSince > replaceMs
+      .filter(({ broker, absentSince }) => {
+        const late = absentSince !== undefined && now - absentSince > replaceMs
         return !late && nodes.get(broker.node)?.role === 'member'
       })
       .map(({ broker }) => broker)
@@ -185,33 +185,33 @@ export class ShardRebalancer {
     const name = of.join(' ')
     if (name === this.plannedOf) return this.planned
     this.plannedOf = name
-    this.planned = shardPlan(ring, shards.count, copies, vnodes)
+    this.planned = shardPlan(ring, shards.count, replicationFactor, vnodes)
     this.options.log.info('the brokers that hold metadata have changed', { brokers: ring.length })
     return this.planned
   }
 
   private step(
     shard: number,
-    wanted: readonly NodeId[],
+    target: readonly NodeId[],
     alive: ReadonlySet<NodeId>,
   ): ShardStep | undefined {
-    const { shards, nodeId, copies } = this.options
+    const { shards, nodeId, replicationFactor } = this.options
     const view = shards.view(shard)
-    if (view?.role !== 'leader' || !view.settled || wanted.length === 0) return undefined
+    if (view?.role !== 'leader' || !view.settled || target.length === 0) return undefined
     const { members } = view
-    if (this.placed.get(members) === wanted) return undefined
-    const exact = members.learners.length === 0 && members.voters.length === wanted.length
-    if (exact && wanted[0] === nodeId && wanted.every((node) => members.voters.includes(node))) {
-      this.placed.set(members, wanted)
+    if (this.placed.get(members) === target) return undefined
+    const exact = members.learners.length === 0 && members.voters.length === target.length
+    if (exact && target[0] === nodeId && target.every((node) => members.voters.includes(node))) {
+      this.placed.set(members, target)
     }
     const nodes = this.options.nodes()
     const steps = shardSteps({
       members,
       self: nodeId,
-      wanted,
-      copies,
+      target,
+      replicationFactor,
       alive: (node) => alive.has(node),
-      gone: (node) => (nodes.get(node)?.role ?? 'member') !== 'member',
+      isLeaving: (node) => (nodes.get(node)?.role ?? 'member') !== 'member',
     })
     return steps.find((step) => this.begin(shard, step))
   }
@@ -221,23 +221,25 @@ export class ShardRebalancer {
     const { kind, node } = step
     if (kind === 'hand-over' && this.isBackingOff(shard)) return false
     const refusal =
-      kind === 'hand-over' ? shards.handOver(shard, node) : shards.change(shard, { kind, node })
+      kind === 'hand-over'
+        ? shards.transferLeadership(shard, node)
+        : shards.change(shard, { kind, node })
     if (refusal !== undefined) return false
-    if (kind === 'hand-over') this.noteHandOver(shard)
+    if (kind === 'hand-over') this.recordTransfer(shard)
     this.options.log.debug('rebalancing a metadata shard', { shard, step: kind, node })
     return true
   }
 
   private isBackingOff(shard: number): boolean {
-    const last = this.handed.get(shard)
+    const last = this.transfers.get(shard)
     return last !== undefined && this.options.clock.monotonic() < last.at + last.pauseMs
   }
 
-  private noteHandOver(shard: number): void {
+  private recordTransfer(shard: number): void {
     const at = this.options.clock.monotonic()
-    const last = this.handed.get(shard)
-    const again = last !== undefined && at - last.at < 2 * HAND_OVER_PAUSE_MAX_MS
-    const pauseMs = again ? Math.min(2 * last.pauseMs, HAND_OVER_PAUSE_MAX_MS) : HAND_OVER_PAUSE_MS
-    this.handed.set(shard, { at, pauseMs })
+    const last = this.transfers.get(shard)
+    const isRepeat = last !== undefined && at - last.at < 2 * TRANSFER_PAUSE_MAX_MS
+    const pauseMs = isRepeat ? Math.min(2 * last.pauseMs, TRANSFER_PAUSE_MAX_MS) : TRANSFER_PAUSE_MS
+    this.transfers.set(shard, { at, pauseMs })
   }
 }

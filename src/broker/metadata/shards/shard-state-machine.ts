@@ -13,11 +13,11 @@ import type { NodeId, TopicId } from '../../../model/ids.ts'
 
 export interface StateMachineListener {
   /** These topics were created, changed or deleted. */
-  changed(copy: ShardStateMachine, topics: readonly TopicId[]): void
+  changed(stateMachine: ShardStateMachine, topics: readonly TopicId[]): void
   /** A proposal was applied with this result. */
-  applied(copy: ShardStateMachine, id: ProposalId, result: Result): void
+  applied(stateMachine: ShardStateMachine, id: ProposalId, result: Result): void
   /** `appliedIndex` advanced. `jumped` means that a snapshot skipped entries. */
-  advanced(copy: ShardStateMachine, jumped: boolean): void
+  advanced(stateMachine: ShardStateMachine, jumped: boolean): void
 }
 
 /** The brokers that must learn of some entries without delay. */
@@ -30,11 +30,11 @@ export class ShardStateMachine {
   appliedTerm = 0
   /** Raft membership at `appliedIndex`; undefined until known. */
   members: Members | undefined
-  private readonly watcher: StateMachineListener
+  private readonly listener: StateMachineListener
 
-  constructor(shard: number, watcher: StateMachineListener) {
+  constructor(shard: number, listener: StateMachineListener) {
     this.shard = shard
-    this.watcher = watcher
+    this.listener = listener
   }
 
   get appliedIndex(): number {
@@ -51,7 +51,7 @@ export class ShardStateMachine {
       if (command?.kind !== 'CreateTopic' || command.system) holders = undefined
       else for (const { replicas } of command.placement) holders?.push(...replicas)
     }
-    if (this.appliedIndex > before) this.watcher.advanced(this, false)
+    if (this.appliedIndex > before) this.listener.advanced(this, false)
     return holders ?? 'all'
   }
 
@@ -64,8 +64,8 @@ export class ShardStateMachine {
     }
     const command = this.command(payload.data)
     const { result, changed } = apply(this.state, command, index)
-    if (changed.length > 0) this.watcher.changed(this, changed)
-    this.watcher.applied(this, payload.id, result)
+    if (changed.length > 0) this.listener.changed(this, changed)
+    this.listener.applied(this, payload.id, result)
     return command
   }
 
@@ -87,8 +87,8 @@ export class ShardStateMachine {
     this.appliedTerm = term
     this.members = members
     const changed = differing(before.topics, this.state.topics)
-    if (changed.length > 0) this.watcher.changed(this, changed)
-    this.watcher.advanced(this, true)
+    if (changed.length > 0) this.listener.changed(this, changed)
+    this.listener.advanced(this, true)
   }
 
   private decoded(data: Uint8Array): MetadataState {

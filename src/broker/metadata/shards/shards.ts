@@ -31,7 +31,7 @@ import { AdaptiveTicker } from '../../common/adaptive-ticker.ts'
 import { timeoutCounter } from '../../common/timeouts.ts'
 import { FeedFollower } from './feed-follower.ts'
 import { LeaderCache } from './leader-cache.ts'
-import { LeaderlessMonitor } from './leaderless.ts'
+import { LeaderlessMonitor } from './leaderless-monitor.ts'
 import { InvalidMessageReporter } from './message-validation.ts'
 import { type Offer, Proposals, proposalId } from './proposals.ts'
 import { RaftGroups } from './raft-groups.ts'
@@ -42,7 +42,7 @@ import type { ShardsOptions, ShardView } from './types.ts'
 const TICKS_PER_HEARTBEAT = 2
 /** Time allowed for pending proposals at shutdown. */
 const CLOSE_MS = 2000
-const HAND_OVER_POLL_MS = 50
+const TRANSFER_POLL_MS = 50
 /** Upper bound of the random first request id. */
 const FIRST_ID_MAX = 2 ** 40
 
@@ -59,7 +59,7 @@ export class Shards {
   private readonly leaderless: LeaderlessMonitor
   private readonly invalidMessages: InvalidMessageReporter
   private readonly ticker: AdaptiveTicker
-  private asked = 0
+  private peerCursor = 0
   private changes = 0
   private closing = false
   private ended: EastGuardError | undefined
@@ -67,7 +67,7 @@ export class Shards {
   /** `onChange` runs before the proposal resolves. Throws DAMAGED if the journal is unreadable. */
   constructor(
     options: ShardsOptions,
-    onChange: (copy: ShardStateMachine, topics: readonly TopicId[]) => void,
+    onChange: (stateMachine: ShardStateMachine, topics: readonly TopicId[]) => void,
   ) {
     this.options = options
     const { clock, random } = options.ports
@@ -81,41 +81,41 @@ export class Shards {
     this.leaders = new LeaderCache(options.shards, (shard) => this.leaderChanged(shard))
     this.invalidMessages = new InvalidMessageReporter(options.ports)
     this.groups = new RaftGroups(options, this.invalidMessages, {
-      copyOf: (shard) => this.copyOf(shard),
-      onLeader: (shard, node, term) => this.leaders.note(shard, { node, term }),
-      onReadIndex: (asker, shard, id, index) => this.sendReadIndex(asker, shard, id, index),
+      stateMachineOf: (shard) => this.stateMachineOf(shard),
+      onLeader: (shard, node, term) => this.leaders.update(shard, { node, term }),
+      onReadIndex: (requester, shard, id, index) => this.sendReadIndex(requester, shard, id, index),
       failed: (error) => this.fail(error),
     })
-    const asking = {
+    const common = {
       clock,
       countTimeout: timeoutCounter(options.ports.metrics),
       timeoutMs: options.timeoutMs,
       leaderOf: (shard: number) => this.leaderOf(shard),
-      anyone: () => this.nextPeer(),
+      nextPeer: () => this.nextPeer(),
       // Start ids at random, so that late responses to an earlier boot match no request.
-      asked: Math.floor(random.float() * FIRST_ID_MAX),
+      initialId: Math.floor(random.float() * FIRST_ID_MAX),
     }
     this.proposals = new Proposals({
-      ...asking,
+      ...common,
       proposer: this.proposer,
       offer: (to, offer) => this.offer(to, offer),
     })
     this.reads = new ReadBarriers({
-      ...asking,
-      copyOf: (shard) => this.copyOf(shard),
+      ...common,
+      stateMachineOf: (shard) => this.stateMachineOf(shard),
       ask: (node, shard, id) => this.requestReadIndex(node, shard, id),
     })
     this.feedFollower = new FeedFollower({
-      ...asking,
+      ...common,
       send: (to, message) => this.groups.scheduler.send(to, message),
     })
     const watcher = {
       changed: onChange,
       applied: (_: ShardStateMachine, id: string, result: Result) =>
         this.proposals.onApplied(id, result),
-      advanced: (copy: ShardStateMachine, jumped: boolean) => {
-        this.proposals.onAdvanced(copy, jumped)
-        this.reads.onAdvanced(copy)
+      advanced: (stateMachine: ShardStateMachine, jumped: boolean) => {
+        this.proposals.onAdvanced(stateMachine, jumped)
+        this.reads.onAdvanced(stateMachine)
       },
     }
     this.stateMachines = Array.from(
@@ -131,11 +131,12 @@ export class Shards {
 
   private registerMetrics(): LeaderlessMonitor {
     const { metrics, log } = this.options.ports
-    const count = (counts: (view: ShardView, copy: ShardStateMachine) => boolean) => (): number =>
-      this.stateMachines.filter((copy) => {
-        const view = this.groups.view(copy.shard)
-        return view !== undefined && counts(view, copy)
-      }).length
+    const count =
+      (counts: (view: ShardView, stateMachine: ShardStateMachine) => boolean) => (): number =>
+        this.stateMachines.filter((stateMachine) => {
+          const view = this.groups.view(stateMachine.shard)
+          return view !== undefined && counts(view, stateMachine)
+        }).length
     metrics.gauge(
       'eastguard_shards_led',
       'Metadata shards that this broker leads',
@@ -174,10 +175,10 @@ export class Shards {
     return this.groups.isElecting
   }
 
-  copyOf(shard: number): ShardStateMachine {
-    const copy = this.stateMachines[shard]
-    if (copy === undefined) assert(false, `there is a shard ${shard}`)
-    return copy
+  stateMachineOf(shard: number): ShardStateMachine {
+    const stateMachine = this.stateMachines[shard]
+    if (stateMachine === undefined) assert(false, `there is a shard ${shard}`)
+    return stateMachine
   }
 
   /** Like `Proposals.propose`, but may also reject with BROKER_STOPPED or DISK_FAILED. */
@@ -210,22 +211,22 @@ export class Shards {
     return this.groups.change(shard, proposalId(this.proposer, -++this.changes), change)
   }
 
-  handOver(shard: number, to: NodeId): Refusal | undefined {
-    return this.groups.handOver(shard, to)
+  transferLeadership(shard: number, to: NodeId): Refusal | undefined {
+    return this.groups.transferLeadership(shard, to)
   }
 
   /** Records a leader hint. */
   onLeaderHint(shard: number, node: NodeId, term: number): void {
-    if (shard < this.options.shards) this.leaders.note(shard, { node, term })
+    if (shard < this.options.shards) this.leaders.update(shard, { node, term })
   }
 
   /** Transfers leadership of all led shards, giving up after `withinMs`. */
-  async handAllOver(withinMs: number): Promise<void> {
+  async transferAllLeaderships(withinMs: number): Promise<void> {
     const { clock } = this.options.ports
     const deadline = clock.monotonic() + withinMs
-    while (this.ended === undefined && this.groups.handAllOver()) {
+    while (this.ended === undefined && this.groups.transferAllLeaderships()) {
       if (clock.monotonic() >= deadline) return
-      await sleep(clock, HAND_OVER_POLL_MS)
+      await sleep(clock, TRANSFER_POLL_MS)
     }
   }
 
@@ -240,7 +241,7 @@ export class Shards {
       appliedIndex: index,
       appliedTerm: term,
       members = { voters: [], learners: [] },
-    } = this.copyOf(shard)
+    } = this.stateMachineOf(shard)
     const own = isMember(members, this.options.nodeId) ? this.groups.status(shard) : undefined
     if (own !== undefined) return own
     const leader = this.leaderOf(shard)
@@ -263,7 +264,7 @@ export class Shards {
    * Voters and presumed leader of every shard. Uses the applied membership, because a removed
    * replica's Raft state may still list it as a member.
    */
-  places(): readonly {
+  memberships(): readonly {
     readonly members: readonly NodeId[]
     readonly leader: NodeId | undefined
   }[] {
@@ -279,15 +280,15 @@ export class Shards {
    */
   leaderOf(shard: number): ShardLeader | undefined {
     const view = this.groups.view(shard)
-    const told = this.leaders.get(shard)
-    const { appliedTerm } = this.copyOf(shard)
-    if (view?.leader !== undefined && view.term >= Math.max(told?.term ?? 0, appliedTerm)) {
+    const cached = this.leaders.get(shard)
+    const { appliedTerm } = this.stateMachineOf(shard)
+    if (view?.leader !== undefined && view.term >= Math.max(cached?.term ?? 0, appliedTerm)) {
       return { node: view.leader, term: view.term }
     }
     const over = Math.max(appliedTerm, view?.term ?? 0)
     // Ignore hints that name this broker: its own Raft state is authoritative.
-    const itself = told?.node === this.options.nodeId
-    return told === undefined || itself || told.term < over ? undefined : told
+    const itself = cached?.node === this.options.nodeId
+    return cached === undefined || itself || cached.term < over ? undefined : cached
   }
 
   /**
@@ -334,31 +335,31 @@ export class Shards {
 
   private dispatch(from: NodeId, message: ShardMessage): void {
     const { shard } = message
-    const { scheduler: turns } = this.groups
+    const { scheduler } = this.groups
     switch (message.kind) {
       case 'raft':
         return this.groups.raftMessage(shard, message.message)
       case 'propose':
-        return turns.send(from, this.proposed(from, message))
+        return scheduler.send(from, this.proposed(from, message))
       case 'propose-answer':
-        this.leaders.note(shard, message.leader)
+        this.leaders.update(shard, message.leader)
         return this.proposals.onResponse(message)
       case 'read':
         return this.groups.read(from, shard, message.id)
       case 'read-answer':
-        this.leaders.note(shard, message.leader)
+        this.leaders.update(shard, message.leader)
         return this.reads.onResponse(message.id, message.index)
       case 'feed-request':
         if (this.groups.feed(from, message)) return undefined
-        return turns.send(from, { kind: 'feed-end', shard, leader: this.leaderOf(shard) })
+        return scheduler.send(from, { kind: 'feed-end', shard, leader: this.leaderOf(shard) })
       case 'feed':
       case 'feed-snapshot':
         return this.guarded(() => {
-          const fault = this.feedFollower.onMessage(from, this.copyOf(shard), message)
+          const fault = this.feedFollower.onMessage(from, this.stateMachineOf(shard), message)
           if (fault !== undefined) this.invalidMessages.report(from, shard, fault)
         })
       case 'feed-end':
-        this.leaders.note(shard, message.leader)
+        this.leaders.update(shard, message.leader)
         return this.feedFollower.onFeedEnd(from, shard)
     }
   }
@@ -375,9 +376,9 @@ export class Shards {
   private tick(lateMs: number): boolean {
     const { groups, proposals, reads } = this
     groups.tick(lateMs)
-    for (const copy of this.stateMachines) {
-      if (groups.isActiveMember(copy.shard)) this.feedFollower.stop(copy.shard)
-      else this.feedFollower.tick(copy)
+    for (const stateMachine of this.stateMachines) {
+      if (groups.isActiveMember(stateMachine.shard)) this.feedFollower.stop(stateMachine.shard)
+      else this.feedFollower.tick(stateMachine)
     }
     proposals.tick()
     reads.tick()
@@ -433,7 +434,7 @@ export class Shards {
 
   private nextPeer(): NodeId | undefined {
     const others = this.options.others()
-    return others[this.asked++ % others.length]
+    return others[this.peerCursor++ % others.length]
   }
 }
 

@@ -105,13 +105,13 @@ export class ControlFrameWriter implements FrameWriter {
   }
 
   flush(): void {
-    const { connection, queue: kept } = this
+    const { connection, queue } = this
     if (connection === undefined) return
     this.options.counters.sentBytes.add(this.queuedBytes)
     this.queue = []
     this.queuedBytes = 0
     this.queuedMessages = 0
-    this.blocked = !connection.write(kept)
+    this.blocked = !connection.write(queue)
   }
 
   close(): void {

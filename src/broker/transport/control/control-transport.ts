@@ -49,8 +49,8 @@ export type LinkListener = (node: NodeId, up: boolean) => void
 const PROTOCOL: Protocol<PeerMessage> = {
   magic: PEER_MAGIC,
   frameBytesMax: PEER_FRAME_BYTES_MAX,
-  decoder: () => (frame, from, to, way) => {
-    if (way === 'out') throw new Truncated('unexpected messages on an outbound link')
+  decoder: () => (frame, from, to, direction) => {
+    if (direction === 'out') throw new Truncated('unexpected messages on an outbound link')
     return readMessagesFrame(frame, from, to)
   },
 }
@@ -72,10 +72,11 @@ export class ControlTransport {
       counters: this.counters,
       protocol: PROTOCOL,
       versions: options.versions ?? PEER_VERSIONS,
-      writerFor: (node, way) => (way === 'out' ? this.writerFor(node) : new PongWriter()),
+      writerFor: (node, direction) =>
+        direction === 'out' ? this.writerFor(node) : new PongWriter(),
       receive: (from, _boot, messages) => options.receive(from, messages),
-      onLinkChanged: (node, way, up) => {
-        if (way === 'out') for (const listener of this.listeners) listener(node, up)
+      onLinkChanged: (node, direction, up) => {
+        if (direction === 'out') for (const listener of this.listeners) listener(node, up)
       },
       onRefusedAsOld: (by) => options.onRefusedAsOld(by),
     })

@@ -34,26 +34,26 @@ export class DataFrameWriter implements FrameWriter {
   }
 
   /** Queues a control message; returns false if it was dropped. */
-  send(word: Uint8Array): boolean {
-    const { connection, controlBytes: wordBytes, settings } = this
-    if (connection === undefined || wordBytes + word.length > settings.wordBytesMax) {
+  send(frame: Uint8Array): boolean {
+    const { connection, controlBytes, settings } = this
+    if (connection === undefined || controlBytes + frame.length > settings.controlBytesMax) {
       this.counters.dropped.add(1)
       return false
     }
-    this.controlFrames.push(word)
-    this.controlBytes += word.length
+    this.controlFrames.push(frame)
+    this.controlBytes += frame.length
     this.pumpSoon()
     return true
   }
 
   add(source: Source): FlowHandle {
-    const turn = this.flows.add(source)
+    const handle = this.flows.add(source)
     return {
       ready: () => {
-        turn.ready()
+        handle.ready()
         this.pumpAfterTurn()
       },
-      close: () => turn.close(),
+      close: () => handle.close(),
     }
   }
 
@@ -110,8 +110,8 @@ export class DataFrameWriter implements FrameWriter {
     const { connection } = this
     // A flow's `fill` may queue control messages or close this writer.
     while (connection !== undefined && this.connection === connection && !this.blocked) {
-      const words = this.takeControlFrames()
-      const buffers = words.length > 0 ? words : this.flows.next()
+      const frames = this.takeControlFrames()
+      const buffers = frames.length > 0 ? frames : this.flows.next()
       if (buffers.length === 0 || this.connection !== connection) return
       this.write(connection, buffers)
     }

@@ -34,7 +34,7 @@ interface Peer {
 interface LaneLinks {
   newWriter(): DataFrameWriter
   ensureConnected(to: NodeId): void
-  keepConnected(to: NodeId, wanted: boolean): void
+  keepConnected(to: NodeId, keepOpen: boolean): void
 }
 
 export class DataLane implements Lane {
@@ -48,37 +48,37 @@ export class DataLane implements Lane {
 
   handlers(receive: DataReceiver): LaneHandlers<DataMessage> {
     return {
-      writerFor: (node, way) => this.peerOf(node)[way],
+      writerFor: (node, direction) => this.peerOf(node)[direction],
       receive: (from, boot, messages) => {
         for (const message of messages) receive(from, boot, message)
       },
-      onLinkChanged: (node, way, up, boot) => {
-        for (const listener of this.listeners) listener(node, way, up, boot)
+      onLinkChanged: (node, direction, up, boot) => {
+        for (const listener of this.listeners) listener(node, direction, up, boot)
       },
     }
   }
 
   flow(to: NodeId, options: FlowOptions): Flow {
     const peer = this.peerOf(to)
-    const turn = peer[options.way].add(options)
-    const wants = options.way === 'out'
-    if (wants && peer.flows++ === 0) this.links.keepConnected(to, true)
+    const handle = peer[options.direction].add(options)
+    const isOutbound = options.direction === 'out'
+    if (isOutbound && peer.flows++ === 0) this.links.keepConnected(to, true)
     let open = true
     return {
-      ready: () => turn.ready(),
+      ready: () => handle.ready(),
       close: () => {
         if (!open) return
         open = false
-        turn.close()
-        if (wants && --peer.flows === 0) this.links.keepConnected(to, false)
+        handle.close()
+        if (isOutbound && --peer.flows === 0) this.links.keepConnected(to, false)
       },
     }
   }
 
   send(to: NodeId, message: DataControlMessage): boolean {
-    const way = DIRECTIONS[message.kind]
-    if (way === 'out') this.links.ensureConnected(to)
-    return this.peerOf(to)[way].send(controlFrame(message))
+    const direction = DIRECTIONS[message.kind]
+    if (direction === 'out') this.links.ensureConnected(to)
+    return this.peerOf(to)[direction].send(controlFrame(message))
   }
 
   onLink(listener: DataLinkListener): void {

@@ -14,18 +14,18 @@ export interface DataPort {
 
 /** Rejects with an Error that names the address. */
 export async function openDataPort(streams: Streams, address: Address): Promise<DataPort> {
-  let handOn: ((connection: Connection) => void) | undefined
+  let handler: ((connection: Connection) => void) | undefined
   const listener = await streams.listen(address, (connection) => {
-    if (handOn !== undefined) return handOn(connection)
+    if (handler !== undefined) return handler(connection)
     closeUnused(connection)
   })
   const taken = (onConnection: (connection: Connection) => void): Listener => {
-    if (handOn !== undefined) throw new Error('the data port already has a listener')
-    handOn = onConnection
+    if (handler !== undefined) throw new Error('the data port already has a listener')
+    handler = onConnection
     return {
       address: listener.address,
       close: async () => {
-        if (handOn === onConnection) handOn = undefined
+        if (handler === onConnection) handler = undefined
       },
     }
   }
@@ -33,7 +33,7 @@ export async function openDataPort(streams: Streams, address: Address): Promise<
     address: listener.address,
     streams: {
       listen: async (_, onConnection) => taken(onConnection),
-      connect: (to, how) => streams.connect(to, how),
+      connect: (to, options) => streams.connect(to, options),
     },
     close: () => listener.close(),
   }

@@ -39,9 +39,9 @@ export interface DataTransportOptions {
 const PROTOCOL: Protocol<DataMessage> = {
   magic: DATA_MAGIC,
   frameBytesMax: DATA_FRAME_BYTES_MAX,
-  decoder: () => (frame, _from, _to, way) => {
+  decoder: () => (frame, _from, _to, direction) => {
     const message = readDataMessage(frame)
-    if (DIRECTIONS[message.kind] === way)
+    if (DIRECTIONS[message.kind] === direction)
       throw new Truncated(`${message.kind} message sent in the wrong direction`)
     return [message]
   },
@@ -59,7 +59,7 @@ export class DataTransport implements DataLinks {
       new DataLane({
         newWriter: () => new DataFrameWriter(options.settings, counters, clock),
         ensureConnected: (to) => void this.links.ensureConnected(to, bulk),
-        keepConnected: (to, wanted) => this.links.keepConnected(to, wanted, bulk),
+        keepConnected: (to, keepOpen) => this.links.keepConnected(to, keepOpen, bulk),
       })
     this.main = lane(false)
     this.bulk = lane(true)

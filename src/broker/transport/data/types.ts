@@ -10,7 +10,7 @@ import type { DataControlMessage, DataMessage } from '../../../wire/data/types.t
 import type { Direction } from '../links/types.ts'
 
 export interface FlowOptions {
-  readonly way: Direction
+  readonly direction: Direction
   /** Bulk flows have lower priority. */
   readonly bulk: boolean
   /**
@@ -28,7 +28,12 @@ export interface Flow {
 }
 
 /** `boot` is the peer's boot count. Messages arrive only between an up and a down event. */
-export type DataLinkListener = (node: NodeId, way: Direction, up: boolean, boot: number) => void
+export type DataLinkListener = (
+  node: NodeId,
+  direction: Direction,
+  up: boolean,
+  boot: number,
+) => void
 
 export interface DataLinks extends Lane {
   /** Listens until `stop`. Rejects with an error that names the address. */

@@ -19,8 +19,8 @@ export function encryptedStreams(
   const psk: PskListenOptions = {
     keys: keys.all.map((key) => key.psk),
     plaintextReply: refusalFrame(KEY_NEEDED),
-    onRefused: (from, fault, why) => {
-      if (fault === 'other') refusals.reportAuthFailure(from, why)
+    onRefused: (from, fault, reason) => {
+      if (fault === 'other') refusals.reportAuthFailure(from, reason)
       else refusals.report(from, fault === 'plaintext' ? KEY_NEEDED : OTHER_KEY)
     },
   }

@@ -39,8 +39,8 @@ export class KeyRefusals {
   }
 
   /** Reports failed authentication: the peer lacks the key or the data was altered. */
-  reportAuthFailure(from: Address, why: string): void {
-    this.count(from, 'not-proved', `cluster key authentication failed: ${why}`)
+  reportAuthFailure(from: Address, reason: string): void {
+    this.count(from, 'not-proved', `cluster key authentication failed: ${reason}`)
   }
 
   report(from: Address, { reason, text }: HelloRefusal): void {
@@ -49,10 +49,10 @@ export class KeyRefusals {
 
   private count(from: Address, reason: string, text: string): void {
     this.counter.add(1)
-    const about = `${from.host} ${reason}`
-    if (this.logged.has(about)) return
+    const subject = `${from.host} ${reason}`
+    if (this.logged.has(subject)) return
     if (this.logged.size >= LOGGED_MAX) this.logged.clear()
-    this.logged.add(about)
+    this.logged.add(subject)
     this.log.warn('refused a peer connection', {
       address: from,
       reason,

@@ -20,16 +20,16 @@ export interface DecodedFrames<M> {
 export class FrameDecoder<M> {
   private readonly self: NodeId
   private readonly protocol: Protocol<M>
-  private readonly way: Direction
+  private readonly direction: Direction
   private readonly reader = new FrameReader(PEER_HELLO_BYTES_MAX)
   private readonly decode: ReturnType<Protocol<M>['decoder']>
   private from: NodeId | undefined
 
-  constructor(self: NodeId, protocol: Protocol<M>, way: Direction) {
+  constructor(self: NodeId, protocol: Protocol<M>, direction: Direction) {
     this.self = self
     this.protocol = protocol
     this.decode = protocol.decoder()
-    this.way = way
+    this.direction = direction
   }
 
   /** Accepts messages and full-size frames once the peer has identified itself. */
@@ -54,10 +54,10 @@ export class FrameDecoder<M> {
   private read(frame: Uint8Array): AnyFrame<M> {
     const own = readLinkFrame(frame, this.protocol.magic)
     // Messages may follow the welcome in the same chunk.
-    if (own?.kind === 'welcome' && this.way === 'out') this.onHandshake(own.welcome.nodeId)
+    if (own?.kind === 'welcome' && this.direction === 'out') this.onHandshake(own.welcome.nodeId)
     if (own !== undefined) return own
-    const { from, self, way } = this
+    const { from, self, direction } = this
     if (from === undefined) throw new Truncated('unexpected messages before the handshake')
-    return { kind: 'messages', messages: this.decode(frame, from, self, way) }
+    return { kind: 'messages', messages: this.decode(frame, from, self, direction) }
   }
 }

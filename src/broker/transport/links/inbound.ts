@@ -47,7 +47,7 @@ export class Inbound<M> {
   private silentTicks = 0
   private lastPing = 0
   /** Whether data has arrived since the last pong. */
-  private gotBytes = false
+  private receivedData = false
 
   constructor(connection: Connection, shared: LinkContext<M>, owner: InboundOwner<M>) {
     this.connection = connection
@@ -81,7 +81,7 @@ export class Inbound<M> {
   private onData(chunk: Uint8Array): void {
     if (!this.reading) return
     this.shared.options.counters.receivedBytes.add(chunk.length)
-    this.gotBytes = true
+    this.receivedData = true
     const { frames, fault } = this.frames.push(chunk)
     for (const frame of frames) {
       this.onFrame(frame)
@@ -94,9 +94,9 @@ export class Inbound<M> {
   /** Enters a final state and reports the link as down if it was up. */
   private leave(state: 'refused' | 'closed'): void {
     const { from, boot } = this
-    const greeted = this.state === 'greeted'
+    const isEstablished = this.state === 'greeted'
     this.state = state
-    if (!greeted || from === undefined) return
+    if (!isEstablished || from === undefined) return
     this.writer?.close()
     this.shared.options.onLinkChanged(from, 'in', false, boot)
   }
@@ -108,7 +108,7 @@ export class Inbound<M> {
       return
     }
     if (from === undefined) {
-      if (frame.kind === 'hello') this.greet(frame.hello)
+      if (frame.kind === 'hello') this.onHello(frame.hello)
       else this.onProtocolError(`expected a hello frame, got ${frame.kind}`)
       return
     }
@@ -121,23 +121,23 @@ export class Inbound<M> {
 
   private answer(ping: number): void {
     this.lastPing = ping
-    this.gotBytes = false
+    this.receivedData = false
     if (this.writer?.sendKeepAlive(pongFrame(ping)) === false)
       this.onProtocolError('the peer is not reading its pongs')
   }
 
-  private greet(hello: Hello): void {
+  private onHello(hello: Hello): void {
     const refusal = this.owner.refusalOf(hello)
     if (refusal !== undefined) return this.refuse(hello, refusal)
     this.shared = this.owner.contextOf(hello)
     this.state = 'remembering'
     this.shared.remember(hello.nodeId, newestStart(hello.starts)).then(
-      () => this.welcome(hello),
+      () => this.sendWelcome(hello),
       (error: unknown) => this.onPersistFailed(hello, error),
     )
   }
 
-  private welcome(hello: Hello): void {
+  private sendWelcome(hello: Hello): void {
     if (this.state !== 'remembering') return
     // Check again: a newer boot may have connected during the disk write.
     const refusal = this.owner.refusalOf(hello)
@@ -197,16 +197,16 @@ export class Inbound<M> {
     return this.from ?? this.connection.remote.host
   }
 
-  /** Logs with a rate limit keyed by `about`. */
+  /** Logs with a rate limit keyed by `subject`. */
   private logRateLimited(
     level: 'info' | 'warn',
-    about: string,
+    subject: string,
     text: string,
     fields: Readonly<Record<string, unknown>>,
   ): void {
-    const { options, unwanted } = this.shared
+    const { options, rejectionLog } = this.shared
     const { port, ports } = options
-    const sinceLast = unwanted.next(about, ports.clock.monotonic())
+    const sinceLast = rejectionLog.next(subject, ports.clock.monotonic())
     if (sinceLast === undefined) return
     const more = sinceLast === 0 ? {} : { alsoSinceLastLine: sinceLast }
     ports.log[level](text, { port, ...fields, ...more })
@@ -219,7 +219,7 @@ export class Inbound<M> {
     // Allow one extra tick, because the first may come right after the last byte.
     const timeoutMs = this.state === 'greeted' ? pingMs + pongTimeoutMs : dialTimeoutMs
     if (this.silentTicks++ * pingMs >= timeoutMs) this.onTimeout()
-    else if (this.state === 'greeted' && this.gotBytes) this.answer(this.lastPing)
+    else if (this.state === 'greeted' && this.receivedData) this.answer(this.lastPing)
   }
 
   private onTimeout(): void {

@@ -40,8 +40,8 @@ export class Link<M> {
   private timer: Timer | undefined
   private dial: AbortController | undefined
   private connection: Connection | undefined
-  private askedWhilePausing = false
-  private wanted = false
+  private reconnectAfterPause = false
+  private keepOpen = false
   private peerBoot = 0
   private upSince = 0
   private failures = 0
@@ -66,19 +66,19 @@ export class Link<M> {
   /** Dials if idle and returns the state. Never invokes a callback synchronously. */
   ensureConnected(): LinkState {
     if (this.state === 'idle') this.startDial()
-    if (this.state === 'pausing') this.askedWhilePausing = true
+    if (this.state === 'pausing') this.reconnectAfterPause = true
     return this.state === 'up' || this.state === 'dialling' ? this.state : 'away'
   }
 
   /** Sets whether to keep reconnecting even with nothing to send. */
-  keepConnected(wanted: boolean): void {
-    this.wanted = wanted
-    if (wanted) this.ensureConnected()
+  keepConnected(keepOpen: boolean): void {
+    this.keepOpen = keepOpen
+    if (keepOpen) this.ensureConnected()
   }
 
   /** The peer connected to this broker: drops a link to its older boot and skips the back-off. */
   onPeerConnected(bootCount: number): void {
-    if (this.state === 'up' && bootCount > this.peerBoot) this.lose('the peer restarted')
+    if (this.state === 'up' && bootCount > this.peerBoot) this.onLost('the peer restarted')
     if (this.state !== 'pausing') return
     this.backoff.reset()
     this.timer?.cancel()
@@ -93,7 +93,7 @@ export class Link<M> {
     const dial = new AbortController()
     this.state = 'dialling'
     this.dial = dial
-    this.askedWhilePausing = false
+    this.reconnectAfterPause = false
     const address = this.options.directory.addressOf(this.to)
     if (address === undefined) return this.fail('the peer address is unknown')
     this.timer = clock.after(dialTimeoutMs, () =>
@@ -202,27 +202,27 @@ export class Link<M> {
     this.end(`the peer sent invalid data: ${fault}`)
   }
 
-  private end(why: string): void {
-    if (this.state === 'up') this.lose(why)
-    else this.fail(why)
+  private end(reason: string): void {
+    if (this.state === 'up') this.onLost(reason)
+    else this.fail(reason)
   }
 
-  private lose(why: string): void {
+  private onLost(why: string): void {
     const { counters, port, ports, settings } = this.options
     counters.lostLinks.add(1)
     ports.log.warn('lost the connection to a broker', { node: this.to, port, why })
     if (ports.clock.monotonic() - this.upSince >= settings.backoffMaxMs) this.backoff.reset()
     this.disconnect()
     this.pause()
-    this.askedWhilePausing = true
+    this.reconnectAfterPause = true
     this.options.onLinkChanged(this.to, 'out', false, this.peerBoot)
   }
 
   private fail(why: string): void {
     const { counters, port, ports } = this.options
     counters.failedDials.add(1)
-    const told = this.failures++ === 0 ? 'warn' : 'debug'
-    ports.log[told]('a broker cannot be reached', { node: this.to, port, why })
+    const level = this.failures++ === 0 ? 'warn' : 'debug'
+    ports.log[level]('a broker cannot be reached', { node: this.to, port, why })
     this.disconnect()
     this.pause()
   }
@@ -240,7 +240,7 @@ export class Link<M> {
   private pause(): void {
     this.state = 'pausing'
     this.timer = this.options.ports.clock.after(this.backoff.next(), () => {
-      if (this.askedWhilePausing || this.wanted) this.startDial()
+      if (this.reconnectAfterPause || this.keepOpen) this.startDial()
       else this.state = 'idle'
     })
   }
@@ -250,7 +250,7 @@ export class Link<M> {
     if (this.state !== 'up') return
     const { pingMs, pongTimeoutMs } = this.options.settings
     if (this.silentTicks * pingMs >= pongTimeoutMs) {
-      this.lose(`ping timed out after ${pongTimeoutMs} ms`)
+      this.onLost(`ping timed out after ${pongTimeoutMs} ms`)
       return
     }
     this.silentTicks++

@@ -55,7 +55,7 @@ export class Links<M> {
     this.shared = {
       options,
       bulk: false,
-      unwanted: new LogRateLimiter(REJECTION_LOG_INTERVAL_MS, REJECTION_LOG_KEYS_MAX),
+      rejectionLog: new LogRateLimiter(REJECTION_LOG_INTERVAL_MS, REJECTION_LOG_KEYS_MAX),
       opened: (connection) => this.opened(connection),
       closed: (connection) => this.closed(connection),
       isOld: (node, starts) => this.isOld(node, starts),
@@ -86,8 +86,8 @@ export class Links<M> {
   }
 
   /** Sets whether to keep reconnecting even with nothing to send. */
-  keepConnected(to: NodeId, wanted: boolean, bulk: boolean = false): void {
-    if (!this.isDisabled) this.linkTo(to, bulk).keepConnected(wanted)
+  keepConnected(to: NodeId, keepOpen: boolean, bulk: boolean = false): void {
+    if (!this.isDisabled) this.linkTo(to, bulk).keepConnected(keepOpen)
   }
 
   private get isDisabled(): boolean {
@@ -150,7 +150,7 @@ export class Links<M> {
   // Connections from peers.
 
   private accept(connection: Connection): void {
-    if (this.isDisabled || !this.makeCapacity()) {
+    if (this.isDisabled || !this.freeCapacity()) {
       closeUnused(connection)
       return
     }
@@ -158,7 +158,7 @@ export class Links<M> {
   }
 
   /** At the limit, evicts the oldest connection without a hello so it cannot block brokers. */
-  private makeCapacity(): boolean {
+  private freeCapacity(): boolean {
     if (this.inbounds.size < this.options.settings.connectionsMax) return true
     for (const inbound of this.inbounds) {
       if (!inbound.isAwaitingHello) continue
@@ -209,8 +209,8 @@ export class Links<M> {
    * Detects a cloned or restored disk: a node that forgot a boot also forgot its votes and acks.
    */
   private isOld(node: NodeId, starts: Starts): boolean {
-    const met = this.options.memory.met(node)
-    return met !== undefined && !isInBootHistory(met, starts)
+    const known = this.options.memory.lastStartOf(node)
+    return known !== undefined && !isInBootHistory(known, starts)
   }
 
   private refusedAsOld(by: NodeId): void {

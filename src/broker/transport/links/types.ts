@@ -34,7 +34,7 @@ export interface Protocol<M> {
   readonly magic: number
   readonly frameBytesMax: number
   /** Creates one connection's decoder for message frames. The decoder throws Truncated. */
-  decoder(): (frame: Uint8Array, from: NodeId, to: NodeId, way: Direction) => readonly M[]
+  decoder(): (frame: Uint8Array, from: NodeId, to: NodeId, direction: Direction) => readonly M[]
 }
 
 /** Send queue for one peer and direction. It may outlive a connection. */
@@ -65,13 +65,13 @@ export interface LinksOptions<M> {
   /** Handles the bulk lane, a second set of connections on the same port. */
   readonly bulk?: LaneHandlers<M>
   /** Supplies a writer: once per outbound link and once per inbound connection. */
-  writerFor(node: NodeId, way: Direction): FrameWriter
+  writerFor(node: NodeId, direction: Direction): FrameWriter
   /** `boot` is the peer's boot count. Exceptions are not caught. */
   receive(from: NodeId, boot: number, messages: readonly M[]): void
   /** Reports a peer's wall clock before its first message and on every ping. */
   onWallClock?(node: NodeId, wallMs: number): void
   /** Reports a link going up or down, except on `stop`. Messages arrive only while it is up. */
-  onLinkChanged(node: NodeId, way: Direction, up: boolean, boot: number): void
+  onLinkChanged(node: NodeId, direction: Direction, up: boolean, boot: number): void
   /**
    * Peer `by` has seen a boot missing from this node's history, so the data directory is stale.
    * Called at most once; all traffic then stops.
@@ -87,7 +87,7 @@ export interface LinkContext<M> {
   /** Whether `options` has the handlers of the bulk lane. */
   readonly bulk: boolean
   /** Rate-limits log lines about rejected connections, which any remote host can trigger. */
-  readonly unwanted: LogRateLimiter
+  readonly rejectionLog: LogRateLimiter
   /** Registers a connection. The keep-alive timer runs while any is registered. */
   opened(connection: Connection): void
   closed(connection: Connection): void

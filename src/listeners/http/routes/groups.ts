@@ -81,12 +81,12 @@ async function resetOffsets(call: Call, body: z.infer<typeof RESET_BODY>): Promi
   const commits = commitsOf(await api.offsets.fetch(context, group), topic.name)
   const at = typeof to === 'string' ? to : 'timestamp' in to ? to.timestamp : 'latest'
   const found = await offsetsAt(call, topic, partitionsOf(topic, body.partition), at)
-  const wanted = typeof to === 'object' && 'offset' in to ? to.offset : undefined
+  const target = typeof to === 'object' && 'offset' in to ? to.offset : undefined
   const partitions = Array.from(found, ([partition, offset]) => ({
     topic: topic.name,
     partition,
     committed: commits.get(partition) ?? null,
-    offset: wanted === undefined ? offset : checkOffset(topic, partition, wanted, offset),
+    offset: target === undefined ? offset : checkOffset(topic, partition, target, offset),
   }))
   if (!body.dryRun) {
     const { topicId } = topic

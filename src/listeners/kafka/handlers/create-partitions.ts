@@ -6,11 +6,11 @@ import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
 
 export const createPartitions: Handler = handler(CREATE_PARTITIONS, async (request, session) => ({
-  results: await mapInChunks(session, request.topics, async (asked) => {
+  results: await mapInChunks(session, request.topics, async (requested) => {
     try {
-      return { name: asked.name, ...(await grow(session, asked, request.validateOnly)) }
+      return { name: requested.name, ...(await grow(session, requested, request.validateOnly)) }
     } catch (error) {
-      return { name: asked.name, ...failureOf(error, 'REQUEST_TIMED_OUT') }
+      return { name: requested.name, ...failureOf(error, 'REQUEST_TIMED_OUT') }
     }
   }),
 }))

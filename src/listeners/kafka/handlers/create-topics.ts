@@ -16,14 +16,14 @@ type TopicResponse = Item<ResponseOf<typeof CREATE_TOPICS>['topics']>
 const USE_DEFAULT = -1
 
 export const createTopics: Handler = handler(CREATE_TOPICS, async (request, session) => ({
-  topics: await mapInChunks(session, request.topics, async (asked) => {
+  topics: await mapInChunks(session, request.topics, async (requested) => {
     try {
       return {
-        name: asked.name,
-        ...(checkShape(asked) ?? (await create(session, asked, request.validateOnly))),
+        name: requested.name,
+        ...(checkShape(requested) ?? (await create(session, requested, request.validateOnly))),
       }
     } catch (error) {
-      return { name: asked.name, ...failureOf(error, 'REQUEST_TIMED_OUT') }
+      return { name: requested.name, ...failureOf(error, 'REQUEST_TIMED_OUT') }
     }
   }),
 }))

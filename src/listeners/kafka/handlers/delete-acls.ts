@@ -22,9 +22,9 @@ export const deleteAcls: Handler = handler(DELETE_ACLS, async ({ filters }, sess
 async function revoke(
   { broker, context }: KafkaClientSession,
   filter: AclFilter,
-  { name: user, grants: held }: UserInfo,
+  { name: user, grants: existing }: UserInfo,
 ): Promise<(Acl & Partial<Failure>)[]> {
-  const grants = held.filter((grant) => matchesFilter(filter, user, grant))
+  const grants = existing.filter((grant) => matchesFilter(filter, user, grant))
   if (grants.length === 0) return []
   const failed = await broker.access
     .alter(context, { kind: 'revoke', user, grants })

@@ -11,19 +11,21 @@ export const deleteTopics: Handler = handler(DELETE_TOPICS, async (request, sess
     ...request.topics,
     ...request.topicNames.map((name) => ({ name, topicId: ZERO_UUID })),
   ]
-  const responses = await mapInChunks(session, topics, async (asked) => {
-    if (asked.name && asked.topicId !== ZERO_UUID)
+  const responses = await mapInChunks(session, topics, async (requested) => {
+    if (requested.name && requested.topicId !== ZERO_UUID)
       return {
-        ...asked,
+        ...requested,
         ...failure('INVALID_REQUEST', 'give a topic name or a topic id, not both'),
       }
     const ref =
-      asked.topicId === ZERO_UUID ? { name: asked.name ?? '' } : { topicId: topicId(asked.topicId) }
+      requested.topicId === ZERO_UUID
+        ? { name: requested.name ?? '' }
+        : { topicId: topicId(requested.topicId) }
     try {
       await session.broker.topics.delete(session.context, ref)
-      return asked
+      return requested
     } catch (error) {
-      return { ...asked, ...topicFailure(ref, error, 'REQUEST_TIMED_OUT') }
+      return { ...requested, ...topicFailure(ref, error, 'REQUEST_TIMED_OUT') }
     }
   })
   return { responses }

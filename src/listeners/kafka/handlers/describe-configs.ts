@@ -24,10 +24,10 @@ export const describeConfigs: Handler = handler(DESCRIBE_CONFIGS, async (request
     (each) => `${each.resourceType} ${each.resourceName}`,
   )
   const results = await mapInChunks(session, resources, async (resource) => {
-    const wanted = new Set(resource.configurationKeys)
+    const requested = new Set(resource.configurationKeys)
     try {
       const configs = (await configsOf(session, resource))
-        .filter(({ name }) => wanted.size === 0 || wanted.has(name))
+        .filter(({ name }) => requested.size === 0 || requested.has(name))
         .map((config) => ({
           ...config,
           readOnly: resource.resourceType !== RESOURCE_TYPE.TOPIC,

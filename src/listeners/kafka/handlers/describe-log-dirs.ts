@@ -8,7 +8,7 @@ import { mapInChunks } from '../items.ts'
 
 export const describeLogDirs: Handler = handler(DESCRIBE_LOG_DIRS, async (request, session) => {
   const { broker, context } = session
-  const wanted =
+  const requested =
     request.topics &&
     new Map(request.topics.map(({ topic, partitions }) => [topic, new Set(partitions)]))
   // Clients need a name for the directory, but have no use for its path.
@@ -16,14 +16,14 @@ export const describeLogDirs: Handler = handler(DESCRIBE_LOG_DIRS, async (reques
   try {
     const listed = broker.topics
       .list(context)
-      .filter(({ name }) => wanted?.has(name) ?? !isSystemTopic(name))
+      .filter(({ name }) => requested?.has(name) ?? !isSystemTopic(name))
     const topics = await mapInChunks(session, listed, async ({ name }) => {
       const sizes = localSizes(
         await broker.topics.describe(context, { name }),
         broker.identity.nodeId,
       )
       const partitions = [...sizes]
-        .filter(([index]) => wanted?.get(name)?.has(index) ?? true)
+        .filter(([index]) => requested?.get(name)?.has(index) ?? true)
         .map(([partitionIndex, size]) => ({ partitionIndex, partitionSize: Math.ceil(size) }))
       return { name, partitions }
     })

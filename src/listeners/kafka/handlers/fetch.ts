@@ -57,8 +57,8 @@ export const fetchRecords: Handler = handler(FETCH, async (request, session, { v
       version >= TOPIC_ID_VERSION ? { topicId: topicId(asked.topicId) } : { name: asked.topic }
     const found = await findTopic(session, ref)
     const id = 'errorCode' in found ? topicId(ZERO_UUID) : found.topicId
-    const reads = asked.partitions.map((wanted): PartitionRead => {
-      const { partition, currentLeaderEpoch } = wanted
+    const reads = asked.partitions.map((requested): PartitionRead => {
+      const { partition, currentLeaderEpoch } = requested
       const open = 'errorCode' in found ? undefined : openSegment(found, partition)
       const errorCode =
         'errorCode' in found ? found.errorCode : checkRole(session, open, currentLeaderEpoch, role)
@@ -67,8 +67,8 @@ export const fetchRecords: Handler = handler(FETCH, async (request, session, { v
         ref,
         topicId: id,
         partition,
-        offset: wanted.fetchOffset,
-        maxBytes: preferredReadReplica === undefined ? Math.max(1, wanted.partitionMaxBytes) : 0,
+        offset: requested.fetchOffset,
+        maxBytes: preferredReadReplica === undefined ? Math.max(1, requested.partitionMaxBytes) : 0,
         preferredReadReplica,
         response: errorCode === KAFKA_ERROR.NONE ? undefined : { errorCode },
       }

@@ -33,6 +33,6 @@ export const listGroups: Handler = handler(LIST_GROUPS, async (request, { broker
 })
 
 function matcher(filter: readonly string[]): (value: string) => boolean {
-  const wanted = new Set(filter.map((value) => value.toLowerCase()))
-  return (value) => wanted.size === 0 || wanted.has(value.toLowerCase())
+  const requested = new Set(filter.map((value) => value.toLowerCase()))
+  return (value) => requested.size === 0 || requested.has(value.toLowerCase())
 }

@@ -23,9 +23,9 @@ export const listOffsets: Handler = handler(LIST_OFFSETS, async (request, sessio
     const unique = distinct(partitions, ({ partitionIndex }) => String(partitionIndex))
     return {
       name,
-      partitions: await mapInChunks(session, unique, async (asked) => ({
-        partitionIndex: asked.partitionIndex,
-        ...('errorCode' in topic ? topic : await lookUp(session, topic, asked)),
+      partitions: await mapInChunks(session, unique, async (requested) => ({
+        partitionIndex: requested.partitionIndex,
+        ...('errorCode' in topic ? topic : await lookUp(session, topic, requested)),
       })),
     }
   }),

@@ -19,21 +19,21 @@ export const metadata: Handler = handler(METADATA, async (request, session, { ve
   const brokers = new Brokers(session)
   const mayCreate = request.allowAutoTopicCreation && settings.autoCreateTopics
   const wantsAll = request.topics === null || (version === 0 && request.topics.length === 0)
-  const named = distinct(request.topics ?? [], (asked) => asked.name || asked.topicId)
+  const named = distinct(request.topics ?? [], (requested) => requested.name || requested.topicId)
   const [, topicSchema] = METADATA.response.topics
   const encoded = (topic: TopicView): TopicResponse =>
     encodeElement(topicSchema, version, isFlexible(METADATA, version), describe(topic, brokers))
   const topics = wantsAll
     ? await mapInChunks(session, broker.topics.list(context), async (topic) => encoded(topic))
-    : await mapInChunks(session, named, async (asked) => {
+    : await mapInChunks(session, named, async (requested) => {
         const ref =
-          asked.name || asked.topicId === ZERO_UUID
-            ? { name: asked.name ?? '' }
-            : { topicId: topicId(asked.topicId) }
+          requested.name || requested.topicId === ZERO_UUID
+            ? { name: requested.name ?? '' }
+            : { topicId: topicId(requested.topicId) }
         try {
           return encoded(await findOrCreate(session, ref, mayCreate))
         } catch (error) {
-          return { ...asked, ...topicFailure(ref, error, 'LEADER_NOT_AVAILABLE') }
+          return { ...requested, ...topicFailure(ref, error, 'LEADER_NOT_AVAILABLE') }
         }
       })
   return {

@@ -37,10 +37,10 @@ async function fetchGroup(
   } catch (error) {
     errorCode = groupFailure(error).errorCode
   }
-  const wanted = topics === null ? commits : mergeRepeats(topics)
+  const requested = topics === null ? commits : mergeRepeats(topics)
   return {
     errorCode,
-    topics: [...wanted].map(([name, partitions]) => {
+    topics: [...requested].map(([name, partitions]) => {
       const topicError = errorCode || denialCode(session, name)
       return {
         name,

@@ -26,9 +26,9 @@ export const offsetForLeaderEpoch: Handler = handler(
       const topic = await findTopic(session, { name })
       return {
         topic: name,
-        partitions: await mapInChunks(session, partitions, async (asked) => ({
-          partition: asked.partition,
-          ...('errorCode' in topic ? topic : await lookUp(session, topic, asked)),
+        partitions: await mapInChunks(session, partitions, async (requested) => ({
+          partition: requested.partition,
+          ...('errorCode' in topic ? topic : await lookUp(session, topic, requested)),
         })),
       }
     }),

@@ -74,7 +74,7 @@ export class Cluster extends Simulation {
       await body(this)
     }
     await this.untilAll('the test ends', [work()], 600_000)
-    return { violations: this.wrong, story: this.story }
+    return { violations: this.violations, story: this.story }
   }
 
   override pause(ms: number): Promise<void> {

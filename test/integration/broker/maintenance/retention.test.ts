@@ -136,7 +136,7 @@ test('size retention counts settled segments of which the leader has no replica'
     assert.ok(answer.kind === 'whole')
     await rig.metadata.propose({ ...key, ...answer, kind: 'SettleSegment' })
   }
-  const runtime = { topic: rig.topic, copyOfRange: () => undefined }
+  const runtime = { topic: rig.topic, replicaOfRange: () => undefined }
   await applyRetention({ ...rig.node(C).broker.parts, nodeId: C }, runtime, at(0))
   assert.deepEqual(
     rig.segments().map(({ segment }) => segment),

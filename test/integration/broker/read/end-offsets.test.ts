@@ -21,7 +21,7 @@ function end(rig: Rig, node: Node): Promise<FoundOffset> {
 /** A is the only replica of the open segment, with one entry, and has restarted. */
 async function aloneAndRestarted(rig: Rig): Promise<Node> {
   rig.placement = [A]
-  rig.node(A).replicas.giveEndAsked(rig.key, 0, 'policy')
+  rig.node(A).replicas.requestRoll(rig.key, 0, 'policy')
   await rig.until('A is alone', () => rig.segments().length === 2)
   assert.equal((await rig.produce(A, '0')).offset, 0)
   const { store } = rig.node(A)

@@ -8,7 +8,7 @@ import { RepairClient } from '../../../../src/broker/repair/repair-transfer.ts'
 import type { DataLinks } from '../../../../src/broker/transport/data/types.ts'
 import { nodeId } from '../../../../src/model/ids.ts'
 import type { Entry } from '../../../../src/model/segment/entry.ts'
-import { placeOfKey } from '../../../../src/model/segment/key.ts'
+import { segmentRefOf } from '../../../../src/model/segment/key.ts'
 import type { Fetched } from '../../../../src/wire/data/types.ts'
 import { KEY, Model, plain } from '../../../unit/storage/segment/harness.ts'
 import { manualClock } from '../../../unit/storage/support/ports.ts'
@@ -40,7 +40,7 @@ function asked(): World {
 }
 
 function part(entries: readonly Entry[], last: boolean, key: typeof KEY = KEY): Fetched {
-  return { kind: 'fetched', id: 1, failed: undefined, last, place: placeOfKey(key), entries }
+  return { kind: 'fetched', id: 1, failed: undefined, last, place: segmentRefOf(key), entries }
 }
 
 test('a repair fetch over a slow link does not time out while parts keep arriving', async () => {

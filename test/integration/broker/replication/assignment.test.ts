@@ -14,9 +14,10 @@ const RECONCILED_MS = 50
 const nameOf = (node: NodeId): string => node.charAt(0).toUpperCase()
 
 function partOf(rig: Rig, node: NodeId): string {
-  const copy = rig.node(node).broker.runtimes.get(rig.key.topicId)?.copyOfRange(0)
-  const verb = copy?.role instanceof RangeLeader ? 'leads' : 'follows'
-  const role = copy === undefined ? 'has no open segment' : `${verb} segment ${copy.key.segment}`
+  const replica = rig.node(node).broker.runtimes.get(rig.key.topicId)?.replicaOfRange(0)
+  const verb = replica?.role instanceof RangeLeader ? 'leads' : 'follows'
+  const role =
+    replica === undefined ? 'has no open segment' : `${verb} segment ${replica.key.segment}`
   const entries = rig.segments().map(({ segment }) => rig.entriesAt(node, segment))
   return `    ${nameOf(node)} ${role}; entries by segment: ${entries.join(', ')}`
 }

@@ -12,7 +12,7 @@ import type { NodeId } from '../../../../src/model/ids.ts'
 import { controlFrame, readDataMessage } from '../../../../src/wire/data/codec.ts'
 import type { DataControlMessage, Opened } from '../../../../src/wire/data/types.ts'
 
-type Way = FlowOptions['way']
+type Way = FlowOptions['direction']
 
 const OUT: ReadonlySet<string> = new Set(['open', 'watermarks', 'fetch'])
 const BUDGET = 64 * 1024
@@ -49,7 +49,7 @@ class NetLinks implements DataLinks {
   flow(to: NodeId, options: FlowOptions): Flow {
     const flow: NetFlow = {
       to,
-      way: options.way,
+      direction: options.direction,
       bulk: options.bulk,
       fill: (budget) => options.fill(budget),
       closed: false,

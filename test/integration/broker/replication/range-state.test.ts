@@ -10,14 +10,14 @@ import { A, B, Rig } from './rig.ts'
 const EXPIRY_MS = 3_600_000
 
 function copyAt(rig: Rig, id: NodeId): RangeReplica {
-  const copy = rig.node(id).broker.runtimes.get(rig.key.topicId)?.copyOfRange(0)
-  assert.ok(copy !== undefined)
-  return copy
+  const replica = rig.node(id).broker.runtimes.get(rig.key.topicId)?.replicaOfRange(0)
+  assert.ok(replica !== undefined)
+  return replica
 }
 
-function folded(copy: RangeReplica): Uint8Array {
-  assert.ok(copy.state !== undefined)
-  return copy.state.encode()
+function folded(replica: RangeReplica): Uint8Array {
+  assert.ok(replica.state !== undefined)
+  return replica.state.encode()
 }
 
 /** Of whom the greatest producer that has expired here is 7, not none. */
@@ -31,17 +31,17 @@ function astray(bytes: Uint8Array): RangeState {
 test('a replica with diverged range state reports it at the next roll and adopts the staged state', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
   await rig.produce(A, '0')
-  const copy = copyAt(rig, B)
-  await rig.until('B knows that it is committed', () => copy.committedEnd(0) === 1)
-  const state = astray(folded(copy))
+  const replica = copyAt(rig, B)
+  await rig.until('B knows that it is committed', () => replica.committedEnd(0) === 1)
+  const state = astray(folded(replica))
   state.begin(1)
-  copy.state = state
+  replica.state = state
   const alarms: string[] = []
-  copy.context.log.error = (message) => void alarms.push(message)
+  replica.context.log.error = (message) => void alarms.push(message)
   await rig.produce(A, '1')
-  await rig.until('the next segment is open', () => copy.key.segment === 2)
-  await copy.ensureLoaded()
-  assert.deepEqual(folded(copy), folded(copyAt(rig, A)))
+  await rig.until('the next segment is open', () => replica.key.segment === 2)
+  await replica.ensureLoaded()
+  assert.deepEqual(folded(replica), folded(copyAt(rig, A)))
   assert.deepEqual(alarms, [
     'range state differs from the committed digest; reloading the staged snapshot',
   ])
@@ -53,8 +53,8 @@ test('replicas with equal range state keep it across a roll, and the follower do
   assert.ok(state !== undefined)
   Object.assign(state, { encode: () => assert.fail('it is written whole') })
   for (const value of ['0', '1']) await rig.produce(A, value)
-  for (const copy of [copyAt(rig, A), copyAt(rig, B)]) {
-    await rig.until('the next segment is open', () => copy.key.segment === 2)
-    assert.notEqual(copy.state, undefined)
+  for (const replica of [copyAt(rig, A), copyAt(rig, B)]) {
+    await rig.until('the next segment is open', () => replica.key.segment === 2)
+    assert.notEqual(replica.state, undefined)
   }
 })

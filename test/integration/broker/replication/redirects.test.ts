@@ -27,7 +27,7 @@ for (const [then, placement] of [
     rig.placement = []
     for (const id of [B, C]) rig.net.cut(A, id)
     const answers = [rig.produce(A, 'in flight')]
-    rig.node(A).replicas.giveEndAsked(key, 0, 'policy')
+    rig.node(A).replicas.requestRoll(key, 0, 'policy')
     answers.push(rig.produce(A, 'waits'))
     for (const id of [B, C]) await rig.node(id).replicas.fence(key)
     rig.net.heal()

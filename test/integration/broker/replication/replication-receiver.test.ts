@@ -16,7 +16,7 @@ test('a follower retries its response to a channel open when the link is full, w
     refused++
     return false
   }
-  rig.node(A).replicas.giveEndAsked(rig.key, 0, 'policy')
+  rig.node(A).replicas.requestRoll(rig.key, 0, 'policy')
   await rig.until('the successor is open', () => rig.segments().length === 2)
   assert.equal((await rig.produce(A, '1')).offset, 1)
   assert.equal(refused, 3)

@@ -168,7 +168,7 @@ test('a broker reports a fenced segment until it has a successor, in case the co
   rig.placement = []
   const { key } = rig
   const saidBy = (id: NodeId): readonly string[] => {
-    return [...rig.node(id).replicas.unfit()].map(({ why }) => why)
+    return [...rig.node(id).replicas.unfitSegments()].map(({ why }) => why)
   }
   for (const id of [A, B]) {
     assert.deepEqual(saidBy(id), [])
@@ -206,7 +206,7 @@ test('acks=all is refused while a segment has fewer replicas than min_insync_rep
   await using rig = await Rig.make()
   rig.placement = [A, B]
   const { key } = rig
-  rig.node(A).replicas.giveEndAsked(key, 0, 'policy')
+  rig.node(A).replicas.requestRoll(key, 0, 'policy')
   await rig.until('two hold it', () => rig.segments().at(-1)?.replicas.length === 2)
   assert.equal((await rig.produce(A, 'two are enough')).offset, 0)
   const { topicId } = key
@@ -214,7 +214,7 @@ test('acks=all is refused while a segment has fewer replicas than min_insync_rep
   assert.equal((await rig.produce(A, 'too few')).code, 'NOT_ENOUGH_REPLICAS')
   assert.equal((await rig.produce(A, 'leader only', ACKS_LEADER)).offset, 1)
   rig.placement = [A, B, C]
-  rig.node(A).replicas.giveEndAsked(rig.key, 0, 'under-replicated')
+  rig.node(A).replicas.requestRoll(rig.key, 0, 'under-replicated')
   await rig.until('three hold it', () => rig.segments().at(-1)?.replicas.length === 3)
   assert.equal((await rig.produce(A, 'three are enough')).offset, 2)
 })
@@ -227,7 +227,7 @@ test('when the coordinator refuses a roll, waiting and new requests are rejected
   const inFlight = rig.produce(A, 'in flight')
   await rig.until('A gives an end', () => rig.given.length > 0)
   const held = rig.produce(A, 'held')
-  rig.node(A).replicas.endRefused(rig.key, 'NOT_ENOUGH_REPLICAS', 'one broker is left')
+  rig.node(A).replicas.onRollRefused(rig.key, 'NOT_ENOUGH_REPLICAS', 'one broker is left')
   assert.equal((await inFlight).code, 'NOT_ENOUGH_REPLICAS')
   assert.equal((await held).code, 'NOT_ENOUGH_REPLICAS')
   assert.equal((await rig.produce(A, 'meanwhile')).code, 'NOT_ENOUGH_REPLICAS')
@@ -257,7 +257,7 @@ test('a restarted follower reports its restart and rejoins only in the next segm
   await rig.stop(C)
   const again = rig.start(C, store, 2)
   assert.deepEqual(
-    [...again.replicas.unfit()].map(({ why }) => why),
+    [...again.replicas.unfitSegments()].map(({ why }) => why),
     ['restarted'],
   )
   assert.deepEqual((await again.replicas.fence(rig.key)).boot, 2)
@@ -334,7 +334,7 @@ test('a reassigned replica is deleted only after the reassignment is confirmed',
   await rig.metadata.propose({ ...drop, ...key })
   await rig.until('B asks', () => asked === 1)
   assert.ok(store.find(key) !== undefined)
-  rig.node(A).replicas.giveEndAsked(rig.key, 0, 'policy')
+  rig.node(A).replicas.requestRoll(rig.key, 0, 'policy')
   await rig.until('it is gone', () => store.find(key) === undefined)
 })
 
@@ -349,7 +349,7 @@ test('unused staged data is also released from memory', async () => {
     context.stored(key, 'in vain')
     staged.stored(key, 'in vain', new Uint8Array(3))
   }
-  rig.node(A).replicas.giveEndAsked(rig.key, 0, 'policy')
+  rig.node(A).replicas.requestRoll(rig.key, 0, 'policy')
   await rig.until('the successor is open', () => rig.segments().length === 2)
   assert.deepEqual([staged.has(next, 'in vain'), staged.has(later, 'in vain')], [false, true])
   await rig.metadata.propose({ kind: 'DeleteTopic', topicId: rig.key.topicId })
@@ -394,7 +394,7 @@ test('a roll does not redirect a reader that is tailing a follower', async () =>
   rig.metadata.onChange(() => {
     reads.push(rig.read(B, 1).then((answer) => told.push(answer)))
   })
-  rig.node(A).replicas.giveEndAsked(rig.key, 0, 'policy')
+  rig.node(A).replicas.requestRoll(rig.key, 0, 'policy')
   await rig.until('the successor is open', () => rig.segments().length === 2)
   await Promise.all(reads)
   assert.deepEqual(told, [[]])
@@ -415,7 +415,7 @@ test('a timestamp lookup skips a sealed segment that has no entries', async () =
   await using rig = await Rig.make({ segmentEntries: 1 })
   await rig.produce(A, '0')
   await rig.until('an empty one is open', () => rig.segments().length === 2)
-  rig.node(A).replicas.giveEndAsked(rig.key, 0, 'policy')
+  rig.node(A).replicas.requestRoll(rig.key, 0, 'policy')
   await rig.until('and has ended', () => rig.segments().length === 3)
   const { topicId } = rig.key
   const later = rig.clock.wall() + 1_000_000

@@ -134,7 +134,7 @@ export class Rig {
         defaultReplicationFactor: 3,
         retentionCheckMs: 1000,
         producerIdExpiryMs: 3_600_000,
-        heldBytesMax: 1024 * 1024,
+        queuedProduceBytesMax: 1024 * 1024,
         boot,
         ...REPLICATION_DEFAULTS,
         segmentTiming: { ...REPLICATION_DEFAULTS.segmentTiming, replicaAckTimeoutMs: 300 },
@@ -159,12 +159,12 @@ export class Rig {
       ...CONTROL_DEFAULTS,
       leased: () => !this.unleased.has(id),
       hooks: {
-        waits: () => {},
-        gave: (key, given) => {
+        onProducerBlocked: () => {},
+        onEndProposed: (key, given) => {
           this.given.push(given)
           if (this.placement.length > 0) this.roll(id, key, given.end, given.highWatermark)
         },
-        staged: (key, token, outcome) => this.staged(key, token, outcome),
+        onStaged: (key, token, outcome) => this.staged(key, token, outcome),
       },
       stop: () => {},
     }
@@ -274,7 +274,7 @@ export class Rig {
 
   /** Of the open segment. */
   followerAt(id: NodeId): RangeFollower {
-    const role = this.node(id).broker.runtimes.get(TOPIC)?.copyOfRange(0)?.role
+    const role = this.node(id).broker.runtimes.get(TOPIC)?.replicaOfRange(0)?.role
     if (!(role instanceof RangeFollower)) throw new Error(`${id} follows nobody`)
     return role
   }

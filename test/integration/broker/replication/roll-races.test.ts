@@ -24,7 +24,7 @@ function lateWatermark(rig: Rig, to: NodeId, highWatermark: number): void {
 
 async function rollTo(rig: Rig, placement: readonly NodeId[]): Promise<void> {
   rig.placement = placement
-  rig.node(A).replicas.giveEndAsked(rig.key, 0, 'policy')
+  rig.node(A).replicas.requestRoll(rig.key, 0, 'policy')
   await rig.until('the successor is open', () => rig.segments().length === 2)
 }
 

@@ -74,7 +74,7 @@ test('a slow digest computation reports progress, so it is not mistaken for a st
   log.digest = async (moved?: () => void) => {
     for (let block = 0; block < 2; block++) {
       moved?.()
-      told.push(replicas.digested())
+      told.push(replicas.digestedBlocks())
     }
     return 'd'
   }

@@ -12,7 +12,7 @@ import {
 import type { DataLinks, FlowOptions } from '../../../../src/broker/transport/data/types.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import { nodeId, topicId } from '../../../../src/model/ids.ts'
-import { placeOfKey } from '../../../../src/model/segment/key.ts'
+import { segmentRefOf } from '../../../../src/model/segment/key.ts'
 import type { DataControlMessage, Stage } from '../../../../src/wire/data/types.ts'
 import { Model } from '../../../unit/storage/segment/harness.ts'
 import { type ManualClock, manualClock } from '../../../unit/storage/support/ports.ts'
@@ -110,11 +110,11 @@ test('a snapshot is refused unless its tail entries belong to the preceding segm
   const { receiver, told, writes } = world()
   const { key } = stageOf(1, 2)
   const stage = { ...stageOf(1, 2), tailFrom: 0, end: 1, entries: [new Model().make(0, 100)] }
-  receiver.receive(HOLDER, { ...stage, place: placeOfKey(key) })
+  receiver.receive(HOLDER, { ...stage, place: segmentRefOf(key) })
   await turn()
   assert.equal(writes.length, 0)
   assert.match(JSON.stringify(told), /another snapshot/)
-  receiver.receive(HOLDER, { ...stage, order: 2, place: placeOfKey({ ...key, segment: 1 }) })
+  receiver.receive(HOLDER, { ...stage, order: 2, place: segmentRefOf({ ...key, segment: 1 }) })
   assert.equal(writes.length, 1)
 })
 

@@ -47,7 +47,7 @@ class World {
       clock: this.clock,
       producerIdExpiryMs: 1000,
       hooks: {
-        staged: (_key: unknown, _token: unknown, report: StageReport) => this.told.push(report),
+        onStaged: (_key: unknown, _token: unknown, report: StageReport) => this.told.push(report),
       },
     }
     this.stager = new Stager(context as unknown as RangeContext, {
@@ -203,9 +203,9 @@ test('a leader does not cancel its roll while staging makes progress', async () 
     world.sent[0]?.moved(1)
     clock.advance(500)
     segment.tick(clock.monotonic())
-    assert.equal(segment.wantsCancel, false)
+    assert.equal(segment.needsCancel, false)
   }
   clock.advance(frozenTimeoutMs)
   segment.tick(clock.monotonic())
-  assert.equal(segment.wantsCancel, true)
+  assert.equal(segment.needsCancel, true)
 })

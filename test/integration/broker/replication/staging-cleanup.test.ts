@@ -23,7 +23,7 @@ test('a staged snapshot is discarded if its segment opens under another token du
   }
   const pack = { key, token: 'in vain', state: new Uint8Array(3), tailFrom: 0, tail }
   const stored = storeSnapshot(context, pack)
-  rig.node(A).replicas.giveEndAsked(rig.key, 0, 'policy')
+  rig.node(A).replicas.requestRoll(rig.key, 0, 'policy')
   await rig.until('the successor is open', () => rig.segments().length === 2)
   written()
   await stored

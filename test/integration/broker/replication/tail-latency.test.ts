@@ -32,7 +32,7 @@ class Run extends Simulation {
     for (const machine of this.brokers.all) machine.start()
     await this.until('the brokers are ready', () => this.brokers.ready, WITHIN_MS)
     await this.untilAll('all is read in time', [this.measure()], WITHIN_MS)
-    return this.wrong
+    return this.violations
   }
 
   private async measure(): Promise<void> {

@@ -79,7 +79,7 @@ const BAD: Readonly<Record<string, Bad>> = {
 async function sendTimes(bad: readonly Bad[]): Promise<readonly number[]> {
   const world: World = simWorld(1)
   const wrong: string[] = []
-  const watcher = { say: () => {}, violation: (what: string) => void wrong.push(what) }
+  const watcher = { trace: () => {}, violation: (what: string) => void wrong.push(what) }
   const machine = storageMachine(world, storagePlan(1), watcher)
   machine.start()
   const good = world.process('good')

@@ -145,13 +145,13 @@ class Run {
     const { cluster, options } = this
     return new MetadataClient({
       host: `client-${number + 1}`,
-      realm: { name, brokers: cluster.brokers.map((_, i) => i), life: 1 },
+      realm: { name, brokers: cluster.brokers.map((_, i) => i), generation: 1 },
       addressOf: (broker) => ({ host: '127.0.0.1', port: cluster.brokers[broker]?.port ?? 0 }),
       ports: PORTS,
       seed: (options.seed * 1000 + salt) * 100 + number,
       nowMs: () => performance.now(),
       thinkMsMax: THINK_MS_MAX,
-      watcher: { say: () => {} },
+      watcher: { trace: () => {} },
     })
   }
 

@@ -44,8 +44,8 @@ export class Lane {
     this.end = Math.max(this.end, offset + 1)
     if (!this.firm) return
     const other = this.acknowledged.get(offset)
-    if (other !== undefined) this.say(offset, `acknowledged twice: ${other} and ${number}`)
-    if (offset !== number) this.say(offset, `record ${number} was acknowledged here`)
+    if (other !== undefined) this.trace(offset, `acknowledged twice: ${other} and ${number}`)
+    if (offset !== number) this.trace(offset, `record ${number} was acknowledged here`)
     this.acknowledged.set(offset, number)
   }
 
@@ -56,17 +56,17 @@ export class Lane {
   /** `number`: undefined when these bytes were never sent. `reader` expects `expected`. */
   read(reader: string, offset: number, number: number | undefined, expected: number): void {
     this.reads++
-    if (offset !== expected) this.say(offset, `${reader} expected offset ${expected}`)
+    if (offset !== expected) this.trace(offset, `${reader} expected offset ${expected}`)
     if (number === undefined || number >= this.sent) {
-      this.say(offset, `${reader} read what was never sent`)
+      this.trace(offset, `${reader} read what was never sent`)
       return
     }
     const before = this.seen[offset]
     if (before !== undefined && before !== number) {
-      this.say(offset, `${reader} read record ${number}, where ${before} was read before`)
+      this.trace(offset, `${reader} read record ${number}, where ${before} was read before`)
     }
     this.seen[offset] ??= number
-    if (this.firm && offset !== number) this.say(offset, `${reader} read record ${number}`)
+    if (this.firm && offset !== number) this.trace(offset, `${reader} read record ${number}`)
   }
 
   /** `reader` has read below `position`, and began when `certain` was that. */
@@ -82,7 +82,7 @@ export class Lane {
     return `${this.topic}/${this.partition}`
   }
 
-  private say(offset: number, what: string): void {
+  private trace(offset: number, what: string): void {
     this.violations.push(`${this.name} offset ${offset}: ${what}`)
   }
 }

@@ -13,16 +13,16 @@ import {
   ENVELOPE_BYTES,
   type Entry,
   putEnvelope,
-  type SegmentPlace,
+  type SegmentRef,
 } from '../../../../src/model/segment/entry.ts'
 import type { SegmentView, TopicView } from '../../../../src/model/topic/metadata.ts'
 import { isBad, readBlock } from '../../../../src/storage/segment/check.ts'
 import { LogFile, OpenFiles } from '../../../../src/storage/segment/file.ts'
 import {
   blockEnd,
+  checksumSeed,
   decodeHeaderPage,
   HEADER_PAGE_BYTES,
-  placeSeed,
 } from '../../../../src/storage/segment/format.ts'
 import { parseSegmentFile, rangeDir } from '../../../../src/storage/segment/paths.ts'
 
@@ -135,7 +135,7 @@ async function read(path: string): Promise<Content> {
     if (typeof place === 'string') return { entries, fault: place }
     const size = await file.size()
     for (let position = HEADER_PAGE_BYTES; position < size; ) {
-      const block = await file.readBlockHeader(position, placeSeed(place))
+      const block = await file.readBlockHeader(position, checksumSeed(place))
       if (block === undefined) return { entries, fault: `no block at byte ${position}` }
       const bytes = await file.read(position, block.headerBytes + block.bodyBytes)
       const found = readBlock(place, block, bytes)
@@ -149,7 +149,7 @@ async function read(path: string): Promise<Content> {
   }
 }
 
-function fingerprint(place: SegmentPlace, entry: Entry): string {
+function fingerprint(place: SegmentRef, entry: Entry): string {
   const envelope = new Uint8Array(ENVELOPE_BYTES)
   putEnvelope(envelope, 0, place, { ...entry, highWatermark: 0 })
   return createHash('sha256').update(envelope).update(entry.batch).digest('base64')

@@ -293,7 +293,7 @@ describe('a restarted broker', () => {
     world.start(machine)
     const waited = topics.at(-1) as TopicId
     machine.waited.add(`${waited}/0/1`)
-    machine.control?.hooks.waits(keyOf(world, waited))
+    machine.control?.hooks.onProducerBlocked(keyOf(world, waited))
     await world.run(60)
     assert.ok(world.rolls.length > 0 && world.rolls.length <= 64, `${world.rolls.length} rolls`)
     assert.ok(world.rolls.some(({ key }) => key.topicId === waited))

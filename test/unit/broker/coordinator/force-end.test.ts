@@ -106,7 +106,7 @@ describe('a range that cannot be sealed automatically', () => {
   const stuckAt = (world: World, number: number) =>
     world
       .machine(number)
-      .control?.troubles()
+      .control?.alerts()
       .map((trouble) => trouble.stuck)
 
   it('is reported by every broker until it is ended', async () => {
@@ -127,10 +127,10 @@ describe('a range that cannot be sealed automatically', () => {
     const troubles = Array.from({ length: 300 }, () => ({ key, text: 'x' }))
     const control = world.machine(2).control ?? assert.fail()
     control.receive(node(9), [{ kind: 'troubles', troubles }])
-    assert.equal(control.troubles().length, 0)
+    assert.equal(control.alerts().length, 0)
     const long = { key, text: 'x'.repeat(60_000) }
     control.receive(node(1), [{ kind: 'troubles', troubles: [long, ...troubles] }])
-    assert.deepEqual(control.troubles(), troubles.slice(0, 256))
+    assert.deepEqual(control.alerts(), troubles.slice(0, 256))
   })
 
   it('is forgotten when its coordinator stops reporting it', async () => {

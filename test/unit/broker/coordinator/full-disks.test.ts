@@ -41,7 +41,7 @@ test('with two of three disks full, a full broker leads the next segment so that
   const [world, key] = await filled([1, 2, 3], [2, 3])
   const failed = [{ node: node(3), why: 'full' }]
   const given = { attempt: 0, end: END, highWatermark: 4, failed, why: 'follower-failed' } as const
-  world.machine(1).control?.hooks.gave(key, given)
+  world.machine(1).control?.hooks.onEndProposed(key, given)
   await endsOnce(world, key)
   assert.deepEqual(world.replicasOf(key.topicId), [3, 2, 1])
 })
@@ -54,7 +54,7 @@ test('without space for staging, the roll is cancelled and no replica is fenced'
     machine.giveEnd(key, attempt, 'old')
     await world.run(100)
     const token = [...machine.ordered][attempt] ?? assert.fail('nothing is staged')
-    machine.control?.hooks.staged(key, token, { failed: [{ node: node(1), why: 'no space' }] })
+    machine.control?.hooks.onStaged(key, token, { failed: [{ node: node(1), why: 'no space' }] })
     await world.run(10_500)
     assert.equal(world.open(key)?.attempt, attempt + 1)
   }

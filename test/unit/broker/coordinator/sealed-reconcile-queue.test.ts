@@ -32,7 +32,9 @@ test('a sealed segment gives up its reconcile slot when it stalls, but not while
     cares.tick()
     const answer = { kind: 'part', end: 0, ahead } as const
     for (const key of keys)
-      cares.notify(key, (care, nowMs) => care.onInspectAnswer(idOf('A'), answer, nowMs, 1))
+      cares.notify(key, (reconciler, nowMs) =>
+        reconciler.onInspectAnswer(idOf('A'), answer, nowMs, 1),
+      )
   }
   assert.equal(begun.size, 32)
   clock.advance(180_000)

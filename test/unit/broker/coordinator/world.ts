@@ -86,8 +86,8 @@ export class Machine {
         return Promise.resolve({ boot, end, highWatermark: end, unsure })
       },
       resumeQueued: () => {},
-      giveEndAsked: (key, attempt, why) => this.giveEnd(key, attempt, why),
-      endRefused: () => {},
+      requestRoll: (key, attempt, why) => this.giveEnd(key, attempt, why),
+      onRollRefused: () => {},
       stage: ({ key, token }) => {
         if (this.ordered.has(token)) return
         this.ordered.add(token)
@@ -98,7 +98,7 @@ export class Machine {
           const segment = world.open(key)
           const end = this.entries.get(keyText(key)) ?? 0
           const nextOffsets = (segment?.firstOffsets ?? []).map((offset) => offset + end)
-          this.control?.hooks.staged(key, token, { nextOffsets, stateDigest: 'digest' })
+          this.control?.hooks.onStaged(key, token, { nextOffsets, stateDigest: 'digest' })
         })
       },
       inspect: (key) => {
@@ -108,8 +108,8 @@ export class Machine {
           lacks ? { kind: 'part', end: 0 } : { kind: 'whole', digest: 'd', bytes: 77 },
         )
       },
-      digested: () => 0,
-      unfit: () => this.unfit(),
+      digestedBlocks: () => 0,
+      unfitSegments: () => this.unfit(),
       isActive: () => this.isWriting,
       sampleRates: () => [],
       ledShards: () => {
@@ -134,7 +134,7 @@ export class Machine {
     const text = keyText(key)
     if (this.ended.has(text) || this.earlier.has(text)) return
     const end = this.entries.get(text) ?? 0
-    this.control?.hooks.gave(key, { attempt, end, highWatermark: end, failed: [], why })
+    this.control?.hooks.onEndProposed(key, { attempt, end, highWatermark: end, failed: [], why })
   }
 }
 
@@ -258,7 +258,7 @@ export class World {
         },
         holdsLease: (shard) => this.leaders[shard]?.node === nodeId && !this.unsure.has(nodeId),
         isElecting: () => false,
-        copyOf: (shard) => this.copyOf(shard),
+        stateMachineOf: (shard) => this.copyOf(shard),
         leaderOf: (shard) => this.leaders[shard],
       },
       timing: SEGMENT_TIMING,
@@ -328,7 +328,7 @@ export class World {
 
   private copyOf(
     shard: number,
-  ): ReturnType<ConstructorParameters<typeof ControlPlane>[0]['shards']['copyOf']> {
+  ): ReturnType<ConstructorParameters<typeof ControlPlane>[0]['shards']['stateMachineOf']> {
     const topics = new Map<TopicId, Topic>()
     for (const [topicId, topic] of this.state.topics) {
       if (shardOfTopic(topicId, SHARDS) === shard) topics.set(topicId, topic)

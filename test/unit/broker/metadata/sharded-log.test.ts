@@ -128,7 +128,7 @@ test('a disk failure rejects pending and later metadata proposals and is reporte
 test('a full disk rejects new topics but accepts changes that free space', async () => {
   const { log, journal } = await open(simDisk().mount())
   await log.propose(create(1))
-  Object.assign(journal, { hasRoom: () => false })
+  Object.assign(journal, { hasCapacity: () => false })
   await assert.rejects(log.propose(create(2)), isError('STORAGE_FULL'))
   assert.ok((await log.propose({ kind: 'DeleteTopic', topicId: idOf(1) })).ok)
   await log.close()

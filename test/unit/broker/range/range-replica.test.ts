@@ -37,20 +37,20 @@ function replicaWith(
 
 test('a waiter woken by a roll loads the range state of the newly opened segment', () => {
   const asked: string[] = []
-  const copy = replicaWith((key, token) => {
+  const replica = replicaWith((key, token) => {
     asked.push(`${key.segment} ${token}`)
     return new Promise(() => {})
   })
-  copy.watchers.add(0, { wake: () => void copy.ensureLoaded() })
-  assert.ok(copy.update(TOPIC, rangeAt(2)))
+  replica.watchers.add(0, { wake: () => void replica.ensureLoaded() })
+  assert.ok(replica.update(TOPIC, rangeAt(2)))
   assert.deepEqual(asked, ['2 token-2'])
 })
 
 test('a waiting request gets NOT_LEADER, not DAMAGED, when a roll moves the range to other brokers', async () => {
-  const copy = replicaWith(() => Promise.resolve(undefined))
+  const replica = replicaWith(() => Promise.resolve(undefined))
   let loading: Promise<void> | undefined
-  copy.watchers.add(0, { wake: () => void (loading ??= copy.ensureLoaded()) })
-  copy.update(TOPIC, rangeAt(2))
-  copy.stop('gone', { code: 'NOT_LEADER', message: 'the range has moved' })
+  replica.watchers.add(0, { wake: () => void (loading ??= replica.ensureLoaded()) })
+  replica.update(TOPIC, rangeAt(2))
+  replica.stop('gone', { code: 'NOT_LEADER', message: 'the range has moved' })
   await assert.rejects(async () => loading, { code: 'NOT_LEADER' })
 })

@@ -31,10 +31,10 @@ function steps(world: World): readonly ShardStep[] {
   return shardSteps({
     members: world.members,
     self: world.leader,
-    wanted: wanted(world),
-    copies: COPIES,
+    target: wanted(world),
+    replicationFactor: COPIES,
     alive: (node) => world.alive.has(node),
-    gone: (node) => world.gone.has(node),
+    isLeaving: (node) => world.gone.has(node),
   })
 }
 
@@ -130,14 +130,14 @@ test('shard reconfiguration keeps a live quorum at every step and reaches the ta
 test('a shard keeps its live voters while a dead one remains and another failure would lose quorum', () => {
   const [a, b, c, d, e] = IDS as [NodeId, NodeId, NodeId, NodeId, NodeId]
   const members = { voters: [a, b, c, d, e], learners: [] }
-  const facts = { members, self: a, copies: COPIES, gone: () => false }
+  const facts = { members, self: a, replicationFactor: COPIES, isLeaving: () => false }
   const alive = (node: NodeId): boolean => node !== c
-  assert.deepEqual(shardSteps({ ...facts, wanted: [a, b, c], alive }), [])
-  assert.deepEqual(shardSteps({ ...facts, wanted: [a, b, d], alive })[0], {
+  assert.deepEqual(shardSteps({ ...facts, target: [a, b, c], alive }), [])
+  assert.deepEqual(shardSteps({ ...facts, target: [a, b, d], alive })[0], {
     kind: 'remove',
     node: c,
   })
-  assert.deepEqual(shardSteps({ ...facts, wanted: [a, b, c], alive: () => true })[0], {
+  assert.deepEqual(shardSteps({ ...facts, target: [a, b, c], alive: () => true })[0], {
     kind: 'remove',
     node: d,
   })
@@ -147,15 +147,15 @@ test('a dead shard voter is removed only once it has been replaced', () => {
   const [a, b, c, d] = IDS as [NodeId, NodeId, NodeId, NodeId]
   const members = { voters: [a, b, c], learners: [] }
   const alive = new Set([a, b])
-  const facts = { members, self: a, copies: COPIES, gone: () => false }
+  const facts = { members, self: a, replicationFactor: COPIES, isLeaving: () => false }
   const isAlive = (node: NodeId): boolean => alive.has(node)
-  assert.deepEqual(shardSteps({ ...facts, wanted: [a, b], alive: isAlive }), [])
+  assert.deepEqual(shardSteps({ ...facts, target: [a, b], alive: isAlive }), [])
   alive.add(d)
-  assert.deepEqual(shardSteps({ ...facts, wanted: [a, b, d], alive: isAlive }), [
+  assert.deepEqual(shardSteps({ ...facts, target: [a, b, d], alive: isAlive }), [
     { kind: 'add-learner', node: d },
   ])
   const four = { voters: [a, b, c, d], learners: [] }
-  assert.deepEqual(shardSteps({ ...facts, members: four, wanted: [a, b, d], alive: isAlive }), [
+  assert.deepEqual(shardSteps({ ...facts, members: four, target: [a, b, d], alive: isAlive }), [
     { kind: 'remove', node: c },
   ])
 })

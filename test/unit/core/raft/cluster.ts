@@ -72,7 +72,7 @@ export class Group implements World {
       voters: ids.slice(0, voters),
       learners: ids.slice(voters, voters + learners),
     }
-    this.truth = new Truth(founders, (line) => this.say(line))
+    this.truth = new Truth(founders, (line) => this.trace(line))
     this.machines = ids.map((id, i) => {
       const disk = emptyDisk(id, i < voters + learners ? founders : NOBODY)
       return new Machine(this, disk, this.clockRate())
@@ -81,7 +81,7 @@ export class Group implements World {
 
   whole(): RaftRun {
     const { electionTimeoutMs, tickMs, clientMs, troubleMs } = this.profile
-    if (this.tell) this.say(JSON.stringify(this.profile))
+    if (this.tell) this.trace(JSON.stringify(this.profile))
     this.guarded(() => {
       for (const machine of this.machines) machine.start()
     })
@@ -150,7 +150,7 @@ export class Group implements World {
     }
   }
 
-  say(line: string): void {
+  trace(line: string): void {
     this.story.push(`${this.clock.monotonic().toFixed(2).padStart(9)} ${line}`)
   }
 
@@ -161,12 +161,12 @@ export class Group implements World {
     if (message.kind === 'vote' && this.onVoteAsked !== undefined) this.voteAsked(message)
     const lost =
       this.cut.has(`${message.from}>${message.to}`) || (!calm && chance.float() < profile.lossShare)
-    if (this.tell) this.say(`  ${describe(message)}${lost ? '   (lost)' : ''}`)
+    if (this.tell) this.trace(`  ${describe(message)}${lost ? '   (lost)' : ''}`)
     if (lost) return
     const copies = !calm && chance.float() < profile.doubleShare ? 2 : 1
     for (let i = 0; i < copies; i++) {
       this.clock.after(this.delay(), () => {
-        if (this.tell) this.say(`  ${describe(message)}   (comes)`)
+        if (this.tell) this.trace(`  ${describe(message)}   (comes)`)
         this.machineOf(message.to)?.receive(message)
       })
     }

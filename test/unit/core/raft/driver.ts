@@ -36,7 +36,7 @@ export interface World {
   readonly truth: Truth
   /** True once fault injection has stopped. */
   readonly calm: boolean
-  say(line: string): void
+  trace(line: string): void
   send(message: Message): void
   syncMs(machine: Machine): number
   startAfter(machine: Machine, ms: number): void
@@ -113,7 +113,7 @@ export class Machine {
     const restored = { hardState, snapshot, entries: [...entries], members: founders }
     this.raft = new Raft(this.options(), restored, this.now)
     const log = `${this.raft.log.lastIndex}/${this.raft.log.lastTerm}`
-    this.world.say(
+    this.world.trace(
       `${name(this.member)} starts in term ${hardState.term}, its log ends with ${log}`,
     )
     this.drive()
@@ -121,7 +121,7 @@ export class Machine {
 
   kill(): void {
     if (this.raft === undefined) return
-    this.world.say(`${name(this.member)} is killed`)
+    this.world.trace(`${name(this.member)} is killed`)
     if (this.writing !== undefined) this.stored(this.cutShort(this.writing))
     this.end()
   }
@@ -155,7 +155,7 @@ export class Machine {
     if (this.raft === undefined || this.paused) return
     const { life } = this
     this.paused = true
-    this.world.say(`${name(this.member)} stops for ${ms.toFixed(0)} ms`)
+    this.world.trace(`${name(this.member)} stops for ${ms.toFixed(0)} ms`)
     this.world.clock.after(ms, () => {
       if (this.life === life) this.resume()
     })
@@ -163,7 +163,7 @@ export class Machine {
 
   /** Handles queued events in random order, before any timers. */
   private resume(): void {
-    this.world.say(`${name(this.member)} goes on`)
+    this.world.trace(`${name(this.member)} goes on`)
     this.paused = false
     const { held, life } = this
     this.held = []
@@ -177,7 +177,7 @@ export class Machine {
   /** A vote that it gave or an entry that it acknowledged may have been on the disk that is gone. */
   loseDisk(another: NodeId): void {
     this.kill()
-    this.world.say(`${name(this.member)} loses its disk, and comes back as ${name(another)}`)
+    this.world.trace(`${name(this.member)} loses its disk, and comes back as ${name(another)}`)
     this.disk = emptyDisk(another, NOBODY)
     this.world.truth.disks.set(this.disk.member, this.disk)
   }
@@ -191,7 +191,7 @@ export class Machine {
     const isMember = voters.includes(this.member) || learners.includes(this.member)
     // A later change must also commit first: remaining members may need the entry from here.
     if (membersIndex > index && (isMember || membersIndex > raft.commit)) return
-    this.world.say(`${name(this.member)} was removed by ${index} and forgets the group`)
+    this.world.trace(`${name(this.member)} was removed by ${index} and forgets the group`)
     const hardState = whatStays(raft)
     this.end()
     Object.assign(this.disk, { ...emptyDisk(this.member, NOBODY), hardState })
@@ -200,7 +200,7 @@ export class Machine {
 
   private options(): RaftOptions {
     const { profile, chance } = this.world
-    return { ...profile, id: this.member, chance: () => chance.float() }
+    return { ...profile, id: this.member, rng: () => chance.float() }
   }
 
   // Inputs.
@@ -238,7 +238,7 @@ export class Machine {
       const index = raft.change(id, change, this.now)
       if (typeof index !== 'number') return
       const then = describeMembers(raft.members)
-      this.world.say(`${name(this.member)} takes ${what} at ${index}: ${then}`)
+      this.world.trace(`${name(this.member)} takes ${what} at ${index}: ${then}`)
       if (change.kind === 'promote') {
         this.world.truth.promotes(this.member, members, change.node, commit)
       }
@@ -248,7 +248,7 @@ export class Machine {
   handOver(to: NodeId): void {
     this.turn((raft) => {
       if (raft.transferLeadership(to, this.now) !== undefined) return
-      this.world.say(`${name(this.member)} hands over to ${name(to)}`)
+      this.world.trace(`${name(this.member)} hands over to ${name(to)}`)
     })
   }
 
@@ -379,7 +379,7 @@ function answeredBy(
  * term or for a log less complete than its own was.
  */
 function whatStays(raft: Raft): HardState {
-  return raft.remains
+  return raft.retainedHardState
 }
 
 /** Whether other members rely on this message as soon as it is sent. */

@@ -41,7 +41,7 @@ export function makeTrouble(group: Group): void {
         electionTimeoutMs * 3 * chance.float(),
       )
     case 'power-loss': {
-      group.say('all lose power')
+      group.trace('all lose power')
       const at = chance.below(2) === 0 ? 0 : electionTimeoutMs * chance.float()
       for (const one of group.machines) killFor(group, one, at * (0.5 + chance.float()))
       return
@@ -56,7 +56,7 @@ export function makeTrouble(group: Group): void {
       handOver(group, leader)
       if (kind === 'hand-over') return
       for (const one of group.machines) group.cut.add(link(one, leader))
-      group.say(`${name(leader.member)} hears nobody`)
+      group.trace(`${name(leader.member)} hears nobody`)
       return
     case 'stick-disk':
       machine.stuckUntil = clock.monotonic() + electionTimeoutMs * 4 * chance.float()
@@ -72,7 +72,7 @@ export function makeTrouble(group: Group): void {
     case 'heal':
     case undefined:
       group.cut.clear()
-      group.say('all links are whole')
+      group.trace('all links are whole')
   }
 }
 
@@ -183,7 +183,7 @@ function split(group: Group, side: readonly Machine[]): void {
       group.cut.add(link(other, one))
     }
   }
-  group.say(`cut off: ${side.map(({ member }) => name(member)).join(' ')}`)
+  group.trace(`cut off: ${side.map(({ member }) => name(member)).join(' ')}`)
 }
 
 /** With some others on its side. */
@@ -203,7 +203,7 @@ function cutPair(group: Group, from: Machine, to: Machine, both: boolean): void 
   if (from === to) return
   group.cut.add(link(from, to))
   if (both) group.cut.add(link(to, from))
-  group.say(`${name(to.member)} does not hear ${name(from.member)}${both ? ', nor it this' : ''}`)
+  group.trace(`${name(to.member)} does not hear ${name(from.member)}${both ? ', nor it this' : ''}`)
 }
 
 // Operators.
@@ -289,7 +289,7 @@ function changeOf(group: Group, { voters, learners }: Members): MembersChange | 
 export function makePeace(group: Group): ReadonlySet<Machine> {
   const { profile, chance, machines } = group
   group.cut.clear()
-  group.say(`the trouble ends: ${profile.peace}`)
+  group.trace(`the trouble ends: ${profile.peace}`)
   if (profile.peace === 'dead-minority') {
     buryAfterPromotion(group)
     return new Set()
@@ -303,7 +303,7 @@ export function makePeace(group: Group): ReadonlySet<Machine> {
     return new Set()
   }
   for (const from of machines) if (from !== one) group.cut.add(link(from, one))
-  group.say(`${name(one.member)} hears nobody`)
+  group.trace(`${name(one.member)} hears nobody`)
   return new Set([one])
 }
 

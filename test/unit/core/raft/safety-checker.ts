@@ -39,7 +39,7 @@ export class Truth {
   acknowledged = 0
   reads = 0
   conflicts = 0
-  private readonly say: (line: string) => void
+  private readonly trace: (line: string) => void
   private readonly promised = new Map<NodeId, HardState>()
   private readonly written = new Map<string, string>()
   private readonly membersWritten: MembersSince[]
@@ -48,22 +48,22 @@ export class Truth {
   private readonly states: (State | undefined)[] = [FIRST_STATE]
   private readonly appliedAt = new Map<string, number>()
 
-  constructor(founders: Members, say: (line: string) => void) {
-    this.say = say
+  constructor(founders: Members, trace: (line: string) => void) {
+    this.trace = trace
     this.membersWritten = [{ index: 0, members: founders }]
     this.membersChosen = [{ index: 0, members: founders }]
   }
 
   violation(what: string): void {
     this.violations.push(what)
-    this.say(`VIOLATION: ${what}`)
+    this.trace(`VIOLATION: ${what}`)
   }
 
   leads(member: NodeId, term: number): void {
     const known = this.leaders.get(term)
     if (known === undefined) {
       this.leaders.set(term, member)
-      this.say(`${name(member)} leads in term ${term}`)
+      this.trace(`${name(member)} leads in term ${term}`)
     } else if (known !== member) {
       this.violation(`${name(known)} and ${name(member)} lead in term ${term}`)
     }

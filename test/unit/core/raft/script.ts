@@ -93,7 +93,7 @@ export class Script {
   /** Runs an action and records it, with the reason if it is refused. */
   act(letter: string, what: string, run: (raft: Raft, now: number) => unknown): unknown {
     const result = run(this.raft(letter), this.now)
-    this.say(`${letter} ${what}${typeof result === 'string' ? `: refused, ${result}` : ''}`)
+    this.trace(`${letter} ${what}${typeof result === 'string' ? `: refused, ${result}` : ''}`)
     this.pump()
     return result
   }
@@ -146,28 +146,28 @@ export class Script {
     const player = this.player(letter)
     player.raft = undefined
     player.unsynced = undefined
-    this.say(`${letter} is killed`)
+    this.trace(`${letter} is killed`)
   }
 
   start(letter: string): void {
     this.boot(this.player(letter))
     const { lastIndex, lastTerm } = this.raft(letter).log
-    this.say(`${letter} starts, its log ends with ${lastIndex}/${lastTerm}`)
+    this.trace(`${letter} starts, its log ends with ${lastIndex}/${lastTerm}`)
     this.pump()
   }
 
   /** As after its removal. */
   forget(letter: string): void {
     const player = this.player(letter)
-    const hardState = this.raft(letter).remains
+    const hardState = this.raft(letter).retainedHardState
     Object.assign(player.disk, { ...emptyDisk(player.id, NOBODY), hardState })
     this.boot(player)
-    this.say(`${letter} deletes the group's log`)
+    this.trace(`${letter} deletes the group's log`)
   }
 
   /** Delivers a delayed message. */
   comes(message: Message): void {
-    this.say(`${describe(message)}   (late)`)
+    this.trace(`${describe(message)}   (late)`)
     this.player(name(message.to)).raft?.receive(message, this.now)
     this.pump()
   }
@@ -179,7 +179,7 @@ export class Script {
   syncs(letter: string): void {
     const player = this.player(letter)
     player.slow = false
-    this.say(`${letter} has synced`)
+    this.trace(`${letter} has synced`)
     this.synced(player)
     this.pump()
   }
@@ -214,7 +214,7 @@ export class Script {
       snapshotPartBytes: 1000,
       uncommittedBytesMax: 10_000,
       entriesKept: 0,
-      chance: () => patience,
+      rng: () => patience,
       ...this.options,
     }
     const restored = { hardState, snapshot, entries: [...entries], members: founders }
@@ -222,7 +222,7 @@ export class Script {
     player.role = player.raft.role
   }
 
-  private say(line: string): void {
+  private trace(line: string): void {
     if (this.quiet) return
     if (this.told !== this.now) this.lines.push(`at ${Math.round(this.now)} ms`)
     this.told = this.now
@@ -244,10 +244,10 @@ export class Script {
     while (raft?.hasWork === true && player.unsynced === undefined) {
       const effects = raft.take()
       if (raft.role === 'leader' && player.role !== 'leader') {
-        this.say(`${name(id)} leads in term ${raft.term}`)
+        this.trace(`${name(id)} leads in term ${raft.term}`)
       }
       this.send(effects.messages)
-      if (raft.role !== 'leader' && player.role === 'leader') this.say(`${name(id)} steps down`)
+      if (raft.role !== 'leader' && player.role === 'leader') this.trace(`${name(id)} steps down`)
       player.role = raft.role
       this.tell(name(id), effects)
       player.unsynced = effects
@@ -268,11 +268,11 @@ export class Script {
     }
     if (truncatedFrom !== undefined && !installed) written.push(`nothing from ${truncatedFrom} on`)
     if (entries.length > 0) written.push(describeEntries(entries))
-    if (written.length > 0) this.say(`${who} writes ${written.join('; ')}`)
-    if (committed.length > 0) this.say(`${who} applies ${describeEntries(committed)}`)
+    if (written.length > 0) this.trace(`${who} writes ${written.join('; ')}`)
+    if (committed.length > 0) this.trace(`${who} applies ${describeEntries(committed)}`)
     for (const { id, index } of reads) {
       const answer = index === undefined ? 'ask the leader' : `the state after ${index}`
-      this.say(`${who} answers read ${id}: ${answer}`)
+      this.trace(`${who} answers read ${id}: ${answer}`)
     }
   }
 
@@ -288,7 +288,7 @@ export class Script {
   private send(messages: readonly Message[]): void {
     for (const message of messages) {
       const lost = this.cutLinks.has(`${message.from}>${message.to}`)
-      this.say(`${describe(message)}${lost ? '   (lost)' : ''}`)
+      this.trace(`${describe(message)}${lost ? '   (lost)' : ''}`)
       if (!lost) this.mail.push(message)
     }
   }

@@ -106,7 +106,7 @@ test('a high watermark reported during staging prevents a seal below it', () => 
   script.stored()
   script.passes(1000)
   assert.equal(script.all('roll').length, 0)
-  assert.match(script.care.trouble ?? '', /^damaged/)
+  assert.match(script.reconciler.fault ?? '', /^damaged/)
 })
 
 test('a high watermark reported by a replica that has since died prevents a seal below it', () => {
@@ -130,7 +130,7 @@ test('a roll is not proposed before staging completes, or for an abandoned stagi
   script.answers('C', 3)
   assert.notEqual(script.last('stage').token, token)
   const outcome = { nextOffsets: [1], stateDigest: 'x' }
-  script.care.onStageReport(to, token, outcome, script.nowMs)
+  script.reconciler.onStageReport(to, token, outcome, script.nowMs)
   script.passes(50)
   assert.equal(script.all('roll').length, 0)
 })
@@ -140,7 +140,12 @@ test('only the broker that was asked to stage can confirm that staging is comple
   for (const name of ['A', 'B', 'C']) script.answers(name, 3)
   const { token, to } = script.last('stage')
   const other = idOf(to === idOf('B') ? 'C' : 'B')
-  script.care.onStageReport(other, token, { nextOffsets: [1], stateDigest: 'x' }, script.nowMs)
+  script.reconciler.onStageReport(
+    other,
+    token,
+    { nextOffsets: [1], stateDigest: 'x' },
+    script.nowMs,
+  )
   script.passes(50)
   assert.equal(script.all('roll').length, 0)
 })
@@ -163,12 +168,12 @@ test("a fail-over waits until the dead leader's lease has expired", () => {
 
 test("the coordinator withholds a fenced segment's lease until the roll commits", () => {
   const script = new CareScript()
-  assert.equal(script.care.isLeaseWithheld, false)
+  assert.equal(script.reconciler.isLeaseWithheld, false)
   script.silent()
   script.dies('A')
   script.passes(800)
   assert.equal(script.all('fence').length > 0, true)
-  assert.equal(script.care.isLeaseWithheld, true)
+  assert.equal(script.reconciler.isLeaseWithheld, true)
   script.heard()
   script.passes(100)
   script.answers('B', 3)
@@ -177,7 +182,7 @@ test("the coordinator withholds a fenced segment's lease until the roll commits"
   script.passes(leaseGraceMs - script.nowMs)
   assert.equal(script.all('roll').length, 1)
   script.commits()
-  assert.equal(script.care.isLeaseWithheld, false)
+  assert.equal(script.reconciler.isLeaseWithheld, false)
 })
 
 test('a fail-over waits for the lease of a leader that reports a damaged disk', () => {
@@ -263,7 +268,7 @@ test('no successor segment opens on fewer brokers than min_insync_replicas', () 
   script.gives('A', { end: 3 }, 'C')
   assert.equal(script.all('stage').length, 0)
   assert.equal(script.last('end-refused').code, 'NOT_ENOUGH_REPLICAS')
-  assert.match(script.care.trouble ?? '', /^too few brokers/)
+  assert.match(script.reconciler.fault ?? '', /^too few brokers/)
 })
 
 test('a roll replaces only the failed follower and keeps the other replicas', () => {
@@ -295,18 +300,18 @@ test('when a roll must reuse a failed broker, it picks the one that failed longe
 test('the range reconciler is idle when healthy, or when under-replicated with no spare broker', () => {
   const script = new CareScript()
   script.passes(100)
-  assert.equal(script.care.idle, true)
+  assert.equal(script.reconciler.idle, true)
   script.drains('C')
   script.passes(100)
-  assert.equal(script.care.idle, false)
+  assert.equal(script.reconciler.idle, false)
   assert.equal(script.last('ask-end').why, 'drained')
   const alone = new CareScript({ brokers: 2, replicas: 'AB' })
   alone.passes(100)
-  assert.equal(alone.care.idle, true)
-  assert.match(alone.care.trouble ?? '', /^under-replicated/)
+  assert.equal(alone.reconciler.idle, true)
+  assert.match(alone.reconciler.fault ?? '', /^under-replicated/)
   alone.joins('C')
   alone.passes(100)
-  assert.equal(alone.care.idle, false)
+  assert.equal(alone.reconciler.idle, false)
 })
 
 test('a follower that keeps failing is excluded from new segments for longer, up to a limit', () => {
@@ -339,7 +344,7 @@ test("a dead broker's fence response is not used until the broker returns", () =
   script.answers('C', 9, { unsure: 'damage' })
   script.passes(2000)
   assert.equal(script.all('stage').length, 0)
-  assert.match(script.care.trouble ?? '', /^unavailable/)
+  assert.match(script.reconciler.fault ?? '', /^unavailable/)
   script.lives('B')
   script.passes(50)
   assert.equal(script.last('stage').end, 5)
@@ -347,19 +352,19 @@ test("a dead broker's fence response is not used until the broker returns", () =
 
 test('an operator can force-seal a segment with an uncertain end, and the loss is reported', () => {
   const script = fenced()
-  assert.equal(script.care.forceable, undefined)
+  assert.equal(script.reconciler.forceable, undefined)
   script.answers('A', 9, { unsure: 'damage', highWatermark: 7 })
   script.dies('B')
   script.dies('C')
   script.passes(1000)
-  assert.deepEqual(script.care.forceable, {
+  assert.deepEqual(script.reconciler.forceable, {
     answers: [{ node: idOf('A'), end: 9, unsure: 'damage' }],
     silent: [idOf('B'), idOf('C')],
     highWatermark: 7,
   })
-  assert.match(script.care.force(10) ?? '', /no reachable replica has 10 entries/)
+  assert.match(script.reconciler.force(10) ?? '', /no reachable replica has 10 entries/)
   assert.equal(script.all('stage').length, 0)
-  assert.equal(script.care.force(6), undefined)
+  assert.equal(script.reconciler.force(6), undefined)
   script.passes(50)
   const { end, tailFrom, to } = script.last('stage')
   assert.deepEqual([end, tailFrom, to], [6, 6, idOf('A')])
@@ -377,15 +382,15 @@ test('a forced end is abandoned if an undamaged replica responds during staging'
   script.dies('B')
   script.dies('C')
   script.passes(1000)
-  assert.equal(script.care.force(6), undefined)
+  assert.equal(script.reconciler.force(6), undefined)
   script.passes(50)
   script.lives('B')
   script.answers('B', 8)
   script.stored()
   script.passes(50)
   assert.equal(script.all('roll').length, 0)
-  assert.equal(script.care.forceable, undefined)
-  assert.match(script.care.force(6) ?? '', /can be sealed without forcing/)
+  assert.equal(script.reconciler.forceable, undefined)
+  assert.match(script.reconciler.force(6) ?? '', /can be sealed without forcing/)
   script.answers('C', 8)
   assert.equal(script.last('stage').end, 8)
 })
@@ -395,9 +400,9 @@ test('an operator can force-seal a segment that has lost committed entries', () 
   script.answers('A', 4, { unsure: 'damage', highWatermark: 7 })
   script.answers('B', 5)
   script.answers('C', 5)
-  assert.match(script.care.trouble ?? '', /^damaged/)
-  assert.equal(script.care.forceable?.answers.length, 3)
-  assert.equal(script.care.force(5), undefined)
+  assert.match(script.reconciler.fault ?? '', /^damaged/)
+  assert.equal(script.reconciler.forceable?.answers.length, 3)
+  assert.equal(script.reconciler.force(5), undefined)
   script.passes(50)
   const { end, to } = script.last('stage')
   assert.deepEqual([end, to], [5, idOf('B')])
@@ -439,7 +444,7 @@ test('the late outcome of an earlier roll proposal does not affect the current p
   script.lives('B', true)
   script.passes(500)
   assert.equal(script.all('cancel').length, 1)
-  script.care.onProposalOutcome('refused', script.nowMs, first)
+  script.reconciler.onProposalOutcome('refused', script.nowMs, first)
   for (const name of ['A', 'B', 'C']) script.answers(name, 3)
   script.passes(200)
   assert.equal(script.all('stage').length, 1)
@@ -483,6 +488,6 @@ test('with two coordinators the first committed roll wins, and the other adopts 
   second.outcome('refused')
   second.passes(10_000)
   assert.equal(second.all('roll').length, 1)
-  assert.equal(second.care.isLeaseWithheld, false)
-  assert.equal(second.care.idle, true)
+  assert.equal(second.reconciler.isLeaseWithheld, false)
+  assert.equal(second.reconciler.idle, true)
 })

@@ -166,7 +166,7 @@ class Judge {
 
   private passes(ms: number): void {
     for (let i = 0; i < ms; i += 50) {
-      if (this.confirming && !this.script.care.isLeaseWithheld)
+      if (this.confirming && !this.script.reconciler.isLeaseWithheld)
         this.confirmedMs = this.script.nowMs + 50
       this.script.passes(50)
       this.look()
@@ -205,7 +205,7 @@ class Judge {
       else if (effect?.kind === 'roll') this.judge(effect)
     }
     assert.ok(
-      !this.fenced || this.script.care.isLeaseWithheld,
+      !this.fenced || this.script.reconciler.isLeaseWithheld,
       'a fence was sent, and the lease is not withheld',
     )
   }

@@ -42,7 +42,7 @@ export class CareScript {
   /** All that was ever wanted. */
   readonly effects: ReconcilerEffect[] = []
   nowMs = 0
-  care: RangeReconciler
+  reconciler: RangeReconciler
   view: ReconcilerView
   private readonly names: string[]
   private readonly dead = new Set<NodeId>()
@@ -64,24 +64,24 @@ export class CareScript {
       segment: { segment: 1, attempt: 0, replicas: replicas.split('').map(idOf) },
       policy: { replicationFactor, minInsyncReplicas: minInsync },
     }
-    this.care = this.elect()
+    this.reconciler = this.elect()
   }
 
   /** Another coordinator: it knows nothing but the log. */
   another(): void {
     this.line('another coordinator is elected')
-    this.care = this.elect()
+    this.reconciler = this.elect()
   }
 
   private elect(): RangeReconciler {
-    const care = new RangeReconciler({
+    const reconciler = new RangeReconciler({
       view: this.view,
       timing: SEGMENT_TIMING,
       confirmedMs: this.nowMs,
       token: () => `token${++this.tokens}`,
     })
-    care.updateBrokers(this.candidates())
-    return care
+    reconciler.updateBrokers(this.candidates())
+    return reconciler
   }
 
   private candidates(): Candidates {
@@ -116,7 +116,7 @@ export class CareScript {
     while (this.nowMs < until) {
       this.nowMs += TICK_MS
       if (this.confirmed)
-        this.care.onLeaseConfirmed(this.leader, this.nowMs, this.boots.get(this.leader))
+        this.reconciler.onLeaseConfirmed(this.leader, this.nowMs, this.boots.get(this.leader))
       this.tick()
     }
   }
@@ -175,7 +175,7 @@ export class CareScript {
     this.line(
       `${name} gives an end under attempt ${given.attempt}: ${given.end}, high watermark ${given.highWatermark}${who}`,
     )
-    this.care.onLeaderEnd(idOf(name), this.bootOf(name), given, this.nowMs)
+    this.reconciler.onLeaderEnd(idOf(name), this.bootOf(name), given, this.nowMs)
     this.tick()
   }
 
@@ -191,13 +191,13 @@ export class CareScript {
     this.line(
       `${name} answers the fence, in start ${answer.boot}: ${end}, high watermark ${answer.highWatermark}${unsure}`,
     )
-    this.care.onFenceAnswer(idOf(name), answer, this.nowMs)
+    this.reconciler.onFenceAnswer(idOf(name), answer, this.nowMs)
     this.tick()
   }
 
   unfit(name: string, why: EndReason): void {
     this.line(`${name} cannot go on: ${why}`)
-    this.care.onReplicaUnfit(idOf(name), this.bootOf(name), why)
+    this.reconciler.onReplicaUnfit(idOf(name), this.bootOf(name), why)
     this.tick()
   }
 
@@ -206,7 +206,7 @@ export class CareScript {
     const { to, token } = this.last('stage')
     this.line(`${nameOf(to)} says that all have ${token}`)
     const outcome = { nextOffsets: [1], stateDigest: `digest of ${token}` }
-    this.care.onStageReport(to, token, outcome, this.nowMs)
+    this.reconciler.onStageReport(to, token, outcome, this.nowMs)
     this.tick()
   }
 
@@ -214,7 +214,7 @@ export class CareScript {
     const { to, token } = this.last('stage')
     this.line(`${nameOf(to)} says that ${by.split('').join(' and ')} did not store ${token}`)
     const failed = by.split('').map((one) => ({ node: idOf(one), why: 'silent' }))
-    this.care.onStageReport(to, token, { failed }, this.nowMs)
+    this.reconciler.onStageReport(to, token, { failed }, this.nowMs)
     this.tick()
   }
 
@@ -237,13 +237,13 @@ export class CareScript {
 
   apply(segment: ReconcilerView['segment']): void {
     this.view = { ...this.view, segment }
-    this.care.onMetadataApplied(this.view, this.nowMs)
+    this.reconciler.onMetadataApplied(this.view, this.nowMs)
     this.tick()
   }
 
   outcome(outcome: 'applied' | 'refused' | 'unknown'): void {
     this.line(`the proposal: ${outcome}`)
-    this.care.onProposalOutcome(outcome, this.nowMs)
+    this.reconciler.onProposalOutcome(outcome, this.nowMs)
     this.tick()
   }
 
@@ -268,7 +268,7 @@ export class CareScript {
   }
 
   private tick(): void {
-    for (const effect of this.care.tick(this.nowMs)) {
+    for (const effect of this.reconciler.tick(this.nowMs)) {
       this.effects.push(effect)
       const told = tell(effect)
       // Omit repeats from the transcript.

@@ -34,12 +34,12 @@ test('staging does not time out while it makes progress, and stops blocking othe
   for (const name of ['A', 'B', 'C']) script.answers(name, 5)
   const { to, token } = script.last('stage')
   const moves = (moved: number): void =>
-    script.care.onStageReport(to, token, { moved }, script.nowMs)
+    script.reconciler.onStageReport(to, token, { moved }, script.nowMs)
   for (let parts = 1; parts <= 30; parts++) {
     script.passes(stageTimeoutMs - 1000)
     moves(parts * 256)
     assert.equal(script.last('stage').token, token)
-    assert.equal(script.care.isStaging, parts === 1)
+    assert.equal(script.reconciler.isStaging, parts === 1)
   }
   // Repeating the same report does not count as progress.
   for (let i = 0; i < 9; i++) {
@@ -55,7 +55,7 @@ test('the staging timeout allows for writing the transferred bytes to disk', () 
   const script = fenced()
   for (const name of ['A', 'B', 'C']) script.answers(name, 5)
   const { to, token } = script.last('stage')
-  script.care.onStageReport(to, token, { moved: 40 * 1024 * 1024 }, script.nowMs)
+  script.reconciler.onStageReport(to, token, { moved: 40 * 1024 * 1024 }, script.nowMs)
   script.passes(stageTimeoutMs + 10_000)
   assert.equal(script.last('stage').token, token)
   script.passes(500)

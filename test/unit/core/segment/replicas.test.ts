@@ -29,22 +29,22 @@ test('a segment leader does not cancel its roll while the roll timeout keeps bei
   for (let now = 0; now < 10 * frozenTimeoutMs; now += 1000) {
     segment.extendRollTimeout(now)
     segment.tick(now + 999)
-    assert.equal(segment.wantsCancel, false)
+    assert.equal(segment.needsCancel, false)
   }
   segment.tick(11 * frozenTimeoutMs)
-  assert.equal(segment.wantsCancel, true)
+  assert.equal(segment.needsCancel, true)
 })
 
 test('a segment leader resumes when the attempt number rises, and uses it for its next roll', () => {
   const segment = leader()
   segment.onMetadataChanged({ state: 'open', attempt: 3 })
   segment.roll('full')
-  assert.equal(segment.given?.attempt, 3)
+  assert.equal(segment.proposedEnd?.attempt, 3)
   segment.onMetadataChanged({ state: 'open', attempt: 3 })
   assert.equal(segment.mode, 'frozen')
   segment.onMetadataChanged({ state: 'open', attempt: 4 })
   segment.roll('full')
-  assert.equal(segment.given?.attempt, 4)
+  assert.equal(segment.proposedEnd?.attempt, 4)
 })
 
 test('a follower that acknowledges steadily has not failed, however far behind it is', () => {
@@ -69,7 +69,7 @@ test('a long-idle follower gets the full timeout for the next entry', () => {
   assert.equal(segment.mode, 'open')
   segment.tick(60_750)
   assert.deepEqual(
-    segment.given?.failed.map(({ node }) => node),
+    segment.proposedEnd?.failed.map(({ node }) => node),
     [C],
   )
 })
@@ -85,7 +85,7 @@ test('a pause of the leader process does not count towards follower timeouts', (
   assert.equal(segment.mode, 'open')
   segment.tick(3350, 0)
   assert.deepEqual(
-    segment.given?.failed.map(({ node }) => node),
+    segment.proposedEnd?.failed.map(({ node }) => node),
     [C],
   )
 })
@@ -99,7 +99,7 @@ test('a segment leader asks to cancel a stalled roll only if no follower has fai
     segment.roll('full')
     for (let now = 0; now <= 10_000; now += 50) segment.tick(now)
     assert.equal(segment.mode, 'frozen')
-    return segment.wantsCancel
+    return segment.needsCancel
   }
   assert.equal(cancels(false), true)
   assert.equal(cancels(true), false)

@@ -72,12 +72,12 @@ export class Script {
     for (let i = 0; i < count; i++) {
       const { leader, player } = this.leading()
       if (!leader.mayAppend) {
-        this.say(`${player.letter} appends nothing: it is ${leader.mode}`)
+        this.trace(`${player.letter} appends nothing: it is ${leader.mode}`)
         continue
       }
       const entry = leader.end
       leader.onAppended(this.now)
-      this.say(`${player.letter} appends entry ${entry}`)
+      this.trace(`${player.letter} appends entry ${entry}`)
       this.queued(player, () => player.unsynced.entries++)
       for (const to of this.players) if (to.follower !== undefined) this.sends(to, entry)
       this.settle()
@@ -101,13 +101,13 @@ export class Script {
   syncs(letter: string): void {
     const player = this.player(letter)
     player.slow = false
-    this.say(`${letter} has synced`)
+    this.trace(`${letter} has synced`)
     this.sync(player)
     this.settle()
   }
 
   asked(why: EndReason): void {
-    this.say(`coordinator -> A  give an end: ${why}`)
+    this.trace(`coordinator -> A  give an end: ${why}`)
     this.leading().leader.roll(why)
     this.settle()
   }
@@ -115,7 +115,7 @@ export class Script {
   fences(letters: string): void {
     for (const letter of letters) {
       const player = this.player(letter)
-      this.say(`coordinator -> ${letter}  fence`)
+      this.trace(`coordinator -> ${letter}  fence`)
       player.leader?.fence()
       player.follower?.fence()
       this.queued(player, () => {
@@ -131,7 +131,7 @@ export class Script {
       news.state === 'sealed'
         ? `the segment is sealed at ${news.endEntry}`
         : `the attempt is now ${news.attempt}`
-    this.say(`committed: ${what}`)
+    this.trace(`committed: ${what}`)
     for (const { leader, follower } of this.players) {
       leader?.onMetadataChanged(news)
       if (news.state === 'sealed') follower?.seal(news.endEntry)
@@ -147,7 +147,7 @@ export class Script {
     player.follower = new SegmentFollower(options)
     player.unsynced = { entries: 0, fence: false }
     player.slow = false
-    this.say(`${letter} starts again with ${player.follower.next} entries, fenced`)
+    this.trace(`${letter} starts again with ${player.follower.next} entries, fenced`)
     if (player.leader === undefined)
       leader.leader?.onFollowerFailed(player.id, 'its broker has restarted')
     player.leader = undefined
@@ -156,20 +156,20 @@ export class Script {
 
   /** Delivers a stale entry, or one from a broker other than the leader. */
   comes(from: string, to: string, entry: number): void {
-    this.say(`${from} -> ${to}  entry ${entry}   (out of turn)`)
+    this.trace(`${from} -> ${to}  entry ${entry}   (out of turn)`)
     const check = this.player(to).follower?.check(idOf(from), entry)
-    if (check !== undefined && check !== 'take') this.say(`${to} -> ${from}  no: ${check.refuse}`)
+    if (check !== undefined && check !== 'take') this.trace(`${to} -> ${from}  no: ${check.refuse}`)
   }
 
   refuses(letter: string, why: string): void {
-    this.say(`${letter} -> A  no: ${why}`)
+    this.trace(`${letter} -> A  no: ${why}`)
     this.leading().leader.onFollowerFailed(idOf(letter), why)
     this.settle()
   }
 
   /** An acknowledgement that was long on its way. */
   late(letter: string, end: number): void {
-    this.say(`${letter} -> A  durable up to ${end}   (late)`)
+    this.trace(`${letter} -> A  durable up to ${end}   (late)`)
     this.leading().leader.onAck(idOf(letter), end, this.now)
     this.settle()
   }
@@ -178,11 +178,11 @@ export class Script {
     const { leader, follower } = this.player(letter)
     if (leader !== undefined) {
       const { mode, end, highWatermark } = leader
-      this.say(`${letter} is ${mode}: ${end} entries, high watermark ${highWatermark}`)
+      this.trace(`${letter} is ${mode}: ${end} entries, high watermark ${highWatermark}`)
     } else if (follower !== undefined) {
       const { next, durableEnd, ackable, highWatermark } = follower
       const has = `${next} entries, ${durableEnd} durable, acknowledges ${ackable}`
-      this.say(`${letter} has ${has}, high watermark ${highWatermark}`)
+      this.trace(`${letter} has ${has}, high watermark ${highWatermark}`)
     }
   }
 
@@ -202,11 +202,11 @@ export class Script {
 
   private sends(to: Player, entry: number): void {
     const { leader, player } = this.leading()
-    this.say(`A -> ${to.letter}  entry ${entry}, high watermark ${leader.highWatermark}`)
+    this.trace(`A -> ${to.letter}  entry ${entry}, high watermark ${leader.highWatermark}`)
     const check = to.follower?.check(player.id, entry)
     if (check !== 'take') {
       const why = check?.refuse ?? 'not here'
-      this.say(`${to.letter} -> A  no: ${why}`)
+      this.trace(`${to.letter} -> A  no: ${why}`)
       return leader.onFollowerFailed(to.id, why)
     }
     to.follower?.onAppended()
@@ -229,12 +229,12 @@ export class Script {
       const end = leader?.durableEnd ?? follower?.answer?.end
       const highWatermark = leader?.highWatermark ?? follower?.answer?.highWatermark
       const said = `fenced at ${end}, high watermark ${highWatermark}`
-      this.say(`${player.letter} -> coordinator  ${said}`)
+      this.trace(`${player.letter} -> coordinator  ${said}`)
     }
     player.unsynced = { entries: 0, fence: false }
     const [head] = this.players
     if (follower !== undefined && follower.ackable > before && head?.leader !== undefined) {
-      this.say(`${player.letter} -> A  durable up to ${follower.ackable}`)
+      this.trace(`${player.letter} -> A  durable up to ${follower.ackable}`)
       head.leader.onAck(player.id, follower.ackable, this.now)
     }
   }
@@ -244,27 +244,27 @@ export class Script {
     const [head] = this.players
     const leader = head?.leader
     if (leader === undefined) return
-    const { mode, given, highWatermark, failedReplicas, wantsCancel } = leader
-    if (highWatermark > this.hwTold) this.say(`A: everything below ${highWatermark} is committed`)
+    const { mode, proposedEnd, highWatermark, failedReplicas, needsCancel } = leader
+    if (highWatermark > this.hwTold) this.trace(`A: everything below ${highWatermark} is committed`)
     this.hwTold = Math.max(this.hwTold, highWatermark)
     for (const { follower } of this.players) follower?.onHighWatermark(highWatermark)
     if (mode !== this.modeTold) {
       const failed = failedReplicas.map(({ node, why }) => `, ${node} failed: ${why}`)
-      this.say(`A is ${mode}${mode === 'holding' ? failed.join('') : ''}`)
+      this.trace(`A is ${mode}${mode === 'holding' ? failed.join('') : ''}`)
     }
     this.modeTold = mode
-    if (given !== undefined && given !== this.givenTold) {
-      const { attempt, end, failed, why } = given
-      const words = `end ${end} under attempt ${attempt}, high watermark ${given.highWatermark}`
+    if (proposedEnd !== undefined && proposedEnd !== this.givenTold) {
+      const { attempt, end, failed, why } = proposedEnd
+      const words = `end ${end} under attempt ${attempt}, high watermark ${proposedEnd.highWatermark}`
       const without = failed.map((one) => `; without ${one.node}: ${one.why}`)
-      this.say(`A -> coordinator  ${words}, ${why}${without.join('')}`)
+      this.trace(`A -> coordinator  ${words}, ${why}${without.join('')}`)
     }
-    this.givenTold = given
-    if (wantsCancel && !this.cancelTold) this.say('A -> coordinator  please cancel the end')
-    this.cancelTold = wantsCancel
+    this.givenTold = proposedEnd
+    if (needsCancel && !this.cancelTold) this.trace('A -> coordinator  please cancel the end')
+    this.cancelTold = needsCancel
   }
 
-  private say(line: string): void {
+  private trace(line: string): void {
     if (this.told !== this.now) this.lines.push(`at ${this.now} ms`)
     this.told = this.now
     this.lines.push(`  ${line.replaceAll(/0{31}./g, (id) => letterOf(id))}`)

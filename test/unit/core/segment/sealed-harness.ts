@@ -19,7 +19,7 @@ type Change = Exclude<SealedEffect, { kind: 'inspect' | 'log' }>
 export class World {
   nowMs = 0
   view: SealedView
-  readonly care: SealedSegmentReconciler
+  readonly reconciler: SealedSegmentReconciler
   readonly holds: Map<NodeId, InspectAnswer> = new Map()
   readonly dead: Set<NodeId> = new Set()
   readonly leaving: Set<NodeId> = new Set()
@@ -47,7 +47,7 @@ export class World {
       policy: { replicationFactor, minInsyncReplicas: 2 },
     }
     for (const id of ids(replicas)) this.holds.set(id, WHOLE)
-    this.care = new SealedSegmentReconciler(this.view, SEGMENT_TIMING)
+    this.reconciler = new SealedSegmentReconciler(this.view, SEGMENT_TIMING)
   }
 
   candidates(): Candidates {
@@ -76,8 +76,8 @@ export class World {
     const until = this.nowMs + ms
     while (this.nowMs < until) {
       this.nowMs += stepMs
-      this.care.updateBrokers(this.candidates(), this.nowMs)
-      for (const effect of this.care.tick(this.nowMs)) this.does(effect)
+      this.reconciler.updateBrokers(this.candidates(), this.nowMs)
+      for (const effect of this.reconciler.tick(this.nowMs)) this.does(effect)
     }
   }
 
@@ -135,7 +135,7 @@ export class World {
     // Omit a repeated response unless it required reading the segment.
     if (answer.kind === 'whole' || text !== this.said.get(node)) this.line(text)
     this.said.set(node, text)
-    this.care.onInspectAnswer(node, answer, this.nowMs, this.boots.get(node) ?? 0)
+    this.reconciler.onInspectAnswer(node, answer, this.nowMs, this.boots.get(node) ?? 0)
   }
 
   note(text: string): void {
@@ -149,7 +149,7 @@ export class World {
   private apply(segment: SealedView['segment']): void {
     this.line(`the log: ${this.told.at(-1)}; on ${segment.replicas.map(nameOf).join('')}`)
     this.view = { ...this.view, segment }
-    this.care.onMetadataApplied(this.view)
+    this.reconciler.onMetadataApplied(this.view)
   }
 }
 

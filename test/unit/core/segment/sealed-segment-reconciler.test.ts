@@ -18,7 +18,7 @@ test('a segment is settled only when all its replicas are complete and their dig
   world.passes(11_000)
   assert.deepEqual(world.told, ['settle d'])
   world.passes(1000)
-  assert.equal(world.care.idle, true)
+  assert.equal(world.reconciler.idle, true)
 })
 
 test('settling a segment waits for a replica that is briefly down', () => {
@@ -46,7 +46,7 @@ test('a lost replica is dropped only after its replacement is complete with the 
   world.passes(11_000)
   assert.deepEqual(world.told, ['add D', 'drop C'])
   world.passes(1000)
-  assert.equal(world.care.idle, true)
+  assert.equal(world.reconciler.idle, true)
 })
 
 test('an unsettled segment is settled by the surviving replicas before a lost one is replaced', () => {
@@ -64,24 +64,24 @@ test('differing replica digests raise an alarm and are not resolved by majority'
   world.passes(60_000)
   assert.deepEqual(world.told, [])
   assert.equal(world.alarms.length, 1)
-  assert.match(world.care.trouble ?? '', /differ/)
+  assert.match(world.reconciler.fault ?? '', /differ/)
 })
 
 test('a sealed segment is reported as unavailable or divergent only while that lasts', () => {
   const world = new World('ABC', 'ABC', 'd')
   for (const name of 'ABC') world.dead.add(idOf(name))
   world.passes(1000)
-  assert.match(world.care.trouble ?? '', /^unavailable/)
-  assert.equal(world.care.idle, false)
+  assert.match(world.reconciler.fault ?? '', /^unavailable/)
+  assert.equal(world.reconciler.idle, false)
   world.holds.set(idOf('A'), { kind: 'whole', digest: 'other' })
   world.dead.delete(idOf('A'))
   world.passes(1000)
-  assert.match(world.care.trouble ?? '', /differ/)
-  assert.equal(world.care.idle, false)
+  assert.match(world.reconciler.fault ?? '', /differ/)
+  assert.equal(world.reconciler.idle, false)
   world.holds.set(idOf('A'), WHOLE)
   world.passes(11_000)
-  assert.equal(world.care.trouble, undefined)
-  assert.equal(world.care.idle, true)
+  assert.equal(world.reconciler.fault, undefined)
+  assert.equal(world.reconciler.idle, true)
 })
 
 test('a segment is not settled until its damaged replica is complete again', () => {
@@ -142,7 +142,7 @@ test('a draining broker keeps its replica for as long as its replacement has no 
 test('an under-replicated segment gains replicas when brokers join', () => {
   const world = new World('AB', 'AB', 'd')
   world.passes(5000)
-  assert.equal(world.care.idle, true)
+  assert.equal(world.reconciler.idle, true)
   world.names = 'ABC'
   world.passes(5000)
   assert.deepEqual(world.told, ['add C'])
@@ -249,7 +249,7 @@ test('under broker churn, no drop leaves too few complete replicas, and the segm
         world.full.delete(idOf(name))
       }
       world.passes(100_000, 500)
-      assert.equal(world.care.idle, true)
+      assert.equal(world.reconciler.idle, true)
       assert.equal(world.view.segment.replicas.length, 3)
       assert.equal(world.view.segment.digest, 'd')
     }),

@@ -47,7 +47,7 @@ export class Cluster {
   constructor(seed: number, size: number, settings: SwimSettings) {
     this.chance = prng(seed)
     this.inBytes = seed % 5 === 0
-    this.truth = new Truth((line) => this.say(line))
+    this.truth = new Truth((line) => this.trace(line))
     this.network = new Network(this.chance)
     this.machines = Array.from(
       { length: size },
@@ -59,7 +59,7 @@ export class Cluster {
     return this.clock.monotonic()
   }
 
-  say(line: string): void {
+  trace(line: string): void {
     this.story.push(`${(this.now / 1000).toFixed(3).padStart(8)} ${line}`)
   }
 
@@ -87,7 +87,7 @@ export class Cluster {
     if (machine.runs) return
     const swim = machine.start(this.now, sameBoot)
     this.truth.owns(swim.table.self)
-    this.say(`${machine.name} starts: ${brief(machine.disk.node)}, boot ${machine.disk.boot}`)
+    this.trace(`${machine.name} starts: ${brief(machine.disk.node)}, boot ${machine.disk.boot}`)
     const founds = machine.index === 0 && machine.disk.cluster === undefined && this.isFirst()
     if (founds) swim.found(CLUSTER, machine.clock(this.now))
     else swim.join(this.seedsOf(machine), machine.clock(this.now))
@@ -111,7 +111,7 @@ export class Cluster {
 
   kill(machine: Machine): void {
     if (!machine.runs) return
-    this.say(`${machine.name} is killed`)
+    this.trace(`${machine.name} is killed`)
     machine.kill()
   }
 
@@ -120,7 +120,7 @@ export class Cluster {
     const { life } = machine
     machine.stopped = true
     machine.stopAtPingMs = 0
-    this.say(`${machine.name} is stopped for ${ms.toFixed(0)} ms`)
+    this.trace(`${machine.name} is stopped for ${ms.toFixed(0)} ms`)
     this.after(ms, () => {
       if (machine.life === life) this.resume(machine)
     })
@@ -130,7 +130,7 @@ export class Cluster {
     if (!machine.stopped) return
     machine.stopped = false
     machine.awakeSince = this.now
-    this.say(`${machine.name} goes on, ${machine.backlog.length} arrived`)
+    this.trace(`${machine.name} goes on, ${machine.backlog.length} arrived`)
     const tickFirst = this.chance.below(2) === 0
     if (tickFirst) this.wake(machine)
     for (const arrived of machine.backlog.splice(0)) arrived()
@@ -139,7 +139,7 @@ export class Cluster {
 
   leave(machine: Machine): void {
     if (machine.swim === undefined || machine.stopped) return
-    this.say(`${machine.name} leaves`)
+    this.trace(`${machine.name} leaves`)
     machine.swim.leave(machine.clock(this.now))
     this.drive(machine)
   }
@@ -194,7 +194,7 @@ export class Cluster {
         return
       case 'joined':
         machine.disk.cluster = CLUSTER
-        return this.say(`${machine.name} has joined`)
+        return this.trace(`${machine.name} has joined`)
       case 'member': {
         const { member, was, restarted } = event
         if (member.state === 'suspect') this.suspicions++
@@ -205,11 +205,11 @@ export class Cluster {
         if (this.onlySleep) this.checkFairness(machine, member)
         const { name } = member.profile
         const change = `${was ?? 'unknown'} -> ${member.state}${restarted ? ', another life' : ''}`
-        return this.say(`${machine.name} sees ${name} i${member.incarnation}: ${change}`)
+        return this.trace(`${machine.name} sees ${name} i${member.incarnation}: ${change}`)
       }
       case 'refused':
         machine.refused = true
-        this.say(`${machine.name} is refused: boot ${event.boot} is remembered`)
+        this.trace(`${machine.name} is refused: boot ${event.boot} is remembered`)
         return this.kill(machine)
       case 'departed':
         return this.kill(machine)
@@ -217,7 +217,7 @@ export class Cluster {
         return this.truth.violation(`${machine.name} met another cluster`)
       case 'held':
         this.held++
-        return this.say(`${machine.name} holds back ${brief(event.node)} for ${event.holdMs}`)
+        return this.trace(`${machine.name} holds back ${brief(event.node)} for ${event.holdMs}`)
       case 'hint':
       case 'forgotten':
       case 'no-seeds':

@@ -90,7 +90,7 @@ export class Bench {
         settings: { ...SWIM_SETTINGS, ...settings },
         sizes: SIZES,
         // Anything in [0, 1) does, as long as it moves.
-        chance: () => (step++ * 0.37) % 1,
+        rng: () => (step++ * 0.37) % 1,
       },
       this.now,
     )

@@ -124,7 +124,7 @@ export class Machine {
         profile: this.profile(0),
         settings: this.settings,
         sizes: SIZES,
-        chance: () => this.chance.float(),
+        rng: () => this.chance.float(),
       },
       this.clock(trueTime),
     )

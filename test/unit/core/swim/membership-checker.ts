@@ -10,17 +10,17 @@ function lifeOf({ node, boot, nonce }: { node: string; boot: number; nonce: numb
 
 export class Truth {
   readonly violations: string[] = []
-  private readonly say: (line: string) => void
+  private readonly trace: (line: string) => void
   /** The highest incarnation announced by each start of a node. */
   private readonly raised = new Map<string, number>()
 
-  constructor(say: (line: string) => void) {
-    this.say = say
+  constructor(trace: (line: string) => void) {
+    this.trace = trace
   }
 
   violation(what: string): void {
     this.violations.push(what)
-    this.say(`VIOLATION: ${what}`)
+    this.trace(`VIOLATION: ${what}`)
   }
 
   /** The member itself is there with this incarnation. */

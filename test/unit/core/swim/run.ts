@@ -179,7 +179,7 @@ class Run {
         this.everything()
         return
       case 'split': {
-        cluster.say('the network is split')
+        cluster.trace('the network is split')
         const side = cluster.machines.map(() => chance.below(2))
         this.cutBetween((a, b) => side[a] !== side[b])
         return
@@ -188,12 +188,12 @@ class Run {
         network.lossShare = 0.1
         return
       case 'deaf':
-        cluster.say('m1 hears little')
+        cluster.trace('m1 hears little')
         network.deaf = { machine: 1, lossShare: 0.7 }
         return
       case 'one-link': {
         const [a, b] = [this.any().index, this.any().index]
-        cluster.say(`m${a} and m${b} do not reach each other`)
+        cluster.trace(`m${a} and m${b} do not reach each other`)
         if (a !== b) network.cutBoth(a, b)
         return
       }
@@ -207,7 +207,7 @@ class Run {
   /** All members at once, repeatedly, as when an operator changes the configuration. */
   private restartAll(): void {
     const { cluster } = this
-    cluster.say('all are restarted')
+    cluster.trace('all are restarted')
     for (const machine of cluster.machines) {
       cluster.after(cluster.chance.float() * 500, () => {
         cluster.kill(machine)
@@ -251,7 +251,7 @@ class Run {
         // One that knows the cluster must be left.
         if (machine.index === 0) return
         cluster.kill(machine)
-        cluster.say(`${machine.name} loses its disk`)
+        cluster.trace(`${machine.name} loses its disk`)
         machine.wipe()
         return this.startLater(machine, 3000, false)
       case 4:
@@ -264,7 +264,7 @@ class Run {
         if (chance.below(2) === 0) network.cut(other.index, machine.index)
         return
       case 7: {
-        cluster.say(`${machine.name} is cut off`)
+        cluster.trace(`${machine.name} is cut off`)
         const way = chance.below(3)
         for (const { index } of cluster.machines) {
           if (way !== 1) network.cut(machine.index, index)
@@ -273,12 +273,12 @@ class Run {
         return
       }
       case 8: {
-        cluster.say('the network is split')
+        cluster.trace('the network is split')
         const side = cluster.machines.map(() => chance.below(2))
         return this.cutBetween((a, b) => side[a] !== side[b])
       }
       case 9:
-        cluster.say('all links are whole')
+        cluster.trace('all links are whole')
         return network.mend()
       case 10:
         cluster.leave(machine)
@@ -300,7 +300,7 @@ class Run {
 
   private endTrouble(): void {
     const { cluster } = this
-    cluster.say('the trouble ends')
+    cluster.trace('the trouble ends')
     cluster.network.mend()
     cluster.network.lossShare = 0
     cluster.network.deaf = undefined

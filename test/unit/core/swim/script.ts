@@ -91,7 +91,7 @@ export class Dialogue {
         },
         settings: this.settings,
         sizes: SIZES,
-        chance: () => this.chance.float(),
+        rng: () => this.chance.float(),
       },
       this.now,
     )

@@ -9,7 +9,7 @@ import {
 } from '../../../../src/model/segment/encoded-entry.ts'
 import { type Entry, getEnvelope } from '../../../../src/model/segment/entry.ts'
 
-const place = { topicIdBytes: new Uint8Array(16).fill(7), range: 2, segment: 3 }
+const ref = { topicIdBytes: new Uint8Array(16).fill(7), range: 2, segment: 3 }
 
 function entryOf(bytes: number): Entry {
   const position = { entryNumber: 9, partition: 1, baseOffset: 2 ** 40, recordCount: 2 }
@@ -19,21 +19,21 @@ function entryOf(bytes: number): Entry {
 
 function roundTrip(entry: Entry): unknown {
   const inline = new Uint8Array(inlineBytes(entry.batch.length))
-  const large = putEntry(inline, 0, place, entry) ?? []
+  const large = putEntry(inline, 0, ref, entry) ?? []
   return getEnvelope(Uint8Array.from([...inline, ...large]), 0)
 }
 
 test('a segment entry round-trips with and without a precomputed encoding', () => {
   for (const bytes of [61, SMALL_BATCH_BYTES - 1, SMALL_BATCH_BYTES]) {
     const entry = entryOf(bytes)
-    assert.deepEqual(roundTrip(entry), { place, entry })
-    assert.deepEqual(roundTrip(withEncoding(place, entry)), { place, entry })
+    assert.deepEqual(roundTrip(entry), { ref, entry })
+    assert.deepEqual(roundTrip(withEncoding(ref, entry)), { ref, entry })
   }
 })
 
 test('a modified copy of a segment entry does not reuse the precomputed encoding', () => {
-  const entry = { ...withEncoding(place, entryOf(100)), entryNumber: 10 }
-  assert.deepEqual(roundTrip(entry), { place, entry })
+  const entry = { ...withEncoding(ref, entryOf(100)), entryNumber: 10 }
+  assert.deepEqual(roundTrip(entry), { ref, entry })
 })
 
 test('a batch built in uninitialised memory has the same bytes as one built in zeroed memory', () => {

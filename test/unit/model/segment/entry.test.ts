@@ -29,7 +29,7 @@ const entry = fc.record({
   greatestKeyHash: u32,
   batch: fc.uint8Array({ maxLength: 20 }).map(batchOf),
 })
-const place = fc.record({
+const ref = fc.record({
   topicIdBytes: fc.uint8Array({ minLength: 16, maxLength: 16 }),
   range: u32,
   segment: number,
@@ -37,7 +37,7 @@ const place = fc.record({
 
 type Of<A> = A extends fc.Arbitrary<infer T> ? T : never
 
-function stored(p: Of<typeof place>, e: Of<typeof entry>): Uint8Array {
+function stored(p: Of<typeof ref>, e: Of<typeof entry>): Uint8Array {
   const bytes = new Uint8Array(ENVELOPE_BYTES + e.batch.length)
   putEnvelope(bytes, 0, p, e)
   bytes.set(e.batch, ENVELOPE_BYTES)
@@ -46,13 +46,13 @@ function stored(p: Of<typeof place>, e: Of<typeof entry>): Uint8Array {
 
 it('a segment entry round-trips at any buffer position', () => {
   fc.assert(
-    fc.property(place, entry, fc.nat(50), (p, e, at) => {
+    fc.property(ref, entry, fc.nat(50), (p, e, at) => {
       const bytes = new Uint8Array(at + ENVELOPE_BYTES + e.batch.length + 9)
       putEnvelope(bytes, at, p, e)
       bytes.set(e.batch, at + ENVELOPE_BYTES)
       const read = getEnvelope(bytes, at)
       assert.ok(read !== undefined)
-      assert.deepEqual({ ...read.place }, { ...p })
+      assert.deepEqual({ ...read.ref }, { ...p })
       assert.deepEqual({ ...read.entry }, { ...e })
     }),
   )
@@ -60,7 +60,7 @@ it('a segment entry round-trips at any buffer position', () => {
 
 it("a changed byte in an entry's envelope or at the start of its batch is detected", () => {
   fc.assert(
-    fc.property(place, entry, fc.nat(), fc.integer({ min: 1, max: 255 }), (p, e, at, change) => {
+    fc.property(ref, entry, fc.nat(), fc.integer({ min: 1, max: 255 }), (p, e, at, change) => {
       const bytes = stored(p, e)
       const covered = at % (ENVELOPE_BYTES + BATCH_UNCOVERED_BYTES)
       bytes[covered] = (bytes[covered] as number) ^ change
@@ -71,7 +71,7 @@ it("a changed byte in an entry's envelope or at the start of its batch is detect
 
 it('a truncated segment entry is not decoded', () => {
   fc.assert(
-    fc.property(place, entry, (p, e) => {
+    fc.property(ref, entry, (p, e) => {
       const bytes = stored(p, e)
       for (let length = 0; length < bytes.length; length++) {
         assert.equal(getEnvelope(bytes.subarray(0, length), 0), undefined)

@@ -260,17 +260,17 @@ test('each boot gets a unique id, and the data directory keeps the most recent o
 test('the latest known boot of each peer is kept across restarts', async () => {
   const disk = simDisk().mount()
   const first = await start(disk)
-  assert.equal(first.met(peer(1)), undefined)
+  assert.equal(first.lastStartOf(peer(1)), undefined)
   await first.remember(peer(1), startOf(5))
   await first.remember(peer(2), startOf(9))
   await first.remember(peer(1), startOf(7))
   await first.remember(peer(1), startOf(6))
-  assert.deepEqual(first.met(peer(1)), startOf(7))
+  assert.deepEqual(first.lastStartOf(peer(1)), startOf(7))
   await first.close()
   const second = await start(disk)
-  assert.deepEqual(second.met(peer(1)), startOf(7))
-  assert.deepEqual(second.met(peer(2)), startOf(9))
-  assert.equal(second.met(peer(3)), undefined)
+  assert.deepEqual(second.lastStartOf(peer(1)), startOf(7))
+  assert.deepEqual(second.lastStartOf(peer(2)), startOf(9))
+  assert.equal(second.lastStartOf(peer(3)), undefined)
   await second.close()
 })
 
@@ -300,7 +300,8 @@ test('concurrent writes of node.json leave the latest state on disk', async () =
     await Promise.all(asked)
     await closed
     const again = await start(sim.mount())
-    for (let i = 0; i < 5; i++) assert.deepEqual(again.met(peer(i)), dir.met(peer(i)))
+    for (let i = 0; i < 5; i++)
+      assert.deepEqual(again.lastStartOf(peer(i)), dir.lastStartOf(peer(i)))
   }
 })
 
@@ -314,9 +315,9 @@ test('node.json evicts the least recently seen peers at its limit', async () => 
   await Promise.all([...early, ...all.slice(4095).map((node) => dir.remember(node, startOf(1)))])
   await dir.close()
   const again = await start(disk)
-  assert.deepEqual(again.met(peer(0)), startOf(1))
-  assert.equal(again.met(peer(1)), undefined)
-  assert.deepEqual(again.met(peer(2)), startOf(1))
+  assert.deepEqual(again.lastStartOf(peer(0)), startOf(1))
+  assert.equal(again.lastStartOf(peer(1)), undefined)
+  assert.deepEqual(again.lastStartOf(peer(2)), startOf(1))
   await again.close()
 })
 
@@ -328,7 +329,7 @@ test('a peer boot that could not be saved on a full disk is saved when next repo
   await dir.remember(peer(1), startOf(5))
   sim.crash({ keepUnsynced: false })
   const again = await start(sim.mount())
-  assert.deepEqual(again.met(peer(1)), startOf(5))
+  assert.deepEqual(again.lastStartOf(peer(1)), startOf(5))
 })
 
 test('a data directory that a peer refused as an older copy stays refused, with that reason', async () => {
@@ -375,7 +376,7 @@ test('a crash during start or while saving peer boots loses no durable state', a
     if (ended === undefined) {
       const dir = await start(sim.mount())
       for (const [node, one] of kept) {
-        const met = dir.met(node)
+        const met = dir.lastStartOf(node)
         assert.ok(met !== undefined && met.bootCount >= one.bootCount, `operation ${operation}`)
       }
       // Every start that a peer may have seen must be in the history.
@@ -385,7 +386,7 @@ test('a crash during start or while saving peer boots loses no durable state', a
     sim.crash({ keepUnsynced: 'some' })
     const dir = await start(sim.mount())
     assert.deepEqual(
-      [1, 2, 3].map((one) => dir.met(peer(one))?.bootCount),
+      [1, 2, 3].map((one) => dir.lastStartOf(peer(one))?.bootCount),
       [4, 1, 8],
     )
     return

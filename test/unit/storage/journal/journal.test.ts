@@ -14,14 +14,14 @@ import { untilCrash } from '../support/until-crash.ts'
 const FILE_BYTES = 32 * 1024
 const SHARDS = 3
 
-function open(disk: Disk, boot: number, mayHoldNothing: boolean = false): Promise<Journal> {
+function open(disk: Disk, boot: number, mayBeEmpty: boolean = false): Promise<Journal> {
   return openJournal({
     disk,
     clock: manualClock(),
     random: seededRandom(boot),
     log: keptLog(),
     fileBytes: FILE_BYTES,
-    mayHoldNothing,
+    mayBeEmpty,
     identity: { nodeIdBytes: new Uint8Array(16).fill(3), bootCount: boot },
     onFailed: (error) => {
       throw error

@@ -53,7 +53,7 @@ function fakeWal(): FakeWal {
     releaseBelow(lsn: number) {
       wal.released = Math.max(wal.released, lsn)
     },
-    hasRoom: () => true,
+    hasCapacity: () => true,
     recordBytes: (bytes: number) => bytes,
     close: async () => {},
     sync() {

@@ -20,7 +20,7 @@ function entry(entryNumber: number, bytes: number = 100): Entry {
 function target(segment: number, seen: string[]): WalTarget {
   const topicIdBytes = new Uint8Array(16).fill(segment)
   return {
-    place: { topicIdBytes, range: 0, segment },
+    ref: { topicIdBytes, range: 0, segment },
     walSlot: 0,
     walDurable: (end) => void seen.push(`${segment}<${end}`),
   }
@@ -74,7 +74,7 @@ test('WAL entries are recovered byte for byte, whether their batch was copied or
     for (const { kind, payload } of chunk) {
       assert.equal(kind, KIND_ENTRY)
       const decoded = getEnvelope(payload, 0)
-      assert.deepEqual(decoded?.place, to.place)
+      assert.deepEqual(decoded?.ref, to.ref)
       if (decoded !== undefined)
         found.push({ ...decoded.entry, batch: decoded.entry.batch.slice() })
     }
@@ -92,7 +92,7 @@ test('a WAL that is too full for entries still accepts a seal record', async () 
   await settle()
   const to = target(1, [])
   let next = 0
-  while (wal.hasRoom(1000)) {
+  while (wal.hasCapacity(1000)) {
     wal.append(to, entry(next++, 1000))
     await wal.sync()
     await settle()
@@ -120,7 +120,7 @@ test('a writer that found the WAL full is notified when the write queue drains',
   await settle()
   const to = target(1, [])
   let next = 0
-  while (wal.hasRoom(1000)) wal.append(to, entry(next++, 1000))
+  while (wal.hasCapacity(1000)) wal.append(to, entry(next++, 1000))
   told = 0
   await wal.sync()
   assert.ok(told > 0)

@@ -122,7 +122,7 @@ test('on a full disk, WAL records wait and are written once a file is released',
   w.disk.capacityBytes = 2 * 64 * 1024
   await fill(log, 2)
   await settle()
-  while (log.hasRoom(1000)) {
+  while (log.hasCapacity(1000)) {
     log.append(KIND, payloadOf(log.nextLsn))
     await log.sync()
   }
@@ -146,7 +146,7 @@ test('stopping the WAL on a full disk fails waiting syncs and keeps all synced r
   w.disk.capacityBytes = 2 * 64 * 1024
   await fill(log, 2)
   await settle()
-  while (log.hasRoom(1000)) {
+  while (log.hasCapacity(1000)) {
     log.append(KIND, payloadOf(log.nextLsn))
     await log.sync()
   }
@@ -216,7 +216,7 @@ test('after the WAL file size is raised on a full disk, the smaller files are st
   await settle()
   assert.deepEqual(w.failures, [])
   await fill(log, files - 1)
-  assert.ok(log.hasRoom(1000))
+  assert.ok(log.hasCapacity(1000))
   w.disk.capacityBytes = Number.POSITIVE_INFINITY
   log.releaseBelow(log.nextLsn)
   await settle()

@@ -4,8 +4,8 @@ import fc from 'fast-check'
 import { setBatchCrc } from '../../../../src/model/batch/header.ts'
 import { holeBatch } from '../../../../src/model/batch/hole.ts'
 import { topicId } from '../../../../src/model/ids.ts'
-import type { Entry, SegmentPlace } from '../../../../src/model/segment/entry.ts'
-import { placeOfKey, type SegmentKey } from '../../../../src/model/segment/key.ts'
+import type { Entry, SegmentRef } from '../../../../src/model/segment/entry.ts'
+import { type SegmentKey, segmentRefOf } from '../../../../src/model/segment/key.ts'
 import { appendFrame, dataFrame } from '../../../../src/wire/data/codec.ts'
 import { encodeEntries } from '../../../../src/wire/data/entries.ts'
 import type { DataControlMessage, DataMessage, Entries } from '../../../../src/wire/data/types.ts'
@@ -64,7 +64,7 @@ const entry: fc.Arbitrary<Entry> = fc.record({
 
 const entries = fc
   .tuple(key, fc.array(entry, { maxLength: 5 }))
-  .map(([of, some]) => ({ place: some.length === 0 ? undefined : placeOfKey(of), entries: some }))
+  .map(([of, some]) => ({ place: some.length === 0 ? undefined : segmentRefOf(of), entries: some }))
 
 /** By kind, so that the compiler misses one that is forgotten. */
 const WORDS: {
@@ -170,7 +170,7 @@ export const dataMessage: fc.Arbitrary<DataMessage> = fc.oneof(
   fc.record({ kind: fc.constant('reply'), id: u53, failed: fc.boolean(), body: fc.uint8Array() }),
 )
 
-const NOWHERE: SegmentPlace = { topicIdBytes: new Uint8Array(16), range: 0, segment: 0 }
+const NOWHERE: SegmentRef = { topicIdBytes: new Uint8Array(16), range: 0, segment: 0 }
 
 /** The whole frame, length field and all. */
 export function written(message: DataMessage): Uint8Array {

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { Truncated } from '../../../../src/base/cursor.ts'
 import { topicId } from '../../../../src/model/ids.ts'
-import { placeOfKey } from '../../../../src/model/segment/key.ts'
+import { segmentRefOf } from '../../../../src/model/segment/key.ts'
 import { appendFrame, readDataMessage } from '../../../../src/wire/data/codec.ts'
 import { encodeEntries } from '../../../../src/wire/data/entries.ts'
 import { frameOf } from '../../../../src/wire/data/frame.ts'
@@ -44,7 +44,7 @@ describe('a message on the data port', () => {
       id: 1,
       failed: undefined,
       last: false,
-      place: placeOfKey({ topicId: 'a'.repeat(32) as never, range: 1, segment: 2 }),
+      place: segmentRefOf({ topicId: 'a'.repeat(32) as never, range: 1, segment: 2 }),
       entries: [entryOf(5, 0), entryOf(6, 30)],
     }).subarray(LENGTH_BYTES)
     for (let length = 0; length < frame.length; length++) {
@@ -95,7 +95,7 @@ describe('a message on the data port', () => {
 })
 
 describe('entries in a data port frame', () => {
-  const at = placeOfKey({ topicId: 'a'.repeat(32) as never, range: 1, segment: 2 })
+  const at = segmentRefOf({ topicId: 'a'.repeat(32) as never, range: 1, segment: 2 })
   const append = { channel: 1, highWatermark: 4 }
 
   it('match their declared size, with large batches shared and small ones copied', () => {
@@ -134,7 +134,7 @@ describe('entries in a data port frame', () => {
   it('are refused when they belong to different segments', () => {
     const holds = fc.property(key, (other) => {
       const one = encodeEntries(at, [entryOf(3, 9)])
-      const two = encodeEntries(placeOfKey(other), [entryOf(4, 9)])
+      const two = encodeEntries(segmentRefOf(other), [entryOf(4, 9)])
       const both = {
         count: 2,
         bytes: one.bytes + two.bytes,

@@ -29,7 +29,7 @@ class Member {
         snapshotPartBytes: 1024,
         uncommittedBytesMax: 1024,
         entriesKept: 8,
-        chance: () => 0,
+        rng: () => 0,
       },
       {
         hardState: { term: 0, vote: undefined },

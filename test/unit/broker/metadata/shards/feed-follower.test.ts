@@ -44,7 +44,7 @@ async function member(clock: ManualClock): Promise<{ replica: RaftReplica; data:
     fileBytes: 1024 * 1024,
     identity: { nodeIdBytes: new Uint8Array(16), bootCount: 1 },
     onFailed: assert.fail,
-    mayHoldNothing: true,
+    mayBeEmpty: true,
   })
   const found = encodeShardSnapshot({ term: 1, vote: undefined }, snapshot)
   const host = {
@@ -61,7 +61,7 @@ async function member(clock: ManualClock): Promise<{ replica: RaftReplica; data:
     snapshotPartBytes: PART_BYTES,
     uncommittedBytesMax: PART_BYTES,
     entriesKept: 0,
-    chance: () => 0,
+    rng: () => 0,
   }
   return { replica: new RaftReplica(SHARD, host, options, undefined, 0), data }
 }
@@ -70,7 +70,7 @@ async function member(clock: ManualClock): Promise<{ replica: RaftReplica; data:
 async function follow(linkMs: number, isLost: (message: number) => boolean): Promise<number> {
   const clock = manualClock()
   const { replica, data } = await member(clock)
-  const copy = new ShardStateMachine(SHARD, {
+  const stateMachine = new ShardStateMachine(SHARD, {
     changed: () => {},
     applied: () => {},
     advanced: () => {},
@@ -92,11 +92,11 @@ async function follow(linkMs: number, isLost: (message: number) => boolean): Pro
   const follower = new FeedFollower({
     clock,
     leaderOf: () => ({ node: SOURCE }),
-    anyone: () => SOURCE,
+    nextPeer: () => SOURCE,
     send: (_, message) => send(message),
   })
-  for (let i = 0; i < 10_000 && copy.appliedIndex < TOPICS; i++) {
-    follower.tick(copy)
+  for (let i = 0; i < 10_000 && stateMachine.appliedIndex < TOPICS; i++) {
+    follower.tick(stateMachine)
     source.onAdvanced(replica, TOPICS, 'all', clock.monotonic())
     assert.ok(link.length <= 2, 'the link is not given more than what was asked for')
     clock.advance(50)
@@ -104,10 +104,10 @@ async function follow(linkMs: number, isLost: (message: number) => boolean): Pro
       const { message } = link.shift() as { message: PeerMessage }
       if (message.kind === 'feed-request') {
         source.onRequest(FOLLOWER, replica, TOPICS, message, clock.monotonic())
-      } else if (message.kind === 'feed-snapshot') follower.onMessage(SOURCE, copy, message)
+      } else if (message.kind === 'feed-snapshot') follower.onMessage(SOURCE, stateMachine, message)
     }
   }
-  assert.deepEqual(encodeSnapshot(copy.state), data)
+  assert.deepEqual(encodeSnapshot(stateMachine.state), data)
   return parts - Math.ceil(data.length / PART_BYTES)
 }
 
@@ -133,7 +133,7 @@ test('only the lost chunks of a metadata snapshot are sent again', async () => {
 
 test('a feed follower contacts a new shard leader at once, even after a long silence from the old leader', () => {
   const clock = manualClock()
-  const copy = new ShardStateMachine(SHARD, {
+  const stateMachine = new ShardStateMachine(SHARD, {
     changed: () => {},
     applied: () => {},
     advanced: () => {},
@@ -143,15 +143,15 @@ test('a feed follower contacts a new shard leader at once, even after a long sil
   const follower = new FeedFollower({
     clock,
     leaderOf: () => ({ node: leader }),
-    anyone: () => node(3),
+    nextPeer: () => node(3),
     send: (to) => asked.push(to),
   })
-  follower.tick(copy)
+  follower.tick(stateMachine)
   clock.advance(60_000)
-  follower.tick(copy)
+  follower.tick(stateMachine)
   assert.deepEqual(asked, [SOURCE, node(3)])
   leader = node(4)
   follower.onLeaderChanged(SHARD)
-  follower.tick(copy)
+  follower.tick(stateMachine)
   assert.equal(asked.at(-1), node(4))
 })

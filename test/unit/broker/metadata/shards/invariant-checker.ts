@@ -61,7 +61,7 @@ export class Truth {
   /** Of one process, at any time. */
   look(log: ShardedLog, broker: string): void {
     for (let shard = 0; shard < log.shards.count; shard++) {
-      const { state, appliedIndex } = log.shards.copyOf(shard)
+      const { state, appliedIndex } = log.shards.stateMachineOf(shard)
       if (appliedIndex === 0) continue
       const at = `${shard} ${appliedIndex}`
       const digest = Buffer.from(encodeSnapshot(state)).toString('hex')

@@ -122,12 +122,12 @@ test('shard leadership is never transferred to a lagging member, and proposals c
   world.cutOff(behind)
   assert.ok(await isAnswered(world, logOf(leader)))
   for (let i = 0; i < 20; i++) {
-    assert.equal(shards.handOver(SHARD, behind.id), 'not-caught-up')
+    assert.equal(shards.transferLeadership(SHARD, behind.id), 'not-caught-up')
     await world.run(100)
   }
   assert.ok(await isAnswered(world, logOf(leader)))
   world.heal()
-  const took = (): boolean => shards.handOver(SHARD, behind.id) === undefined
+  const took = (): boolean => shards.transferLeadership(SHARD, behind.id) === undefined
   assert.ok(await world.runUntil(took, 3000))
   assert.ok(await world.runUntil(() => logOf(behind).shards.view(SHARD)?.role === 'leader', 3000))
   assert.ok(await isAnswered(world, logOf(leader)))
@@ -139,13 +139,13 @@ test('a broker is not reported as leader once the replica has applied a later te
   await change(world, leader, 'add-learner', learner)
   assert.ok(await isFresh(world, logOf(learner)))
   const { shards } = logOf(learner)
-  const { appliedIndex, appliedTerm } = shards.copyOf(SHARD)
+  const { appliedIndex, appliedTerm } = shards.stateMachineOf(SHARD)
   const term = appliedTerm + 1
   const next = { index: appliedIndex + 1, term, payload: { kind: 'empty' } } as const
   world.cutOff(learner)
   const fed = (): boolean => {
     shards.receive(leader.id, [{ kind: 'feed', shard: SHARD, entries: [next] }])
-    return shards.copyOf(SHARD).appliedTerm === term
+    return shards.stateMachineOf(SHARD).appliedTerm === term
   }
   assert.ok(await world.runUntil(fed, 3000))
   // The old leader has not heard of the next, and speaks on.

@@ -27,9 +27,9 @@ function ask(onlyTerm?: number, leaderTerm: () => number = () => TERM): Asked {
     clock,
     proposer: 'p',
     timeoutMs: 2000,
-    asked: 0,
+    initialId: 0,
     leaderOf: () => ({ node: node(1), term: leaderTerm() }),
-    anyone: () => node(2),
+    nextPeer: () => node(2),
     offer: (to, offer) => {
       offers.push({ to, ...offer })
       return undefined
@@ -110,13 +110,13 @@ test('a proposal bound to a Raft term is never sent in another term', async () =
     taken.offers.map((offer) => offer.term),
     [TERM, 0, 0],
   )
-  const copy = new ShardStateMachine(0, {
+  const stateMachine = new ShardStateMachine(0, {
     changed: () => {},
     applied: () => {},
     advanced: () => {},
   })
-  copy.apply([{ index: 1, term, payload: { kind: 'empty' } }])
-  taken.proposals.onAdvanced(copy, false)
+  stateMachine.apply([{ index: 1, term, payload: { kind: 'empty' } }])
+  taken.proposals.onAdvanced(stateMachine, false)
   assert.equal(await taken.outcome, 'METADATA_UNAVAILABLE')
   assert.equal(taken.offers.length, 3)
 })

@@ -104,7 +104,7 @@ function handOver({ chance, brokers }: World): void {
   const shard = chance.below(SHARDS)
   for (const { log } of brokers) {
     if (log?.shards.view(shard)?.role === 'leader')
-      log.shards.handOver(shard, oneOf(chance, brokers).id)
+      log.shards.transferLeadership(shard, oneOf(chance, brokers).id)
   }
 }
 
@@ -216,7 +216,7 @@ async function peace(world: World): Promise<void> {
     truth.look(log, `broker ${i + 1}`)
     if (fresh === logs.length) truth.check(log, expected, `broker ${i + 1} at last`)
     for (let shard = 0; shard < SHARDS; shard++) {
-      const { appliedIndex, appliedTerm } = log.shards.copyOf(shard)
+      const { appliedIndex, appliedTerm } = log.shards.stateMachineOf(shard)
       truth.checkLog(shard, appliedIndex, appliedTerm)
     }
   }

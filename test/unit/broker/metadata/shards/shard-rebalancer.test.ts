@@ -14,7 +14,7 @@ const VNODES = 8
 
 interface Told
   extends Pick<ShardRebalancerOptions, 'nodeId' | 'nodes'>,
-    Pick<ShardRebalancerOptions['shards'], 'change' | 'handOver'> {
+    Pick<ShardRebalancerOptions['shards'], 'change' | 'transferLeadership'> {
   readonly there: readonly NodeId[]
   readonly voters: readonly NodeId[]
   readonly learners?: readonly NodeId[]
@@ -25,7 +25,7 @@ interface Told
 /** The keeper of shards that it leads, in a cluster that is still. */
 function keeperOf(
   clock: ManualClock,
-  { nodeId, nodes, there, voters, learners = [], count = 1, change, handOver }: Told,
+  { nodeId, nodes, there, voters, learners = [], count = 1, change, transferLeadership }: Told,
   overrides: Partial<ShardRebalancerOptions> = {},
 ): ShardRebalancer {
   const view: ShardView = {
@@ -41,13 +41,13 @@ function keeperOf(
   return new ShardRebalancer({
     clock,
     log: keptLog(),
-    shards: { count, view: () => view, change, handOver, readBarrier: async () => {} },
+    shards: { count, view: () => view, change, transferLeadership, readBarrier: async () => {} },
     nodeId,
-    copies: 3,
+    replicationFactor: 3,
     vnodes: VNODES,
     stableMs: 0,
     replaceMs: 10_000,
-    sight: () => ({ stableSince: 0, brokers }),
+    liveBrokers: () => ({ stableSince: 0, brokers }),
     hasTopics: () => true,
     nodes,
     ...overrides,
@@ -73,7 +73,7 @@ test('repeated leadership transfers of the same shard back off exponentially', a
     there,
     voters: wanted,
     change: () => 'no-such-member',
-    handOver: (_, to) => {
+    transferLeadership: (_, to) => {
       assert.equal(to, best)
       handedAtMs.push(clock.monotonic())
       return undefined
@@ -100,7 +100,7 @@ test('a newly started rebalancer gives unseen members the same grace period as m
       changedAtMs.push(clock.monotonic())
       return undefined
     },
-    handOver: () => 'not-caught-up',
+    transferLeadership: () => 'not-caught-up',
     nodes: () => new Map(all.map((id, i) => [id, { number: i, role: 'member' }])),
   })
   await run(clock, 15_000)
@@ -123,7 +123,7 @@ test('one rebalancer tick adds at most 32 learners, but promotes all existing le
       learners,
       count: 256,
       change: (_, change) => void begun.push(change.kind),
-      handOver: () => 'not-caught-up',
+      transferLeadership: () => 'not-caught-up',
       nodes: () => new Map(there.map((id, i) => [id, { number: i, role: 'member' }])),
     })
     await run(clock, 500)
@@ -148,7 +148,7 @@ async function stepTimes(
       voters,
       count: 256,
       change: () => void times.push(clock.monotonic()),
-      handOver: () => 'not-caught-up',
+      transferLeadership: () => 'not-caught-up',
       nodes: () => new Map(there.map((id, i) => [id, { number: i, role: 'member' }])),
     },
     overrides,

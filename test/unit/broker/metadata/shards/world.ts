@@ -114,7 +114,7 @@ export class World {
       fileBytes: JOURNAL_FILE_BYTES,
       identity: { nodeIdBytes: new Uint8Array(16), bootCount: boot },
       onFailed,
-      mayHoldNothing: true,
+      mayBeEmpty: true,
     })
     if (!alive()) return
     broker.journal = journal

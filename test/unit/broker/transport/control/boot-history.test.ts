@@ -13,8 +13,8 @@ describe('the boot id of a connecting broker', () => {
     const b = await net.start('b', { bootCount: 5 })
     a.send(b, 1)
     await net.until('it came', () => b.numbersFrom(a).length === 1)
-    assert.deepEqual(b.memory.met(a.id), startNumber(3))
-    assert.deepEqual(a.memory.met(b.id), startNumber(5))
+    assert.deepEqual(b.memory.lastStartOf(a.id), startNumber(3))
+    assert.deepEqual(a.memory.lastStartOf(b.id), startNumber(5))
   })
 
   it('is persisted before the handshake completes, without delaying other peers', async () => {
@@ -29,7 +29,7 @@ describe('the boot id of a connecting broker', () => {
     memory.keep = () => new Promise((resolve) => (kept = resolve))
     a.send(b, 1)
     await net.run(200)
-    assert.deepEqual(memory.met(a.id), startNumber(1))
+    assert.deepEqual(memory.lastStartOf(a.id), startNumber(1))
     assert.equal(a.peers.isConnected(b.id), false)
     c.send(b, 2)
     await net.until('it came', () => b.numbersFrom(c).length === 2)
@@ -109,7 +109,7 @@ describe('a broker restored from an older data directory', () => {
       assert.deepEqual(a.numbersFrom(c), [1])
       assert.deepEqual(b.received, [])
       assert.deepEqual(a.refusedBy, [b.id])
-      assert.deepEqual(memory.met(a.id), startNumber(5))
+      assert.deepEqual(memory.lastStartOf(a.id), startNumber(5))
       await a.peers.stop()
     })
 
@@ -124,7 +124,7 @@ describe('a broker restored from an older data directory', () => {
       assert.deepEqual(b.events, [])
       assert.ok(b.log.some((line) => /the peer's data directory is stale/.test(line)))
       assert.deepEqual(a.received, [])
-      assert.deepEqual(memory.met(a.id), startNumber(5))
+      assert.deepEqual(memory.lastStartOf(a.id), startNumber(5))
     })
   }
 
@@ -137,7 +137,7 @@ describe('a broker restored from an older data directory', () => {
     const a = await net.start('a', { starts })
     a.send(b, 1)
     await net.until('it came', () => b.numbersFrom(a).length === 1)
-    assert.deepEqual(memory.met(a.id), newestStart(starts))
+    assert.deepEqual(memory.lastStartOf(a.id), newestStart(starts))
   })
 })
 

@@ -49,7 +49,7 @@ export class Memory implements StartMemory {
   readonly kept: Start[] = []
   keep: () => Promise<void> = () => Promise.resolve()
 
-  met(node: NodeId): Start | undefined {
+  lastStartOf(node: NodeId): Start | undefined {
     return this.starts.get(node)
   }
 

@@ -32,7 +32,7 @@ describe('a data link to a peer that does not read', () => {
 
   it('drops and counts control messages beyond the queue limit', async () => {
     const net = new DataNet(2)
-    const a = await net.start('a', { settings: { wordBytesMax: 10 * KIB } })
+    const a = await net.start('a', { settings: { controlBytesMax: 10 * KIB } })
     const b = await net.start('b')
     const sender = a.lead(b, { batchBytes: 20 * KIB })
     await net.run(100)

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { placeOfKey } from '../../../../../src/model/segment/key.ts'
+import { segmentRefOf } from '../../../../../src/model/segment/key.ts'
 import { dataFrame } from '../../../../../src/wire/data/codec.ts'
 import { encodeEntries } from '../../../../../src/wire/data/entries.ts'
 import { entryOf } from '../../../wire/data/arbitraries.ts'
@@ -119,12 +119,12 @@ for (const bulk of [false, true]) {
 describe('the bulk lane', () => {
   it('does not delay acknowledgements while its own connection is full', async () => {
     const { net, a, b, small } = await pairOn({ ...FAR, latencyMs: 5, bytesPerMs: 10 * GIGABIT })
-    a.links.bulk.flow(b.id, { way: 'out', bulk: true, fill: () => [] })
+    a.links.bulk.flow(b.id, { direction: 'out', bulk: true, fill: () => [] })
     await net.run(100)
     assert.equal(await b.metric('connections'), 2)
-    const entries = encodeEntries(placeOfKey(keyOf(9)), [entryOf(0, 16 * KIB)])
+    const entries = encodeEntries(segmentRefOf(keyOf(9)), [entryOf(0, 16 * KIB)])
     const frame = dataFrame({ kind: 'fetched', id: 1, failed: undefined, last: false }, entries)
-    const copy = b.links.bulk.flow(a.id, { way: 'in', bulk: true, fill: () => frame })
+    const copy = b.links.bulk.flow(a.id, { direction: 'in', bulk: true, fill: () => frame })
     for (let step = 0; step < 10; step++) {
       small.append(1)
       await net.run(13)

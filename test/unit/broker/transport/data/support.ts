@@ -14,7 +14,7 @@ import type { Starts } from '../../../../../src/model/cluster/boot-history.ts'
 import type { ClusterId, NodeId } from '../../../../../src/model/ids.ts'
 import { topicId } from '../../../../../src/model/ids.ts'
 import { ENVELOPE_BYTES } from '../../../../../src/model/segment/entry.ts'
-import { placeOfKey, type SegmentKey } from '../../../../../src/model/segment/key.ts'
+import { type SegmentKey, segmentRefOf } from '../../../../../src/model/segment/key.ts'
 import type { Address, Streams } from '../../../../../src/ports/streams.ts'
 import type { SimProcess } from '../../../../../src/sim/process.ts'
 import type { World } from '../../../../../src/sim/world.ts'
@@ -65,7 +65,11 @@ export class Sender {
     this.channel = channel
     this.bulk = bulk
     this.batchBytes = batchBytes
-    this.flow = node.links.flow(to.id, { way: 'out', bulk, fill: (budget) => this.fill(budget) })
+    this.flow = node.links.flow(to.id, {
+      direction: 'out',
+      bulk,
+      fill: (budget) => this.fill(budget),
+    })
   }
 
   append(entries: number): void {
@@ -121,7 +125,7 @@ export class Sender {
       upTo++
     }
     this.next = upTo
-    const encoded = this.node.spoil(encodeEntries(placeOfKey(keyOf(this.channel)), entries))
+    const encoded = this.node.spoil(encodeEntries(segmentRefOf(keyOf(this.channel)), entries))
     const frame = appendFrame({ channel: this.channel, highWatermark: 0 }, encoded)
     this.givenBytes += frame.reduce((sum, piece) => sum + piece.length, 0)
     return frame

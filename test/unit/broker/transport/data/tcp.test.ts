@@ -9,7 +9,7 @@ import { systemClock } from '../../../../../src/io/clock/system-clock.ts'
 import { systemRandom } from '../../../../../src/io/random/system-random.ts'
 import { nodeStreams } from '../../../../../src/io/tcp/node-streams.ts'
 import type { NodeId } from '../../../../../src/model/ids.ts'
-import { placeOfKey } from '../../../../../src/model/segment/key.ts'
+import { segmentRefOf } from '../../../../../src/model/segment/key.ts'
 import type { Address } from '../../../../../src/ports/streams.ts'
 import { simLog } from '../../../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../../../src/sim/ports/metrics.ts'
@@ -70,11 +70,13 @@ test('data links carry small and large entries and their responses over sockets,
   }
   let given = 0
   const flow = a.flow(idOf('b'), {
-    way: 'out',
+    direction: 'out',
     bulk: false,
     fill: () => {
       if (given === sizes.length) return []
-      const entries = encodeEntries(placeOfKey(keyOf(1)), [entryOf(given, sizes[given] as number)])
+      const entries = encodeEntries(segmentRefOf(keyOf(1)), [
+        entryOf(given, sizes[given] as number),
+      ])
       given++
       return appendFrame({ channel: 9, highWatermark: 0 }, entries)
     },

@@ -75,7 +75,7 @@ export class Broker {
       world.truth.stored(id, number, items.length)
     }
     this.process = new Process(this, boot)
-    if (boot > 1) world.say(`${this.name} starts, boot ${boot}`)
+    if (boot > 1) world.trace(`${this.name} starts, boot ${boot}`)
     this.process.begins()
     world.net.linksOf(id)
     const lagMs = world.calm ? 0 : world.chance.float() * 500

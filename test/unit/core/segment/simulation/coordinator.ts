@@ -43,7 +43,7 @@ export class Coordinator {
   applied = 0
   private readonly world: World
   private readonly electedAtMs: number
-  private care: RangeReconciler | undefined
+  private reconciler: RangeReconciler | undefined
   private readonly desk = new LeaseGrantor(TIMING)
   /** By segment. */
   private readonly sealed = new Map<number, SealedSegmentReconciler>()
@@ -58,7 +58,7 @@ export class Coordinator {
   }
 
   get acts(): boolean {
-    return this.host.up && !this.over && this.care !== undefined
+    return this.host.up && !this.over && this.reconciler !== undefined
   }
 
   /** It has applied an entry of its own term. */
@@ -73,7 +73,7 @@ export class Coordinator {
     const view = this.view()
     if (view === undefined) return
     const leader = view.segment.replicas[0] as NodeId
-    this.care = new RangeReconciler({
+    this.reconciler = new RangeReconciler({
       view,
       timing: TIMING,
       confirmedMs: this.desk.lastConfirmedMs(SHARD, leader),
@@ -86,7 +86,7 @@ export class Coordinator {
     if (this.term !== this.world.register.term) return
     this.applied = this.world.register.index
     const view = this.view()
-    if (view !== undefined) this.care?.onMetadataApplied(view, this.host.now)
+    if (view !== undefined) this.reconciler?.onMetadataApplied(view, this.host.now)
     for (const segment of this.segments) {
       this.sealed.get(segment.segment)?.onMetadataApplied(this.sealedView(segment))
     }
@@ -114,17 +114,17 @@ export class Coordinator {
   // ---- inputs
 
   leaseAsked(from: NodeId, { seq, boot, oldestSyncMs, unfit }: LeaseAsked): void {
-    const { care, host, world } = this
-    if (!this.acts || care === undefined) return
+    const { reconciler, host, world } = this
+    if (!this.acts || reconciler === undefined) return
     for (const [number, why] of unfit) {
-      if (number === this.segments.at(-1)?.segment) care.onReplicaUnfit(from, boot, why)
+      if (number === this.segments.at(-1)?.segment) reconciler.onReplicaUnfit(from, boot, why)
     }
     if (!this.confirms) return
     const asked = { from, boot, oldestSyncMs, shards: [SHARD] }
     if (this.desk.request(asked, host.now).shards.length === 0) return
     const open = this.segments.at(-1)
-    const withheld = care.isLeaseWithheld && open !== undefined ? [open.segment] : []
-    if (open?.replicas[0] === from) care.onLeaseConfirmed(from, host.now, boot)
+    const withheld = reconciler.isLeaseWithheld && open !== undefined ? [open.segment] : []
+    if (open?.replicas[0] === from) reconciler.onLeaseConfirmed(from, host.now, boot)
     const index = this.applied
     world.net.tell(host, from, `lease ${seq} as of ${index}`, (to) => {
       if (to?.boot === boot) to.leaseAnswered(seq, index, withheld)
@@ -133,17 +133,17 @@ export class Coordinator {
 
   gave(from: NodeId, boot: number, number: number, given: LeadersEnd): void {
     if (!this.acts || number !== this.segments.at(-1)?.segment) return
-    this.care?.onLeaderEnd(from, boot, given, this.host.now)
+    this.reconciler?.onLeaderEnd(from, boot, given, this.host.now)
   }
 
   // ---- actions
 
   tick(candidates: Candidates): void {
-    const { care, host } = this
-    if (!this.acts || care === undefined) return
-    care.updateBrokers(candidates)
-    for (const effect of care.tick(host.now)) this.does(effect)
-    if (care.idle && this.world.chance.below(20) === 0) this.takesCare()
+    const { reconciler, host } = this
+    if (!this.acts || reconciler === undefined) return
+    reconciler.updateBrokers(candidates)
+    for (const effect of reconciler.tick(host.now)) this.does(effect)
+    if (reconciler.idle && this.world.chance.below(20) === 0) this.takesCare()
     if (host.now < this.nextSealedMs) return
     this.nextSealedMs = host.now + SEALED_TICK_MS
     for (const segment of this.segments.slice(0, -1)) this.tickSealed(segment, candidates)
@@ -152,13 +152,13 @@ export class Coordinator {
   private tickSealed(segment: Segment, candidates: Candidates): void {
     const { host, sealed } = this
     const { segment: number } = segment
-    let care = sealed.get(number)
-    if (care === undefined) {
-      care = new SealedSegmentReconciler(this.sealedView(segment), TIMING)
-      sealed.set(number, care)
+    let reconciler = sealed.get(number)
+    if (reconciler === undefined) {
+      reconciler = new SealedSegmentReconciler(this.sealedView(segment), TIMING)
+      sealed.set(number, reconciler)
     }
-    care.updateBrokers(candidates, host.now)
-    for (const effect of care.tick(host.now)) this.doesSealed(number, effect)
+    reconciler.updateBrokers(candidates, host.now)
+    for (const effect of reconciler.tick(host.now)) this.doesSealed(number, effect)
   }
 
   private doesSealed(number: number, effect: SealedEffect): void {
@@ -178,7 +178,7 @@ export class Coordinator {
         return this.proposeSealed(number, { ...target(number), ...command })
       }
       case 'log':
-        return this.say(`${effect.text} ${JSON.stringify(effect.detail)}`)
+        return this.trace(`${effect.text} ${JSON.stringify(effect.detail)}`)
     }
   }
 
@@ -220,7 +220,7 @@ export class Coordinator {
       case 'end-refused':
         return
       case 'log':
-        return this.say(`${effect.text} ${JSON.stringify(effect.detail)}`)
+        return this.trace(`${effect.text} ${JSON.stringify(effect.detail)}`)
     }
   }
 
@@ -230,7 +230,7 @@ export class Coordinator {
       to.broker.fence(to, number, (answer) => {
         world.net.tell(to, host.id, `fenced at ${answer.end}`, () => {
           if (!this.acts || number !== this.segments.at(-1)?.segment) return
-          this.care?.onFenceAnswer(to.id, answer, host.now)
+          this.reconciler?.onFenceAnswer(to.id, answer, host.now)
         })
       })
     })
@@ -243,7 +243,7 @@ export class Coordinator {
     this.tell(effect.to, `stage ${token} at ${end}, tail from ${tailFrom}`, (to) => {
       to.desk.order(order, (outcome) => {
         world.net.tell(to, host.id, `staged ${token}`, () => {
-          if (this.acts) this.care?.onStageReport(to.id, token, outcome, host.now)
+          if (this.acts) this.reconciler?.onStageReport(to.id, token, outcome, host.now)
         })
       })
     })
@@ -251,7 +251,7 @@ export class Coordinator {
 
   private roll(number: number, effect: ReconcilerEffect & { kind: 'roll' }): void {
     const { attempt, end, tailFrom, nextOffsets, placement } = effect
-    this.say(
+    this.trace(
       `proposes to seal segment ${number} at ${end} under ${placement.token}, attempt ${attempt}`,
     )
     this.world.seize(this.host, 'a roll is proposed')
@@ -269,7 +269,7 @@ export class Coordinator {
 
   private propose(command: Command): void {
     this.world.register.propose(this.term, command, (outcome: ProposalOutcome) => {
-      if (this.acts) this.care?.onProposalOutcome(outcome, this.host.now)
+      if (this.acts) this.reconciler?.onProposalOutcome(outcome, this.host.now)
     })
   }
 
@@ -279,8 +279,8 @@ export class Coordinator {
     })
   }
 
-  private say(text: string): void {
-    this.world.say(`coordinator ${this.host.broker.name}/${this.term}: ${text}`)
+  private trace(text: string): void {
+    this.world.trace(`coordinator ${this.host.broker.name}/${this.term}: ${text}`)
   }
 }
 

@@ -25,10 +25,10 @@ function make(world: World, kind: TroubleKind): void {
       return
     case 'pause-leader':
       leader.pausedUntil = world.clock.monotonic() + ms
-      return world.say(`${leader.name} is stopped for ${Math.round(ms)} ms`)
+      return world.trace(`${leader.name} is stopped for ${Math.round(ms)} ms`)
     case 'stick-disk':
       any.disk.stuckUntil = world.clock.monotonic() + ms
-      return world.say(`the disk of ${any.name} is stuck for ${Math.round(ms)} ms`)
+      return world.trace(`the disk of ${any.name} is stuck for ${Math.round(ms)} ms`)
     case 'cut-link':
       return cut(world, any, brokers[chance.below(brokers.length)] as Broker, true)
     case 'one-way':
@@ -49,7 +49,7 @@ function make(world: World, kind: TroubleKind): void {
       return roll(world, leader)
     case 'suspect':
       any.suspectedUntil = world.clock.monotonic() + ms
-      return world.say(`${any.name} is held dead for ${Math.round(ms)} ms`)
+      return world.trace(`${any.name} is held dead for ${Math.round(ms)} ms`)
     case 'damage':
       damage(world, any)
       return
@@ -70,13 +70,13 @@ function leaderOf(world: World): Broker | undefined {
 
 function kill(world: World, broker: Broker): void {
   if (broker.disk.lost) return
-  world.say(`${broker.name} is killed`)
+  world.trace(`${broker.name} is killed`)
   world.kills(broker)
 }
 
 function cut(world: World, a: Broker, b: Broker, bothWays: boolean): void {
   if (a === b) return
-  world.say(`${a.name} ${bothWays ? '-' : '>'} ${b.name} is cut`)
+  world.trace(`${a.name} ${bothWays ? '-' : '>'} ${b.name} is cut`)
   world.net.cut.add(`${a.id}>${b.id}`)
   if (bothWays) world.net.cut.add(`${b.id}>${a.id}`)
   world.net.breaks(a.id, b.id)
@@ -120,7 +120,7 @@ function cutOff(world: World, leader: Broker, ms: number): void {
 
 function heal(world: World): void {
   world.net.cut.clear()
-  world.say('all links are whole')
+  world.trace('all links are whole')
 }
 
 /** Returns false if no more disks may fail. */
@@ -133,7 +133,7 @@ export function damage(world: World, broker: Broker): boolean {
   const readable = chance.below(broker.disk.segment(number).items.length + 1)
   world.kills(broker)
   broker.disk.damage(number, readable)
-  world.say(
+  world.trace(
     `${broker.name} is killed, and its disk is damaged: segment ${number} from ${readable} on`,
   )
   return true
@@ -143,7 +143,7 @@ export function damage(world: World, broker: Broker): boolean {
 function loseDisk(world: World, broker: Broker): void {
   if (world.disksLeft === 0 || broker.disk.lost) return
   world.disksLeft--
-  world.say(`the disk of ${broker.name} is lost`)
+  world.trace(`the disk of ${broker.name} is lost`)
   world.kills(broker)
   broker.disk.lost = true
   const another = world.addBroker()
@@ -154,7 +154,7 @@ function drain(world: World, broker: Broker): void {
   const able = world.brokers.filter(({ disk, draining }) => !disk.lost && !draining)
   if (able.length <= world.profile.replicationFactor) return
   broker.draining = true
-  world.say(`${broker.name} is to be drained`)
+  world.trace(`${broker.name} is to be drained`)
 }
 
 export function makePeace(world: World): void {

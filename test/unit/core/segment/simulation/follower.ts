@@ -95,7 +95,7 @@ export class Following {
     if (machine.answer !== undefined) return this.tell(answer)
     if (this.fenceAsked) return
     this.fenceAsked = true
-    process.world.say(`${process.broker.name} fences segment ${number} at ${machine.next}`)
+    process.world.trace(`${process.broker.name} fences segment ${number} at ${machine.next}`)
     process.broker.disk.write({ kind: 'fence', segment: number }, () => {
       machine.onFenceDurable()
       this.tell(answer)

@@ -116,18 +116,18 @@ export class Leading {
     machine.tick(process.now)
     this.pump()
     this.moved()
-    const { given } = machine
-    if (given === undefined || process.now < this.giveAtMs) return
+    const { proposedEnd } = machine
+    if (proposedEnd === undefined || process.now < this.giveAtMs) return
     this.giveAtMs = process.now + GIVE_AGAIN_MS
     const coordinator = process.world.coordinatorFor(process)
     if (coordinator !== undefined) {
-      process.world.net.tell(process, coordinator.host.id, `end ${given.end}`, () => {
-        coordinator.gave(process.id, process.boot, this.number, given)
+      process.world.net.tell(process, coordinator.host.id, `end ${proposedEnd.end}`, () => {
+        coordinator.gave(process.id, process.boot, this.number, proposedEnd)
       })
     }
-    if (!machine.wantsCancel || process.now < this.cancelAtMs) return
+    if (!machine.needsCancel || process.now < this.cancelAtMs) return
     this.cancelAtMs = process.now + TIMING.frozenTimeoutMs / 4
-    process.world.asksForCancel(process, this.number, given.attempt)
+    process.world.asksForCancel(process, this.number, proposedEnd.attempt)
   }
 
   linkBroke(peer: NodeId): void {
@@ -211,7 +211,7 @@ export class Leading {
   private fails(channel: Channel, why: string): void {
     if (channel.failed) return
     channel.failed = true
-    this.process.world.say(`${this.process.broker.name}: a follower has failed: ${why}`)
+    this.process.world.trace(`${this.process.broker.name}: a follower has failed: ${why}`)
     this.machine.onFollowerFailed(channel.to, why)
     this.moved()
   }
@@ -246,7 +246,7 @@ export class Leading {
     machine.fence()
     if (this.fenced === 'queued') return
     this.fenced = 'queued'
-    process.world.say(`${process.broker.name} fences segment ${number}, which it leads`)
+    process.world.trace(`${process.broker.name} fences segment ${number}, which it leads`)
     process.broker.disk.write({ kind: 'fence', segment: number }, () => {
       this.fenced = 'durable'
       tell()
@@ -261,12 +261,12 @@ export class Leading {
       this.pump()
     }
     this.answer()
-    if (machine.given === this.given) return
-    this.given = machine.given
+    if (machine.proposedEnd === this.given) return
+    this.given = machine.proposedEnd
     if (this.given === undefined) return
     const { attempt, end, failed, why } = this.given
     const without = failed.length === 0 ? '' : `, without ${failed.length}`
-    process.world.say(
+    process.world.trace(
       `${process.broker.name} gives end ${end} of segment ${this.number} under attempt ${attempt}: ${why}${without}`,
     )
     process.world.seize(process, 'an end was given')

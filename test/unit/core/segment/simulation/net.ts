@@ -46,7 +46,7 @@ export class Net {
     const lost = this.cut.has(`${from.id}>${to}`) || (!calm && chance.float() < profile.lossShare)
     const late = !calm && chance.float() < profile.lateShare
     const line = `${from.broker.name} -> ${broker.name}  ${what}`
-    if (world.tellsAll) world.say(`  ${line}${lost ? '   (lost)' : ''}`)
+    if (world.tellsAll) world.trace(`  ${line}${lost ? '   (lost)' : ''}`)
     if (lost) return
     const ms = late ? chance.float() * profile.lateMs : world.netMs()
     world.later(ms, () => this.arrives(broker, run))
@@ -67,7 +67,7 @@ export class Net {
     const { epoch } = link
     const receiver = broker.process
     link.lastMs = Math.max(link.lastMs, now + world.netMs())
-    if (world.tellsAll) world.say(`  ${from.broker.name} => ${broker.name}  ${what}`)
+    if (world.tellsAll) world.trace(`  ${from.broker.name} => ${broker.name}  ${what}`)
     world.later(link.lastMs - now, () => {
       if (broker.process !== receiver) return
       if (link.epoch === epoch) {

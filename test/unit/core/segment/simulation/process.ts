@@ -121,7 +121,7 @@ export class Process {
     const machine = new SegmentLeader({ followers, attempt, timing: TIMING })
     const next = staged?.next ?? segment.firstOffsets
     this.leading.set(number, new Leading(this, number, token, machine, followers, [...next]))
-    this.world.say(`${this.broker.name} leads segment ${number}`)
+    this.world.trace(`${this.broker.name} leads segment ${number}`)
   }
 
   stagedUnder(token: string): Staged | undefined {

@@ -39,7 +39,7 @@ export class Truth {
 
   violation(what: string): void {
     this.violations.push(what)
-    this.world.say(`VIOLATION: ${what}`)
+    this.world.trace(`VIOLATION: ${what}`)
   }
 
   private ghost(number: number): Ghost {

@@ -78,7 +78,7 @@ export class World {
   }
 
   whole(): SegmentRun {
-    if (this.tellsAll) this.say(JSON.stringify(this.profile))
+    if (this.tellsAll) this.trace(JSON.stringify(this.profile))
     this.guarded(() => this.founds())
     this.every(TICK_MS, () => this.tick())
     this.every(CHECK_MS, () => this.truth.check())
@@ -118,7 +118,7 @@ export class World {
 
   private peace(): number {
     const start = this.clock.monotonic()
-    this.say('peace')
+    this.trace('peace')
     this.calm = true
     this.guarded(() => makePeace(this))
     let missing: string | undefined = 'everything'
@@ -179,7 +179,7 @@ export class World {
     }
   }
 
-  say(line: string): void {
+  trace(line: string): void {
     this.story.push(`${this.clock.monotonic().toFixed(1).padStart(8)} ${line}`)
   }
 
@@ -231,7 +231,7 @@ export class World {
     const term = this.register.elect()
     const coordinator = new Coordinator(host, term)
     this.coordinators.push(coordinator)
-    this.say(`${host.broker.name} is elected coordinator in term ${term}`)
+    this.trace(`${host.broker.name} is elected coordinator in term ${term}`)
     // The previous coordinator learns of the election after a delay.
     if (before !== undefined) this.later(this.chance.float() * 1500, () => this.deposes(before))
     this.later(this.commitMs() * 2, () => this.begins(coordinator))
@@ -284,14 +284,14 @@ export class World {
     ok: boolean,
   ): void {
     const words = 'segment' in command ? ` of segment ${command.segment}` : ''
-    this.say(`${ok ? 'committed' : 'refused'}: ${command.kind}${words}`)
+    this.trace(`${ok ? 'committed' : 'refused'}: ${command.kind}${words}`)
     for (const [i, segment] of after.entries()) {
       const successor = after[i + 1]
       if (segment.digest !== '' && before[i]?.digest === '') this.truth.settled(segment)
       if (segment.state !== 'sealed' || before[i]?.state === 'sealed') continue
       const end = segment.endEntry ?? 0
       const holders = successor?.replicas.map((id) => this.brokerOf(id).name).join(' ')
-      this.say(`segment ${segment.segment} is sealed at ${end}, its successor is on ${holders}`)
+      this.trace(`segment ${segment.segment} is sealed at ${end}, its successor is on ${holders}`)
       if (successor !== undefined) this.truth.sealed(segment, successor)
     }
     for (const broker of this.brokers) {
@@ -348,7 +348,7 @@ export class World {
     const ms = chance.below(2) === 0 ? 0 : chance.float() * profile.netMs * 4
     this.later(ms, () => {
       if (!process.up || this.calm) return
-      this.say(`${process.broker.name} is killed: ${why}`)
+      this.trace(`${process.broker.name} is killed: ${why}`)
       if (!damage(this, process.broker)) this.kills(process.broker)
     })
   }

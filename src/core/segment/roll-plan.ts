@@ -4,9 +4,9 @@ import type { NodeId } from '../../model/ids.ts'
 import type { BrokerBackoff } from './broker-backoff.ts'
 import type { LeaderFaultDetector } from './leader-fault-detector.ts'
 import type { OpenSegment } from './open-segment.ts'
+import { isDamaged, type ReconcilerLog, reportUnavailable } from './reconciler-log.ts'
 import type { Candidates, ReconcilerView } from './reconciler-types.ts'
-import { isDamaged, type ReconcilerLog, reportUnavailable } from './report.ts'
-import { type Plan, planSuccessor } from './successor.ts'
+import { planSuccessor, type SuccessorPlan } from './successor.ts'
 import type { SegmentTiming } from './types.ts'
 
 interface PlanningInput {
@@ -14,14 +14,14 @@ interface PlanningInput {
   readonly open: OpenSegment
   readonly candidates: Candidates
   readonly avoided: BrokerBackoff
-  readonly blame: LeaderFaultDetector
+  readonly leaderFaults: LeaderFaultDetector
   readonly report: ReconcilerLog
   readonly timing: SegmentTiming
 }
 
 /** Returns undefined while no safe end is known. */
-export function planEnd(known: PlanningInput, nowMs: number): Plan | undefined {
-  const { view, open, candidates, blame, report } = known
+export function planEnd(known: PlanningInput, nowMs: number): SuccessorPlan | undefined {
+  const { view, open, candidates, leaderFaults, report } = known
   const found = open.findEnd(candidates, nowMs, known.timing)
   if (found === undefined) return undefined
   if (found === 'unavailable') {
@@ -37,8 +37,8 @@ export function planEnd(known: PlanningInput, nowMs: number): Plan | undefined {
     candidates,
     ...found,
     tailFrom: Math.min(open.highWatermark, found.end),
-    without: unreliable(known, found.given, nowMs),
-    distrusted: found.given && blame.isLeaderAtFault(open, candidates),
+    without: unreliable(known, found.fromLeader, nowMs),
+    distrusted: found.fromLeader && leaderFaults.isLeaderAtFault(open, candidates),
     canUseFullDisks: open.canUseFullDisks(nowMs),
     failedHolder: (node) => open.isUnreliableHolder(node),
   })
@@ -47,12 +47,12 @@ export function planEnd(known: PlanningInput, nowMs: number): Plan | undefined {
 /** Brokers to exclude: those that failed recently or have not answered the fence. */
 function unreliable(
   { avoided, open }: PlanningInput,
-  given: boolean,
+  fromLeader: boolean,
   nowMs: number,
 ): ReadonlySet<NodeId> {
   const without = avoided.excludedAt(nowMs)
   const { fencing, replicas } = open
-  if (given || fencing === undefined) return without
+  if (fromLeader || fencing === undefined) return without
   for (const node of replicas) {
     if (fencing.has(node) || without.has(node)) continue
     avoided.recordFailure(node, nowMs)

@@ -27,11 +27,11 @@ export interface RecordFilter {
  */
 export class BatchDecoder {
   private readonly reader: RecordReader
-  private readonly wanted: RecordFilter
+  private readonly filter: RecordFilter
 
-  constructor(reader: RecordReader, wanted: RecordFilter) {
+  constructor(reader: RecordReader, filter: RecordFilter) {
     this.reader = reader
-    this.wanted = wanted
+    this.filter = filter
   }
 
   get done(): boolean {
@@ -40,10 +40,10 @@ export class BatchDecoder {
 
   /** Decodes the next records; empty if all were filtered out. Throws DECODE_FAILED. */
   next(): ConsumerRecord[] {
-    const { topic, partition, from, end, keySpan } = this.wanted
+    const { topic, partition, from, end, keySpan } = this.filter
     const { reader } = this
     const records: ConsumerRecord[] = []
-    for (let looked = 0; looked < PART_RECORDS_MAX; looked++) {
+    for (let scanned = 0; scanned < PART_RECORDS_MAX; scanned++) {
       const record = reader.next()
       if (record === undefined) break
       const { offset, timestamp, key, value, headers } = record
@@ -60,31 +60,31 @@ export class BatchDecoder {
 /** Synchronous unless the batch is compressed. Fails with DECODE_FAILED. */
 export function unpack(
   batch: Uint8Array,
-  wanted: RecordFilter,
+  filter: RecordFilter,
   compute: Compute,
   budget: DecompressionBudget,
 ): BatchDecoder | Promise<BatchDecoder> {
   const codec = batchCodec(batch)
   if (codec === undefined || !batchCrcMatches(batch)) {
-    const where = `'${wanted.topic}', partition ${wanted.partition}, batch at offset ${baseOffset(batch)}`
-    const why = codec === undefined ? 'its codec is not known' : 'its checksum does not match'
-    throw new EastGuardError('DECODE_FAILED', `${where}: ${why}`)
+    const where = `'${filter.topic}', partition ${filter.partition}, batch at offset ${baseOffset(batch)}`
+    const reason = codec === undefined ? 'its codec is not known' : 'its checksum does not match'
+    throw new EastGuardError('DECODE_FAILED', `${where}: ${reason}`)
   }
-  if (codec === 'none') return new BatchDecoder(new RecordReader(batch), wanted)
+  if (codec === 'none') return new BatchDecoder(new RecordReader(batch), filter)
   return budget
     .run((maxBytes) => compute.decompress(codec, recordsSection(batch), maxBytes))
-    .then((records) => new BatchDecoder(new RecordReader(batch, records), wanted))
+    .then((records) => new BatchDecoder(new RecordReader(batch, records), filter))
 }
 
 /**
  * Decodes a whole batch synchronously. Returns undefined if it is compressed, large or damaged;
  * `unpack` handles those, and reports the damage.
  */
-export function unpackSmall(batch: Uint8Array, wanted: RecordFilter): ConsumerRecord[] | undefined {
+export function unpackSmall(batch: Uint8Array, filter: RecordFilter): ConsumerRecord[] | undefined {
   if (batchCodec(batch) !== 'none' || recordCount(batch) > PART_RECORDS_MAX) return undefined
   if (!batchCrcMatches(batch)) return undefined
   try {
-    return new BatchDecoder(new RecordReader(batch), wanted).next()
+    return new BatchDecoder(new RecordReader(batch), filter).next()
   } catch {
     return undefined
   }

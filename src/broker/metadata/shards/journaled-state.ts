@@ -13,10 +13,10 @@ export function journaledState(recovered: ReadonlyMap<number, RecoveredShard>): 
   const all = emptyState()
   for (const [shard, found] of recovered) {
     const { snapshot, entries } = restoreShard(shard, found)
-    const copy = new ShardStateMachine(shard, NO_LISTENER)
-    if (snapshot !== undefined) copy.install(snapshot)
-    copy.apply(entries)
-    for (const topic of copy.state.topics.values()) putTopic(all, topic)
+    const stateMachine = new ShardStateMachine(shard, NO_LISTENER)
+    if (snapshot !== undefined) stateMachine.install(snapshot)
+    stateMachine.apply(entries)
+    for (const topic of stateMachine.state.topics.values()) putTopic(all, topic)
   }
   return all
 }

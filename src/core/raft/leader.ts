@@ -407,13 +407,13 @@ export class RaftLeader {
   get successor(): NodeId | undefined {
     const { log, options } = this.host
     let best: NodeId | undefined
-    let most = -1
+    let highest = -1
     for (const node of log.members.voters) {
       const progress = this.peers.get(node)
       if (node === options.id || progress === undefined) continue
-      if (progress.round + ROUNDS_RECENT < this.round || progress.match <= most) continue
+      if (progress.round + ROUNDS_RECENT < this.round || progress.match <= highest) continue
       best = node
-      most = progress.match
+      highest = progress.match
     }
     return best
   }

@@ -33,18 +33,18 @@ function diagnose(route: TopicRoute, partition: number, last: EastGuardError): D
   const where = `partition ${partition} of '${route.view.name}'`
   const { replicas, unavailable } = routeTo(route, partition)
   const brokers = last.code === 'NOT_REPLICA' ? named(route, last, replicas) : replicas
-  const down = brokers.filter(({ gone }) => gone)
+  const down = brokers.filter(({ isDown }) => isDown)
   const [only] = brokers
-  const why = unavailable === undefined ? '' : ` (${unavailable})`
+  const reason = unavailable === undefined ? '' : ` (${unavailable})`
   if (only === undefined) {
-    return { message: `no broker is known to store ${where}${why}`, hint: DESCRIBE_HINT }
+    return { message: `no broker is known to store ${where}${reason}`, hint: DESCRIBE_HINT }
   }
   if (down.length === 0) {
     const which = brokers.length === 1 ? 'which does not serve' : 'none of which serves'
     // An error without a redirect target describes the actual cause.
     const sent = redirectIn(last).brokers.length > 0
     const how = sent ? `, ${which} it now` : `: ${last.message}`
-    const message = `${where} is stored on ${list(brokers)}${how}${why}`
+    const message = `${where} is stored on ${list(brokers)}${how}${reason}`
     return {
       message,
       hint: `check that ${list(brokers)} can be reached from this client and from the other brokers`,
@@ -56,7 +56,7 @@ function diagnose(route: TopicRoute, partition: number, last: EastGuardError): D
   }
   const which = down.length === brokers.length ? 'all' : list(down)
   const are = down.length === 1 ? 'is' : 'are'
-  const message = `${where} is stored on ${list(brokers)}, of which ${which} ${are} down${why}`
+  const message = `${where} is stored on ${list(brokers)}, of which ${which} ${are} down${reason}`
   return { message, hint }
 }
 

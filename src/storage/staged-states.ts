@@ -3,7 +3,7 @@
 //   topics/<name>-<id>/range-<n>/<20-digit segment>.<token>.state
 
 import type { SegmentKey } from '../model/segment/key.ts'
-import { listOrNothing } from './recovery/on-disk.ts'
+import { listIfExists } from './recovery/on-disk.ts'
 import { parseSegmentFile } from './segment/paths.ts'
 import { type StagedFiles, stagedPath } from './staged-files.ts'
 import { syncAfterRemoval } from './trash.ts'
@@ -48,7 +48,7 @@ export class StagedStates {
     const { disk } = this.files
     const dir = this.files.dir(key)
     let removed = false
-    for (const file of await listOrNothing(disk, dir)) {
+    for (const file of await listIfExists(disk, dir)) {
       const part = parseSegmentFile(file.name)
       if (part === undefined || !part.extension.endsWith(STATE_EXTENSION)) continue
       if (part.segment > key.segment) continue

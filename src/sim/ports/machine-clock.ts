@@ -28,11 +28,11 @@ export interface ClockPlan {
 }
 
 /** Picks a random offset and, half the time, a random drift. */
-export function drawnClock(chance: Prng): ClockPlan {
+export function drawnClock(rng: Prng): ClockPlan {
   const [slow, fast] = CLOCK_RATES
   return {
-    clockRate: chance.below(2) === 0 ? 1 : slow + chance.float() * (fast - slow),
-    clockStartMs: chance.below(1_000_000_000),
+    clockRate: rng.below(2) === 0 ? 1 : slow + rng.float() * (fast - slow),
+    clockStartMs: rng.below(1_000_000_000),
   }
 }
 

@@ -8,7 +8,7 @@
 import { concatBytes } from '../base/bytes.ts'
 import { EastGuardError } from '../base/errors.ts'
 import { ENVELOPE_BYTES, type Entry, putEnvelope } from '../model/segment/entry.ts'
-import { placeOfKey, type SegmentKey } from '../model/segment/key.ts'
+import { type SegmentKey, segmentRefOf } from '../model/segment/key.ts'
 import { directoryOf } from './checked-file.ts'
 import { entriesIn } from './segment/check.ts'
 import type { StagedFiles } from './staged-files.ts'
@@ -24,11 +24,11 @@ export class StagedTails {
   }
 
   async stage(of: SegmentKey, token: string, entries: readonly Entry[]): Promise<void> {
-    const place = placeOfKey(of)
+    const ref = segmentRefOf(of)
     const parts: Uint8Array[] = []
     for (const entry of entries) {
       const envelope = new Uint8Array(ENVELOPE_BYTES)
-      putEnvelope(envelope, 0, place, entry)
+      putEnvelope(envelope, 0, ref, entry)
       parts.push(envelope, entry.batch)
     }
     await this.files.write(of, this.files.path(of, token, TAIL_EXTENSION), concatBytes(parts))
@@ -39,7 +39,7 @@ export class StagedTails {
     const path = this.files.path(of, token, TAIL_EXTENSION)
     const content = await this.files.read(path)
     if (content === undefined) return undefined
-    const found = entriesIn(placeOfKey(of), content)
+    const found = entriesIn(segmentRefOf(of), content)
     const last = found.at(-1)
     const end = last === undefined ? 0 : last.at + ENVELOPE_BYTES + last.entry.batch.length
     if (end < content.length) {

@@ -22,15 +22,15 @@ import { isLive } from './order.ts'
 
 const AT_ONCE_MAX = 3
 /** Limit on queued syncs. */
-const WANTED_MAX = 16
+const PENDING_MAX = 16
 /** Delay before syncing with an unknown sender, since gossip may introduce it first. */
-const STRANGER_WAIT_MS = 1000
-const RETURNS_APART_MS = 2000
+const UNKNOWN_SENDER_DELAY_MS = 1000
+const RETURN_SYNC_INTERVAL_MS = 2000
 const JOIN_RETRY_MIN_MS = 500
 const JOIN_RETRY_MAX_MS = 10_000
 const BOOTSTRAP_RETRY_MS = 250
 
-interface Wanted {
+interface PendingSync {
   readonly to: Address
   readonly at: number
   /** Skip the sync if this boot of the node, or a later one, is known by then. */
@@ -47,7 +47,7 @@ export class StateSync {
   private seeds: Address[] = []
   private peers: readonly Address[] = []
   private inFlight: InFlightSync[] = []
-  private wanted: Wanted[] = []
+  private pending: PendingSync[] = []
   /** Seeds that have not been tried in this round of joining. */
   private round: Address[] = []
   private nextRound = Number.POSITIVE_INFINITY
@@ -79,9 +79,9 @@ export class StateSync {
     if (!host.joined) this.tickJoin()
     else {
       this.tickPeriodic()
-      this.wanted = this.wanted.filter(({ to, at, unlessKnown }) => {
+      this.pending = this.pending.filter(({ to, at, unlessKnown }) => {
         if (now < at) return true
-        if (this.knows(unlessKnown)) return false
+        if (this.isKnown(unlessKnown)) return false
         if (this.inFlight.length >= AT_ONCE_MAX) return true
         this.begin(to)
         return false
@@ -94,13 +94,13 @@ export class StateSync {
     for (const { ends } of this.inFlight) next = Math.min(next, ends)
     if (!this.host.joined) return this.inFlight.length > 0 ? next : this.nextRound
     if (this.inFlight.length < AT_ONCE_MAX) {
-      for (const { at } of this.wanted) next = Math.min(next, at)
+      for (const { at } of this.pending) next = Math.min(next, at)
     }
     return Math.min(next, this.nextSync, this.nextSeed)
   }
 
   shift(ms: number): void {
-    for (const one of this.inFlight) one.ends += ms
+    for (const sync of this.inFlight) sync.ends += ms
   }
 
   private tickJoin(): void {
@@ -119,19 +119,19 @@ export class StateSync {
     const { host } = this
     const { syncEveryMs, seedRetryMs } = host.options.settings
     if (host.now >= this.nextSync) {
-      this.nextSync = host.now + syncEveryMs * (0.75 + host.options.chance() / 2)
+      this.nextSync = host.now + syncEveryMs * (0.75 + host.options.rng() / 2)
       const live = host.table.live()
-      const some = live[host.below(live.length)]
-      if (some !== undefined) this.begin(some.member.profile.cluster)
+      const picked = live[host.below(live.length)]
+      if (picked !== undefined) this.begin(picked.member.profile.cluster)
     }
     if (host.now >= this.nextSeed) {
-      this.nextSeed = host.now + seedRetryMs * (0.75 + host.options.chance() / 2)
+      this.nextSeed = host.now + seedRetryMs * (0.75 + host.options.rng() / 2)
       const live = host.table.live()
       const empty = this.candidates().filter(
         (seed) => !live.some(({ member }) => sameAddress(member.profile.cluster, seed)),
       )
-      const some = empty[host.below(empty.length)]
-      if (some !== undefined) this.begin(some)
+      const picked = empty[host.below(empty.length)]
+      if (picked !== undefined) this.begin(picked)
     }
   }
 
@@ -141,29 +141,29 @@ export class StateSync {
   onMemberReturned(to: Address): void {
     const { now } = this.host
     // Members often return together, and one sync covers them all.
-    if (now - this.lastReturn < RETURNS_APART_MS) return
+    if (now - this.lastReturn < RETURN_SYNC_INTERVAL_MS) return
     this.lastReturn = now
-    this.want({ to, at: now, unlessKnown: undefined })
+    this.schedule({ to, at: now, unlessKnown: undefined })
   }
 
   /** Resets the join back-off: another broker is up, so a cluster may be about to form. */
-  retrySoon(): void {
+  resetBackoff(): void {
     this.roundWaitMs = JOIN_RETRY_MIN_MS
     this.nextRound = Math.min(this.nextRound, this.host.now + BOOTSTRAP_RETRY_MS)
   }
 
   onUnknownSender(to: Address, node: NodeId, boot: number): void {
-    const at = this.host.now + STRANGER_WAIT_MS
-    this.want({ to, at, unlessKnown: { node, boot } })
+    const at = this.host.now + UNKNOWN_SENDER_DELAY_MS
+    this.schedule({ to, at, unlessKnown: { node, boot } })
   }
 
-  private want(wanted: Wanted): void {
-    if (this.wanted.some(({ to }) => sameAddress(to, wanted.to))) return
-    if (this.wanted.length >= WANTED_MAX) this.host.counters.dropped++
-    else this.wanted.push(wanted)
+  private schedule(sync: PendingSync): void {
+    if (this.pending.some(({ to }) => sameAddress(to, sync.to))) return
+    if (this.pending.length >= PENDING_MAX) this.host.counters.dropped++
+    else this.pending.push(sync)
   }
 
-  private knows(unless: Wanted['unlessKnown']): boolean {
+  private isKnown(unless: PendingSync['unlessKnown']): boolean {
     if (unless === undefined) return false
     const member = this.host.table.get(unless.node)?.member
     return member !== undefined && isLive(member.state) && member.boot >= unless.boot
@@ -171,7 +171,7 @@ export class StateSync {
 
   private begin(to: Address): void {
     const { host } = this
-    if (this.inFlight.some((one) => sameAddress(one.to, to))) return
+    if (this.inFlight.some((sync) => sameAddress(sync.to, to))) return
     if (this.inFlight.length >= AT_ONCE_MAX) return
     host.counters.syncs++
     this.inFlight.push({ to, ends: host.now + host.options.settings.syncTimeoutMs })
@@ -184,7 +184,7 @@ export class StateSync {
   /** Marks a sync as finished. Returns false if it was no longer in flight. */
   ended(to: Address): boolean {
     const before = this.inFlight.length
-    this.inFlight = this.inFlight.filter((one) => !sameAddress(one.to, to))
+    this.inFlight = this.inFlight.filter((sync) => !sameAddress(sync.to, to))
     return this.inFlight.length < before
   }
 

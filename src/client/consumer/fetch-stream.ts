@@ -12,12 +12,12 @@ import type { Redirecting } from '../../wire/native/redirect.ts'
 import type { KeySpan } from '../api.ts'
 import type { BrokerConnection, StreamHandler } from '../network/connection.ts'
 
-export interface SessionPartition {
+export interface StreamPartition {
   readonly partition: number
   readonly offset: number
 }
 
-export interface SessionEvents {
+export interface FetchStreamEvents {
   /** The broker has started streaming the partition. */
   opened(partition: number, highWatermark: number): void
   pushed(partition: number, data: ConsumeData): void
@@ -27,14 +27,14 @@ export interface SessionEvents {
   lost(error: EastGuardError): void
 }
 
-export class Session implements StreamHandler {
+export class FetchStream implements StreamHandler {
   private readonly connection: BrokerConnection
   private readonly topicName: string
-  private readonly partitions: readonly SessionPartition[]
+  private readonly partitions: readonly StreamPartition[]
   private readonly creditBytes: number
-  private readonly events: SessionEvents
+  private readonly events: FetchStreamEvents
   private requestId = 0
-  private owedBytes = 0
+  private unreturnedBytes = 0
   private closed = false
   /** Partitions that still use this stream. */
   private readonly live: Set<number>
@@ -42,9 +42,9 @@ export class Session implements StreamHandler {
   constructor(
     connection: BrokerConnection,
     topicName: string,
-    partitions: readonly SessionPartition[],
+    partitions: readonly StreamPartition[],
     creditBytes: number,
-    events: SessionEvents,
+    events: FetchStreamEvents,
   ) {
     this.connection = connection
     this.topicName = topicName
@@ -99,14 +99,14 @@ export class Session implements StreamHandler {
     if (this.closed) return
     try {
       const data = readConsumeData(payload)
-      const place = this.partitions[data.index]
-      if (place === undefined) {
+      const entry = this.partitions[data.index]
+      if (entry === undefined) {
         throw new EastGuardError(
           'DECODE_FAILED',
           `received data for unknown partition index ${data.index}`,
         )
       }
-      const { partition } = place
+      const { partition } = entry
       if (data.error === undefined) this.events.pushed(partition, data)
       else this.events.partitionFailed(partition, this.errorOf(data, partition, data.nextOffset))
     } catch (error) {
@@ -123,10 +123,10 @@ export class Session implements StreamHandler {
   /** Returns credit to the broker once a quarter of the window has been consumed. */
   returnCredit(bytes: number): void {
     if (this.closed) return
-    this.owedBytes += bytes
-    if (this.owedBytes * 4 < this.creditBytes) return
-    const grant = { bytes: this.owedBytes }
-    this.owedBytes = 0
+    this.unreturnedBytes += bytes
+    if (this.unreturnedBytes * 4 < this.creditBytes) return
+    const grant = { bytes: this.unreturnedBytes }
+    this.unreturnedBytes = 0
     this.connection.sendOneWay(requestFrame(consumeCredit, VERSION_MAX, this.requestId, grant))
   }
 

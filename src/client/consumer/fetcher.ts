@@ -15,9 +15,9 @@ import type { Timer } from '../../ports/clock.ts'
 import type { ConsumeData } from '../../wire/native/consume-data.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { mostInformative, retriesTimedOut } from '../network/failures.ts'
-import { unreachableError } from '../network/out-of-reach.ts'
 import { addressName, inRequests, type Replica, type TopicRoute } from '../network/route.ts'
 import { StallReporter } from '../network/stall-reporter.ts'
+import { unreachableError } from '../network/unreachable-error.ts'
 import { type LogRange, logRange } from '../offsets/lookup.ts'
 import {
   chooseReplica,
@@ -29,8 +29,8 @@ import {
   type ReadPartition,
   redirectTargetsOf,
 } from './fetch-state.ts'
+import { FetchStream } from './fetch-stream.ts'
 import { randomRotation } from './replica-selection.ts'
-import { Session } from './session.ts'
 import type { ConsumerSettings } from './settings.ts'
 
 interface FetcherEvents<P> {
@@ -59,9 +59,9 @@ export class Fetcher<P extends ReadPartition> {
   private readonly settings: ConsumerSettings
   private readonly events: FetcherEvents<P>
   private readonly stallReporter: StallReporter
-  private readonly readings = new Map<number, FetchState<P>>()
+  private readonly fetchStates = new Map<number, FetchState<P>>()
   private route: TopicRoute | undefined
-  private sessions = new Set<Session>()
+  private streams = new Set<FetchStream>()
   private moving = new Set<FetchState<P>>()
   private moveQueued = false
   private reopenQueued = false
@@ -82,51 +82,52 @@ export class Fetcher<P extends ReadPartition> {
 
   start(route: TopicRoute, states: Iterable<P>): void {
     this.route = route
-    const turn = randomRotation(this.cluster.ports.random)
-    for (const state of states) this.readings.set(state.partition, newFetchState(state, turn))
-    this.read(this.readings.values())
+    const rotation = randomRotation(this.cluster.ports.random)
+    for (const state of states)
+      this.fetchStates.set(state.partition, newFetchState(state, rotation))
+    this.read(this.fetchStates.values())
   }
 
   /** Closes all streams and reopens them in a microtask at the current fetch offsets. */
   reopen(): void {
     if (this.reopenQueued || this.closed) return
     this.reopenQueued = true
-    this.closeSessions()
+    this.closeStreams()
     queueMicrotask(() => {
       this.reopenQueued = false
       if (this.closed) return
-      this.closeSessions()
+      this.closeStreams()
       // Earlier redirects applied to the old offsets.
-      for (const reading of this.readings.values()) reading.redirectTargets = []
-      this.lookUp([...this.readings.values()])
+      for (const fetchState of this.fetchStates.values()) fetchState.redirectTargets = []
+      this.lookUp([...this.fetchStates.values()])
     })
   }
 
   /** Reopens one partition after its fetch offset has changed. */
   restart(state: P): void {
-    const reading = this.readings.get(state.partition)
-    if (reading === undefined) return
-    reading.redirectTargets = []
-    this.move(reading)
+    const fetchState = this.fetchStates.get(state.partition)
+    if (fetchState === undefined) return
+    fetchState.redirectTargets = []
+    this.move(fetchState)
   }
 
   /** Returns flow-control credit for dequeued bytes. */
   returnCredit(state: P, bytes: number): void {
-    const reading = this.readings.get(state.partition)
-    if (reading === undefined) return
-    reading.queuedBytes -= bytes
-    reading.session?.returnCredit(bytes)
+    const fetchState = this.fetchStates.get(state.partition)
+    if (fetchState === undefined) return
+    fetchState.queuedBytes -= bytes
+    fetchState.stream?.returnCredit(bytes)
   }
 
   /** An error for the first partition not read to its end; undefined if there is none. */
   unread(): EastGuardError | undefined {
-    for (const reading of this.readings.values()) {
-      if (!isBehind(reading)) continue
-      const what = `${this.readingOf(reading)} to its end`
-      if (reading.retryState !== undefined)
-        return retriesTimedOut(what, this.userError(reading, reading.retryState.last))
+    for (const fetchState of this.fetchStates.values()) {
+      if (!isBehind(fetchState)) continue
+      const what = `${this.describe(fetchState)} to its end`
+      if (fetchState.retryState !== undefined)
+        return retriesTimedOut(what, this.userError(fetchState, fetchState.retryState.last))
       const from =
-        reading.session === undefined ? '' : `: no data received from ${reading.session.name}`
+        fetchState.stream === undefined ? '' : `: no data received from ${fetchState.stream.name}`
       return new EastGuardError('TIMEOUT', `${what} timed out${from}`)
     }
     return undefined
@@ -136,18 +137,18 @@ export class Fetcher<P extends ReadPartition> {
     this.closed = true
     this.returnTimer?.cancel()
     this.stallTimer?.cancel()
-    this.closeSessions()
+    this.closeStreams()
   }
 
-  private closeSessions(): void {
+  private closeStreams(): void {
     this.openings++
     this.retryTimer?.cancel()
     this.retryTimer = undefined
     this.moving.clear()
-    const { sessions } = this
-    this.sessions = new Set()
-    for (const session of sessions) session.close()
-    for (const reading of this.readings.values()) reading.session = undefined
+    const { streams } = this
+    this.streams = new Set()
+    for (const stream of streams) stream.close()
+    for (const fetchState of this.fetchStates.values()) fetchState.stream = undefined
   }
 
   private get nowMs(): number {
@@ -158,17 +159,17 @@ export class Fetcher<P extends ReadPartition> {
     const { route } = this
     if (route === undefined || this.closed) return
     const groups = new Map<string, { replica: Replica | undefined; readings: FetchState<P>[] }>()
-    for (const reading of readings) {
-      const { paused, position, end } = reading.state
-      if (paused || position === end || reading.session !== undefined) continue
-      const replica = chooseReplica(route, reading, this.cluster.near, this.nowMs)
+    for (const fetchState of readings) {
+      const { paused, position, end } = fetchState.state
+      if (paused || position === end || fetchState.stream !== undefined) continue
+      const replica = chooseReplica(route, fetchState, this.cluster.near, this.nowMs)
       const name = replica === undefined ? '' : addressName(replica.address)
       const group = groups.get(name)
-      if (group === undefined) groups.set(name, { replica, readings: [reading] })
-      else group.readings.push(reading)
+      if (group === undefined) groups.set(name, { replica, readings: [fetchState] })
+      else group.readings.push(fetchState)
     }
     for (const { replica, readings: group } of groups.values()) {
-      for (const some of inRequests(group)) this.open(route, replica, some)
+      for (const batch of inRequests(group)) this.open(route, replica, batch)
     }
     this.scheduleReturn()
   }
@@ -179,112 +180,112 @@ export class Fetcher<P extends ReadPartition> {
     group: readonly FetchState<P>[],
   ): void {
     let all = 0
-    for (const { state } of this.readings.values()) if (!state.paused) all++
+    for (const { state } of this.fetchStates.values()) if (!state.paused) all++
     const share = Math.floor((this.settings.prefetchBytes * group.length) / Math.max(1, all))
     let queuedBytes = 0
-    for (const reading of group) queuedBytes += reading.queuedBytes
-    const places = group.map(({ state }) => ({
+    for (const fetchState of group) queuedBytes += fetchState.queuedBytes
+    const positions = group.map(({ state }) => ({
       partition: state.partition,
       offset: state.fetchOffset,
     }))
-    const byPartition = new Map(group.map((reading) => [reading.state.partition, reading]))
-    const mine = (partition: number): FetchState<P> | undefined => {
-      const reading = byPartition.get(partition)
-      return reading?.session === session ? reading : undefined
+    const byPartition = new Map(group.map((fetchState) => [fetchState.state.partition, fetchState]))
+    const stateOf = (partition: number): FetchState<P> | undefined => {
+      const fetchState = byPartition.get(partition)
+      return fetchState?.stream === stream ? fetchState : undefined
     }
     const connection = this.cluster.at(replica?.address)
-    const session = new Session(connection, route.view.name, places, Math.max(1, share), {
-      opened: (partition, end) => this.onOpened(mine(partition), end),
-      pushed: (partition, data) => this.onData(mine(partition), data),
+    const stream = new FetchStream(connection, route.view.name, positions, Math.max(1, share), {
+      opened: (partition, end) => this.onOpened(stateOf(partition), end),
+      pushed: (partition, data) => this.onData(stateOf(partition), data),
       partitionFailed: (partition, error) =>
-        this.onPartitionFailed(mine(partition), connection.name, error),
+        this.onPartitionFailed(stateOf(partition), connection.name, error),
       lost: (error) => {
-        this.sessions.delete(session)
-        for (const { partition } of places)
-          this.onPartitionFailed(mine(partition), connection.name, error)
+        this.streams.delete(stream)
+        for (const { partition } of positions)
+          this.onPartitionFailed(stateOf(partition), connection.name, error)
       },
     })
-    this.sessions.add(session)
-    for (const reading of group) {
-      reading.session = session
-      reading.openedAtMs = Infinity
-      reading.knownEnd = Infinity
-      if (reading.retryState !== undefined) reading.retryState.backingOff = false
+    this.streams.add(stream)
+    for (const fetchState of group) {
+      fetchState.stream = stream
+      fetchState.openedAtMs = Infinity
+      fetchState.knownEnd = Infinity
+      if (fetchState.retryState !== undefined) fetchState.retryState.backingOff = false
     }
     const { requestTimeoutMs } = this.cluster.settings
-    session.open(route.view.topicId, this.settings.keySpan, queuedBytes, requestTimeoutMs)
+    stream.open(route.view.topicId, this.settings.keySpan, queuedBytes, requestTimeoutMs)
   }
 
-  private onOpened(reading: FetchState<P> | undefined, end: number): void {
-    if (reading === undefined) return
-    reading.openedAtMs = this.nowMs
-    reading.knownEnd = end
+  private onOpened(fetchState: FetchState<P> | undefined, end: number): void {
+    if (fetchState === undefined) return
+    fetchState.openedAtMs = this.nowMs
+    fetchState.knownEnd = end
   }
 
-  private onData(reading: FetchState<P> | undefined, data: ConsumeData): void {
+  private onData(fetchState: FetchState<P> | undefined, data: ConsumeData): void {
     // Ignore a push that would move the fetch offset backwards.
-    if (reading === undefined || data.nextOffset < reading.state.fetchOffset) return
-    reading.queuedBytes += data.batches.length
-    reading.knownEnd = data.highWatermark
-    this.clearRetryState(reading)
-    reading.hops = 0
-    this.events.pushed(reading.state, data)
+    if (fetchState === undefined || data.nextOffset < fetchState.state.fetchOffset) return
+    fetchState.queuedBytes += data.batches.length
+    fetchState.knownEnd = data.highWatermark
+    this.clearRetryState(fetchState)
+    fetchState.hops = 0
+    this.events.pushed(fetchState.state, data)
   }
 
-  private clearRetryState(reading: FetchState<P>): void {
-    if (reading.retryState === undefined) return
-    reading.retryState = undefined
-    this.stallReporter.onSuccess(reading.state.partition)
+  private clearRetryState(fetchState: FetchState<P>): void {
+    if (fetchState.retryState === undefined) return
+    fetchState.retryState = undefined
+    this.stallReporter.onSuccess(fetchState.state.partition)
   }
 
   private onPartitionFailed(
-    reading: FetchState<P> | undefined,
+    fetchState: FetchState<P> | undefined,
     from: string,
     error: EastGuardError,
   ): void {
-    if (reading === undefined || this.closed) return
+    if (fetchState === undefined || this.closed) return
     const { nowMs } = this
-    reading.session?.leave(reading.state.partition, reading.queuedBytes)
-    reading.session = undefined
-    if (nowMs - reading.openedAtMs >= STEADY_MS) {
-      this.clearRetryState(reading)
-      reading.hops = 0
+    fetchState.stream?.leave(fetchState.state.partition, fetchState.queuedBytes)
+    fetchState.stream = undefined
+    if (nowMs - fetchState.openedAtMs >= STEADY_MS) {
+      this.clearRetryState(fetchState)
+      fetchState.hops = 0
     }
     if (error.code === 'OFFSET_OUT_OF_RANGE') {
-      this.checkRange(reading, from)
+      this.checkRange(fetchState, from)
       return
     }
     const nextOffset = Number(error.detail['nextOffset'])
-    if (error.code === 'RECORDS_LOST' && nextOffset > reading.state.fetchOffset) {
-      this.events.lost(reading.state, nextOffset, error)
+    if (error.code === 'RECORDS_LOST' && nextOffset > fetchState.state.fetchOffset) {
+      this.events.lost(fetchState.state, nextOffset, error)
       return
     }
     const sentTo =
-      this.route === undefined ? [] : redirectTargetsOf(this.route, reading, from, error)
-    if (sentTo.length > 0) reading.redirectTargets = sentTo
-    else reading.avoided.add(from, nowMs + AVOID_MS)
+      this.route === undefined ? [] : redirectTargetsOf(this.route, fetchState, from, error)
+    if (sentTo.length > 0) fetchState.redirectTargets = sentTo
+    else fetchState.avoided.add(from, nowMs + AVOID_MS)
     if (sentTo.length === 0 || error.code === 'NOT_LEADER') this.refresh()
-    this.failOver(reading, error)
+    this.failOver(fetchState, error)
   }
 
   /** Retries on another replica immediately if there is one, otherwise after a back-off. */
-  private failOver(reading: FetchState<P>, error: EastGuardError): void {
-    const other = this.route !== undefined && hasOther(this.route, reading, this.nowMs)
+  private failOver(fetchState: FetchState<P>, error: EastGuardError): void {
+    const other = this.route !== undefined && hasOther(this.route, fetchState, this.nowMs)
     // Retry these too: another copy may be intact, and a lagging broker may not know a new topic.
-    const elsewhere = error.code === 'DAMAGED' ? other : STALE_METADATA_CODES.has(error.code)
-    if (!error.retriable && !elsewhere) {
+    const retryElsewhere = error.code === 'DAMAGED' ? other : STALE_METADATA_CODES.has(error.code)
+    if (!error.retriable && !retryElsewhere) {
       this.events.failed(error)
       return
     }
-    reading.hops++
-    if (other && reading.hops <= HOPS_BEFORE_BACKOFF && !STALE_METADATA_CODES.has(error.code))
-      this.move(reading)
-    else this.backOff(reading, error)
+    fetchState.hops++
+    if (other && fetchState.hops <= HOPS_BEFORE_BACKOFF && !STALE_METADATA_CODES.has(error.code))
+      this.move(fetchState)
+    else this.backOff(fetchState, error)
   }
 
   /** Batches moves in a microtask so that the partitions share a stream on their next broker. */
-  private move(reading: FetchState<P>): void {
-    this.moving.add(reading)
+  private move(fetchState: FetchState<P>): void {
+    this.moving.add(fetchState)
     if (this.moveQueued) return
     this.moveQueued = true
     queueMicrotask(() => {
@@ -295,30 +296,30 @@ export class Fetcher<P extends ReadPartition> {
     })
   }
 
-  private backOff(reading: FetchState<P>, error: EastGuardError): void {
+  private backOff(fetchState: FetchState<P>, error: EastGuardError): void {
     if (this.closed) return
     const { nowMs } = this
     const { random } = this.cluster.ports
     const { backoffMs, backoffMaxMs } = this.cluster.settings
-    const trouble = (reading.retryState ??= {
+    const retryState = (fetchState.retryState ??= {
       sinceMs: nowMs,
       backoff: new Backoff(random, backoffMs, backoffMaxMs),
       last: error,
       notBeforeMs: 0,
       backingOff: false,
     })
-    trouble.last = mostInformative(trouble.last, error)
-    if (nowMs - trouble.sinceMs >= this.settings.unavailableTimeoutMs) {
-      const reported = this.userError(reading, trouble.last)
-      this.events.failed(retriesTimedOut(this.readingOf(reading), reported))
+    retryState.last = mostInformative(retryState.last, error)
+    if (nowMs - retryState.sinceMs >= this.settings.unavailableTimeoutMs) {
+      const reported = this.userError(fetchState, retryState.last)
+      this.events.failed(retriesTimedOut(this.describe(fetchState), reported))
       return
     }
-    this.stallReporter.onFailure(reading.state.partition, this.userError(reading, error))
+    this.stallReporter.onFailure(fetchState.state.partition, this.userError(fetchState, error))
     this.scheduleStallCheck()
-    trouble.notBeforeMs = nowMs + trouble.backoff.next()
-    trouble.backingOff = true
-    reading.hops = 0
-    reading.avoided.clear()
+    retryState.notBeforeMs = nowMs + retryState.backoff.next()
+    retryState.backingOff = true
+    fetchState.hops = 0
+    fetchState.avoided.clear()
     if (this.route !== undefined) this.cluster.markRouteStale(this.route)
     this.armRetry()
   }
@@ -327,10 +328,10 @@ export class Fetcher<P extends ReadPartition> {
   private scheduleStallCheck(): void {
     this.stallTimer ??= this.cluster.ports.clock.after(STALL_CHECK_MS, () => {
       this.stallTimer = undefined
-      for (const reading of this.readings.values()) {
-        if (reading.retryState === undefined) continue
-        const { last } = reading.retryState
-        this.stallReporter.onFailure(reading.state.partition, this.userError(reading, last))
+      for (const fetchState of this.fetchStates.values()) {
+        if (fetchState.retryState === undefined) continue
+        const { last } = fetchState.retryState
+        this.stallReporter.onFailure(fetchState.state.partition, this.userError(fetchState, last))
         this.scheduleStallCheck()
         return
       }
@@ -345,14 +346,14 @@ export class Fetcher<P extends ReadPartition> {
     return this.route === undefined ? error : unreachableError(this.route, partition, error)
   }
 
-  private readingOf({ state: { partition } }: FetchState<P>): string {
+  private describe({ state: { partition } }: FetchState<P>): string {
     return `reading partition ${partition} of '${this.settings.topic}'`
   }
 
   private armRetry(): void {
     let nextMs = Infinity
-    for (const { retryState: trouble } of this.readings.values()) {
-      if (trouble?.backingOff === true) nextMs = Math.min(nextMs, trouble.notBeforeMs)
+    for (const { retryState } of this.fetchStates.values()) {
+      if (retryState?.backingOff === true) nextMs = Math.min(nextMs, retryState.notBeforeMs)
     }
     this.retryTimer?.cancel()
     this.retryTimer = undefined
@@ -365,11 +366,11 @@ export class Fetcher<P extends ReadPartition> {
     this.retryTimer = undefined
     const { nowMs } = this
     const due: FetchState<P>[] = []
-    for (const reading of this.readings.values()) {
-      const { retryState: trouble } = reading
-      if (trouble?.backingOff !== true || trouble.notBeforeMs > nowMs) continue
-      trouble.backingOff = false
-      due.push(reading)
+    for (const fetchState of this.fetchStates.values()) {
+      const { retryState } = fetchState
+      if (retryState?.backingOff !== true || retryState.notBeforeMs > nowMs) continue
+      retryState.backingOff = false
+      due.push(fetchState)
     }
     this.armRetry()
     if (due.length > 0) this.lookUp(due)
@@ -380,8 +381,8 @@ export class Fetcher<P extends ReadPartition> {
     const opening = this.openings
     const { nowMs } = this
     let leftMs = this.cluster.settings.requestTimeoutMs
-    for (const { retryState: trouble } of readings) {
-      const pastMs = nowMs - (trouble?.sinceMs ?? nowMs)
+    for (const { retryState } of readings) {
+      const pastMs = nowMs - (retryState?.sinceMs ?? nowMs)
       leftMs = Math.min(leftMs, this.settings.unavailableTimeoutMs - pastMs)
     }
     this.loadRoute(Math.max(1, leftMs)).then(
@@ -391,7 +392,8 @@ export class Fetcher<P extends ReadPartition> {
       (error: unknown) => {
         if (opening !== this.openings) return
         const reported = asError(error)
-        if (reported.retriable) for (const reading of readings) this.backOff(reading, reported)
+        if (reported.retriable)
+          for (const fetchState of readings) this.backOff(fetchState, reported)
         else this.events.failed(reported)
       },
     )
@@ -416,36 +418,36 @@ export class Fetcher<P extends ReadPartition> {
     })
   }
 
-  private checkRange(reading: FetchState<P>, from: string): void {
+  private checkRange(fetchState: FetchState<P>, from: string): void {
     const { route, openings } = this
     if (route === undefined) return
-    const { state } = reading
+    const { state } = fetchState
     const { fetchOffset, epoch } = state
     const { clock } = this.cluster.ports
     const deadline = deadlineIn(clock, this.cluster.settings.requestTimeoutMs)
-    const stands = (): boolean =>
+    const isCurrent = (): boolean =>
       !this.closed && openings === this.openings && epoch === state.epoch
     logRange(this.cluster, route, state.partition, deadline).then(
       (range) => {
-        if (!stands()) return
+        if (!isCurrent()) return
         const { earliest, latest } = range
         if (fetchOffset < earliest || fetchOffset > latest) {
           this.events.outOfRange(state, range)
           return
         }
-        reading.avoided.add(from, this.nowMs + AVOID_MS)
+        fetchState.avoided.add(from, this.nowMs + AVOID_MS)
         const message = `${from} does not know of offset ${fetchOffset} yet`
-        this.failOver(reading, new EastGuardError('NOT_REPLICA', message))
+        this.failOver(fetchState, new EastGuardError('NOT_REPLICA', message))
       },
       (error: unknown) => {
-        if (stands()) this.failOver(reading, asError(error))
+        if (isCurrent()) this.failOver(fetchState, asError(error))
       },
     )
   }
 
   private scheduleReturn(): void {
     if (this.returnTimer !== undefined || this.closed) return
-    if (![...this.readings.values()].some(({ away }) => away)) return
+    if (![...this.fetchStates.values()].some(({ offPreferred }) => offPreferred)) return
     this.returnTimer = this.cluster.ports.clock.after(PREFERRED_RETRY_MS, () => {
       this.returnTimer = undefined
       this.returnToPreferred()
@@ -460,22 +462,22 @@ export class Fetcher<P extends ReadPartition> {
       () => {
         const { route, nowMs } = this
         if (opening !== this.openings || route === undefined) return
-        const left = new Set<Session>()
-        for (const reading of this.readings.values()) {
-          const { session } = reading
-          if (session === undefined || !reading.away) continue
-          if (session.name !== preferredBroker(route, reading, this.cluster.near, nowMs))
-            left.add(session)
+        const left = new Set<FetchStream>()
+        for (const fetchState of this.fetchStates.values()) {
+          const { stream } = fetchState
+          if (stream === undefined || !fetchState.offPreferred) continue
+          if (stream.name !== preferredBroker(route, fetchState, this.cluster.near, nowMs))
+            left.add(stream)
         }
-        for (const session of left) session.close()
+        for (const stream of left) stream.close()
         const moved: FetchState<P>[] = []
-        for (const reading of this.readings.values()) {
-          if (reading.session === undefined || !left.has(reading.session)) continue
-          reading.session = undefined
-          reading.redirectTargets = []
-          moved.push(reading)
+        for (const fetchState of this.fetchStates.values()) {
+          if (fetchState.stream === undefined || !left.has(fetchState.stream)) continue
+          fetchState.stream = undefined
+          fetchState.redirectTargets = []
+          moved.push(fetchState)
         }
-        for (const session of left) this.sessions.delete(session)
+        for (const stream of left) this.streams.delete(stream)
         this.read(moved)
       },
       // The current replica still works, so try again later.

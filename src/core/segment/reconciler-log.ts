@@ -8,36 +8,36 @@ type Detail = Readonly<Record<string, unknown>>
 
 export class ReconcilerLog {
   /** The current fault, if any. */
-  trouble: string | undefined
+  fault: string | undefined
   private readonly lines: LogEffect[] = []
-  private readonly about: () => Detail
+  private readonly baseFields: () => Detail
 
-  /** `about` returns the log fields that identify the segment. */
-  constructor(about: () => Detail) {
-    this.about = about
+  /** `baseFields` returns the log fields that identify the segment. */
+  constructor(baseFields: () => Detail) {
+    this.baseFields = baseFields
   }
 
   log(level: LogEffect['level'], text: string, detail: Detail = {}): void {
-    this.lines.push({ kind: 'log', level, text, detail: { ...this.about(), ...detail } })
+    this.lines.push({ kind: 'log', level, text, detail: { ...this.baseFields(), ...detail } })
   }
 
   warn(text: string, detail: Detail, timedOut: LogEffect['timedOut']): void {
-    const fields = { ...this.about(), ...detail }
+    const fields = { ...this.baseFields(), ...detail }
     this.lines.push({ kind: 'log', level: 'warn', text, detail: fields, timedOut })
   }
 
   /** Sets the current fault and logs it if it changed. */
   reportFault(text: string, detail: Detail = {}): void {
-    if (this.trouble === text) return
-    this.trouble = text
+    if (this.fault === text) return
+    this.fault = text
     this.log('error', text, detail)
   }
 
   /** Reports a fault that many segments may share, such as too few brokers. */
   reportSharedFault(level: LogEffect['level'], text: string): void {
-    if (this.trouble === text) return
-    this.trouble = text
-    this.lines.push({ kind: 'log', level, text, detail: this.about(), shared: true })
+    if (this.fault === text) return
+    this.fault = text
+    this.lines.push({ kind: 'log', level, text, detail: this.baseFields(), shared: true })
   }
 
   take(): readonly LogEffect[] {

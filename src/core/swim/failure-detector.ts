@@ -23,22 +23,22 @@ const RELAYS_MAX = 256
 
 interface Probe {
   readonly target: NodeId
-  readonly life: BootIdentity
+  readonly boot: BootIdentity
   readonly sequence: number
   readonly helpersDue: number
   readonly ends: number
   readonly helpers: Set<NodeId>
   readonly nacks: Set<NodeId>
-  asked: boolean
+  indirectSent: boolean
   answered: boolean
 }
 
 /** A ping for another member. */
 interface Relay {
   readonly target: NodeId
-  readonly asker: NodeId
-  readonly askerAt: Address
-  readonly askerSequence: number
+  readonly origin: NodeId
+  readonly originAt: Address
+  readonly originSequence: number
   readonly nackAt: number
   readonly ends: number
   nacked: boolean
@@ -66,8 +66,8 @@ export class FailureDetector {
   tick(): void {
     const { now } = this.host
     const { probe } = this
-    if (probe !== undefined && !probe.asked && !probe.answered && now >= probe.helpersDue) {
-      this.askHelpers(probe)
+    if (probe !== undefined && !probe.indirectSent && !probe.answered && now >= probe.helpersDue) {
+      this.probeIndirectly(probe)
     }
     this.tickRelays()
     if (now >= this.nextPeriod) {
@@ -80,13 +80,13 @@ export class FailureDetector {
   get nextTick(): number {
     const { probe, nextPeriod } = this
     let next = nextPeriod
-    if (probe !== undefined && !probe.asked && !probe.answered) {
+    if (probe !== undefined && !probe.indirectSent && !probe.answered) {
       next = Math.min(next, probe.helpersDue)
     }
     for (const relay of this.relays.values()) {
       next = Math.min(next, relay.nacked ? relay.ends : relay.nackAt)
     }
-    for (const known of this.host.table.dead()) next = Math.min(next, known.probeAt)
+    for (const record of this.host.table.dead()) next = Math.min(next, record.probeAt)
     return next
   }
 
@@ -108,19 +108,19 @@ export class FailureDetector {
     this.nextPeriod = host.now + periodMs * factor
     const target = this.nextTarget()
     if (target === undefined) {
-      host.health.better()
+      host.health.improve()
       return
     }
     host.counters.probes++
     this.probe = {
       target: target.member.node,
-      life: target.member,
+      boot: target.member,
       sequence: this.nextSequence(),
       helpersDue: host.now + pingTimeoutMs * factor,
       ends: this.nextPeriod,
       helpers: new Set(),
       nacks: new Set(),
-      asked: false,
+      indirectSent: false,
       answered: false,
     }
     this.ping(target, this.probe.sequence)
@@ -129,10 +129,10 @@ export class FailureDetector {
   private nextTarget(): MemberRecord | undefined {
     const { table } = this.host
     // Two passes, because all members remaining in the current round may be gone.
-    for (let turn = 0; turn < 2; turn++) {
+    for (let pass = 0; pass < 2; pass++) {
       for (let node = this.order.pop(); node !== undefined; node = this.order.pop()) {
-        const known = table.get(node)
-        if (known !== undefined && isLive(known.member.state)) return known
+        const record = table.get(node)
+        if (record !== undefined && isLive(record.member.state)) return record
       }
       this.order = shuffled(
         this.host,
@@ -155,16 +155,16 @@ export class FailureDetector {
   }
 
   /** Sends one ping, whose ack can carry a refutation. */
-  pingOnce(known: MemberRecord): void {
-    this.ping(known, this.nextSequence())
+  pingOnce(record: MemberRecord): void {
+    this.ping(record, this.nextSequence())
   }
 
-  private askHelpers(probe: Probe): void {
+  private probeIndirectly(probe: Probe): void {
     const { host } = this
     const { target, sequence } = probe
-    probe.asked = true
-    const known = host.table.get(target)
-    if (known === undefined) return
+    probe.indirectSent = true
+    const record = host.table.get(target)
+    if (record === undefined) return
     const others = host.table
       .live()
       .filter(({ member }) => member.state === 'alive' && member.node !== target)
@@ -174,7 +174,7 @@ export class FailureDetector {
         kind: 'ping-request',
         sequence,
         target,
-        address: known.member.profile.cluster,
+        address: record.member.profile.cluster,
       })
     }
   }
@@ -184,16 +184,16 @@ export class FailureDetector {
     this.probe = undefined
     if (probe === undefined) return
     if (probe.answered) {
-      host.health.better()
+      host.health.improve()
       return
     }
-    const known = host.table.get(probe.target)
+    const record = host.table.get(probe.target)
     // Ignore the failure if the target died, left or restarted during the probe.
-    if (known === undefined || !isLive(known.member.state)) return
-    if (compareBoots(known.member, probe.life) !== 0) return
+    if (record === undefined || !isLive(record.member.state)) return
+    if (compareBoots(record.member, probe.boot) !== 0) return
     host.counters.probesFailed++
     const { helpers, nacks } = probe
-    host.health.worse(helpers.size === 0 ? 1 : helpers.size - nacks.size)
+    host.health.degrade(helpers.size === 0 ? 1 : helpers.size - nacks.size)
     this.suspect(probe.target)
   }
 
@@ -202,11 +202,11 @@ export class FailureDetector {
   private probeDead(): void {
     const { host } = this
     const { deadProbeMaxMs } = host.options.settings
-    for (const known of host.table.dead()) {
-      if (host.now < known.probeAt) continue
-      known.probeWaitMs = Math.min(deadProbeMaxMs, 2 * known.probeWaitMs)
-      known.probeAt = host.now + known.probeWaitMs * (0.75 + host.options.chance() / 2)
-      this.ping(known, this.nextSequence())
+    for (const record of host.table.dead()) {
+      if (host.now < record.probeAt) continue
+      record.probeWaitMs = Math.min(deadProbeMaxMs, 2 * record.probeWaitMs)
+      record.probeAt = host.now + record.probeWaitMs * (0.75 + host.options.rng() / 2)
+      this.ping(record, this.nextSequence())
     }
   }
 
@@ -231,7 +231,7 @@ export class FailureDetector {
     const relay = this.relays.get(sequence)
     if (relay === undefined || relay.target !== from) return
     this.relays.delete(sequence)
-    this.host.send(relay.askerAt, relay.asker, { kind: 'ack', sequence: relay.askerSequence })
+    this.host.send(relay.originAt, relay.origin, { kind: 'ack', sequence: relay.originSequence })
   }
 
   onNack(from: NodeId, sequence: number): void {
@@ -242,8 +242,8 @@ export class FailureDetector {
   // Indirect probes for other members.
 
   onPingRequest(
-    asker: NodeId,
-    askerAt: Address,
+    origin: NodeId,
+    originAt: Address,
     { sequence, target, address }: { sequence: number; target: NodeId; address: Address },
   ): void {
     const { host } = this
@@ -255,9 +255,9 @@ export class FailureDetector {
     const own = this.nextSequence()
     this.relays.set(own, {
       target,
-      asker,
-      askerAt,
-      askerSequence: sequence,
+      origin,
+      originAt,
+      originSequence: sequence,
       nackAt: host.now + pingTimeoutMs * NACK_SHARE,
       ends: host.now + periodMs,
       nacked: false,
@@ -271,7 +271,7 @@ export class FailureDetector {
     for (const [sequence, relay] of this.relays) {
       if (!relay.nacked && host.now >= relay.nackAt) {
         relay.nacked = true
-        host.send(relay.askerAt, relay.asker, { kind: 'nack', sequence: relay.askerSequence })
+        host.send(relay.originAt, relay.origin, { kind: 'nack', sequence: relay.originSequence })
       }
       if (host.now >= relay.ends) this.relays.delete(sequence)
     }
