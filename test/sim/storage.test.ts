@@ -53,11 +53,11 @@ test('disk faults lose no acknowledged records and create no spurious ones', asy
 })
 
 test('a broker keeps its guarantees after a crash at any disk operation and again in recovery', async () => {
-  const { troubledOperations, violations } = await run(crashWorkload())
+  const { operationsDuringFaults, violations } = await run(crashWorkload())
   assert.deepEqual(violations, [])
-  assert.ok(troubledOperations > 300, `${troubledOperations} operations`)
-  const points = seedCount(troubledOperations)
-  const first = 1 + Math.floor((troubledOperations - points) / 2)
+  assert.ok(operationsDuringFaults > 300, `${operationsDuringFaults} operations`)
+  const points = seedCount(operationsDuringFaults)
+  const first = 1 + Math.floor((operationsDuringFaults - points) / 2)
   const result = await runSeeds('storage', first, points, { runs: 'crash points' })
   assert.equal(result.failed, undefined)
   assert.equal(result.seeds, points)

@@ -11,7 +11,7 @@ import { wholeNumber } from '../../src/cli/commands/arguments.ts'
 import { SCENARIOS } from '../sim/scenarios.ts'
 import { printResult, runNode } from '../support/run-node.ts'
 import { compiled, filesEndingIn, usesSeedCount } from '../support/test-files.ts'
-import { sandboxTrouble } from '../system/torture/netns/sandbox.ts'
+import { sandboxUnavailable } from '../system/torture/netns/sandbox.ts'
 
 /** Arguments for `node`. */
 type Job = readonly string[]
@@ -40,7 +40,7 @@ function select(jobs: readonly Job[]): Job[] {
   return selected
 }
 
-const noNamespaces = sandboxTrouble()
+const noNamespaces = sandboxUnavailable()
 const tests = select(
   [...filesEndingIn('.soak.ts'), ...filesEndingIn('.test.ts').filter(usesSeedCount)].map((name) => [
     '--test-reporter=spec',

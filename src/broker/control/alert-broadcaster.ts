@@ -71,13 +71,13 @@ export class AlertBroadcaster {
   }
 
   private broadcast(): void {
-    const troubles = this.own()
+    const alerts = this.own()
       .toSorted((a, b) => Number(b.stuck === true) - Number(a.stuck === true))
       .slice(0, ALERTS_MAX)
-    if (troubles.length === 0 && !this.hadAlerts) return
-    this.hadAlerts = troubles.length > 0
+    if (alerts.length === 0 && !this.hadAlerts) return
+    this.hadAlerts = alerts.length > 0
     for (const { node, alive } of this.options.brokers()) {
-      if (alive && node !== this.options.nodeId) this.send(node, { kind: 'troubles', troubles })
+      if (alive && node !== this.options.nodeId) this.send(node, { kind: 'range-alerts', alerts })
     }
   }
 }

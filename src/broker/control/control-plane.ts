@@ -2,7 +2,7 @@
 //
 //              ┌─ lease-answer ──────────────────> LeaseRenewer
 //   receive ───┼─ ask-end, fence, ... ───────────> CoordinatorRequestHandler ──> Replicas
-//              ├─ troubles ──────────────────────> AlertBroadcaster
+//              ├─ range-alerts ──────────────────> AlertBroadcaster
 //              ├─ load-report, move-range ───────> Placer
 //              └─ lease-request, give-end, ... ──> Coordinator
 //   send ──> MessageBatcher ──> peers, or this broker in a later turn
@@ -123,8 +123,8 @@ export class ControlPlane implements CoordinatorClient {
         return this.coordinator.placer.reports.receive(from, message)
       case 'move-range':
         return this.coordinator.placer.move(message)
-      case 'troubles':
-        return this.alertBroadcaster.onAlerts(from, message.troubles)
+      case 'range-alerts':
+        return this.alertBroadcaster.onAlerts(from, message.alerts)
       case 'ask-end':
       case 'end-refused':
       case 'fence':

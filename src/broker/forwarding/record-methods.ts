@@ -71,5 +71,4 @@ export const PRODUCE = {
     error: s.optional(ERROR_CODEC),
   }),
 }
-export type ProduceCall = s.ValueOf<typeof PRODUCE.request>
 export type ProduceReply = s.ValueOf<typeof PRODUCE.response>

@@ -21,7 +21,7 @@ export interface Outcome {
   readonly read: number
   readonly operations: number
   /** Disk operations up to the end of the faults. */
-  readonly troubledOperations: number
+  readonly operationsDuringFaults: number
 }
 
 /** Time allowed for pending operations to finish after the last fault. */
@@ -41,7 +41,7 @@ class Run extends Simulation {
   private readonly checker = new RecordChecker()
   private readonly machine: Machine
   private readonly workload: Workload
-  private troubledOperations = 0
+  private operationsDuringFaults = 0
   /** WAL salts from earlier boots, which the current boot must not reuse. */
   private salts: readonly number[] = []
 
@@ -203,7 +203,7 @@ class Run extends Simulation {
 
   private calm(): void {
     this.trace('the faults end')
-    this.troubledOperations = this.machine.disk.operations
+    this.operationsDuringFaults = this.machine.disk.operations
     this.machine.clearFaults()
   }
 
@@ -220,7 +220,7 @@ class Run extends Simulation {
       acknowledged: this.checker.acknowledged,
       read: this.checker.read,
       operations: this.machine.disk.operations,
-      troubledOperations: this.troubledOperations,
+      operationsDuringFaults: this.operationsDuringFaults,
     }
   }
 }

@@ -165,7 +165,7 @@ export const SEGMENT_MESSAGES = {
   inspect: s.variant(18, { key: KEY }),
   'inspect-answer': s.variant(19, { key: KEY, boot: VARINT, answer: INSPECT_ANSWER }),
   /** A coordinator's current alerts, sent to every broker. Replaces its previous list. */
-  troubles: s.variant(20, { troubles: s.list(RANGE_ALERT) }),
+  'range-alerts': s.variant(20, { alerts: s.list(RANGE_ALERT) }),
   /** Sent to every broker. Replaces the sender's previous report. */
   'load-report': s.variant(21, { ...DISK_USAGE, rates: s.list(RANGE_RATE) }),
   /** The balancer asks a coordinator to roll an open segment onto `replicas`, leader first. */

@@ -12,6 +12,8 @@ import { openOf, segmentsOf } from '../../../src/core/metadata/lookup.ts'
 import { type DiskImage, simDisk } from '../../../src/sim/ports/disk.ts'
 import { HEADER_PAGE_BYTES } from '../../../src/storage/segment/format.ts'
 import {
+  type Expected,
+  expectedOf,
   fill,
   makeTopic,
   openStored,
@@ -19,8 +21,6 @@ import {
   type ReadPartition,
   readAll,
   type StoredBroker,
-  type Truth,
-  truthOf,
 } from '../../support/broker/stored-broker.ts'
 import { SOAK } from '../../support/seed-count.ts'
 import { settle } from '../../unit/storage/support/ports.ts'
@@ -31,7 +31,7 @@ const STRIDE = SOAK ? 180 : 720
 
 interface Written {
   readonly image: DiskImage
-  readonly truth: readonly Truth[]
+  readonly truth: readonly Expected[]
   /** The open segments: a loss in the WAL may touch them. */
   readonly open: ReadonlySet<string>
 }
@@ -53,8 +53,8 @@ async function written(): Promise<Written> {
   running.clock.advance(25)
   await settle()
   const truth = [
-    await truthOf(running, 'rolled', rolled, 2),
-    await truthOf(running, 'young', young, 1),
+    await expectedOf(running, 'rolled', rolled, 2),
+    await expectedOf(running, 'young', young, 1),
   ]
   const open = new Set<string>()
   for (const { name, active } of running.metadata.state.topics.values()) {

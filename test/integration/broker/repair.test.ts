@@ -12,6 +12,8 @@ import { repairDataDir } from '../../../src/server/offline-repair.ts'
 import { type DiskImage, type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
 import type { DataDirScan } from '../../../src/storage/repair/scan-data-dir.ts'
 import {
+  type Expected,
+  expectedOf,
   fill,
   makeTopic,
   openStored,
@@ -21,8 +23,6 @@ import {
   readAll,
   SMALL,
   type StoredBroker,
-  type Truth,
-  truthOf,
 } from '../../support/broker/stored-broker.ts'
 import { SOAK, seedCount } from '../../support/seed-count.ts'
 import { keptLog, manualClock, seededRandom, settle } from '../../unit/storage/support/ports.ts'
@@ -34,7 +34,7 @@ const CRASH_STRIDE = 23
 
 interface Written {
   readonly image: DiskImage
-  readonly truth: readonly Truth[]
+  readonly truth: readonly Expected[]
 }
 
 async function repair(disk: Disk, accept: boolean): Promise<DataDirScan> {
@@ -69,8 +69,8 @@ async function written(): Promise<Written> {
   running.clock.advance(25)
   await settle()
   const truth = [
-    await truthOf(running, 'rolled', rolled, 2),
-    await truthOf(running, 'young', young, 1),
+    await expectedOf(running, 'rolled', rolled, 2),
+    await expectedOf(running, 'young', young, 1),
   ]
   return { image: sim.snapshot(), truth }
 }
@@ -275,16 +275,16 @@ test('a disk read error aborts startup without marking damage; repair skips the 
 })
 
 /** Something bad in a segment's middle, in its WAL, in a range state, and in the list of what is bad. */
-const HURTS: Readonly<Record<string, (sim: SimDisk, truth: readonly Truth[]) => void>> = {
+const HURTS: Readonly<Record<string, (sim: SimDisk, truth: readonly Expected[]) => void>> = {
   'a block header of a sealed segment': (sim) => flipIn(sim, /rolled.*2\.log$/, 4096 + 30),
   'an entry of a sealed segment, and its index': (sim) => {
     flipIn(sim, /rolled.*2\.log$/, -1)
     flipIn(sim, /rolled.*2\.index$/, 20)
   },
   'the last entry of the write-ahead log': (sim, truth) =>
-    flipEntry(sim, truth[1] as Truth, 'last'),
+    flipEntry(sim, truth[1] as Expected, 'last'),
   'a write-ahead log entry that later entries follow': (sim, truth) =>
-    flipEntry(sim, truth[1] as Truth, 'first'),
+    flipEntry(sim, truth[1] as Expected, 'first'),
   'a range state': (sim) => flipIn(sim, /rolled.*\.state$/, -1),
   'a whole segment file': (sim) => {
     for (let page = 0; page < 3; page++) flipIn(sim, /rolled.*1\.log$/, page * 4096 + 1)
@@ -299,7 +299,7 @@ function flipIn(sim: SimDisk, which: RegExp, byte: number): void {
 }
 
 /** A byte of the first or last batch of the topic that the WAL has. */
-function flipEntry(sim: SimDisk, { topicId }: Truth, which: 'first' | 'last'): void {
+function flipEntry(sim: SimDisk, { topicId }: Expected, which: 'first' | 'last'): void {
   const id = Buffer.from(topicId, 'hex')
   for (const path of sim.paths().filter((each) => each.startsWith('wal/'))) {
     const bytes = Buffer.from(sim.bytesOf(path))
@@ -350,7 +350,7 @@ test('a crash during startup on a damaged WAL loses neither the record of the da
   const all = await written()
   const hurtDisk = (): SimDisk => {
     const sim = simDisk({ image: all.image, seed: 9 })
-    flipEntry(sim, all.truth[1] as Truth, 'first')
+    flipEntry(sim, all.truth[1] as Expected, 'first')
     return sim
   }
   const once = hurtDisk()
@@ -368,7 +368,7 @@ test('a crash during startup on a damaged WAL loses neither the record of the da
       await (await openStored(sim.mount(), 5)).close()
     })
     const again = await openStored(sim.mount(), 6)
-    const read = await readAll(again, (all.truth[1] as Truth).topicId, 0)
+    const read = await readAll(again, (all.truth[1] as Expected).topicId, 0)
     assert.equal(read.error?.code, 'DAMAGED', `operation ${at}`)
     await again.close()
     const survey = await repair(sim.mount(), true)

@@ -249,7 +249,7 @@ export async function readAll(
 }
 
 /** What a topic holds, read while all was well. */
-export interface Truth {
+export interface Expected {
   readonly topicId: TopicId
   readonly name: string
   /** By partition: all batches, and where the next one goes. */
@@ -270,12 +270,12 @@ export async function fill(
   }
 }
 
-export async function truthOf(
+export async function expectedOf(
   running: StoredBroker,
   name: string,
   topicId: TopicId,
   partitions: number,
-): Promise<Truth> {
+): Promise<Expected> {
   const batches: (readonly ReadBatch[])[] = []
   const ends: number[] = []
   for (let p = 0; p < partitions; p++) {

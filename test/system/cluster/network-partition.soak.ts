@@ -5,10 +5,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
-import { runSandboxed, sandboxTrouble } from '../torture/netns/sandbox.ts'
+import { runSandboxed, sandboxUnavailable } from '../torture/netns/sandbox.ts'
 
 const PROGRAM = fileURLToPath(new URL('../torture/netns/main.js', import.meta.url))
-const trouble = sandboxTrouble()
+const trouble = sandboxUnavailable()
 const skip = trouble ?? false
 
 for (const [what, fault] of [

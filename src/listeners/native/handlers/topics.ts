@@ -30,7 +30,7 @@ export const TOPIC_HANDLERS: readonly HandlerEntry[] = [
     const topic = await api.topics.addPartitions(context, { name }, partitions)
     return { partitions: topic.policy.partitions }
   }),
-  handler(describeTopics, async (api, context, { names, brief = false }) => ({
+  handler(describeTopics, async (api, context, { names, brief }) => ({
     topics: await Promise.all(names.map((name) => describe(api, context, name, brief))),
   })),
   handler(listTopics, (api, context, { after, limit }) => {

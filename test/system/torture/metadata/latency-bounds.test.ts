@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Kind } from './faults.ts'
 import { Bounds } from './latency-bounds.ts'
-import { type Creation, Keeper } from './topic-creator.ts'
+import { type Creation, TopicCreator } from './topic-creator.ts'
 
 function creation(beganMs: number, endedMs: number, code?: string): Creation {
   return { name: `t-${beganMs}`, beganMs, endedMs, code }
@@ -10,7 +10,7 @@ function creation(beganMs: number, endedMs: number, code?: string): Creation {
 
 /** The violations reported for these creations, given a fault at time 1000. */
 function judged(kind: Kind, creations: Creation[], starvedMs: number = 0): string {
-  const keeper = new Keeper('t', 'nowhere')
+  const keeper = new TopicCreator('t', 'nowhere')
   keeper.creations = creations
   const bounds = new Bounds({ between: () => starvedMs })
   bounds.judge(kind, [keeper], 1000)

@@ -6,7 +6,7 @@
 
 import type { Waits } from './cpu-starvation.ts'
 import type { Kind } from './faults.ts'
-import type { Keeper } from './topic-creator.ts'
+import type { TopicCreator } from './topic-creator.ts'
 
 const GAP_MS = 3000
 const CREATE_MS = 1000
@@ -27,7 +27,7 @@ export class Bounds {
   }
 
   /** Checks creations on the surviving brokers and returns a summary. */
-  judge(kind: Kind, keepers: readonly Keeper[], sinceMs: number): string {
+  judge(kind: Kind, keepers: readonly TopicCreator[], sinceMs: number): string {
     if (keepers.length === 0) return ''
     const gaps = keepers.map((keeper) => {
       const { fromMs, toMs } = keeper.longestGap(sinceMs)
@@ -47,7 +47,7 @@ export class Bounds {
     return `${told}, slowest creation ${tell(slowest)}`
   }
 
-  private judgeStop(keepers: readonly Keeper[], sinceMs: number): Found {
+  private judgeStop(keepers: readonly TopicCreator[], sinceMs: number): Found {
     const creations = keepers.flatMap((keeper) => keeper.creations)
     const all = creations.filter(({ endedMs }) => endedMs >= sinceMs)
     for (const { name, beganMs, endedMs, code } of all) {

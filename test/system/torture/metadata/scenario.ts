@@ -20,7 +20,7 @@ import { pause, secondsSince } from '../../../support/time.ts'
 import { Waits } from './cpu-starvation.ts'
 import { KINDS, type Kind, type Scene, strike } from './faults.ts'
 import { Bounds } from './latency-bounds.ts'
-import { Keeper } from './topic-creator.ts'
+import { TopicCreator } from './topic-creator.ts'
 
 const SHARDS = 256
 const SHARDS_BRIEF = 16
@@ -72,7 +72,7 @@ class Run {
   private readonly options: MetadataTorture
   private readonly cluster: LocalCluster
   /** One at each broker. */
-  private readonly keepers: readonly Keeper[]
+  private readonly keepers: readonly TopicCreator[]
   private readonly waits: Waits
   readonly bounds: Bounds
   private readonly random: Prng
@@ -85,7 +85,9 @@ class Run {
   constructor(options: MetadataTorture, cluster: LocalCluster) {
     this.options = options
     this.cluster = cluster
-    this.keepers = cluster.brokers.map(({ name, address }) => new Keeper(`at-${name}`, address))
+    this.keepers = cluster.brokers.map(
+      ({ name, address }) => new TopicCreator(`at-${name}`, address),
+    )
     this.random = prng(options.seed)
     this.waits = new Waits(() => cluster.brokers.map(({ process }) => process?.child.pid))
     this.bounds = new Bounds(this.waits)
@@ -117,7 +119,9 @@ class Run {
     await Promise.all([...working, ...keepers.map((keeper) => keeper.stop())])
     for (const client of clients) client.close()
     const operations = this.judge(clients)
-    const at = survivors.map((broker) => this.keepers[cluster.brokers.indexOf(broker)] as Keeper)
+    const at = survivors.map(
+      (broker) => this.keepers[cluster.brokers.indexOf(broker)] as TopicCreator,
+    )
     const gaps = this.bounds.judge(kind, at, sinceMs)
     await this.verify(kind === 'restart-all' ? [] : before)
     const kept = sum(keepers.map((keeper) => keeper.kept)) - sum(before)

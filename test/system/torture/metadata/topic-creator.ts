@@ -28,7 +28,7 @@ export interface Gap {
   readonly toMs: number
 }
 
-export class Keeper {
+export class TopicCreator {
   readonly violations: string[] = []
   /** Since it began last. */
   creations: Creation[] = []

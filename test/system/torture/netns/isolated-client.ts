@@ -41,7 +41,7 @@ export interface Told {
   readonly message?: string
 }
 
-export class Islander {
+export class IsolatedClient {
   private readonly child: ChildProcess
   private readonly waiting = new Map<string, (told: Told) => void>()
 

@@ -12,7 +12,7 @@ import { fileURLToPath } from 'node:url'
 import { Command, Option } from 'commander'
 import { wholeNumber } from '../../../../src/cli/commands/arguments.ts'
 import { FAULTS, type Fault } from './faults.ts'
-import { runSandboxed, sandboxTrouble } from './sandbox.ts'
+import { runSandboxed, sandboxUnavailable } from './sandbox.ts'
 import { tortureApart } from './scenario.ts'
 
 const INSIDE = '--inside'
@@ -53,7 +53,7 @@ async function inside(args: readonly string[]): Promise<number> {
 }
 
 async function outside(args: readonly string[]): Promise<number | string> {
-  const trouble = sandboxTrouble()
+  const trouble = sandboxUnavailable()
   if (trouble === undefined) {
     return runSandboxed(fileURLToPath(import.meta.url), [INSIDE, ...args], print)
   }

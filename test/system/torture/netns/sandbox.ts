@@ -19,7 +19,7 @@ const PROBE = [
 ].join(' && ')
 
 /** Why nothing can be run so here; undefined: it can. */
-export function sandboxTrouble(): string | undefined {
+export function sandboxUnavailable(): string | undefined {
   if (platform() !== 'linux') return `network namespaces are Linux's, this is ${platform()}`
   const { status, stderr, error } = spawnSync('unshare', [...words(), 'sh', '-c', PROBE], {
     encoding: 'utf8',

@@ -15,7 +15,7 @@ import { pause, secondsSince, within } from '../../../support/time.ts'
 import { Waits } from '../metadata/cpu-starvation.ts'
 import { cut, DATA_PORT, type Fault, last, type Roles } from './faults.ts'
 import { type Host, Hosts } from './hosts.ts'
-import { Islander, TOLD_MS, type Told, type Way } from './isolated-client.ts'
+import { IsolatedClient, TOLD_MS, type Told, type Way } from './isolated-client.ts'
 import { THINK_MS, TopicLoad } from './load.ts'
 
 const BROKERS = 3
@@ -99,7 +99,7 @@ class Run {
   private readonly waits: Waits
   /** The current round's workloads. */
   private loads: readonly TopicLoad[] = []
-  private readonly islanders = new Map<Host, Islander>()
+  private readonly islanders = new Map<Host, IsolatedClient>()
   /** Results received by isolated clients, by topic. */
   private readonly told = new Map<string, Told[]>()
   private made = 0
@@ -118,7 +118,7 @@ class Run {
 
   begin(): void {
     const { hosts, cluster, islanders } = this
-    for (const host of hosts.all) islanders.set(host, new Islander(host, cluster.seeds))
+    for (const host of hosts.all) islanders.set(host, new IsolatedClient(host, cluster.seeds))
   }
 
   async end(): Promise<void> {

@@ -118,19 +118,19 @@ describe('a range that cannot be sealed automatically', () => {
     const { sent } = world.machine(1)
     sent.length = 0
     await world.run(2000)
-    assert.ok(sent.every(({ message }) => message.kind !== 'troubles'))
+    assert.ok(sent.every(({ message }) => message.kind !== 'range-alerts'))
   })
 
   it('is accepted in reports from known brokers only, up to 256 ranges per coordinator', () => {
     const world = new World(2)
     const key = { topicId: world.create('a', [1, 2], 1), range: 0, segment: 1 }
-    const troubles = Array.from({ length: 300 }, () => ({ key, text: 'x' }))
+    const alerts = Array.from({ length: 300 }, () => ({ key, text: 'x' }))
     const control = world.machine(2).control ?? assert.fail()
-    control.receive(node(9), [{ kind: 'troubles', troubles }])
+    control.receive(node(9), [{ kind: 'range-alerts', alerts }])
     assert.equal(control.alerts().length, 0)
     const long = { key, text: 'x'.repeat(60_000) }
-    control.receive(node(1), [{ kind: 'troubles', troubles: [long, ...troubles] }])
-    assert.deepEqual(control.alerts(), troubles.slice(0, 256))
+    control.receive(node(1), [{ kind: 'range-alerts', alerts: [long, ...alerts] }])
+    assert.deepEqual(control.alerts(), alerts.slice(0, 256))
   })
 
   it('is forgotten when its coordinator stops reporting it', async () => {

@@ -39,7 +39,7 @@ function recorded(packets: Uint8Array[]): (ports: ProcessPorts) => ProcessPorts 
 }
 
 /** Found dead, or back from it. */
-function troubles(brokers: readonly Broker[]): readonly string[] {
+function warnings(brokers: readonly Broker[]): readonly string[] {
   return brokers.flatMap(({ log }) =>
     log.filter((line) => /dead|reachable again|flapping/.test(line)),
   )
@@ -80,7 +80,7 @@ test('brokers with a wrong or missing cluster key cannot join and do not disturb
   await net.run(30_000)
   assert.ok(agreed([...inside, d]))
   assert.ok(agreed(outside))
-  assert.deepEqual(troubles([...inside, d, ...outside]), [])
+  assert.deepEqual(warnings([...inside, d, ...outside]), [])
   for (const broker of lost) {
     assert.equal(broker.joined, undefined)
     assert.equal(broker.members.cluster, undefined)
@@ -158,7 +158,7 @@ test('membership packets replayed much later by another sender have no effect', 
   await leaving
   await d.members.stop()
   assert.ok(agreed([a, again]))
-  const before = troubles([a, again]).length
+  const before = warnings([a, again]).length
   const caught = packets.slice()
   const thief = await net.world
     .process('thief')
@@ -172,7 +172,7 @@ test('membership packets replayed much later by another sender have no effect', 
   }
   await net.run(10_000)
   assert.ok(agreed([a, again]))
-  assert.equal(troubles([a, again]).length, before)
+  assert.equal(warnings([a, again]).length, before)
   assert.deepEqual([...a.refusals, ...again.refusals], [])
   assert.equal(await a.metric('malformed_packets_total'), 0)
 })

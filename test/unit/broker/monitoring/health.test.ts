@@ -27,13 +27,13 @@ function stateWith(...placed: readonly (readonly NodeId[])[]): MetadataState {
   return state
 }
 
-function healthOf(state: MetadataState, alive: readonly NodeId[], troubles: RangeAlert[]) {
+function healthOf(state: MetadataState, alive: readonly NodeId[], alerts: RangeAlert[]) {
   const totals = new TopicTotals({ state, onChange: () => () => {} })
-  return totals.read({ alive: new Set(alive), usable: alive.length }, troubles)
+  return totals.read({ alive: new Set(alive), usable: alive.length }, alerts)
 }
 
-function issues(state: MetadataState, alive: readonly NodeId[], troubles: RangeAlert[] = []) {
-  const { unavailable, underReplicated, issues: found } = healthOf(state, alive, troubles)
+function issues(state: MetadataState, alive: readonly NodeId[], alerts: RangeAlert[] = []) {
+  const { unavailable, underReplicated, issues: found } = healthOf(state, alive, alerts)
   assert.equal(unavailable + underReplicated, found.length)
   return found.map(({ kind, segment, why }) => `${kind} ${segment}: ${why}`)
 }
@@ -59,10 +59,10 @@ test('a range is unavailable without a live replica or enough brokers for a succ
 
 test('a blocked coordinator is reported when a broker that it waits for is missing', () => {
   const key = { topicId: topic(1), range: 0, segment: 1 }
-  const trouble = { key, text: 'nobody could say where it ends' }
-  const [told] = issues(stateWith(ALL), [ONE, TWO], [trouble])
+  const alert = { key, text: 'nobody could say where it ends' }
+  const [told] = issues(stateWith(ALL), [ONE, TWO], [alert])
   assert.equal(told, 'unavailable 1: nobody could say where it ends')
-  assert.match(issues(stateWith(ALL), ALL, [trouble])[0] ?? '', /^under-replicated 1: nobody/)
+  assert.match(issues(stateWith(ALL), ALL, [alert])[0] ?? '', /^under-replicated 1: nobody/)
 })
 
 test('a range that cannot be sealed is unavailable even with all brokers up', () => {
@@ -86,11 +86,11 @@ test('a problem with a sealed segment is reported without hiding problems with t
   const state = stateWith(ALL, ALL)
   assert.deepEqual(issues(state, ALL, [sealed]), ['under-replicated 1: its replicas differ'])
   assert.deepEqual(issues(state, [ONE, TWO], [sealed]), ['under-replicated 1: its replicas differ'])
-  for (const troubles of [
+  for (const alerts of [
     [sealed, open],
     [open, sealed],
   ]) {
-    const [told] = issues(state, [ONE, TWO], troubles)
+    const [told] = issues(state, [ONE, TWO], alerts)
     assert.equal(told, 'unavailable 2: nobody could say where it ends')
   }
 })

@@ -13,7 +13,7 @@ import type { NodeId } from '../../../../src/model/ids.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
 import { emptyDisk, NOBODY } from './disk.ts'
 import { Machine, type World } from './driver.ts'
-import { makePeace, makeTrouble, seize, spread } from './fault-injector.ts'
+import { injectFault, seize, spread, stopFaults } from './fault-injector.ts'
 import { describe, memberId, name } from './format-message.ts'
 import {
   MACHINES,
@@ -23,7 +23,7 @@ import {
   profileOf,
   TROUBLE_LASTS,
 } from './profile.ts'
-import { Truth } from './safety-checker.ts'
+import { SafetyChecker } from './safety-checker.ts'
 
 export interface RaftRun {
   readonly violations: readonly string[]
@@ -44,7 +44,7 @@ export class Group implements World {
   readonly clock: SimClock = new SimClock()
   readonly chance: Prng
   readonly profile: Profile
-  readonly truth: Truth
+  readonly truth: SafetyChecker
   readonly machines: readonly Machine[]
   calm = false
   /** This member temporarily gets no proposals; its successor does. */
@@ -72,7 +72,7 @@ export class Group implements World {
       voters: ids.slice(0, voters),
       learners: ids.slice(voters, voters + learners),
     }
-    this.truth = new Truth(founders, (line) => this.trace(line))
+    this.truth = new SafetyChecker(founders, (line) => this.trace(line))
     this.machines = ids.map((id, i) => {
       const disk = emptyDisk(id, i < voters + learners ? founders : NOBODY)
       return new Machine(this, disk, this.clockRate())
@@ -91,7 +91,7 @@ export class Group implements World {
     this.every(clientMs, () => this.client())
     const trouble = (): void => {
       if (this.calm) return
-      if (this.clock.monotonic() >= this.scriptUntil) makeTrouble(this)
+      if (this.clock.monotonic() >= this.scriptUntil) injectFault(this)
       this.clock.after(spread(this.chance, troubleMs), trouble)
     }
     this.clock.after(electionTimeoutMs, trouble)
@@ -103,7 +103,7 @@ export class Group implements World {
     this.onElected = undefined
     let unheard: ReadonlySet<Machine> = new Set()
     this.guarded(() => {
-      unheard = makePeace(this)
+      unheard = stopFaults(this)
     })
     this.runFor(PEACE_SETTLES * electionTimeoutMs)
     this.peace(unheard)

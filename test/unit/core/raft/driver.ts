@@ -27,13 +27,13 @@ import {
 } from './disk.ts'
 import { describeMembers, name } from './format-message.ts'
 import type { Profile } from './profile.ts'
-import type { Truth } from './safety-checker.ts'
+import type { SafetyChecker } from './safety-checker.ts'
 
 export interface World {
   readonly clock: SimClock
   readonly chance: Prng
   readonly profile: Profile
-  readonly truth: Truth
+  readonly truth: SafetyChecker
   /** True once fault injection has stopped. */
   readonly calm: boolean
   trace(line: string): void

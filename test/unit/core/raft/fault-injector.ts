@@ -15,9 +15,9 @@ export function spread(chance: Prng, ms: number): number {
   return ms * chance.float() * (0.5 + 1.5 * chance.float())
 }
 
-export function makeTrouble(group: Group): void {
+export function injectFault(group: Group): void {
   const { chance, profile, clock } = group
-  const kind = profile.troubles[chance.below(profile.troubles.length)]
+  const kind = profile.faults[chance.below(profile.faults.length)]
   const { electionTimeoutMs } = profile
   const machine = group.anyMachine()
   const leader = anyOf(chance, group.believers())
@@ -286,7 +286,7 @@ function changeOf(group: Group, { voters, learners }: Members): MembersChange | 
 // The stable phase.
 
 /** Clears all faults except one. Returns the machines that may be unreachable. */
-export function makePeace(group: Group): ReadonlySet<Machine> {
+export function stopFaults(group: Group): ReadonlySet<Machine> {
   const { profile, chance, machines } = group
   group.cut.clear()
   group.trace(`the trouble ends: ${profile.peace}`)

@@ -4,7 +4,7 @@
 
 import type { Prng } from '../../../../src/base/prng.ts'
 
-type TroubleKind =
+type FaultKind =
   | 'kill'
   | 'kill-leader'
   | 'isolate-leader'
@@ -23,7 +23,7 @@ type TroubleKind =
   | 'rivals'
   | 'heal'
 
-const KINDS: readonly TroubleKind[] = [
+const KINDS: readonly FaultKind[] = [
   'kill',
   'kill-leader',
   'isolate-leader',
@@ -79,7 +79,7 @@ export interface Profile {
   readonly compactShare: number
   readonly clientMs: number
   readonly troubleMs: number
-  readonly troubles: readonly TroubleKind[]
+  readonly faults: readonly FaultKind[]
   /** Share of elections followed at once by a membership change, leader isolation or kill. */
   readonly seizeShare: number
   /** Share of votes and acknowledgements followed at once by a crash. */
@@ -126,7 +126,7 @@ export function profileOf(chance: Prng): Profile {
     compactShare: pick(0, 0.05, 0.3),
     clientMs: electionTimeoutMs / pick(4, 8, 16),
     troubleMs: electionTimeoutMs * pick(0.4, 1, 2),
-    troubles: someOf(chance),
+    faults: someOf(chance),
     seizeShare: pick(0, 0.3, 0.8),
     promiseCrashShare: pick(0, 0.005, 0.03),
     peace: pick('whole', 'dead-minority', 'cut-pair', 'deaf-one'),
@@ -135,9 +135,9 @@ export function profileOf(chance: Prng): Profile {
 }
 
 /** Few kinds, some more often than others, and now and then all links are made whole. */
-function someOf(chance: Prng): TroubleKind[] {
-  const chosen: TroubleKind[] = ['heal']
+function someOf(chance: Prng): FaultKind[] {
+  const chosen: FaultKind[] = ['heal']
   const count = 2 + chance.below(6)
-  while (chosen.length <= count) chosen.push(KINDS[chance.below(KINDS.length)] as TroubleKind)
+  while (chosen.length <= count) chosen.push(KINDS[chance.below(KINDS.length)] as FaultKind)
   return chosen
 }

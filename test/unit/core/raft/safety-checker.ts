@@ -29,7 +29,7 @@ interface MembersSince {
   readonly members: Members
 }
 
-export class Truth {
+export class SafetyChecker {
   readonly violations: string[] = []
   /** Every past and present member's disk. A lost disk keeps its last contents. */
   readonly disks: Map<NodeId, Disk> = new Map()

@@ -9,7 +9,7 @@ function led(machines: number, voters = machines, options = {}): Script {
   return script
 }
 
-export const DIALOGUES: Readonly<Record<string, () => Script>> = {
+export const SCRIPTS: Readonly<Record<string, () => Script>> = {
   'a leader is elected by pre-vote and vote': () => {
     const script = new Script(3, 3)
     script.note(

@@ -57,7 +57,7 @@ class LeaseScript {
   }
 }
 
-export const LEASE_DIALOGUES: Readonly<Record<string, () => LeaseScript>> = {
+export const LEASE_SCRIPTS: Readonly<Record<string, () => LeaseScript>> = {
   'a lease runs from the time of its request': () =>
     new LeaseScript('The leader counts from its request, the coordinator from its answer.')
       .produce(0, 10)

@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
-import { CareScript, idOf, nameOf } from './reconciler-script.ts'
+import { idOf, nameOf, ReconcilerScript } from './reconciler-script.ts'
 
 const { leaseGraceMs } = SEGMENT_TIMING
 
-function fenced(setup = {}): CareScript {
-  const script = new CareScript(setup)
+function fenced(setup = {}): ReconcilerScript {
+  const script = new ReconcilerScript(setup)
   script.passes(100)
   script.unfit('A', 'restarted')
   return script
@@ -28,7 +28,7 @@ test('the coordinator ignores a fence response from a broker that holds no repli
 })
 
 test('the coordinator ignores a fence response sent before the fence or by an earlier boot', () => {
-  const script = new CareScript()
+  const script = new ReconcilerScript()
   script.answers('B', 9)
   script.lives('B', true)
   script.passes(50)
@@ -71,7 +71,7 @@ test('after fencing, the coordinator waits for a live replica but not for a dead
 })
 
 test('the coordinator waits for a recently active leader, but not for a silent one with an expired lease', () => {
-  const script = new CareScript()
+  const script = new ReconcilerScript()
   script.passes(100)
   script.silent()
   script.passes(leaseGraceMs)
@@ -151,7 +151,7 @@ test('only the broker that was asked to stage can confirm that staging is comple
 })
 
 test("a fail-over waits until the dead leader's lease has expired", () => {
-  const script = new CareScript()
+  const script = new ReconcilerScript()
   script.passes(1000)
   script.silent()
   const since = script.nowMs
@@ -167,7 +167,7 @@ test("a fail-over waits until the dead leader's lease has expired", () => {
 })
 
 test("the coordinator withholds a fenced segment's lease until the roll commits", () => {
-  const script = new CareScript()
+  const script = new ReconcilerScript()
   assert.equal(script.reconciler.isLeaseWithheld, false)
   script.silent()
   script.dies('A')
@@ -186,7 +186,7 @@ test("the coordinator withholds a fenced segment's lease until the roll commits"
 })
 
 test('a fail-over waits for the lease of a leader that reports a damaged disk', () => {
-  const script = new CareScript()
+  const script = new ReconcilerScript()
   script.passes(500)
   script.unfit('A', 'damaged')
   script.answers('B', 3)
@@ -197,7 +197,7 @@ test('a fail-over waits for the lease of a leader that reports a damaged disk', 
 })
 
 test('a fail-over does not wait for the lease of a leader that is known to have restarted', () => {
-  const script = new CareScript()
+  const script = new ReconcilerScript()
   script.passes(500)
   script.dies('A')
   script.lives('A', true)
@@ -210,7 +210,7 @@ test('a fail-over does not wait for the lease of a leader that is known to have 
 })
 
 test('a segment end reported by a leader before its restart is not trusted', () => {
-  const script = new CareScript()
+  const script = new ReconcilerScript()
   script.passes(500)
   script.gives('A', { end: 9, highWatermark: 2 })
   script.lives('A', true)
@@ -223,7 +223,7 @@ test('a segment end reported by a leader before its restart is not trusted', () 
 })
 
 test('the coordinator accepts a roll request only from the leader and for the current attempt', () => {
-  const script = new CareScript()
+  const script = new ReconcilerScript()
   script.passes(100)
   script.gives('B', { end: 9 })
   script.gives('A', { end: 9, attempt: 1 })
@@ -260,7 +260,7 @@ test('a refused roll is proposed again with a new staging token', () => {
 })
 
 test('no successor segment opens on fewer brokers than min_insync_replicas', () => {
-  const script = new CareScript({ brokers: 3, minInsync: 3 })
+  const script = new ReconcilerScript({ brokers: 3, minInsync: 3 })
   script.passes(100)
   script.dies('C')
   script.passes(500)
@@ -273,7 +273,7 @@ test('no successor segment opens on fewer brokers than min_insync_replicas', () 
 
 test('a roll replaces only the failed follower and keeps the other replicas', () => {
   for (const failed of ['B', 'C']) {
-    const script = new CareScript({ brokers: 6 })
+    const script = new ReconcilerScript({ brokers: 6 })
     script.passes(100)
     script.gives('A', { end: 3 }, failed)
     assert.equal(names(script.last('stage').replicas), failed === 'B' ? 'ACD' : 'ABD')
@@ -281,14 +281,14 @@ test('a roll replaces only the failed follower and keeps the other replicas', ()
 })
 
 test('a roll reuses recently failed brokers if there would otherwise be too few', () => {
-  const script = new CareScript({ brokers: 3, minInsync: 3 })
+  const script = new ReconcilerScript({ brokers: 3, minInsync: 3 })
   script.passes(100)
   script.gives('A', { end: 3 }, 'B')
   assert.equal(names(script.last('stage').replicas).split('').sort().join(''), 'ABC')
 })
 
 test('when a roll must reuse a failed broker, it picks the one that failed longest ago', () => {
-  const script = new CareScript({ brokers: 3 })
+  const script = new ReconcilerScript({ brokers: 3 })
   script.passes(100)
   script.gives('A', { end: 3 }, 'C')
   assert.equal(names(script.last('stage').replicas), 'AB')
@@ -298,14 +298,14 @@ test('when a roll must reuse a failed broker, it picks the one that failed longe
 })
 
 test('the range reconciler is idle when healthy, or when under-replicated with no spare broker', () => {
-  const script = new CareScript()
+  const script = new ReconcilerScript()
   script.passes(100)
   assert.equal(script.reconciler.idle, true)
   script.drains('C')
   script.passes(100)
   assert.equal(script.reconciler.idle, false)
   assert.equal(script.last('ask-end').why, 'drained')
-  const alone = new CareScript({ brokers: 2, replicas: 'AB' })
+  const alone = new ReconcilerScript({ brokers: 2, replicas: 'AB' })
   alone.passes(100)
   assert.equal(alone.reconciler.idle, true)
   assert.match(alone.reconciler.fault ?? '', /^under-replicated/)
@@ -315,7 +315,7 @@ test('the range reconciler is idle when healthy, or when under-replicated with n
 })
 
 test('a follower that keeps failing is excluded from new segments for longer, up to a limit', () => {
-  const script = new CareScript({ brokers: 3 })
+  const script = new ReconcilerScript({ brokers: 3 })
   const pauses: number[] = []
   script.passes(100)
   for (let round = 0; round < 4; round++) {
@@ -411,7 +411,7 @@ test('an operator can force-seal a segment that has lost committed entries', () 
 })
 
 test('a follower fenced by an earlier coordinator is immediately eligible for the next segment', () => {
-  const script = new CareScript({ brokers: 4 })
+  const script = new ReconcilerScript({ brokers: 4 })
   script.passes(200)
   script.unfit('B', 'fenced')
   script.gives('A', { end: 3, why: 'follower-failed' }, 'B')
@@ -419,7 +419,7 @@ test('a follower fenced by an earlier coordinator is immediately eligible for th
 })
 
 test('a broker that missed the fence is excluded from new segments for a while, even if not dead', () => {
-  const script = new CareScript({ brokers: 3 })
+  const script = new ReconcilerScript({ brokers: 3 })
   script.passes(100)
   script.silent()
   script.passes(2200)
@@ -451,7 +451,7 @@ test('the late outcome of an earlier roll proposal does not affect the current p
 })
 
 test('a leader that repeatedly cancels its roll because staging fails is replaced', () => {
-  const script = new CareScript()
+  const script = new ReconcilerScript()
   script.gives('A', { end: 3 }, 'B')
   script.notStored('C')
   for (let attempt = 0; attempt < 2; attempt++) {

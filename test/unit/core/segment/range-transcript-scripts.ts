@@ -1,11 +1,11 @@
 // One script per range reconciler rule. Each output is compared with
 // transcripts/coordinator/<name>.txt.
 
-import { CareScript } from './reconciler-script.ts'
+import { ReconcilerScript } from './reconciler-script.ts'
 
-export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
+export const RANGE_SCRIPTS: Readonly<Record<string, () => ReconcilerScript>> = {
   'a planned roll keeps the replicas': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note('A leader gives an end, stages, and leads on; the replicas stay.')
     script.passes(100)
     script.gives('A', { end: 7 })
@@ -17,7 +17,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a roll replaces only the failed follower': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note('Only the empty seat is filled. The tail goes from the high watermark.')
     script.passes(100)
     script.gives('A', { end: 7, highWatermark: 4 }, 'B')
@@ -28,7 +28,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a dead follower of an idle segment triggers a roll': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note('Nothing is produced, so the leader notices nothing: it is asked for an end.')
     script.passes(100)
     script.dies('C')
@@ -40,7 +40,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a restarted follower stays in the successor': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note('It has fenced the segment by that, and is as good as any for the next one.')
     script.passes(100)
     script.lives('B', true)
@@ -52,7 +52,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'the longest replica succeeds a dead leader': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note(
       'Its lease is not asked for any more. The others are fenced, the longest leads the successor, which opens',
     )
@@ -72,7 +72,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'no lease wait once the leader confirms the fence': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note(
       'It is cut off from the coordinator for a while only. Once it has answered the fence, nothing has to be waited for.',
     )
@@ -87,7 +87,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a roll request during fencing is accepted': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note('Its own end is all that it appended, and it is there to stage it.')
     script.passes(100)
     script.silent()
@@ -99,7 +99,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'live replicas get time to answer a fence': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note(
       'One sure answer is enough, but who is alive has some time to say that it has more.',
     )
@@ -113,7 +113,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a damaged replica does not set the segment end': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note(
       'It sets no end and is no source, though it is the longest. What it saw readable counts.',
     )
@@ -127,7 +127,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a fail-over waits for an undamaged replica': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note('Nobody guesses: the range waits, and says so.')
     script.passes(100)
     script.unfit('A', 'damaged')
@@ -142,7 +142,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'no seal below a reported high watermark': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note(
       'A high watermark above every sure answer: something is damaged that nobody noticed. No seal.',
     )
@@ -156,7 +156,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a fence response from an earlier boot is ignored': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note(
       'B, the longest, restarts before the end commits: its answer and the token are dropped, the end is found anew.',
     )
@@ -175,7 +175,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a lower end is used when the staging source dies': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note('Then a lower end is as safe: no acknowledgement lies above any sure answer.')
     script.passes(100)
     script.unfit('A', 'restarted')
@@ -189,7 +189,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'no lease wait after a full cluster restart': () => {
-    const script = new CareScript({ brokers: 3 })
+    const script = new ReconcilerScript({ brokers: 3 })
     script.note(
       'Every replica has fenced the segment by that. No lease can be held, so none is waited for.',
     )
@@ -205,7 +205,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a roll after a failure waits for enough brokers': () => {
-    const script = new CareScript({ brokers: 3 })
+    const script = new ReconcilerScript({ brokers: 3 })
     script.note('The leader is told, and stays frozen; as soon as there are enough, it goes on.')
     script.passes(100)
     script.dies('B')
@@ -219,7 +219,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a planned roll with too few brokers is cancelled': () => {
-    const script = new CareScript({ brokers: 3, replicas: 'ABC', minInsync: 3 })
+    const script = new ReconcilerScript({ brokers: 3, replicas: 'ABC', minInsync: 3 })
     script.note(
       'All replicas but one are drained and could go on: the end is cancelled, and the leader goes on.',
     )
@@ -233,7 +233,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a cluster shutdown cancels the roll with only a warning': () => {
-    const script = new CareScript({ brokers: 3 })
+    const script = new ReconcilerScript({ brokers: 3 })
     script.note('In order, and at once: nobody can take over, and that is no failure.')
     script.passes(100)
     for (const name of ['A', 'B', 'C']) script.stops(name)
@@ -246,7 +246,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'an under-replicated segment rolls when a broker joins': () => {
-    const script = new CareScript({ brokers: 2, replicas: 'AB' })
+    const script = new ReconcilerScript({ brokers: 2, replicas: 'AB' })
     script.note(
       'The segment opened on two. A third must have been there for a moment before it rolls for that.',
     )
@@ -261,7 +261,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a draining leader is replaced': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note('The leader itself: it gives the end, and another one leads.')
     script.passes(100)
     script.drains('A')
@@ -273,7 +273,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'failed staging is retried on other brokers': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note('Before the commit that costs nothing: other brokers, another token.')
     script.passes(100)
     script.gives('A', { end: 7 })
@@ -283,7 +283,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a leader whose staging times out twice is fenced': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note(
       'Twice: then the leader that gave the end is fenced, and another replica, which has a sure answer, is the holder.',
     )
@@ -300,7 +300,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a leader is replaced after repeated follower failures': () => {
-    const script = new CareScript({ brokers: 6 })
+    const script = new ReconcilerScript({ brokers: 6 })
     script.note('Two successors in a row fail under A: another replica leads the next.')
     script.passes(100)
     for (const failed of ['B', 'C', 'D']) {
@@ -313,7 +313,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'live followers reported as failed cost the leader its role': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note('And they are alive: it is the leader that is cut off.')
     script.passes(100)
     script.gives('A', { end: 7 }, 'BC')
@@ -321,7 +321,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a roll of unknown outcome is cancelled before another': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note(
       'It may yet commit. The same may be proposed again; another end only when this one cannot commit any more.',
     )
@@ -339,7 +339,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a roll request for a cancelled attempt is ignored': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note(
       'The leader asked for that. Its end counts for the attempt under which it was given, and for no other.',
     )
@@ -354,7 +354,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a new coordinator stages again and waits for the lease': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note(
       'What was staged by the one before is not known to it. It waits for a lease that may have been confirmed.',
     )
@@ -374,7 +374,7 @@ export const CARE_DIALOGUES: Readonly<Record<string, () => CareScript>> = {
   },
 
   'a leader that ignores a roll request is fenced': () => {
-    const script = new CareScript()
+    const script = new ReconcilerScript()
     script.note(
       'Though it asks for its lease. A follower cannot go on, so it is fenced in the end.',
     )

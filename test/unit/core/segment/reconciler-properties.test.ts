@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import type { ReconcilerEffect } from '../../../../src/core/segment/reconciler-types.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
-import { CareScript, idOf } from './reconciler-script.ts'
+import { idOf, ReconcilerScript } from './reconciler-script.ts'
 
 const BROKERS = ['A', 'B', 'C', 'D', 'E'] as const
 
@@ -53,7 +53,7 @@ const step = fc.record({
 
 /** Tracks reports about the open segment and the proposals they justify. */
 class Judge {
-  readonly script = new CareScript({ brokers: BROKERS.length })
+  readonly script = new ReconcilerScript({ brokers: BROKERS.length })
   private seen = 0
   private readonly boots = new Map<string, number>()
   /** Sure ends that the fence was ever answered with, and ends that the leader gave, by attempt. */

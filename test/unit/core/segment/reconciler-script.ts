@@ -37,7 +37,7 @@ interface Setup {
 /** Effects of one kind. */
 export type Of<K extends ReconcilerEffect['kind']> = Extract<ReconcilerEffect, { kind: K }>
 
-export class CareScript {
+export class ReconcilerScript {
   readonly lines: string[] = []
   /** All that was ever wanted. */
   readonly effects: ReconcilerEffect[] = []

@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
-import { CareScript } from './reconciler-script.ts'
+import { ReconcilerScript } from './reconciler-script.ts'
 
 const { stageTimeoutMs } = SEGMENT_TIMING
 
-function fenced(): CareScript {
-  const script = new CareScript()
+function fenced(): ReconcilerScript {
+  const script = new ReconcilerScript()
   script.passes(100)
   script.unfit('A', 'restarted')
   return script

@@ -4,11 +4,11 @@ import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { LEASE_DIALOGUES } from './lease-transcript-scripts.ts'
-import { CARE_DIALOGUES } from './range-transcript-scripts.ts'
-import { SEALED_DIALOGUES } from './sealed-transcript-scripts.ts'
+import { LEASE_SCRIPTS } from './lease-transcript-scripts.ts'
+import { RANGE_SCRIPTS } from './range-transcript-scripts.ts'
+import { SEALED_SCRIPTS } from './sealed-transcript-scripts.ts'
 
-const DIALOGUES = { ...CARE_DIALOGUES, ...SEALED_DIALOGUES, ...LEASE_DIALOGUES }
+const SCRIPTS = { ...RANGE_SCRIPTS, ...SEALED_SCRIPTS, ...LEASE_SCRIPTS }
 const DIR = 'test/unit/core/segment/transcripts/coordinator'
 const rewrite = process.env['REWRITE_TRANSCRIPTS'] === '1'
 
@@ -16,7 +16,7 @@ const fileOf = (name: string): string => `${name.replaceAll(' ', '-')}.txt`
 
 if (rewrite) mkdirSync(DIR, { recursive: true })
 
-for (const [name, play] of Object.entries(DIALOGUES)) {
+for (const [name, play] of Object.entries(SCRIPTS)) {
   test(`coordinator transcript: ${name}`, () => {
     const told = `${play().lines.join('\n')}\n`
     const path = join(DIR, fileOf(name))
@@ -26,7 +26,7 @@ for (const [name, play] of Object.entries(DIALOGUES)) {
 }
 
 test('every coordinator transcript has a script', () => {
-  const known = new Set(Object.keys(DIALOGUES).map(fileOf))
+  const known = new Set(Object.keys(SCRIPTS).map(fileOf))
   const others = readdirSync(DIR).filter((file) => file.endsWith('.txt') && !known.has(file))
   if (rewrite) for (const file of others) rmSync(join(DIR, file))
   else assert.deepEqual(others, [])

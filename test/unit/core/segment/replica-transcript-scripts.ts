@@ -11,7 +11,7 @@ function written(letters = 'ABC', entries = 2): Script {
   return script
 }
 
-export const DIALOGUES: Readonly<Record<string, () => Script>> = {
+export const SCRIPTS: Readonly<Record<string, () => Script>> = {
   'appends are pipelined to all followers': () => {
     const script = new Script()
     script.note('Entries go to all followers at once, and do not wait for one another.')

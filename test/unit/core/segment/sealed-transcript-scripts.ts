@@ -10,7 +10,7 @@ function holds(world: World, name: string, answer: InspectAnswer, forMs: number)
   world.passes(forMs)
 }
 
-export const SEALED_DIALOGUES: Readonly<Record<string, () => World>> = {
+export const SEALED_SCRIPTS: Readonly<Record<string, () => World>> = {
   'a segment is settled when all digests match': () => {
     const world = new World('ABC', 'ABC')
     world.note(

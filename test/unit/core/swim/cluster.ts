@@ -18,7 +18,7 @@ import {
   writeSyncRequest,
 } from '../../../../src/wire/swim/sync.ts'
 import { addressOf, brief, Machine } from './machine.ts'
-import { Truth } from './membership-checker.ts'
+import { MembershipChecker } from './membership-checker.ts'
 import { Network } from './network.ts'
 
 const CLUSTER = { id: clusterId('c'.repeat(32)), foundedMs: 1_000_000, shards: 64 }
@@ -29,7 +29,7 @@ const STEPS_MAX = 20_000
 export class Cluster {
   readonly chance: Prng
   readonly clock: SimClock = new SimClock()
-  readonly truth: Truth
+  readonly truth: MembershipChecker
   readonly network: Network
   readonly machines: Machine[]
   readonly story: string[] = []
@@ -47,7 +47,7 @@ export class Cluster {
   constructor(seed: number, size: number, settings: SwimSettings) {
     this.chance = prng(seed)
     this.inBytes = seed % 5 === 0
-    this.truth = new Truth((line) => this.trace(line))
+    this.truth = new MembershipChecker((line) => this.trace(line))
     this.network = new Network(this.chance)
     this.machines = Array.from(
       { length: size },

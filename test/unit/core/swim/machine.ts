@@ -14,7 +14,7 @@ import type { ClusterIdentity, Profile } from '../../../../src/model/cluster/swi
 import { type NodeId, nodeId } from '../../../../src/model/ids.ts'
 import { HINT_BYTES, updateBytes } from '../../../../src/wire/swim/fields.ts'
 import { packetCapacity } from '../../../../src/wire/swim/packet.ts'
-import { Observed, type Truth } from './membership-checker.ts'
+import { type MembershipChecker, Observed } from './membership-checker.ts'
 
 export const SIZES: PacketSizes = { room: packetCapacity, update: updateBytes, hint: HINT_BYTES }
 
@@ -59,11 +59,11 @@ export class Machine {
   refused = false
   private readonly settings: SwimSettings
   private readonly chance: Prng
-  private readonly truth: Truth
+  private readonly truth: MembershipChecker
   private readonly rate: number
   private readonly zero: number
 
-  constructor(index: number, settings: SwimSettings, chance: Prng, truth: Truth) {
+  constructor(index: number, settings: SwimSettings, chance: Prng, truth: MembershipChecker) {
     this.index = index
     this.settings = settings
     this.chance = chance

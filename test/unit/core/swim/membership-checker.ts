@@ -8,7 +8,7 @@ function lifeOf({ node, boot, nonce }: { node: string; boot: number; nonce: numb
   return `${node}/${boot}/${nonce}`
 }
 
-export class Truth {
+export class MembershipChecker {
   readonly violations: string[] = []
   private readonly trace: (line: string) => void
   /** The highest incarnation announced by each start of a node. */
@@ -42,12 +42,12 @@ export class Truth {
 
 /** One process's observations of the other members. */
 export class Observed {
-  private readonly truth: Truth
+  private readonly truth: MembershipChecker
   private readonly name: string
   private readonly terms = new Map<number, number>()
   private readonly news = new Map<string, { readonly key: readonly number[]; state: string }>()
 
-  constructor(truth: Truth, name: string) {
+  constructor(truth: MembershipChecker, name: string) {
     this.truth = truth
     this.name = name
   }

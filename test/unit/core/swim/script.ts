@@ -43,7 +43,7 @@ function nameOf(id: NodeId): string {
   return String.fromCharCode(Number.parseInt(id.slice(0, 2), 16))
 }
 
-export class Dialogue {
+export class Script {
   private readonly clock = new SimClock()
   private readonly chance = prng(1)
   private readonly settings: SwimSettings

@@ -1,13 +1,13 @@
 // One script per main SWIM rule. The expected output is in transcripts/.
 
 import { clusterId } from '../../../../src/model/ids.ts'
-import { Dialogue } from './script.ts'
+import { Script } from './script.ts'
 
 const KNOWN = { id: clusterId('c'.repeat(32)), foundedMs: 5000, shards: 64 }
 
-export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
+export const SCRIPTS: Readonly<Record<string, () => Script>> = {
   'brokers join through their seeds': () => {
-    const d = new Dialogue(
+    const d = new Script(
       'A founds a cluster; B joins through a seed list that includes itself; C joins through B',
     )
     d.start('A')
@@ -24,7 +24,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'an indirect probe prevents a suspicion': () => {
-    const d = new Dialogue('A cannot reach B, but C and D can, so no member is suspected')
+    const d = new Script('A cannot reach B, but C and D can, so no member is suspected')
     d.settled('A', 'B', 'C', 'D')
     d.cut('A', 'B')
     d.run(3000)
@@ -33,7 +33,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'a confirmed suspicion quickly becomes a death': () => {
-    const d = new Dialogue(
+    const d = new Script(
       'B dies; A and C confirm the suspicion to each other, which shortens the timeout',
     )
     d.settled('A', 'B', 'C')
@@ -44,7 +44,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'a member refutes an unconfirmed suspicion': () => {
-    const d = new Dialogue(
+    const d = new Script(
       'Only A suspects B, so the timeout stays long, and B refutes the suspicion',
       {
         helpers: 0,
@@ -58,7 +58,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'a new boot replaces the old one immediately': () => {
-    const d = new Dialogue(
+    const d = new Script(
       'B restarts before its failure is detected; the new boot replaces the old one immediately',
     )
     d.settled('A', 'B')
@@ -70,7 +70,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'a member restored from an old disk is refused': () => {
-    const d = new Dialogue(
+    const d = new Script(
       'B starts from a restored disk; its peers remember the boot count and refuse it',
     )
     d.settled('A', 'B', 'C')
@@ -85,7 +85,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'a new node at an old address does not answer for the old node': () => {
-    const d = new Dialogue(
+    const d = new Script(
       'B returns with an empty disk as the new node X, which does not answer pings for B',
     )
     d.settled('A', 'B')
@@ -97,7 +97,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'members reconnect after a long partition': () => {
-    const d = new Dialogue(
+    const d = new Script(
       'A and B are partitioned from C until the gossip has ended; then the two sides reconnect',
       {
         deadProbeMaxMs: 8000,
@@ -117,7 +117,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'a leaving member is not declared dead': () => {
-    const d = new Dialogue(
+    const d = new Script(
       'B leaves; all members learn of it, and none declares it dead or probes it',
     )
     d.settled('A', 'B', 'C')
@@ -128,7 +128,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'a paused member suspects no others': () => {
-    const d = new Dialogue('A is paused for five seconds and suspects no other member afterwards')
+    const d = new Script('A is paused for five seconds and suspects no other member afterwards')
     d.settled('A', 'B', 'C')
     d.sleep('A')
     d.quietly(5000)
@@ -141,7 +141,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'a flapping member is damped for longer each time': () => {
-    const d = new Dialogue('B restarts repeatedly and is damped for longer each time')
+    const d = new Script('B restarts repeatedly and is damped for longer each time')
     d.settled('A', 'B', 'C')
     for (let boot = 2; boot <= 4; boot++) {
       d.note(`boot ${boot}`)
@@ -158,7 +158,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'the leader hint with the newest term wins': () => {
-    const d = new Dialogue(
+    const d = new Script(
       'Shard leader hints are gossiped, and the newest term wins in any order of arrival',
     )
     d.settled('A', 'B', 'C')
@@ -170,7 +170,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'a newer single-broker cluster yields to an older cluster': () => {
-    const d = new Dialogue(
+    const d = new Script(
       'B founds a separate cluster by mistake, at an address that the older cluster knows',
     )
     d.settled('A', 'B')
@@ -181,7 +181,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'a broker that is its own only seed founds a cluster': () => {
-    const d = new Dialogue('Every seed of A is A itself under some name, so it founds a cluster')
+    const d = new Script('Every seed of A is A itself under some name, so it founds a cluster')
     d.start('A', { seeds: ['A', 'a'] })
     d.run(10)
     d.found('A')

@@ -50,13 +50,13 @@ function record(number: number, chance: Prng): Uint8Array {
 }
 
 /** What the test knows: record number i of the journal went to shard `shards[i]`; the first `acked` were synced. */
-interface Truth {
+interface Expected {
   readonly shards: number[]
   acked: number
 }
 
 /** Appends, syncs and takes snapshots; `truth` follows it, also when it never comes to its end. */
-async function work(journal: Journal, truth: Truth, chance: Prng, steps: number): Promise<void> {
+async function work(journal: Journal, truth: Expected, chance: Prng, steps: number): Promise<void> {
   const durable = Array.from({ length: SHARDS }, () => 0)
   for (let i = 0; i < steps; i++) {
     for (let n = chance.below(6); n >= 0; n--) {
@@ -76,13 +76,13 @@ async function work(journal: Journal, truth: Truth, chance: Prng, steps: number)
   }
 }
 
-function stateOf(truth: Truth, shard: number): Uint8Array {
+function stateOf(truth: Expected, shard: number): Uint8Array {
   const mine = truth.shards.flatMap((one, number) => (one === shard ? [number] : []))
   return utf8(mine.join(','))
 }
 
 /** Compares the recovered journal with the model, then updates the model to match. */
-function compare(journal: Journal, truth: Truth): void {
+function compare(journal: Journal, truth: Expected): void {
   const found = new Map<number, number>()
   for (let shard = 0; shard < SHARDS; shard++) {
     let last = -1
@@ -102,7 +102,7 @@ function compare(journal: Journal, truth: Truth): void {
 
 test("the journal recovers each shard's records and snapshots across many restarts", async () => {
   const sim = simDisk({ seed: 1 })
-  const truth: Truth = { shards: [], acked: 0 }
+  const truth: Expected = { shards: [], acked: 0 }
   const chance = prng(1)
   for (let boot = 1; boot <= 6; boot++) {
     const journal = await open(sim.mount(), boot)
@@ -136,7 +136,7 @@ for (const keepUnsynced of [true, false, 'some'] as const) {
   test(`a journal crash at any point keeps synced records and invents none (unsynced kept: ${keepUnsynced})`, async () => {
     for (let operation = 1; ; operation += 1 + (operation % 3)) {
       const sim = simDisk({ seed: operation })
-      const truth: Truth = { shards: [], acked: 0 }
+      const truth: Expected = { shards: [], acked: 0 }
       const chance = prng(5)
       const ended = await untilCrash(sim, operation, { keepUnsynced }, async () => {
         const journal = await open(sim.mount(), 1)
@@ -153,7 +153,7 @@ for (const keepUnsynced of [true, false, 'some'] as const) {
 test('repeated crashes during journal recovery and writes lose no synced records', async () => {
   for (let seed = 1; seed <= seedCount(150); seed++) {
     const sim = simDisk({ seed })
-    const truth: Truth = { shards: [], acked: 0 }
+    const truth: Expected = { shards: [], acked: 0 }
     const chance = prng(seed)
     for (let boot = 1; boot <= 8; boot++) {
       const at = sim.operations + 1 + chance.below(chance.below(2) === 0 ? 30 : 200)

@@ -16,7 +16,7 @@ import {
 import { CUT, KILL, untilCrash } from '../support/until-crash.ts'
 
 // The model that the log must match after every crash.
-interface Truth {
+interface Expected {
   /** Records below it were acknowledged. */
   acknowledged: number
   /** Records below it were stored elsewhere and released. */
@@ -26,7 +26,7 @@ interface Truth {
 }
 
 /** Recovers, compares, "stores elsewhere" what was found and begins a new generation. */
-async function reopen(w: World, truth: Truth, note: string): Promise<RecordLog> {
+async function reopen(w: World, truth: Expected, note: string): Promise<RecordLog> {
   const found = await recover(w)
   assert.deepEqual(found.lost, [], `${note}: a crash is no damage`)
   const records = await recordsOf(found)
@@ -43,7 +43,7 @@ async function reopen(w: World, truth: Truth, note: string): Promise<RecordLog> 
   return log
 }
 
-async function work(w: World, log: RecordLog, truth: Truth, chance: Prng): Promise<void> {
+async function work(w: World, log: RecordLog, truth: Expected, chance: Prng): Promise<void> {
   for (let step = 0; step < 60; step++) {
     const burst = 1 + chance.below(8)
     for (let i = 0; i < burst; i++) {
@@ -69,7 +69,7 @@ async function work(w: World, log: RecordLog, truth: Truth, chance: Prng): Promi
 async function lifeAndDeath(seed: number): Promise<void> {
   const chance = prng(seed)
   const w = world(seed)
-  const truth: Truth = { acknowledged: 1, released: 1, given: new Map() }
+  const truth: Expected = { acknowledged: 1, released: 1, given: new Map() }
   for (let round = 0; round < 6; round++) {
     const note = `seed ${seed} round ${round}`
     const at = w.disk.operations + 1 + chance.below(round % 2 === 0 ? 300 : 30)
@@ -88,7 +88,7 @@ test('a torn last WAL write is not damage: acknowledged records survive and none
 test('the WAL loses nothing after a crash at any operation and again in recovery', async () => {
   for (let at = 1; ; at++) {
     const w = world(at)
-    const truth: Truth = { acknowledged: 1, released: 1, given: new Map() }
+    const truth: Expected = { acknowledged: 1, released: 1, given: new Map() }
     const finished = await untilCrash(w.disk, at, CUT, async () => {
       await work(w, await reopen(w, truth, 'start'), truth, prng(4))
       return true

@@ -270,9 +270,9 @@ const SEGMENT: {
     rates: fc.array(fc.record({ key, rate: whole }), few),
   }),
   'move-range': fc.record({ kind: fc.constant('move-range'), key, replicas: fc.array(node, few) }),
-  troubles: fc.record({
-    kind: fc.constant('troubles'),
-    troubles: fc.array(fc.record({ key, text, stuck: fc.boolean() }), { maxLength: 3 }),
+  'range-alerts': fc.record({
+    kind: fc.constant('range-alerts'),
+    alerts: fc.array(fc.record({ key, text, stuck: fc.boolean() }), { maxLength: 3 }),
   }),
   inspect: fc.record({ kind: fc.constant('inspect'), key }),
   'inspect-answer': fc.record({

@@ -16,7 +16,7 @@ import { Promises } from './durability-checker.ts'
 /** The outcome of a change: unknown, applied or definitely rejected. */
 type Outcome = 'open' | 'made' | 'never'
 
-export interface TopicTruth {
+export interface ExpectedTopic {
   readonly topicId: TopicId
   readonly name: string
   created: Outcome
@@ -26,8 +26,8 @@ export interface TopicTruth {
 }
 
 export interface Expected {
-  readonly there: readonly TopicTruth[]
-  readonly gone: readonly TopicTruth[]
+  readonly there: readonly ExpectedTopic[]
+  readonly gone: readonly ExpectedTopic[]
 }
 
 /** Rejections that promise that nothing has happened and nothing will. */
@@ -41,8 +41,8 @@ export function isNever(error: unknown): boolean {
   return error instanceof EastGuardError && NEVER.has(error.code)
 }
 
-export class Truth {
-  readonly topics: Map<TopicId, TopicTruth> = new Map<TopicId, TopicTruth>()
+export class InvariantChecker {
+  readonly topics: Map<TopicId, ExpectedTopic> = new Map<TopicId, ExpectedTopic>()
   readonly violations: string[] = []
   readonly promises: Promises = new Promises()
   answered = 0

@@ -12,7 +12,7 @@ import {
 } from '../../../../../src/model/cluster/shards.ts'
 import { type NodeId, type TopicId, topicId } from '../../../../../src/model/ids.ts'
 import { createTopic } from '../../../core/metadata/support.ts'
-import { isNever, type TopicTruth, type Truth } from './invariant-checker.ts'
+import { type ExpectedTopic, type InvariantChecker, isNever } from './invariant-checker.ts'
 import { type Broker, SHARDS, World } from './world.ts'
 
 const NAMES = 8
@@ -45,14 +45,14 @@ function lookAll({ brokers, truth }: World): void {
 }
 
 /** A confirmed leader is unique and has every acknowledged change. */
-function lookAtLeaders(brokers: readonly Broker[], truth: Truth, shard: number): void {
+function lookAtLeaders(brokers: readonly Broker[], truth: InvariantChecker, shard: number): void {
   const certain = brokers.filter(({ log }) => log?.shards.holdsLease(shard) === true)
   if (certain.length > 1)
     truth.violated(`${certain.length} brokers lead shard ${shard} for certain`)
   for (const { id, log } of certain) {
     if (log?.shards.leads(shard) === undefined) continue
     const { there, gone } = truth.expected()
-    const ofShard = ({ topicId }: TopicTruth): boolean => shardOfTopic(topicId, SHARDS) === shard
+    const ofShard = ({ topicId }: ExpectedTopic): boolean => shardOfTopic(topicId, SHARDS) === shard
     truth.check(log, { there: there.filter(ofShard), gone: gone.filter(ofShard) }, id)
   }
 }
@@ -133,7 +133,7 @@ function propose(world: World, log: ShardedLog): void {
 export function create({ chance, truth }: World, log: ShardedLog): void {
   const name = `topic-${chance.below(NAMES)}${LONG}`
   const id = newTopicId(name, chance.bytes(TOPIC_ID_RANDOM_BYTES))
-  const topic: TopicTruth = { topicId: id, name, created: 'open', deletions: 0, deleted: false }
+  const topic: ExpectedTopic = { topicId: id, name, created: 'open', deletions: 0, deleted: false }
   truth.topics.set(id, topic)
   const is = (created: 'made' | 'never'): void => {
     truth.answered++

@@ -23,7 +23,7 @@ interface Told
 }
 
 /** The keeper of shards that it leads, in a cluster that is still. */
-function keeperOf(
+function rebalancerOf(
   clock: ManualClock,
   { nodeId, nodes, there, voters, learners = [], count = 1, change, transferLeadership }: Told,
   overrides: Partial<ShardRebalancerOptions> = {},
@@ -68,7 +68,7 @@ test('repeated leadership transfers of the same shard back off exponentially', a
   const [best, self] = wanted
   assert.ok(best !== undefined && self !== undefined)
   const handedAtMs: number[] = []
-  const keeper = keeperOf(clock, {
+  const keeper = rebalancerOf(clock, {
     nodeId: self,
     there,
     voters: wanted,
@@ -91,7 +91,7 @@ test('a newly started rebalancer gives unseen members the same grace period as m
   const all = [1, 2, 3, 4].map(node)
   const [self = node(1)] = all
   const changedAtMs: number[] = []
-  const keeper = keeperOf(clock, {
+  const keeper = rebalancerOf(clock, {
     nodeId: self,
     there: all.slice(0, 3),
     // The fourth should stay: it only has not come yet.
@@ -116,7 +116,7 @@ test('one rebalancer tick adds at most 32 learners, but promotes all existing le
   ] as const) {
     const clock = manualClock()
     const begun: string[] = []
-    const keeper = keeperOf(clock, {
+    const keeper = rebalancerOf(clock, {
       nodeId: node(1),
       there,
       voters: [node(1), node(2)],
@@ -140,7 +140,7 @@ async function stepTimes(
   const clock = manualClock()
   const there = [1, 2, 3].map(node)
   const times: number[] = []
-  const rebalancer = keeperOf(
+  const rebalancer = rebalancerOf(
     clock,
     {
       nodeId: node(1),

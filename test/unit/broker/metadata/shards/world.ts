@@ -18,7 +18,7 @@ import { type Journal, openJournal } from '../../../../../src/storage/journal/jo
 import type { PeerMessage } from '../../../../../src/wire/peer/types.ts'
 import { settling } from '../../../ports/support.ts'
 import { keptLog } from '../../../storage/support/ports.ts'
-import { Truth } from './invariant-checker.ts'
+import { InvariantChecker } from './invariant-checker.ts'
 
 export const SHARDS = 2
 /** One of them is drawn. Alone, everything rests on one disk. */
@@ -41,7 +41,7 @@ export interface Broker {
 
 export class World {
   readonly clock: SimClock = new SimClock()
-  readonly truth: Truth = new Truth()
+  readonly truth: InvariantChecker = new InvariantChecker()
   readonly brokers: readonly Broker[]
   readonly chance: Prng
   private readonly cut = new Set<string>()

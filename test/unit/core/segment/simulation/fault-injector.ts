@@ -1,16 +1,16 @@
 // Injects faults into the segment simulation, never failing more disks than replication tolerates.
 
 import type { Broker } from './broker.ts'
-import type { TroubleKind } from './profile.ts'
+import type { FaultKind } from './profile.ts'
 import type { World } from './world.ts'
 
-export function makeTrouble(world: World): void {
+export function injectFault(world: World): void {
   const { chance, profile } = world
-  const kind = profile.troubles[chance.below(profile.troubles.length)]
+  const kind = profile.faults[chance.below(profile.faults.length)]
   if (kind !== undefined) make(world, kind)
 }
 
-function make(world: World, kind: TroubleKind): void {
+function make(world: World, kind: FaultKind): void {
   const { chance, brokers } = world
   const any = brokers[chance.below(brokers.length)] as Broker
   const leader = leaderOf(world) ?? any
@@ -157,7 +157,7 @@ function drain(world: World, broker: Broker): void {
   world.trace(`${broker.name} is to be drained`)
 }
 
-export function makePeace(world: World): void {
+export function stopFaults(world: World): void {
   heal(world)
   for (const broker of world.brokers) {
     broker.pausedUntil = 0

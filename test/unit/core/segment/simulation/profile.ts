@@ -3,7 +3,7 @@
 
 import type { Prng } from '../../../../../src/base/prng.ts'
 
-export type TroubleKind =
+export type FaultKind =
   | 'kill'
   | 'kill-leader'
   | 'kill-all'
@@ -24,7 +24,7 @@ export type TroubleKind =
   | 'drain'
   | 'heal'
 
-const KINDS: readonly TroubleKind[] = [
+const KINDS: readonly FaultKind[] = [
   'kill',
   'kill',
   'kill-leader',
@@ -72,7 +72,7 @@ export interface Profile {
   /** Entries that a leader sends at once. */
   readonly sendAtOnce: number
   readonly troubleMs: number
-  readonly troubles: readonly TroubleKind[]
+  readonly faults: readonly FaultKind[]
   readonly startsAfterMs: number
   /** Share of fences, segment ends and stagings followed at once by a crash. */
   readonly seizeShare: number
@@ -102,7 +102,7 @@ export function profileOf(chance: Prng): Profile {
     idleShare: pick(0, 0.01, 0.1),
     sendAtOnce: pick(1, 3, 10),
     troubleMs: pick(200, 600, 1500),
-    troubles: someOf(chance),
+    faults: someOf(chance),
     startsAfterMs: pick(100, 1000, 4000),
     seizeShare: pick(0, 0.1, 0.4),
     patienceMs: pick(300, 2000),
@@ -110,9 +110,9 @@ export function profileOf(chance: Prng): Profile {
 }
 
 /** Few kinds, some more often than others, and now and then all links are made whole. */
-function someOf(chance: Prng): TroubleKind[] {
-  const chosen: TroubleKind[] = ['heal']
+function someOf(chance: Prng): FaultKind[] {
+  const chosen: FaultKind[] = ['heal']
   const count = 2 + chance.below(6)
-  while (chosen.length <= count) chosen.push(KINDS[chance.below(KINDS.length)] as TroubleKind)
+  while (chosen.length <= count) chosen.push(KINDS[chance.below(KINDS.length)] as FaultKind)
   return chosen
 }

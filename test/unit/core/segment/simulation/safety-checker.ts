@@ -27,7 +27,7 @@ interface Ghost {
   wholeUpTo: number
 }
 
-export class Truth {
+export class SafetyChecker {
   readonly violations: string[] = []
   acknowledgedCount = 0
   private readonly world: World

@@ -16,13 +16,13 @@ import { Broker } from './broker.ts'
 import { RANGE, TOPIC } from './constants.ts'
 import { Coordinator } from './coordinator.ts'
 import type { Disk } from './disk.ts'
-import { damage, makePeace, makeTrouble } from './fault-injector.ts'
+import { damage, injectFault, stopFaults } from './fault-injector.ts'
 import { whatIsMissing } from './liveness-checker.ts'
 import { Net } from './net.ts'
 import type { Process } from './process.ts'
 import { Producers } from './producers.ts'
 import { type Profile, profileOf } from './profile.ts'
-import { Truth } from './safety-checker.ts'
+import { SafetyChecker } from './safety-checker.ts'
 import { Register } from './shard-log.ts'
 
 const TICK_MS = 20
@@ -47,7 +47,7 @@ export class World {
   readonly clock: SimClock = new SimClock()
   readonly chance: Prng
   readonly profile: Profile
-  readonly truth: Truth
+  readonly truth: SafetyChecker
   readonly register: Register
   readonly producers: Producers
   readonly brokers: Broker[] = []
@@ -63,7 +63,7 @@ export class World {
     this.tellsAll = tellsAll
     this.chance = prng(seed)
     this.profile = profileOf(this.chance)
-    this.truth = new Truth(this)
+    this.truth = new SafetyChecker(this)
     this.net = new Net(this)
     this.register = new Register(this)
     this.producers = new Producers(this)
@@ -85,7 +85,7 @@ export class World {
     this.every(this.profile.produceMs, () => this.producers.tick())
     const trouble = (): void => {
       if (this.calm) return
-      makeTrouble(this)
+      injectFault(this)
       this.clock.after(this.profile.troubleMs * 2 * this.chance.float(), trouble)
     }
     this.clock.after(this.profile.startsAfterMs, trouble)
@@ -120,7 +120,7 @@ export class World {
     const start = this.clock.monotonic()
     this.trace('peace')
     this.calm = true
-    this.guarded(() => makePeace(this))
+    this.guarded(() => stopFaults(this))
     let missing: string | undefined = 'everything'
     const acknowledged = this.producers.least
     this.runUntil(start + PEACE_MS, () => {
