@@ -3,7 +3,7 @@
 /// <reference types="node" preserve="true" />
 
 export { EastGuard } from './app/client.ts'
-export type { Codec } from './base/codec.ts'
+export type { Codec } from './base/compression/codecs.ts'
 export { EastGuardError, ERRORS, type ErrorCode } from './base/errors.ts'
 export type { Access, CreatedToken, Credentials, GrantSpec } from './client/admin/access-api.ts'
 export type * from './client/admin/groups-api.ts'

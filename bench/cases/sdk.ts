@@ -1,6 +1,6 @@
 // sdk: batches encoded and decoded, with and without compression, no network.
 
-import type { Codec } from '../../src/base/codec.ts'
+import type { Codec } from '../../src/base/compression/codecs.ts'
 import { nodeCompute } from '../../src/io/compute/node-compute.ts'
 import { readRecords, recordsSection } from '../../src/model/batch/decode.ts'
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../src/model/batch/encode.ts'

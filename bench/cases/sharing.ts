@@ -7,7 +7,7 @@ import { EastGuard } from '../../src/index.ts'
 import { LocalCluster } from '../../test/support/local-cluster.ts'
 import { pause } from '../../test/support/time.ts'
 import { Hosts } from '../../test/system/torture/netns/hosts.ts'
-import { runSandboxed, sandboxTrouble } from '../../test/system/torture/netns/sandbox.ts'
+import { runSandboxed, sandboxUnavailable } from '../../test/system/torture/netns/sandbox.ts'
 import { openLoop } from '../open-loop.ts'
 import { replicasOf } from '../replicas.ts'
 import { latencies, type Result } from '../report.ts'
@@ -26,7 +26,7 @@ const SMALL_PER_SECOND = 200
 const WARMUP_SECONDS = 4
 
 export async function sharing(dir: string, seconds: number): Promise<Result[]> {
-  const trouble = sandboxTrouble()
+  const trouble = sandboxUnavailable()
   if (trouble !== undefined) {
     process.stderr.write(`sharing is left out: ${trouble}\n`)
     return []

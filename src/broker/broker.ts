@@ -1,7 +1,7 @@
 // Wires the broker's components together and stops them in order. Listeners use only `api`.
 
 import type { NodeId } from '../model/ids.ts'
-import type { DataMessage } from '../wire/data/types.ts'
+import type { DataMessage } from '../wire/data/messages.ts'
 import type { ShardAt } from '../wire/peer/segments.ts'
 import type { BrokerApi } from './api.ts'
 import type { BrokerOptions } from './common/options.ts'
@@ -13,9 +13,8 @@ import { Router } from './forwarding/router.ts'
 import { registerGauges } from './gauges.ts'
 import { GroupService } from './groups/group-log.ts'
 import { KafkaGroupCoordinator } from './groups/kafka/coordinator.ts'
-import { nativeMembers } from './groups/native-members.ts'
 import { OffsetCoordinator } from './groups/offset-coordinator.ts'
-import { offsetsApi } from './groups/offset-service.ts'
+import { nativeMembers, offsetsApi } from './groups/offset-service.ts'
 import { SystemTopics } from './groups/system-topics.ts'
 import { MaintenanceScheduler } from './maintenance/maintenance-scheduler.ts'
 import { StorageGarbageCollector } from './maintenance/storage-garbage-collector.ts'
@@ -43,7 +42,7 @@ import { TopicList } from './service/topic-list.ts'
 import { topicsApi } from './service/topic-service.ts'
 import { Stager } from './staging/stager.ts'
 import { TopicLifecycle } from './topic-lifecycle.ts'
-import { NO_PEERS } from './transport/data/no-peers.ts'
+import { NO_PEERS } from './transport/data/types.ts'
 
 export class Broker {
   readonly api: BrokerApi

@@ -1,7 +1,7 @@
 // Dispatches data port messages and link events to replication, staging, repair and calls.
 
 import type { NodeId } from '../model/ids.ts'
-import type { DataMessage } from '../wire/data/types.ts'
+import type { DataMessage } from '../wire/data/messages.ts'
 import type { RangeContext } from './range/context.ts'
 import type { TopicRuntimes } from './range/topic-runtimes.ts'
 import { RepairClient, RepairServer } from './repair/repair-transfer.ts'

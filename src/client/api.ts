@@ -1,7 +1,7 @@
 // The public types of the SDK, documented in docs/reference/sdk.md. Every expected error is an
 // EastGuardError with a stable `code`.
 
-import type { Codec } from '../base/codec.ts'
+import type { Codec } from '../base/compression/codecs.ts'
 import type { EastGuardError } from '../base/errors.ts'
 import type { BrokerUsage } from '../model/cluster/broker-usage.ts'
 import type { Alert } from '../model/cluster/monitoring.ts'

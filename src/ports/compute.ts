@@ -1,6 +1,6 @@
 // The port for CPU-heavy work (compression), which may run off the event loop.
 
-import type { Codec } from '../base/codec.ts'
+import type { Codec } from '../base/compression/codecs.ts'
 
 export interface Compute {
   /** Uses Kafka's framing for each codec (lz4: frame format; snappy: xerial blocks). */

@@ -49,9 +49,8 @@ import type {
   StagedPackage,
 } from './types.ts'
 import { encodeSegmentEnd } from './wal/control.ts'
-import { beginDataWal, type DataWal } from './wal/data-wal.ts'
+import { beginDataWal, type DataWal, syncObserver } from './wal/data-wal.ts'
 import { recoverLog } from './wal/recover.ts'
-import { syncObserver } from './wal/sync-metric.ts'
 import type { LogIdentity } from './wal/types.ts'
 
 export const WAL_DIR = 'wal'

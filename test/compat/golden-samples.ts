@@ -11,8 +11,8 @@ import {
   requestFrame,
   responseFrame,
 } from '../../src/wire/native/header.ts'
-import { readMessage, writeMessage } from '../../src/wire/peer/message.ts'
-import type { PeerMessage } from '../../src/wire/peer/types.ts'
+import { readMessage, writeMessage } from '../../src/wire/peer/codec.ts'
+import type { PeerMessage } from '../../src/wire/peer/shards.ts'
 import { written } from '../unit/wire/data/arbitraries.ts'
 import { MESSAGES } from '../unit/wire/native/messages.ts'
 import { FROM, TO } from '../unit/wire/peer/arbitraries.ts'

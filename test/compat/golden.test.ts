@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { COMMANDS } from '../../src/core/metadata/commands.ts'
-import { DATA_HEADERS } from '../../src/wire/data/types.ts'
+import { DATA_HEADERS } from '../../src/wire/data/messages.ts'
 import { SEGMENT_MESSAGES } from '../../src/wire/peer/segments.ts'
-import { HEARTBEAT_MESSAGES, SHARD_MESSAGES } from '../../src/wire/peer/types.ts'
+import { HEARTBEAT_MESSAGES, SHARD_MESSAGES } from '../../src/wire/peer/shards.ts'
 import { CODECS, fromJson, readSamples, toJson } from './golden-samples.ts'
 
 const SAMPLES = readSamples()

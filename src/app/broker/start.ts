@@ -1,5 +1,6 @@
 // Starts a broker with real IO and maps the configuration to server settings.
 
+import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseAddress } from '../../base/address.ts'
 import { systemClock } from '../../io/clock/system-clock.ts'
@@ -21,7 +22,6 @@ import { authOptions } from '../config/auth.ts'
 import type { ResolvedConfig } from '../config/key.ts'
 import { CLUSTER_PORT_DEFAULT, defaultPolicy } from '../config/load.ts'
 import { packageRoot } from '../version.ts'
-import { httpApiSettings } from './http-api.ts'
 import { clientsMax, delayedOpenLogger, openFilesMax, segmentFilesWithin } from './open-files.ts'
 import { startServerWithTls } from './tls.ts'
 
@@ -187,5 +187,15 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     helloTimeoutMs: config.helloTimeoutMs,
     frameTimeoutMs: config.frameTimeoutMs,
     answerTimeoutMs: config.answerTimeoutMs,
+  }
+}
+
+/** Maps the configuration to the settings of the HTTP API and finds the console's files. */
+function httpApiSettings(config: ResolvedConfig): ServerSettings['httpApi'] {
+  if (config.httpApi !== 'true') return undefined
+  const directory = join(packageRoot(), 'build', 'console')
+  return {
+    allowedHosts: [config.host, config.advertiseHost, ...config.httpAllowedHosts],
+    readConsoleFile: (name) => readFile(join(directory, name)),
   }
 }

@@ -1,7 +1,7 @@
 // Decodes one partition's records, maps their keys and re-encodes the survivors. Runs in the worker.
 
-import type { Codec } from '../../base/codec.ts'
 import { DECOMPRESSED_BYTES_MAX } from '../../base/compression/budget.ts'
+import type { Codec } from '../../base/compression/codecs.ts'
 import { isXerialFrame, unframeSnappy } from '../../base/compression/snappy.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import {

@@ -6,7 +6,7 @@ import type { Entry } from '../../model/segment/entry.ts'
 import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import { COMPACTION_PHASES } from '../../model/topic/compaction.ts'
 import { decodeEntries, encodeEntries } from '../../wire/data/entries.ts'
-import { KEY } from '../../wire/data/types.ts'
+import { KEY } from '../../wire/data/messages.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 
 /** The unit of reading and writing. Small, because writes share the WAL with producers. */

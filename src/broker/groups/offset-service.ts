@@ -2,12 +2,27 @@
 
 import { unknownGroup } from '../../core/offsets/rules.ts'
 import { checkGroupName } from '../../model/group/name.ts'
+import type { GroupMember } from '../../model/group/offsets.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
-import { groupPartition, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
+import {
+  ASSIGNMENTS_TOPIC,
+  groupPartition,
+  OFFSETS_TOPIC,
+} from '../../model/topic/system-topics.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
 import type { PeerMethod } from '../rpc/method.ts'
 import { findLeader, type LeaderCallDeps, leaderCall } from './leader-call.ts'
-import { ADVANCE, CLAIM, COMMIT, DELETE, DELETE_OFFSETS, FETCH, LIST, RESET } from './methods.ts'
+import {
+  ADVANCE,
+  CLAIM,
+  COMMIT,
+  DELETE,
+  DELETE_OFFSETS,
+  FETCH,
+  LIST,
+  NATIVE_MEMBERS,
+  RESET,
+} from './methods.ts'
 import { forKafka } from './negative-offsets.ts'
 import type { OffsetCoordinator } from './offset-coordinator.ts'
 
@@ -72,5 +87,16 @@ function groupLister(deps: LeaderCallDeps, local: OffsetCoordinator): OffsetsApi
     if ((await deps.systemTopics.find(OFFSETS_TOPIC)) === undefined) return []
     const lists = await Promise.all(Array.from({ length: SYSTEM_PARTITIONS }, (_, p) => list(p, p)))
     return lists.flat().sort((a, b) => (a.group < b.group ? -1 : 1))
+  }
+}
+
+type MemberLookup = (group: string) => Promise<readonly GroupMember[]>
+
+/** Looks up a native group's live members on the leader of its assignments partition. */
+export function nativeMembers(deps: LeaderCallDeps, local: MemberLookup): MemberLookup {
+  const call = leaderCall(deps, ASSIGNMENTS_TOPIC, NATIVE_MEMBERS, local)
+  return async (group) => {
+    if ((await deps.systemTopics.find(ASSIGNMENTS_TOPIC)) === undefined) return []
+    return call(groupPartition(group), group)
   }
 }

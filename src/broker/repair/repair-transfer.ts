@@ -9,7 +9,7 @@ import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import type { Timer } from '../../ports/clock.ts'
 import { dataFrame } from '../../wire/data/codec.ts'
 import { encodeEntries, entryBytes, NO_ENTRIES } from '../../wire/data/entries.ts'
-import type { Fetch, Fetched } from '../../wire/data/types.ts'
+import type { Fetch, Fetched } from '../../wire/data/messages.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { Flow, Lane } from '../transport/data/types.ts'
 

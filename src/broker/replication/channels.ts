@@ -4,7 +4,7 @@
 
 import type { NodeId } from '../../model/ids.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
-import type { Acks, Opened, Refuse } from '../../wire/data/types.ts'
+import type { Acks, Opened, Refuse } from '../../wire/data/messages.ts'
 import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import type { ReplicatedLeader, Replicator, ReplicatorFactory } from '../range/replicator.ts'
 import type { DataLinks } from '../transport/data/types.ts'

@@ -11,7 +11,7 @@ import type {
   Open,
   OpenedResult,
   Watermarks,
-} from '../../wire/data/types.ts'
+} from '../../wire/data/messages.ts'
 import type { RangeContext } from '../range/context.ts'
 import { type LeaderConnection, RangeFollower } from '../range/follower.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'

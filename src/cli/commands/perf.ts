@@ -4,7 +4,7 @@
 
 import { type Command, Option } from 'commander'
 import type { Histogram } from 'hdr-histogram-js'
-import { CODECS, type Codec } from '../../base/codec.ts'
+import { CODECS, type Codec } from '../../base/compression/codecs.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Producer } from '../../client/api.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'

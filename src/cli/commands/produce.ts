@@ -4,7 +4,7 @@
 import { createReadStream, fstatSync, openSync, statSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 import { type Command, Option } from 'commander'
-import { CODECS, type Codec } from '../../base/codec.ts'
+import { CODECS, type Codec } from '../../base/compression/codecs.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Producer, ProducerRecord } from '../../client/api.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'

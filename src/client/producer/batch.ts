@@ -8,7 +8,7 @@
 // (see partition-queue.ts).
 
 import { putI64, putU16, putU32 } from '../../base/bytes.ts'
-import type { Codec } from '../../base/codec.ts'
+import type { Codec } from '../../base/compression/codecs.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import type { BatchBuilder } from '../../model/batch/encode.ts'
 import { NO_PRODUCER, setBatchCrc } from '../../model/batch/header.ts'

@@ -1,7 +1,7 @@
 // A producer's options with their defaults filled in and their bounds checked.
 
 import * as z from 'zod'
-import { CODECS, type Codec } from '../../base/codec.ts'
+import { CODECS, type Codec } from '../../base/compression/codecs.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { BATCH_HEADER_BYTES } from '../../model/batch/header.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'

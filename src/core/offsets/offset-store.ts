@@ -10,7 +10,6 @@ import * as s from '../../base/schema.ts'
 import type { Steps } from '../../base/steps.ts'
 import { RecordReader } from '../../model/batch/decode.ts'
 import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
-import type { StoredGroup } from '../../model/group/offsets.ts'
 import { OFFSET_COMMIT, STORED_GROUP } from '../../model/group/offsets.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import {

@@ -3,17 +3,15 @@
 
 import { ACCESS_HANDLERS } from './handlers/access.ts'
 import { CLUSTER_HANDLERS } from './handlers/cluster.ts'
-import { GROUP_LOG_HANDLERS } from './handlers/group-log.ts'
+import { GROUP_HANDLERS } from './handlers/groups.ts'
 import type { Handler } from './handlers/handler.ts'
-import { OFFSET_HANDLERS } from './handlers/offsets.ts'
 import { RECORD_HANDLERS } from './handlers/records.ts'
 import { TOPIC_HANDLERS } from './handlers/topics.ts'
 
 const HANDLERS: ReadonlyMap<number, Handler> = new Map([
   ...ACCESS_HANDLERS,
   ...CLUSTER_HANDLERS,
-  ...OFFSET_HANDLERS,
-  ...GROUP_LOG_HANDLERS,
+  ...GROUP_HANDLERS,
   ...RECORD_HANDLERS,
   ...TOPIC_HANDLERS,
 ])

@@ -9,7 +9,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { putI64, putU16, putU32, utf8 } from '../../base/bytes.ts'
-import { CODECS, type Codec } from '../../base/codec.ts'
+import { CODECS, type Codec } from '../../base/compression/codecs.ts'
 import { BATCH_HEADER_BYTES, BATCH_PREFIX_BYTES, NO_PRODUCER, setBatchCrc } from './header.ts'
 import { lengthBytes, putVarint, putVarlong, varlongBytes } from './varint.ts'
 

@@ -18,7 +18,7 @@
 
 import { getI16, getI32, getI64, getU16, getU32, putI64, putU32 } from '../../base/bytes.ts'
 import { crc32cOf } from '../../base/checksum.ts'
-import { CODECS, type Codec } from '../../base/codec.ts'
+import { CODECS, type Codec } from '../../base/compression/codecs.ts'
 import { type ErrorCode } from '../../base/errors.ts'
 
 export const BATCH_HEADER_BYTES = 61

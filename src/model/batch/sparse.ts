@@ -2,7 +2,7 @@
 // removed records too, so consecutive batches still cover every offset.
 
 import { putI64, putU16, putU32 } from '../../base/bytes.ts'
-import { CODECS, type Codec } from '../../base/codec.ts'
+import { CODECS, type Codec } from '../../base/compression/codecs.ts'
 import { LOG_APPEND_TIME } from './decode.ts'
 import { BATCH_HEADER_BYTES, BATCH_PREFIX_BYTES, placeBatch, setBatchCrc } from './header.ts'
 import { holeBatch } from './hole.ts'

@@ -1,9 +1,11 @@
 // The data WAL: entries and control records of all segments in one group-committed log. An entry's
 // payload is its envelope and its batch. Each affected segment is notified once per group.
 
+import { LATENCY_BUCKETS_SECONDS } from '../../model/cluster/monitoring.ts'
 import { EncodedEntry } from '../../model/segment/encoded-entry.ts'
 import { ENVELOPE_BYTES, type Entry, putEnvelope } from '../../model/segment/entry.ts'
 import type { Clock } from '../../ports/clock.ts'
+import type { Metrics } from '../../ports/metrics.ts'
 import type { LogOptions } from './files.ts'
 import type { GroupLog } from './group-log.ts'
 import { beginGroupLog } from './record-log.ts'
@@ -136,4 +138,11 @@ class TouchedTargets {
     this.ends = []
     for (let i = 0; i < targets.length; i++) targets[i]?.walDurable(ends[i] as number)
   }
+}
+
+/** The latency histogram of group commits. */
+export function syncObserver(metrics: Metrics | undefined): (ms: number) => void {
+  const help = 'Time to write and sync a group commit'
+  const syncs = metrics?.histogram('eastguard_wal_sync_seconds', help, LATENCY_BUCKETS_SECONDS)
+  return (ms) => syncs?.observe(ms / 1000)
 }

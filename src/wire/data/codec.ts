@@ -1,4 +1,4 @@
-// Turns the messages of types.ts into frames and back.
+// Turns the messages of messages.ts into frames and back.
 
 import { Truncated } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
@@ -10,7 +10,7 @@ import {
   type DataControlMessage,
   type DataHeader,
   type DataMessage,
-} from './types.ts'
+} from './messages.ts'
 
 const { variantOf } = s.union('kind', DATA_HEADERS)
 const APPEND = DATA_HEADERS.append.tag

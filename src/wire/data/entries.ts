@@ -22,7 +22,7 @@ import {
   type SegmentRef,
   sameSegmentRefAt,
 } from '../../model/segment/entry.ts'
-import type { Entries } from './types.ts'
+import type { Entries } from './messages.ts'
 
 const BATCH_LENGTH_AT = 80
 

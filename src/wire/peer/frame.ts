@@ -7,7 +7,7 @@
 //   3 refusal    hello.ts            acceptor -> dialer, instead; then it closes
 //   4 ping       u32 number │ u64 wall clock in ms      dialer -> acceptor
 //   5 pong       u32 number          acceptor -> dialer; echoes the latest ping
-//   6 messages   message.ts, one after another to the end of the frame
+//   6 messages   codec.ts, one after another to the end of the frame
 //   7 sync       wire/swim/sync.ts   dialer -> acceptor, the only frame; needs no hello
 //   8 answer     wire/swim/sync.ts   acceptor -> dialer, then it closes
 //
@@ -19,8 +19,8 @@ import { crc32cOf } from '../../base/checksum.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { MIB } from '../../model/topic/policy.ts'
-import { readMessage, writeMessage } from './message.ts'
-import type { PeerMessage } from './types.ts'
+import { readMessage, writeMessage } from './codec.ts'
+import type { PeerMessage } from './shards.ts'
 
 export const FRAME = {
   HELLO: 1,

@@ -11,7 +11,7 @@ import {
   readWelcome,
   type Welcome,
 } from './hello.ts'
-import type { PeerMessage } from './types.ts'
+import type { PeerMessage } from './shards.ts'
 
 export type LinkFrame =
   | { readonly kind: 'hello'; readonly hello: Hello }

@@ -6,9 +6,9 @@ import type { Datagrams } from '../../../src/ports/datagrams.ts'
 import type { Connection, Streams } from '../../../src/ports/streams.ts'
 import { CLUSTER_PORT } from '../../../src/sim/cluster/machines.ts'
 import { openFrame as openDataFrame } from '../../../src/wire/data/frame.ts'
-import { DATA_HEADERS } from '../../../src/wire/data/types.ts'
+import { DATA_HEADERS } from '../../../src/wire/data/messages.ts'
+import { readMessage } from '../../../src/wire/peer/codec.ts'
 import { FRAME, openFrame } from '../../../src/wire/peer/frame.ts'
-import { readMessage } from '../../../src/wire/peer/message.ts'
 import { node } from '../../unit/core/metadata/support.ts'
 
 export interface Count {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { CODECS } from '../../../src/base/codec.ts'
+import { CODECS } from '../../../src/base/compression/codecs.ts'
 import { pause } from '../../support/time.ts'
 import { type Driver, TOPIC } from './drivers.ts'
 import { type Harness, type Row, readAll } from './harness.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { CODECS } from '../../../src/base/codec.ts'
+import { CODECS } from '../../../src/base/compression/codecs.ts'
 import type { EastGuardError, ErrorCode } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
 import type { ConsumerRecord, RecordPlace } from '../../../src/client/api.ts'

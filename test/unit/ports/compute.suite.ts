@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { CODECS, type Codec } from '../../../src/base/codec.ts'
+import { CODECS, type Codec } from '../../../src/base/compression/codecs.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
 import type { Compute } from '../../../src/ports/compute.ts'

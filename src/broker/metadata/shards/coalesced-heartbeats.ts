@@ -4,7 +4,7 @@
 
 import type { Message } from '../../../model/cluster/raft.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { HeartbeatMessage, ShardHeartbeat, ShardRound } from '../../../wire/peer/types.ts'
+import type { HeartbeatMessage, ShardHeartbeat, ShardRound } from '../../../wire/peer/shards.ts'
 import type { RaftReplica } from './raft-replica.ts'
 
 type Replica = Pick<RaftReplica, 'shard' | 'raft' | 'busy' | 'isWaitingForSpace'>

@@ -5,7 +5,7 @@
 import { concatBytes } from '../../../base/bytes.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Clock } from '../../../ports/clock.ts'
-import type { Feed, FeedSnapshot, PeerMessage } from '../../../wire/peer/types.ts'
+import type { Feed, FeedSnapshot, PeerMessage } from '../../../wire/peer/shards.ts'
 import { entriesFault, stateFault } from './message-validation.ts'
 import type { ShardStateMachine } from './shard-state-machine.ts'
 

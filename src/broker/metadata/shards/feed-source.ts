@@ -6,7 +6,7 @@
 // next batch, which a read barrier's response also triggers.
 
 import type { NodeId } from '../../../model/ids.ts'
-import type { FeedRequest } from '../../../wire/peer/types.ts'
+import type { FeedRequest } from '../../../wire/peer/shards.ts'
 import type { RaftReplica } from './raft-replica.ts'
 import type { RaftScheduler } from './raft-scheduler.ts'
 import type { Affected } from './shard-state-machine.ts'

@@ -1,7 +1,7 @@
 // Cache of shard leader hints; the highest term wins. A stale hint is safe because a non-leader
 // rejects the request.
 
-import type { ShardLeader } from '../../../wire/peer/types.ts'
+import type { ShardLeader } from '../../../wire/peer/shards.ts'
 import { TERMS_AHEAD_MAX } from './message-validation.ts'
 
 export class LeaderCache {

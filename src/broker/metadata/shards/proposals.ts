@@ -17,7 +17,7 @@ import type { Result } from '../../../core/metadata/commands.ts'
 import type { ProposalId } from '../../../model/cluster/raft.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Clock } from '../../../ports/clock.ts'
-import type { ProposeAnswer, ShardLeader } from '../../../wire/peer/types.ts'
+import type { ProposeAnswer, ShardLeader } from '../../../wire/peer/shards.ts'
 import type { ShardStateMachine } from './shard-state-machine.ts'
 
 const RESEND_MS = 500

@@ -9,7 +9,7 @@ import type { Effects, MembersChange, RaftOptions } from '../../../core/raft/typ
 import type { Entry, Members, Message, Refusal } from '../../../model/cluster/raft.ts'
 import type { RaftStatus } from '../../../model/cluster/raft-status.ts'
 import { type NodeId, nodeId } from '../../../model/ids.ts'
-import type { FeedRequest, Propose } from '../../../wire/peer/types.ts'
+import type { FeedRequest, Propose } from '../../../wire/peer/shards.ts'
 import { Checkpoints } from './checkpoints.ts'
 import { CoalescedHeartbeats } from './coalesced-heartbeats.ts'
 import { ElectionGrace } from './election-grace.ts'

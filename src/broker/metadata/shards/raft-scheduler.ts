@@ -10,7 +10,7 @@ import type { Message } from '../../../model/cluster/raft.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Clock, Timer } from '../../../ports/clock.ts'
 import type { Journal } from '../../../storage/journal/journal.ts'
-import type { PeerMessage } from '../../../wire/peer/types.ts'
+import type { PeerMessage } from '../../../wire/peer/shards.ts'
 import type { RaftReplica } from './raft-replica.ts'
 
 /** The longest that `sendLater` holds a message. Well below any lease period. */

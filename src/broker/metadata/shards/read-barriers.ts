@@ -4,7 +4,7 @@
 import type { EastGuardError } from '../../../base/errors.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Clock } from '../../../ports/clock.ts'
-import type { ShardLeader } from '../../../wire/peer/types.ts'
+import type { ShardLeader } from '../../../wire/peer/shards.ts'
 import { unavailable } from './proposals.ts'
 import type { ShardStateMachine } from './shard-state-machine.ts'
 

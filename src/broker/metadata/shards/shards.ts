@@ -25,8 +25,8 @@ import type {
   ProposeAnswer,
   ShardLeader,
   ShardMessage,
-} from '../../../wire/peer/types.ts'
-import { isHeartbeatMessage } from '../../../wire/peer/types.ts'
+} from '../../../wire/peer/shards.ts'
+import { isHeartbeatMessage } from '../../../wire/peer/shards.ts'
 import { AdaptiveTicker } from '../../common/adaptive-ticker.ts'
 import { timeoutCounter } from '../../common/timeouts.ts'
 import { FeedFollower } from './feed-follower.ts'

@@ -8,7 +8,7 @@ import type { Log } from '../../../ports/log.ts'
 import type { Metrics } from '../../../ports/metrics.ts'
 import type { Random } from '../../../ports/random.ts'
 import type { Journal } from '../../../storage/journal/journal.ts'
-import type { PeerMessage } from '../../../wire/peer/types.ts'
+import type { PeerMessage } from '../../../wire/peer/shards.ts'
 
 export interface ShardTiming {
   /** A shard without a leader elects another after this long, or up to twice as long. */

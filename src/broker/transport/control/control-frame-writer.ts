@@ -6,7 +6,7 @@ import type { NodeId } from '../../../model/ids.ts'
 import type { Log } from '../../../ports/log.ts'
 import type { Connection } from '../../../ports/streams.ts'
 import { messageFrames, PEER_MESSAGE_BYTES_MAX } from '../../../wire/peer/frame.ts'
-import type { PeerMessage } from '../../../wire/peer/types.ts'
+import type { PeerMessage } from '../../../wire/peer/shards.ts'
 import type { FrameWriter, LinkCounters } from '../links/types.ts'
 import type { ControlTransportSettings } from './settings.ts'
 

@@ -13,7 +13,7 @@ import type { Address, Listener } from '../../../ports/streams.ts'
 import { PEER_FRAME_BYTES_MAX } from '../../../wire/peer/frame.ts'
 import { type Identity, PEER_MAGIC, PEER_VERSIONS } from '../../../wire/peer/hello.ts'
 import { readMessagesFrame } from '../../../wire/peer/read-frame.ts'
-import type { PeerMessage } from '../../../wire/peer/types.ts'
+import type { PeerMessage } from '../../../wire/peer/shards.ts'
 import { Links } from '../links/links.ts'
 import {
   type Directory,

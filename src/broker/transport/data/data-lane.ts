@@ -2,7 +2,7 @@
 
 import type { NodeId } from '../../../model/ids.ts'
 import { controlFrame } from '../../../wire/data/codec.ts'
-import type { DataControlMessage, DataMessage } from '../../../wire/data/types.ts'
+import type { DataControlMessage, DataMessage } from '../../../wire/data/messages.ts'
 import type { Direction, LaneHandlers } from '../links/types.ts'
 import type { DataFrameWriter } from './data-frame-writer.ts'
 import type { DataLinkListener, DataReceiver, Flow, FlowOptions, Lane } from './types.ts'

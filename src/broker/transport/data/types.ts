@@ -6,7 +6,7 @@
 
 import type { NodeId } from '../../../model/ids.ts'
 import type { Address, Listener } from '../../../ports/streams.ts'
-import type { DataControlMessage, DataMessage } from '../../../wire/data/types.ts'
+import type { DataControlMessage, DataMessage } from '../../../wire/data/messages.ts'
 import type { Direction } from '../links/types.ts'
 
 export interface FlowOptions {
@@ -57,3 +57,12 @@ export interface Lane {
 
 /** Handles a received message. It may retain the entries. */
 export type DataReceiver = (from: NodeId, boot: number, message: DataMessage) => void
+
+/** The data transport of a stand-alone broker. No link ever comes up, so every peer is unreachable. */
+export const NO_PEERS: DataLinks = {
+  listen: () => Promise.reject(new Error('a stand-alone broker has no data port')),
+  stop: () => Promise.resolve(),
+  flow: () => ({ ready: () => {}, close: () => {} }),
+  send: () => false,
+  onLink: () => {},
+}

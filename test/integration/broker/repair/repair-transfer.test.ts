@@ -9,7 +9,7 @@ import type { DataLinks } from '../../../../src/broker/transport/data/types.ts'
 import { nodeId } from '../../../../src/model/ids.ts'
 import type { Entry } from '../../../../src/model/segment/entry.ts'
 import { segmentRefOf } from '../../../../src/model/segment/key.ts'
-import type { Fetched } from '../../../../src/wire/data/types.ts'
+import type { Fetched } from '../../../../src/wire/data/messages.ts'
 import { KEY, Model, plain } from '../../../unit/storage/segment/harness.ts'
 import { manualClock } from '../../../unit/storage/support/ports.ts'
 

@@ -10,7 +10,7 @@ import type {
 } from '../../../../src/broker/transport/data/types.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
 import { controlFrame, readDataMessage } from '../../../../src/wire/data/codec.ts'
-import type { DataControlMessage, Opened } from '../../../../src/wire/data/types.ts'
+import type { DataControlMessage, Opened } from '../../../../src/wire/data/messages.ts'
 
 type Way = FlowOptions['direction']
 

@@ -6,7 +6,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import { ACKS_LEADER } from '../../../../src/broker/common/sinks.ts'
 import { apply } from '../../../../src/core/metadata/machine.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
-import type { DataMessage } from '../../../../src/wire/data/types.ts'
+import type { DataMessage } from '../../../../src/wire/data/messages.ts'
 import { batchOf } from '../../../support/broker/raw-client.ts'
 import { A, B, C, Rig } from './rig.ts'
 

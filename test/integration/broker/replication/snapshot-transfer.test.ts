@@ -13,7 +13,7 @@ import type { DataLinks, FlowOptions } from '../../../../src/broker/transport/da
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import { nodeId, topicId } from '../../../../src/model/ids.ts'
 import { segmentRefOf } from '../../../../src/model/segment/key.ts'
-import type { DataControlMessage, Stage } from '../../../../src/wire/data/types.ts'
+import type { DataControlMessage, Stage } from '../../../../src/wire/data/messages.ts'
 import { Model } from '../../../unit/storage/segment/harness.ts'
 import { type ManualClock, manualClock } from '../../../unit/storage/support/ports.ts'
 

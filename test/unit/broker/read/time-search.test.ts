@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CODECS } from '../../../../src/base/codec.ts'
 import { DecompressionBudget } from '../../../../src/base/compression/budget.ts'
+import { CODECS } from '../../../../src/base/compression/codecs.ts'
 import { outputLimitError } from '../../../../src/base/compression/refusal.ts'
 import { TimeSearch } from '../../../../src/broker/read/time-search.ts'
 import { nodeCompute } from '../../../../src/io/compute/node-compute.ts'

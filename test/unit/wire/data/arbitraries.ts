@@ -8,7 +8,11 @@ import type { Entry, SegmentRef } from '../../../../src/model/segment/entry.ts'
 import { type SegmentKey, segmentRefOf } from '../../../../src/model/segment/key.ts'
 import { appendFrame, dataFrame } from '../../../../src/wire/data/codec.ts'
 import { encodeEntries } from '../../../../src/wire/data/entries.ts'
-import type { DataControlMessage, DataMessage, Entries } from '../../../../src/wire/data/types.ts'
+import type {
+  DataControlMessage,
+  DataMessage,
+  Entries,
+} from '../../../../src/wire/data/messages.ts'
 
 type WithEntries = Extract<DataMessage, Entries>
 

@@ -7,7 +7,7 @@ import { segmentRefOf } from '../../../../src/model/segment/key.ts'
 import { appendFrame, readDataMessage } from '../../../../src/wire/data/codec.ts'
 import { encodeEntries } from '../../../../src/wire/data/entries.ts'
 import { frameOf } from '../../../../src/wire/data/frame.ts'
-import { DATA_HEADERS } from '../../../../src/wire/data/types.ts'
+import { DATA_HEADERS } from '../../../../src/wire/data/messages.ts'
 import { plain } from '../native/messages.ts'
 import { batchOf, dataMessage, entryOf, key, load, written } from './arbitraries.ts'
 

@@ -14,7 +14,7 @@ import { type NodeId, nodeId, type TopicId } from '../../../../src/model/ids.ts'
 import { END_REASONS } from '../../../../src/model/segment/ends.ts'
 import type { SegmentKey } from '../../../../src/model/segment/key.ts'
 import type { SegmentMessage } from '../../../../src/wire/peer/segments.ts'
-import type { PeerMessage, ShardMessage } from '../../../../src/wire/peer/types.ts'
+import type { PeerMessage, ShardMessage } from '../../../../src/wire/peer/shards.ts'
 
 export const FROM: NodeId = nodeId('a'.repeat(32))
 export const TO: NodeId = nodeId('b'.repeat(32))

@@ -27,7 +27,7 @@ import {
   type Welcome,
   welcomeFrame,
 } from '../../../../src/wire/peer/hello.ts'
-import type { PeerMessage } from '../../../../src/wire/peer/types.ts'
+import type { PeerMessage } from '../../../../src/wire/peer/shards.ts'
 import { plain } from '../native/messages.ts'
 import { FROM, peerMessage, TO } from './arbitraries.ts'
 

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { CoalescedHeartbeats } from '../../../../../src/broker/metadata/shards/coalesced-heartbeats.ts'
 import { Raft } from '../../../../../src/core/raft/raft.ts'
 import type { Message } from '../../../../../src/model/cluster/raft.ts'
-import type { HeartbeatMessage } from '../../../../../src/wire/peer/types.ts'
+import type { HeartbeatMessage } from '../../../../../src/wire/peer/shards.ts'
 import { node } from '../../../core/metadata/support.ts'
 
 const VOTERS = [1, 2, 3].map(node)

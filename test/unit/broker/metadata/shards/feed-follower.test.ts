@@ -10,7 +10,7 @@ import { encodeSnapshot } from '../../../../../src/core/metadata/snapshot.ts'
 import type { NodeId } from '../../../../../src/model/ids.ts'
 import { simDisk } from '../../../../../src/sim/ports/disk.ts'
 import { openJournal } from '../../../../../src/storage/journal/journal.ts'
-import type { PeerMessage } from '../../../../../src/wire/peer/types.ts'
+import type { PeerMessage } from '../../../../../src/wire/peer/shards.ts'
 import { createTopic, node, topic } from '../../../core/metadata/support.ts'
 import {
   keptLog,

@@ -10,7 +10,7 @@ import type { ShardedLog } from '../../../../../src/broker/metadata/sharded-log.
 import { encodeSnapshot } from '../../../../../src/core/metadata/snapshot.ts'
 import type { Entry, Message } from '../../../../../src/model/cluster/raft.ts'
 import type { TopicId } from '../../../../../src/model/ids.ts'
-import type { PeerMessage } from '../../../../../src/wire/peer/types.ts'
+import type { PeerMessage } from '../../../../../src/wire/peer/shards.ts'
 import { Promises } from './durability-checker.ts'
 
 /** The outcome of a change: unknown, applied or definitely rejected. */

@@ -16,7 +16,7 @@ import { type ClusterId, clusterId, type NodeId, nodeId } from '../../../../../s
 import type { Address, Streams } from '../../../../../src/ports/streams.ts'
 import type { SimProcess } from '../../../../../src/sim/process.ts'
 import type { World } from '../../../../../src/sim/world.ts'
-import type { PeerMessage } from '../../../../../src/wire/peer/types.ts'
+import type { PeerMessage } from '../../../../../src/wire/peer/shards.ts'
 import { metricOf, SimNet } from '../../../../support/broker/sim-net.ts'
 
 export const CLUSTER: ClusterId = clusterId('c'.repeat(32))

@@ -11,7 +11,7 @@ import type { NodeId } from '../../../../../src/model/ids.ts'
 import type { Address } from '../../../../../src/ports/streams.ts'
 import { simLog } from '../../../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../../../src/sim/ports/metrics.ts'
-import type { PeerMessage } from '../../../../../src/wire/peer/types.ts'
+import type { PeerMessage } from '../../../../../src/wire/peer/shards.ts'
 import { CLUSTER, idOf, Memory, numbered, startsTo } from './support.ts'
 
 function peersOf(

@@ -6,7 +6,7 @@ import * as s from '../../base/schema.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { readRaft, writeRaft } from './raft.ts'
 import { SEGMENT_MESSAGES } from './segments.ts'
-import { HEARTBEAT_MESSAGES, type PeerMessage, SHARD_MESSAGES } from './types.ts'
+import { HEARTBEAT_MESSAGES, type PeerMessage, SHARD_MESSAGES } from './shards.ts'
 
 const RAFT = 0
 const DECLARED = s.union('kind', { ...SHARD_MESSAGES, ...SEGMENT_MESSAGES, ...HEARTBEAT_MESSAGES })

@@ -1,4 +1,4 @@
-// Handlers for committed offsets and group administration.
+// Handlers for group membership, committed offsets and group administration.
 
 import { EastGuardError } from '../../../base/errors.ts'
 import {
@@ -6,12 +6,16 @@ import {
   commitOffsets,
   deleteGroup,
   fetchOffsets,
+  groupPublish,
+  groupWatch,
   listGroups,
   resetOffsets,
 } from '../../../wire/native/groups.ts'
 import { type HandlerEntry, handler } from './handler.ts'
 
-export const OFFSET_HANDLERS: readonly HandlerEntry[] = [
+export const GROUP_HANDLERS: readonly HandlerEntry[] = [
+  handler(groupPublish, (api, context, request) => api.groups.publish(context, request)),
+  handler(groupWatch, (api, context, request) => api.groups.watch(context, request)),
   handler(claimOffsets, (api, context, request) => api.offsets.claim(context, request)),
   handler(commitOffsets, async (api, context, request) => {
     await api.offsets.commit(context, request)
