@@ -51,7 +51,7 @@ export type { TlsOptions } from './client/tls-options.ts'
 export type { Grant, Identity, Quota, UserInfo, Verdict } from './model/access/types.ts'
 export type { BrokerUsage } from './model/cluster/broker-usage.ts'
 export type { Alert } from './model/cluster/monitoring.ts'
-export type { GroupKind, GroupMember, GroupSummary } from './model/group/offsets.ts'
+export type { GroupKind, GroupMember, GroupSummary } from './model/group/summary.ts'
 export type { ScrubFinding } from './model/segment/scrub.ts'
 export type { CompactionProgress } from './model/topic/compaction.ts'
 export type {

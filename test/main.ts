@@ -16,7 +16,7 @@ const RUN_ALONE = new Set(['system/faults/slow-disk.test.ts'])
 
 const command = new Command('npm test --')
   .argument('[prefix...]', 'run only the files whose path starts with a prefix, such as core/raft')
-  .option('--quick', 'leave out real-process tests and simulation scenarios', false)
+  .option('--quick', 'leave out system, simulation and compatibility tests', false)
   .option('--verbose', 'print the output of passing files too', false)
   .option('--jobs <n>', 'files to run at a time', wholeNumber(1), JOBS)
   .option('--timeout <seconds>', 'fail a file that runs longer', wholeNumber(1), SOAK ? 1800 : 600)

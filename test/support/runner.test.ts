@@ -15,7 +15,7 @@ test('test files are selected by prefix, source path or build path', () => {
   for (const path of ['support', './test/support/run', 'build/test/support/runner.test.js']) {
     assert.ok(filesMatching(path).includes('support/runner.test.ts'), path)
   }
-  assert.deepEqual(filesMatching('cluster/partition.'), [])
+  assert.deepEqual(filesMatching('cluster/network-partition.'), [])
   assert.deepEqual(filesMatching('cluster/network-partition.soak'), [
     'system/cluster/network-partition.soak.ts',
   ])

@@ -18,7 +18,7 @@ export function compiled(name: string): string {
   return `build/test/${name.replace(/\.ts$/, '.js')}`
 }
 
-/** Quick tests are those of `make check`: no real processes and no simulation scenarios. */
+/** Quick tests are those of `make check`: unit, integration and tidy tests. */
 export function isQuick(name: string): boolean {
   return !SLOW_FOLDER.test(name)
 }

@@ -6,10 +6,10 @@ import type {
   ClaimResult,
   CommitRequest,
   GroupOffsets,
-  GroupSummary,
   ResetRequest,
   TopicPartition,
 } from '../../model/group/offsets.ts'
+import type { GroupSummary } from '../../model/group/summary.ts'
 import type { RedirectBroker } from '../../model/topic/redirect.ts'
 import type { RequestContext } from './request-context.ts'
 

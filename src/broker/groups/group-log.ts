@@ -17,7 +17,7 @@ import {
   type WatchRequest,
 } from '../../model/group/membership.ts'
 import { checkGroupName } from '../../model/group/name.ts'
-import type { GroupMember } from '../../model/group/offsets.ts'
+import type { GroupMember } from '../../model/group/summary.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import { ASSIGNMENTS_TOPIC, groupPartition } from '../../model/topic/system-topics.ts'
 import type { Timer } from '../../ports/clock.ts'

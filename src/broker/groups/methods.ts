@@ -2,7 +2,8 @@
 
 import * as z from 'zod'
 import * as s from '../../base/schema.ts'
-import { GROUP_KINDS, GROUP_OFFSETS } from '../../model/group/offsets.ts'
+import { GROUP_OFFSETS } from '../../model/group/offsets.ts'
+import { GROUP_KINDS } from '../../model/group/summary.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 
 const GROUP = z.object({ group: z.string() })

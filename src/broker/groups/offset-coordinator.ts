@@ -23,7 +23,6 @@ import {
   type ClaimResult,
   COMMIT_METADATA_BYTES_MAX,
   type CommitRequest,
-  type GroupMember,
   type GroupOffsets,
   NO_OFFSET,
   NOT_STARTED,
@@ -33,6 +32,7 @@ import {
   type StoredGroup,
   type TopicPartition,
 } from '../../model/group/offsets.ts'
+import type { GroupMember } from '../../model/group/summary.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import { groupPartition, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'

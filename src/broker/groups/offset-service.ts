@@ -2,7 +2,7 @@
 
 import { unknownGroup } from '../../core/offsets/rules.ts'
 import { checkGroupName } from '../../model/group/name.ts'
-import type { GroupMember } from '../../model/group/offsets.ts'
+import type { GroupMember } from '../../model/group/summary.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import {
   ASSIGNMENTS_TOPIC,

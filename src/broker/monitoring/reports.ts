@@ -16,14 +16,15 @@ import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { alertKey, alertOf } from './alert-tracker.ts'
 import type { Monitor } from './monitor.ts'
 
+/** In the order of `alertOf`, so that local and remote alerts look alike as JSON. */
 const ALERT = z.object({
   name: z.string(),
-  severity: z.enum(ALERT_SEVERITIES),
-  state: z.enum(ALERT_STATES),
-  scope: z.enum(ALERT_SCOPES),
   subject: z.string(),
   message: z.string(),
+  severity: z.enum(ALERT_SEVERITIES),
+  scope: z.enum(ALERT_SCOPES),
   hint: z.string(),
+  state: z.enum(ALERT_STATES),
   activeMs: z.number(),
 })
 const BROKER_SAMPLE = z.object({

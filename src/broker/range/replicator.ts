@@ -15,7 +15,7 @@ export interface Replicator {
   close(): void
 }
 
-/** What a replicator reads from its leader and reports to it. */
+/** The range leader, as its replicator sees it. */
 export interface ReplicatedLeader {
   readonly replica: RangeReplica
   readonly followers: readonly NodeId[]

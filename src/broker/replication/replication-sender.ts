@@ -22,7 +22,7 @@ const REOPEN_MS_MIN = 5
 const REOPEN_MS_MAX = 100
 const NO_FRAMES: readonly Uint8Array[] = []
 
-/** What the streams of a broker share. See channels.ts. */
+/** The state that the streams of a broker share. See channels.ts. */
 export interface StreamRegistry {
   readonly clock: Clock
   readonly links: DataLinks

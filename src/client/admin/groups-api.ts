@@ -1,6 +1,6 @@
 // Public types of group administration.
 
-import type { GroupMember, GroupSummary } from '../../model/group/offsets.ts'
+import type { GroupMember, GroupSummary } from '../../model/group/summary.ts'
 
 export interface GroupPartition {
   readonly topic: string

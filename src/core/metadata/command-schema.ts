@@ -51,7 +51,11 @@ export function command<F extends s.Fields, Added extends s.Fields = Record<neve
   return {
     number,
     readers: [...readers, extended.read],
-    versionFor: (body) => (added.some((name) => body[name] !== undefined) ? extended : base),
+    versionFor: (body) => (added.some((name) => isSet(body[name])) ? extended : base),
     policyOf,
   }
+}
+
+function isSet(value: unknown): boolean {
+  return value !== undefined && value !== false
 }

@@ -15,7 +15,7 @@ import * as s from '../../base/schema.ts'
 import { ACKS, RANGE_MODES, TIERS, type TopicPolicy } from '../../model/topic/policy.ts'
 import { isCompletePolicy, parsePolicy, policyTexts } from '../../model/topic/policy-keys.ts'
 
-/** What AlterTopic may change. */
+/** The keys that AlterTopic may change. */
 export type PolicyChanges = Partial<Omit<TopicPolicy, 'partitions' | 'rangeMode' | 'ranges'>>
 
 const TEXTS = s.list(s.pair(s.text))

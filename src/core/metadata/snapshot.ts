@@ -4,7 +4,7 @@
 //   bool founded, then 16B cluster id, u32 shards, i64 founded at; u32 next node number, u32 nodes, then each:
 //     16B node id, u32 number, u8 role
 //   [from version 5, the cluster and each node end with a u16 feature level; 0: none recorded]
-//   [from version 5: ACCESS]
+//   [from version 5: the users, see ACCESS below]
 //   u32 topics, then each topic:
 //     16B id, text name, policy, i64 created at, i64 version, u32 next range, text creation token,
 //     log start offsets, u32 ranges, then each range:
@@ -12,7 +12,7 @@
 //         i64 number, i64 end entry (-1: open), replicas, first offsets, i64 opened at, u32 attempt, token,
 //         digest of the state, [from version 3: digest of the entries, bool tail, then i64 from, holders, token],
 //         [from version 4: bool size, then i64 bytes], [from version 5: bool, then i64 generation]
-//     [from version 5: bool, then COMPACTION]
+//     [from version 5: bool, then the compaction state, see COMPACTION below]
 //
 // Topics are written in creation order, so equal states have equal bytes. Decoding checks the
 // invariants. Older versions are still read: 4 has a positional policy, 3 has no sizes, and 2 has

@@ -8,7 +8,7 @@ import {
   ADVANCE_REQUEST,
   CLAIM_REQUEST,
   COMMIT_REQUEST,
-  partitionList,
+  groupPartitionList,
   RESET_REQUEST,
   SAVE_GROUP_REQUEST,
   TOPIC_PARTITION,
@@ -26,7 +26,7 @@ const COMMANDS = {
   remove: s.variant(5, {
     group: s.text,
     version: s.u53,
-    partitions: partitionList(TOPIC_PARTITION),
+    partitions: groupPartitionList(TOPIC_PARTITION),
   }),
   delete: s.variant(6, { group: s.text, version: s.u53 }),
   touch: s.variant(7, { group: s.text }),

@@ -6,13 +6,13 @@ import {
   type AdvanceRequest,
   type ClaimRequest,
   type CommitRequest,
-  type GroupKind,
   NO_OFFSET,
   type OffsetCommit,
   type SaveGroupRequest,
   type StoredGroup,
   type TopicPartition,
 } from '../../model/group/offsets.ts'
+import type { GroupKind } from '../../model/group/summary.ts'
 import type { OffsetCommand } from './commands.ts'
 
 const UNCLAIMED = -1

@@ -1,4 +1,4 @@
-// What the listeners of every TCP protocol share: the port, the connection limit, periodic timeout
+// The base of every TCP protocol's listener: the port, the connection limit, periodic timeout
 // checks and draining.
 //
 //   listen ──> port bound ── open ──> clients served ── stop ──> closed

@@ -135,7 +135,7 @@ async function put(
   })
   const results = await limit(
     session,
-    timeLeft(session, deadline),
+    deadline,
     'the leader of the topic; the entry may or may not be stored',
     append(broker.records, context, {
       acks: ACKS_ALL,

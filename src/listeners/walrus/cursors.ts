@@ -53,7 +53,7 @@ export class Cursors {
       void this.serve(session.ports.clock, topic, queue)
     })
     // The extra millisecond lets the round report the more specific error.
-    return limit(session, timeLeft(session, deadline) + 1, LEADER, taken)
+    return limit(session, deadline, LEADER, taken, timeLeft(session, deadline) + 1)
   }
 
   private async serve(clock: Clock, topic: TopicView, queue: Set<Waiter>): Promise<void> {

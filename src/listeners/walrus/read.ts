@@ -41,18 +41,13 @@ export async function readFrom(
     if (reader instanceof EastGuardError) throw reader
     let entries: readonly Entry[]
     try {
-      entries = await limit(
-        session,
-        timeLeft(session, deadline),
-        LEADER,
-        Promise.resolve(reader.next(maxBytes)),
-      )
+      entries = await limit(session, deadline, LEADER, Promise.resolve(reader.next(maxBytes)))
     } catch (error) {
       reader.cancelRead()
       if (!(error instanceof EastGuardError) || error.code !== 'OFFSET_OUT_OF_RANGE') throw error
       const topic = await limit(
         session,
-        timeLeft(session, deadline),
+        deadline,
         LEADER,
         broker.topics.route(context, { topicId }),
       )

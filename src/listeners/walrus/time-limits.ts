@@ -16,13 +16,15 @@ export function timeLeft({ ports }: Caller, deadline: Deadline): number {
   return Math.floor(remainingMs(ports.clock, deadline))
 }
 
-/** Rejects with TIMEOUT after `ms`. The work itself continues. */
+/** Rejects with TIMEOUT at the deadline, or after `ms`. The work itself continues. */
 export function limit<T>(
-  { ports: { clock } }: Caller,
-  ms: number,
+  caller: Caller,
+  deadline: Deadline,
   waitingFor: string,
   work: Promise<T>,
+  ms: number = timeLeft(caller, deadline),
 ): Promise<T> {
+  const { clock } = caller.ports
   return within(clock, deadlineIn(clock, ms), waitingFor, work, timedOut)
 }
 
@@ -35,8 +37,8 @@ export async function retry<T>(
 ): Promise<T> {
   for (;;) {
     try {
-      const work = call()
-      return await limit(caller, Math.min(ATTEMPT_MS, timeLeft(caller, deadline)), waitingFor, work)
+      const attemptMs = Math.min(ATTEMPT_MS, timeLeft(caller, deadline))
+      return await limit(caller, deadline, waitingFor, call(), attemptMs)
     } catch (error) {
       const retriable = error instanceof EastGuardError && error.retriable
       if (!retriable || timeLeft(caller, deadline) <= RETRY_MS) throw error

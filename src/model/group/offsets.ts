@@ -4,10 +4,7 @@
 import * as s from '../../base/schema.ts'
 import { TOPIC_ID } from '../id-bytes.ts'
 import { PARTITIONS_MAX } from '../topic/policy.ts'
-
-/** A `cursor` group has no members and never expires; the broker reads on its behalf. */
-export const GROUP_KINDS = ['native', 'kafka', 'cursor'] as const
-export type GroupKind = (typeof GROUP_KINDS)[number]
+import { GROUP_KINDS, type GroupMember } from './summary.ts'
 
 export const NO_OFFSET = -1
 /**
@@ -17,7 +14,9 @@ export const NO_OFFSET = -1
 export const NOT_STARTED = 'not started'
 export const COMMIT_METADATA_BYTES_MAX = 4096
 
-export function partitionList<F extends s.Fields>(fields: F): s.Schema<readonly s.Struct<F>[]> {
+export function groupPartitionList<F extends s.Fields>(
+  fields: F,
+): s.Schema<readonly s.Struct<F>[]> {
   return s.list(s.struct(fields), { max: [PARTITIONS_MAX, 'partitions'] })
 }
 
@@ -33,13 +32,6 @@ export const OFFSET_COMMIT = {
 }
 export type OffsetCommit = s.Struct<typeof OFFSET_COMMIT>
 
-export interface GroupMember {
-  readonly memberId: string
-  /** The client's name or static instance id; may be empty. */
-  readonly clientId: string
-  readonly assignment: readonly { readonly topic: string; readonly partitions: readonly number[] }[]
-}
-
 const MEMBERS: s.Schema<readonly GroupMember[]> = s.list(
   s.struct({
     memberId: s.text,
@@ -47,11 +39,6 @@ const MEMBERS: s.Schema<readonly GroupMember[]> = s.list(
     assignment: s.list(s.struct({ topic: s.text, partitions: s.list(s.u32) })),
   }),
 )
-
-export interface GroupSummary {
-  readonly group: string
-  readonly kind: GroupKind
-}
 
 export const GROUP_SUMMARY = { group: s.text, kind: s.choice(GROUP_KINDS) }
 
@@ -71,21 +58,21 @@ export type StoredGroup = s.Struct<typeof STORED_GROUP>
 export const GROUP_OFFSETS = s.struct({
   ...STORED_GROUP,
   /** Leaves out deleted topics and partitions without a commit. */
-  offsets: partitionList({ ...OFFSET_COMMIT, topic: s.text }),
+  offsets: groupPartitionList({ ...OFFSET_COMMIT, topic: s.text }),
 })
 export type GroupOffsets = s.ValueOf<typeof GROUP_OFFSETS>
 export type CommittedOffset = GroupOffsets['offsets'][number]
 
 export const CLAIM_REQUEST = {
   group: s.text,
-  partitions: partitionList({ ...TOPIC_PARTITION, epoch: s.u53 }),
+  partitions: groupPartitionList({ ...TOPIC_PARTITION, epoch: s.u53 }),
 }
 export type ClaimRequest = s.Struct<typeof CLAIM_REQUEST>
 
 export const CLAIM_RESULT = s.struct({
   incarnation: s.u53,
   /** One per claimed partition, in order; NO_OFFSET without a commit. */
-  offsets: partitionList(OFFSET_COMMIT),
+  offsets: groupPartitionList(OFFSET_COMMIT),
 })
 export type ClaimResult = s.ValueOf<typeof CLAIM_RESULT>
 
@@ -95,14 +82,14 @@ export const COMMIT_REQUEST = {
   /** Allows offsets to move back. Otherwise a lower offset is ignored as a delayed retry. */
   rewind: s.bool,
   /** `epoch` is the claimed epoch, or a Kafka group's generation. */
-  offsets: partitionList({ ...OFFSET_COMMIT, epoch: s.u53 }),
+  offsets: groupPartitionList({ ...OFFSET_COMMIT, epoch: s.u53 }),
 }
 export type CommitRequest = s.Struct<typeof COMMIT_REQUEST>
 
 export const RESET_REQUEST = {
   ...GROUP_SUMMARY,
   /** NO_OFFSET deletes a committed offset. `kind` applies only if the group is new. */
-  offsets: partitionList(OFFSET_COMMIT),
+  offsets: groupPartitionList(OFFSET_COMMIT),
 }
 export type ResetRequest = s.Struct<typeof RESET_REQUEST>
 

@@ -2,7 +2,7 @@
 // append fields, so version 0 reads them all.
 
 import { Truncated } from '../../base/cursor.ts'
-import type { GroupMember } from '../../model/group/offsets.ts'
+import type { GroupMember } from '../../model/group/summary.ts'
 import { decode, encode } from './codec.ts'
 import { KafkaReader, KafkaWriter } from './primitives.ts'
 

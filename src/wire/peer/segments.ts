@@ -101,7 +101,7 @@ const INSPECT_ANSWER = s.oneOf<InspectAnswer>(
 const RANGE_ALERT = s.struct({
   key: KEY,
   text: s.text,
-  /** Writes are blocked until a replica recovers or an operator forces an end. */
+  /** Writes are blocked until a replica recovers or an operator forces an end. Default: false. */
   stuck: s.omittable(
     s.convert(s.bool, { decode: (is): boolean | undefined => is, encode: Boolean }),
   ),

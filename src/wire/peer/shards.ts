@@ -6,7 +6,7 @@ import { type Message, REFUSALS } from '../../model/cluster/raft.ts'
 import { SHARDS_MAX } from '../../model/cluster/swim.ts'
 import { NODE_ID } from '../../model/id-bytes.ts'
 import { ENTRIES, MEMBERS } from './entry.ts'
-import { CHUNK, chunkFault, VARINT } from './fields.ts'
+import { CHUNK, chunkFault, readNumber, VARINT, writeNumber } from './fields.ts'
 import type { SegmentMessage } from './segments.ts'
 
 /** Kind 0, which raft.ts encodes. */
@@ -75,16 +75,45 @@ export type FeedRequest = Extract<ShardMessage, { kind: 'feed-request' }>
 export type Feed = Extract<ShardMessage, { kind: 'feed' }>
 export type FeedSnapshot = Extract<ShardMessage, { kind: 'feed-snapshot' }>
 
-const SHARD_ROUND = { shard: VARINT, term: VARINT, round: VARINT }
-export type ShardRound = s.Struct<typeof SHARD_ROUND>
-const SHARD_HEARTBEAT = { ...SHARD_ROUND, commit: VARINT }
-export type ShardHeartbeat = s.Struct<typeof SHARD_HEARTBEAT>
+export interface ShardRound {
+  readonly shard: number
+  readonly term: number
+  readonly round: number
+}
+
+export interface ShardHeartbeat extends ShardRound {
+  readonly commit: number
+}
+
+// Every shard sends these several times a second, so they are encoded by hand.
+const SHARD_ROUND: s.Schema<ShardRound> = {
+  minBytes: 3,
+  write(w, { shard, term, round }) {
+    writeNumber(w, shard)
+    writeNumber(w, term)
+    writeNumber(w, round)
+  },
+  read: (r) => ({ shard: readNumber(r), term: readNumber(r), round: readNumber(r) }),
+}
+const SHARD_HEARTBEAT: s.Schema<ShardHeartbeat> = {
+  minBytes: 4,
+  write(w, heartbeat) {
+    SHARD_ROUND.write(w, heartbeat)
+    writeNumber(w, heartbeat.commit)
+  },
+  read: (r) => ({
+    shard: readNumber(r),
+    term: readNumber(r),
+    round: readNumber(r),
+    commit: readNumber(r),
+  }),
+}
 const PER_SHARD = { count: VARINT, max: [SHARDS_MAX, 'shards'] } as const
 
 /** The Raft heartbeats of many shards, or successful responses to them. */
 export const HEARTBEAT_MESSAGES = {
-  heartbeats: s.variant(24, { shards: s.list(s.struct(SHARD_HEARTBEAT), PER_SHARD) }),
-  'heartbeat-acks': s.variant(25, { shards: s.list(s.struct(SHARD_ROUND), PER_SHARD) }),
+  heartbeats: s.variant(24, { shards: s.list(SHARD_HEARTBEAT, PER_SHARD) }),
+  'heartbeat-acks': s.variant(25, { shards: s.list(SHARD_ROUND, PER_SHARD) }),
 }
 export type HeartbeatMessage = s.Union<'kind', typeof HEARTBEAT_MESSAGES>
 

@@ -2,7 +2,8 @@
 
 import { assert } from '../../../base/assert.ts'
 import { GROUP_PHASES, type GroupSnapshot, NEW_GROUP } from '../../../model/group/kafka-group.ts'
-import type { GroupMember, SaveGroupRequest, StoredGroup } from '../../../model/group/offsets.ts'
+import type { SaveGroupRequest, StoredGroup } from '../../../model/group/offsets.ts'
+import type { GroupMember } from '../../../model/group/summary.ts'
 import { decode, encode } from '../../../wire/kafka/codec.ts'
 import {
   CONSUMER_PROTOCOL_TYPE,

@@ -1,11 +1,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { decodeCommand, encodeCommand } from '../../../../src/core/metadata/command-codec.ts'
+import {
+  decodeCommand,
+  encodeCommand,
+  requirementOf,
+} from '../../../../src/core/metadata/command-codec.ts'
 import type { Command } from '../../../../src/core/metadata/commands.ts'
 import { featureLevel } from '../../../../src/core/metadata/features.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
 import { clusterId, nodeId } from '../../../../src/model/ids.ts'
+import { placement, topic } from './support.ts'
 
 test('the feature level follows the oldest broker, never falls, and survives snapshots', () => {
   const id = (digit: string): ReturnType<typeof nodeId> => nodeId(digit.repeat(32))
@@ -29,4 +34,18 @@ test('the feature level follows the oldest broker, never falls, and survives sna
   assert.equal(run({ kind: 'SetNodeRole', nodeId: id('a'), role: 'removed' }), 3)
   run({ kind: 'AddNode', nodeId: id('c') })
   assert.equal(support('b', 4), 3)
+})
+
+test('a command needs the level of its extension only if an added field is set', () => {
+  const growth = {
+    kind: 'AddPartitions',
+    topicId: topic(1),
+    partitions: 2,
+    placement: placement(),
+    timeMs: 1,
+  }
+  const levels = [undefined, false, true].map(
+    (scaleRetention) => requirementOf({ ...growth, scaleRetention } as Command).level,
+  )
+  assert.deepEqual(levels, [1, 1, 2])
 })

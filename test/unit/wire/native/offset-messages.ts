@@ -1,7 +1,7 @@
 // Generators for the committed offset messages.
 
 import fc from 'fast-check'
-import { GROUP_KINDS } from '../../../../src/model/group/offsets.ts'
+import { GROUP_KINDS } from '../../../../src/model/group/summary.ts'
 import * as wire from '../../../../src/wire/native/groups.ts'
 import type { MessageCase } from './messages.ts'
 
