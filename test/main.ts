@@ -73,6 +73,8 @@ const tests = ['pass', 'fail', 'cancelled', 'skipped'].map((kind) => `${total(ki
 console.log(`\nTests: ${tests.join(', ')}`)
 console.log(`Files: ${results.length} in ${secondsSince(began)} s, ${failed.length} failed`)
 if (failed.length > 0) {
-  console.log(`Run them again: npm test -- ${failed.map(({ name }) => name).join(' ')}`)
+  console.log(
+    `Run them again: ${SOAK ? 'EASTGUARD_SOAK=1 ' : ''}npm test -- ${failed.map(({ name }) => name).join(' ')}`,
+  )
   process.exitCode = 1
 }

@@ -143,9 +143,9 @@ export class Fetch implements Watcher {
     let blocked = false
     for (const { cursor, maxBytes } of this.parts) {
       const max = Math.min(maxBytes, this.limits.maxBytes - bytes)
-      let fetched = await this.readOne(cursor, max)
+      let fetched = await this.readMoree(cursor, max)
       if (!(cursor instanceof EastGuardError) && this.wantsMore(fetched, bytes, cursor.offset)) {
-        const more = await this.readOn(cursor, fetched, bytes, max)
+        const more = await this.readMore(cursor, fetched, bytes, max)
         fetched = more.partition
         blocked ||= more.blocked
       }
@@ -170,7 +170,7 @@ export class Fetch implements Watcher {
    * Continues a read that stopped short of `minBytes`, typically at the end of a segment. `blocked`
    * means that waiting is useless: the response is full, or the next fetch will get an error.
    */
-  private async readOn(
+  private async readMore(
     cursor: PartitionReader,
     first: FetchedPartition,
     otherBytes: number,
@@ -183,7 +183,7 @@ export class Fetch implements Watcher {
       const bytesRead = bytesOf(partition.entries)
       const needsRecord = mayLackRecords(partition.entries, offset)
       cursor.advance(partition.entries)
-      const next = await this.readOne(cursor, needsRecord ? 1 : maxBytes - bytesRead)
+      const next = await this.readMoree(cursor, needsRecord ? 1 : maxBytes - bytesRead)
       const { entries, error } = next
       if (error !== undefined && this.limits.skipsGaps === true && !hasRecords(partition))
         partition = next
@@ -197,7 +197,7 @@ export class Fetch implements Watcher {
     return { partition, blocked }
   }
 
-  private async readOne(
+  private async readMoree(
     cursor: PartitionReader | EastGuardError,
     maxBytes: number,
   ): Promise<FetchedPartition> {

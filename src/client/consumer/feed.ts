@@ -37,7 +37,7 @@ export interface FeedPartition extends ReadPartition {
   reset: FetchedBatch | undefined
 }
 
-/** A class for the same reason as the producer's Part. */
+/** A class for the same reason as the producer's SentBatch. */
 export class FetchedBatch {
   readonly from: FeedPartition
   readonly epoch: number

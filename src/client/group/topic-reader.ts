@@ -153,7 +153,7 @@ export class TopicReader {
       const isOvertaken =
         next.done === true && this.consumer === consumer && (await this.mayBeOvertaken())
       if (this.consumer !== consumer) return
-      if (isOvertaken) this.readOn()
+      if (isOvertaken) this.readToCurrentEnd()
       else if (next.done === true)
         this.atEnd = consumer.partitions().length === this.partitions.size
       else {
@@ -178,7 +178,7 @@ export class TopicReader {
   }
 
   /** Continues to the current end. */
-  private readOn(): void {
+  private readToCurrentEnd(): void {
     const [owned] = this.partitions.values()
     this.sawGap = false
     if (++this.passes <= PASSES_MAX) this.reset()

@@ -113,7 +113,7 @@ export class OutputWriter {
     const max = policy.maxMessageBytes - BATCH_OVERHEAD_BYTES
     const batch = new PipelineBatch(new BatchBuilder(0), 'none', 0, Infinity)
     return new Promise((stored, failed) => {
-      const completion = { timestamp: 0, generation: { live: 0 }, stored, failed }
+      const completion = { timestamp: 0, round: { live: 0 }, stored, failed }
       let bytes = 0
       for (const { record } of outputs) {
         const headers = record.headers.filter(

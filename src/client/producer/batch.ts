@@ -13,12 +13,12 @@ import type { EastGuardError } from '../../base/errors.ts'
 import type { BatchBuilder } from '../../model/batch/encode.ts'
 import { NO_PRODUCER, setBatchCrc } from '../../model/batch/header.ts'
 import type { RecordPlace } from '../api.ts'
-import type { Generation } from './generations.ts'
+import type { FlushRound } from './flush-tracker.ts'
 
 /** Callbacks for the outcome of one record. Exactly one is called, once. */
 export interface Completion {
   readonly timestamp: number
-  readonly generation: Generation
+  readonly round: FlushRound
   stored(place: RecordPlace): void
   failed(error: EastGuardError): void
 }

@@ -15,7 +15,7 @@ import { hasMoved, targetOf } from './target.ts'
  * A class, because V8 allocates an object literal in the old generation once a backlog has kept most
  * of its instances alive. Each finished one would then retain its batch until a full collection.
  */
-export class Part {
+export class SentBatch {
   readonly lane: Lane
   readonly batch: ProducerBatch
   /** The segment to whose leader the batch was sent. */
@@ -32,7 +32,7 @@ export class Part {
 
 export interface InFlightRequest {
   readonly connection: BrokerConnection
-  readonly parts: readonly Part[]
+  readonly parts: readonly SentBatch[]
   requestId: number
   sentAtMs: number
 }
@@ -43,7 +43,7 @@ interface InFlightHooks {
   /** Reloads the topic's route, which leads to a call of `reroute`. */
   refresh(topic: ProducerTopic): void
   /** Requeues the batch. `maybeArrived` is true if the broker may have received it. */
-  requeue(part: Part, maybeArrived: boolean): void
+  requeue(part: SentBatch, maybeArrived: boolean): void
 }
 
 /** How long a frame waits for its answer before its topics are looked up again. */
@@ -121,7 +121,7 @@ export class InFlightRequests {
 
 function hasLeaderChanged(
   { connection }: InFlightRequest,
-  { lane, segment, moved }: Part,
+  { lane, segment, moved }: SentBatch,
 ): boolean {
   return !moved && hasMoved(targetOf(lane), { address: connection.address, segment })
 }

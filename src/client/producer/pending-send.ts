@@ -7,7 +7,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { RecordHeaderBytes } from '../../model/batch/encode.ts'
 import type { RecordPlace, SendResult } from '../api.ts'
 import type { Completion } from './batch.ts'
-import type { Generation } from './generations.ts'
+import type { FlushRound } from './flush-tracker.ts'
 
 export interface RecordBytes {
   readonly topic: string
@@ -32,7 +32,7 @@ export interface WaitingRecord {
 
 export class PendingSend implements Completion, Abortable {
   readonly timestamp: number
-  readonly generation: Generation
+  readonly round: FlushRound
   /** The record is in a batch, so aborting no longer prevents sending it. */
   batched = false
   done = false
@@ -42,12 +42,12 @@ export class PendingSend implements Completion, Abortable {
 
   constructor(
     timestamp: number,
-    generation: Generation,
+    round: FlushRound,
     resolve: (place: RecordPlace) => void,
     reject: (error: EastGuardError) => void,
   ) {
     this.timestamp = timestamp
-    this.generation = generation
+    this.round = round
     this.signal = undefined
     this.resolve = resolve
     this.reject = reject

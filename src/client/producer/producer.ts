@@ -21,7 +21,7 @@ import { serializeRecord } from '../record-conversion.ts'
 import { signalOption } from '../validation/call-options.ts'
 import { ProducerBatch } from './batch.ts'
 import { deliveryTimeout, tooLarge } from './errors.ts'
-import { Generations } from './generations.ts'
+import { FlushTracker } from './flush-tracker.ts'
 import { type Linger, lingerOf } from './linger.ts'
 import { LookupWarning } from './lookup-warning.ts'
 import { choosePartition } from './partitioning.ts'
@@ -65,7 +65,7 @@ export class BatchingProducer implements Producer {
   private readonly waiting = new Deque<WaitingRecord>(WAITING_MAX)
   /** True while a lookup's queued records are appended, so that later ones cannot overtake them. */
   private ordering = false
-  private readonly generations = new Generations()
+  private readonly flushes = new FlushTracker()
   private readonly linger: Linger
   private readonly lookupWarning: LookupWarning
   private sweepTimer: Timer | undefined
@@ -114,7 +114,7 @@ export class BatchingProducer implements Producer {
   }
 
   flush(): Promise<void> {
-    const done = this.generations.close()
+    const done = this.flushes.close()
     this.closeAllBatches()
     return done
   }
@@ -155,8 +155,8 @@ export class BatchingProducer implements Producer {
       reject(error instanceof EastGuardError ? error : invalid(String(error)))
       return
     }
-    const generation = this.generations.current
-    const outgoing = new PendingSend(bytes.timestamp, generation, resolve, reject)
+    const round = this.flushes.current
+    const outgoing = new PendingSend(bytes.timestamp, round, resolve, reject)
     if (signal !== undefined) outgoing.watch(signal)
     const topic = this.topics.get(bytes.topic)
     if (this.waiting.size === 0 && topic !== undefined && this.fits(sizeBytes)) {
@@ -176,7 +176,7 @@ export class BatchingProducer implements Producer {
   }
 
   private count(outgoing: PendingSend): void {
-    outgoing.generation.live++
+    outgoing.round.live++
     this.unsettled++
     if (this.sweepTimer === undefined) this.armSweep()
   }
@@ -319,7 +319,7 @@ export class BatchingProducer implements Producer {
     outgoing.batched = true
     if (batch.count >= this.settings.maxBatchRecords || batch.builder.size >= sizeMax) {
       this.closeBatch(lane)
-    } else if (outgoing.generation !== this.generations.current && !batch.due) {
+    } else if (outgoing.round !== this.flushes.current && !batch.due) {
       // flush() was called while the record was waiting.
       this.makeDue(lane, batch)
     }
@@ -400,16 +400,16 @@ export class BatchingProducer implements Producer {
 
   private release(outgoing: PendingSend, sizeBytes: number): void {
     this.reservedBytes -= sizeBytes
-    this.generations.settle(outgoing.generation, 1)
+    this.flushes.settle(outgoing.round, 1)
     this.countDown(1)
     this.takeWaiting()
   }
 
   private settled(batch: ProducerBatch): void {
     this.reservedBytes -= batch.reservedBytes
-    for (const { generation } of batch.completions) this.generations.settle(generation, 1)
+    for (const { round } of batch.completions) this.flushes.settle(round, 1)
     this.countDown(batch.count)
-    // See Part.
+    // See SentBatch.
     batch.completions.length = 0
     this.takeWaiting()
   }
@@ -470,7 +470,7 @@ export class BatchingProducer implements Producer {
       if (next.deadlineMs > nowMs) break
       next.outgoing.failed(this.timeoutError(next.record.topic))
       this.waiting.shift()
-      this.generations.settle(next.outgoing.generation, 1)
+      this.flushes.settle(next.outgoing.round, 1)
       this.countDown(1)
     }
   }

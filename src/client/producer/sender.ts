@@ -22,7 +22,7 @@ import { routeTo, type TopicRoute } from '../network/route.ts'
 import type { StallReporter } from '../network/stall-reporter.ts'
 import { unreachableError } from '../network/unreachable-error.ts'
 import type { ProducerBatch, ProducerIdentity } from './batch.ts'
-import { type InFlightRequest, InFlightRequests, Part } from './in-flight-requests.ts'
+import { type InFlightRequest, InFlightRequests, SentBatch } from './in-flight-requests.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { ProducerName } from './producer-name.ts'
 import { RequestBuffers } from './request-buffers.ts'
@@ -41,6 +41,7 @@ export interface ProducerTopic {
   readonly backingOff: Map<Lane, { readonly target: Target; readonly timer: Timer }>
 }
 
+/** The sending state of one partition. */
 export interface Lane {
   readonly queue: PartitionQueue
   readonly topic: ProducerTopic
@@ -72,10 +73,10 @@ const FRAME_BYTES_TARGET: number = 4 * 1024 * 1024
 /** Interval between route refreshes during a back-off. */
 const ROUTE_POLL_MS = 250
 
-interface Draft extends InFlightRequest {
+interface RequestDraft extends InFlightRequest {
   readonly connection: BrokerConnection
   readonly acks: Acks
-  readonly parts: Part[]
+  readonly parts: SentBatch[]
   bytes: number
   buffer: Uint8Array | undefined
 }
@@ -125,7 +126,7 @@ export class Sender {
     for (const lane of lanes) lane.listed = false
     while (lanes.length > 0) {
       const more: Lane[] = []
-      const drafts: Draft[] = []
+      const drafts: RequestDraft[] = []
       for (const lane of lanes) {
         const batch = this.takeFrom(lane)
         if (batch === undefined) continue
@@ -145,7 +146,7 @@ export class Sender {
     return batch
   }
 
-  private add(drafts: Draft[], lane: Lane, batch: ProducerBatch): void {
+  private add(drafts: RequestDraft[], lane: Lane, batch: ProducerBatch): void {
     const { acks } = lane.topic
     const { address, segment } = targetOf(lane)
     const connection = this.cluster.at(address)
@@ -169,11 +170,11 @@ export class Sender {
       }
       drafts.push(draft)
     }
-    draft.parts.push(new Part(lane, batch, segment))
+    draft.parts.push(new SentBatch(lane, batch, segment))
     draft.bytes += size
   }
 
-  private sendUnlessFenced(draft: Draft): void {
+  private sendUnlessFenced(draft: RequestDraft): void {
     if (this.name === undefined) return this.send(draft)
     this.name.confirm().then(
       () => this.send(draft),
@@ -187,7 +188,7 @@ export class Sender {
     )
   }
 
-  private send(draft: Draft): void {
+  private send(draft: RequestDraft): void {
     const { ports, settings } = this.cluster
     const { requestTimeoutMs } = settings
     const slots = draft.parts.map(({ lane: { queue, topic }, batch }) => ({
@@ -214,12 +215,12 @@ export class Sender {
     draft.requestId = draft.connection.call(frame, requestTimeoutMs, reply, onWritten)
   }
 
-  private onWritten(draft: Draft): void {
+  private onWritten(draft: RequestDraft): void {
     this.flights.end(draft)
     for (const part of draft.parts) this.onStored(part, -1)
   }
 
-  private onResponse(draft: Draft, payload: Uint8Array): void {
+  private onResponse(draft: RequestDraft, payload: Uint8Array): void {
     this.flights.end(draft)
     let results: ReturnType<typeof readProduced>
     try {
@@ -239,15 +240,15 @@ export class Sender {
     // Only a response proves that the socket has finished with the request.
     if (draft.buffer !== undefined) this.buffers.release(draft.buffer)
     for (const [i, result] of results.entries()) {
-      const part = draft.parts[i] as Part
+      const part = draft.parts[i] as SentBatch
       if (result.error === undefined) this.onStored(part, result.baseOffset)
       else this.onRejected(draft, part, errorOf(result))
     }
-    // See Part.
+    // See SentBatch.
     draft.parts.length = 0
   }
 
-  private onStored({ lane, batch, moved }: Part, baseOffset: number): void {
+  private onStored({ lane, batch, moved }: SentBatch, baseOffset: number): void {
     if (moved) return
     lane.backoff.reset()
     lane.topic.stallReporter.onSuccess(lane.queue.partition)
@@ -257,8 +258,8 @@ export class Sender {
   }
 
   private onRejected(
-    { connection }: Draft,
-    { lane, batch, moved }: Part,
+    { connection }: RequestDraft,
+    { lane, batch, moved }: SentBatch,
     error: EastGuardError,
   ): void {
     if (moved || lane.topic.deleted) return
@@ -270,7 +271,7 @@ export class Sender {
     else this.ready(lane)
   }
 
-  private onFailure(draft: Draft, error: EastGuardError, maybeArrived: boolean): void {
+  private onFailure(draft: RequestDraft, error: EastGuardError, maybeArrived: boolean): void {
     this.flights.end(draft)
     for (const { lane, batch, moved } of draft.parts) {
       if (moved || lane.topic.deleted) continue

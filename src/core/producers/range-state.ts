@@ -193,7 +193,7 @@ export class RangeState {
     return rejections
   }
 
-  /** Appends and commits one entry. Used by recovery and followers. */
+  /** Appends and commits one entry, as when a roll stages the state at the segment's end. */
   fold(entry: Entry): void {
     this.append(entry)
     this.commit(entry.entryNumber + 1)

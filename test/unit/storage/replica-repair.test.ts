@@ -147,7 +147,7 @@ test('missing entries of a sealed segment count as damage if there is no other r
   await store.close()
 })
 
-test('a damaged replica is replaced despite crashes, keeping its staged states and entries', async () => {
+test('replacing a damaged segment file survives crashes and keeps the files staged for a roll', async () => {
   const disk = await written(ENTRIES, true)
   // All of it is in the file, and the WAL has been begun anew.
   await (await open(disk, SEALED)).close()

@@ -57,7 +57,7 @@ test('a range is unavailable without a live replica or enough brokers for a succ
   assert.match(few ?? '', /^unavailable 1: .*only 1 of the 2 brokers required/)
 })
 
-test('a blocked coordinator is reported when a broker that it waits for is missing', () => {
+test('a range with an alert is unavailable while a replica is down, and else under-replicated', () => {
   const key = { topicId: topic(1), range: 0, segment: 1 }
   const alert = { key, text: 'nobody could say where it ends' }
   const [told] = issues(stateWith(ALL), [ONE, TWO], [alert])

@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { Truncated } from '../../../../src/base/cursor.ts'
 import { prng } from '../../../../src/base/prng.ts'
 import { decodeCommand, encodeCommand } from '../../../../src/core/metadata/command-codec.ts'
-import type { CommandOf } from '../../../../src/core/metadata/commands.ts'
+import { COMMANDS, type CommandOf } from '../../../../src/core/metadata/commands.ts'
 import { stateFault } from '../../../../src/core/metadata/invariants.ts'
 import { segmentAt, segmentsOf } from '../../../../src/core/metadata/lookup.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
@@ -17,6 +17,25 @@ import { randomCommand, randomRun } from './support.ts'
 
 const seeds = fc.integer({ min: 0, max: 2 ** 31 })
 const STEPS = 120
+
+/** These change no topic. cluster.test.ts, features.test.ts and integration/auth cover them. */
+const NOT_GENERATED = [
+  'FoundCluster',
+  'AddNode',
+  'SetNodeRole',
+  'AlterAccess',
+  'BootstrapAdmin',
+  'AddNumberedNode',
+  'SetSupportedLevel',
+]
+
+test('the random runs of these properties include every command that changes a topic', () => {
+  const missing = new Set(Object.keys(COMMANDS))
+  for (let seed = 0; seed < 40; seed++) {
+    randomRun(emptyState(), seed, STEPS, ({ kind }) => missing.delete(kind))
+  }
+  assert.deepEqual([...missing], NOT_GENERATED)
+})
 
 test('I9: after every command, ranges cover each topic, segment numbers are dense and offsets never decrease', () => {
   fc.assert(

@@ -55,7 +55,7 @@ it('SWIM state sync requests and responses round-trip', () => {
   )
 })
 
-it('a corrupt or truncated SWIM state sync is decoded or refused as malformed', () => {
+it('decoding a corrupt or truncated SWIM state sync throws no error but Truncated', () => {
   const spots = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 })
   fc.assert(
     fc.property(request, answer, spots, fc.nat(), (one, other, changes, cut) => {

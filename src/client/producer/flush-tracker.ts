@@ -1,8 +1,8 @@
-// Tracks completion for flush(). Each record is counted in the current generation. A flush starts a
-// new generation and waits until all earlier ones are empty. Only counters are kept, so there is no
+// Tracks completion for flush(). Each record is counted in the current round. A flush starts a
+// new round and waits until all earlier ones are empty. Only counters are kept, so there is no
 // allocation per record.
 
-export interface Generation {
+export interface FlushRound {
   /** Accepted and not yet settled. */
   live: number
 }
@@ -12,16 +12,16 @@ interface Waiter {
   readonly resolve: () => void
 }
 
-export class Generations {
-  current: Generation = { live: 0 }
-  /** Unfinished generations, oldest first, ending with the current one. */
-  private open: Generation[] = [this.current]
+export class FlushTracker {
+  current: FlushRound = { live: 0 }
+  /** Unfinished rounds, oldest first, ending with the current one. */
+  private open: FlushRound[] = [this.current]
   private first = 0
   private waiters: Waiter[] = []
 
-  settle(generation: Generation, count: number): void {
-    generation.live -= count
-    if (generation.live === 0 && this.waiters.length > 0) this.wake()
+  settle(round: FlushRound, count: number): void {
+    round.live -= count
+    if (round.live === 0 && this.waiters.length > 0) this.wake()
   }
 
   /** Resolves when everything accepted so far has settled. */
