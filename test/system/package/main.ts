@@ -46,7 +46,8 @@ test('the package installed from a git URL', async (t) => {
   await t.test('the programs, ESM and CommonJS work', () => checkInstalled(project))
   await t.test('a million lines survive kill -9 of their leader', () => millionLines(project))
 
-  await project.run('npm', ...INSTALL, 'jest@29.7.0', 'typescript@5.4.5')
+  // The oldest TypeScript that compiles the current @types/node.
+  await project.run('npm', ...INSTALL, 'jest@29.7.0', 'typescript@5.6.3')
   await t.test('Jest 29 works without configuration', async () => {
     project.write('user.test.js', JEST_TEST)
     await project.run('node_modules/.bin/jest')
