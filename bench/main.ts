@@ -1,14 +1,17 @@
 // npm run bench -- append|tiny|replicated|platform|overload|failover|elastic|range-load|groups|compaction|sharing|tail|catchup|metadata|creates|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
+// npm run bench -- failover --topics N [--client C] [--events E...] [--profile D]
 // npm run bench -- peers|control [--help]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
 
 import { Argument, Command, InvalidArgumentError, Option } from 'commander'
+import { wholeNumber } from '../src/cli/commands/arguments.ts'
 import { catchup } from './cases/catchup.ts'
 import { compaction } from './cases/compaction.ts'
 import { control } from './cases/control.ts'
 import { elastic } from './cases/elastic.ts'
 import { failover } from './cases/failover.ts'
+import { EVENTS, type FailoverOptions, failoverTopics } from './cases/failover-topics.ts'
 import { groups } from './cases/groups.ts'
 import { creates, metadata } from './cases/metadata.ts'
 import { overload } from './cases/overload.ts'
@@ -51,10 +54,8 @@ const CASES: Readonly<
   auth,
 }
 
-interface Options {
-  readonly seconds: string
-  readonly dir: string
-  readonly brokers: number
+interface Options extends Omit<FailoverOptions, 'topics'> {
+  readonly topics?: number
   readonly json?: true
 }
 
@@ -75,6 +76,16 @@ const program = new Command('bench')
       .default(1)
       .argParser(brokerCount),
   )
+  .option('--topics <n>', 'failover: measure with this many topics', wholeNumber(1))
+  .option('--written <n>', 'with --topics: leave all but this many topics idle', wholeNumber(1))
+  .option('--rate <n>', 'with --topics: records per second between events', wholeNumber(0), 100)
+  .option('--client <name>', 'with --topics: sdk, kafka, or the path of a built checkout', 'sdk')
+  .addOption(
+    new Option('--events <name...>', 'with --topics: what to measure')
+      .choices(EVENTS)
+      .default(EVENTS),
+  )
+  .option('--profile <dir>', 'with --topics: write a CPU profile per event and broker')
   .option('--json', 'one JSON object per result')
   .addHelpText('after', '\nTo compare with other systems, see: bench peers --help')
   .addHelpText('after', 'To count control traffic, see: bench control --help')
@@ -89,7 +100,11 @@ async function runCases(): Promise<void> {
   const results: Result[] = []
   for (const [name, run] of Object.entries(CASES)) {
     if (wanted !== 'all' && wanted !== name) continue
-    const measured = await run(options.dir, Number(options.seconds), options.brokers)
+    const { topics } = options
+    const measured =
+      name === 'failover' && topics !== undefined
+        ? failoverTopics({ ...options, topics })
+        : await run(options.dir, Number(options.seconds), options.brokers)
     for await (const result of measured) {
       results.push(result)
       if (options.json === true) print([result], true)

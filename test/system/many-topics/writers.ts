@@ -1,0 +1,63 @@
+// The clients that write to many topics: a build of the SDK, or KafkaJS.
+
+import { Kafka, logLevel, Partitioners } from 'kafkajs'
+import type { Sdk } from '../../compat/checkout.ts'
+import type { LocalCluster } from '../../support/local-cluster.ts'
+
+export interface Writer extends AsyncDisposable {
+  /** Whether a retry can store a record twice. */
+  readonly mayRepeat: boolean
+  send(topic: string, value: string): Promise<unknown>
+}
+
+/** One producer with default settings. */
+export function sdkWriter({ EastGuard }: Sdk, cluster: LocalCluster): Writer {
+  const client = new EastGuard({ seeds: cluster.seeds })
+  const producer = client.producer()
+  return {
+    mayRepeat: false,
+    send: (topic, value) => producer.send({ topic, value }),
+    [Symbol.asyncDispose]: () => client.close(),
+  }
+}
+
+/** KafkaJS counts retries, not time. These last about two minutes, like the SDK's. */
+const KAFKA_RETRY = { retries: 120, initialRetryTime: 100, maxRetryTime: 1000 }
+
+interface Waiting {
+  readonly topic: string
+  readonly value: string
+  readonly resolve: (sent: Promise<unknown>) => void
+}
+
+/** KafkaJS sends a request per call. Like Java's client, this batches while a call is in flight. */
+export async function kafkaWriter(cluster: LocalCluster): Promise<Writer> {
+  const brokers = cluster.brokers.map(({ place, kafkaPort }) => `${place.host}:${kafkaPort}`)
+  const producer = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry: KAFKA_RETRY }).producer({
+    createPartitioner: Partitioners.DefaultPartitioner,
+    allowAutoTopicCreation: false,
+  })
+  await producer.connect()
+  const waiting: Waiting[] = []
+  let sending = false
+  async function drain(): Promise<void> {
+    while (waiting.length > 0) {
+      const taken = waiting.splice(0)
+      const topicMessages = taken.map(({ topic, value }) => ({ topic, messages: [{ value }] }))
+      const sent = producer.sendBatch({ topicMessages })
+      for (const { resolve } of taken) resolve(sent)
+      await Promise.allSettled([sent])
+    }
+    sending = false
+  }
+  return {
+    mayRepeat: true,
+    send: (topic, value) =>
+      new Promise((resolve) => {
+        waiting.push({ topic, value, resolve })
+        if (!sending) setImmediate(() => void drain())
+        sending = true
+      }),
+    [Symbol.asyncDispose]: () => producer.disconnect(),
+  }
+}
