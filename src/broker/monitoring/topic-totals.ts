@@ -1,6 +1,6 @@
 // Cluster-wide range counts and health, maintained incrementally. A read examines only the topics
-// that changed since the last read or have an alert. All topics are examined again only after a
-// broker's liveness or role has changed.
+// that changed since the last read and, if it is given a new list of alerts, those with an alert.
+// All topics are examined again only after a broker's liveness or role has changed.
 
 import type { MetadataView, Topic } from '../../core/metadata/types.ts'
 import { segmentsHeld } from '../../model/cluster/segments-held.ts'
@@ -35,6 +35,8 @@ export class TopicTotals {
   private ranges = 0
   private segments = 0
   private livenessKey = ''
+  private alerts: readonly RangeAlert[] = []
+  private alerted = byTopic([])
 
   constructor(metadata: Pick<MetadataLog, 'state' | 'onChange'>) {
     this.state = metadata.state
@@ -48,12 +50,9 @@ export class TopicTotals {
     const livenessKey = `${liveness.usable} ${[...liveness.alive].sort().join()}`
     if (livenessKey !== this.livenessKey) for (const id of this.state.topics.keys()) stale.add(id)
     this.livenessKey = livenessKey
-    const alerted = byTopic(alerts)
-    for (const topicId of alerted.keys()) stale.add(topicId)
-    for (const topicId of stale) this.update(topicId, liveness, alerted.get(topicId) ?? [])
+    if (alerts !== this.alerts) this.replaceAlerts(alerts)
+    for (const topicId of stale) this.update(topicId, liveness, this.alerted.get(topicId) ?? [])
     stale.clear()
-    // The alerts may have cleared by the next read.
-    for (const topicId of alerted.keys()) stale.add(topicId)
     return {
       ranges: this.ranges,
       segments: this.segments,
@@ -73,6 +72,13 @@ export class TopicTotals {
   /** The largest min_insync_replicas of any user topic as of the last read; -1 without topics. */
   get minInsyncMax(): number {
     return this.topicsByMinInsync.findLastIndex((topics) => topics > 0)
+  }
+
+  private replaceAlerts(alerts: readonly RangeAlert[]): void {
+    const before = this.alerted
+    this.alerts = alerts
+    this.alerted = byTopic(alerts)
+    for (const topicId of [...before.keys(), ...this.alerted.keys()]) this.stale.add(topicId)
   }
 
   private update(topicId: TopicId, liveness: Liveness, alerts: readonly RangeAlert[]): void {

@@ -4,12 +4,14 @@ import { EastGuardError } from '../../base/errors.ts'
 import { openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import {
+  type DescribeClusterResponse,
   FORCE_END_DRY_RUN,
   type ForceEndRequest,
   type ForceEndResponse,
 } from '../../model/cluster/admin.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type RedirectBroker, redirectError, SEGMENT_UNKNOWN } from '../../model/topic/redirect.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import { resultOf, validateResize } from '../coordinator/resize/resize-request.ts'
 import { describeCluster, localDamageAlerts, reachable } from '../monitoring/describe-cluster.ts'
@@ -18,8 +20,11 @@ import type { CoordinatorClient, CoordinatorRedirect } from '../range/types.ts'
 import type { ServiceDeps } from './dependencies.ts'
 import { findFresh, refused } from './topic-lookup.ts'
 
+const SPACE_AGE_MS_MAX = 1000
+const ALERTS_AGE_MS_MAX = 100
+
 export function clusterApi(deps: ServiceDeps): ClusterApi {
-  const { options, metadata, store, control, scrubber } = deps
+  const { options, metadata, control, scrubber } = deps
   const reach = (node: NodeId): readonly RedirectBroker[] => reachable(options, [node])
   const brokers: ClusterApi['brokers'] = () => {
     const self = { state: 'alive', rackLabel: options.rackLabel, kafka: options.advertisedKafka }
@@ -43,13 +48,7 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
       if (options.quorum !== undefined) return options.quorum()
       throw new EastGuardError('METADATA_UNAVAILABLE', 'this broker has no metadata quorum')
     },
-    async describe() {
-      const space = await deps.space()
-      const alerts = [...control.alerts(), ...localDamageAlerts(deps.context.replicaIndex)]
-      return describeCluster(options, metadata.state, deps.totals, space, alerts, (node) =>
-        node === options.nodeId ? store.isFull : control.diskFull(node),
-      )
-    },
+    describe: sharedDescription(deps),
     async usage() {
       const nodes = [...metadata.state.nodes].filter(([, { role }]) => role !== 'removed')
       return nodes.map(([node]) => control.usageOf(node))
@@ -78,6 +77,37 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
       const topic = name === '' ? undefined : await findFresh(metadata, { name })
       return scrubber.start(scrubId, topic)
     },
+  }
+}
+
+/** An SDK of release 0.1.0 asks for this with every topic lookup, so each call must be cheap. */
+function sharedDescription(deps: ServiceDeps): () => Promise<DescribeClusterResponse> {
+  const { options, metadata, store, control, ports, totals } = deps
+  const space = cachedFor(ports.clock, SPACE_AGE_MS_MAX, () => deps.space())
+  const alerts = cachedFor(ports.clock, ALERTS_AGE_MS_MAX, () => [
+    ...control.alerts(),
+    ...localDamageAlerts(deps.context.replicaIndex),
+  ])
+  const isFull = (node: NodeId): boolean =>
+    node === options.nodeId ? store.isFull : control.diskFull(node)
+  // Built after all its callers have asked, so it includes every change that they have seen.
+  let next: Promise<DescribeClusterResponse> | undefined
+  const build = async (): Promise<DescribeClusterResponse> => {
+    const disk = await space().finally(() => {
+      next = undefined
+    })
+    return describeCluster(options, metadata.state, totals, disk, alerts(), isFull)
+  }
+  return () => (next ??= build())
+}
+
+function cachedFor<T>(clock: Clock, ms: number, compute: () => T): () => T {
+  let cached: { readonly value: T; readonly untilMs: number } | undefined
+  return () => {
+    const nowMs = clock.monotonic()
+    if (cached === undefined || nowMs >= cached.untilMs)
+      cached = { value: compute(), untilMs: nowMs + ms }
+    return cached.value
   }
 }
 

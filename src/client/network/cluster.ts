@@ -5,17 +5,19 @@
 import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { aborted, Backoff, type Deadline, sleep, within } from '../../base/timing.ts'
+import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
 import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
 import { redirectIn } from '../../model/topic/redirect.ts'
 import type { Address } from '../../ports/streams.ts'
 import { describeCluster } from '../../wire/native/cluster.ts'
-import { describeTopics } from '../../wire/native/describe-topics.ts'
+import { describeTopics, type TopicDescription } from '../../wire/native/describe-topics.ts'
 import type { Message } from '../../wire/native/message.ts'
 import type { ClientPorts } from '../ports.ts'
 import { CallOptionsReader } from '../validation/call-options.ts'
 import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from './connection.ts'
 import { mostInformative, retriesTimedOut } from './failures.ts'
-import { addressName, routeOf, type TopicRoute } from './route.ts'
+import { LookupBatcher } from './lookup-batcher.ts'
+import { addressName, brokerTable, routeOf, type TopicRoute } from './route.ts'
 import { type Membership, SeedCheck } from './seed-check.ts'
 
 export interface ClusterSettings extends ConnectionSettings {
@@ -41,10 +43,22 @@ interface KnownRoute {
   denied: boolean
 }
 
-/** A topic lookup shared by concurrent callers, with its most informative failure so far. */
-interface Lookup {
+/** A topic lookup shared by concurrent callers. */
+class Lookup {
+  readonly topic: string
   readonly found: Promise<TopicRoute>
-  readonly errors: { last: EastGuardError | undefined }
+  resolve: (route: TopicRoute) => void = () => {}
+  reject: (error: unknown) => void = () => {}
+  /** The most informative failure so far. */
+  lastError: EastGuardError | undefined
+
+  constructor(topic: string) {
+    this.topic = topic
+    this.found = new Promise((resolve, reject) => {
+      this.resolve = resolve
+      this.reject = reject
+    })
+  }
 }
 
 interface CallDeadline extends Deadline {
@@ -81,6 +95,7 @@ export class Cluster {
   private readonly connections = new Map<string, BrokerConnection>()
   private readonly routes = new Map<string, KnownRoute>()
   private readonly lookups = new Map<string, Lookup>()
+  private readonly batcher: LookupBatcher<Lookup>
   /** The topics whose next lookup must be linearizable. */
   private readonly needsFreshLookup = new Set<string>()
   /** Discovered brokers, tried when the seeds do not respond. */
@@ -93,6 +108,7 @@ export class Cluster {
     this.settings = settings
     this.callOptions = new CallOptionsReader(ports.log)
     this.seedCheck = new SeedCheck(settings.seeds, ports, settings)
+    this.batcher = new LookupBatcher(ports.clock, (batch) => this.load(batch, true))
   }
 
   get near(): Locality {
@@ -125,7 +141,7 @@ export class Cluster {
     return connection
   }
 
-  /** Sends a request to any broker, retrying retriable errors until the deadline. */
+  /** Sends a request to any broker. Retries retriable errors until the deadline, or `onRetry` throws. */
   async call<Request, Response>(
     what: string,
     message: Message<Request, Response>,
@@ -179,7 +195,7 @@ export class Cluster {
       return await within(this.ports.clock, deadline, what, lookup.found)
     } catch (error) {
       const late = error instanceof EastGuardError && error.code === 'TIMEOUT'
-      const { last } = lookup.errors
+      const last = lookup.lastError
       throw late && last !== undefined ? retriesTimedOut(what, last) : error
     }
   }
@@ -203,7 +219,7 @@ export class Cluster {
 
   /** The most informative failure of the topic's pending lookup. */
   lookupError(topic: string): EastGuardError | undefined {
-    return this.lookups.get(topic)?.errors.last
+    return this.lookups.get(topic)?.lastError
   }
 
   /** The cached route, unless it is stale or expired. */
@@ -258,6 +274,7 @@ export class Cluster {
     this.closed = true
     this.seedCheck.close()
     for (const connection of this.connections.values()) connection.close()
+    this.batcher.close()
   }
 
   private seedAddress(): Address {
@@ -304,49 +321,83 @@ export class Cluster {
   private lookUp(topic: string): Lookup {
     const running = this.lookups.get(topic)
     if (running !== undefined) return running
-    const errors: Lookup['errors'] = { last: undefined }
-    const onError = (error: EastGuardError): void => {
-      errors.last = mostInformative(errors.last, error)
-    }
-    const found = this.load(topic, onError).finally(() => this.lookups.delete(topic))
-    const lookup = { found, errors }
+    const lookup = new Lookup(topic)
     this.lookups.set(topic, lookup)
+    if (this.needsFreshLookup.delete(topic)) void this.load([lookup], false)
+    else this.batcher.add(lookup)
     return lookup
   }
 
-  private async load(topic: string, onRetry: (error: EastGuardError) => void): Promise<TopicRoute> {
-    const { clock } = this.ports
+  /** Settles the lookups. `shared` is the description of the cluster, if it was requested already. */
+  private async load(
+    lookups: readonly Lookup[],
+    brief: boolean,
+    shared?: Promise<DescribeClusterResponse>,
+  ): Promise<void> {
     const deadline: CallDeadline = {
-      atMs: clock.monotonic() + this.settings.requestTimeoutMs,
+      atMs: this.ports.clock.monotonic() + this.settings.requestTimeoutMs,
       signal: undefined,
       // The broker that is asked may be the hung leader whose successor is wanted.
       firstAttemptMs: SEED_ATTEMPT_MS_MIN,
     }
-    const what = `looking up topic '${topic}'`
+    const names = lookups.map(({ topic }) => topic)
+    const what = `looking up ${names.length === 1 ? `topic '${names[0]}'` : `${names.length} topics`}`
     const seedIndex = this.seed
-    const [topics, cluster] = await Promise.all([
-      this.call(
-        what,
-        describeTopics,
-        { names: [topic], brief: !this.needsFreshLookup.delete(topic) },
-        deadline,
-        undefined,
-        onRetry,
-      ),
-      this.call(what, describeCluster, {}, deadline, undefined, onRetry),
-    ])
-    this.membership = cluster
-    const description = topics.topics[0]
-    if (description === undefined || 'error' in description) {
-      this.routes.delete(topic)
-      throw description === undefined
-        ? new EastGuardError('UNKNOWN_TOPIC', `there is no topic '${topic}'`)
-        : new EastGuardError(description.error, description.message)
+    const onRetry = (error: EastGuardError): void => {
+      for (const lookup of lookups) lookup.lastError = mostInformative(lookup.lastError, error)
     }
-    const view = description.topic
-    this.remember(cluster.brokers)
-    const route = routeOf(this.newest(view, seedIndex), cluster, clock.monotonic())
-    this.cacheRoute(topic, route)
-    return route
+    // One topic without a metadata quorum fails the whole request, and must not hold up the others.
+    let isSplit = false
+    const onTopicsRetry = (error: EastGuardError): void => {
+      isSplit = lookups.length > 1 && error.code === 'METADATA_UNAVAILABLE'
+      if (isSplit) throw error
+      onRetry(error)
+    }
+    const request = { names, brief }
+    const topics = this.call(what, describeTopics, request, deadline, undefined, onTopicsRetry)
+    const cluster = shared ?? this.call(what, describeCluster, {}, deadline, undefined, onRetry)
+    try {
+      const answers = await Promise.all([topics, cluster])
+      this.onLoaded(lookups, answers[0].topics, answers[1], seedIndex)
+    } catch (error) {
+      for (const lookup of lookups) {
+        if (isSplit) void this.load([lookup], brief, cluster)
+        else this.fail(lookup, error)
+      }
+    }
+  }
+
+  private onLoaded(
+    lookups: readonly Lookup[],
+    descriptions: readonly TopicDescription[],
+    cluster: DescribeClusterResponse,
+    seedIndex: number,
+  ): void {
+    this.membership = cluster
+    const brokers = brokerTable(cluster.brokers)
+    const nowMs = this.ports.clock.monotonic()
+    if (descriptions.some((description) => 'topic' in description)) this.remember(cluster.brokers)
+    for (const [i, lookup] of lookups.entries()) {
+      const { topic } = lookup
+      const description = descriptions[i] ?? {
+        error: 'UNKNOWN_TOPIC',
+        message: `there is no topic '${topic}'`,
+      }
+      if ('error' in description) {
+        this.routes.delete(topic)
+        this.fail(lookup, new EastGuardError(description.error, description.message))
+        continue
+      }
+      const view = this.newest(description.topic, seedIndex)
+      const route = routeOf(view, brokers, cluster.issues, nowMs)
+      this.cacheRoute(topic, route)
+      this.lookups.delete(topic)
+      lookup.resolve(route)
+    }
+  }
+
+  private fail({ topic, reject }: Lookup, error: unknown): void {
+    this.lookups.delete(topic)
+    reject(error)
   }
 }

@@ -50,17 +50,27 @@ export function addressName({ host, port }: Address): string {
   return `${host}:${port}`
 }
 
+/** The brokers with a known address. The routes of one batch of lookups share it. */
+interface BrokerTable {
+  readonly byId: ReadonlyMap<NodeId, Replica>
+  readonly byAddress: ReadonlyMap<string, Replica>
+}
+
+export function brokerTable(brokers: readonly BrokerView[]): BrokerTable {
+  // A dead broker may be listed without an address.
+  const replicas = brokers.filter(({ host }) => host !== '').map(replicaOf)
+  return {
+    byId: new Map(replicas.map((replica) => [replica.nodeId, replica])),
+    byAddress: new Map(replicas.map((replica) => [addressName(replica.address), replica])),
+  }
+}
+
 export function routeOf(
   view: TopicView,
-  {
-    brokers,
-    issues,
-  }: { readonly brokers: readonly BrokerView[]; readonly issues: readonly RangeIssue[] },
+  brokers: BrokerTable,
+  issues: readonly RangeIssue[],
   loadedAtMs: number,
 ): TopicRoute {
-  // A dead broker may be listed without an address.
-  const addressed = brokers.filter(({ host }) => host !== '')
-  const replicas = new Map(addressed.map((broker) => [broker.nodeId, replicaOf(broker)]))
   const partitions: PartitionRoute[] = Array.from(
     { length: view.policy.partitions },
     () => UNKNOWN_ROUTE,
@@ -73,15 +83,12 @@ export function routeOf(
         topic === view.name && number === range.range && segment >= open && kind === 'unavailable',
     )
     partitions.fill(
-      rangeRoute(range, replicas, issue?.why),
+      rangeRoute(range, brokers.byId, issue?.why),
       range.firstPartition,
       range.endPartition,
     )
   }
-  const byAddress = [...replicas.values()].map(
-    (replica) => [addressName(replica.address), replica] as const,
-  )
-  return { view, loadedAtMs, partitions, brokers: new Map(byAddress) }
+  return { view, loadedAtMs, partitions, brokers: brokers.byAddress }
 }
 
 function rangeRoute(

@@ -56,6 +56,7 @@ export class InFlightRequests {
   private readonly hooks: InFlightHooks
   /** Replaced whenever it empties, for the reason given in PendingCalls. */
   private requests = new Set<InFlightRequest>()
+  private refreshed = new Set<ProducerTopic>()
   private timer: Timer | undefined
 
   constructor(clock: Clock, hooks: InFlightHooks) {
@@ -92,12 +93,18 @@ export class InFlightRequests {
 
   /** After a route refresh, reroutes the batches whose leader has changed. */
   reroute(topic: ProducerTopic): void {
+    // One pass serves all topics of a batch of lookups.
+    if (this.refreshed.size === 0) queueMicrotask(() => this.rerouteRefreshed())
+    this.refreshed.add(topic)
+  }
+
+  private rerouteRefreshed(): void {
+    const { refreshed } = this
+    this.refreshed = new Set()
     for (const flight of this.requests) {
-      if (
-        flight.parts.some((part) => part.lane.topic === topic && hasLeaderChanged(flight, part))
-      ) {
-        this.leave(flight)
-      }
+      const mustLeave = (part: SentBatch): boolean =>
+        refreshed.has(part.lane.topic) && hasLeaderChanged(flight, part)
+      if (flight.parts.some(mustLeave)) this.leave(flight)
     }
   }
 

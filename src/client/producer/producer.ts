@@ -20,6 +20,7 @@ import type { TopicRoute } from '../network/route.ts'
 import { serializeRecord } from '../record-conversion.ts'
 import { signalOption } from '../validation/call-options.ts'
 import { ProducerBatch } from './batch.ts'
+import { BusyLanes } from './busy-lanes.ts'
 import { deliveryTimeout, tooLarge } from './errors.ts'
 import { FlushTracker } from './flush-tracker.ts'
 import { type Linger, lingerOf } from './linger.ts'
@@ -65,6 +66,7 @@ export class BatchingProducer implements Producer {
   private readonly waiting = new Deque<WaitingRecord>(WAITING_MAX)
   /** True while a lookup's queued records are appended, so that later ones cannot overtake them. */
   private ordering = false
+  private readonly busy = new BusyLanes()
   private readonly flushes = new FlushTracker()
   private readonly linger: Linger
   private readonly lookupWarning: LookupWarning
@@ -115,7 +117,7 @@ export class BatchingProducer implements Producer {
 
   flush(): Promise<void> {
     const done = this.flushes.close()
-    this.closeAllBatches()
+    for (const lane of this.busy) this.closeBatch(lane)
     return done
   }
 
@@ -337,6 +339,7 @@ export class BatchingProducer implements Producer {
       nowMs + deliveryTimeoutMs,
     )
     lane.queue.open = batch
+    this.busy.add(lane)
     this.linger.watch(lane, dueMs)
     // Check once per batch whether the route has expired, to pick up added partitions.
     if (this.cluster.routeIfKnown(lane.queue.topic) === undefined) {
@@ -379,17 +382,15 @@ export class BatchingProducer implements Producer {
     )
   }
 
-  private closeAllBatches(): void {
-    for (const topic of this.topics.values())
-      for (const lane of topic.lanes) if (lane !== undefined) this.closeBatch(lane)
-  }
-
   private onTopicDeleted(topic: Topic, error: EastGuardError): void {
     topic.deleted = true
     const { name } = topic.route.view
     this.cluster.markRouteStale(topic.route)
     if (this.topics.get(name) === topic) this.topics.delete(name)
-    for (const lane of topic.lanes) lane?.queue.failAll(error)
+    for (const lane of topic.lanes) {
+      lane?.queue.failAll(error)
+      if (lane !== undefined) this.busy.delete(lane)
+    }
   }
 
   /** Fails a record that is not in a batch. */
@@ -447,17 +448,14 @@ export class BatchingProducer implements Producer {
   private sweep(): void {
     this.armSweep()
     const nowMs = this.cluster.ports.clock.monotonic()
-    for (const topic of this.topics.values()) {
-      for (const lane of topic.lanes) {
-        if (lane === undefined) continue
-        const { name } = topic.route.view
-        const lastError = this.sender.producerIdErrorOf(lane)
-        if (lastError !== undefined) topic.stallReporter.onFailure(lane.queue.partition, lastError)
-        lane.queue.expire(nowMs, (batch) =>
-          this.timeoutError(name, batch.lastError ?? lastError, lane),
-        )
-        this.sender.ready(lane)
-      }
+    for (const lane of this.busy) {
+      const { queue, topic } = lane
+      const lastError = this.sender.producerIdErrorOf(lane)
+      if (lastError !== undefined) topic.stallReporter.onFailure(queue.partition, lastError)
+      queue.expire(nowMs, (batch) =>
+        this.timeoutError(queue.topic, batch.lastError ?? lastError, lane),
+      )
+      this.sender.ready(lane)
     }
     for (const [name, { waiting, startedMs }] of this.lookups) {
       if (waiting.length > 0) this.lookupWarning.waiting(name, nowMs - startedMs)

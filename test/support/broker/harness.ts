@@ -82,6 +82,8 @@ export interface Running {
   readonly store: MemoryStore
   readonly metadata: MemoryMetadata
   readonly port: number
+  /** How often the broker has asked for the size of its disk. */
+  spaceCalls(): number
   restart(): Promise<Running>
   stop(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
@@ -103,10 +105,14 @@ export async function runBroker(
     log: simLog(),
     metrics: simMetrics(),
   }
+  let spaceCalls = 0
   const parts = {
     store,
     metadata,
-    space: async () => ({ totalBytes: 1, freeBytes: 1 }),
+    space: async () => {
+      spaceCalls++
+      return { totalBytes: 1, freeBytes: 1 }
+    },
     ports: ownPorts,
     wallClocks: new WallClocks(ownPorts),
     control: controlAlone({ ...ownPorts, nodeId: NODE, metadata }),
@@ -154,6 +160,7 @@ export async function runBroker(
     store,
     metadata,
     port: advertised.port,
+    spaceCalls: () => spaceCalls,
     stop,
     restart: async () => {
       await stop()

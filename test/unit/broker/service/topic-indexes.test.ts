@@ -111,3 +111,19 @@ test('after one of 2,000 topics rolls, the topic indexes look up only that topic
     [1, 0, 0],
   )
 })
+
+test('topics with an alert are examined again only when the list of alerts is replaced', (t) => {
+  const metadata = new Metadata()
+  const totals = new TopicTotals(metadata)
+  const living = { alive: new Set([node(1)]), usable: 1 }
+  for (let i = 0; i < 100; i++) metadata.place(`t${i}`, 1)
+  const alerts = Array.from(metadata.state.topics.keys(), (topicId) => ({
+    key: { topicId, range: 0, segment: 1 },
+    text: 'damaged',
+  }))
+  totals.read(living, alerts)
+  const get = t.mock.method(metadata.state.topics, 'get')
+  assert.equal(totals.read(living, alerts).underReplicated, 100)
+  assert.equal(get.mock.callCount(), 0)
+  assert.equal(totals.read(living, []).underReplicated, 0)
+})

@@ -78,7 +78,12 @@ export class FakeBroker {
   produceFrames = 0
   /** Of the last PRODUCE frame. */
   acks: number | undefined
+  /** DESCRIBE_TOPICS requests, the topics in them, and DESCRIBE_CLUSTER requests. */
   lookups = 0
+  topicsLookedUp = 0
+  clusterLookups = 0
+  /** A topic whose metadata shard has no quorum. It fails every request that names it. */
+  withoutQuorum: string | undefined
   receivedBytes = 0
   /** Isolated from the other brokers, so it receives no metadata updates. */
   cutOff = false
@@ -223,6 +228,11 @@ export class FakeBroker {
       case OPERATION.DESCRIBE_TOPICS: {
         const { names } = readRequest(describeTopics, frame)
         if (names.length > 0) this.lookups++
+        this.topicsLookedUp += names.length
+        if (names.some((name) => name === this.withoutQuorum)) {
+          answer(errorFrame(operation, id, new EastGuardError('METADATA_UNAVAILABLE', 'no quorum')))
+          return
+        }
         const topics = names.map((name) => {
           const topic = this.topics.get(name)
           if (topic !== undefined) return { topic: this.ruling.view(topic), brief: false }
@@ -232,6 +242,7 @@ export class FakeBroker {
         return
       }
       case OPERATION.DESCRIBE_CLUSTER: {
+        this.clusterLookups++
         const brokers = this.ruling.brokers(this.address)
         const { clusterId } = this
         const counts = {
