@@ -1,7 +1,7 @@
 // Commander setup for both programs. For a missing or unknown command, Commander would print the
 // whole help page. This throws a one-line UsageError that lists the commands instead.
 
-import { Command, type HelpContext } from 'commander'
+import { Command, type ErrorOptions, type HelpContext } from 'commander'
 import { UsageError } from './failure.ts'
 
 class Grammar extends Command {
@@ -16,6 +16,11 @@ class Grammar extends Command {
     const what =
       unknown === undefined ? `${this.name()} needs a command` : `there is no command '${unknown}'`
     throw new UsageError(`${what}: use one of ${namesOf(commands)}`)
+  }
+
+  /** Commander quotes an unknown `--option=value` whole, and the value may be a secret. */
+  override error(message: string, options?: ErrorOptions): never {
+    return super.error(message.replace(/^(error: unknown option '[^=]*)=.*'/s, "$1'"), options)
   }
 
   private printHelp(): never {

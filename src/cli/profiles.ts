@@ -4,7 +4,7 @@ import { homedir } from 'node:os'
 import { dirname, join, resolve } from 'node:path'
 import type { Command } from 'commander'
 import type { Environment } from '../app/config/environment.ts'
-import { readConfigFile, readTextFile } from '../app/config/file.ts'
+import { readConfigFile, readTextFile, shownKey } from '../app/config/file.ts'
 import { UsageError } from './failure.ts'
 import { addSessionFlags, type TakenFlags, takeSessionFlags } from './session-flags.ts'
 
@@ -52,7 +52,7 @@ export function withProfile(flag: string | undefined, env: Environment): Environ
   for (const [typed, value] of Object.entries(readProfile(path, name))) {
     const key = typed.replaceAll('-', '_')
     if (!KEYS.includes(key)) {
-      throw new UsageError(`${where}: unknown key '${typed}'; use ${KEYS.join(', ')}`)
+      throw new UsageError(`${where}: unknown key '${shownKey(typed)}'; use ${KEYS.join(', ')}`)
     }
     const items: unknown[] = key === 'seeds' ? [value].flat() : [value]
     const text = items.map((item) => textOf(item, `${where}: ${key}`)).join(',')

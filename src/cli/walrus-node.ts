@@ -1,16 +1,16 @@
 // Entry point of `walrus-node`: a broker that is configured with Walrus's flags and variables.
 
-import { Command } from 'commander'
 import { EXIT_CONFIG } from '../app/broker/exit-codes.ts'
 import { packageVersion } from '../app/version.ts'
 import { EastGuardError } from '../base/errors.ts'
 import { printFailure } from './failure.ts'
+import { rootCommand } from './grammar.ts'
 import { terminalOutput } from './output.ts'
 import { growHeapFreely } from './server/heap.ts'
 import { serve } from './server/server-command.ts'
 import { addWalrusFlags, type WalrusFlags, walrusConfig } from './server/walrus-flags.ts'
 
-const program = addWalrusFlags(new Command('walrus-node'))
+const program = addWalrusFlags(rootCommand('walrus-node'))
   .description('run an EastGuard broker that serves the Walrus protocol')
   .version(packageVersion())
   .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT_CONFIG))

@@ -1,7 +1,7 @@
 // Finds, decodes and parses the configuration file.
 
 import { readFileSync } from 'node:fs'
-import { parse as parseYaml } from 'yaml'
+import { parseDocument, type YAMLError } from 'yaml'
 
 /** In order of preference. */
 const DEFAULT_PATHS = ['eastguard.yaml', 'eastguard.yml']
@@ -49,7 +49,7 @@ export function readConfigFile(
       return found
     }
     if (text === undefined) continue
-    if (found === undefined) found = { path, values: parse(path, text, faults) }
+    if (found === undefined) found = { path, values: parse(path, text, faults, warnings) }
     else warnings.push(`ignoring ${path} because ${found.path} exists too`)
   }
   if (found === undefined && configPath !== undefined) {
@@ -59,22 +59,55 @@ export function readConfigFile(
   return found
 }
 
-function parse(path: string, text: string, faults: string[]): ConfigFile['values'] {
-  let document: unknown
-  try {
-    // YAML counts a lone CR as a line break, but the parser does not.
-    document = parseYaml(text.replace(/\r\n?/g, '\n')) ?? {}
-  } catch (error) {
-    // The lines after the first quote the file, which may hold secrets.
-    const [reason] = (error as Error).message.split('\n')
+/** A key from a file, without a value that is joined to it, as in `password=secret`. */
+export function shownKey(key: string): string {
+  return key.replace(/([:=\s]).+/s, '$1...')
+}
+
+function parse(
+  path: string,
+  text: string,
+  faults: string[],
+  warnings: string[],
+): ConfigFile['values'] {
+  // YAML counts a lone CR as a line break, but the parser does not.
+  const parsed = parseDocument(text.replace(/\r\n?/g, '\n'), { logLevel: 'error' })
+  const invalid = (reason: string): ConfigFile['values'] => {
     faults.push(`the file ${path} is not valid YAML: ${reason}${pasteHint(text)}`)
     return {}
+  }
+  if (parsed.errors[0] !== undefined) return invalid(describeProblem(parsed.errors[0]))
+  for (const warning of parsed.warnings) warnings.push(`${path}: ${describeProblem(warning)}`)
+  let document: unknown
+  try {
+    document = parsed.toJS() ?? {}
+  } catch {
+    return invalid('an alias cannot be resolved; put a value that starts with * in quotes')
   }
   if (typeof document === 'object' && !Array.isArray(document)) return { ...document }
   faults.push(
     `the file ${path} must hold keys and values, one 'key: value' per line${pasteHint(text)}`,
   )
   return {}
+}
+
+const PROBLEMS: Partial<Record<YAMLError['code'], string>> = {
+  BAD_DQ_ESCAPE: 'an invalid escape sequence; use single quotes',
+  BAD_INDENT: 'wrong indentation or an unclosed bracket',
+  BAD_SCALAR_START: 'a value that needs quotes',
+  BLOCK_AS_IMPLICIT_KEY: 'wrong indentation, or a value with a colon that needs quotes',
+  DUPLICATE_KEY: 'a repeated key',
+  MISSING_CHAR: 'a missing quote, colon, comma or space',
+  MULTILINE_IMPLICIT_KEY: "a line that is not 'key: value'",
+  MULTIPLE_DOCS: 'a second document',
+  TAB_AS_INDENT: 'a tab as indentation',
+  TAG_RESOLVE_FAILED: 'a value that starts with ! and needs quotes',
+}
+
+/** The parser's own messages quote the file, which may hold secrets. */
+function describeProblem({ code, linePos }: YAMLError): string {
+  const place = linePos === undefined ? '' : `line ${linePos[0].line}, column ${linePos[0].col}: `
+  return place + (PROBLEMS[code] ?? 'unexpected text; a value may need quotes')
 }
 
 /** Text pasted from a web page often has no-break spaces, which look like ordinary ones. */
@@ -88,10 +121,10 @@ function suspectValues({ path, values }: ConfigFile): string[] {
   return Object.entries(values).flatMap(([key, value]) => {
     const texts = [value].flat().filter((item) => typeof item === 'string')
     if (texts.some((text) => text.includes('\uFFFD'))) {
-      return `${key} in ${path} has bytes that are not valid UTF-8: save the file as UTF-8`
+      return `${shownKey(key)} in ${path} has bytes that are not valid UTF-8: save the file as UTF-8`
     }
     if (texts.some((text) => /^[“”„‘’]/.test(text))) {
-      return `${key} in ${path} has curly quotes, which become part of the value: use straight quotes`
+      return `${shownKey(key)} in ${path} has curly quotes, which become part of the value: use straight quotes`
     }
     return []
   })

@@ -16,7 +16,7 @@ import { checkPolicy } from '../../model/topic/policy-check.ts'
 import { authFaults } from './auth.ts'
 import { readClusterKeys } from './cluster-key.ts'
 import { type Environment, findVariable, unknownVariableWarnings } from './environment.ts'
-import { type FileInputs, readConfigFile } from './file.ts'
+import { type FileInputs, readConfigFile, shownKey } from './file.ts'
 import {
   CONFIG_KEYS,
   type ConfigKey,
@@ -83,7 +83,9 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
     sources[key] = source
     if (given === undefined && spec.derived !== undefined) continue
     const parsed = parseValue(spec, given === undefined ? spec.default : given.raw)
-    if (parsed.ok) values[camelKey(key)] = parsed.value
+    if (isFileContent(key, given?.raw))
+      faults.push(badValue(key, given?.raw, source, 'the path of a file, not its content'))
+    else if (parsed.ok) values[camelKey(key)] = parsed.value
     else faults.push(badValue(key, given?.raw, source, parsed.expected))
   }
   if (faults.length > 0) throw invalidConfig(faults)
@@ -105,10 +107,19 @@ export function configOf(given: Readonly<Record<string, unknown>> = {}): Resolve
   return loadConfig({ given }).config
 }
 
-/** Hides even invalid secrets, which may differ from the real one by a typo. */
-function shown(key: ConfigKey | undefined, raw: unknown): string {
-  const secret = key !== undefined && keySpec(key).secret === true
-  return secret ? 'not shown' : JSON.stringify(raw)
+/**
+ * Hides even invalid secrets, which may differ from the real one by a typo, and values that a wrong
+ * indentation has put under another key.
+ */
+function shown(key: ConfigKey, raw: unknown): string {
+  if (keySpec(key).secret === true || isFileContent(key, raw)) return 'not shown'
+  const isNested = [raw].flat().some((item) => typeof item === 'object' && item !== null)
+  return isNested ? 'a nested value' : JSON.stringify(raw)
+}
+
+/** Some programs take a private key itself where this one takes its path. */
+function isFileContent(key: ConfigKey, raw: unknown): boolean {
+  return key.endsWith('_file') && typeof raw === 'string' && /-----BEGIN |\n./.test(raw)
 }
 
 function badValue(key: ConfigKey, raw: unknown, source: ConfigSource, expected: string): string {
@@ -151,7 +162,7 @@ function keyedLayer(
     if (raw === undefined) continue
     const source = sourceOf(key)
     if (isKey(key)) layer.set(key, { raw, source })
-    else faults.push(unknownKey(key, raw, source))
+    else faults.push(unknownKey(key, source))
   }
   return layer
 }
@@ -166,10 +177,12 @@ function environmentLayer(env: Environment): ReadonlyMap<ConfigKey, SourcedValue
   return layer
 }
 
-function unknownKey(key: string, raw: unknown, source: ConfigSource): string {
-  const near = nearestName(key, CONFIG_KEYS)
+/** The value is left out, because it may be a secret. */
+function unknownKey(key: string, source: ConfigSource): string {
+  const name = shownKey(key)
+  const near = nearestName(name, CONFIG_KEYS)
   const hint = near === undefined ? '' : `; did you mean ${near}?`
-  return `${key} is ${shown(near, raw)} (${describeSource(source)}): there is no such key${hint}`
+  return `${name} (${describeSource(source)}): there is no such key${hint}`
 }
 
 const WILDCARDS: ReadonlySet<string> = new Set(['0.0.0.0', '::'])

@@ -219,12 +219,12 @@ test('with no broker at the address, the command fails and names the address', a
   assert.match(err, /127\.0\.0\.1:1/)
 })
 
-test('a bad configuration stops the start with exit code 2, naming key, value and source', async () => {
+test('a bad configuration stops the start with exit code 2, naming the key and its source', async () => {
   const cwd = await mkdtemp(join(dir, 'cwd-'))
   await writeFile(join(cwd, 'eastguard.yaml'), 'cache_bites: 5\n')
   const { code, err } = await run('eastguard', ['server'], { cwd })
   assert.equal(code, 2)
-  assert.match(err, /cache_bites is 5 \(file eastguard.yaml\).*did you mean cache_bytes/)
+  assert.match(err, /cache_bites \(file eastguard.yaml\).*did you mean cache_bytes/)
 })
 
 test('start-up exits with code 4 if a port is in use, and 3 if the data directory is in use', async () => {

@@ -1,0 +1,71 @@
+// However a secret is misplaced, the programs do not print it.
+
+import assert from 'node:assert/strict'
+import { execFile } from 'node:child_process'
+import { test } from 'node:test'
+import { fileURLToPath } from 'node:url'
+import { inspect } from 'node:util'
+import { type ConfigInputs, loadConfig } from '../../../src/app/config/load.ts'
+
+const SECRET = 'hunter2hunter2hunter2'
+const PEM = `-----BEGIN PRIVATE KEY-----\n${SECRET}\n-----END PRIVATE KEY-----`
+
+/** The error or the warnings, one of which there must be. */
+function complaintOf(inputs: ConfigInputs): string {
+  let warnings: readonly string[]
+  try {
+    warnings = loadConfig(inputs).warnings
+  } catch (error) {
+    return inspect(error, { depth: 5 })
+  }
+  assert.notDeepEqual(warnings, [])
+  return warnings.join('\n')
+}
+
+for (const [text, expected] of [
+  [`admin_password: ${SECRET}`, /admin_password \(file .*no such key/],
+  [`users: [{ password: ${SECRET} }]`, /users \(file .*no such key/],
+  [`{ admin_password:${SECRET} }`, /admin_password:\.\.\. \(file/],
+  [`auth:\n  admin_password: ${SECRET}`, /auth is a nested value/],
+  [`join_seed_nodes:\n  - cluster_key: ${SECRET}`, /join_seed_nodes is a nested value/],
+  [`cluster_key: [${SECRET}]`, /cluster_key is not shown/],
+  [`cluster_key: *${SECRET}`, /not valid YAML: an alias/],
+  [`cluster_key: |${SECRET}`, /not valid YAML: line 1/],
+  [`cluster_key: !${SECRET} ${SECRET}`, /line 1, column 14: a value that starts with !/],
+  [`auth: off\ncluster_key:${SECRET}`, /not valid YAML: line 2/],
+] as const) {
+  test(`the config file ${JSON.stringify(text)} is reported without its secret`, () => {
+    const readFile = (path: string) => (path === 'eastguard.yaml' ? text : undefined)
+    const complaint = complaintOf({ readFile })
+    assert.match(complaint, expected)
+    assert.ok(!complaint.includes(SECRET), complaint)
+  })
+}
+
+test('variables and options are reported without their secrets', () => {
+  for (const inputs of [
+    { env: { EASTGUARD_ADMIN_PASSWORD: SECRET } },
+    { env: { EASTGUARD_TLS_KEY_FILE: PEM, EASTGUARD_TLS_CERT_FILE: PEM } },
+    { given: { admin_password: SECRET } },
+  ]) {
+    const complaint = complaintOf(inputs)
+    assert.ok(!complaint.includes(SECRET), complaint)
+  }
+})
+
+for (const [program, ...words] of [
+  ['eastguard', 'config', 'check'],
+  ['eastguard', '--json', 'server'],
+  ['eg-cli', 'whoami'],
+  ['walrus-node', '--node-id', '1'],
+]) {
+  test(`${program} ${words.join(' ')} names an unknown flag without its value`, async () => {
+    const script = fileURLToPath(new URL(`../../../src/cli/${program}.js`, import.meta.url))
+    const output = await new Promise<string>((resolve) => {
+      const args = [script, ...words, `--admin-password=${SECRET}`]
+      execFile(process.execPath, args, (_error, out, err) => resolve(out + err))
+    })
+    assert.match(output, /unknown option '--admin-password'/)
+    assert.ok(!output.includes(SECRET), output)
+  })
+}
