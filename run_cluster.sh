@@ -203,7 +203,7 @@ seeds_for() {
 
 launch() {
   local n="$1" seeds prefix=() security=()
-  mkdir -p "$dir/broker-$n"
+  (umask 077 && mkdir -p "$dir/broker-$n")
   printf '%s %s %s %s %s %s\n' "$client_port" "$cluster_port" "$data_port" "$http_port" "$kafka_port" "$walrus_port" >"$ports_file"
   seeds="$(seeds_for "$n")"
   choose_kafka_port "$n" >"$dir/broker-$n.kafka"
@@ -305,7 +305,7 @@ wait_until_settled() {
 start_all() {
   local n begun=""
   install_and_build
-  for ((n = 1; n <= brokers; n++)); do mkdir -p "$dir/broker-$n"; done
+  for ((n = 1; n <= brokers; n++)); do (umask 077 && mkdir -p "$dir/broker-$n"); done
   for n in $(known); do
     if our_pid "$n" >/dev/null; then say "broker $n is already running"; else begun+=" $n"; fi
   done

@@ -2,6 +2,8 @@
 //
 // Paths are relative to the root, so a data directory can be moved. Absolute paths, `..`, empty
 // components and NUL are rejected. All IO runs on libuv's thread pool.
+//
+// New files and directories are private to their owner: they hold records and password verifiers.
 
 import { constants } from 'node:fs'
 import fs from 'node:fs/promises'
@@ -15,6 +17,8 @@ import { OpenFile, openDescriptor } from './open-file.ts'
 import { remove } from './remove.ts'
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR } = constants
+
+const DIRECTORY_MODE = 0o700
 
 const FLAGS: Readonly<Record<OpenOptions['mode'], number>> = {
   read: O_RDONLY,
@@ -56,7 +60,8 @@ export function fileDisk(root: string, missed: NoDescriptor = () => {}): Disk {
     },
 
     async makeDir(path: string): Promise<void> {
-      await attempt('create the directory', path, fs.mkdir(inside(path), { recursive: true }))
+      const created = fs.mkdir(inside(path), { recursive: true, mode: DIRECTORY_MODE })
+      await attempt('create the directory', path, created)
     },
 
     async list(path: string): Promise<readonly DirEntry[]> {
@@ -105,19 +110,22 @@ export function fileDisk(root: string, missed: NoDescriptor = () => {}): Disk {
     },
 
     async lock(path: string) {
-      await attempt('create the directory', '.', makeDirs(base))
+      await attempt('create the directory', '.', makeDirs(base, DIRECTORY_MODE))
       return takeLock(inside(path), path)
     },
   }
 }
 
-/** Node's recursive mkdir loops forever if an existing parent gives ENOENT, as /proc does. */
-async function makeDirs(dir: string): Promise<void> {
+/**
+ * Node's recursive mkdir loops forever if an existing parent gives ENOENT, as /proc does. Parents
+ * get the default mode, because other programs may share them.
+ */
+async function makeDirs(dir: string, mode?: number): Promise<void> {
   if (await exists(dir)) return
   const parent = dirname(dir)
   if (parent !== dir) await makeDirs(parent)
   try {
-    await fs.mkdir(dir)
+    await fs.mkdir(dir, { mode })
   } catch (error) {
     if (errorCode(error) !== 'EEXIST') throw error
   }

@@ -86,7 +86,7 @@ async function listNumbers(dir: string): Promise<number[]> {
 async function begin(dir: string): Promise<void> {
   const fresh = await fs.mkdtemp(`${dir}-`)
   try {
-    await fs.writeFile(join(fresh, '0'), '')
+    await fs.writeFile(join(fresh, '0'), '', { mode: 0o600 })
     await fs.rename(fresh, dir)
   } catch (error) {
     await fs.rm(fresh, { recursive: true, force: true })

@@ -17,7 +17,7 @@ type Reject = (reason: Error) => void
 /** A bare descriptor: FileHandle would add an object with a finaliser and a queue to every file. */
 export function openDescriptor(at: string, flags: number): Promise<number> {
   return new Promise((resolve, reject) => {
-    fs.open(at, flags, 0o666, (error, fd) => {
+    fs.open(at, flags, 0o600, (error, fd) => {
       if (error) reject(error)
       else resolve(fd)
     })

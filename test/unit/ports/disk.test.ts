@@ -111,3 +111,27 @@ test('locking fails instead of retrying forever where no directory can be create
 }, async () => {
   await refused('not-found', fileDisk('/proc/eastguard').lock('lock'))
 })
+
+test('file disk: what it creates is private, and what exists keeps its mode', () =>
+  inTempDir(async (dir) => {
+    const umask = process.umask(0o022)
+    const modes = (...paths: string[]): Promise<string[]> =>
+      Promise.all(
+        paths.map(async (path) => ((await stat(join(dir, path))).mode & 0o777).toString(8)),
+      )
+    try {
+      await mkdir(join(dir, 'old'))
+      for (const root of ['parent/new', 'old']) {
+        const disk = fileDisk(join(dir, root))
+        const lock = await disk.lock('lock')
+        await disk.makeDir('a/b')
+        await (await disk.open('file', { mode: 'create' })).close()
+        await lock.release()
+        const inside = ['lock', 'a', 'a/b', 'file'].map((path) => join(root, path))
+        assert.deepEqual(await modes(...inside), ['700', '700', '700', '600'])
+      }
+      assert.deepEqual(await modes('parent', 'parent/new', 'old'), ['755', '700', '755'])
+    } finally {
+      process.umask(umask)
+    }
+  }))
