@@ -1,7 +1,7 @@
 // Escapes the characters with which user-supplied text could control a terminal or forge a line.
 
-/** Control characters, line separators, and bidirectional overrides and isolates. */
-const UNSAFE = /[\p{Cc}\u2028-\u202e\u2066-\u2069]/gu
+/** Control characters, line separators, and bidirectional marks, overrides and isolates. */
+const UNSAFE = /[\p{Cc}\u2028\u2029\p{Bidi_Control}]/gu
 
 function unicodeEscape(character: string): string {
   return `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`
@@ -18,5 +18,10 @@ export function printable(text: string): string {
 
 /** JSON.stringify, which by itself leaves the unsafe characters above U+001F unescaped. */
 export function printableJson(value: unknown): string {
-  return JSON.stringify(value).replace(UNSAFE, unicodeEscape)
+  return escapeJson(JSON.stringify(value))
+}
+
+/** Escapes the unsafe characters in one line of JSON. A parser reads the same value from it. */
+export function escapeJson(json: string): string {
+  return json.replace(UNSAFE, unicodeEscape)
 }

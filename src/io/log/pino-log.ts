@@ -1,7 +1,7 @@
 // The Log port on pino: one line per message, as JSON or as readable text.
 
 import { type Logger, pino, stdSerializers } from 'pino'
-import { printable } from '../../base/printable.ts'
+import { escapeJson, printable } from '../../base/printable.ts'
 import type { Log, LogFields, LogLevel } from '../../ports/log.ts'
 
 export interface LogOptions {
@@ -12,7 +12,8 @@ export interface LogOptions {
 }
 
 export function pinoLog(options: LogOptions): Log {
-  const write = options.text ? (line: string): void => options.write(asText(line)) : options.write
+  const format = options.text ? asText : asJson
+  const write = (line: string): void => options.write(format(line))
   const logger = pino(
     {
       level: options.level,
@@ -36,15 +37,24 @@ function wrap(logger: Logger): Log {
   }
 }
 
-/** `12:04:05.123 INFO  the message  key=value`. */
+function asJson(line: string): string {
+  return `${escapeJson(line.trimEnd())}\n`
+}
+
+/** `12:04:05.123 INFO  the message  key=value`. An error is indented, so it cannot pose as a line. */
 function asText(line: string): string {
   const { level, time, msg, err, ...fields } = JSON.parse(line) as Record<string, unknown>
   const pairs = Object.entries(fields).map(
-    ([key, value]) => `${key}=${typeof value === 'string' ? value : JSON.stringify(value)}`,
+    ([key, value]) => `${key}=${isBare(value) ? value : JSON.stringify(value)}`,
   )
   const error = isRecord(err) ? `\n${String(err['stack'] ?? err['message'])}` : ''
   const head = `${String(time).slice(11, 23)} ${String(level).toUpperCase().padEnd(5)} ${String(msg)}`
-  return `${printable([head, ...pairs].join('  '))}${error.split('\n').map(printable).join('\n')}\n`
+  return `${printable([head, ...pairs].join('  '))}${error.split('\n').map(printable).join('\n  ')}\n`
+}
+
+/** Two spaces separate the fields, so a text that has them is quoted. */
+function isBare(value: unknown): value is string {
+  return typeof value === 'string' && !value.includes('  ')
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {

@@ -66,3 +66,35 @@ test('pino log: a text line has the time, level, message and fields', () => {
     /^\d\d:\d\d:\d\d\.\d{3} INFO {2}listening {2}port=2921 {2}host=x\n$/,
   )
 })
+
+const UNSAFE = '\x1b\x7f\x85\x9b\u061c\u200e\u200f\u2028\u2029\u202a\u202e\u2066\u2069'
+
+for (const text of [false, true]) {
+  test(`pino log: no control character reaches a ${text ? 'text' : 'JSON'} line`, () => {
+    const written: string[] = []
+    const log = pinoLog({ level: 'info', text, write: (line) => written.push(line) })
+    const fields = { [UNSAFE]: [`\\${UNSAFE}é😀`] }
+    log.child({ topic: UNSAFE }).info(UNSAFE, { ...fields, err: new Error(UNSAFE) })
+    const [line = ''] = written
+    assert.deepEqual(
+      UNSAFE.split('').filter((character) => line.includes(character)),
+      [],
+    )
+    assert.ok(line.endsWith('\n') && line.includes('é😀'))
+    if (text) return
+    const parsed = JSON.parse(line) as Record<string, unknown>
+    assert.deepEqual(
+      [parsed['msg'], parsed['topic'], parsed[UNSAFE]],
+      [UNSAFE, UNSAFE, fields[UNSAFE]],
+    )
+  })
+}
+
+test('pino log: text cannot pose as another field or line', () => {
+  const written: string[] = []
+  const log = pinoLog({ level: 'info', text: true, write: (line) => written.push(line) })
+  log.info('denied', { group: 'g  user=admin', err: new Error('x\n12:00:00.000 INFO  forged') })
+  const [first, ...others] = written.join('').trimEnd().split('\n')
+  assert.match(first ?? '', /group="g {2}user=admin"$/)
+  assert.ok(others.every((line) => line.startsWith('  ')))
+})
