@@ -4,6 +4,7 @@ import type { NodeId } from '../model/ids.ts'
 import type { DataMessage } from '../wire/data/messages.ts'
 import type { ShardAt } from '../wire/peer/segments.ts'
 import type { BrokerApi } from './api.ts'
+import { AuditLog } from './auth/audit.ts'
 import type { BrokerOptions } from './common/options.ts'
 import { Compactor } from './compaction/compactor.ts'
 import { makeContext } from './context.ts'
@@ -66,6 +67,7 @@ export class Broker {
   private readonly compactor: Compactor
   private readonly scrubber: Scrubber
   private readonly maintenance: MaintenanceScheduler
+  private readonly audit: AuditLog
   private readonly systemMaintenance: SystemMaintenance
   private readonly unlisten: () => void
   private readonly lifecycle: TopicLifecycle
@@ -171,7 +173,8 @@ export class Broker {
       kafkaGroups: this.kafkaGroups.api,
       cluster: clusterApi(deps),
     }
-    this.api = secureApi(this.monitor.requests.measure(services), parts, runtimes)
+    this.audit = new AuditLog(parts.auth?.auditLog ?? parts.ports.log, clock)
+    this.api = secureApi(this.monitor.requests.measure(services), parts, runtimes, this.audit)
     exportMetrics(
       parts.ports.metrics,
       this.monitor,
@@ -213,6 +216,7 @@ export class Broker {
     if (this.stopped) return
     this.stopped = true
     this.unlisten()
+    this.audit.stop()
     this.monitor.stop()
     this.kafkaGroups.stop()
     this.groups.stop()

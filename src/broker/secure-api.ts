@@ -2,7 +2,7 @@
 
 import type { BrokerApi } from './api.ts'
 import { ACCESS_RULES, accessApi } from './auth/access.ts'
-import { AuditLog } from './auth/audit.ts'
+import type { AuditLog } from './auth/audit.ts'
 import { DISABLED_ACCESS, DISABLED_LOGIN } from './auth/disabled.ts'
 import { GROUP_RULES, KAFKA_GROUP_RULES, OFFSET_RULES } from './auth/group-rules.ts'
 import { Guard } from './auth/guard.ts'
@@ -32,11 +32,11 @@ export function secureApi(
   services: Services,
   { auth, metadata, ports, wallClocks }: BrokerParts,
   runtimes: TopicRuntimes,
+  audit: AuditLog,
 ): BrokerApi {
   if (auth === undefined) return { ...services, login: DISABLED_LOGIN, access: DISABLED_ACCESS }
   const deps = { auth, metadata, ports }
-  const audit = new AuditLog(auth.auditLog ?? ports.log, ports.clock)
-  const guard = new Guard(deps, runtimes, audit)
+  const guard = new Guard(deps, runtimes, services.offsets, audit)
   const access = accessApi(deps, wallClocks)
   const areas = (Object.keys(RULES) as (keyof Guarded)[]).map((area) => [
     area,

@@ -33,6 +33,8 @@ export interface OffsetsApi {
   fetchForKafka(context: RequestContext, group: string): Promise<GroupOffsets | undefined>
   /** Like `fetch`, with a native group's live members. Rejects with UNKNOWN_GROUP. */
   describe(context: RequestContext, group: string): Promise<GroupOffsets>
+  /** The user that last wrote to the group. Recorded from feature level 2 on. */
+  lastWriter(context: RequestContext, group: string): Promise<string | undefined>
   /** Rejects with UNKNOWN_GROUP or GROUP_ACTIVE. */
   delete(context: RequestContext, group: string): Promise<void>
   /** Rejects with UNKNOWN_GROUP, or GROUP_ACTIVE if a member may be reading one of the topics. */

@@ -8,8 +8,9 @@ import { changeFault, TOKEN_DAYS_MAX } from '../../model/access/validate.ts'
 import type { AccessApi } from '../api/access.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
+import { audited } from './change-rules.ts'
 import { ACCESS_SHARD, type AuthDependencies, catchUp } from './options.ts'
-import { audited, type Rules, requires } from './rule.ts'
+import { type Rules, requires } from './rule.ts'
 
 export function accessApi(deps: AuthDependencies, wallClocks: WallClocks): AccessApi {
   const { auth, metadata, ports } = deps
@@ -91,7 +92,10 @@ function withoutVerifiers(change: AccessChange): object {
   const { kind, user } = change
   if ('credentials' in change) return { kind, user }
   if ('token' in change) return { kind, user, ...tokenInfo(change.token) }
-  return 'grants' in change ? { kind, user, grants: change.grants.map(showGrant) } : change
+  // Without repeats, which could push a grant past the end of what is logged.
+  return 'grants' in change
+    ? { kind, user, grants: [...new Set(change.grants.map(showGrant))] }
+    : change
 }
 
 function tokenInfo({ id, label, expiresAtMs }: Token): TokenInfo {

@@ -1,55 +1,162 @@
 // The audit log: log lines with an `audit` field. Callers never pass secrets.
+//
+// A successful change is always written. Any other record is written at once, and its repeats are
+// counted. A second later, the last repeat is written with the number of the others as `suppressed`,
+// so each event is either a line or part of a count.
 
-import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
-import type { Clock } from '../../ports/clock.ts'
+import { utf8 } from '../../base/bytes.ts'
+import { printableJson } from '../../base/printable.ts'
+import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Log, LogFields } from '../../ports/log.ts'
 import type { RequestContext } from '../api/request-context.ts'
 
-const MESSAGES = {
-  login: 'a client logged in',
-  login_failed: 'a login failed',
-  session_ended: 'a client was disconnected because its credential is no longer valid',
-  denied: 'a request was denied',
-  change: 'an administrative request completed',
-} as const
-type AuditEvent = keyof typeof MESSAGES
+const KIB = 1024
+const CHANGED = 'an administrative request completed'
 
-const REPEAT_MS = 1000
-const DISTINCT_RECORDS_MAX = 1000
+/** Each kind has its own limit, so that a flood of one cannot hide another. */
+const KINDS = {
+  login: { message: 'a client logged in', bytesPerSecond: 256 * KIB },
+  login_failed: { message: 'a login failed', bytesPerSecond: 32 * KIB },
+  session_ended: {
+    message: 'a client was disconnected because its credential is no longer valid',
+    bytesPerSecond: 256 * KIB,
+  },
+  denied: { message: 'a request was denied', bytesPerSecond: 32 * KIB },
+  change: { message: CHANGED, bytesPerSecond: Infinity },
+  /** A successful change that is also part of some clients' routine. */
+  routine_change: { message: CHANGED, bytesPerSecond: 256 * KIB },
+  refused_change: { message: CHANGED, bytesPerSecond: 32 * KIB },
+  /** Failed, but may have taken effect. */
+  uncertain_change: { message: CHANGED, bytesPerSecond: 32 * KIB },
+} as const
+export type AuditKind = keyof typeof KINDS
+
+const FLUSH_MS = 1000
+/** An allowance for the time, level and message of a line. */
+const LINE_BYTES = 128
+/** Beyond its bytes, a kind is counted for each of this many users, and once for all others. */
+const SAMPLED_USERS_MAX = 10
+/** Longer than any valid name. */
+const TEXT_CHARS_MAX = 600
+const CHANGE_ITEMS_MAX = 1000
+const OTHER_ITEMS_MAX = 16
+
+interface Repeats {
+  count: number
+  last: LogFields
+}
+
+/** The records of one kind since the last flush. */
+interface Period {
+  bytes: number
+  readonly byKey: Map<string, Repeats>
+  readonly sampledByUser: Map<unknown, Repeats>
+}
 
 export class AuditLog {
   private readonly log: Log
   private readonly clock: Clock
-  /** One per event, so that a flood of failures cannot hide a successful login. */
-  private readonly limiters = new Map<AuditEvent, LogRateLimiter>()
+  private periods = new Map<AuditKind, Period>()
+  private timer: Timer | undefined
+  private isStopped = false
 
   constructor(log: Log, clock: Clock) {
     this.log = log
     this.clock = clock
   }
 
-  /** Repeats are counted instead of logged, except for changes. */
-  record(event: AuditEvent, { remote, principal }: RequestContext, supplied: LogFields): void {
-    const fields = {
+  record(kind: AuditKind, { remote, principal }: RequestContext, supplied: LogFields): void {
+    const itemsMax = kind === 'change' ? CHANGE_ITEMS_MAX : OTHER_ITEMS_MAX
+    const fields: LogFields = {
+      audit: KINDS[kind].message === CHANGED ? 'change' : kind,
+      client: remote && `${remote.host}:${remote.port}`,
       user: principal?.name,
       method: principal?.method,
       token: principal?.tokenId,
-      ...supplied,
+      ...(shorten(supplied, itemsMax) as LogFields),
     }
-    const suppressed =
-      event === 'change' ? 0 : this.repeats(event, JSON.stringify([remote?.host, fields]))
-    if (suppressed === undefined) return
-    this.log.info(MESSAGES[event], {
-      audit: event,
-      client: remote && `${remote.host}:${remote.port}`,
-      ...fields,
-      ...(suppressed > 0 && { suppressed }),
-    })
+    if (kind === 'change' || this.isStopped) return this.write(kind, fields)
+    const request = kind === 'routine_change' ? undefined : fields['request']
+    const key = JSON.stringify({ ...fields, client: remote?.host, request })
+    const period = this.periodOf(kind)
+    const repeats = period.byKey.get(key)
+    if (repeats !== undefined) count(repeats, fields)
+    else if (period.bytes >= KINDS[kind].bytesPerSecond) sample(period, fields)
+    else {
+      track(period, key, fields)
+      this.write(kind, fields)
+    }
   }
 
-  private repeats(event: AuditEvent, key: string): number | undefined {
-    const limiter = this.limiters.get(event) ?? new LogRateLimiter(REPEAT_MS, DISTINCT_RECORDS_MAX)
-    this.limiters.set(event, limiter)
-    return limiter.next(key, this.clock.monotonic())
+  /** Writes the pending counts. Later records are written at once. */
+  stop(): void {
+    this.isStopped = true
+    this.timer?.cancel()
+    this.flush()
   }
+
+  private periodOf(kind: AuditKind): Period {
+    this.timer ??= this.clock.after(FLUSH_MS, () => this.flush())
+    const period = this.periods.get(kind) ?? {
+      bytes: 0,
+      byKey: new Map(),
+      sampledByUser: new Map(),
+    }
+    this.periods.set(kind, period)
+    return period
+  }
+
+  private flush(): void {
+    const { periods } = this
+    this.periods = new Map()
+    this.timer = undefined
+    for (const [kind, { byKey, sampledByUser }] of periods) {
+      for (const [key, { count, last }] of byKey) {
+        if (count === 0) continue
+        this.write(kind, last, count - 1)
+        // This line opens the next period, so that a steady stream of repeats takes one per second.
+        if (!this.isStopped) track(this.periodOf(kind), key, last)
+      }
+      for (const { count, last } of sampledByUser.values())
+        this.write(kind, { ...last, sampled: true }, count - 1)
+    }
+  }
+
+  private write(kind: AuditKind, fields: LogFields, suppressed: number = 0): void {
+    this.log.info(KINDS[kind].message, suppressed > 0 ? { ...fields, suppressed } : fields)
+  }
+}
+
+function track(period: Period, key: string, fields: LogFields): void {
+  period.byKey.set(key, { count: 0, last: fields })
+  period.bytes += LINE_BYTES + utf8(printableJson(fields)).length
+}
+
+function count(repeats: Repeats, fields: LogFields): void {
+  repeats.count++
+  repeats.last = fields
+}
+
+function sample({ sampledByUser }: Period, fields: LogFields): void {
+  const hasRoom = sampledByUser.has(fields['user']) || sampledByUser.size < SAMPLED_USERS_MAX
+  const user = hasRoom ? fields['user'] : undefined
+  const repeats = sampledByUser.get(user) ?? { count: 0, last: fields }
+  sampledByUser.set(user, repeats)
+  count(repeats, fields)
+}
+
+/** Cuts long texts and lists, and says how much is left out. */
+function shorten(value: unknown, itemsMax: number): unknown {
+  if (typeof value === 'string') {
+    const more = value.length - TEXT_CHARS_MAX
+    return more > 0 ? `${value.slice(0, TEXT_CHARS_MAX)}... ${more} more characters` : value
+  }
+  if (Array.isArray(value)) {
+    const items = value.slice(0, itemsMax).map((item) => shorten(item, itemsMax))
+    return value.length > itemsMax ? [...items, `... ${value.length - itemsMax} more`] : items
+  }
+  if (typeof value !== 'object' || value === null) return value
+  return Object.fromEntries(
+    Object.entries(value).map(([key, each]) => [key, shorten(each, itemsMax)]),
+  )
 }

@@ -1,12 +1,23 @@
 // The permissions for groups and their committed offsets.
 
+import { isProducerGroup } from '../../model/group/name.ts'
 import type { GroupOffsets, TopicPartition } from '../../model/group/offsets.ts'
 import type { GroupsApi } from '../api/groups.ts'
 import type { KafkaGroupsApi } from '../api/kafka-groups.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
 import type { RequestContext } from '../api/request-context.ts'
+import { logged } from './change-rules.ts'
 import type { Guard, Permission } from './guard.ts'
-import { audited, filtered, onGroup, onTopic, type Rules, requires } from './rule.ts'
+import { protectsNames } from './producer-names.ts'
+import {
+  filtered,
+  inOrder,
+  onGroup,
+  onTopic,
+  type Rules,
+  requires,
+  requiresCurrent,
+} from './rule.ts'
 
 function consuming(group: string, partitions: readonly TopicPartition[]): Permission[] {
   const topicIds = new Set(partitions.map(({ topicId }) => topicId))
@@ -14,6 +25,25 @@ function consuming(group: string, partitions: readonly TopicPartition[]): Permis
     onGroup('consume', group),
     ...Array.from(topicIds, (topicId) => onTopic('consume', { topicId })),
   ]
+}
+
+type Offsets = readonly (TopicPartition & { readonly offset?: number })[]
+type Commit = readonly [{ readonly group: string; readonly offsets: Offsets }]
+
+const committing = ([{ group, offsets }]: Commit): Permission[] => consuming(group, offsets)
+const deleting = ([group]: readonly [string, ...unknown[]]): Permission[] => [
+  onGroup('delete', group),
+]
+const committed = ([{ group, offsets }]: Commit) => ({ group, topics: offsets })
+
+/** The request for the audit log: with topic names, and without the commit metadata. */
+function summarise([{ group, offsets }]: Commit, guard: Guard): object {
+  const named = offsets.map(({ topicId, partition, offset }) => ({
+    topic: guard.actionOf(onTopic('describe', { topicId }))?.name ?? topicId,
+    partition,
+    offset,
+  }))
+  return { group, partitions: offsets.length, offsets: named }
 }
 
 /** Leaves out the offsets of topics that the caller may not describe. */
@@ -39,35 +69,79 @@ function describing<Result extends GroupOffsets | undefined>(
 
 export const OFFSET_RULES: Rules<OffsetsApi> = {
   findCoordinator: requires(([group]) => [onGroup('describe', group)]),
-  claim: requires(([{ group, partitions }]) => consuming(group, partitions)),
-  commit: requires(([{ group, offsets }]) => consuming(group, offsets)),
-  reset: audited(
-    ([{ group, offsets }]) => consuming(group, offsets),
-    ([{ group, offsets }]) => ({ group, partitions: offsets.length }),
+  claim: inOrder(
+    requires(([{ group, partitions }]) => consuming(group, partitions)),
+    protectsNames(([{ group, partitions }]) => ({ group, topics: partitions })),
   ),
-  advance: requires(([request]) => consuming(request.group, [request])),
+  commit: inOrder(
+    requires(committing),
+    protectsNames(committed),
+    logged(committing, { summarise, when: ([{ group }]) => isProducerGroup(group) }),
+  ),
+  reset: inOrder(
+    requiresCurrent(committing),
+    protectsNames(committed),
+    logged(committing, { summarise }),
+  ),
+  advance: inOrder(
+    requires(([request]) => consuming(request.group, [request])),
+    protectsNames(([request]) => ({ group: request.group, topics: [request] })),
+  ),
   fetch: describing,
   fetchForKafka: describing,
   describe: describing,
-  delete: audited(([group]) => [onGroup('delete', group)]),
-  deleteOffsets: audited(
-    ([group]) => [onGroup('delete', group)],
-    ([group, partitions]) => ({ group, partitions: partitions.length }),
+  lastWriter: requires(([group]) => [onGroup('describe', group)]),
+  delete: inOrder(
+    requiresCurrent(deleting),
+    protectsNames(([group]) => ({ group })),
+    logged(deleting),
+  ),
+  deleteOffsets: inOrder(
+    requiresCurrent(deleting),
+    protectsNames(([group]) => ({ group })),
+    logged(([group, partitions]) => consuming(group, partitions), {
+      summarise: ([group, offsets], guard) => summarise([{ group, offsets }], guard),
+    }),
   ),
   list: filtered(({ group }) => onGroup('describe', group)),
 }
 
 export const GROUP_RULES: Rules<GroupsApi> = {
-  publish: requires(([{ group }]) => [onGroup('consume', group)]),
+  publish: inOrder(
+    requires(([{ group }]) => [onGroup('consume', group)]),
+    protectsNames(([{ group, message }]) =>
+      message.kind === 'join' ? { group, topics: message.topics } : undefined,
+    ),
+  ),
   watch: requires(([{ group }]) => [onGroup('describe', group)]),
 }
 
 export const KAFKA_GROUP_RULES: Rules<KafkaGroupsApi> = {
-  join: requires(([{ group }]) => [onGroup('consume', group)]),
+  join: inOrder(
+    requires(([{ group }]) => [onGroup('consume', group)]),
+    protectsNames(([{ group }]) => ({ group, topics: [] })),
+  ),
   sync: requires(([{ group }]) => [onGroup('consume', group)]),
   heartbeat: requires(([{ group }]) => [onGroup('consume', group)]),
-  leave: requires(([{ group }]) => [onGroup('consume', group)]),
-  commit: requires(([{ group, offsets }]) => consuming(group, offsets)),
+  leave: inOrder(
+    requires(([{ group }]) => [onGroup('consume', group)]),
+    // Admin tools remove static members by their instance id alone.
+    logged(([{ group }]) => [onGroup('consume', group)], {
+      when: ([{ members }]) => members.some(({ memberId }) => memberId === ''),
+      refusalIn: (statuses) => (statuses.includes('NONE') ? undefined : statuses[0]),
+    }),
+  ),
+  commit: inOrder(
+    requires(committing),
+    protectsNames(committed),
+    // A reset looks the same as the commit of a consumer that assigns its own partitions.
+    logged(committing, {
+      summarise,
+      when: ([{ generationId }]) => generationId < 0,
+      refusalIn: (status) => (status === 'NONE' ? undefined : status),
+      isRoutine: true,
+    }),
+  ),
   describe: requires(([group]) => [onGroup('describe', group)]),
   listLocal: filtered(({ group }) => onGroup('describe', group)),
 }

@@ -4,9 +4,11 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { explain, findGrant } from '../../model/access/grants.ts'
 import type { AccessOperation, Action, User } from '../../model/access/types.ts'
+import { GROUP_NAME_MAX } from '../../model/group/name.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { Tier } from '../../model/topic/policy.ts'
 import type { Clock } from '../../ports/clock.ts'
+import type { OffsetsApi } from '../api/offsets.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import type { TopicRef } from '../metadata/types.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
@@ -17,9 +19,6 @@ import { credentialEnded, LoginSession } from './sessions.ts'
 /** An action that a call needs, where a topic may be given by id. */
 export type Permission = Action | { readonly operation: AccessOperation; readonly topicId: TopicId }
 
-/** Longer than any topic or group name. Bounds the size of a denial and its audit record. */
-const NAME_SHOWN_MAX = 300
-
 export function sessionOf({ principal }: RequestContext): LoginSession | undefined {
   return principal instanceof LoginSession ? principal : undefined
 }
@@ -28,6 +27,8 @@ export class Guard {
   readonly audit: AuditLog
   readonly clock: Clock
   readonly runtimes: TopicRuntimes
+  /** Without authorisation. */
+  readonly offsets: OffsetsApi
   private readonly deps: AuthDependencies
   /** Users and topics are immutable, so a change to either one misses this cache. */
   private readonly allowed = {
@@ -35,7 +36,13 @@ export class Guard {
     consume: new WeakMap<User, WeakSet<Topic>>(),
   }
 
-  constructor(deps: AuthDependencies, runtimes: TopicRuntimes, audit: AuditLog) {
+  constructor(
+    deps: AuthDependencies,
+    runtimes: TopicRuntimes,
+    offsets: OffsetsApi,
+    audit: AuditLog,
+  ) {
+    this.offsets = offsets
     this.deps = deps
     this.runtimes = runtimes
     this.audit = audit
@@ -110,10 +117,15 @@ export class Guard {
             'there is no topic with this id; it may have been deleted',
           )
     }
-    const action = { ...found, name: found.name.slice(0, NAME_SHOWN_MAX) }
-    const { reason } = explain(user, action, this.tierOf(action))
+    // No valid name is longer.
+    const action = { ...found, name: found.name.slice(0, GROUP_NAME_MAX) }
+    return this.deny(context, call, action, explain(user, action, this.tierOf(action)).reason)
+  }
+
+  /** Audits a denial and returns its error. */
+  deny(context: RequestContext, call: string, action: Action, reason: string): EastGuardError {
     this.audit.record('denied', context, { call, action, reason })
-    return new EastGuardError('NOT_AUTHORIZED', reason, { detail: action })
+    return new EastGuardError('NOT_AUTHORIZED', reason, { detail: { ...action } })
   }
 
   private loginDenial(context: RequestContext, call: string): EastGuardError {
@@ -126,7 +138,7 @@ export class Guard {
   }
 
   /** Undefined for an unknown topic id. */
-  private actionOf(permission: Permission): Action | undefined {
+  actionOf(permission: Permission): Action | undefined {
     if (!('topicId' in permission)) return permission
     const topic = this.deps.metadata.state.topics.get(permission.topicId)
     return topic && { operation: permission.operation, resource: 'topic', name: topic.name }

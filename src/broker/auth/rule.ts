@@ -1,7 +1,6 @@
 // The building blocks of rules.ts.
 
-import { EastGuardError } from '../../base/errors.ts'
-import type { AccessOperation } from '../../model/access/types.ts'
+import type { AccessOperation, Action } from '../../model/access/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import type { Guard, Permission } from './guard.ts'
@@ -12,11 +11,11 @@ export type Rule<Call> = (call: Call, guard: Guard, name: string) => Call
 /** One rule for each call of an area. */
 export type Rules<Area> = { readonly [Name in keyof Area]-?: Rule<Area[Name]> }
 
-type AsyncCall<Args extends unknown[], Result> = (
+export type AsyncCall<Args extends unknown[], Result> = (
   context: RequestContext,
   ...args: Args
 ) => Promise<Result>
-type Needs<Args extends unknown[]> = NoInfer<(args: Args) => readonly Permission[]>
+export type Needs<Args extends unknown[]> = NoInfer<(args: Args) => readonly Permission[]>
 
 export function onTopic(
   operation: AccessOperation,
@@ -27,7 +26,7 @@ export function onTopic(
   return { operation, resource: 'topic', name: name ?? '' }
 }
 
-export function onGroup(operation: AccessOperation, name: string): Permission {
+export function onGroup(operation: AccessOperation, name: string): Action {
   return { operation, resource: 'group', name }
 }
 
@@ -64,13 +63,9 @@ export function requiresSync<Args extends unknown[], Result>(
     }
 }
 
-/**
- * An administrative change: authorised against current metadata, and audited with its arguments.
- * If they contain secrets, `summarise` must leave those out.
- */
-export function audited<Args extends unknown[], Result>(
+/** Like `requires`, but against current metadata. */
+export function requiresCurrent<Args extends unknown[], Result>(
   needs: Needs<Args>,
-  summarise: NoInfer<(args: Args) => unknown> = (args) => args,
 ): Rule<AsyncCall<Args, Result>> {
   return (call, guard, name) =>
     async (context, ...args) => {
@@ -78,18 +73,13 @@ export function audited<Args extends unknown[], Result>(
       const permissions = needs(args)
       await guard.refreshTiers(permissions)
       guard.check(context, name, permissions)
-      // The connection may log in as another user before the call completes.
-      const caller = { ...context }
-      let outcome = 'ok'
-      try {
-        return await call(context, ...args)
-      } catch (error) {
-        outcome = error instanceof EastGuardError ? error.code : 'INTERNAL'
-        throw error
-      } finally {
-        guard.audit.record('change', caller, { call: name, request: summarise(args), outcome })
-      }
+      return await call(context, ...args)
     }
+}
+
+/** Applies the rules in order. */
+export function inOrder<Call>(...rules: NoInfer<Rule<Call>>[]): Rule<Call> {
+  return (call, guard, name) => rules.reduceRight((inner, rule) => rule(inner, guard, name), call)
 }
 
 /** Needs a login, and returns only the items for which the caller has the permission. */

@@ -6,9 +6,10 @@ import type { TopicView } from '../../model/topic/metadata.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { TopicsApi } from '../api/topics.ts'
+import { audited, loggedOnce } from './change-rules.ts'
 import { findOffsetsRule, openReaderRule, produceRule } from './record-rules.ts'
 import {
-  audited,
+  inOrder,
   onGroup,
   onTopic,
   type Rules,
@@ -33,7 +34,13 @@ export const TOPIC_RULES: Rules<TopicsApi> = {
   deleteRecords: audited(([ref]) => [onTopic('delete', ref)]),
   // The current tier decides, so lowering it needs a grant that names the topic.
   alter: audited(([ref]) => [onTopic('reshape', ref)]),
-  compact: requires(([ref]) => [onTopic('reshape', ref)]),
+  compact: inOrder(
+    requires(([ref]) => [onTopic('reshape', ref)]),
+    loggedOnce(
+      ([ref]) => [onTopic('reshape', ref)],
+      ([ref, endOffsets], status) => [ref, status?.endOffsets ?? endOffsets],
+    ),
+  ),
   addPartitions: audited(([ref]) => [onTopic('reshape', ref)]),
   describe: requires(([ref]) => [onTopic('describe', ref)]),
   route: requires(([ref]) => [onTopic('describe', ref)]),
@@ -84,5 +91,11 @@ export const CLUSTER_RULES: Rules<ClusterApi> = {
       ? [ADMINISTER]
       : [ADMINISTER, onTopic('delete', topic)],
   ),
-  scrub: requires(() => [ADMINISTER]),
+  scrub: inOrder(
+    requires(() => [ADMINISTER]),
+    loggedOnce(
+      ([, topic]) => (topic === '' ? [] : [onTopic('describe', topic)]),
+      (args) => args,
+    ),
+  ),
 }

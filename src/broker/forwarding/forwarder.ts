@@ -1,6 +1,8 @@
 // Forwards batches to the partition leader, which may be this broker, and retries across fail-overs.
 // A batch without a producer id borrows one, so that the leader recognises a retry. Each connection
 // has one call in flight per partition, which keeps its batches in order.
+//
+// A borrowed id does not cover a retry by the client, so it does not satisfy `idempotence: required`.
 
 import { Deque } from '../../base/deque.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -105,6 +107,8 @@ export class Forwarder {
   private async send(group: Group, node: NodeId, timeoutMs: number): Promise<void> {
     const { ref, acks, batches } = group
     if (group.borrowsId && group.producer === undefined) {
+      const { name, policy } = ref.runtime.topic
+      if (policy.idempotence === 'required') throw idempotenceRequired(name)
       group.producer = await this.producers.take(keyOf(ref))
       for (const { batch } of batches) assignSequence(batch, group.producer)
     }
@@ -126,6 +130,13 @@ export class Forwarder {
     group.producer = undefined
     throw new EastGuardError(error.code, error.message, { retriable: true })
   }
+}
+
+function idempotenceRequired(topic: string): EastGuardError {
+  return new EastGuardError(
+    'IDEMPOTENCE_REQUIRED',
+    `topic '${topic}' accepts only idempotent writes, and this protocol cannot recognise a retry; use the SDK, eg-cli or an idempotent Kafka producer`,
+  )
 }
 
 function keyOf({ runtime, partition }: PartitionRef): string {

@@ -38,7 +38,7 @@ type View<T> = (table: GroupTable, nextOffset: number) => T
 
 export class GroupService {
   readonly api: GroupsApi = {
-    publish: (_context, request) => this.publish(request),
+    publish: ({ principal }, request) => this.publish(request, principal?.name),
     watch: (_context, request) => this.watch(request),
   }
   private readonly topics: SystemTopics
@@ -93,18 +93,16 @@ export class GroupService {
     })
   }
 
-  private async publish({
-    group,
-    version,
-    previousHeartbeat,
-    message,
-  }: PublishRequest): Promise<PublishResult> {
+  private async publish(
+    { group, version, previousHeartbeat, message }: PublishRequest,
+    user?: string,
+  ): Promise<PublishResult> {
     checkGroupName(group)
-    const offset = await this.append(group, message).catch(async (error: unknown) => {
+    const offset = await this.append(group, message, user).catch(async (error: unknown) => {
       const isFull = error instanceof EastGuardError && error.code === 'GROUP_FULL'
       if (!isFull || message.kind !== 'join') throw error
       await this.evictTimedOut(group)
-      return this.append(group, message)
+      return this.append(group, message, user)
     })
     return this.read(group, (table, nextOffset) => {
       const state = table.get(group)
@@ -124,7 +122,11 @@ export class GroupService {
     })
   }
 
-  private async append(group: string, message: GroupMessage): Promise<number> {
+  private async append(
+    group: string,
+    message: GroupMessage,
+    user: string | undefined,
+  ): Promise<number> {
     const { clock } = this.ports
     const ages = this.agesOf(group)
     const startMs = clock.monotonic()
@@ -138,7 +140,10 @@ export class GroupService {
             )
           : clock.wall()
       const partition = groupPartition(group)
-      return await this.topics.append(ASSIGNMENTS_TOPIC, partition, utf8(group), w.finish(), timeMs)
+      return await this.topics.append(ASSIGNMENTS_TOPIC, partition, utf8(group), w.finish(), {
+        user,
+        timeMs,
+      })
     } catch (error) {
       if (error instanceof EastGuardError && error.retriable) ages.onOutage(clock.monotonic())
       throw error

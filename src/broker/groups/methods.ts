@@ -7,7 +7,9 @@ import { GROUP_KINDS } from '../../model/group/summary.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 
 const GROUP = z.object({ group: z.string() })
-const SUMMARY = GROUP.extend({ kind: z.enum(GROUP_KINDS) })
+/** Release 0.1.0 neither sends nor reads `user`. */
+const WRITE = GROUP.extend({ user: z.string().optional() })
+const KIND = { kind: z.enum(GROUP_KINDS) }
 const PARTITION = z.object({ topicId: JSON_TOPIC_ID, partition: z.number() })
 const OFFSET = PARTITION.extend({ offset: z.number(), metadata: z.string() })
 const EPOCH = { epoch: z.number() }
@@ -15,14 +17,14 @@ const NOTHING = json(z.void())
 
 export const CLAIM = {
   name: 'offsets.claim',
-  request: json(GROUP.extend({ partitions: z.array(PARTITION.extend(EPOCH)).readonly() })),
+  request: json(WRITE.extend({ partitions: z.array(PARTITION.extend(EPOCH)).readonly() })),
   response: json(z.object({ incarnation: z.number(), offsets: z.array(OFFSET).readonly() })),
 }
 
 export const COMMIT = {
   name: 'offsets.commit',
   request: json(
-    GROUP.extend({
+    WRITE.extend({
       incarnation: z.number(),
       rewind: z.boolean(),
       offsets: z.array(OFFSET.extend(EPOCH)).readonly(),
@@ -33,13 +35,13 @@ export const COMMIT = {
 
 export const RESET = {
   name: 'offsets.reset',
-  request: json(SUMMARY.extend({ offsets: z.array(OFFSET).readonly() })),
+  request: json(WRITE.extend({ ...KIND, offsets: z.array(OFFSET).readonly() })),
   response: NOTHING,
 }
 
 export const ADVANCE = {
   name: 'offsets.advance',
-  request: json(OFFSET.extend({ group: z.string(), expected: z.number() })),
+  request: json(WRITE.extend({ ...OFFSET.shape, expected: z.number() })),
   response: json(z.boolean()),
 }
 
@@ -47,6 +49,13 @@ export const FETCH = {
   name: 'offsets.fetch',
   request: json(GROUP),
   response: s.optional(GROUP_OFFSETS),
+}
+
+/** Needs feature level 2. */
+export const LAST_WRITER = {
+  name: 'offsets.lastWriter',
+  request: json(GROUP),
+  response: json(z.string().optional()),
 }
 
 export const DELETE = { name: 'offsets.delete', request: json(GROUP), response: NOTHING }
@@ -61,7 +70,7 @@ export const DELETE_OFFSETS = {
 export const LIST = {
   name: 'offsets.list',
   request: json(z.number()),
-  response: json(z.array(SUMMARY)),
+  response: json(z.array(GROUP.extend(KIND))),
 }
 
 const MEMBER = z.object({

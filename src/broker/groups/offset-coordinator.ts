@@ -16,7 +16,7 @@ import {
   unknownGroup,
 } from '../../core/offsets/rules.ts'
 import { GROUP_PARTITIONS_MAX } from '../../model/group/membership.ts'
-import { checkGroupName } from '../../model/group/name.ts'
+import { checkGroupName, isProducerGroup } from '../../model/group/name.ts'
 import {
   type AdvanceRequest,
   type ClaimRequest,
@@ -52,16 +52,21 @@ interface Dependencies {
 /** Only a Kafka client may commit an offset below NO_OFFSET. */
 type Sender = 'native' | 'kafka'
 
+/** A write, with the user towards whose share it counts. */
+type ByUser<Request> = Request & { readonly user?: string | undefined }
+
 export class OffsetCoordinator {
   private readonly deps: Dependencies
   /** The latest native reset of each group, while it runs. */
   private readonly resets = new Map<string, Promise<void>>()
+  /** The producer names that were read since their last write, which replaces the state object. */
+  private readonly checkedNames = new WeakSet<GroupState>()
 
   constructor(deps: Dependencies) {
     this.deps = deps
   }
 
-  async claim(request: ClaimRequest): Promise<ClaimResult> {
+  async claim(request: ByUser<ClaimRequest>): Promise<ClaimResult> {
     await this.checkPartitions(request.partitions)
     if (hasOnlyResets(await this.load(request.group))) await this.markUnread(request)
     // Reading first would miss a commit of the previous owner that lands before the claim.
@@ -75,12 +80,12 @@ export class OffsetCoordinator {
     })
   }
 
-  async commit(request: CommitRequest, sender: Sender = 'native'): Promise<void> {
+  async commit(request: ByUser<CommitRequest>, sender: Sender = 'native'): Promise<void> {
     const offsets = await this.toStored(request.offsets, sender)
     await this.append({ ...request, offsets, type: 'commit' })
   }
 
-  async reset(request: ResetRequest, sender: Sender = 'native'): Promise<void> {
+  async reset(request: ByUser<ResetRequest>, sender: Sender = 'native'): Promise<void> {
     const offsets = await this.toStored(request.offsets, sender)
     const { group } = request
     const run = async (): Promise<void> => {
@@ -118,7 +123,7 @@ export class OffsetCoordinator {
    * Marks the topics without offsets in the first claim after a reset created the group. Until the
    * claimant commits, they would look like topics that came to match its pattern later.
    */
-  private markUnread({ group, partitions }: ClaimRequest): Promise<void> {
+  private markUnread({ group, partitions, user }: ByUser<ClaimRequest>): Promise<void> {
     return this.runSerially(group, async () => {
       const offsets = await this.read(group, (state) => {
         if (!hasOnlyResets(state?.header)) return []
@@ -127,7 +132,7 @@ export class OffsetCoordinator {
       })
       if (offsets.length === 0) return
       try {
-        await this.append({ type: 'reset', group, kind: 'native', offsets, version: 0 })
+        await this.append({ type: 'reset', group, kind: 'native', offsets, version: 0, user })
       } catch (error) {
         // Another claim came first.
         if (!(error instanceof EastGuardError) || error.code !== 'GROUP_ACTIVE') throw error
@@ -135,7 +140,7 @@ export class OffsetCoordinator {
     })
   }
 
-  async advance(request: AdvanceRequest): Promise<boolean> {
+  async advance(request: ByUser<AdvanceRequest>): Promise<boolean> {
     await this.checkOffsets([request])
     try {
       await this.append({ ...request, type: 'advance' })
@@ -150,7 +155,7 @@ export class OffsetCoordinator {
    * Stores a Kafka group's state. Rejects with STALE_EPOCH if the version has changed, or
    * GROUP_ACTIVE if a group of another kind is using the name.
    */
-  async save(request: SaveGroupRequest): Promise<StoredGroup> {
+  async save(request: ByUser<SaveGroupRequest>): Promise<StoredGroup> {
     const { group } = request
     if ((await this.load(group))?.kind !== 'kafka') await this.inactiveVersion(group)
     await this.append({ ...request, type: 'save' })
@@ -165,10 +170,10 @@ export class OffsetCoordinator {
 
   /** The offsets as stored. See negative-offsets.ts. */
   async fetch(group: string): Promise<GroupOffsets | undefined> {
-    const [header, positions] = await this.read(
-      group,
-      (state) => [state?.header, [...(state?.positions.values() ?? [])]] as const,
-    )
+    const [header, positions] = await this.read(group, (state) => {
+      if (state !== undefined && isProducerGroup(group)) this.checkedNames.add(state)
+      return [state?.header, [...(state?.positions.values() ?? [])]] as const
+    })
     if (header === undefined) return undefined
     const topics = await this.topicsOf(positions)
     const offsets = positions.flatMap((position) => {
@@ -207,6 +212,20 @@ export class OffsetCoordinator {
     return kind === 'native' ? await this.deps.nativeMembers(group) : members
   }
 
+  /** A named producer is no member, but reads its registration before each request. */
+  async isInUse(state: GroupState): Promise<boolean> {
+    return this.checkedNames.has(state) || (await this.membersOf(state.header)).length > 0
+  }
+
+  lastWriter(group: string): Promise<string | undefined> {
+    return this.deps.systemTopics.read(
+      OFFSETS_TOPIC,
+      groupPartition(group),
+      OFFSETS_SECTION,
+      (store) => store.userOf(group),
+    )
+  }
+
   groupsIn(partition: number): Promise<readonly GroupState[]> {
     return this.deps.systemTopics.read(OFFSETS_TOPIC, partition, OFFSETS_SECTION, (store) => [
       ...store.groups.values(),
@@ -219,11 +238,13 @@ export class OffsetCoordinator {
     return (await Promise.all(led.map((partition) => this.groupsIn(partition)))).flat()
   }
 
-  async append(command: OffsetCommand): Promise<void> {
-    const { group } = command
+  async append(command: ByUser<OffsetCommand>): Promise<void> {
+    const { group, user } = command
     const value = encodeCommand(command, Math.floor(this.deps.wallClocks.latest()))
     checkSize(`a request for group '${group}'`, value.length, GROUP_BYTES_MAX)
-    await this.deps.systemTopics.append(OFFSETS_TOPIC, groupPartition(group), utf8(group), value)
+    await this.deps.systemTopics.append(OFFSETS_TOPIC, groupPartition(group), utf8(group), value, {
+      user,
+    })
   }
 
   /** The topics by id, after catching up on any that lack one of these partitions locally. */

@@ -19,10 +19,11 @@ export function expiryCheckMs(retentionMs: number): number {
 /** Returns true if the group expired. */
 export async function expireOffsets(
   coordinator: OffsetCoordinator,
-  { header, activeAtMs, positions }: GroupState,
+  state: GroupState,
   { earliestMs, latestMs, uptimeMs }: ClusterTime,
   retentionMs: number,
 ): Promise<boolean> {
+  const { header, activeAtMs, positions } = state
   const { group, version, kind } = header
   const idleMs = earliestMs - activeAtMs
   // A cursor lasts as long as its topic.
@@ -34,7 +35,7 @@ export async function expireOffsets(
   if (mayExpire && (wasDueAtStart || isOverdue || !isPlausibleTime(activeAtMs, 0, latestMs))) {
     await coordinator.append({ type: 'touch', group })
   } else if (mayExpire && idleMs >= retentionMs * IDLE_SHARE) {
-    if ((await coordinator.membersOf(header)).length > 0) {
+    if (await coordinator.isInUse(state)) {
       await coordinator.append({ type: 'touch', group })
     } else if (idleMs >= limitMs) {
       await coordinator.append({ type: 'expire', group, activeAtMs })

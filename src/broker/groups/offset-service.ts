@@ -10,6 +10,7 @@ import {
   OFFSETS_TOPIC,
 } from '../../model/topic/system-topics.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
+import type { RequestContext } from '../api/request-context.ts'
 import type { PeerMethod } from '../rpc/method.ts'
 import { findLeader, type LeaderCallDeps, leaderCall } from './leader-call.ts'
 import {
@@ -19,6 +20,7 @@ import {
   DELETE,
   DELETE_OFFSETS,
   FETCH,
+  LAST_WRITER,
   LIST,
   NATIVE_MEMBERS,
   RESET,
@@ -33,6 +35,7 @@ export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): Offs
     local.deleteOffsets(group, partitions),
   )
   const read = forwarded(deps, FETCH, ({ group }) => local.fetch(group))
+  const lastWriter = forwarded(deps, LAST_WRITER, ({ group }) => local.lastWriter(group))
   const stored: OffsetsApi['fetch'] = async (context, group) => {
     checkGroupName(group)
     if ((await systemTopics.find(OFFSETS_TOPIC)) === undefined) return undefined
@@ -61,6 +64,8 @@ export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): Offs
       if (found === undefined) throw unknownGroup(group)
       return { ...found, members: await local.membersOf(found) }
     },
+    lastWriter: async (context, group) =>
+      systemTopics.recordsUsers ? await lastWriter(context, { group }) : undefined,
     delete: (context, group) => remove(context, { group }),
     deleteOffsets: (context, group, partitions) => removeOffsets(context, { group, partitions }),
     list: groupLister(deps, local),
@@ -71,11 +76,11 @@ function forwarded<Q extends { readonly group: string }, R>(
   deps: LeaderCallDeps,
   method: PeerMethod<Q, R>,
   handler: (request: Q) => Promise<R>,
-): (context: unknown, request: Q) => Promise<R> {
+): (context: RequestContext, request: Q) => Promise<R> {
   const call = leaderCall(deps, OFFSETS_TOPIC, method, handler)
-  return async (_context, request) => {
+  return async ({ principal }, request) => {
     checkGroupName(request.group)
-    return await call(groupPartition(request.group), request)
+    return await call(groupPartition(request.group), { ...request, user: principal?.name })
   }
 }
 

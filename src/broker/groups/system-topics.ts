@@ -1,22 +1,25 @@
 // Creates system topics on demand, appends to them and reads their range state. Appends and reads
 // work only on the partition's leader and reject with NOT_LEADER, with a redirect, elsewhere.
 
-import { fromHex } from '../../base/bytes.ts'
+import { fromHex, utf8 } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { sleep } from '../../base/timing.ts'
+import { featureLevel } from '../../core/metadata/features.ts'
 import { activeRange, openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { BatchBuilder, recordBytesMax } from '../../model/batch/encode.ts'
 import { BATCH_HEADER_BYTES } from '../../model/batch/header.ts'
+import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
+import { USER_HEADER } from '../../model/group/shares.ts'
 import {
   batchLevel,
   type SectionType,
   type StateSection,
-  SYSTEM_PARTITIONS,
 } from '../../model/segment/state-section.ts'
-import { MIB, type TopicPolicy } from '../../model/topic/policy.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
 import { type Redirect, redirectError } from '../../model/topic/redirect.ts'
+import { SYSTEM_POLICY } from '../../model/topic/system-policy.ts'
 import { ACKS_ALL, type ProduceSink } from '../common/sinks.ts'
 import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import type { RangeContext } from '../range/context.ts'
@@ -24,26 +27,20 @@ import type { RangeLeader } from '../range/leader.ts'
 import { sectionTypesOf } from '../range/section-types.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 
-/** Small segments bound the replay on a restore. Snapshots make sealed segments redundant. */
-const POLICY: Partial<TopicPolicy> = {
-  partitions: SYSTEM_PARTITIONS,
-  acksDefault: 'all',
-  retentionMs: 600_000,
-  retentionBytes: -1,
-  segmentBytes: 16 * MIB,
-  segmentEntries: 20_000,
-  segmentMs: 3_600_000,
-  maxMessageBytes: 8 * MIB,
-  tier: 'critical',
-}
 /** How long a call waits for a range that is loading, rolling or without a lease. */
 const WAIT_MS = 3000
 const POLL_MS = 10
+const USER_KEY = utf8(USER_HEADER)
 
 type Context = Pick<RangeContext, 'clock' | 'hooks' | 'leased' | 'metadata' | 'reachable' | 'store'>
 
 interface TopicCreator {
   createSystem(name: string, policy: Partial<TopicPolicy>): Promise<Topic>
+}
+
+interface AppendOptions {
+  readonly user?: string | undefined
+  readonly timeMs?: number
 }
 
 export class SystemTopics {
@@ -58,6 +55,10 @@ export class SystemTopics {
     this.topics = topics
   }
 
+  get recordsUsers(): boolean {
+    return featureLevel(this.context.metadata.state) >= FEATURE_LEVEL_2
+  }
+
   /** Undefined if the topic has never been needed. */
   async find(name: string): Promise<Topic | undefined> {
     if (this.known(name) === undefined) await this.context.metadata.readBarrier({ name })
@@ -67,7 +68,9 @@ export class SystemTopics {
   async ensure(name: string): Promise<Topic> {
     const known = this.known(name) ?? this.creating.get(name)
     if (known !== undefined) return known
-    const created = this.topics.createSystem(name, POLICY).finally(() => this.creating.delete(name))
+    const created = this.topics
+      .createSystem(name, SYSTEM_POLICY)
+      .finally(() => this.creating.delete(name))
     this.creating.set(name, created)
     return created
   }
@@ -100,18 +103,21 @@ export class SystemTopics {
 
   /**
    * Appends one record with acks=all and resolves with its offset once the sections have applied
-   * it. Rejects with the error that a section returned for it.
+   * it. Rejects with the error that a section returned for it. The record counts towards the share
+   * of `user`, once every broker can apply that.
    */
   async append(
     name: string,
     partition: number,
     key: Uint8Array,
     value: Uint8Array,
-    timeMs: number = this.context.clock.wall(),
+    { user, timeMs = this.context.clock.wall() }: AppendOptions = {},
   ): Promise<number> {
     const leader = this.localLeader(await this.ensure(name), partition)
-    const builder = new BatchBuilder(BATCH_HEADER_BYTES + recordBytesMax(key, value))
-    builder.append(key, value, [], timeMs)
+    const headers =
+      user !== undefined && this.recordsUsers ? [{ key: USER_KEY, value: utf8(user) }] : []
+    const builder = new BatchBuilder(BATCH_HEADER_BYTES + recordBytesMax(key, value, headers))
+    builder.append(key, value, headers, timeMs)
     const batch = builder.finish()
     const level = batchLevel(sectionTypesOf(leader.replica.topic), batch)
     requireFeatureLevel(this.context.metadata, { feature: `this record of ${name}`, level })

@@ -1,6 +1,9 @@
-// Periodic tasks: adapting replication to the size of the cluster, and expiring offsets.
+// Periodic tasks: adapting replication to the size of the cluster, repairing the policy of system
+// topics, and expiring offsets.
 
 import { nextTurn } from '../../base/timing.ts'
+import { systemPolicyRepair } from '../../model/topic/system-policy.ts'
+import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
@@ -11,7 +14,7 @@ import type { MetadataLog } from '../metadata/types.ts'
 import { AutoReplication } from './auto-replication.ts'
 import { isAlone } from './maintenance-scheduler.ts'
 
-const REPLICATION_CHECK_MS = 5000
+const POLICY_CHECK_MS = 5000
 
 interface Dependencies {
   readonly options: BrokerOptions
@@ -33,7 +36,10 @@ export class SystemMaintenance {
 
   start(): void {
     const topics = new AutoReplication(this.deps.metadata, this.deps.options)
-    this.repeat('adapting replication', REPLICATION_CHECK_MS, () => this.adaptReplication(topics))
+    this.repeat('adapting topic policies', POLICY_CHECK_MS, async () => {
+      await this.repairSystemTopics()
+      await this.adaptReplication(topics)
+    })
     const { offsetsRetentionMs } = this.deps.options
     if (offsetsRetentionMs === undefined) return
     const intervalMs = expiryCheckMs(offsetsRetentionMs)
@@ -53,6 +59,17 @@ export class SystemMaintenance {
         .then(() => this.repeat(task, intervalMs, run))
     })
     this.timers.set(task, timer)
+  }
+
+  private async repairSystemTopics(): Promise<void> {
+    const { metadata, systemTopics, ports } = this.deps
+    for (const name of [OFFSETS_TOPIC, ASSIGNMENTS_TOPIC]) {
+      const topic = metadata.state.topicsByName.get(name)
+      const changes = topic && systemPolicyRepair(name, topic.policy)
+      if (topic === undefined || changes === undefined || !systemTopics.leads(name, 0)) continue
+      const { ok } = await metadata.propose({ kind: 'AlterTopic', topicId: topic.topicId, changes })
+      if (ok) ports.log.warn('repaired the policy of a system topic', { topic: name, ...changes })
+    }
   }
 
   private async adaptReplication(topics: AutoReplication): Promise<void> {

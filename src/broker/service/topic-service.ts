@@ -14,6 +14,7 @@ import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { isCompacted, scaledRetentionBytes } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
+import { checkSystemPolicy } from '../../model/topic/system-policy.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { RequestContext } from '../api/request-context.ts'
@@ -71,6 +72,7 @@ async function alter(
   const { replicationFactor = 0 } = changes
   if (replicationFactor > topic.policy.replicationFactor) creator.checkBrokers(replicationFactor)
   checkPolicy({ ...topic.policy, ...changes })
+  checkSystemPolicy(topic.name, changes)
   const result = await metadata.propose({
     kind: 'AlterTopic',
     topicId: topic.topicId,

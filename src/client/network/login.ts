@@ -62,12 +62,23 @@ function scramLogin(
   password: string,
 ): LogIn {
   const hashes = hashesOf(ports)
+  let hasSucceeded = false
+  const read = (payload: Uint8Array): string => {
+    try {
+      return fromUtf8(readResponse(authenticate, payload).response)
+    } catch (cause) {
+      // Another client at this address has failed. A running one must outlast its throttle.
+      if (hasSucceeded && cause instanceof EastGuardError && cause.code === 'LOGIN_THROTTLED')
+        throw new EastGuardError(cause.code, cause.message, { cause, retriable: true })
+      throw cause
+    }
+  }
   return async (send) => {
     const step = (text: string): Promise<string> =>
       new Promise((resolve) => {
         const request = { mechanism, message: utf8(text) }
         send(requestFrame(authenticate, VERSION_MAX, HELLO_REQUEST_ID, request), (payload) =>
-          resolve(fromUtf8(readResponse(authenticate, payload).response)),
+          resolve(read(payload)),
         )
       })
     const first = clientFirst(user, toHex(ports.random.bytes(18)))
@@ -78,5 +89,6 @@ function scramLogin(
         hint: 'the address may not belong to a broker of your cluster',
       })
     }
+    hasSucceeded = true
   }
 }

@@ -7,6 +7,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { type Deadline, deadlineIn } from '../../base/timing.ts'
+import { PRODUCER_GROUP_PREFIX } from '../../model/group/name.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { allocateProducerId } from '../../wire/native/records.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -35,7 +36,7 @@ export class ProducerName {
     const { random } = cluster.ports
     this.cluster = cluster
     this.name = name
-    this.group = `producer:${name}`
+    this.group = PRODUCER_GROUP_PREFIX + name
     this.instance = [random.float(), random.float()]
       .map((part) => part.toString(36).slice(2))
       .join('')

@@ -2,13 +2,14 @@
 // key is the group name and its value is a group message.
 //
 //   section   list { text group │ i64 time of its latest message │ snapshot }
+//
+// Version 2 adds each group's user: see model/group/shares.ts.
 
 import { fromUtf8 } from '../../base/bytes.ts'
 import { ByteReader, type ByteWriter } from '../../base/cursor.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import type { Steps } from '../../base/steps.ts'
 import { RecordReader } from '../../model/batch/decode.ts'
-import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
 import type {
   GroupChange,
   GroupMember,
@@ -19,6 +20,7 @@ import type {
 } from '../../model/group/membership.ts'
 import { GROUP_MESSAGE, GROUP_SNAPSHOT } from '../../model/group/membership.ts'
 import { checkGroupName } from '../../model/group/name.ts'
+import { SHARE_LEVELS, Shares, userOf } from '../../model/group/shares.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import {
   SECTION_BYTES_MAX,
@@ -45,9 +47,19 @@ interface Group {
 }
 
 export class GroupTable implements StateSection {
-  encodedBytes = 4
+  /** The size in version 1, to which the limits apply. */
+  private bytes = 4
   /** Ordered by latest message, oldest first. */
   private readonly groups = new Map<string, Group>()
+  private readonly shares = new Shares()
+
+  get encodedBytes(): number {
+    return this.bytes + this.shares.encodedBytes(this.groups.size)
+  }
+
+  get level(): number {
+    return this.shares.level
+  }
 
   get(group: string): GroupState | undefined {
     return this.groups.get(group)?.state
@@ -79,7 +91,8 @@ export class GroupTable implements StateSection {
   apply(entry: Entry): EastGuardError | undefined {
     const record = decodeRecord(entry.batch)
     if (record instanceof EastGuardError) return record
-    return this.applyMessage(record.group, entry.baseOffset, record.timeMs, record.message)
+    const { group, timeMs, message, user } = record
+    return this.applyMessage(group, entry.baseOffset, timeMs, message, user)
   }
 
   applyMessage(
@@ -87,6 +100,7 @@ export class GroupTable implements StateSection {
     offset: number,
     timeMs: number,
     message: GroupMessage,
+    user?: string,
   ): EastGuardError | undefined {
     if (message.kind === 'join') this.dropAbandoned(timeMs)
     const group = this.groups.get(name) ?? {
@@ -96,7 +110,7 @@ export class GroupTable implements StateSection {
       recent: [],
       recentFrom: offset,
     }
-    const refusal = group.state.refusal(message) ?? this.sizeRefusal(group, message)
+    const refusal = group.state.refusal(message) ?? this.sizeRefusal(name, group, message, user)
     if (refusal !== undefined) return refusal
     this.drop(name)
     group.timeMs = timeMs
@@ -105,12 +119,15 @@ export class GroupTable implements StateSection {
       group.bytes = groupBytes(name, group.state)
       remember(group, change)
     }
-    if (group.state.members.size > 0) this.add(name, group)
+    if (group.state.members.size > 0) {
+      this.add(name, group)
+      this.shares.set(name, user, group.bytes)
+    } else this.shares.delete(name)
     return undefined
   }
 
   digest(): number {
-    let hash = 0
+    let hash = this.shares.hash
     for (const { state } of this.groups.values()) {
       hash = Math.imul(hash ^ state.version, 0x01000193) ^ state.owners.size
       for (const member of state.members.values())
@@ -119,28 +136,27 @@ export class GroupTable implements StateSection {
     return hash >>> 0
   }
 
-  *encode(w: ByteWriter): Steps<void> {
+  *encode(w: ByteWriter, version: number): Steps<void> {
+    const writeUser = this.shares.encoder(w, version)
     w.u32(this.groups.size)
     // Iterate over a copy: messages applied between steps move their group to the end.
     for (const [name, { timeMs, state }] of Array.from(this.groups)) {
       const before = w.size
       GROUP_SNAPSHOT.write(w.text(name).i64(timeMs), state.snapshot())
+      writeUser(name)
       if (endsStep(before, w.size)) yield
     }
   }
 
-  static *decode(r: ByteReader): Steps<GroupTable> {
+  static *decode(r: ByteReader, version: number): Steps<GroupTable> {
     const table = new GroupTable()
+    const readUser = table.shares.decoder(r, version)
     for (let left = r.u32(); left > 0; left--) {
       const before = r.at
       const [name, timeMs, state] = [r.text(), r.i64(), new GroupState(GROUP_SNAPSHOT.read(r))]
-      table.add(name, {
-        state,
-        timeMs,
-        bytes: groupBytes(name, state),
-        recent: [],
-        recentFrom: state.version,
-      })
+      const bytes = groupBytes(name, state)
+      table.add(name, { state, timeMs, bytes, recent: [], recentFrom: state.version })
+      readUser(name, bytes)
       if (endsStep(before, r.at)) yield
     }
     return table
@@ -148,11 +164,11 @@ export class GroupTable implements StateSection {
 
   private add(name: string, group: Group): void {
     this.groups.set(name, group)
-    this.encodedBytes += group.bytes
+    this.bytes += group.bytes
   }
 
   private drop(name: string): void {
-    this.encodedBytes -= this.groups.get(name)?.bytes ?? 0
+    this.bytes -= this.groups.get(name)?.bytes ?? 0
     this.groups.delete(name)
   }
 
@@ -160,10 +176,16 @@ export class GroupTable implements StateSection {
     for (const [name, { timeMs }] of this.groups) {
       if (nowMs - timeMs < ABANDONED_MS) return
       this.drop(name)
+      this.shares.delete(name)
     }
   }
 
-  private sizeRefusal(group: Group, message: GroupMessage): EastGuardError | undefined {
+  private sizeRefusal(
+    name: string,
+    group: Group,
+    message: GroupMessage,
+    user: string | undefined,
+  ): EastGuardError | undefined {
     const added = message.kind === 'release' ? 0 : messageBytes(message)
     if (added === 0) return undefined
     if (group.bytes + added > GROUP_BYTES_MAX)
@@ -172,27 +194,35 @@ export class GroupTable implements StateSection {
         `the membership of a group may take at most ${GROUP_BYTES_MAX} bytes`,
       )
     const limit = group.bytes === 0 ? ADMISSION_BYTES_MAX : SECTION_BYTES_MAX
-    if (this.encodedBytes + added <= limit) return undefined
-    return new EastGuardError(
-      'GROUP_FULL',
-      "the group's partition of the assignments topic is full",
-      {
-        hint: 'close unused consumers, or use another group name',
-      },
-    )
+    const free = limit - this.bytes
+    if (added > free) {
+      return new EastGuardError(
+        'GROUP_FULL',
+        "the group's partition of the assignments topic is full",
+        {
+          hint: 'close unused consumers, or use another group name',
+        },
+      )
+    }
+    const growth = { group: name, before: group.bytes, after: group.bytes + added, free }
+    const refusal = this.shares.refusal(user, growth)
+    if (refusal === undefined) return undefined
+    return new EastGuardError('GROUP_FULL', refusal, { hint: "close the user's unused consumers" })
   }
 }
 
 export const GROUPS_SECTION: SectionType<GroupTable> = {
   id: 2,
-  levels: [BASE_FEATURE_LEVEL],
+  ...SHARE_LEVELS,
   create: () => new GroupTable(),
-  decode: (r) => GroupTable.decode(r),
+  decode: (r, version) => GroupTable.decode(r, version),
 }
 
 function decodeRecord(
   batch: Uint8Array,
-): { group: string; timeMs: number; message: GroupMessage } | EastGuardError {
+):
+  | { group: string; timeMs: number; message: GroupMessage; user: string | undefined }
+  | EastGuardError {
   try {
     const record = new RecordReader(batch).next()
     if (record === undefined || record.key === null || record.value === null)
@@ -202,7 +232,7 @@ function decodeRecord(
     const r = new ByteReader(record.value)
     const message = GROUP_MESSAGE.read(r)
     r.done()
-    return { group, timeMs: record.timestamp, message }
+    return { group, timeMs: record.timestamp, message, user: userOf(record) }
   } catch (cause) {
     return new EastGuardError('DECODE_FAILED', `invalid group message: ${messageOf(cause)}`, {
       cause,

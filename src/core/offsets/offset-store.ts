@@ -1,6 +1,8 @@
 // The groups of one offsets partition, as a range state section. Version 1:
 //
 //   u32 groups, then each: group header, i64 last active time, list { offset, i64 epoch }
+//
+// Version 2 adds each group's user: see model/group/shares.ts.
 
 import { EMPTY } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
@@ -9,8 +11,8 @@ import { EastGuardError } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
 import type { Steps } from '../../base/steps.ts'
 import { RecordReader } from '../../model/batch/decode.ts'
-import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
 import { OFFSET_COMMIT, STORED_GROUP } from '../../model/group/offsets.ts'
+import { SHARE_LEVELS, Shares, userOf } from '../../model/group/shares.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import {
   SECTION_BYTES_MAX,
@@ -40,8 +42,23 @@ interface Group extends GroupState, Totals {
 }
 
 export class OffsetStore implements StateSection {
-  encodedBytes = 4
+  /** The size in version 1, to which the limits apply. */
+  private bytes = 4
   private readonly byName = new Map<string, Group>()
+  private readonly shares = new Shares()
+
+  get encodedBytes(): number {
+    return this.bytes + this.shares.encodedBytes(this.byName.size)
+  }
+
+  get level(): number {
+    return this.shares.level
+  }
+
+  /** The user that last wrote to the group, if that was recorded. */
+  userOf(group: string): string | undefined {
+    return this.shares.userOf(group)
+  }
 
   get groups(): ReadonlyMap<string, GroupState> {
     return this.byName
@@ -49,13 +66,15 @@ export class OffsetStore implements StateSection {
 
   apply({ batch, baseOffset }: Entry): EastGuardError | undefined {
     try {
-      const { command, timeMs } = decodeCommand(new RecordReader(batch).next()?.value ?? EMPTY)
+      const record = new RecordReader(batch).next()
+      const { command, timeMs } = decodeCommand(record?.value ?? EMPTY)
       const group = this.byName.get(command.group)
       const change = decide(group, command, baseOffset + 1)
       if (change === 'delete') {
-        this.encodedBytes -= group?.bytes ?? 0
+        this.bytes -= group?.bytes ?? 0
         this.byName.delete(command.group)
-      } else this.update(change, timeMs)
+        this.shares.delete(command.group)
+      } else this.update(change, timeMs, userOf(record))
       return undefined
     } catch (error) {
       if (error instanceof EastGuardError) return error
@@ -65,7 +84,11 @@ export class OffsetStore implements StateSection {
   }
 
   /** Throws OFFSETS_TOO_LARGE before changing anything. */
-  private update({ header, put = [], remove = [] }: Change, activeAtMs: number): void {
+  private update(
+    { header, put = [], remove = [] }: Change,
+    activeAtMs: number,
+    user: string | undefined,
+  ): void {
     const old = this.byName.get(header.group)
     const {
       bytes = GROUP_FIXED_BYTES,
@@ -78,26 +101,37 @@ export class OffsetStore implements StateSection {
     for (const partition of remove) changes.set(positionKey(partition), undefined)
     recount(group, HEADER, old?.header, header)
     for (const [key, next] of changes) recount(group, POSITION, positions.get(key), next)
-    const total = this.encodedBytes + group.bytes - (old?.bytes ?? 0)
+    const before = old?.bytes ?? 0
+    const total = this.bytes + group.bytes - before
     checkSize(`group '${header.group}'`, group.bytes, GROUP_BYTES_MAX)
     checkSize(`the offsets partition of group '${header.group}'`, total, SECTION_BYTES_MAX)
+    const free = SECTION_BYTES_MAX - this.bytes
+    const refusal = this.shares.refusal(user, {
+      group: header.group,
+      before,
+      after: group.bytes,
+      free,
+    })
+    if (refusal !== undefined) throw new EastGuardError('OFFSETS_TOO_LARGE', refusal)
     for (const [key, next] of changes) {
       if (next === undefined) positions.delete(key)
       else positions.set(key, next)
     }
-    this.encodedBytes = total
+    this.bytes = total
+    this.shares.set(header.group, user, group.bytes)
     this.byName.set(header.group, group)
   }
 
   digest(): number {
-    let digest = 0
+    let digest = this.shares.hash
     for (const { hash, activeAtMs } of this.byName.values()) {
       digest = Math.imul(digest ^ hash, 0x9e3779b1) ^ activeAtMs
     }
     return digest
   }
 
-  *encode(w: ByteWriter): Steps<void> {
+  *encode(w: ByteWriter, version: number): Steps<void> {
+    const writeUser = this.shares.encoder(w, version)
     let written = 0
     w.u32(this.byName.size)
     for (const { header, activeAtMs, positions } of this.byName.values()) {
@@ -107,11 +141,13 @@ export class OffsetStore implements StateSection {
         POSITION.write(w, position)
         if (++written % POSITIONS_PER_STEP === 0) yield
       }
+      writeUser(header.group)
     }
   }
 
-  static *decode(r: ByteReader): Steps<OffsetStore> {
+  static *decode(r: ByteReader, version: number): Steps<OffsetStore> {
     const store = new OffsetStore()
+    const readUser = store.shares.decoder(r, version)
     let read = 0
     for (let groups = r.count(GROUP_FIXED_BYTES); groups > 0; groups--) {
       const header = HEADER.read(r)
@@ -125,7 +161,8 @@ export class OffsetStore implements StateSection {
         if (++read % POSITIONS_PER_STEP === 0) yield
       }
       store.byName.set(header.group, group)
-      store.encodedBytes += group.bytes
+      store.bytes += group.bytes
+      readUser(header.group, group.bytes)
     }
     return store
   }
@@ -133,9 +170,9 @@ export class OffsetStore implements StateSection {
 
 export const OFFSETS_SECTION: SectionType<OffsetStore> = {
   id: 1,
-  levels: [BASE_FEATURE_LEVEL],
+  ...SHARE_LEVELS,
   create: () => new OffsetStore(),
-  decode: (r) => OffsetStore.decode(r),
+  decode: (r, version) => OffsetStore.decode(r, version),
 }
 
 export function checkSize(what: string, bytes: number, limit: number): void {

@@ -29,6 +29,7 @@ import { PRODUCER_WINDOW, RANGE_PRODUCERS_MAX } from '../../model/limits.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import {
   SECTION_BYTES_MAX,
+  SECTION_USERS_BYTES_MAX,
   type SectionType,
   SYSTEM_PARTITIONS,
 } from '../../model/segment/state-section.ts'
@@ -49,7 +50,7 @@ export const RANGE_STATE_BYTES_MAX: number =
   HEAD_BYTES +
   PARTITION_BYTES * PARTITIONS_MAX +
   PRODUCER_BYTES_MAX * RANGE_PRODUCERS_MAX +
-  SYSTEM_PARTITIONS * SECTION_BYTES_MAX
+  SYSTEM_PARTITIONS * (SECTION_BYTES_MAX + SECTION_USERS_BYTES_MAX)
 const PRODUCERS_PER_STEP = 1000
 const EPOCH_MAX = 0x7fff
 const SEQUENCE_MAX = 0x7fffffff

@@ -29,6 +29,7 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
 /** Replaces hints that name options of the command line. */
 const HINTS: Partial<Record<ErrorCode, string>> = {
   AUTHENTICATION_REQUIRED: 'send "Authorization: Bearer TOKEN", or Basic credentials over TLS',
+  IDEMPOTENCE_REQUIRED: "write with another client, or set the topic's idempotence to optional",
   TOPIC_EXISTS: 'use another name; the API accepts an equal policy with "ifNotExists": true',
 }
 

@@ -1,5 +1,6 @@
 // The part that AlterConfigs and IncrementalAlterConfigs have in common.
 
+import { checkSystemPolicy } from '../../model/topic/system-policy.ts'
 import { type Failure, failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 import { type ConfigEntry, defaultsFor, parseConfigs, RESOURCE_TYPE } from './topic-configs.ts'
@@ -29,7 +30,8 @@ export async function alterResource(
   try {
     const { policy } = await broker.topics.route(context, ref)
     const changes = parseConfigs(entries, policy, defaultsFor(session, policy))
-    if (!validateOnly) await broker.topics.alter(context, ref, changes)
+    if (validateOnly) checkSystemPolicy(ref.name, changes)
+    else await broker.topics.alter(context, ref, changes)
     return resource
   } catch (error) {
     return { ...resource, ...failureOf(error, 'REQUEST_TIMED_OUT') }

@@ -1,6 +1,13 @@
 import { EastGuardError } from '../../base/errors.ts'
 
-const GROUP_NAME_MAX = 512
+export const GROUP_NAME_MAX = 512
+
+/** A named producer is registered as the group with this prefix and its name. */
+export const PRODUCER_GROUP_PREFIX = 'producer:'
+
+export function isProducerGroup(group: string): boolean {
+  return group.startsWith(PRODUCER_GROUP_PREFIX)
+}
 
 /** Throws INVALID_GROUP_NAME. The rules are loose because Kafka allows any group id. */
 export function checkGroupName(name: string): void {

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { inspect } from 'node:util'
 import type { Client } from '../../../src/client/api.ts'
+import { EastGuardClient } from '../../../src/client/client.ts'
 import { apply, emptyState } from '../../../src/core/metadata/machine.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../src/core/metadata/snapshot.ts'
 import { whoami } from '../../../src/wire/native/access.ts'
@@ -280,4 +281,19 @@ test('creating a token on a broker whose clock is ahead does not expire valid to
       c.firstClock.wallShiftMs = 0
     }
     assert.equal((await c.client({ token }).access().whoami()).user, 'app')
+  }))
+
+test('a client that has logged in before waits for a throttle of its address to end', () =>
+  secured(1, async (c) => {
+    await c.admin.admin().createTopic('t', SMALL)
+    const ports = c.ports()
+    const seeds = [c.broker().client.host]
+    const connect = (password: string) =>
+      new EastGuardClient({ seeds, credentials: { user: 'admin', password } }, ports)
+    const producer = connect(PASSWORD).producer()
+    await producer.send({ topic: 't', value: 'before' })
+    await c.start(0, REQUIRED)
+    for (let i = 0; i < 10; i++) await assert.rejects(connect('wrong').access().whoami(), FAILED)
+    await assert.rejects(connect(PASSWORD).access().whoami(), { code: 'LOGIN_THROTTLED' })
+    await producer.send({ topic: 't', value: 'after' })
   }))

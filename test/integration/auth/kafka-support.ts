@@ -2,8 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { fromUtf8, utf8 } from '../../../src/base/bytes.ts'
+import type { ClientPorts } from '../../../src/client/ports.ts'
 import { clientFinal, clientFirst } from '../../../src/model/access/scram.ts'
+import type { ServerSettings } from '../../../src/server/types.ts'
 import { brokerHost } from '../../../src/sim/cluster/step.ts'
+import { JOIN_GROUP } from '../../../src/wire/kafka/messages/join-group.ts'
+import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts'
 import { SASL_AUTHENTICATE } from '../../../src/wire/kafka/messages/sasl-authenticate.ts'
 import { SASL_HANDSHAKE } from '../../../src/wire/kafka/messages/sasl-handshake.ts'
 import { RawClient } from '../listeners/kafka/client.ts'
@@ -15,6 +19,7 @@ const ADDRESS = { host: brokerHost(0), port: 9092 }
 export function securedKafka(
   run: (cluster: SecuredCluster) => Promise<void>,
   mode: 'required' | 'optional' | 'off' = 'required',
+  settings: Partial<ServerSettings> = {},
 ): Promise<void> {
   const kafka = {
     port: ADDRESS.port,
@@ -25,6 +30,7 @@ export function securedKafka(
   }
   return secured(0, async (cluster) => {
     await cluster.start(0, mode === 'off' ? undefined : { ...REQUIRED, mode }, {
+      ...settings,
       kafka,
       metadataShards: 1,
       helloTimeoutMs: 10_000,
@@ -33,8 +39,11 @@ export function securedKafka(
   })
 }
 
-export async function connectKafka(cluster: SecuredCluster): Promise<RawClient> {
-  return new RawClient(await cluster.ports().streams.connect(ADDRESS, { timeoutMs: 1000 }))
+export async function connectKafka(
+  cluster: SecuredCluster,
+  host: ClientPorts = cluster.ports(),
+): Promise<RawClient> {
+  return new RawClient(await host.streams.connect(ADDRESS, { timeoutMs: 1000 }))
 }
 
 /** Resolves with the Kafka error code. */
@@ -60,6 +69,32 @@ export async function loggedIn(cluster: SecuredCluster, user: string): Promise<R
 /** The first error code anywhere in a response, or 0. */
 export function errorIn(response: object): number {
   return Number(/"errorCode":(-?[1-9]\d*)/.exec(JSON.stringify(response))?.[1] ?? 0)
+}
+
+/** Commits from outside the group, as an admin tool does. Resolves with the Kafka error code. */
+export async function resetOffset(
+  client: RawClient,
+  groupId: string,
+  topic: string,
+  committedOffset: number,
+): Promise<number> {
+  const topics = [{ name: topic, partitions: [{ partitionIndex: 0, committedOffset }] }]
+  return errorIn(
+    await client.call(OFFSET_COMMIT, { groupId, generationIdOrMemberEpoch: -1, topics }),
+  )
+}
+
+/** Joins without waiting for a member id first. Resolves with the Kafka error code. */
+export async function joinGroup(
+  client: RawClient,
+  groupId: string,
+  metadata: Uint8Array = new Uint8Array(),
+): Promise<number> {
+  const protocols = [{ name: 'p', metadata }]
+  const timeouts = { sessionTimeoutMs: 200_000, rebalanceTimeoutMs: 10_000 }
+  return errorIn(
+    await client.call(JOIN_GROUP, { groupId, protocolType: 'test', protocols, ...timeouts }, 3),
+  )
 }
 
 /** Read on the topic `t` for the user admin. */

@@ -214,3 +214,16 @@ test('SCRAM credentials are created, described and deleted', () =>
       KAFKA_ERROR.SASL_AUTHENTICATION_FAILED,
     )
   }))
+
+test('a throttled login gets a disconnect, which clients retry, whatever its password', () =>
+  securedKafka(async (cluster) => {
+    const host = cluster.ports()
+    const logIn = async (password: string): Promise<number> =>
+      scram(await connectKafka(cluster, host), 'admin', password)
+    for (let i = 0; i < 10; i++)
+      assert.equal(await logIn('wrong'), KAFKA_ERROR.SASL_AUTHENTICATION_FAILED)
+    await assert.rejects(logIn(PASSWORD), /closed the connection/)
+    await assert.rejects(logIn('wrong'), /closed the connection/)
+    await cluster.pause(5000)
+    assert.equal(await logIn(PASSWORD), KAFKA_ERROR.NONE)
+  }))

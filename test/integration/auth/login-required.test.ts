@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ACKS_ALL, append, type RequestContext, requestContext } from '../../../src/broker/api.ts'
+import { AuditLog } from '../../../src/broker/auth/audit.ts'
 import type { BrokerParts } from '../../../src/broker/parts.ts'
 import { TopicRuntimes } from '../../../src/broker/range/topic-runtimes.ts'
 import { type Services, secureApi } from '../../../src/broker/secure-api.ts'
@@ -25,6 +26,7 @@ test('every broker API call that accesses a resource requires a login', async ()
       services as Services,
       parts as unknown as BrokerParts,
       new TopicRuntimes(() => assert.fail()),
+      new AuditLog(parts.ports.log, parts.ports.clock),
     )
   // The areas are not listed here, so that new ones are covered.
   const {

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import type { Hashes } from '../../../src/base/hashes.ts'
 import type { AuthOptions } from '../../../src/broker/auth/options.ts'
+import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import type { Access, Credentials, GrantSpec } from '../../../src/client/admin/access-api.ts'
 import { EastGuardClient } from '../../../src/client/client.ts'
 import { BrokerConnection } from '../../../src/client/network/connection.ts'
@@ -35,6 +36,15 @@ export const login = (user: string): Credentials => ({ user, password: PASSWORD 
 
 export function topicGrant(operation: GrantSpec['operation'], name: string): GrantSpec {
   return { operation, resource: 'topic', name: name.replace('*', ''), prefix: name.endsWith('*') }
+}
+
+export function groupGrant(operation: GrantSpec['operation'], name: string): GrantSpec {
+  return { ...topicGrant(operation, name), resource: 'group' }
+}
+
+/** The settings of a broker that keeps its cluster at feature level 1. */
+export const LEVEL_1: Partial<ServerSettings> = {
+  capabilities: { ...CAPABILITIES, featureLevel: 1 },
 }
 
 /** 'ok' or the error code. */

@@ -3,6 +3,7 @@
 
 import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
+import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import type {
   GroupSnapshot,
   GroupStatus,
@@ -25,6 +26,8 @@ const LEADERSHIP_CHECK_MS = 1000
 /** Covers leadership that moved away and back between two checks. */
 const RESCAN_MS = 60_000
 const LOADED_GROUPS_MAX = 20_000
+const WARNING_INTERVAL_MS = 10_000
+const WARNED_GROUPS_MAX = 16
 const ID_PREFIX_CHARS_MAX = 64
 
 export type GroupStore = Pick<
@@ -35,17 +38,19 @@ type Ports = Pick<BrokerPorts, 'clock' | 'log' | 'metrics' | 'random'>
 
 export class KafkaGroupCoordinator {
   readonly api: KafkaGroupsApi = {
-    join: (_context, request) =>
-      this.run(request.group, (core, now, reply) =>
+    join: ({ principal }, request) =>
+      this.runAs(principal?.name, request.group, (core, now, reply) =>
         core.join(request, this.newMemberId(request), now, reply),
       ),
-    sync: (_context, request) =>
-      this.run(request.group, (core, now, reply) => core.sync(request, now, reply)),
+    sync: ({ principal }, request) =>
+      this.runAs(principal?.name, request.group, (core, now, reply) =>
+        core.sync(request, now, reply),
+      ),
     heartbeat: (_context, request) =>
       this.run(request.group, (core, now, reply) => reply(core.heartbeat(request, now)), false),
     leave: (_context, { group, members }) =>
       this.run(group, (core, now, reply) => reply(core.leave(members, now))),
-    commit: (_context, request) => this.commit(request, request.offsets),
+    commit: ({ principal }, request) => this.commit(request, request.offsets, principal?.name),
     describe: async (_context, group) => this.describe(group, await this.read(group)),
     listLocal: () => this.list(),
   }
@@ -53,6 +58,9 @@ export class KafkaGroupCoordinator {
   private readonly store: GroupStore
   private readonly topics: Pick<SystemTopics, 'leads'>
   private readonly loaded = new Map<string, LoadedGroup>()
+  /** How many of the loaded groups each user's requests have loaded. */
+  private readonly loadedByUser = new Map<string, number>()
+  private readonly saveWarnings = new LogRateLimiter(WARNING_INTERVAL_MS, WARNED_GROUPS_MAX)
   /** When to look for unloaded groups next, for each partition in use here. */
   private readonly scanAt = new Map<number, number>()
   private timer: Timer
@@ -79,6 +87,17 @@ export class KafkaGroupCoordinator {
     return this.open(group, await this.read(group)).run(operation, movesDeadline)
   }
 
+  /** Like `run`, for a request that can make the group grow. */
+  private async runAs<Result>(
+    user: string | undefined,
+    group: string,
+    operation: Operation<Result>,
+  ): Promise<Result> {
+    const loaded = this.open(group, await this.read(group), user)
+    loaded.user = user
+    return loaded.run(operation, true)
+  }
+
   private async read(group: string): Promise<StoredGroup | undefined> {
     try {
       const stored = await this.store.load(group)
@@ -92,29 +111,55 @@ export class KafkaGroupCoordinator {
     }
   }
 
-  private open(group: string, stored: StoredGroup | undefined): LoadedGroup {
+  private open(group: string, stored: StoredGroup | undefined, user?: string): LoadedGroup {
     const known = this.loaded.get(group)
     if (known !== undefined) return known
     if (this.isStopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
-    if (this.loaded.size >= LOADED_GROUPS_MAX && !stored?.members.length) {
-      throw new EastGuardError(
-        'NOT_READY',
-        `this broker already has ${LOADED_GROUPS_MAX} active groups`,
-      )
-    }
+    if (!stored?.members.length) this.checkRoom(user)
+    this.countLoaded(user, 1)
     const partition = groupPartition(group)
     const onUnloaded = (): void => {
       this.loaded.delete(group)
+      this.countLoaded(user, -1)
       if (!loaded.core.isIdle || loaded.core.revision > 0) this.scanAt.set(partition, 0)
     }
     const loaded = new LoadedGroup(group, stored, {
       ports: this.ports,
       store: this.store,
+      onSaveFailed: (error) => this.onSaveFailed(group, error),
       onUnloaded,
     })
     this.loaded.set(group, loaded)
     if (!this.scanAt.has(partition)) this.scanAt.set(partition, 0)
     return loaded
+  }
+
+  /** A user may load half of the groups that the others leave room for. */
+  private checkRoom(user: string | undefined): void {
+    const free = LOADED_GROUPS_MAX - this.loaded.size
+    const held = user === undefined ? 0 : (this.loadedByUser.get(user) ?? 0)
+    if (held < free) return
+    const message =
+      free > 0
+        ? `user '${user}' already has ${held} active groups on this broker`
+        : `this broker already has ${LOADED_GROUPS_MAX} active groups`
+    throw new EastGuardError('NOT_READY', message)
+  }
+
+  private countLoaded(user: string | undefined, change: number): void {
+    if (user === undefined) return
+    const count = (this.loadedByUser.get(user) ?? 0) + change
+    if (count === 0) this.loadedByUser.delete(user)
+    else this.loadedByUser.set(user, count)
+  }
+
+  /** Kafka's responses have no room for the reason. Clients can repeat a refusal at will. */
+  private onSaveFailed(group: string, err: unknown): void {
+    const { log, clock } = this.ports
+    const message = 'could not save a Kafka group'
+    if (err instanceof EastGuardError && err.retriable) return log.debug(message, { group, err })
+    const suppressed = this.saveWarnings.next(group, clock.monotonic())
+    if (suppressed !== undefined) log.warn(message, { group, err, suppressed })
   }
 
   private newMemberId({ groupInstanceId, clientId }: JoinRequest): string {
@@ -127,11 +172,12 @@ export class KafkaGroupCoordinator {
   private async commit(
     request: MemberRequest,
     commits: readonly OffsetCommit[],
+    user: string | undefined,
   ): Promise<GroupStatus> {
     const { group, generationId: epoch } = request
     try {
       if (epoch < 0) {
-        await this.store.reset({ group, kind: 'kafka', offsets: commits }, 'kafka')
+        await this.store.reset({ group, kind: 'kafka', offsets: commits, user }, 'kafka')
         return 'NONE'
       }
       const stored = await this.read(group)
@@ -143,7 +189,7 @@ export class KafkaGroupCoordinator {
       if (status !== 'NONE') return status
       const offsets = commits.map((commit) => ({ ...commit, epoch }))
       await this.store.commit(
-        { group, incarnation: stored.incarnation, rewind: true, offsets },
+        { group, incarnation: stored.incarnation, rewind: true, offsets, user },
         'kafka',
       )
       return 'NONE'

@@ -19,11 +19,14 @@ export type Operation<Result> = (core: ClassicGroup, now: number, reply: Reply<R
 interface Dependencies {
   readonly ports: Pick<BrokerPorts, 'clock' | 'log' | 'metrics'>
   readonly store: Pick<OffsetCoordinator, 'save'>
+  onSaveFailed(error: unknown): void
   onUnloaded(): void
 }
 
 export class LoadedGroup {
   readonly core: ClassicGroup
+  /** The user of the latest join or sync, towards whose share the saved state counts. */
+  user: string | undefined
   private readonly group: string
   private readonly deps: Dependencies
   private readonly waiting = new Set<(error: unknown) => void>()
@@ -104,17 +107,16 @@ export class LoadedGroup {
       return
     }
     this.save(results).catch((error: unknown) => {
-      const level = error instanceof EastGuardError && error.retriable ? 'debug' : 'warn'
-      this.deps.ports.log[level]('could not save a Kafka group', { group: this.group, err: error })
+      this.deps.onSaveFailed(error)
       this.unload(error)
     })
   }
 
   private async save(results: readonly (() => void)[]): Promise<void> {
-    const { group, version, core } = this
+    const { group, version, core, user } = this
     const { revision } = core
     this.isSaving = true
-    const saved = await this.deps.store.save({ group, version, ...toStored(core.snapshot()) })
+    const saved = await this.deps.store.save({ group, version, user, ...toStored(core.snapshot()) })
     this.isSaving = false
     this.version = saved.version
     this.savedRevision = revision

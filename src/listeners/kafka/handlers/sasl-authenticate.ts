@@ -16,10 +16,12 @@ export const saslAuthenticate: Handler = handler(SASL_AUTHENTICATE, async (reque
   try {
     return { authBytes: await session.sasl.step(request.authBytes) }
   } catch (error) {
-    // Clients give up after an error response, but reconnect after a disconnect.
-    if (!(error instanceof EastGuardError) || error.code === 'CONNECTION_QUOTA') throw error
+    if (!(error instanceof EastGuardError)) throw error
     session.close(error.message)
     await sleep(session.ports.clock, FAILURE_DELAY_MS)
+    // Clients give up after an error response, but reconnect after a disconnect. So only a wrong
+    // credential gets a response, and a throttle or a quota does not.
+    if (error.code !== 'AUTHENTICATION_FAILED') throw error
     return failure('SASL_AUTHENTICATION_FAILED', error.message)
   }
 })

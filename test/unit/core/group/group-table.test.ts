@@ -81,9 +81,9 @@ test('the group table rejects malformed records and round-trips through its enco
   log.append(join('a'))
   log.append({ kind: 'acquire', memberId: 0, partitions: [ID] })
   const w = new ByteWriter()
-  runStepsSync(log.table.encode(w))
+  runStepsSync(log.table.encode(w, 1))
   assert.ok(w.size <= log.table.encodedBytes)
-  const copy = runStepsSync(GroupTable.decode(new ByteReader(w.finish())))
+  const copy = runStepsSync(GroupTable.decode(new ByteReader(w.finish()), 1))
   const rng = prng(1)
   for (let i = 0; i < 500; i++) {
     const bytes = Uint8Array.from({ length: rng.below(80) }, () => rng.below(8))

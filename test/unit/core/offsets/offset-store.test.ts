@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EMPTY, toHex } from '../../../../src/base/bytes.ts'
+import { EMPTY, toHex, utf8 } from '../../../../src/base/bytes.ts'
 import { Truncated } from '../../../../src/base/cursor.ts'
 import { prng } from '../../../../src/base/prng.ts'
 import { runStepsSync } from '../../../../src/base/steps.ts'
@@ -9,7 +9,9 @@ import { OFFSETS_SECTION } from '../../../../src/core/offsets/offset-store.ts'
 import { type GroupState, positionOf } from '../../../../src/core/offsets/rules.ts'
 import { RangeState } from '../../../../src/core/producers/range-state.ts'
 import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
+import { USER_HEADER } from '../../../../src/model/group/shares.ts'
 import { topicId } from '../../../../src/model/ids.ts'
+import { SECTION_USERS_BYTES_MAX } from '../../../../src/model/segment/state-section.ts'
 
 const AT = { topicId: topicId('11'.repeat(16)), partition: 0 }
 const TYPES = [OFFSETS_SECTION]
@@ -17,6 +19,8 @@ const group = 'g'
 
 class Log {
   state = new RangeState(0, [0, 0], 1000, TYPES)
+  /** The user that the next records name. */
+  user: string | undefined
 
   /** Appends a record without committing it. */
   append(command: OffsetCommand | Uint8Array, partition: number = 0): void {
@@ -26,6 +30,7 @@ class Log {
     builder.append(
       null,
       command instanceof Uint8Array ? command : encodeCommand(command, baseOffset),
+      this.user === undefined ? [] : [{ key: USER_HEADER, value: utf8(this.user) }],
     )
     const batch = builder.finish()
     const unused = { logTimeMs: 1, highWatermark: 0, leastKeyHash: 0, greatestKeyHash: 0 }
@@ -181,6 +186,8 @@ test('snapshots, splits and merges preserve the offset store under random comman
     ]
     const command = commands[random.u32() % commands.length] ?? EMPTY
     const partition = random.u32() % 2
+    plain.user = [undefined, 'a', 'bé'][random.u32() % 3]
+    moved.user = plain.user
     assert.equal(moved.run(command, partition), plain.run(command, partition))
     const half = (p: number): RangeState =>
       RangeState.decode(runStepsSync(moved.state.slicing(p, p + 1)).encode(), 1000, TYPES)
@@ -189,6 +196,51 @@ test('snapshots, splits and merges preserve the offset store under random comman
     assert.equal(toHex(moved.state.encode()), toHex(plain.state.encode()))
     assert.equal(plain.state.encode().length, plain.state.encodedBytesMax)
   }
+})
+
+test('a share is half of what others leave, two thirds for growth, and survives a snapshot', () => {
+  const log = new Log()
+  const store = (user: string | undefined, name: string, kib: number): string => {
+    log.state = RangeState.decode(log.state.encode(), 1000, TYPES)
+    log.user = user
+    const offsets = [{ ...AT, offset: 0, metadata: '' }]
+    for (let partition = 1; partition <= kib / 4; partition++)
+      offsets.push({ ...AT, partition, offset: 0, metadata: 'm'.repeat(4060) })
+    return log.run({ type: 'reset', group: name, kind: 'native', version: 0, offsets })
+  }
+  const full = 'OFFSETS_TOO_LARGE'
+  assert.deepEqual(
+    [store('a', 'a1', 2000), store('a', 'a2', 1000), store('a', 'a3', 100)],
+    ['ok', 'ok', full],
+  )
+  assert.equal(store('a', 'a2', 2000), 'ok')
+  assert.deepEqual([store('b', 'b1', 1100), store('b', 'b1', 1000)], [full, 'ok'])
+  assert.deepEqual([store('b', 'b1', 1500), store('b', 'b1', 1400)], [full, 'ok'])
+  assert.equal(store('a', 'a1', 2000), 'ok', 'a commit that adds nothing')
+  assert.equal(store('c', 'c1', 300), 'ok')
+  assert.equal(store(undefined, 'c1', 700), 'ok', 'no share applies without a user')
+  assert.equal(log.state.sections.get(OFFSETS_SECTION, 0).userOf('c1'), 'c')
+})
+
+test('the names of users take a bounded part of a snapshot', () => {
+  const log = new Log()
+  for (let i = 0; i < 2000; i++) {
+    log.user = `${i}`.padEnd(500, 'u')
+    assert.equal(log.run({ type: 'claim', group: `g${i}`, partitions: [] }), 'ok')
+  }
+  const bytes = log.state.encode()
+  assert.ok(bytes.length < SECTION_USERS_BYTES_MAX)
+  assert.equal(RangeState.decode(bytes, 1000, TYPES).digest(), log.state.digest())
+})
+
+test("the range state digest changes with a group's user", () => {
+  const digests = [undefined, 'a', 'b'].map((user) => {
+    const log = new Log()
+    log.user = user
+    log.run(claim(1))
+    return log.state.digest()
+  })
+  assert.equal(new Set(digests).size, 3)
 })
 
 test('the range state digest changes with a committed offset', () => {

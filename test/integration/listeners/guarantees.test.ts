@@ -1,0 +1,121 @@
+// Policies that a protocol or a system topic cannot honour are refused.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Shards } from '../../../src/broker/metadata/shards/shards.ts'
+import type { Client } from '../../../src/client/api.ts'
+import { encodeCommand } from '../../../src/core/metadata/command-codec.ts'
+import { POLICY_ROWS } from '../../../src/model/topic/policy.ts'
+import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
+import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
+import { INCREMENTAL_ALTER_CONFIGS } from '../../../src/wire/kafka/messages/incremental-alter-configs.ts'
+import { allowedValues } from '../../unit/model/topic/policy-samples.ts'
+import { connectKafka, errorIn, securedKafka } from '../auth/kafka-support.ts'
+import { outcomeOf, secured } from '../auth/support.ts'
+import { connectAs } from '../auth/walrus-support.ts'
+import { HttpClient, withHttp } from './http/client.ts'
+
+const SYSTEM_TOPICS = [OFFSETS_TOPIC, ASSIGNMENTS_TOPIC]
+const REQUIRES_IDEMPOTENCE = { policy: { partitions: 1, idempotence: 'required' } } as const
+
+/** Joins a group with many partitions, reads a new record and commits it. */
+async function useGroup(client: Client): Promise<void> {
+  await client.admin().createTopic('t', { policy: { partitions: 64 }, ifNotExists: true })
+  const { offset } = await client.producer().send({ topic: 't', partition: 0, value: 'v' })
+  const consumer = client.consumer({ group: 'g', topic: 't', from: 'earliest' })
+  assert.equal((await consumer[Symbol.asyncIterator]().next()).value?.offset, offset)
+  await consumer.commit()
+  await consumer.close()
+}
+
+test('every policy value is refused for the system topics, or leaves groups working', () =>
+  secured(0, async (c) => {
+    await c.start(0, undefined)
+    const client = c.client()
+    const admin = client.admin()
+    await useGroup(client)
+    const refused = new Set<string>()
+    for (const row of POLICY_ROWS.filter(({ changes }) => changes === undefined)) {
+      for (const value of allowedValues(row)) {
+        for (const topic of SYSTEM_TOPICS) {
+          const outcome = await outcomeOf(admin.alterTopic(topic, { [row.property]: value }))
+          if (outcome !== 'ok') refused.add(row.name)
+        }
+        await useGroup(client)
+      }
+    }
+    assert.deepEqual(
+      [...refused].filter((name) => !name.includes('replica') && !name.includes('lag')),
+      [
+        'segment_bytes',
+        'segment_entries',
+        'segment_ms',
+        'max_message_bytes',
+        'timestamp_type',
+        'segment_records',
+        'idempotence',
+        'cleanup_policy',
+      ],
+    )
+  }))
+
+test('Kafka cannot make a system topic compacted, and a dry run says so', () =>
+  securedKafka(async (c) => {
+    await useGroup(c.client())
+    const kafka = await connectKafka(c)
+    const configs = [{ name: 'cleanup.policy', configOperation: 0, value: 'compact' }]
+    const resources = [{ resourceType: 2, resourceName: OFFSETS_TOPIC, configs }]
+    for (const validateOnly of [true, false]) {
+      const response = await kafka.call(INCREMENTAL_ALTER_CONFIGS, { resources, validateOnly })
+      assert.equal(errorIn(response), KAFKA_ERROR.INVALID_CONFIG)
+    }
+  }, 'off'))
+
+test('a system topic that an earlier release let break is repaired', () =>
+  secured(0, async (c) => {
+    await Promise.all([0, 1, 2].map((index) => c.start(index, undefined, { metadataShards: 1 })))
+    const client = c.client()
+    await useGroup(client)
+    const changes = {
+      idempotence: 'required',
+      maxMessageBytes: 1024,
+      cleanupPolicy: 'compact',
+      retentionMs: 777_000,
+    } as const
+    for (const name of SYSTEM_TOPICS) {
+      const { topicId } = await client.admin().describeTopic(name)
+      await (c.broker().shards as Shards).propose(
+        0,
+        encodeCommand({ kind: 'AlterTopic', topicId, changes }),
+      )
+      assert.equal((await client.admin().describeTopic(name)).policy.idempotence, 'required')
+    }
+    await c.pause(6000)
+    await useGroup(client)
+    const { policy } = await client.admin().describeTopic(OFFSETS_TOPIC)
+    assert.deepEqual([policy.cleanupPolicy, policy.retentionMs], ['delete', 777_000])
+  }))
+
+test('HTTP cannot write to a topic that requires idempotence, through any broker', () =>
+  withHttp(3, undefined, async (c) => {
+    const admin = c.client().admin()
+    await admin.createTopic('t', REQUIRES_IDEMPOTENCE)
+    const write = (broker: number) =>
+      new HttpClient(c, {}, broker).send('POST /v1/topics/t/records', { records: [{ value: 'v' }] })
+    for (const broker of [0, 1, 2]) {
+      const { status, outcome, body } = await write(broker)
+      assert.deepEqual([status, outcome], [400, 'IDEMPOTENCE_REQUIRED'])
+      assert.match(body.error?.message ?? '', /use the SDK/)
+    }
+    assert.equal((await c.client().producer().send({ topic: 't', value: 'v' })).offset, 0)
+    await admin.alterTopic('t', { idempotence: 'optional' })
+    assert.equal((await write(1)).outcome, 'ok')
+  }))
+
+test('Walrus cannot write to a topic that requires idempotence', () =>
+  secured(1, async (c) => {
+    await c.admin.admin().createTopic('t', REQUIRES_IDEMPOTENCE)
+    const walrus = await connectAs(c, 'admin')
+    assert.match(await walrus.request('PUT t v'), /^ERR .*only idempotent writes/)
+    assert.equal((await c.admin.producer().send({ topic: 't', value: 'v' })).offset, 0)
+  }))
