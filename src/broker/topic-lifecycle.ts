@@ -1,11 +1,12 @@
 // Applies metadata changes to the local topic runtimes. They depend only on applied metadata, so a
 // restart reaches the same state.
 
-import { lastSegment } from '../core/metadata/topic.ts'
+import { openOf } from '../core/metadata/lookup.ts'
 import type { Topic } from '../core/metadata/types.ts'
 import type { TopicId } from '../model/ids.ts'
 import type { SegmentKey } from '../model/segment/key.ts'
 import type { StorageGarbageCollector } from './maintenance/storage-garbage-collector.ts'
+import { rangeChanges } from './metadata/changed-segments.ts'
 import type { RangeContext } from './range/context.ts'
 import { RangeLeader } from './range/leader.ts'
 import { TopicRuntime } from './range/topic-runtime.ts'
@@ -63,10 +64,11 @@ export class TopicLifecycle {
 
   private updateRuntime(topic: Topic, restarted: boolean): void {
     const { context, runtimes } = this
-    const isLocal = topic.active.some((range) =>
-      lastSegment(range).replicas.includes(context.nodeId),
+    const before = runtimes.topicOf(topic.topicId)
+    const isAssigned = rangeChanges(topic, before).some(
+      ({ after }) => after && openOf(after)?.replicas.includes(context.nodeId),
     )
-    if (!isLocal) return runtimes.setRemote(topic)
+    if (!isAssigned) return runtimes.update(topic)
     const runtime = runtimes.get(topic.topicId)
     if (runtime === undefined) runtimes.add(new TopicRuntime(context, topic, restarted))
     else runtime.update(topic)

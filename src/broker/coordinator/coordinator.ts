@@ -327,11 +327,11 @@ export class Coordinator {
     this.ticker.wake()
     for (const topicId of changed) {
       const topic = topics.get(topicId)
-      led.onTopicChanged(topicId, topic, this.now)
+      const before = led.onTopicChanged(topicId, topic, this.now)
       this.ranges.onTopicChanged(topicId)
       this.sealed.onTopicChanged(topicId)
       this.resizer.onTopicChanged(topicId)
-      if (topic !== undefined) this.scanTopic(led, topic, this.statusOf(led))
+      if (topic !== undefined) this.scanTopic(led, topic, this.statusOf(led), before)
     }
   }
 
@@ -348,13 +348,13 @@ export class Coordinator {
     }
   }
 
-  private scanTopic(led: LedShard, topic: Topic, status: ClusterStatus): void {
+  private scanTopic(led: LedShard, topic: Topic, status: ClusterStatus, before?: Topic): void {
     const { topicId } = topic
     this.autoscaler.observe(topic)
     for (const { range, urgent } of findUnhealthyRanges(topic, status)) {
       this.ranges.enqueue(led, { topicId, range }, urgent)
     }
-    for (const { range, segment } of findUnhealthySegments(topic, status)) {
+    for (const { range, segment } of findUnhealthySegments(topic, status, before)) {
       this.sealed.enqueue(led, { topicId, range, segment })
     }
   }

@@ -1,11 +1,13 @@
 // Coordinator state for one shard and term. Indexes the leaders of open segments, so that expired
 // leases are found without scanning segments.
 
-import type { Topic } from '../../core/metadata/types.ts'
+import { openOf } from '../../core/metadata/lookup.ts'
+import type { Range, Topic } from '../../core/metadata/types.ts'
 import type { LeaseGrantor } from '../../core/segment/lease-grantor.ts'
 import { MetadataLagDetector } from '../../core/segment/metadata-lag-detector.ts'
 import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
+import { rangeChanges } from '../metadata/changed-segments.ts'
 
 interface LeaderLease {
   /** Number of open segments that the broker leads. */
@@ -31,8 +33,8 @@ export class LedShard {
   readonly metadataLag: MetadataLagDetector = new MetadataLagDetector()
   private readonly grantor: LeaseGrantor
   private readonly leading = new Map<NodeId, LeaderLease>()
-  /** Leaders of open segments, by topic. */
-  private readonly leaders = new Map<TopicId, readonly NodeId[]>()
+  /** The version of each topic that the index includes. */
+  private readonly topics = new Map<TopicId, Topic>()
 
   constructor({ shard, term, topics, grantor, nowMs }: LedShardOptions) {
     this.shard = shard
@@ -42,15 +44,16 @@ export class LedShard {
     for (const topic of topics) this.onTopicChanged(topic.topicId, topic, nowMs)
   }
 
-  /** Updates the index. `topic` is undefined after a deletion. */
-  onTopicChanged(topicId: TopicId, topic: Topic | undefined, nowMs: number): void {
-    const before = this.leaders.get(topicId) ?? []
-    const now = topic === undefined ? [] : leadersOf(topic)
-    if (topic === undefined) this.leaders.delete(topicId)
-    else this.leaders.set(topicId, now)
+  /** Updates the index and returns the previous version. `topic` is undefined after a deletion. */
+  onTopicChanged(topicId: TopicId, topic: Topic | undefined, nowMs: number): Topic | undefined {
+    const old = this.topics.get(topicId)
+    if (topic === undefined) this.topics.delete(topicId)
+    else this.topics.set(topicId, topic)
+    const changes = rangeChanges(topic, old)
     // Add before removing, so that a continuing leader keeps its state.
-    for (const node of now) this.count(node, nowMs)
-    for (const node of before) this.uncount(node)
+    for (const node of changes.flatMap(({ after }) => leaderOf(after))) this.count(node, nowMs)
+    for (const node of changes.flatMap(({ before }) => leaderOf(before))) this.uncount(node)
+    return old
   }
 
   private count(node: NodeId, nowMs: number): void {
@@ -104,6 +107,7 @@ export class LedShard {
   }
 }
 
-function leadersOf(topic: Topic): readonly NodeId[] {
-  return topic.active.flatMap(({ segments }) => segments.at(-1)?.replicas[0] ?? [])
+/** Empty unless the range is active. */
+function leaderOf(range: Range | undefined): readonly NodeId[] {
+  return (range && openOf(range)?.replicas.slice(0, 1)) ?? []
 }

@@ -4,6 +4,7 @@
 import type { Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { storageNumber } from '../../model/segment/key.ts'
+import { changedSegments } from '../metadata/changed-segments.ts'
 
 export interface ClusterStatus {
   alive(node: NodeId): boolean
@@ -49,32 +50,36 @@ export function findUnhealthyRanges(
   return unhealthy
 }
 
-/** Sealed segments that need digest verification or replica reassignment. */
+/**
+ * Sealed segments that need digest verification or replica reassignment. Given an earlier
+ * version of the topic with the same policy, it examines only those that have changed.
+ */
 export function findUnhealthySegments(
   topic: Topic,
   status: ClusterStatus,
+  before?: Topic,
 ): readonly { readonly range: number; readonly segment: number }[] {
   const unhealthy: { range: number; segment: number }[] = []
   const target = Math.min(topic.policy.replicationFactor, status.healthy)
-  for (const { range, segments } of topic.ranges) {
-    for (const other of segments) {
-      const { state, replicas, digest } = other
-      const segment = storageNumber(other)
-      if (state !== 'sealed') continue
-      const short = replicas.length !== topic.policy.replicationFactor && target > replicas.length
-      const overReplicated = replicas.length > topic.policy.replicationFactor
-      const remaining = replicas.filter((node) => !status.leaving(node) && !status.lost(node))
-      // A lost replica is replaced only if another broker is available.
-      const moves =
-        replicas.some((node) => status.leaving(node)) ||
-        remaining.length < Math.min(replicas.length, target)
-      // Verification needs every remaining replica. A broker's return or loss triggers a rescan.
-      const unsettled =
-        digest === '' &&
-        remaining.length >= Math.max(1, topic.policy.minInsyncReplicas) &&
-        remaining.every((node) => status.alive(node))
-      if (short || overReplicated || moves || unsettled) unhealthy.push({ range, segment })
-    }
+  const examined = changedSegments(topic, before?.policy === topic.policy ? before : undefined)
+  for (const { range, segment: other } of examined) {
+    const { state, replicas, digest } = other
+    const segment = storageNumber(other)
+    if (state !== 'sealed') continue
+    const short = replicas.length !== topic.policy.replicationFactor && target > replicas.length
+    const overReplicated = replicas.length > topic.policy.replicationFactor
+    const remaining = replicas.filter((node) => !status.leaving(node) && !status.lost(node))
+    // A lost replica is replaced only if another broker is available.
+    const moves =
+      replicas.some((node) => status.leaving(node)) ||
+      remaining.length < Math.min(replicas.length, target)
+    // Verification needs every remaining replica. A broker's return or loss triggers a rescan.
+    const unsettled =
+      digest === '' &&
+      remaining.length >= Math.max(1, topic.policy.minInsyncReplicas) &&
+      remaining.every((node) => status.alive(node))
+    if (short || overReplicated || moves || unsettled)
+      unhealthy.push({ range: range.range, segment })
   }
   return unhealthy
 }

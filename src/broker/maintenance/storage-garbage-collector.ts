@@ -13,7 +13,7 @@ import { parentOfToken } from '../../core/segment/child-token.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { keyText, type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { DiskError } from '../../ports/disk.ts'
-import { changedSegments } from '../metadata/changed-segments.ts'
+import { changedSegments, rangeChanges } from '../metadata/changed-segments.ts'
 import type { RangeContext } from '../range/context.ts'
 
 type CollectorDeps = Pick<RangeContext, 'log' | 'metadata' | 'nodeId' | 'staged' | 'store'>
@@ -142,9 +142,8 @@ export class StorageGarbageCollector {
   /** Deletes the local copies of segments that retention or compaction has removed. */
   private removeExpired(topic: Topic, before: Topic): void {
     const { topicId } = topic
-    const hasDropped = before.ranges.some((old) => {
-      const now = rangeByNumber(topic, old.range)
-      if (now === old) return false
+    const hasDropped = rangeChanges(topic, before).some(({ before: old, after: now }) => {
+      if (old === undefined) return false
       if (now === undefined) return true
       const added = lastSegment(now).segment - lastSegment(old).segment
       return now.segments.length < old.segments.length + added

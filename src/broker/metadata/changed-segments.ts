@@ -1,13 +1,26 @@
 // Diffs two versions of a topic. Metadata is immutable and structurally shared, so unchanged ranges
-// and segments are skipped by identity.
+// and segments are skipped by identity, without being read. That costs less than the copy of the
+// list that made the new version, and works across several commands or a snapshot too.
 
-import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
-import { storageNumber } from '../../model/segment/key.ts'
 
 interface SegmentOfRange {
   readonly range: Range
   readonly segment: Segment
+}
+
+/** `before` is undefined for a new item, and `after` for a removed one. */
+interface Change<T> {
+  readonly before: T | undefined
+  readonly after: T | undefined
+}
+
+/** An undefined topic has no ranges. */
+export function rangeChanges(
+  topic: Topic | undefined,
+  before: Topic | undefined,
+): readonly Change<Range>[] {
+  return diff(before?.ranges ?? [], topic?.ranges ?? [], ({ range }) => range)
 }
 
 /** Yields new and modified segments; all of them if `before` is undefined. */
@@ -15,12 +28,34 @@ export function* changedSegments(
   topic: Topic,
   before: Topic | undefined,
 ): Generator<SegmentOfRange> {
-  for (const range of topic.ranges) {
-    const old = before === undefined ? undefined : rangeByNumber(before, range.range)
-    if (old === range) continue
-    for (const segment of range.segments) {
-      if (old !== undefined && segmentByNumber(old, storageNumber(segment)) === segment) continue
-      yield { range, segment }
+  for (const { before: old, after: range } of rangeChanges(topic, before)) {
+    if (range === undefined) continue
+    for (const { after } of diff(old?.segments ?? [], range.segments, ({ segment }) => segment)) {
+      if (after !== undefined) yield { range, segment: after }
     }
+  }
+}
+
+/** Both lists are sorted by `numberOf`. */
+function diff<T>(
+  before: readonly T[],
+  after: readonly T[],
+  numberOf: (item: T) => number,
+): readonly Change<T>[] {
+  const changes: Change<T>[] = []
+  for (let i = 0, j = 0; ; ) {
+    while (i < before.length && j < after.length && before[i] === after[j]) {
+      i++
+      j++
+    }
+    const old = before.at(i)
+    const now = after.at(j)
+    if (old === undefined && now === undefined) return changes
+    const order =
+      (old === undefined ? Infinity : numberOf(old)) -
+      (now === undefined ? Infinity : numberOf(now))
+    changes.push({ before: order <= 0 ? old : undefined, after: order >= 0 ? now : undefined })
+    if (order <= 0) i++
+    if (order >= 0) j++
   }
 }

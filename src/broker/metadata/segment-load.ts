@@ -1,10 +1,12 @@
 // Keeps the load table in step with the metadata, incrementally so that placement needs no scan.
 // A planned roll reserves its replicas, so that concurrent rolls do not all choose one broker.
 
-import type { MetadataView, Segment } from '../../core/metadata/types.ts'
+import { openOf } from '../../core/metadata/lookup.ts'
+import type { MetadataView, Segment, Topic } from '../../core/metadata/types.ts'
 import { LoadTable } from '../../core/placement/load-table.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
+import { rangeChanges } from './changed-segments.ts'
 import type { MetadataLog } from './types.ts'
 
 /** A reservation ends after this long if its roll has neither committed nor been cancelled. */
@@ -28,7 +30,8 @@ export class SegmentLoad {
   readonly table: LoadTable = new LoadTable()
   private readonly state: MetadataView
   private readonly open = new Map<string, OpenReplicas>()
-  private readonly idsByTopic = new Map<TopicId, ReadonlySet<string>>()
+  /** The version of each topic that the table includes. */
+  private readonly topics = new Map<TopicId, Topic>()
   private readonly reservedMs = new Map<string, number>()
 
   constructor(metadata: MetadataLog) {
@@ -69,33 +72,35 @@ export class SegmentLoad {
 
   private onTopicChanged(topicId: TopicId): void {
     const topic = this.state.topics.get(topicId)
-    const rotates = topic?.policy.leaderRotation === 'round-robin'
-    const ids = new Set<string>()
-    for (const { range, segments } of topic?.active ?? []) {
-      const open = segments.at(-1)
-      if (open === undefined) continue
-      const { segment, attempt, replicas } = open
-      ids.add(this.track({ key: { topicId, range, segment }, attempt, replicas }, rotates))
-    }
-    for (const id of this.idsByTopic.get(topicId) ?? []) {
-      if (ids.has(id)) continue
+    const old = this.topics.get(topicId)
+    if (topic === undefined) this.topics.delete(topicId)
+    else this.topics.set(topicId, topic)
+    const changed = rangeChanges(topic, old)
+    for (const { before, after } of changed) {
+      if (before === undefined || after?.state === 'active') continue
+      const id = rangeId({ topicId, range: before.range })
       this.open.delete(id)
       this.table.delete(id)
     }
-    if (topic === undefined) this.idsByTopic.delete(topicId)
-    else this.idsByTopic.set(topicId, ids)
+    if (topic === undefined) return
+    const rotates = topic.policy.leaderRotation === 'round-robin'
+    const isAltered = topic.policy !== old?.policy
+    for (const range of isAltered ? topic.active : changed.flatMap(({ after }) => after ?? [])) {
+      const open = openOf(range)
+      if (open === undefined) continue
+      const { segment, attempt, replicas } = open
+      this.track({ key: { topicId, range: range.range, segment }, attempt, replicas }, rotates)
+    }
   }
 
-  /** Records the range's open segment and returns the range's id. */
-  private track(open: OpenReplicas, rotates: boolean): string {
+  private track(open: OpenReplicas, rotates: boolean): void {
     const id = rangeId(open.key)
     const before = this.open.get(id)
     const range = this.table.get(id)
     const same = before?.key.segment === open.key.segment && before.attempt === open.attempt
-    if (same && range?.rotates === rotates) return id
+    if (same && range?.rotates === rotates) return
     this.open.set(id, open)
     this.reservedMs.delete(id)
     this.table.set(id, { replicas: open.replicas, rate: range?.rate ?? 0, rotates })
-    return id
   }
 }

@@ -49,10 +49,7 @@ function issueOf(
     const why = unavailableReason(topic, open, liveness, ofOpen)
     if (why !== undefined) return { ...at, segment: open.segment, kind: 'unavailable', why }
   }
-  const lost = replicaSetsOf(range).find(
-    ({ replicas, endEntry }) =>
-      endEntry !== 0 && !replicas.some((node) => liveness.alive.has(node)),
-  )
+  const { lost, short } = firstWithoutReplicas(range, liveness, topic.policy.replicationFactor)
   if (lost !== undefined) {
     return {
       ...at,
@@ -64,12 +61,9 @@ function issueOf(
   if (ofSealed !== undefined) {
     return { ...at, segment: ofSealed.key.segment, kind: 'under-replicated', why: ofSealed.text }
   }
-  const { replicationFactor } = topic.policy
-  for (const { segment, replicas } of replicaSetsOf(range)) {
-    const count = replicas.filter((node) => liveness.alive.has(node)).length
-    if (count >= replicationFactor) continue
-    const why = `${count} of ${replicationFactor} replicas are alive`
-    return { ...at, segment, kind: 'under-replicated', why }
+  if (short !== undefined) {
+    const why = `${aliveCount(short, liveness)} of ${topic.policy.replicationFactor} replicas are alive`
+    return { ...at, segment: short.segment, kind: 'under-replicated', why }
   }
   if (ofOpen === undefined) return undefined
   return { ...at, segment: ofOpen.key.segment, kind: 'under-replicated', why: ofOpen.text }
@@ -77,38 +71,37 @@ function issueOf(
 
 function unavailableReason(
   { policy }: Topic,
-  { replicas }: Segment,
+  open: Segment,
   liveness: Liveness,
   alert: RangeAlert | undefined,
 ): string | undefined {
-  const aliveCount = replicas.filter((node) => liveness.alive.has(node)).length
-  if (aliveCount === 0) return NO_LIVE_REPLICA
+  const alive = aliveCount(open, liveness)
+  if (alive === 0) return NO_LIVE_REPLICA
   if (alert?.stuck === true) return alert.text
-  if (aliveCount === replicas.length) return undefined
+  if (alive === open.replicas.length) return undefined
   if (liveness.usable < policy.minInsyncReplicas) {
     return `a replica is down, and only ${liveness.usable} of the ${policy.minInsyncReplicas} brokers required for writes are available`
   }
   return alert?.text
 }
 
-/**
- * The first segment of each distinct replica set; most ranges have just one. Empty segments are
- * listed separately because losing them affects no reader.
- */
-type ReplicaSets = readonly Pick<Segment, 'segment' | 'replicas' | 'endEntry'>[]
-const SETS = new WeakMap<Range, ReplicaSets>()
-
-function replicaSetsOf(range: Range): ReplicaSets {
-  if (range.segments.length === 1) return range.segments
-  let sets = SETS.get(range)
-  if (sets === undefined) {
-    const byNodes = new Map<string, Segment>()
-    for (const segment of range.segments) {
-      const nodes = `${segment.replicas.toSorted().join()} ${segment.endEntry === 0}`
-      if (!byNodes.has(nodes)) byNodes.set(nodes, segment)
-    }
-    sets = [...byNodes.values()]
-    SETS.set(range, sets)
+/** The first segment without a live replica, unless it is empty, and the first with too few. */
+function firstWithoutReplicas(
+  { segments }: Range,
+  liveness: Liveness,
+  replicationFactor: number,
+): { readonly lost: Segment | undefined; readonly short: Segment | undefined } {
+  let short: Segment | undefined
+  for (const segment of segments) {
+    const alive = aliveCount(segment, liveness)
+    if (alive < replicationFactor) short ??= segment
+    if (alive === 0 && segment.endEntry !== 0) return { lost: segment, short }
   }
-  return sets
+  return { lost: undefined, short }
+}
+
+function aliveCount({ replicas }: Segment, { alive }: Liveness): number {
+  let count = 0
+  for (const node of replicas) if (alive.has(node)) count++
+  return count
 }

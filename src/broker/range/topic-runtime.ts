@@ -7,6 +7,7 @@ import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { ProduceSink } from '../common/sinks.ts'
+import { rangeChanges } from '../metadata/changed-segments.ts'
 import { type FollowerDeps, RangeFollower } from './follower.ts'
 import { type LeaderDeps, RangeLeader } from './leader.ts'
 import { type Fault, RangeReplica, type ReplicaDeps } from './range-replica.ts'
@@ -33,7 +34,7 @@ export class TopicRuntime {
     this.context = context
     this.topic = topic
     this.idBytes = fromHex(topic.topicId)
-    this.reconcile(restarted)
+    this.reconcileAll(restarted)
   }
 
   leaderOf(partition: number): RangeLeader | undefined {
@@ -53,20 +54,29 @@ export class TopicRuntime {
   }
 
   update(topic: Topic): void {
+    const before = this.topic
     this.topic = topic
-    this.reconcile(false)
+    // A leader's limits depend on the policy and the number of ranges.
+    if (topic.policy !== before.policy || topic.nextRange !== before.nextRange)
+      return this.reconcileAll(false)
+    for (const replica of this.replicas.values()) replica.topic = topic
+    for (const { after } of rangeChanges(topic, before)) {
+      if (after !== undefined && this.reconcile(after, false)) this.index(after)
+    }
   }
 
-  private reconcile(restarted: boolean): void {
+  /** Returns true if the range's replica was added or removed, or changed role. */
+  private reconcile(range: Range, restarted: boolean): boolean {
+    const replica = this.replicas.get(range.range)
+    const open = openOf(range)
+    if (open === undefined) return false
+    if (replica === undefined) return this.addReplica(range, open, restarted)
+    return this.updateReplica(replica, range, open)
+  }
+
+  private reconcileAll(restarted: boolean): void {
     const { topic } = this
-    let changed = topic.policy.partitions !== this.leaderBy.length
-    for (const range of topic.active) {
-      const replica = this.replicas.get(range.range)
-      const open = openOf(range)
-      if (open === undefined) continue
-      if (replica === undefined) changed = this.addReplica(range, open, restarted) || changed
-      else changed = this.updateReplica(replica, range, open) || changed
-    }
+    for (const range of topic.active) this.reconcile(range, restarted)
     const parents: RangeReplica[] = []
     for (const [number, replica] of this.replicas) {
       if (activeRange(topic, replica.range.firstPartition)?.range === number) continue
@@ -74,7 +84,9 @@ export class TopicRuntime {
       parents.push(replica)
     }
     // Index first, so that the parents' waiting readers and producers find the children.
-    if (changed || parents.length > 0) this.index()
+    this.leaderBy = Array.from({ length: topic.policy.partitions })
+    this.replicaByPartition = Array.from({ length: topic.policy.partitions })
+    for (const { range } of this.replicas.values()) this.index(range)
     for (const replica of parents) this.closeParent(replica)
   }
 
@@ -166,17 +178,11 @@ export class TopicRuntime {
     replica.stop('gone', { code: 'NOT_LEADER', message })
   }
 
-  private index(): void {
-    const length = this.topic.policy.partitions
-    this.leaderBy = Array.from({ length })
-    this.replicaByPartition = Array.from({ length })
-    for (const replica of this.replicas.values()) {
-      const { firstPartition, endPartition } = replica.range
-      this.replicaByPartition.fill(replica, firstPartition, endPartition)
-      if (replica.role instanceof RangeLeader) {
-        this.leaderBy.fill(replica.role, firstPartition, endPartition)
-      }
-    }
+  private index({ range, firstPartition, endPartition }: Range): void {
+    const replica = this.replicas.get(range)
+    const leader = replica?.role instanceof RangeLeader ? replica.role : undefined
+    this.replicaByPartition.fill(replica, firstPartition, endPartition)
+    this.leaderBy.fill(leader, firstPartition, endPartition)
   }
 
   /** The open segment that the partition is written to; undefined when there is no such partition. */

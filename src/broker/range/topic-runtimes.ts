@@ -42,8 +42,8 @@ export class TopicRuntimes {
     return this.load(toHex(bytes.subarray(at, at + 16)) as TopicId)
   }
 
-  /** Adds or updates a topic that has no open segment on this broker. */
-  setRemote(topic: Topic): void {
+  /** Adds or updates a topic without creating its runtime. It has no new open segment here. */
+  update(topic: Topic): void {
     const runtime = this.byId.get(topic.topicId)
     if (runtime === undefined) this.unloaded.set(topic.topicId, topic)
     else runtime.update(topic)

@@ -16,7 +16,15 @@
 import type { CommandOf, GivenEnd, Refusal, ResultOf } from './commands.ts'
 import { openOf, rangeByNumber, segmentByNumber } from './lookup.ts'
 import type { Step } from './machine.ts'
-import { lastSegment, openSegment, placementFault, refuse, sealLast, withRange } from './topic.ts'
+import {
+  lastSegment,
+  openSegment,
+  placementFault,
+  refuse,
+  replaced,
+  sealLast,
+  withRange,
+} from './topic.ts'
 import type { Range, Segment, Tail, Topic } from './types.ts'
 
 export function rollSegment(
@@ -31,7 +39,7 @@ export function rollSegment(
   if (fault !== undefined) return { result: fault }
   const { nextOffsets, placement, timeMs, endEntry } = command
   const successor = openSegment(command.segment + 1, nextOffsets, placement, timeMs)
-  const segments = [...sealLast(range, endEntry, tailOf(command)), successor]
+  const segments = sealLast(range, endEntry, tailOf(command)).concat(successor)
   const changed = withRange(topic, { ...range, segments })
   return { result: rolled(changed, successor, endEntry), topic: changed }
 }
@@ -129,8 +137,7 @@ export function cancelEnd(
 
 export function withNextAttempt(range: Range): Range {
   const open = lastSegment(range)
-  const segments = [...range.segments.slice(0, -1), { ...open, attempt: open.attempt + 1 }]
-  return { ...range, segments }
+  return withSegment(range, open, { ...open, attempt: open.attempt + 1 })
 }
 
 export function settleSegment(
@@ -162,14 +169,12 @@ export function settleSegment(
     tail: undefined,
     ...(bytes !== undefined && { bytes }),
   }
-  const changed = withRange(topic, withSegment(range, settled))
+  const changed = withRange(topic, withSegment(range, segment, settled))
   return { result: { ok: true, answer: { topic: changed } }, topic: changed }
 }
 
-function withSegment(range: Range, changed: Segment): Range {
-  const put = (segment: Segment): Segment =>
-    segment.segment === changed.segment ? changed : segment
-  return { ...range, segments: range.segments.map(put) }
+function withSegment(range: Range, old: Segment, changed: Segment): Range {
+  return { ...range, segments: replaced(range.segments, old, changed) }
 }
 
 export function reassignSegment(
@@ -203,6 +208,6 @@ export function reassignSegment(
   if (replicas.length === 0) {
     return { result: conflict(topic, command, 'would lose its last replica') }
   }
-  const changed = withRange(topic, withSegment(range, { ...segment, replicas }))
+  const changed = withRange(topic, withSegment(range, segment, { ...segment, replicas }))
   return { result: { ok: true, answer: { topic: changed, replicas } }, topic: changed }
 }

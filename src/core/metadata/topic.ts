@@ -4,6 +4,7 @@ import type { ErrorCode } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { Refusal } from './commands.ts'
+import { rangeByNumber } from './lookup.ts'
 import type { Placement, Range, Segment, Tail, Topic } from './types.ts'
 
 export function refuse(
@@ -54,8 +55,7 @@ export function openRange(
 
 /** Returns the range's segments with the last one sealed. The caller adds the successor. */
 export function sealLast(range: Range, endEntry: number, tail?: Tail): readonly Segment[] {
-  const last = lastSegment(range)
-  return [...range.segments.slice(0, -1), { ...last, state: 'sealed', endEntry, tail }]
+  return range.segments.with(-1, { ...lastSegment(range), state: 'sealed', endEntry, tail })
 }
 
 /** Always defined, because a range is removed with its last segment. */
@@ -65,13 +65,19 @@ export function lastSegment(range: Range): Segment {
 
 /** Replaces one range whose partitions and state are the same. */
 export function withRange(topic: Topic, changed: Range): Topic {
-  const put = (range: Range): Range => (range.range === changed.range ? changed : range)
+  const old = rangeByNumber(topic, changed.range) as Range
   return {
     ...topic,
     version: topic.version + 1,
-    ranges: topic.ranges.map(put),
-    active: topic.active.map(put),
+    ranges: replaced(topic.ranges, old, changed),
+    active: replaced(topic.active, old, changed),
   }
+}
+
+/** Returns the same list if it lacks `old`. Reads none of the items. */
+export function replaced<T>(items: readonly T[], old: T, item: T): readonly T[] {
+  const at = items.lastIndexOf(old)
+  return at < 0 ? items : items.with(at, item)
 }
 
 /** Replaces the topic's ranges, which must be sorted by number. */
