@@ -89,6 +89,8 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
     else faults.push(badValue(key, given?.raw, source, parsed.expected))
   }
   if (faults.length > 0) throw invalidConfig(faults)
+  values['defaultSegmentMsMode'] ??=
+    sources['default_segment_ms'] === DEFAULT_SOURCE ? 'adaptive' : 'exact'
   const config = derive(values, inputs.machineName ?? hostname())
   faults.push(...relationFaults(config), ...tlsFaults(config))
   const clusterKeys = readClusterKeys(config, inputs.readFile, faults)
@@ -312,6 +314,7 @@ export function defaultPolicy(config: ResolvedConfig, replicationFactor: number)
     segmentBytes: config.defaultSegmentBytes,
     segmentEntries: config.defaultSegmentEntries,
     segmentMs: config.defaultSegmentMs,
+    segmentMsMode: config.defaultSegmentMsMode,
     maxMessageBytes: config.defaultMaxMessageBytes,
     tier: POLICY_DEFAULTS.tier,
   }

@@ -33,7 +33,12 @@ import { type BlockedLeaders, ProduceQueue, type ProduceQueueBudget } from './pr
 import type { Fault, RangeReplica, RangeRole } from './range-replica.ts'
 import type { ReplicaIndex } from './replica-index.ts'
 import type { Replicator, ReplicatorFactory } from './replicator.ts'
-import { EarlyRollBudget, type SegmentLimits, segmentLimits } from './segment-limits.ts'
+import {
+  EarlyRollBudget,
+  type SegmentLimits,
+  SMALL_SEGMENT_BYTES,
+  segmentLimits,
+} from './segment-limits.ts'
 
 export interface LeaderDeps extends RollDeps {
   readonly store: LogStore
@@ -187,7 +192,8 @@ export class RangeLeader implements RangeRole {
     context.totals.bytes += batch.length
     context.partitionMeter.record(replica, partition, batch.length)
     context.replicaIndex.writes.record(replica.key, batch.length)
-    if (this.isFull(log, now) || this.reachesRecordLimit(entry, now)) this.roll('full')
+    const why = this.reachesRecordLimit(entry, now) ? 'full' : this.rollReason(log, now)
+    if (why !== undefined) this.roll(why)
     else if (log.end === 1) this.startAgeTimer()
     return true
   }
@@ -211,16 +217,15 @@ export class RangeLeader implements RangeRole {
     return entry.baseOffset + entry.recordCount - first >= limit
   }
 
-  /** The caller must roll if it is. */
-  private isFull(log: SegmentLog, now: number, ageMs: number = this.limits.ms): boolean {
-    if (now < this.rollAfterMs) return false
+  /** The caller must roll if there is one. */
+  private rollReason(log: SegmentLog, now: number, ageMs = Infinity): EndReason | undefined {
+    if (now < this.rollAfterMs) return undefined
     const { segmentEntries, segmentBytes } = this.replica.topic.policy
-    return (
-      log.end >= segmentEntries ||
-      log.bytes >= segmentBytes ||
-      now - (log.firstAppendAt ?? now) >= ageMs ||
-      (log.bytes >= this.limits.bytes && this.earlyRolls.take(now))
-    )
+    if (log.end >= segmentEntries || log.bytes >= segmentBytes) return 'full'
+    const { ms, smallMs, bytes } = this.limits
+    const limitMs = Math.min(ageMs, log.bytes < SMALL_SEGMENT_BYTES ? smallMs : ms)
+    if (now - (log.firstAppendAt ?? now) >= limitMs) return 'old'
+    return log.bytes >= bytes && this.earlyRolls.take(now) ? 'full' : undefined
   }
 
   /** The range's log time in whole milliseconds. Only the monotonic clock advances it. */
@@ -273,11 +278,11 @@ export class RangeLeader implements RangeRole {
 
   /** Rolls an idle segment that is past its limits, or whose first entry is `ageMs` old. */
   rollWhenOld(ageMs: number = Infinity): void {
-    const { replica, context, limits } = this
+    const { replica, context } = this
     if (this.segment?.mayAppend !== true || replica.log === undefined || replica.log.end === 0)
       return
-    if (this.isFull(replica.log, context.clock.monotonic(), Math.min(ageMs, limits.ms)))
-      this.roll('old')
+    const why = this.rollReason(replica.log, context.clock.monotonic(), ageMs)
+    if (why !== undefined) this.roll(why)
   }
 
   private updateLimits(): void {

@@ -1,8 +1,16 @@
 // The size and age at which an open segment rolls. Retention and compaction work on sealed segments
 // only, so their limits can make a segment roll before `segment_bytes` and `segment_ms`.
+// Every broker keeps each segment's metadata in memory, so a small one may roll later instead.
 
 import type { Topic } from '../../core/metadata/types.ts'
-import { compactionLagLimit, compactionPolicy, retentionLimits } from '../../model/topic/policy.ts'
+import {
+  compactionLagLimit,
+  compactionPolicy,
+  isCompacted,
+  MIB,
+  retentionLimits,
+  type TopicPolicy,
+} from '../../model/topic/policy.ts'
 
 /** The open segments of a topic hold at most this share of `retention_bytes`. */
 const RETENTION_SHARE = 0.25
@@ -13,12 +21,19 @@ const LAG_SHARE_MIN = 0.05
 /** Each roll pauses writes, so after a burst of this many, early rolls by size are spaced out. */
 const EARLY_ROLLS_BURST = 32
 const EARLY_ROLL_INTERVAL_MS = 1000
+export const SMALL_SEGMENT_BYTES: number = MIB
+/** A quiet range keeps about this many small segments. */
+const SMALL_SEGMENTS_PER_RETENTION = 16
+/** Kafka's default for `segment.ms`. */
+const SMALL_SEGMENT_MS_MAX = 7 * 24 * 3_600_000
 
 export interface SegmentLimits {
   /** Below `segment_bytes`, an EarlyRollBudget applies. */
   readonly bytes: number
   /** Counted from the first entry. */
   readonly ms: number
+  /** Replaces `ms` for a segment under SMALL_SEGMENT_BYTES. */
+  readonly smallMs: number
   /** The age limit is a deadline, which cannot wait for the next write or retention check. */
   readonly needsTimer: boolean
 }
@@ -35,11 +50,20 @@ export function segmentLimits({ policy, active }: Topic): SegmentLimits {
     (maxMs - compactionPolicy(policy).minCompactionLagMs) / 2,
     maxMs * LAG_SHARE_MIN,
   )
+  const ms = Math.min(policy.segmentMs, Math.max(EARLY_ROLL_MS_MIN, lagMs))
   return {
     bytes: retentionBytes < 0 ? policy.segmentBytes : Math.min(policy.segmentBytes, shareBytes),
-    ms: Math.min(policy.segmentMs, Math.max(EARLY_ROLL_MS_MIN, lagMs)),
+    ms,
+    smallMs: Math.max(ms, adaptiveMs(policy)),
     needsTimer: Number.isFinite(lagMs),
   }
+}
+
+/** Never for a compacted topic, whose records would wait that long for compaction. */
+function adaptiveMs(policy: TopicPolicy): number {
+  if (policy.segmentMsMode !== 'adaptive' || isCompacted(policy)) return 0
+  const retentionMs = policy.retentionMs < 0 ? Infinity : policy.retentionMs
+  return Math.min(SMALL_SEGMENT_MS_MAX, retentionMs / SMALL_SEGMENTS_PER_RETENTION)
 }
 
 /** A token bucket for the rolls of one range. */

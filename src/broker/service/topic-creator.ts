@@ -1,9 +1,10 @@
 // Creates topics: completes the policy and places the replicas of new ranges.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { featureLevel } from '../../core/metadata/features.ts'
 import type { Placement, Topic } from '../../core/metadata/types.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/cluster/shards.ts'
-import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
+import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import { minInsyncDefault, POLICY_ROWS, type TopicPolicy } from '../../model/topic/policy.ts'
@@ -95,13 +96,18 @@ export class TopicCreator {
     const replicationFactor = requested > 0 ? requested : this.replicasByDefault()
     this.checkBrokers(replicationFactor)
     const ranges = overrides.ranges ?? 1
-    const defaults = this.options.defaultPolicy(replicationFactor)
+    const { segmentMsMode, ...defaults } = this.options.defaultPolicy(replicationFactor)
+    const isAdaptive =
+      segmentMsMode === 'adaptive' &&
+      (overrides.segmentMs ?? overrides.segmentMsMode) === undefined &&
+      featureLevel(this.parts.metadata.state) >= FEATURE_LEVEL_2
     // With fewer replicas than the default, lower min ISR so that one failure need not stop writes.
     const fewer = replicationFactor < this.options.defaultReplicationFactor
     const minInsyncMax = fewer ? minInsyncDefault(replicationFactor) : replicationFactor
     const policy: TopicPolicy = {
       ...defaults,
       producerIdExpiryMs: this.options.producerIdExpiryMs,
+      ...(isAdaptive && { segmentMsMode }),
       ...withoutGatedDefaults(overrides, undefined),
       replicationFactor,
       minInsyncReplicas:

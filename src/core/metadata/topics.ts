@@ -10,6 +10,7 @@ import {
   POLICY_ROWS,
   scaledRetentionBytes,
   type TopicPolicy,
+  withChanges,
 } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
 import { POLICY_KEYS, policyTexts } from '../../model/topic/policy-keys.ts'
@@ -56,16 +57,19 @@ function createExisting(topic: Topic, command: CommandOf<'CreateTopic'>): Result
   if (command.creationToken !== '' && command.creationToken === topic.creationToken) {
     return { ok: true, answer: { topic, outcome: 'created' } }
   }
-  // The expiry defaults to each broker's own configuration, so it does not make policies differ.
-  const { producerIdExpiryMs: _present, ...present } = topic.policy
-  const { producerIdExpiryMs: _requested, ...requested } = command.policy
-  const different = difference(present, requested)
+  const different = difference(comparable(topic.policy), comparable(command.policy))
   if (command.ifNotExists && different === '') {
     return { ok: true, answer: { topic, outcome: 'existing' } }
   }
   const { name, topicId, policy } = topic
   const differ = command.ifNotExists ? ` with another policy: ${different}` : ''
   return refuse('TOPIC_EXISTS', `the topic '${name}' exists${differ}`, { name, topicId, policy })
+}
+
+/** Leaves out the keys whose defaults depend on the broker or on the cluster's feature level. */
+function comparable(policy: TopicPolicy): TopicPolicy {
+  const { producerIdExpiryMs: _expiry, segmentMsMode: _mode, ...others } = policy
+  return others
 }
 
 function createFault(state: MetadataView, command: CommandOf<'CreateTopic'>): Refusal | undefined {
@@ -121,7 +125,7 @@ export function alterTopic(
 ): Step<ResultOf<'AlterTopic'>> {
   // AlterTopic cannot change the partition layout, even if the command contains those keys.
   const { partitions, rangeMode, ranges } = topic.policy
-  const policy = { ...topic.policy, ...command.changes, partitions, rangeMode, ranges }
+  const policy = { ...withChanges(topic.policy, command.changes), partitions, rangeMode, ranges }
   const fault = faultOf(policy) ?? fixedKeyFault(topic.policy, policy)
   if (fault !== undefined) return { result: fault }
   if (difference(policy, topic.policy) === '') return { result: { ok: true, answer: { topic } } }

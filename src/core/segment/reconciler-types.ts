@@ -36,7 +36,7 @@ export interface Candidates {
     without?: ReadonlySet<NodeId>,
   ): readonly NodeId[]
   /** Picks replicas by load for a planned roll. If absent, such a roll keeps its replicas. */
-  stripe?(view: ReconcilerView, without: ReadonlySet<NodeId>): readonly NodeId[]
+  stripe?(view: ReconcilerView, without: ReadonlySet<NodeId>, why: EndReason): readonly NodeId[]
   /** Whether SWIM considers the broker alive or suspect. */
   alive(node: NodeId): boolean
   /** When the broker died or left, if known. */

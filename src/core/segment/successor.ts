@@ -84,7 +84,7 @@ export function planSuccessor(input: SuccessorInput): SuccessorPlan {
 function striped(input: SuccessorInput): readonly NodeId[] | undefined {
   const { view, candidates, why, without, distrusted } = input
   if (!STRIPED.has(why) || distrusted) return undefined
-  const replicas = candidates.stripe?.(view, without) ?? []
+  const replicas = candidates.stripe?.(view, without, why) ?? []
   // A set that is no smaller will do, so that leadership still rotates while a broker is down.
   const { replicationFactor } = view.policy
   const needed = Math.min(replicationFactor, view.segment.replicas.length)

@@ -19,6 +19,7 @@ const REPLICATION_FACTOR_MAX = 7
 export const ACKS = ['0', '1', 'all'] as const
 export type Acks = (typeof ACKS)[number]
 export const RANGE_MODES = ['auto', 'fixed'] as const
+export const SEGMENT_MS_MODES = ['exact', 'adaptive'] as const
 export const TIERS = ['low', 'standard', 'critical'] as const
 export type Tier = (typeof TIERS)[number]
 
@@ -223,6 +224,16 @@ const OPTIONAL_KEYS = {
     kafkaValue: 'max is unlimited',
     level: FEATURE_LEVEL_2,
   },
+  /**
+   * `adaptive` lets a small segment stay open longer than `segment_ms`
+   * (docs/reference/topics.md#small-segments). A topic created without `segment_ms` gets it.
+   */
+  segmentMsMode: {
+    type: 'choice',
+    choices: SEGMENT_MS_MODES,
+    default: 'exact',
+    level: FEATURE_LEVEL_2,
+  },
 } as const satisfies Record<string, PolicyRow>
 
 /** Durations are in milliseconds and sizes in bytes. Where allowed, -1 means unlimited. */
@@ -259,6 +270,12 @@ export const POLICY_DEFAULTS = Object.fromEntries(
     row.default,
   ]),
 ) as Omit<TopicPolicy, 'replicationFactor' | 'minInsyncReplicas'>
+
+/** Setting `segment_ms` makes it exact, unless the same change sets the mode. */
+export function withChanges(policy: TopicPolicy, changes: Partial<TopicPolicy>): TopicPolicy {
+  const becomesExact = changes.segmentMs !== undefined && policy.segmentMsMode === 'adaptive'
+  return { ...policy, ...(becomesExact && { segmentMsMode: 'exact' }), ...changes }
+}
 
 export function minInsyncDefault(replicationFactor: number): number {
   return Math.max(1, replicationFactor - 1)

@@ -1,6 +1,6 @@
 // Configuration keys for the defaults of new topics.
 
-import { ACKS, POLICY_TABLE } from '../../../model/topic/policy.ts'
+import { ACKS, POLICY_TABLE, SEGMENT_MS_MODES } from '../../../model/topic/policy.ts'
 import type { IntegerRow } from '../../../model/topic/policy-row.ts'
 
 function boundsOf({ min, max, unlimited }: IntegerRow): {
@@ -96,6 +96,14 @@ export const TOPIC_DEFAULT_KEYS = {
     what: 'A segment is rolled when its first entry reaches this age.',
     raising: 'makes fewer small files on quiet topics; retention by time is coarser',
     lowering: 'makes retention by time finer; more files on quiet topics',
+  },
+  default_segment_ms_mode: {
+    kind: 'choice',
+    default: '',
+    derived: 'adaptive, or exact if default_segment_ms is set',
+    choices: SEGMENT_MS_MODES,
+    section: 'Defaults of new topics',
+    what: 'The segment_ms_mode of a topic that is created without segment_ms. With adaptive, a quiet topic keeps fewer segments.',
   },
   default_max_message_bytes: {
     kind: 'size',

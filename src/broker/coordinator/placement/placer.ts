@@ -3,6 +3,7 @@
 import { placeSegment } from '../../../core/placement/segment-placement.ts'
 import { type StripeBroker, Striping } from '../../../core/placement/striping.ts'
 import type { Candidates, ReconcilerView } from '../../../core/segment/reconciler-types.ts'
+import type { EndReason } from '../../../core/segment/types.ts'
 import { shardOfTopic } from '../../../model/cluster/shards.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { MoveRange, SegmentMessage } from '../../../wire/peer/segments.ts'
@@ -74,7 +75,7 @@ export class Placer {
         const weighted = new Striping(this.load.table, usable).weighted()
         return placeSegment(weighted, { count, keep, first, salt })
       },
-      stripe: (view, without) => this.stripe(view, without),
+      stripe: (view, without, why) => this.stripe(view, without, why),
     }
   }
 
@@ -97,7 +98,11 @@ export class Placer {
     this.send(leader, { kind: 'ask-end', key, attempt: open.attempt, why: 'rebalance' })
   }
 
-  private stripe(view: ReconcilerView, without: ReadonlySet<NodeId>): readonly NodeId[] {
+  private stripe(
+    view: ReconcilerView,
+    without: ReadonlySet<NodeId>,
+    why: EndReason,
+  ): readonly NodeId[] {
     const { load, now } = this
     const { replicas: current, segment, attempt } = view.segment
     const count = view.policy.replicationFactor
@@ -110,7 +115,8 @@ export class Placer {
     if (reserved?.length === possible && isSubset(reserved, usable)) return reserved
     load.release(id)
     const range = load.table.get(id)
-    if (range === undefined) return []
+    // A roll by age keeps its replicas, or a quiet range would spread over all brokers in time.
+    if (range === undefined || (why === 'old' && !range.rotates)) return []
     // After a cancelled roll, do not risk a second pause on an untried broker.
     const mayJoin = (node: NodeId): boolean =>
       attempt === 0 &&

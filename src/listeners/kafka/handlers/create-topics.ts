@@ -1,6 +1,6 @@
 import { toHex } from '../../../base/bytes.ts'
 import { checkTopicName } from '../../../model/topic/name.ts'
-import { PARTITIONS_MAX } from '../../../model/topic/policy.ts'
+import { PARTITIONS_MAX, withChanges } from '../../../model/topic/policy.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { CREATE_TOPICS } from '../../../wire/kafka/messages/create-topics.ts'
 import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
@@ -58,7 +58,7 @@ async function create(
     ...(numPartitions !== USE_DEFAULT && { partitions: numPartitions }),
     ...(replicationFactor !== USE_DEFAULT && { replicationFactor }),
   })
-  const policy = { ...defaults, ...parseConfigs(configs, defaults, defaults) }
+  const policy = withChanges(defaults, parseConfigs(configs, defaults, defaults))
   const described = {
     numPartitions: policy.partitions,
     replicationFactor: policy.replicationFactor,

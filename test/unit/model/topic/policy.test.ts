@@ -97,7 +97,8 @@ describe('a topic policy', () => {
 
   it("has the table's defaults on a broker that configures none", () => {
     const expected = { ...POLICY_DEFAULTS, replicationFactor: 3, minInsyncReplicas: 2 }
-    assert.deepEqual(defaultPolicy(loadConfig({ given: {} }).config, 3), expected)
+    const { config } = loadConfig({ given: {} })
+    assert.deepEqual(defaultPolicy(config, 3), { ...expected, segmentMsMode: 'adaptive' })
   })
 
   it('is refused when parsed from text with an invalid key, number or choice', () => {

@@ -1,0 +1,148 @@
+// How many segments a quiet topic keeps, where they go, and what each costs.
+
+import assert from 'node:assert/strict'
+import { mock, test } from 'node:test'
+import { ShardedLog } from '../../../../src/broker/metadata/sharded-log.ts'
+import { segmentLimits } from '../../../../src/broker/range/segment-limits.ts'
+import type { Topic } from '../../../../src/core/metadata/types.ts'
+import { EastGuard } from '../../../../src/index.ts'
+import { POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
+import type { ServerSettings } from '../../../../src/server/types.ts'
+import { startBroker } from '../../../../src/testing.ts'
+import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
+import { withKafkaCluster } from '../../listeners/kafka/client.ts'
+import { type Cluster, onCluster, TOPIC } from './cluster.ts'
+
+const HOUR_MS = 3_600_000
+const ADAPTIVE = { segmentMs: 1000, segmentMsMode: 'adaptive', retentionMs: 160_000 } as const
+
+async function segmentCountAfter(cluster: Cluster, ms: number): Promise<number> {
+  await cluster.pause(ms)
+  return (await cluster.segments()).length
+}
+
+onCluster(
+  'a small segment rolls after a sixteenth of the retention, and a larger one at segment_ms',
+  { policy: ADAPTIVE },
+  async (cluster) => {
+    await cluster.put('a=1')
+    await cluster.pause(3000)
+    await cluster.put('a=2')
+    assert.equal(await segmentCountAfter(cluster, 5000), 1)
+    assert.equal(await segmentCountAfter(cluster, 5000), 2)
+    for (const key of 'abc') await cluster.put(`${key}=${'x'.repeat(400_000)}`)
+    assert.equal(await segmentCountAfter(cluster, 3000), 3)
+  },
+)
+
+onCluster(
+  'setting segment_ms applies to the open segment',
+  { policy: ADAPTIVE },
+  async (cluster) => {
+    await cluster.put('a=1')
+    await cluster.admin.alterTopic(TOPIC, { segmentMs: 1000 })
+    assert.equal(await segmentCountAfter(cluster, 3000), 2)
+  },
+)
+
+test('the longer age of a small segment is bounded, and never delays compaction', () => {
+  const hoursOf = (changes: Partial<TopicPolicy>): number => {
+    const policy = { ...POLICY_DEFAULTS, segmentMsMode: 'adaptive', ...changes }
+    return segmentLimits({ policy, active: [{}] } as unknown as Topic).smallMs / HOUR_MS
+  }
+  assert.equal(hoursOf({}), 10.5)
+  assert.equal(hoursOf({ retentionMs: HOUR_MS }), 1)
+  assert.equal(hoursOf({ retentionMs: -1 }), 7 * 24)
+  assert.equal(hoursOf({ cleanupPolicy: 'compact' }), 1)
+  assert.equal(hoursOf({ cleanupPolicy: 'compact,delete' }), 1)
+  assert.equal(hoursOf({ segmentMsMode: 'exact' }), 1)
+})
+
+test('a topic is adaptive only if neither it nor the broker sets an age, even the default', async () => {
+  for (const config of [{}, { default_segment_ms: '1h' }]) {
+    await using broker = await startBroker({ config })
+    await using client = new EastGuard({ seeds: [broker.address] })
+    const modeOf = async (name: string, policy: Partial<TopicPolicy>) =>
+      (await client.admin().createTopic(name, { policy, ifNotExists: true })).policy.segmentMsMode
+    assert.equal(await modeOf('a', {}), 'default_segment_ms' in config ? undefined : 'adaptive')
+    assert.equal(await modeOf('b', { segmentMs: HOUR_MS }), undefined)
+    assert.equal(await modeOf('c', { segmentMsMode: 'exact' }), undefined)
+    // Topics of an older release have no mode either, and must still count as equal.
+    assert.equal(await modeOf('b', {}), undefined)
+  }
+})
+
+const ADAPTIVE_BY_DEFAULT: Pick<ServerSettings, 'defaultPolicy'> = {
+  defaultPolicy: (replicationFactor) => {
+    return { ...POLICY_DEFAULTS, ...ADAPTIVE, replicationFactor, minInsyncReplicas: 1 }
+  },
+}
+
+test("Kafka's segment.ms is exact", () =>
+  withKafkaCluster(
+    async ({ connect, native }) => {
+      const shape = { numPartitions: 1, replicationFactor: 3 }
+      const topics = [
+        { name: 'a', ...shape, configs: [] },
+        { name: 'b', ...shape, configs: [{ name: 'segment.ms', value: '1000' }] },
+      ]
+      await (await connect()).call(CREATE_TOPICS, { topics })
+      const views = await native.admin().describeTopics(['a', 'b'])
+      assert.deepEqual(
+        views.map(({ policy }) => policy.segmentMsMode),
+        ['adaptive', undefined],
+      )
+    },
+    1,
+    ADAPTIVE_BY_DEFAULT,
+  ))
+
+onCluster(
+  'a topic is created without the mode while a broker could not read it',
+  { featureLevel: 1, settings: ADAPTIVE_BY_DEFAULT },
+  async ({ admin }) => {
+    assert.equal((await admin.describeTopic(TOPIC)).policy.segmentMsMode, undefined)
+  },
+)
+
+for (const [cause, policy, isStriped] of [
+  ['age', { segmentMs: 1000 }, false],
+  ['size', { segmentEntries: 2 }, true],
+] as const) {
+  onCluster(
+    `rolls by ${cause} ${isStriped ? 'spread over the brokers' : 'keep their replicas'}`,
+    { brokers: 5, policy },
+    async (cluster) => {
+      // With pauses of both lengths, both an append and the periodic check find the segment old.
+      for (let i = 0; i < 12; i++) {
+        await cluster.put('a=1')
+        await cluster.pause(i < 6 ? 1001 : 2500)
+      }
+      const segments = await cluster.segments()
+      assert.ok(segments.length > 5)
+      assert.equal(new Set(segments.flatMap(({ replicas }) => replicas)).size > 3, isStriped)
+    },
+  )
+}
+
+onCluster(
+  'a roll and its settling read none of the older segments',
+  { policy: { segmentEntries: 1 }, settings: { retentionCheckMs: HOUR_MS } },
+  async (cluster) => {
+    const propose = mock.method(ShardedLog.prototype, 'propose')
+    for (let i = 0; i < 40; i++) await cluster.put('a=1')
+    await cluster.pause(3000)
+    const metadata = propose.mock.calls[0]?.this as ShardedLog
+    const segments = () => metadata.state.topicsByName.get(TOPIC)?.active[0]?.segments ?? []
+    const read = new Set<string>()
+    // A binary search for the newest segments stays in the second half.
+    for (const segment of segments().slice(1, 15)) {
+      for (const [name, value] of Object.entries(segment)) {
+        Object.defineProperty(segment, name, { get: () => read.add(name) && (value as unknown) })
+      }
+    }
+    await cluster.put('a=2')
+    await cluster.waitFor('the settling', () => (segments()[40]?.digest ?? '') !== '')
+    assert.deepEqual([...read], [])
+  },
+)
