@@ -76,8 +76,7 @@ export class Fetcher<P extends ReadPartition> {
     this.cluster = cluster
     this.settings = settings
     this.events = events
-    const { clock, log } = cluster.ports
-    this.stallReporter = new StallReporter(clock, log, settings.topic, 'read')
+    this.stallReporter = new StallReporter(cluster, settings.topic, 'read')
   }
 
   start(route: TopicRoute, states: Iterable<P>): void {

@@ -19,6 +19,7 @@ import { mostInformative, retriesTimedOut } from './failures.ts'
 import { LookupBatcher } from './lookup-batcher.ts'
 import { addressName, brokerTable, routeOf, type TopicRoute } from './route.ts'
 import { type Membership, SeedCheck } from './seed-check.ts'
+import { StallWarningLimit } from './stall-reporter.ts'
 
 export interface ClusterSettings extends ConnectionSettings {
   readonly seeds: readonly Address[]
@@ -85,6 +86,7 @@ const TRY_NEXT_BROKER: ReadonlySet<ErrorCode> = new Set([
 export class Cluster {
   /** Shared by the client's consumers. */
   readonly decompression: DecompressionBudget = new DecompressionBudget()
+  readonly stallWarnings: StallWarningLimit = new StallWarningLimit()
   readonly ports: ClientPorts
   readonly settings: ClusterSettings
   readonly callOptions: CallOptionsReader

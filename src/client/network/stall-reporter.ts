@@ -7,10 +7,31 @@ import type { ClientLog } from '../api.ts'
 
 export const STALL_WARNING_MS = 5000
 const GATHER_MS = 1000
+const WARNINGS_PER_GATHER = 5
+
+/** Limits the warnings of all of a client's topics. One that is over the limit comes later. */
+export class StallWarningLimit {
+  private left = 0
+  private renewAtMs = -Infinity
+
+  take(nowMs: number): boolean {
+    if (nowMs >= this.renewAtMs) {
+      this.left = WARNINGS_PER_GATHER
+      this.renewAtMs = nowMs + GATHER_MS
+    }
+    return this.left-- > 0
+  }
+}
+
+interface Client {
+  readonly ports: { readonly clock: Clock; readonly log: ClientLog }
+  readonly stallWarnings: StallWarningLimit
+}
 
 export class StallReporter {
   private readonly clock: Clock
   private readonly log: ClientLog
+  private readonly limit: StallWarningLimit
   private readonly topic: string
   private readonly done: 'written' | 'read'
   /** The time of the first failure, by failing partition. */
@@ -19,9 +40,10 @@ export class StallReporter {
   private reportedAtMs: number | undefined
 
   /** `done` completes the message "could not be ...". */
-  constructor(clock: Clock, log: ClientLog, topic: string, done: 'written' | 'read') {
-    this.clock = clock
-    this.log = log
+  constructor({ ports, stallWarnings }: Client, topic: string, done: 'written' | 'read') {
+    this.clock = ports.clock
+    this.log = ports.log
+    this.limit = stallWarnings
     this.topic = topic
     this.done = done
   }
@@ -32,6 +54,7 @@ export class StallReporter {
     this.sinceMs.set(partition, since)
     if (this.reported.has(partition) || nowMs - since < STALL_WARNING_MS) return
     if (this.reportedAtMs !== undefined && nowMs - this.reportedAtMs < GATHER_MS) return
+    if (!this.limit.take(nowMs)) return
     const first = this.reported.size === 0
     this.reportedAtMs = nowMs
     const stalled = [...this.sinceMs].filter(([, ms]) => nowMs - ms >= STALL_WARNING_MS)

@@ -59,7 +59,7 @@ export class OutputWriter {
   async write(source: string, outputs: readonly Output[], signal: AbortSignal): Promise<void> {
     signal.throwIfAborted()
     // Separate queues for each call, so that sources neither wait for nor cancel each other.
-    const topic = topicOf(this.route, this.settings, this.cluster.ports)
+    const topic = topicOf(this.route, this.settings, this.cluster)
     const watcher = { onAbort: () => cancel(topic, aborted(signal, 'writing the output')) }
     watchAbort(signal, watcher)
     try {

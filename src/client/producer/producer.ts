@@ -229,7 +229,7 @@ export class BatchingProducer implements Producer {
   }
 
   private begin(route: TopicRoute): Topic {
-    const topic = topicOf(route, this.settings, this.cluster.ports)
+    const topic = topicOf(route, this.settings, this.cluster)
     this.topics.set(route.view.name, topic)
     if (this.topics.size > TOPIC_EVICTION_THRESHOLD) this.refreshOldestTopics()
     return topic

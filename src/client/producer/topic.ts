@@ -6,7 +6,6 @@ import { PRODUCER_WINDOW } from '../../model/limits.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'
 import { StallReporter } from '../network/stall-reporter.ts'
-import type { ClientPorts } from '../ports.ts'
 import type { ProducerBatch } from './batch.ts'
 import { PartitionQueue } from './partition-queue.ts'
 import type { Lane, ProducerTopic } from './sender.ts'
@@ -21,7 +20,7 @@ export interface Topic extends ProducerTopic {
   sticky: number
 }
 
-export function topicOf(route: TopicRoute, settings: ProducerSettings, ports: ClientPorts): Topic {
+export function topicOf(route: TopicRoute, settings: ProducerSettings, cluster: Cluster): Topic {
   const { name, policy } = route.view
   const acks = settings.acks ?? (policy.idempotence === 'required' ? 'all' : policy.acksDefault)
   return {
@@ -31,10 +30,10 @@ export function topicOf(route: TopicRoute, settings: ProducerSettings, ports: Cl
     named: settings.name !== undefined,
     refreshing: undefined,
     deleted: false,
-    stallReporter: new StallReporter(ports.clock, ports.log, name, 'written'),
+    stallReporter: new StallReporter(cluster, name, 'written'),
     backingOff: new Map(),
     lanes: [],
-    sticky: Math.floor(ports.random.float() * policy.partitions),
+    sticky: Math.floor(cluster.ports.random.float() * policy.partitions),
   }
 }
 

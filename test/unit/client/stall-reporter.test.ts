@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
-import { StallReporter } from '../../../src/client/network/stall-reporter.ts'
+import { StallReporter, StallWarningLimit } from '../../../src/client/network/stall-reporter.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
 
@@ -11,7 +11,8 @@ test('stalled partitions are logged together, and their recovery is logged once'
   const clock = new SimClock()
   const lines: string[] = []
   const log = simLog(({ level, message }) => lines.push(`${level} ${message}`))
-  const patience = new StallReporter(clock, log, 'orders', 'written')
+  const client = { ports: { clock, log }, stallWarnings: new StallWarningLimit() }
+  const patience = new StallReporter(client, 'orders', 'written')
   const told = (): string[] => lines.splice(0)
   const failing = async (from: number, to: number, ms: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += 500) {
@@ -39,4 +40,20 @@ test('stalled partitions are logged together, and their recovery is logged once'
   assert.deepEqual(told(), [
     "warn partition 7 of 'orders' could not be written for 5 s, still retrying: the connection was lost",
   ])
+})
+
+test('a thousand stalled topics cause five warnings a second', async () => {
+  const clock = new SimClock()
+  let warnings = 0
+  const log = simLog(() => warnings++)
+  const client = { ports: { clock, log }, stallWarnings: new StallWarningLimit() }
+  const reporters = Array.from(
+    { length: 1000 },
+    (_, i) => new StallReporter(client, `t${i}`, 'read'),
+  )
+  for (let passedMs = 0; passedMs < 7000; passedMs += 500) {
+    for (const reporter of reporters) reporter.onFailure(0, LOST)
+    await clock.advance(500, async () => {})
+  }
+  assert.equal(warnings, 10)
 })
