@@ -14,6 +14,12 @@ import { type TopicRef, topicFailure } from '../topics.ts'
 
 type TopicResponse = Item<ResponseOf<typeof METADATA>['topics']>
 
+/**
+ * While a shard has no leader, each chunk of topics waits for it. After this long, the rest of a
+ * request is served from the local metadata.
+ */
+const FRESH_MS_MAX = 1000
+
 export const metadata: Handler = handler(METADATA, async (request, session, { version }) => {
   const { broker, context, settings } = session
   const brokers = new Brokers(session)
@@ -23,6 +29,8 @@ export const metadata: Handler = handler(METADATA, async (request, session, { ve
   const [, topicSchema] = METADATA.response.topics
   const encoded = (topic: TopicView): TopicResponse =>
     encodeElement(topicSchema, version, isFlexible(METADATA, version), describe(topic, brokers))
+  const { clock } = session.ports
+  const freshUntilMs = clock.monotonic() + FRESH_MS_MAX
   const topics = wantsAll
     ? await mapInChunks(session, broker.topics.list(context), async (topic) => encoded(topic))
     : await mapInChunks(session, named, async (requested) => {
@@ -31,7 +39,9 @@ export const metadata: Handler = handler(METADATA, async (request, session, { ve
             ? { name: requested.name ?? '' }
             : { topicId: topicId(requested.topicId) }
         try {
-          return encoded(await findOrCreate(session, ref, mayCreate))
+          const local =
+            clock.monotonic() < freshUntilMs ? undefined : broker.topics.local(context, ref)
+          return encoded(local ?? (await findOrCreate(session, ref, mayCreate)))
         } catch (error) {
           return { ...requested, ...topicFailure(ref, error, 'LEADER_NOT_AVAILABLE') }
         }
