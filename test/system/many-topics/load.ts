@@ -18,7 +18,7 @@ export async function createTopics(
   return topics
 }
 
-async function forEachTopic(
+export async function forEachTopic(
   topics: readonly string[],
   call: (topic: string) => Promise<unknown>,
 ): Promise<void> {

@@ -10,9 +10,14 @@ export interface Writer extends AsyncDisposable {
   send(topic: string, value: string): Promise<unknown>
 }
 
+function ignore(): void {}
+
 /** One producer with default settings. */
 export function sdkWriter({ EastGuard }: Sdk, cluster: LocalCluster): Writer {
-  const client = new EastGuard({ seeds: cluster.seeds })
+  const client = new EastGuard({
+    seeds: cluster.seeds,
+    log: { debug: ignore, info: ignore, warn: ignore, error: ignore },
+  })
   const producer = client.producer()
   return {
     mayRepeat: false,

@@ -1,0 +1,6 @@
+import { test } from 'node:test'
+import { SMALL_WAL } from '../../support/local-cluster.ts'
+import { CLIENTS, runScenario } from './scenario.ts'
+
+test('no client fails a send through a kill, a return and a rolling restart', () =>
+  runScenario({ clients: CLIENTS, topicsEach: 20, flags: ['--metadata-shards=8', SMALL_WAL] }))
