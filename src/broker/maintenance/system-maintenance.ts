@@ -61,12 +61,13 @@ export class SystemMaintenance {
     this.timers.set(task, timer)
   }
 
+  /** Every broker does this, because the topic's leader may still run an earlier release. */
   private async repairSystemTopics(): Promise<void> {
-    const { metadata, systemTopics, ports } = this.deps
+    const { metadata, ports } = this.deps
     for (const name of [OFFSETS_TOPIC, ASSIGNMENTS_TOPIC]) {
       const topic = metadata.state.topicsByName.get(name)
       const changes = topic && systemPolicyRepair(name, topic.policy)
-      if (topic === undefined || changes === undefined || !systemTopics.leads(name, 0)) continue
+      if (topic === undefined || changes === undefined) continue
       const { ok } = await metadata.propose({ kind: 'AlterTopic', topicId: topic.topicId, changes })
       if (ok) ports.log.warn('repaired the policy of a system topic', { topic: name, ...changes })
     }
