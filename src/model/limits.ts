@@ -28,3 +28,6 @@ export const RANGE_PRODUCERS_MAX = 500_000
 export const IN_FLIGHT_BYTES_MAX: number = 32 * MIB
 
 assert(FRAME_BYTES_MAX > BATCH_BYTES_MAX, 'a frame holds the largest batch that a policy may allow')
+
+/** A range state or tail of up to this size is staged in a shared log instead of its own file. */
+export const SMALL_SNAPSHOT_BYTES_MAX: number = 16 * 1024

@@ -17,6 +17,7 @@ import type { Timer } from '../ports/clock.ts'
 import { DiskError, isDiskFullError } from '../ports/disk.ts'
 import { CacheBudget } from './cache/budget.ts'
 import { TailCache } from './cache/tail.ts'
+import { FlushDeadlines } from './flush-deadlines.ts'
 import { IndexCache } from './index/index-file.ts'
 import type { FlushRequests, SegmentContext } from './segment/context.ts'
 import { OpenFiles } from './segment/file.ts'
@@ -35,6 +36,14 @@ const JOBS_MAX = 2
 const BLOCKS_PER_SYNC = 4
 /** A flush that is not urgent pauses this long between steps, to leave the CPU to requests. */
 const PAUSE_MS = 5
+/**
+ * A sealed segment is flushed at once, but only this many small ones per tick. The others wait for
+ * flushAgeMs, so that a fail-over of many ranges does not compete with the creation of their files.
+ */
+const SMALL_SEALS_PER_TICK = 16
+const SMALL_SEAL_BYTES = 64 * 1024
+/** Finding the WAL's floor visits all dirty segments, so it waits for one sync per this many. */
+const DIRTY_PER_SYNC = 64
 const RETRY_MS_MIN = 500
 const RETRY_MS_MAX = 30_000
 
@@ -63,12 +72,17 @@ class Flusher implements SegmentEngine, FlushRequests {
   private readonly waiters: Map<Segment, Waiter[]> = new Map()
   /** Segments whose flushing is paused while they are sealed and truncated. */
   private readonly paused: Set<Segment> = new Set()
+  private readonly deadlines: FlushDeadlines<Segment>
+  private smallSeals = 0
+  /** Segments synced or dropped since the WAL's floor was last raised. */
+  private unreleased = 0
   private timer: Timer | undefined
   private closed = false
   private failure: Error | undefined
 
   constructor(env: SegmentEnv) {
     this.env = env
+    this.deadlines = new FlushDeadlines(env.options.flushAgeMs, this.tickMs)
     this.context = {
       env,
       get wal() {
@@ -130,6 +144,7 @@ class Flusher implements SegmentEngine, FlushRequests {
 
   onDirty(segment: Segment): void {
     this.dirty.add(segment)
+    this.deadlines.update(segment)
     this.schedule()
   }
 
@@ -151,6 +166,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     // Segments are not tracked as dirty during recovery, when the new WAL does not exist yet.
     if (!this.dirty.has(segment)) return
     if (!segment.writer.dirty) this.dirty.delete(segment)
+    this.deadlines.update(segment)
     const waiting = this.waiters.get(segment)
     if (waiting !== undefined) {
       // A clean segment resolves all waiters, including those for truncated entries.
@@ -160,11 +176,16 @@ class Flusher implements SegmentEngine, FlushRequests {
       if (left.length === 0) this.waiters.delete(segment)
       else this.waiters.set(segment, left)
     }
-    this.release()
+    this.releaseSoon()
+  }
+
+  private releaseSoon(): void {
+    if (++this.unreleased * DIRTY_PER_SYNC >= this.dirty.size) this.release()
   }
 
   /** Tells the WAL the smallest LSN that is not in a segment file yet. */
   private release(): void {
+    this.unreleased = 0
     let least = Number.POSITIVE_INFINITY
     for (const segment of this.dirty) {
       const lsn = segment.lsns.at(0)
@@ -186,8 +207,10 @@ class Flusher implements SegmentEngine, FlushRequests {
   resume(segment: Segment): void {
     this.paused.delete(segment)
     if (segment.retired) return
-    if (segment.writer.dirty) this.requestFlush(segment, 'all')
-    else {
+    if (segment.writer.dirty) {
+      const isSmall = segment.bytes < SMALL_SEAL_BYTES && !this.waiters.has(segment)
+      if (!isSmall || this.smallSeals++ < SMALL_SEALS_PER_TICK) this.requestFlush(segment, 'all')
+    } else {
       segment.writer.dirtySince = undefined
       this.onSynced(segment)
     }
@@ -202,7 +225,8 @@ class Flusher implements SegmentEngine, FlushRequests {
     this.segments.delete(segment)
     for (const waiter of this.waiters.get(segment) ?? []) waiter.resolve()
     this.waiters.delete(segment)
-    if (this.dirty.delete(segment) && !this.closed) this.release()
+    this.deadlines.delete(segment)
+    if (this.dirty.delete(segment) && !this.closed) this.releaseSoon()
   }
 
   onWalRotated(): void {
@@ -220,6 +244,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     const all = [...this.dirty].map((segment) => this.flushed(segment))
     const failed = (await Promise.allSettled(all)).find((result) => result.status === 'rejected')
     if (failed !== undefined) throw failed.reason
+    if (this.unreleased > 0) this.release()
   }
 
   private flushed(segment: Segment): Promise<void> {
@@ -362,30 +387,12 @@ class Flusher implements SegmentEngine, FlushRequests {
     this.timer = undefined
     const now = this.env.clock.monotonic()
     for (const segment of this.dirty) segment.checkStalled(now)
-    this.flushOld()
+    this.smallSeals = 0
+    for (const segment of this.deadlines.due(now)) this.requestFlush(segment, 'all')
+    if (this.unreleased > 0) this.release()
     this.onWalRotated()
     this.pump()
     this.schedule()
-  }
-
-  /** Flushes just enough of the oldest segments per tick for all to meet flushAgeMs. */
-  private flushOld(): void {
-    const { tickMs } = this
-    const { flushAgeMs } = this.env.options
-    const now = this.env.clock.monotonic()
-    const ageOf = ({ writer }: Segment): number => now - (writer.dirtySince ?? now)
-    const aging = [...this.dirty].filter(
-      (segment) =>
-        ageOf(segment) * 2 >= flushAgeMs &&
-        (segment.writer.flushableBytes > 0 || segment.writer.unsyncedBytes > 0),
-    )
-    aging.sort((a, b) => ageOf(b) - ageOf(a))
-    let share = 0
-    for (const [i, segment] of aging.entries()) {
-      const ticksLeft = Math.max(1, (flushAgeMs - ageOf(segment)) / tickMs)
-      share = Math.max(share, Math.ceil((i + 1) / ticksLeft))
-    }
-    for (const segment of aging.slice(0, share)) this.requestFlush(segment, 'all')
   }
 }
 

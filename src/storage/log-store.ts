@@ -11,6 +11,7 @@
 import { assert } from '../base/assert.ts'
 import { EastGuardError } from '../base/errors.ts'
 import { nextTurn } from '../base/timing.ts'
+import { FEATURE_LEVEL_2 } from '../model/cluster/versions.ts'
 import type { TopicId } from '../model/ids.ts'
 import type { Entry } from '../model/segment/entry.ts'
 import { keyText, type SegmentKey } from '../model/segment/key.ts'
@@ -35,6 +36,7 @@ import type { SegmentEngine } from './segment/types.ts'
 import { SegmentMap } from './segment-map.ts'
 import { listStaged } from './staged.ts'
 import { StagedFiles } from './staged-files.ts'
+import { StagedLog } from './staged-log.ts'
 import { StagedStates } from './staged-states.ts'
 import { StagedTails } from './staged-tails.ts'
 import { Trash } from './trash.ts'
@@ -70,6 +72,8 @@ export interface LogStoreEnv {
   readonly catalog: Catalog
   readonly options: LogStoreOptions
   readonly listener: LogStoreListener
+  /** The cluster's feature level, which decides the formats that are written. Default: 1. */
+  readonly featureLevel?: () => number
   /** For `repair`: mark unreadable segments as damaged and recover the rest. */
   readonly unreadableIsDamage?: boolean
 }
@@ -89,6 +93,7 @@ class Store implements LogStore {
   private readonly env: StoreEnv
   private readonly engine: SegmentEngine
   private readonly stagedFiles: StagedFiles
+  private readonly stagedLog: StagedLog
   private readonly states: StagedStates
   private readonly tails: StagedTails
   /** Serialises updates of the damage list. */
@@ -112,8 +117,13 @@ class Store implements LogStore {
     this.space = new FreeSpace(env.options.reserveBytes, env.log)
     this.durableDirs = new DurableDirs(env.disk)
     this.stagedFiles = new StagedFiles(env.disk, env.catalog, this.durableDirs)
-    this.states = new StagedStates(this.stagedFiles)
-    this.tails = new StagedTails(this.stagedFiles)
+    this.stagedLog = new StagedLog({
+      ...env,
+      isEnabled: () => (env.featureLevel?.() ?? 1) >= FEATURE_LEVEL_2,
+      failed: (error) => this.fail(error),
+    })
+    this.states = new StagedStates(this.stagedFiles, this.stagedLog)
+    this.tails = new StagedTails(this.stagedFiles, this.stagedLog)
     this.trash = new Trash(env.disk)
     this.quarantined = new Quarantine(env)
     this.inventory = new InventoryWriter({
@@ -156,6 +166,7 @@ class Store implements LogStore {
     const { disk, log, catalog } = this.env
     await this.trash.empty()
     await this.quarantined.load()
+    await this.stagedLog.open()
     await disk.makeDir(TOPICS_DIR)
     await disk.syncDir('.')
     const turn = (): Promise<void> => nextTurn(this.env.clock)
@@ -224,7 +235,7 @@ class Store implements LogStore {
       this.env.log.warn('the free space of the disk cannot be read', { err: error })
     }
     if (this.closed) return
-    void this.inventory.checkpoint()
+    this.inventory.onPoll()
     void this.quarantined.refresh()
     if (this.wal?.blocked !== true) this.space.resumeIfFreed()
     this.onCapacityFreed()
@@ -254,9 +265,8 @@ class Store implements LogStore {
   }
 
   async topics(): Promise<ReadonlySet<TopicId>> {
-    const ids = new Set(await listTopics(this.env.disk))
-    for (const topicId of this.segments.topics()) ids.add(topicId)
-    return ids
+    const withDirs = await listTopics(this.env.disk)
+    return new Set([...withDirs, ...this.segments.topics(), ...this.stagedLog.topicIds()])
   }
 
   async flush(): Promise<void> {
@@ -302,7 +312,7 @@ class Store implements LogStore {
   }
 
   staged(): ReturnType<LogStore['staged']> {
-    return listStaged(this.env.disk)
+    return listStaged(this.stagedFiles, this.stagedLog)
   }
 
   loadState(key: SegmentKey, token: string): Promise<Uint8Array | undefined> {
@@ -396,6 +406,7 @@ class Store implements LogStore {
   }
 
   private async removeRange(key: SegmentKey): Promise<void> {
+    this.stagedLog.dropWhere(key, () => true)
     const keys = this.keys(key.topicId).filter(({ range }) => range === key.range)
     await Promise.all([...this.pendingRemovals.values(), this.removeSegments(keys)])
     const name = this.env.catalog.topicName(key.topicId)
@@ -416,7 +427,7 @@ class Store implements LogStore {
       await segment.retire()
     }
     // Wait for staged writes, which could otherwise recreate the directory.
-    await this.stagedFiles.settled(topicId)
+    await Promise.all([this.stagedFiles.forget(topicId), this.stagedLog.dropTopic(topicId)])
     const dir = name === undefined ? undefined : topicDir(name, topicId)
     await this.trash.remove(dir === undefined ? await dirsOfTopic(this.env.disk, topicId) : [dir])
     this.durableDirs.forget(topicId)
@@ -450,6 +461,7 @@ class Store implements LogStore {
       })
     }
     await this.engine.close()
+    await this.stagedLog.close()
     await this.inventory.checkpoint()
     await this.inventory.stop()
     await this.wal?.close().catch((error: unknown) => {

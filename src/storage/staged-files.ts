@@ -24,6 +24,9 @@ export class StagedFiles {
   /** Writes in flight, by topic. */
   private readonly writing = new Map<TopicId, Set<Promise<void>>>()
   private readonly semaphore = new PrioritySemaphore(JOBS_MAX)
+  /** Names of the files that may exist, by topic and range. Complete once `isListed` is set. */
+  private readonly names = new Map<TopicId, Map<number, Set<string>>>()
+  isListed = false
 
   constructor(disk: Disk, catalog: Catalog, durableDirs: DurableDirs) {
     this.disk = disk
@@ -50,14 +53,38 @@ export class StagedFiles {
     return name
   }
 
+  /** Records that a file of the range may exist. Only the last part of `path` matters. */
+  note({ topicId, range }: SegmentKey, path: string): void {
+    const ranges = this.names.get(topicId) ?? new Map<number, Set<string>>()
+    this.names.set(
+      topicId,
+      ranges.set(range, (ranges.get(range) ?? new Set<string>()).add(fileName(path))),
+    )
+  }
+
+  /** False if the range is known to have no staged file, which saves a roll its removals. */
+  mayExist({ topicId, range }: SegmentKey): boolean {
+    return !this.isListed || this.names.get(topicId)?.has(range) === true
+  }
+
+  /** Not synced. */
+  async remove({ topicId, range }: SegmentKey, path: string): Promise<void> {
+    const ranges = this.names.get(topicId)
+    ranges?.get(range)?.delete(fileName(path))
+    if (ranges?.get(range)?.size === 0) ranges.delete(range)
+    await this.disk.remove(path)
+  }
+
   /** Durable when it resolves. */
-  async write({ topicId }: SegmentKey, path: string, content: Uint8Array): Promise<void> {
+  async write(key: SegmentKey, path: string, content: Uint8Array): Promise<void> {
+    const { topicId } = key
     const written = this.semaphore.run(() => this.writeIn(topicId, path, content))
     const running = this.writing.get(topicId) ?? new Set()
     this.writing.set(topicId, running.add(written))
     try {
       await written
     } finally {
+      this.note(key, path)
       running.delete(written)
       if (running.size === 0) this.writing.delete(topicId)
     }
@@ -77,16 +104,21 @@ export class StagedFiles {
     await this.semaphore.run(remove, 'calm')
   }
 
-  /** Waits for a deleted topic's writes in flight. No new ones can start. */
-  async settled(topicId: TopicId): Promise<void> {
+  /** Waits for a deleted topic's writes in flight, and forgets its files. No new ones can start. */
+  async forget(topicId: TopicId): Promise<void> {
     const running = this.writing.get(topicId)
     if (running !== undefined) await Promise.allSettled(running)
+    this.names.delete(topicId)
   }
 
   /** Rejects with DAMAGED if the file is corrupt. */
   read(path: string): Promise<Uint8Array | undefined> {
     return readChecked(this.disk, path)
   }
+}
+
+function fileName(path: string): string {
+  return path.slice(path.lastIndexOf('/') + 1)
 }
 
 export function stagedPath(

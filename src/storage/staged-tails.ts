@@ -3,7 +3,8 @@
 //
 //   <segment>.<token>.tail    entries (envelope, batch) in entry order
 //
-// A tail is kept until the segment's own replicas are known to be complete.
+// A small tail goes into the staging log instead of a file. A tail is kept until the segment's own
+// replicas are known to be complete.
 
 import { concatBytes } from '../base/bytes.ts'
 import { EastGuardError } from '../base/errors.ts'
@@ -12,15 +13,18 @@ import { type SegmentKey, segmentRefOf } from '../model/segment/key.ts'
 import { directoryOf } from './checked-file.ts'
 import { entriesIn } from './segment/check.ts'
 import type { StagedFiles } from './staged-files.ts'
+import type { StagedLog } from './staged-log.ts'
 import { syncAfterRemoval } from './trash.ts'
 
 export const TAIL_EXTENSION = '.tail'
 
 export class StagedTails {
   private readonly files: StagedFiles
+  private readonly log: StagedLog
 
-  constructor(files: StagedFiles) {
+  constructor(files: StagedFiles, log: StagedLog) {
     this.files = files
+    this.log = log
   }
 
   async stage(of: SegmentKey, token: string, entries: readonly Entry[]): Promise<void> {
@@ -31,13 +35,17 @@ export class StagedTails {
       putEnvelope(envelope, 0, ref, entry)
       parts.push(envelope, entry.batch)
     }
-    await this.files.write(of, this.files.path(of, token, TAIL_EXTENSION), concatBytes(parts))
+    const path = this.files.path(of, token, TAIL_EXTENSION)
+    const content = concatBytes(parts)
+    if (this.log.accepts(content.length))
+      await this.log.put({ kind: 'tail', key: of, token }, content)
+    else await this.files.write(of, path, content)
   }
 
   /** Undefined if no tail has this token. Rejects with DAMAGED if the file is corrupt. */
   async load(of: SegmentKey, token: string): Promise<readonly Entry[] | undefined> {
     const path = this.files.path(of, token, TAIL_EXTENSION)
-    const content = await this.files.read(path)
+    const content = this.log.get({ kind: 'tail', key: of, token }) ?? (await this.files.read(path))
     if (content === undefined) return undefined
     const found = entriesIn(segmentRefOf(of), content)
     const last = found.at(-1)
@@ -49,9 +57,11 @@ export class StagedTails {
   }
 
   async drop(of: SegmentKey, token: string): Promise<void> {
+    this.log.drop({ kind: 'tail', key: of, token })
+    if (!this.files.mayExist(of)) return
     await this.files.runRemoval(async () => {
       const path = this.files.path(of, token, TAIL_EXTENSION)
-      await this.files.disk.remove(path)
+      await this.files.remove(of, path)
       await syncAfterRemoval(this.files.disk, directoryOf(path))
     })
   }

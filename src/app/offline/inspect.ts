@@ -5,7 +5,9 @@ import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { fileDisk } from '../../io/disk/file-disk.ts'
 import { type Disk, DiskError } from '../../ports/disk.ts'
+import { readWhole } from '../../storage/checked-file.ts'
 import { type InspectedSegment, inspectSegment } from '../../storage/segment/inspect.ts'
+import { decodeStagedLog, type StagedLogContents, saltOf } from '../../storage/staged-log-format.ts'
 import { decodeHeader, sequenceOf } from '../../storage/wal/header.ts'
 import { scanFile } from '../../storage/wal/scan.ts'
 
@@ -27,6 +29,7 @@ interface InspectedLog {
 export type Inspected =
   | { readonly kind: 'segment'; readonly segment: InspectedSegment }
   | { readonly kind: 'log'; readonly log: InspectedLog }
+  | { readonly kind: 'staged'; readonly staged: StagedLogContents }
   | { readonly kind: 'unreadable'; readonly fault: string }
 
 /** Rejects with INVALID_ARGUMENT if the file is missing or unreadable. */
@@ -34,6 +37,13 @@ export async function inspectFile(path: string, digest: boolean): Promise<Inspec
   const disk = fileDisk(dirname(path))
   try {
     if (sequenceOf(basename(path)) !== undefined) return await inspectLog(disk, basename(path))
+    const salt = saltOf(basename(path))
+    if (salt !== undefined) {
+      return {
+        kind: 'staged',
+        staged: decodeStagedLog(await readWhole(disk, basename(path)), salt),
+      }
+    }
     const found = await inspectSegment(disk, basename(path), { digest })
     if ('segment' in found) return { kind: 'segment', segment: found }
     return { kind: 'unreadable', fault: found.fault }
@@ -41,7 +51,7 @@ export async function inspectFile(path: string, digest: boolean): Promise<Inspec
     if (!(error instanceof DiskError)) throw error
     throw new EastGuardError('INVALID_ARGUMENT', `${path}: ${error.message}`, {
       cause: error,
-      hint: 'give a segment file (topics/.../*.log) or a WAL file (wal/...)',
+      hint: 'give a segment file (topics/.../*.log), a WAL file (wal/...) or the staging log (staged/...)',
     })
   }
 }

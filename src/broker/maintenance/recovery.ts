@@ -1,6 +1,7 @@
 // Reconciles recovered data with the metadata at start-up: finishes interrupted deletions, restores
 // high watermarks and writes missing seals.
 
+import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { isObsolete, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
@@ -9,6 +10,9 @@ import type { SegmentKey } from '../../model/segment/key.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+
+/** Concurrent seals share a WAL sync. After a fail-over, every open segment needs one. */
+const CONCURRENT_SEALS = 64
 
 export interface RecoveryDeps {
   readonly store: LogStore
@@ -47,13 +51,13 @@ export async function settleRecovered(
   topics: ReadonlyMap<TopicId, Topic> = deps.metadata.state.topics,
 ): Promise<void> {
   const keys = deps.store.keys()
-  for (const [done, key] of keys.entries()) {
+  await forEachConcurrently(keys, CONCURRENT_SEALS, async (key, done) => {
     onProgress(done, keys.length)
     const topic = topics.get(key.topicId)
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
     if (segment !== undefined) await settle(deps.store, key, segment)
-  }
+  })
 }
 
 async function settle(store: LogStore, key: SegmentKey, segment: Segment): Promise<void> {

@@ -31,6 +31,10 @@ export function requireFeatureLevel(
   )
 }
 
+export function clusterLevel({ state }: MetadataLog): number {
+  return featureLevel(state)
+}
+
 export function recordedLevel({ state }: MetadataLog, node: NodeId): number {
   return supportedLevel(state.nodes.get(node))
 }

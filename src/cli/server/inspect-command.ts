@@ -1,4 +1,4 @@
-// `eastguard inspect`: verifies a segment or WAL file and summarises its contents.
+// `eastguard inspect`: verifies a segment, WAL or staging log file and summarises its contents.
 
 import type { Command } from 'commander'
 import { inspectFile } from '../../app/offline/inspect.ts'
@@ -8,13 +8,14 @@ import { type Output, plural, showBytesCount } from '../output.ts'
 type Inspected = Awaited<ReturnType<typeof inspectFile>>
 type Log = Extract<Inspected, { kind: 'log' }>['log']
 type Segment = Extract<Inspected, { kind: 'segment' }>['segment']
+type Staged = Extract<Inspected, { kind: 'staged' }>['staged']
 
 const BLOCKS_SHOWN = 20
 
 export function addInspectCommand(program: Command, output: () => Output): void {
   program
     .command('inspect')
-    .description('check a segment or WAL file and show what it holds')
+    .description('check a segment, WAL or staging log file and show what it holds')
     .argument('<file>')
     .option('--digest', 'print the SHA-256 of the entries, for comparing replicas')
     .action(async (path: string, options: { readonly digest?: true }) => {
@@ -28,6 +29,7 @@ export function addInspectCommand(program: Command, output: () => Output): void 
         await showLog(output(), path, found.log)
         return
       }
+      if (found.kind === 'staged') return await showStaged(output(), path, found.staged)
       await showSegment(output(), path, found.segment)
       if (found.segment.fault !== undefined) throw damaged(path, found.segment.fault)
     })
@@ -114,4 +116,29 @@ async function showLog(out: Output, path: string, log: Log): Promise<void> {
       'the data between these runs is unreadable: a torn final write, or corruption. Broker recovery uses all log files to decide which.',
     )
   }
+}
+
+async function showStaged(out: Output, path: string, staged: Staged): Promise<void> {
+  const { fileBytes, records, invalid } = staged
+  const states = records.filter(({ kind }) => kind === 'state').length
+  const tails = records.length - states
+  if (out.json) {
+    await out.document({
+      file: path,
+      kind: 'staged',
+      file_bytes: fileBytes,
+      states,
+      tails,
+      invalid,
+    })
+  } else {
+    const counts = `${plural(states, 'range state')}, ${plural(tails, 'tail')}`
+    await out.line(`staging log with ${counts}; file ${showBytesCount(fileBytes)}`)
+  }
+  const [first] = invalid
+  if (first === undefined) return
+  const message = `${path}: ${plural(first.bytes, 'byte')} at byte ${first.position} hold no valid record`
+  throw new EastGuardError('DAMAGED', message, {
+    hint: "an interrupted write is harmless; 'eastguard repair' reports whether a range state is lost",
+  })
 }

@@ -4,6 +4,7 @@ import { Broker } from '../../broker/broker.ts'
 import type { BrokerOptions } from '../../broker/common/options.ts'
 import { settleRecovered } from '../../broker/maintenance/recovery.ts'
 import { catalogOf } from '../../broker/metadata/catalog.ts'
+import { clusterLevel } from '../../broker/metadata/feature-level.ts'
 import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
 import type { BrokerParts } from '../../broker/parts.ts'
 import { DataTransport } from '../../broker/transport/data/data-transport.ts'
@@ -138,6 +139,7 @@ function openStore(
       }),
     },
     listener,
+    featureLevel: () => clusterLevel(metadata),
     options: settings,
   })
 }

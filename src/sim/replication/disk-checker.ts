@@ -144,7 +144,7 @@ function isRequired({ nodeId }: Machine, nodes: readonly NodeId[]): boolean {
 }
 
 function has(disk: Machine['disk'], wanted: Buffer): boolean {
-  for (const [, bytes] of disk.durable(['wal/', 'topics/'])) {
+  for (const [, bytes] of disk.durable(['wal/', 'topics/', 'staged/'])) {
     const { buffer, byteOffset, length } = bytes
     if (Buffer.from(buffer, byteOffset, length).includes(wanted)) return true
   }

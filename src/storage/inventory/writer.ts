@@ -4,13 +4,17 @@
 //   segment file synced ──> inventory written ──> WAL floor raised
 //
 // Acknowledgements never wait for it. It is written when that frees a WAL file, and otherwise on
-// the log store's periodic checkpoint if the WAL has moved.
+// the log store's periodic poll if the WAL has moved. A long inventory skips polls, so that its cost
+// per second does not grow with the number of open segments.
 
 import { keyText } from '../../model/segment/key.ts'
 import { type Disk, isDiskFullError } from '../../ports/disk.ts'
 import type { StoredSegment } from '../segment/types.ts'
 import type { DataWal } from '../wal/data-wal.ts'
 import { type Inventory, type InventoryEntry, writeInventory } from './file.ts'
+
+/** Entries written per poll, on average. */
+const ENTRIES_PER_POLL = 2000
 
 export interface InventoryWriterEnv {
   readonly disk: Disk
@@ -27,6 +31,7 @@ export class InventoryWriter {
   private written = { releasedLsn: 0, syncedLsn: 0 }
   private last: Promise<void> = Promise.resolve()
   private queued = false
+  private pollsSinceWrite = 0
   private stopped = false
 
   constructor(env: InventoryWriterEnv) {
@@ -65,6 +70,10 @@ export class InventoryWriter {
     if (wal.filesInUse > 1 && wal.oldestFileEndLsn <= lsn) void this.checkpoint()
   }
 
+  onPoll(): void {
+    if (++this.pollsSinceWrite * ENTRIES_PER_POLL >= this.segments.size) void this.checkpoint()
+  }
+
   /** Never rejects: after a full disk the next call retries, and other errors go to `failed`. */
   checkpoint(): Promise<void> {
     if (!this.queued) this.last = this.last.then(() => this.write())
@@ -92,6 +101,7 @@ export class InventoryWriter {
       return
     }
     this.written = { releasedLsn, syncedLsn }
+    this.pollsSinceWrite = 0
     wal.releaseBelow(releasedLsn)
   }
 

@@ -12,6 +12,7 @@
 // to is marked as damaged. That excludes sealed segments with a complete file. It also excludes
 // sealed segments with other replicas: their end is known, so missing entries can be copied.
 
+import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { placeBatch } from '../../model/batch/header.ts'
 import { holeBatch } from '../../model/batch/hole.ts'
@@ -31,6 +32,8 @@ import { entryOf, type WalSegment, walContents } from './wal-contents.ts'
 /** Recovered bytes in memory before they are written out. */
 const SETTLE_EVERY_BYTES = 32 * 1024 * 1024
 
+/** No request competes for the IO threads yet, and a file system can combine concurrent syncs. */
+const CONCURRENT_FLUSHES = 4
 // Damage reasons are stored on disk and matched by text, so these two must not be reworded.
 const WAL_LOSS_REASON = 'entries of it may be among the lost records of the write-ahead log'
 export const END_UNKNOWN = 'the length of the segment cannot be verified'
@@ -80,7 +83,7 @@ async function settleAll(
   recovering?: RecoveryEnv['recovering'],
 ): Promise<void> {
   const all = Array.from(subset)
-  for (const [done, segment] of all.entries()) {
+  await forEachConcurrently(all, CONCURRENT_FLUSHES, async (segment, done) => {
     recovering?.('flushing segments', done, all.length)
     try {
       await segment.settle()
@@ -89,7 +92,7 @@ async function settleAll(
       segments.delete(keyText(segment.key))
       await segment.retire()
     }
-  }
+  })
 }
 
 function catalogByText(catalog: Catalog): ReadonlyMap<string, CatalogSegment> {

@@ -18,6 +18,7 @@ import { readDamage } from '../recovery/damage-file.ts'
 import { listIfExists } from '../recovery/on-disk.ts'
 import { placedEntries, walContents } from '../recovery/wal-contents.ts'
 import { segmentBase } from '../segment/paths.ts'
+import { readStagedLog } from '../staged-log-format.ts'
 import { statePath } from '../staged-states.ts'
 import { TRASH_DIR } from '../trash.ts'
 import type { Catalog } from '../types.ts'
@@ -33,7 +34,7 @@ export interface DataDirScan {
   /** Paths with harmless problems, which the broker fixes automatically. */
   readonly notices: readonly string[]
   readonly findings: readonly Finding[]
-  /** Open segments whose range state file is missing or corrupt. */
+  /** Open segments whose range state is missing or corrupt. */
   readonly states: readonly SegmentFacts[]
 }
 
@@ -60,6 +61,7 @@ export async function scanDataDir(
   const unfiled = await unflushedEntries(wal, (text) => scans.get(text)?.validEnd)
   const findings: Finding[] = []
   const states: SegmentFacts[] = []
+  const logged = await loggedStates(disk)
   for (const facts of segments) {
     const text = keyText(facts.key)
     const scan = scans.get(text)
@@ -80,6 +82,7 @@ export async function scanDataDir(
       findings.push(finding)
       losses.push(...finding.losses)
     }
+    if (logged.has(`${text}/${facts.token}`)) continue
     if (await isStateMissing(disk, facts, losses)) states.push(facts)
   }
   const trash = await listIfExists(disk, TRASH_DIR)
@@ -124,10 +127,17 @@ async function unflushedEntries(
   return found
 }
 
+/** The keys and tokens of the intact range states in the staging log. */
+async function loggedStates(disk: Disk): Promise<ReadonlySet<string>> {
+  const { records = [] } = (await readStagedLog(disk)) ?? {}
+  const states = records.filter(({ kind }) => kind === 'state')
+  return new Set(states.map(({ key, token }) => `${keyText(key)}/${token}`))
+}
+
 async function isStateMissing(disk: Disk, facts: SegmentFacts, losses: Loss[]): Promise<boolean> {
   if (facts.endEntry !== undefined || facts.token === '') return false
   const path = statePath(facts.topicName, facts.key, facts.token)
-  let fault = 'the file is missing'
+  let fault = 'it is neither in this file nor in the staging log'
   try {
     if ((await readChecked(disk, path)) !== undefined) return false
   } catch (error) {

@@ -58,6 +58,10 @@ export class SegmentWriter {
     return this.segment.end > this.syncedEnd
   }
 
+  get canFlush(): boolean {
+    return this.flushableBytes > 0 || this.unsyncedBytes > 0
+  }
+
   onAppended(): void {
     if (this.dirtySince === undefined) {
       this.dirtySince = this.segment.context.env.clock.monotonic()

@@ -6,8 +6,10 @@ import { topicId } from '../../../src/model/ids.ts'
 import type { SegmentKey } from '../../../src/model/segment/key.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
 import { simDisk } from '../../../src/sim/ports/disk.ts'
+import { simWorld } from '../../../src/sim/world.ts'
 import { DurableDirs } from '../../../src/storage/durable-dirs.ts'
 import { StagedFiles } from '../../../src/storage/staged-files.ts'
+import { StagedLog } from '../../../src/storage/staged-log.ts'
 import { StagedStates } from '../../../src/storage/staged-states.ts'
 
 const RANGES = 100
@@ -43,7 +45,9 @@ test('staged states of many ranges are written and removed with bounded disk con
   const busy = { now: 0, most: 0 }
   const disk = counting(simDisk().mount(), busy)
   const catalog = { topicName: () => 't', segments: () => [] }
-  const states = new StagedStates(new StagedFiles(disk, catalog, new DurableDirs(disk)))
+  const { ports } = simWorld(1).process('broker')
+  const log = new StagedLog({ ...ports, disk, isEnabled: () => false, failed: assert.ifError })
+  const states = new StagedStates(new StagedFiles(disk, catalog, new DurableDirs(disk)), log)
   const keys = Array.from({ length: RANGES }, (_, range): SegmentKey => {
     return { topicId: topicId('66'.repeat(16)), range, segment: 2 }
   })

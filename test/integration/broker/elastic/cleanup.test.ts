@@ -4,11 +4,23 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Resize } from '../../../../src/core/segment/resize.ts'
 import type { Disk } from '../../../../src/ports/disk.ts'
-import { listStaged } from '../../../../src/storage/staged.ts'
+import { segmentFiles } from '../../../../src/storage/recovery/on-disk.ts'
+import { readStagedLog } from '../../../../src/storage/staged-log-format.ts'
 import { withTopic } from './rig.ts'
 
 async function rangesWithState(disk: Disk): Promise<number[]> {
-  return (await listStaged(disk)).states.map(({ key }) => key.range).sort((a, b) => a - b)
+  const { records = [] } = (await readStagedLog(disk)) ?? {}
+  const ranges = records.map(({ key }) => key.range)
+  for await (const { key, extension } of segmentFiles(disk)) {
+    if (extension.endsWith('.state')) ranges.push(key.range)
+  }
+  return ranges.sort((a, b) => a - b)
+}
+
+async function rangeDirectories(disk: Disk): Promise<ReadonlySet<number>> {
+  const ranges = new Set<number>()
+  for await (const _file of segmentFiles(disk, (_, range) => ranges.add(range)));
+  return ranges
 }
 
 test("an aborted split's staged states are removed, and those of its retry are kept", (t) =>
@@ -16,7 +28,8 @@ test("an aborted split's staged states are removed, and those of its retry are k
     const lostReports = t.mock.method(Resize.prototype, 'onStageReport', () => true)
     await assert.rejects(admin.splitRange('t', 0, { timeoutMs: 200 }), /timed out/)
     for (const disk of disks) assert.deepEqual(await rangesWithState(disk), [1, 2])
-    await sleep(5000)
+    // The staging log is rewritten ten seconds after a drop.
+    await sleep(15_000)
     for (const disk of disks) assert.deepEqual(await rangesWithState(disk), [])
     lostReports.mock.restore()
     await admin.splitRange('t', 0)
@@ -25,18 +38,22 @@ test("an aborted split's staged states are removed, and those of its retry are k
   }))
 
 test('a range directory is removed when retention drops the range', () =>
-  withTopic({ retentionMs: 5000 }, async ({ client, admin, disks, sleep }) => {
+  withTopic({ retentionMs: 5000 }, async ({ client, admin, disks, sleep, active }) => {
     const expectDirectories = async (ranges: readonly number[]): Promise<void> => {
-      for (const disk of disks) {
-        const found = (await listStaged(disk)).ranges.map(({ range }) => range)
-        assert.deepEqual(new Set(found), new Set(ranges))
-      }
+      for (const disk of disks) assert.deepEqual(await rangeDirectories(disk), new Set(ranges))
     }
-    await client.producer().send({ topic: 't', value: 'old' })
+    const producer = client.producer()
+    // A range gets its directory with its first segment file.
+    const writeAll = async (): Promise<void> => {
+      for (const { firstPartition: partition } of await active())
+        await producer.send({ topic: 't', partition, value: 'old' })
+    }
+    await writeAll()
     await admin.splitRange('t', 0)
+    await writeAll()
     await admin.mergeRanges('t', 1, 2)
     await sleep(200)
-    await expectDirectories([0, 1, 2, 3])
+    await expectDirectories([0, 1, 2])
     await sleep(15_000)
-    await expectDirectories([3])
+    await expectDirectories([])
   }))
