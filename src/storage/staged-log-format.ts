@@ -27,7 +27,7 @@ const FRAME_BYTES = 12
 const HEADER_BYTES_MAX = 128
 const KINDS = ['state', 'tail'] as const
 
-export type StagedKind = (typeof KINDS)[number]
+type StagedKind = (typeof KINDS)[number]
 
 export interface StagedId extends StagedFile {
   readonly kind: StagedKind

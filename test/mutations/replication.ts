@@ -20,6 +20,10 @@ function dialogue(test: string): Judge {
   return { file: 'test/unit/core/segment/reconciler-transcripts.test.js', test }
 }
 
+function stagingLog(test: string): Judge {
+  return { file: 'test/unit/storage/staged-log.test.js', test }
+}
+
 export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   // Replicas.
   {
@@ -47,6 +51,43 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     replace: '',
   },
   ofSegments('resume appends after a timeout while a seal is pending'),
+  // The staging log.
+  {
+    name: 'acknowledge a staged record without a sync',
+    judge: stagingLog('survives a crash'),
+    file: 'src/storage/staged-log.js',
+    find: 'await file.sync();',
+    replace: '',
+  },
+  {
+    name: 'append to the staging log without syncing its directory',
+    judge: stagingLog('survives a crash'),
+    file: 'src/storage/staged-log.js',
+    find: 'disk.syncDir(STAGED_DIR), ',
+    replace: '',
+  },
+  {
+    name: 'append to the staging log after a failed sync',
+    judge: stagingLog('after a failed sync'),
+    file: 'src/storage/staged-log.js',
+    find: 'throw this.failure;',
+    replace: ';',
+  },
+  {
+    name: 'accept a staged record with a wrong checksum',
+    judge: stagingLog('a flipped bit'),
+    file: 'src/storage/staged-log-format.js',
+    find: 'crc32cOf(file, at + 8, at + length, salt) === getU32(file, at + 4)',
+    replace: 'true',
+  },
+  // The coordinator's queue.
+  {
+    name: "deliver a queued end to the segment's successor",
+    judge: { file: 'test/unit/broker/coordinator/many-ranges.test.js', test: 'a queued end' },
+    file: 'src/broker/coordinator/range-reconcile-queue.js',
+    find: 'if (event.segment === task.open.segment)',
+    replace: '',
+  },
   // Fences.
   ofSegments('acknowledge a fence without fencing the follower'),
   {

@@ -74,13 +74,18 @@ export class ControlPlane implements CoordinatorClient {
 
   /** Whether the broker reported a full disk. Only coordinators receive these reports. */
   diskFull(node: NodeId): boolean {
-    return this.coordinator.diskFull(node)
+    return this.coordinator.brokers.isFull(node)
   }
 
   /** Whether the broker is shutting down. Known only to itself and to coordinators. */
   isStopping(node: NodeId): boolean {
     if (node === this.options.nodeId) return this.leases.isDraining
-    return this.coordinator.isStopping(node)
+    return this.coordinator.brokers.isStopping(node)
+  }
+
+  /** Whether the peer has restarted and is still replaying its WAL. */
+  isRecovering(node: NodeId): boolean {
+    return this.coordinator.brokers.recoveringBrokers().includes(node)
   }
 
   forceEnd(key: SegmentKey, end: number | undefined): Forceable | CoordinatorRedirect {
@@ -120,6 +125,7 @@ export class ControlPlane implements CoordinatorClient {
         this.leases.onResponse(message)
         return this.options.replicas.resumeQueued()
       case 'load-report':
+        this.coordinator.brokers.markRecovered(from)
         return this.coordinator.placer.reports.receive(from, message)
       case 'move-range':
         return this.coordinator.placer.move(message)

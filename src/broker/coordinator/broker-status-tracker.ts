@@ -32,6 +32,8 @@ export class BrokerStatusTracker {
   private readonly stopping = new Map<NodeId, number>()
   /** Brokers whose disk is full, and when they last said so. */
   private readonly full = new Map<NodeId, number>()
+  /** Brokers that were seen to restart and have sent no control message since. */
+  private readonly recovering = new Set<NodeId>()
 
   constructor(options: BrokerStatusTrackerOptions) {
     this.options = options
@@ -48,6 +50,9 @@ export class BrokerStatusTracker {
       this.roles.get(broker.node) === nodes.get(broker.node)?.role
     let differs = seen.length !== this.known.size || !seen.every(isKnown)
     if (differs) {
+      for (const { node, boot = 0 } of seen) {
+        if (boot > (this.known.get(node)?.boot ?? boot)) this.recovering.add(node)
+      }
       this.known = new Map(seen.map((broker) => [broker.node, broker]))
       this.roles = new Map(seen.map(({ node }) => [node, nodes.get(node)?.role]))
     }
@@ -112,6 +117,16 @@ export class BrokerStatusTracker {
   isStopping(node: NodeId): boolean {
     const boot = this.stopping.get(node)
     return boot !== undefined && (this.boot(node) ?? boot) <= boot
+  }
+
+  /** A broker sends lease requests and load reports only once it has recovered its log. */
+  markRecovered(node: NodeId): void {
+    this.recovering.delete(node)
+  }
+
+  /** Live brokers that are still replaying their WAL, and can neither store nor coordinate. */
+  recoveringBrokers(): readonly NodeId[] {
+    return [...this.recovering].filter((node) => this.isAlive(node))
   }
 
   /** Records a disk status report. Returns whether the status changed. */

@@ -7,24 +7,27 @@
 //
 // Periodic work covers only lease holders and running reconcilers, never all topics.
 
+import { featureLevel } from '../../core/metadata/features.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { LeaseGrantor } from '../../core/segment/lease-grantor.ts'
 import type { Candidates } from '../../core/segment/reconciler-types.ts'
 import { shardOfTopic } from '../../model/cluster/shards.ts'
+import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
+import { SMALL_SNAPSHOT_BYTES_MAX } from '../../model/limits.ts'
 import type { Forceable } from '../../model/segment/ends.ts'
-import { keyText, type SegmentKey } from '../../model/segment/key.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
 import type { ResizeRequest } from '../../model/topic/resize.ts'
 import type { LeaseRequest, SegmentMessage, ShardAt } from '../../wire/peer/segments.ts'
 import { AdaptiveTicker } from '../common/adaptive-ticker.ts'
 import { timeoutCounter } from '../common/timeouts.ts'
-import { SegmentLoad } from '../metadata/segment-load.ts'
+import { rangeId, SegmentLoad } from '../metadata/segment-load.ts'
 import { BrokerStatusTracker } from './broker-status-tracker.ts'
 import { EffectExecutor } from './effect-executor.ts'
 import { forceEnd } from './force-end.ts'
 import { LedShard } from './led-shard.ts'
 import { Placer } from './placement/placer.ts'
-import { RangeReconcileQueue } from './range-reconcile-queue.ts'
+import { type RangeKey, RangeReconcileQueue } from './range-reconcile-queue.ts'
 import { Autoscaler } from './resize/autoscaler.ts'
 import { Resizer } from './resize/resizer.ts'
 import { SealedReconcileQueue } from './sealed-reconcile-queue.ts'
@@ -64,9 +67,9 @@ export class Coordinator {
   /** Open segments per broker. Topic creation uses the same counts as rolls. */
   readonly load: SegmentLoad
   readonly placer: Placer
+  readonly brokers: BrokerStatusTracker
   private readonly options: ControlOptions
   private readonly send: (to: NodeId, message: SegmentMessage) => void
-  private readonly brokers: BrokerStatusTracker
   private readonly ranges: RangeReconcileQueue
   private readonly sealed: SealedReconcileQueue
   private readonly resizer: Resizer
@@ -128,6 +131,10 @@ export class Coordinator {
     this.ranges = new RangeReconcileQueue({
       ...common,
       candidatesOf: forAny('open'),
+      isWritten: (key) => this.isWritten(key),
+      // A snapshot counts once when it is built and once for each copy that is sent.
+      sharesSyncs: (bytes) =>
+        featureLevel(metadata.state) >= FEATURE_LEVEL_2 && bytes <= 2 * SMALL_SNAPSHOT_BYTES_MAX,
       random: ports.random,
       perform: (task, effect) => effects.range(task, effect),
     })
@@ -187,16 +194,6 @@ export class Coordinator {
     return [...this.ranges.alerts(), ...this.sealed.alerts()]
   }
 
-  /** Whether the broker has reported a full disk. */
-  diskFull(node: NodeId): boolean {
-    return this.brokers.isFull(node)
-  }
-
-  /** Whether the broker has announced its shutdown. */
-  isStopping(node: NodeId): boolean {
-    return this.brokers.isStopping(node)
-  }
-
   /** Undefined: this broker does not coordinate the topic, or not yet. Throws END_NOT_FORCED. */
   forceEnd(key: SegmentKey, end: number | undefined): Forceable | undefined {
     if (this.ledOfTopic(key.topicId) === undefined) return undefined
@@ -223,7 +220,9 @@ export class Coordinator {
 
   /** Returns whether there is work in progress, or a fail-over may be imminent. */
   private tick(lateMs: number): boolean {
-    if (lateMs >= PAUSE_TICKS * this.tickMs) this.onResumed()
+    // After a process pause, missed lease requests are not leader failures.
+    if (lateMs >= PAUSE_TICKS * this.tickMs)
+      for (const led of this.led.values()) led.onResumed(this.now)
     const period = Math.floor(Math.round(this.now / this.tickMs) / TICKS_PER_LEASE_SYNC)
     if (period !== this.checkedPeriod) this.check()
     this.checkedPeriod = period
@@ -244,28 +243,15 @@ export class Coordinator {
     for (const led of this.led.values()) {
       if (!led.hasLeases) continue
       this.hasOverdueLease ||= led.hasLeaseOlderThan(overdueMs)
-      if (!shards.holdsLease(led.shard)) this.restartLeases(led)
+      // Leases must not expire while this coordinator is unable to renew them.
+      if (!shards.holdsLease(led.shard)) led.onResumed(this.now)
       if (!led.expireLeases(this.now, timing)) continue
       this.unscanned.add(led)
       timeoutCounter(this.options.ports.metrics)('lease')
     }
     this.scanShards()
-    this.sealed.tick()
+    this.sealed.tick(this.ranges.isSaturated)
     this.placer.tick()
-  }
-
-  /** Restarts lease timers after a process pause: missed requests are not leader failures. */
-  private onResumed(): void {
-    for (const led of this.led.values()) this.restartLeases(led)
-  }
-
-  /** Leases must not expire while this coordinator is unable to renew them. */
-  private restartLeases(shard: LedShard): void {
-    shard.onResumed(this.now)
-    for (const { reconciler, open, led } of this.ranges.all()) {
-      const [leader] = open.replicas
-      if (led === shard && leader !== undefined) reconciler.onLeaseConfirmed(leader, this.now)
-    }
   }
 
   private brokersChanged(): void {
@@ -351,8 +337,8 @@ export class Coordinator {
   private scanTopic(led: LedShard, topic: Topic, status: ClusterStatus, before?: Topic): void {
     const { topicId } = topic
     this.autoscaler.observe(topic)
-    for (const { range, urgent } of findUnhealthyRanges(topic, status)) {
-      this.ranges.enqueue(led, { topicId, range }, urgent)
+    for (const { range, priority } of findUnhealthyRanges(topic, status)) {
+      this.ranges.enqueue(led, { topicId, range }, priority)
     }
     for (const { range, segment } of findUnhealthySegments(topic, status, before)) {
       this.sealed.enqueue(led, { topicId, range, segment })
@@ -368,8 +354,13 @@ export class Coordinator {
       full: (node) => brokers.isFull(node),
       leaseExpired: (node) => led.isLeaseExpired(node),
       lost: (node) => this.lostBrokers.has(node),
+      written: (key) => this.isWritten(key),
       healthy: brokers.healthy().length,
     }
+  }
+
+  private isWritten(key: RangeKey): boolean {
+    return (this.load.table.get(rangeId(key))?.rate ?? 0) > 0
   }
 
   // Messages from replicas.
@@ -391,8 +382,9 @@ export class Coordinator {
     switch (message.kind) {
       case 'give-end': {
         const { boot, given } = message
-        this.ranges.enqueue(led, key, true, {
+        this.ranges.enqueue(led, key, 'blocked', {
           name: `give-end ${from}`,
+          segment: key.segment,
           deliver: (reconciler, nowMs) => reconciler.onLeaderEnd(from, boot, given, nowMs),
         })
         return
@@ -420,7 +412,7 @@ export class Coordinator {
   private leaseRequested(from: NodeId, request: LeaseRequest): void {
     const { shards, ports } = this.options
     const { boot, seq, oldestSyncMs } = request
-    const withheld = this.withheldFrom(from)
+    const withheld = this.ranges.withheldFrom(from)
     const grantable =
       withheld.length > WITHHELD_MAX ? [] : request.shards.filter((at) => this.canGrant(from, at))
     const grantRequest = { from, boot, oldestSyncMs, shards: grantable.map(({ shard }) => shard) }
@@ -438,7 +430,7 @@ export class Coordinator {
       return { shard, index }
     })
     this.send(from, { kind: 'lease-answer', seq, shards: answer, withheld })
-    this.notifyConfirmed(new Set(confirmed), from, boot)
+    this.ranges.onLeaseConfirmed(new Set(confirmed), from, boot)
     this.onStatusReport(from, request)
   }
 
@@ -456,25 +448,8 @@ export class Coordinator {
     return lag === 'none'
   }
 
-  private withheldFrom(leader: NodeId): readonly SegmentKey[] {
-    const withheld: SegmentKey[] = []
-    for (const { reconciler, key, open } of this.ranges.all()) {
-      if (reconciler.isLeaseWithheld && open.replicas[0] === leader) {
-        withheld.push({ ...key, segment: open.segment })
-      }
-    }
-    return withheld
-  }
-
-  private notifyConfirmed(shards: ReadonlySet<number>, leader: NodeId, boot: number): void {
-    if (shards.size === 0) return
-    for (const task of this.ranges.all()) {
-      if (task.open.replicas[0] !== leader || !shards.has(task.led.shard)) continue
-      task.reconciler.onLeaseConfirmed(leader, this.now, boot)
-    }
-  }
-
   private onStatusReport(from: NodeId, { boot, stopping, diskFull, unfit }: LeaseRequest): void {
+    this.brokers.markRecovered(from)
     // A stopping broker is also replaced as a follower, or leaders would time out on its acks.
     const stops = stopping && this.brokers.markStopping(from, boot)
     if (this.brokers.setDiskFull(from, diskFull, this.now) || stops) this.brokersChanged()
@@ -482,8 +457,9 @@ export class Coordinator {
       const led = this.ledOfTopic(key.topicId)
       if (led === undefined || this.openSegment(key) !== key.segment) continue
       this.ticker.wake()
-      this.ranges.enqueue(led, key, waited, {
-        name: `unfit ${from} ${keyText(key)}`,
+      this.ranges.enqueue(led, key, waited ? 'blocked' : 'follower', {
+        name: `unfit ${from}`,
+        segment: key.segment,
         deliver: (reconciler) => reconciler.onReplicaUnfit(from, boot, why),
       })
     }

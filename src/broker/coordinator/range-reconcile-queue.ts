@@ -1,9 +1,10 @@
 // Work queue of active ranges. A RangeReconciler is created on demand and dropped when idle.
 //
-//   event ──> waiting (urgent or not) ──free slot──> reconciling ──healthy──> idle ──> dropped
+//   event ──> waiting, by priority ──free slot──> rolling or watching ──healthy──> idle ──> dropped
 //
-// A broker restart affects all its segments, so concurrency is bounded and ranges with blocked
+// A broker's failure affects all its segments, so concurrency is bounded and ranges with blocked
 // producers go first. Senders retry, so a waiting range keeps only the latest event of each name.
+// A tick visits the rolls in progress and a bounded number of other ranges.
 
 import { assert } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
@@ -14,20 +15,32 @@ import type {
   ReconcilerEffect,
   ReconcilerView,
 } from '../../core/segment/reconciler-types.ts'
+import type { RollReason } from '../../core/segment/roll-requester.ts'
 import { StagingLimiter } from '../../core/segment/staging-limiter.ts'
 import type { SegmentTiming } from '../../core/segment/types.ts'
-import type { TopicId } from '../../model/ids.ts'
+import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Random } from '../../ports/random.ts'
 import type { LedShard } from './led-shard.ts'
 import type { RangeAlert } from './types.ts'
+import { type Priority, WaitingRanges } from './waiting-ranges.ts'
 
-/** Limits on concurrent rolls for admitting urgent and other work. Stuck rolls do not count. */
-const ROLLS_MAX = 64
-const NON_URGENT_ROLLS_MAX = 16
+/** Work is admitted while fewer rolls than this are in progress. Stuck rolls do not count. */
+const ROLLS_MAX: Readonly<Record<Priority, number>> = {
+  blocked: 512,
+  written: 384,
+  leader: 384,
+  follower: 128,
+  routine: 64,
+  'restore-written': 16,
+  restore: 16,
+}
+/** Rolls that only add a replica are spaced by this interval, after a first few. */
+const RESTORE_INTERVAL_MS = 20
+const RESTORE_BURST = 8
 /** Reconcilers stepped per tick, in addition to those with a roll in progress. */
-const CHECKS_MAX = 64
+const CHECKS_MAX = 32
 /** How long an idle reconciler is kept, to preserve its history of the leader. */
 const LINGER_MS = 15_000
 const TOKEN_BYTES = 16
@@ -38,13 +51,15 @@ export type RangeKey = Pick<SegmentKey, 'topicId' | 'range'>
 export interface RangeEvent {
   /** Deduplication key: a later event replaces a queued one with the same name. */
   readonly name: string
-  deliver(reconciler: RangeReconciler, nowMs: number): void
+  /** The event is dropped if the range has left this segment by then. */
+  readonly segment: number
+  /** Returns false if the event repeats an earlier one. */
+  deliver(reconciler: RangeReconciler, nowMs: number): boolean
 }
 
 interface QueuedTask {
   readonly led: LedShard
   readonly key: RangeKey
-  urgent: boolean
   readonly events: Map<string, RangeEvent>
 }
 
@@ -66,15 +81,35 @@ export interface RangeReconcileQueueOptions {
   topic(topicId: TopicId): Topic | undefined
   /** Placement candidates for the range. */
   candidatesOf(range: string): Candidates
+  /** Whether the range was written recently, as far as load reports tell. */
+  isWritten(key: RangeKey): boolean
+  /** Whether a staging that moves this many bytes goes to the replicas' staging logs. */
+  sharesSyncs(bytes: number): boolean
   perform(task: RangeTask, effect: ReconcilerEffect): void
 }
 
 export class RangeReconcileQueue {
   private readonly options: RangeReconcileQueueOptions
-  private readonly running = new Map<string, RangeTask>()
-  private readonly waiting = new Map<string, QueuedTask>()
+  private readonly tasks = new Map<TopicId, Map<number, RangeTask>>()
+  private count = 0
+  private readonly waiting = new WaitingRanges<QueuedTask>()
   /** Ranges with a roll in progress, which count against the concurrency limit. */
-  private readonly ending = new Set<RangeTask>()
+  private readonly rolling = new Set<RangeTask>()
+  /** Ranges that wait for brokers or for time to pass, least recently stepped first. */
+  private readonly watching = new Set<RangeTask>()
+  /** Longest idle first. */
+  private readonly idle = new Set<RangeTask>()
+  private readonly fenced = new Set<RangeTask>()
+  private readonly faulty = new Set<RangeTask>()
+  private readonly staging = new Set<RangeTask>()
+  /** Rolls that the staging limit holds back, oldest first. */
+  private readonly awaitingStage = new Set<RangeTask>()
+  /** The range whose turn it is to regain a replica, while it is stepped. */
+  private restoring: RangeTask | undefined
+  private nextRestoreMs = Number.NEGATIVE_INFINITY
+  /** Whether the staging limit held back the reconciler that is being stepped. */
+  private isStageDenied = false
+  private filling = false
   private readonly stagingLimiter: StagingLimiter
   private stepping: RangeTask | undefined
 
@@ -84,12 +119,16 @@ export class RangeReconcileQueue {
   }
 
   get isBusy(): boolean {
-    for (const { idleMs } of this.running.values()) if (idleMs === undefined) return true
-    return this.waiting.size > 0
+    return this.rolling.size + this.watching.size + this.waiting.size > 0
+  }
+
+  /** Whether so many rolls are in progress that background work should yield to them. */
+  get isSaturated(): boolean {
+    return this.rolling.size >= ROLLS_MAX.follower
   }
 
   get size(): number {
-    return this.running.size
+    return this.count
   }
 
   get waitingCount(): number {
@@ -97,43 +136,51 @@ export class RangeReconcileQueue {
   }
 
   /** Queues a range for reconciliation, starting immediately if a slot is free. */
-  enqueue(led: LedShard, key: RangeKey, urgent: boolean, event?: RangeEvent): void {
-    const text = textOf(key)
-    const task = this.running.get(text)
-    if (task !== undefined) {
-      if (event !== undefined) event.deliver(task.reconciler, this.now)
-      else task.reconciler.updateBrokers(task.candidates)
-      this.step(task)
-      return
-    }
-    const waiting = this.waiting.get(text) ?? { led, key, urgent, events: new Map() }
-    waiting.urgent ||= urgent
-    if (event !== undefined) waiting.events.set(event.name, event)
-    this.waiting.set(text, waiting)
+  enqueue(led: LedShard, key: RangeKey, priority: Priority, event?: RangeEvent): void {
+    const task = this.of(key)
+    if (task?.reconciler.isEnding === true) {
+      const isNew = event?.deliver(task.reconciler, this.now) ?? true
+      if (isNew || !this.rolling.has(task)) this.step(task)
+    } else this.wait(led, key, priority, event)
     this.fill()
   }
 
   /** Delivers an event if the range has a reconciler; otherwise drops it. */
   notify(key: RangeKey, deliver: (reconciler: RangeReconciler, nowMs: number) => void): void {
-    const task = this.running.get(textOf(key))
+    const task = this.of(key)
     if (task === undefined) return
     deliver(task.reconciler, this.now)
     this.step(task)
+    this.fill()
   }
 
   /** The range's running task, if any. */
-  of(key: RangeKey): RangeTask | undefined {
-    return this.running.get(textOf(key))
+  of({ topicId, range }: RangeKey): RangeTask | undefined {
+    return this.tasks.get(topicId)?.get(range)
   }
 
-  all(): Iterable<RangeTask> {
-    return this.running.values()
+  /** The fenced segments that the broker leads, whose leases must not be renewed. */
+  withheldFrom(leader: NodeId): readonly SegmentKey[] {
+    const withheld: SegmentKey[] = []
+    for (const { reconciler, key, open } of this.fenced) {
+      if (reconciler.isLeaseWithheld && open.replicas[0] === leader) {
+        withheld.push({ ...key, segment: open.segment })
+      }
+    }
+    return withheld
+  }
+
+  /** Tells the rolls in progress under which boot their leader holds its lease. */
+  onLeaseConfirmed(shards: ReadonlySet<number>, leader: NodeId, boot: number): void {
+    const { now } = this
+    for (const { led, reconciler } of this.rolling) {
+      if (shards.has(led.shard)) reconciler.onLeaseConfirmed(leader, now, boot)
+    }
   }
 
   /** Updates the reconcilers of a changed or deleted topic. */
   onTopicChanged(topicId: TopicId): void {
-    for (const task of Array.from(this.running.values())) {
-      if (task.key.topicId !== topicId) continue
+    for (const task of Array.from(this.tasks.get(topicId)?.values() ?? [])) {
       const view = this.viewOf(task.key)
       if (view === undefined) {
         this.forget(task)
@@ -143,53 +190,56 @@ export class RangeReconcileQueue {
       task.reconciler.onMetadataApplied(view, this.now)
       this.step(task)
     }
+    this.fill()
   }
 
   /** Drops all work for a shard whose leadership term has ended. */
   drop(led: LedShard): void {
-    for (const task of Array.from(this.running.values())) if (task.led === led) this.forget(task)
-    for (const [text, waiting] of this.waiting) if (waiting.led === led) this.waiting.delete(text)
+    for (const ranges of this.tasks.values()) {
+      for (const task of ranges.values()) if (task.led === led) this.forget(task)
+    }
+    this.waiting.deleteWhere((waiting) => waiting.led === led)
   }
 
-  /** Re-evaluates all reconcilers after a change in broker status. */
+  /** Re-evaluates the rolls in progress. The caller's scan finds the other affected ranges. */
   brokersChanged(): void {
-    for (const task of Array.from(this.running.values())) {
-      task.reconciler.updateBrokers(task.candidates)
-      this.step(task)
-    }
+    for (const task of Array.from(this.rolling)) this.step(task)
   }
 
   tick(): void {
-    let checks = 0
-    for (const task of Array.from(this.running.values())) {
-      if (task.idleMs !== undefined) {
-        if (this.now - task.idleMs >= LINGER_MS) this.forget(task)
-      } else if (this.ending.has(task)) this.step(task)
-      else if (checks++ < CHECKS_MAX) {
-        // Move to the back of the map, for round robin.
-        const text = textOf(task.key)
-        this.running.delete(text)
-        this.running.set(text, task)
-        this.step(task)
-      }
+    for (const task of this.idle) {
+      if (this.now - (task.idleMs ?? 0) < LINGER_MS) break
+      this.forget(task)
     }
+    const due = Array.from(this.rolling).filter((task) => !this.awaitingStage.has(task))
+    let checks = 0
+    for (const task of this.watching) {
+      if (checks++ === CHECKS_MAX) break
+      due.push(task)
+    }
+    for (const task of due) this.step(task)
     this.fill()
-  }
-
-  private forget(task: RangeTask): void {
-    this.running.delete(textOf(task.key))
-    this.ending.delete(task)
   }
 
   alerts(): readonly RangeAlert[] {
     const alerts: RangeAlert[] = []
-    for (const { reconciler, key, open } of this.running.values()) {
+    for (const { reconciler, key, open } of this.faulty) {
       const text = reconciler.fault
       if (text === undefined) continue
       const stuck = reconciler.forceable !== undefined
       alerts.push({ key: { ...key, segment: open.segment }, text, stuck })
     }
     return alerts
+  }
+
+  private forget(task: RangeTask): void {
+    const { topicId, range } = task.key
+    const ranges = this.tasks.get(topicId)
+    if (ranges?.delete(range) === true) this.count--
+    if (ranges?.size === 0) this.tasks.delete(topicId)
+    const { rolling, watching, idle, fenced, faulty, staging, awaitingStage } = this
+    for (const set of [rolling, watching, idle, fenced, faulty, staging, awaitingStage])
+      set.delete(task)
   }
 
   private get now(): number {
@@ -208,75 +258,152 @@ export class RangeReconcileQueue {
     return { topicId, range, segment, policy: { replicationFactor, minInsyncReplicas } }
   }
 
+  private wait(led: LedShard, key: RangeKey, priority: Priority, event?: RangeEvent): void {
+    const text = textOf(key)
+    const waiting = this.waiting.get(text) ?? { led, key, events: new Map() }
+    if (event !== undefined) waiting.events.set(event.name, event)
+    this.waiting.add(text, priority, waiting)
+  }
+
+  /** Gives free slots to the rolls and ranges that wait for them. */
   private fill(): void {
-    for (const urgent of [true, false]) {
-      for (const [text, waiting] of this.waiting) {
-        if (!this.canRoll(urgent)) break
-        if (waiting.urgent !== urgent) continue
-        this.waiting.delete(text)
-        this.begin(text, waiting)
+    if (this.filling || this.stepping !== undefined) return
+    this.filling = true
+    try {
+      for (const task of this.awaitingStage) {
+        if (!this.hasStagingSlot) break
+        this.step(task)
       }
+      for (;;) {
+        const next = this.waiting.take((priority) => this.admits(priority))
+        if (next === undefined) break
+        this.begin(next.item, next.priority)
+      }
+    } finally {
+      this.filling = false
     }
   }
 
-  /** Whether another roll may start. Stuck ranges do not hold a slot. */
-  private canRoll(urgent: boolean): boolean {
-    return this.ending.size < (urgent ? ROLLS_MAX : NON_URGENT_ROLLS_MAX)
+  private admits(priority: Priority): boolean {
+    if (isRestore(priority) && this.now < this.nextRestoreMs) return false
+    return this.rolling.size < ROLLS_MAX[priority]
   }
 
-  private begin(text: string, { led, key, events }: QueuedTask): void {
+  private begin({ led, key, events }: QueuedTask, priority: Priority): void {
+    const task = this.of(key) ?? this.create(led, key)
+    if (task === undefined) return
+    task.reconciler.updateBrokers(task.candidates)
+    for (const event of events.values()) {
+      if (event.segment === task.open.segment) event.deliver(task.reconciler, this.now)
+    }
+    if (isRestore(priority)) this.restoring = task
+    this.step(task)
+    this.restoring = undefined
+  }
+
+  private create(led: LedShard, key: RangeKey): RangeTask | undefined {
     const view = this.viewOf(key)
     const topic = this.options.topic(key.topicId)
-    if (view === undefined || topic === undefined) return
+    if (view === undefined || topic === undefined) return undefined
     const { timing, random } = this.options
-    const candidates = this.options.candidatesOf(text)
-    const nowMs = this.now
-    const [leader] = view.segment.replicas
-    assert(leader !== undefined, 'an open segment has a leader')
     const reconciler = new RangeReconciler({
       view,
       timing,
-      confirmedMs: led.confirmedMs(leader),
+      confirmedMs: led.confirmedMs(leaderOf(view.segment)),
       token: () => toHex(random.bytes(TOKEN_BYTES)),
-      mayAsk: (urgent) => this.canRoll(urgent),
+      mayAsk: (reason) => this.mayAsk(task, reason),
       mayStage: () => this.mayStage(),
-      onStagingEnd: (ms) => this.stagingLimiter.recordDuration(ms),
+      onStagingEnd: (ms, bytes) =>
+        this.stagingLimiter.recordDuration(ms, this.options.sharesSyncs(bytes)),
     })
     const task: RangeTask = {
       led,
-      key,
+      key: { topicId: key.topicId, range: key.range },
       topicName: topic.name,
       reconciler,
-      candidates,
+      candidates: this.options.candidatesOf(textOf(key)),
       open: view.segment,
       idleMs: undefined,
     }
-    this.running.set(text, task)
-    reconciler.updateBrokers(candidates)
-    for (const event of events.values()) event.deliver(reconciler, nowMs)
-    this.step(task)
+    const ranges = this.tasks.get(key.topicId) ?? new Map<number, RangeTask>()
+    this.tasks.set(key.topicId, ranges.set(key.range, task))
+    this.count++
+    return task
+  }
+
+  /** A returning broker can rejoin all its ranges, so those rolls queue again and are paced. */
+  private mayAsk(task: RangeTask, { why, urgent, awaited }: RollReason): boolean {
+    if (why !== 'under-replicated')
+      return this.admits(urgent || awaited === true ? 'leader' : 'routine')
+    if (this.restoring !== task) {
+      this.wait(
+        task.led,
+        task.key,
+        this.options.isWritten(task.key) ? 'restore-written' : 'restore',
+      )
+      return false
+    }
+    const earliestMs = this.now - RESTORE_BURST * RESTORE_INTERVAL_MS
+    this.nextRestoreMs = Math.max(this.nextRestoreMs, earliestMs) + RESTORE_INTERVAL_MS
+    return true
+  }
+
+  private get hasStagingSlot(): boolean {
+    return this.staging.size < this.stagingLimiter.count
   }
 
   private mayStage(): boolean {
-    let stages = 0
-    for (const { reconciler } of this.ending) if (reconciler.isStaging) stages++
-    return stages < this.stagingLimiter.count
+    this.isStageDenied = !this.hasStagingSlot
+    return !this.isStageDenied
   }
 
   private step(task: RangeTask): void {
     // An effect may synchronously cause another event; do not step re-entrantly.
-    if (this.stepping === task) return
+    if (this.stepping === task || this.of(task.key) !== task) return
     const outer = this.stepping
     this.stepping = task
     try {
-      for (const effect of task.reconciler.tick(this.now)) this.options.perform(task, effect)
+      const { reconciler, led, open } = task
+      // Before any decision, because a fence must count from the lease's latest confirmation.
+      reconciler.onLeaseConfirmed(leaderOf(open), led.confirmedMs(leaderOf(open)))
+      this.isStageDenied = false
+      const effects = reconciler.tick(this.now)
+      this.index(task)
+      for (const effect of effects) this.options.perform(task, effect)
     } finally {
       this.stepping = outer
     }
-    task.idleMs = task.reconciler.idle ? (task.idleMs ?? this.now) : undefined
-    if (task.reconciler.isRolling && this.of(task.key) === task) this.ending.add(task)
-    else this.ending.delete(task)
   }
+
+  /** Files the task under the state that its reconciler has just reached. */
+  private index(task: RangeTask): void {
+    const { idle, isRolling, isStaging, isLeaseWithheld, isEnding, fault } = task.reconciler
+    task.idleMs = idle ? (task.idleMs ?? this.now) : undefined
+    include(this.idle, task, idle)
+    include(this.rolling, task, isRolling)
+    include(this.staging, task, isStaging)
+    include(this.awaitingStage, task, this.isStageDenied)
+    include(this.fenced, task, isLeaseWithheld)
+    include(this.faulty, task, fault !== undefined)
+    this.watching.delete(task)
+    if (idle || isRolling) return
+    // A queued range is stepped when its turn comes.
+    if (isEnding || this.waiting.get(textOf(task.key)) === undefined) this.watching.add(task)
+  }
+}
+
+function include(set: Set<RangeTask>, task: RangeTask, isMember: boolean): void {
+  if (isMember) set.add(task)
+  else set.delete(task)
+}
+
+function isRestore(priority: Priority): boolean {
+  return priority === 'restore' || priority === 'restore-written'
+}
+
+function leaderOf({ replicas: [leader] }: Segment): NodeId {
+  assert(leader !== undefined, 'an open segment has a leader')
+  return leader
 }
 
 function textOf({ topicId, range }: RangeKey): string {

@@ -18,6 +18,8 @@ import type { RangeAlert } from './types.ts'
 
 /** Limit on concurrent reconcilers, not counting blocked ones. */
 const RUNNING_MAX = 32
+/** The same while many ranges are rolling, because producers may be waiting for those. */
+const YIELDING_RUNNING_MAX = 2
 /** A reconciler without progress for this long is requeued if others are waiting. */
 const STALL_MS = 180_000
 
@@ -107,7 +109,7 @@ export class SealedReconcileQueue {
     }
   }
 
-  tick(): void {
+  tick(yields: boolean): void {
     for (const task of Array.from(this.running.values())) {
       this.step(task)
       const stillMs = this.now - Math.max(task.sinceMs, task.reconciler.progressMs)
@@ -115,7 +117,7 @@ export class SealedReconcileQueue {
       this.forget(task)
       this.enqueue(task.led, task.key)
     }
-    this.fill()
+    this.fill(yields ? YIELDING_RUNNING_MAX : RUNNING_MAX)
   }
 
   alerts(): readonly RangeAlert[] {
@@ -138,9 +140,9 @@ export class SealedReconcileQueue {
     return { topicId: key.topicId, range: key.range, segment, policy }
   }
 
-  private fill(): void {
+  private fill(limit: number): void {
     if (this.waiting.size === 0) return
-    let left = RUNNING_MAX
+    let left = limit
     for (const { reconciler } of this.running.values()) if (reconciler.fault === undefined) left--
     for (const [text, waiting] of this.waiting) {
       if (left <= 0) return

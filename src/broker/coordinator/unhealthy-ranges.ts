@@ -3,8 +3,9 @@
 
 import type { Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { storageNumber } from '../../model/segment/key.ts'
+import { type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { changedSegments } from '../metadata/changed-segments.ts'
+import type { Priority } from './waiting-ranges.ts'
 
 export interface ClusterStatus {
   alive(node: NodeId): boolean
@@ -18,14 +19,15 @@ export interface ClusterStatus {
   leaseExpired(leader: NodeId): boolean
   /** The broker has been down for longer than the repair delay. */
   lost(node: NodeId): boolean
+  /** The range was written recently. */
+  written(range: Omit<SegmentKey, 'segment'>): boolean
   /** How many brokers may be given a segment. */
   readonly healthy: number
 }
 
 export interface UnhealthyRange {
   readonly range: number
-  /** Producers may already be blocked. */
-  readonly urgent: boolean
+  readonly priority: Priority
 }
 
 export function findUnhealthyRanges(
@@ -38,14 +40,16 @@ export function findUnhealthyRanges(
     const replicas = segments.at(-1)?.replicas ?? []
     const [leader] = replicas
     if (leader === undefined) continue
-    const urgent =
-      status.leaseExpired(leader) ||
-      !status.alive(leader) ||
-      replicas.some((node) => status.stopping(node) || status.full(node))
-    const lost = replicas.some((node) => {
-      return !status.alive(node) || status.leaving(node)
-    })
-    if (urgent || lost || replicas.length < target) unhealthy.push({ range, urgent })
+    const isFailing = (node: NodeId): boolean =>
+      !status.alive(node) || status.stopping(node) || status.full(node)
+    const leaderFails = status.leaseExpired(leader) || isFailing(leader)
+    if (leaderFails || replicas.some(isFailing)) {
+      const role = leaderFails ? 'leader' : 'follower'
+      const isWritten = status.written({ topicId: topic.topicId, range })
+      unhealthy.push({ range, priority: isWritten ? 'written' : role })
+    } else if (replicas.some((node) => status.leaving(node)) || replicas.length < target) {
+      unhealthy.push({ range, priority: 'routine' })
+    }
   }
   return unhealthy
 }

@@ -6,6 +6,9 @@ import type { FollowerFailureDetector } from '../../core/segment/follower-failur
 import type { Clock, Timer } from '../../ports/clock.ts'
 
 const TICK_MS = 25
+/** The interval grows by TICK_MS for this many waiting leaders, up to the limit below. */
+const LEADERS_PER_TICK = 250
+const TICK_MS_MAX = 100
 
 export interface Tickable {
   /** `stalledMs` is how long the process stalled before this tick. Return false to unregister. */
@@ -26,6 +29,11 @@ export class LeaderTicker {
     this.clock = clock
   }
 
+  /** How many leaders are waiting. */
+  get size(): number {
+    return this.tickables.size
+  }
+
   add(tickable: Tickable): void {
     this.tickables.add(tickable)
     this.schedule()
@@ -42,8 +50,9 @@ export class LeaderTicker {
 
   private schedule(): void {
     if (this.stopped || this.timer !== undefined || this.tickables.size === 0) return
-    const dueMs = this.clock.monotonic() + TICK_MS
-    this.timer = this.clock.after(TICK_MS, () => {
+    const ms = Math.min(TICK_MS_MAX, TICK_MS * Math.ceil(this.size / LEADERS_PER_TICK))
+    const dueMs = this.clock.monotonic() + ms
+    this.timer = this.clock.after(ms, () => {
       this.timer = undefined
       const now = this.clock.monotonic()
       const lateMs = now - dueMs

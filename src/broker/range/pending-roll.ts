@@ -14,6 +14,10 @@ import type { RangeReplica } from './range-replica.ts'
 import type { ReplicaHooks } from './types.ts'
 
 const CANCEL_RETRY_MS = 1000
+/** The resend interval grows by `retryMs` for this many waiting leaders, up to the limit below. */
+const LEADERS_PER_INTERVAL = 100
+/** Half the time for which the coordinator uses a reported end. */
+const RESEND_MS_MAX = 500
 
 export interface RollDeps {
   readonly clock: Clock
@@ -81,10 +85,15 @@ export class PendingRoll implements Tickable {
     leader.onProgress()
     if (replica.pending.size > 0) leader.checkLease(nowMs)
     if (segment.proposedEnd === undefined) return replica.pending.size > 0
-    if (this.sentAtMs === undefined || nowMs - this.sentAtMs >= this.context.timing.retryMs)
-      this.sendEnd()
+    if (this.sentAtMs === undefined || nowMs - this.sentAtMs >= this.resendMs) this.sendEnd()
     if (segment.needsCancel) this.cancel(segment.proposedEnd.attempt, nowMs)
     return true
+  }
+
+  private get resendMs(): number {
+    const { timing, ticker } = this.context
+    const spreadMs = timing.retryMs * Math.ceil(ticker.size / LEADERS_PER_INTERVAL)
+    return Math.max(timing.retryMs, Math.min(RESEND_MS_MAX, spreadMs))
   }
 
   private cancel(attempt: number, nowMs: number): void {

@@ -63,7 +63,9 @@ export class Striping {
     const rate = meanOf(this.brokers.map(({ node }) => this.table.of(node).heldRate))
     const average = { replicas: [], rate: rate / this.mean.held, rotates: false }
     return this.brokers.map((broker) => ({
-      ...broker,
+      node: broker.node,
+      host: broker.host,
+      rack: broker.rack,
       held: this.replicaCost(broker, average, false),
       led: this.table.of(broker.node).led,
     }))

@@ -173,7 +173,7 @@ export class SegmentLeader {
     if (mode === 'frozen') {
       this.frozenSinceMs ??= nowMs
       // With a failed follower, cancelling would only discard the staging and repeat the same end.
-      if (this.failedReplicas.length > 0) this.needsCancel = false
+      if (this.following.some(hasFailed)) this.needsCancel = false
       else this.needsCancel = nowMs - this.frozenSinceMs >= timing.frozenTimeoutMs
       return
     }
@@ -248,4 +248,8 @@ export class SegmentLeader {
     this.needsCancel = false
     this.highWatermark = endEntry
   }
+}
+
+function hasFailed({ failure }: FollowerProgress): boolean {
+  return failure !== undefined
 }

@@ -108,11 +108,13 @@ export class OpenSegment {
     return changed
   }
 
-  onReplicaUnfit(from: NodeId, boot: number, why: EndReason): void {
-    if (!this.replicas.includes(from) || !this.observeBoot(from, boot)) return
+  onReplicaUnfit(from: NodeId, boot: number, why: EndReason): boolean {
+    if (!this.replicas.includes(from) || !this.observeBoot(from, boot)) return false
+    const isNew = this.unfitReplicas.get(from) !== why
     this.unfitReplicas.set(from, why)
     // Both reasons imply a local fence. A leader with a stuck or damaged disk may still lead.
     if (from === this.leader && (why === 'restarted' || why === 'fenced')) this.leaderStopped = true
+    return isNew
   }
 
   onLeaseConfirmed(boot: number | undefined, nowMs: number): void {

@@ -33,7 +33,7 @@ import type {
   ReconcilerView,
   RollEffect,
 } from './reconciler-types.ts'
-import { planEnd } from './roll-plan.ts'
+import { avoidedBrokers, planEnd } from './roll-plan.ts'
 import { findRollReason, type RollReason, RollRequester } from './roll-requester.ts'
 import { Staging } from './staging.ts'
 import type { SuccessorPlan } from './successor.ts'
@@ -56,11 +56,11 @@ export interface RangeReconcilerOptions {
   readonly confirmedMs: number
   readonly token: () => string
   /** Limits concurrent roll requests, each of which blocks producers. Default: no limit. */
-  readonly mayAsk?: (urgent: boolean) => boolean
+  readonly mayAsk?: (reason: RollReason) => boolean
   /** Limits concurrent stagings. A denied staging is retried later. Default: no limit. */
   readonly mayStage?: () => boolean
-  /** Reports the duration of a completed or timed-out staging. */
-  readonly onStagingEnd?: (ms: number) => void
+  /** Reports the duration of a completed or timed-out staging, and the bytes it is known to move. */
+  readonly onStagingEnd?: (ms: number, bytes: number) => void
 }
 
 export class RangeReconciler {
@@ -106,13 +106,14 @@ export class RangeReconciler {
     return this.quiet
   }
 
+  /** Whether a roll has begun, even if it is stuck. */
+  get isEnding(): boolean {
+    return this.isRolling || this.isLeaseWithheld || this.open.reportedEnd !== undefined
+  }
+
   /** Whether a roll is in progress and counts against the concurrency limit. */
   get isRolling(): boolean {
-    if (
-      this.staging !== undefined ||
-      this.proposal !== undefined ||
-      this.rollRequester.isRequesting
-    )
+    if ((this.staging ?? this.proposal) !== undefined || this.rollRequester.isRequesting)
       return true
     return (this.isLeaseWithheld || this.open.reportedEnd !== undefined) && !this.stuck
   }
@@ -151,11 +152,11 @@ export class RangeReconciler {
       this.open.observeBoot(node, candidates.boot(node))
   }
 
-  /** Records the segment end reported by a frozen leader. */
-  onLeaderEnd(from: NodeId, boot: number, end: LeadersEnd, nowMs: number): void {
+  /** Records the segment end reported by a frozen leader. Returns whether it is new. */
+  onLeaderEnd(from: NodeId, boot: number, end: LeadersEnd, nowMs: number): boolean {
     this.quiet = false
     const { open } = this
-    if (from !== open.leader || !open.onLeaderEnd(boot, end, nowMs)) return
+    if (from !== open.leader || !open.onLeaderEnd(boot, end, nowMs)) return false
     this.rollRequester.done()
     for (const { node } of end.failed) {
       const unfit = open.unfitReplicas.get(node)
@@ -164,12 +165,13 @@ export class RangeReconciler {
     }
     const text = `segment leader requested a roll: ${end.why}`
     this.report.log('info', text, { end: end.end, failed: end.failed })
+    return true
   }
 
-  /** Records a replica's own report that it cannot continue the open segment. */
-  onReplicaUnfit(from: NodeId, boot: number, why: EndReason): void {
+  /** Records a replica's report that it cannot continue the segment. Returns whether it is new. */
+  onReplicaUnfit(from: NodeId, boot: number, why: EndReason): boolean {
     this.quiet = false
-    this.open.onReplicaUnfit(from, boot, why)
+    return this.open.onReplicaUnfit(from, boot, why)
   }
 
   /** Records that the lease was confirmed to this boot of the leader. */
@@ -190,7 +192,7 @@ export class RangeReconciler {
     else if ('failed' in report) this.onStagingFailed(report.failed, nowMs)
     else {
       staging.staged = report
-      this.options.onStagingEnd?.(nowMs - staging.sinceMs)
+      this.options.onStagingEnd?.(nowMs - staging.sinceMs, staging.moved)
     }
   }
 
@@ -268,12 +270,8 @@ export class RangeReconciler {
   private watch(candidates: Candidates, nowMs: number, out: ReconcilerEffect[]): void {
     const { view, avoided, timing } = this
     const { unfitReplicas } = this.open
-    const found = findRollReason({
-      view,
-      candidates,
-      unfitReplicas,
-      without: avoided.excludedAt(nowMs),
-    })
+    const without = avoidedBrokers({ avoided, open: this.open, candidates }, nowMs)
+    const found = findRollReason({ view, candidates, unfitReplicas, without })
     this.report.fault = found.fault
     const { mayAsk = () => true } = this.options
     const ask = this.rollRequester.next(found, nowMs, timing, mayAsk)
@@ -294,13 +292,13 @@ export class RangeReconciler {
 
   /** Plans the successor once the leader has reported an end or fencing has begun. */
   private planRoll(candidates: Candidates, nowMs: number, out: ReconcilerEffect[]): void {
-    if (nowMs < this.nextTryMs) return
+    if (nowMs < this.nextTryMs || this.options.mayStage?.() === false) return
     const { view, open, avoided, leaderFaults, report, timing } = this
     const plan = planEnd({ view, open, avoided, leaderFaults, report, timing, candidates }, nowMs)
     this.stuck = plan === undefined ? open.stuck : 'tooFew' in plan
     if (plan === undefined) return
     if ('tooFew' in plan) this.onTooFewBrokers(plan.tooFew, candidates, nowMs, out)
-    else if (this.options.mayStage?.() !== false) this.stage(plan, candidates, nowMs, out)
+    else this.stage(plan, candidates, nowMs, out)
   }
 
   private onTooFewBrokers(
@@ -432,7 +430,8 @@ export class RangeReconciler {
     const { holder, replicas } = staging.plan
     const elapsedMs = nowMs - staging.sinceMs
     // A fast failure is no measure of staging latency.
-    if (elapsedMs >= this.timing.stageTimeoutMs) this.options.onStagingEnd?.(elapsedMs)
+    if (elapsedMs >= this.timing.stageTimeoutMs)
+      this.options.onStagingEnd?.(elapsedMs, staging.moved)
     this.staging = undefined
     const others = replicas.filter((node) => node !== holder)
     const text =

@@ -37,6 +37,8 @@ export interface Candidates {
   ): readonly NodeId[]
   /** Picks replicas by load for a planned roll. If absent, such a roll keeps its replicas. */
   stripe?(view: ReconcilerView, without: ReadonlySet<NodeId>, why: EndReason): readonly NodeId[]
+  /** Returns `replicas` with `added` as their leader, if that evens out the load. */
+  balanceLeader?(replicas: readonly NodeId[], added: NodeId): readonly NodeId[]
   /** Whether SWIM considers the broker alive or suspect. */
   alive(node: NodeId): boolean
   /** When the broker died or left, if known. */
@@ -51,6 +53,8 @@ export interface Candidates {
   diskFull(node: NodeId): boolean
   /** The live brokers whose disk is full. */
   fullBrokers?(): readonly NodeId[]
+  /** The live brokers that have restarted and cannot store a segment yet. */
+  recovering?(): readonly NodeId[]
   /** The broker's current boot count, if known. */
   boot(node: NodeId): number | undefined
 }

@@ -44,13 +44,22 @@ export function planEnd(known: PlanningInput, nowMs: number): SuccessorPlan | un
   })
 }
 
-/** Brokers to exclude: those that failed recently or have not answered the fence. */
-function unreliable(
-  { avoided, open }: PlanningInput,
-  fromLeader: boolean,
+/** Brokers that failed recently, and then those that would join while they are still recovering. */
+export function avoidedBrokers(
+  { avoided, open, candidates }: Pick<PlanningInput, 'avoided' | 'open' | 'candidates'>,
   nowMs: number,
-): ReadonlySet<NodeId> {
+): Set<NodeId> {
   const without = avoided.excludedAt(nowMs)
+  for (const node of candidates.recovering?.() ?? []) {
+    if (!open.replicas.includes(node)) without.add(node)
+  }
+  return without
+}
+
+/** Brokers to exclude: the avoided ones and those that have not answered the fence. */
+function unreliable(known: PlanningInput, fromLeader: boolean, nowMs: number): ReadonlySet<NodeId> {
+  const { avoided, open } = known
+  const without = avoidedBrokers(known, nowMs)
   const { fencing, replicas } = open
   if (fromLeader || fencing === undefined) return without
   for (const node of replicas) {

@@ -113,15 +113,14 @@ export class RollRequester {
     found: FoundReason,
     nowMs: number,
     timing: SegmentTiming,
-    mayBegin: (urgent: boolean) => boolean,
+    mayBegin: (reason: RollReason) => boolean,
   ): EndReason | 'unanswered' | undefined {
     const reason = this.dueReason(found, nowMs)
     if (reason === undefined || !found.possible || nowMs < this.afterMs) {
       this.sinceMs = undefined
       return undefined
     }
-    const urgent = found.reason?.urgent === true || found.reason?.awaited === true
-    if (!this.isRequesting && !mayBegin(urgent)) return undefined
+    if (!this.isRequesting && !mayBegin(reason)) return undefined
     this.sinceMs ??= nowMs
     if (nowMs - this.sinceMs >= timing.frozenTimeoutMs) {
       this.done()
@@ -130,15 +129,15 @@ export class RollRequester {
     }
     if (this.sentMs !== undefined && nowMs - this.sentMs < timing.retryMs) return undefined
     this.sentMs = nowMs
-    return reason
+    return reason.why
   }
 
-  private dueReason({ reason }: FoundReason, nowMs: number): EndReason | undefined {
+  private dueReason({ reason }: FoundReason, nowMs: number): RollReason | undefined {
     if (reason?.why !== 'under-replicated') {
       this.betterSinceMs = undefined
-      return reason?.why
+      return reason
     }
     this.betterSinceMs ??= nowMs
-    return nowMs - this.betterSinceMs >= MORE_BROKERS_FOR_MS ? reason.why : undefined
+    return nowMs - this.betterSinceMs >= MORE_BROKERS_FOR_MS ? reason : undefined
   }
 }

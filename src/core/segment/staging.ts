@@ -39,7 +39,8 @@ export class Staging {
   staged: Staged | undefined
   /** When the holder last reported progress. */
   lastProgressMs: number
-  private moved = 0
+  /** The bytes that the holder last reported as built and sent. */
+  moved = 0
   private sentMs: number | undefined
   private readonly boots = new Map<NodeId, number>()
 

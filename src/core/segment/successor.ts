@@ -4,6 +4,8 @@
 // A planned roll places the successor by load. After a failure, or with too few brokers for that:
 //
 //   - The holder leads the successor unless it is distrusted or draining.
+//   - A broker that restores the replica count leads instead if it leads fewer ranges, which saves
+//     the balancer a second roll.
 //   - Healthy replicas are kept; only vacancies are filled.
 //   - Recently failed brokers are used only to reach the minimum, oldest failure first.
 //   - Full brokers are the last resort. Retention frees only sealed segments, and system topics
@@ -78,7 +80,16 @@ export function planSuccessor(input: SuccessorInput): SuccessorPlan {
   }
   if (distrusted && replicas[0] === leader)
     replicas = [...replicas.slice(1), ...replicas.slice(0, 1)]
-  return { holder, end, why, tailFrom, replicas }
+  return { holder, end, why, tailFrom, replicas: withBalancedLeader(input, replicas) }
+}
+
+function withBalancedLeader(
+  { view, candidates, why }: SuccessorInput,
+  replicas: readonly NodeId[],
+): readonly NodeId[] {
+  const added = replicas.find((node) => !view.segment.replicas.includes(node))
+  if (why !== 'under-replicated' || added === undefined) return replicas
+  return candidates.balanceLeader?.(replicas, added) ?? replicas
 }
 
 function striped(input: SuccessorInput): readonly NodeId[] | undefined {

@@ -45,6 +45,6 @@ export function openControl(
     send: (to, messages) => part.send(to, messages),
     replicas,
   })
-  part.onMessages((from, messages) => control.receive(from, messages))
+  part.attach(control)
   return control
 }

@@ -49,14 +49,19 @@ export interface MetadataOptions {
 
 type Receive = ControlTransportOptions['receive']
 
+interface Control {
+  readonly receive: Receive
+  isRecovering(node: NodeId): boolean
+}
+
 export interface OpenedMetadata {
   readonly log: ShardedLog
   /** The cluster port. Undefined for a stand-alone broker. */
   readonly cluster: Address | undefined
   /** Sends to a peer. Messages keep their order but may be lost. */
   readonly send: (...to: Parameters<ControlTransport['send']>) => void
-  /** Subscribes to all control messages from peers, including shard messages. */
-  onMessages(listener: Receive): void
+  /** Passes all control messages from peers, including shard messages, to the control plane. */
+  attach(control: Control): void
   /** Transfers leadership of this broker's shards to peers, where possible. */
   transferLeadership(): Promise<void>
   close(): Promise<void>
@@ -68,10 +73,10 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
   const { address } = discovery
   let log: ShardedLog | undefined
   let rebalancer: ShardRebalancer | undefined
-  let listener: Receive = () => {}
+  let control: Control | undefined
   const receive: Receive = (from, messages) => {
     log?.shards.receive(from, messages)
-    listener(from, messages)
+    control?.receive(from, messages)
   }
   const peers = address === undefined ? undefined : linksOf(options, receive)
   const transferLeadership = async (): Promise<void> => {
@@ -89,15 +94,15 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     log = opened
     discovery.onHint(({ shard, leader, term }) => opened.shards.onLeaderHint(shard, leader, term))
     const bound = address === undefined ? undefined : await peers?.listen(address)
-    rebalancer = createRebalancer(options, opened)
+    rebalancer = createRebalancer(options, opened, (node) => control?.isRecovering(node) === true)
     return {
       log,
       cluster: bound?.address,
       send: (to, messages) => {
         peers?.send(to, messages)
       },
-      onMessages: (handler) => {
-        listener = handler
+      attach: (attached) => {
+        control = attached
       },
       transferLeadership,
       close,
@@ -168,6 +173,7 @@ function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined)
 function createRebalancer(
   { ports, settings, dataDir, discovery }: MetadataOptions,
   log: ShardedLog,
+  isRecovering: Control['isRecovering'],
 ): ShardRebalancer | undefined {
   const { membership } = settings
   if (membership === undefined) return undefined
@@ -182,6 +188,7 @@ function createRebalancer(
     replaceMs: membership.replaceMs,
     liveBrokers: () => discovery.membershipView() ?? EMPTY_VIEW,
     hasTopics: (shard) => log.shards.stateMachineOf(shard).state.topics.size > 0,
+    isRecovering,
     nodes: () => log.state.nodes,
   })
 }

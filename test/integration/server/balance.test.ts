@@ -151,7 +151,8 @@ function clusterTest(name: string, run: (cluster: Cluster) => Promise<void>): vo
 clusterTest('leaders are balanced within a minute of a rolling restart', async (cluster) => {
   await cluster.create(12)
   await cluster.restartAll(() => cluster.writeFor(6000))
-  assert.equal((await cluster.shares(1))[2], 0)
+  // The rolls that gave the last broker its replicas back also gave it ranges to lead.
+  assert.equal((await cluster.shares(1))[2], 4)
   await cluster.writeFor(30_000)
   assert.deepEqual(await cluster.shares(1), [4, 4, 4])
   await cluster.assertNoRolls()

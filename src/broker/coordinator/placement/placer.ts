@@ -76,7 +76,19 @@ export class Placer {
         return placeSegment(weighted, { count, keep, first, salt })
       },
       stripe: (view, without, why) => this.stripe(view, without, why),
+      balanceLeader: (replicas, added) => this.balanceLeader(salt, replicas, added),
+      recovering: () => brokers.recoveringBrokers(),
     }
+  }
+
+  private balanceLeader(id: string, replicas: readonly NodeId[], added: NodeId): readonly NodeId[] {
+    const { load } = this
+    const [leader = added] = replicas
+    load.release(id)
+    if (!this.options.autoBalance || load.of(leader).led - load.of(added).led <= 1) return replicas
+    const balanced = [added, ...replicas.filter((node) => node !== added)]
+    load.reserve(id, balanced, this.now)
+    return balanced
   }
 
   /** Starts the roll that the balancer asked for, unless the request is outdated. */

@@ -53,6 +53,8 @@ export interface ShardRebalancerOptions {
   readonly replaceMs: number
   liveBrokers(): LiveBrokers
   hasTopics(shard: number): boolean
+  /** Whether the broker is replaying its WAL. It would grant no leases until it has finished. */
+  isRecovering(node: NodeId): boolean
   /** Registered brokers, from shard 0. */
   nodes(): ReadonlyMap<NodeId, NodeRecord>
 }
@@ -220,6 +222,7 @@ export class ShardRebalancer {
     const { shards } = this.options
     const { kind, node } = step
     if (kind === 'hand-over' && this.isBackingOff(shard)) return false
+    if (kind === 'hand-over' && this.options.isRecovering(node)) return false
     const refusal =
       kind === 'hand-over'
         ? shards.transferLeadership(shard, node)

@@ -208,16 +208,16 @@ describe('a coordinator', () => {
     assert.ok(world.fenced(3).length > 0)
   })
 
-  it('fences at most 64 segments at a time, and eventually all of them', async () => {
+  it('fences at most 384 segments at a time, and eventually all of them', async () => {
     const world = new World(2)
-    for (let i = 0; i < 300; i++) world.create(`t${i}`, [2])
+    for (let i = 0; i < 500; i++) world.create(`t${i}`, [2])
     await world.run(500)
     world.cut.add(node(2))
     while (world.fenced(1).length === 0) await world.run(1)
-    assert.ok(world.fenced(1).length <= 64, `${world.fenced(1).length} at once`)
+    assert.ok(world.fenced(1).length <= 384, `${world.fenced(1).length} at once`)
     // A request that cannot be served does not block the others.
     await world.run(10_000)
-    assert.equal(new Set(world.fenced(1)).size, 300)
+    assert.equal(new Set(world.fenced(1)).size, 500)
   })
 
   it('limits concurrent staging, so each segment is staged once and no broker is fenced as slow', async () => {
@@ -294,9 +294,9 @@ describe('a restarted broker', () => {
     const waited = topics.at(-1) as TopicId
     machine.waited.add(`${waited}/0/1`)
     machine.control?.hooks.onProducerBlocked(keyOf(world, waited))
-    await world.run(60)
-    assert.ok(world.rolls.length > 0 && world.rolls.length <= 64, `${world.rolls.length} rolls`)
-    assert.ok(world.rolls.some(({ key }) => key.topicId === waited))
+    await world.run(20)
+    assert.ok(world.rolls.length > 0 && world.rolls.length <= 128, `${world.rolls.length} rolls`)
+    assert.equal(world.rolls[0]?.key.topicId, waited)
     await world.run(10_000)
     assert.equal(world.rolls.length, 300)
   })

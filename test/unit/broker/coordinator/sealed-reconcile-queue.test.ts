@@ -29,7 +29,7 @@ test('a sealed segment gives up its reconcile slot when it stalls, but not while
   for (const key of keys) cares.enqueue({} as LedShard, key)
   for (let ahead = 1; ahead < 10; ahead++) {
     clock.advance(50_000)
-    cares.tick()
+    cares.tick(false)
     const answer = { kind: 'part', end: 0, ahead } as const
     for (const key of keys)
       cares.notify(key, (reconciler, nowMs) =>
@@ -38,6 +38,6 @@ test('a sealed segment gives up its reconcile slot when it stalls, but not while
   }
   assert.equal(begun.size, 32)
   clock.advance(180_000)
-  cares.tick()
+  cares.tick(false)
   assert.equal(begun.size, 33)
 })

@@ -49,6 +49,7 @@ function rebalancerOf(
     replaceMs: 10_000,
     liveBrokers: () => ({ stableSince: 0, brokers }),
     hasTopics: () => true,
+    isRecovering: () => false,
     nodes,
     ...overrides,
   })
