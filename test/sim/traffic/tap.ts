@@ -1,10 +1,13 @@
-// Counts what brokers send to each other, by decoding the bytes that they hand to the network.
+// Counts what brokers send to each other, by decoding the bytes that they hand to the network, and
+// what they ask of their disks.
 
 import { concatBytes } from '../../../src/base/bytes.ts'
 import { ByteReader } from '../../../src/base/cursor.ts'
 import type { Datagrams } from '../../../src/ports/datagrams.ts'
 import type { Connection, Streams } from '../../../src/ports/streams.ts'
 import { CLUSTER_PORT } from '../../../src/sim/cluster/machines.ts'
+import type { SimDisk } from '../../../src/sim/ports/disk.ts'
+import type { OperationKind } from '../../../src/sim/ports/disk-faults.ts'
 import { openFrame as openDataFrame } from '../../../src/wire/data/frame.ts'
 import { DATA_HEADERS } from '../../../src/wire/data/messages.ts'
 import { readMessage } from '../../../src/wire/peer/codec.ts'
@@ -23,13 +26,26 @@ const KINDS: Readonly<Record<string, string>> = {
   'lease-answer': 'leases',
   'feed-request': 'feed',
 }
+const DATA_KINDS: ReadonlyMap<number, string> = new Map(
+  Object.entries(DATA_HEADERS).map(([kind, { tag }]) => [tag, kind]),
+)
 const ANY_NODE = node(1)
 
 export class TrafficTap {
   readonly counts: Map<string, Count> = new Map()
+  /** Disk operations by top-level directory or file, and kind, such as `wal write`. */
+  readonly diskOperations: Map<`${string} ${OperationKind}`, number> = new Map()
   counting = false
 
-  /** Watches the cluster port and `dataPort`. Records and their acknowledgements are left out. */
+  disk(disk: SimDisk): SimDisk {
+    disk.before = ({ kind, path }) => {
+      const name = `${path.split('/')[0]} ${kind}` as const
+      if (this.counting) this.diskOperations.set(name, (this.diskOperations.get(name) ?? 0) + 1)
+    }
+    return disk
+  }
+
+  /** Watches the cluster port and `dataPort`. */
   streams(inner: Streams, dataPort: number): Streams {
     const watch = (connection: Connection, port: number): Connection => {
       if (port !== CLUSTER_PORT && port !== dataPort) return connection
@@ -67,8 +83,7 @@ export class TrafficTap {
     if (kind === FRAME.MESSAGES) this.countMessages(openFrame(frame).body, bytes)
     else if (kind === FRAME.SYNC || kind === FRAME.SYNC_ANSWER) this.add('swim', bytes)
     else if (kind <= FRAME.PONG) this.add('keep-alive', bytes)
-    else if (openDataFrame(frame).kind === DATA_HEADERS.watermarks.tag)
-      this.add('watermarks', bytes)
+    else this.add(DATA_KINDS.get(openDataFrame(frame).kind) ?? 'hello', bytes)
   }
 
   /** The frame's header counts towards its first message. */

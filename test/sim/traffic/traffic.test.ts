@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { measureTraffic } from './measure.ts'
 
 test('three brokers settle quickly, and then send messages per peer rather than per shard', async () => {
-  const { settledMs, idle, active } = await measureTraffic({ brokers: 3, topics: 40, seconds: 2 })
+  const { settledMs, idle, active } = await measureTraffic({ brokers: 3, topics: 80, seconds: 2 })
   assert.ok(settledMs < 3000, `settled after ${settledMs} virtual ms`)
   // Each broker sends a request and a response to both peers per interval.
   const every = (ms: number): number => 4 * (1000 / ms)

@@ -96,11 +96,24 @@ export class WalrusNodes {
   }
 
   async send(id: number, ...commands: string[]): Promise<string[]> {
-    const client = await WalrusClient.connect(nodeStreams, {
-      host: '127.0.0.1',
-      port: this.port(id),
-    })
+    const client = await this.connect(id)
     return await pipeline(client, commands).finally(() => client.close())
+  }
+
+  /** Sends each command once the previous one is answered, as Walrus's own clients do. */
+  async sendInTurn(id: number, commands: readonly string[]): Promise<string[]> {
+    const client = await this.connect(id)
+    const answers: string[] = []
+    try {
+      for (const command of commands) answers.push(...(await pipeline(client, [command])))
+    } finally {
+      client.close()
+    }
+    return answers
+  }
+
+  private connect(id: number): Promise<WalrusClient> {
+    return WalrusClient.connect(nodeStreams, { host: '127.0.0.1', port: this.port(id) })
   }
 }
 

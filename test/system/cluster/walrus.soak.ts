@@ -87,3 +87,18 @@ test('multi-topic: interleaved topics keep their own entries and cursors', () =>
       entries.map(([, value]) => `OK ${value}`),
     )
   }))
+
+test('multi-topic: 100 clients roll a topic each at the same time without a time-out', () =>
+  withNodes(SMALL_SEGMENTS, async (nodes) => {
+    const answers = await Promise.all(
+      numbered('t', 100).map(async (topic, i) => {
+        const id = 1 + (i % 3)
+        const registered = await nodes.send(id, `REGISTER ${topic}`)
+        return [...registered, ...(await nodes.sendInTurn(id, numbered(`PUT ${topic} `, 50)))]
+      }),
+    )
+    assert.deepEqual(
+      answers.flat().filter((answer) => answer !== 'OK'),
+      [],
+    )
+  }))

@@ -1,0 +1,109 @@
+// A simulated cluster with the default timings, whose messages and disk operations are counted.
+
+import assert from 'node:assert/strict'
+import { membershipOf, settingsOf } from '../../../src/app/broker/start.ts'
+import { configOf } from '../../../src/app/config/load.ts'
+import type { EastGuardClient } from '../../../src/client/client.ts'
+import { MIB } from '../../../src/model/topic/policy.ts'
+import { startServer } from '../../../src/server/server.ts'
+import type { RunningBroker } from '../../../src/server/types.ts'
+import { brokerHost } from '../../../src/sim/cluster/step.ts'
+import type { SimDisk } from '../../../src/sim/ports/disk.ts'
+import type { SimProcess } from '../../../src/sim/process.ts'
+import { connect } from '../../../src/sim/replication/client.ts'
+import { Simulation } from '../../../src/sim/simulation.ts'
+import { TrafficTap } from './tap.ts'
+
+/** Longer than any pause between rebalancing steps. */
+export const QUIET_MS = 3000
+
+export interface TappedBroker {
+  readonly running: RunningBroker
+  readonly process: SimProcess
+  readonly disk: SimDisk
+}
+
+export class TappedCluster extends Simulation {
+  protected override readonly eventsMax: number = Number.POSITIVE_INFINITY
+  protected readonly tap: TrafficTap = new TrafficTap()
+  protected readonly brokers: TappedBroker[] = []
+  /** Configuration that differs from the defaults. */
+  protected config: Parameters<typeof configOf>[0] = {}
+
+  /** Runs the simulation until `work` is done. */
+  async finish<T>(work: Promise<T>, withinMs: number): Promise<T> {
+    await this.untilAll('the measurement ends', [work.then(() => {})], withinMs)
+    assert.deepEqual(this.violations, [])
+    return work
+  }
+
+  /** Starts the brokers. Returns the virtual time of the last change of a shard. */
+  protected async form(brokers: number): Promise<number> {
+    await this.start(0)
+    await Promise.all(Array.from({ length: brokers - 1 }, (_, i) => this.start(i + 1)))
+    return this.settle()
+  }
+
+  protected connect(): EastGuardClient {
+    const { ports } = this.world.process('client')
+    return connect('client', { ports, brokers: this.brokers.length })
+  }
+
+  protected broker(broker: number): TappedBroker {
+    const found = this.brokers[broker]
+    assert.ok(found !== undefined)
+    return found
+  }
+
+  /** Starts a broker, on its previous disk if it has run before. */
+  protected async start(broker: number): Promise<void> {
+    const host = brokerHost(broker)
+    const disk = this.brokers[broker]?.disk ?? this.tap.disk(this.world.disk())
+    const process = this.world.process(host, disk)
+    const { ports } = process
+    const config = configOf({
+      host,
+      host_label: host,
+      display_name: host,
+      join_seed_nodes: broker === 0 ? [] : [brokerHost(0)],
+      ...this.config,
+    })
+    const running = await startServer({
+      ports: {
+        ...ports,
+        disk: process.disk,
+        streams: this.tap.streams(ports.streams, config.dataPort),
+        datagrams: this.tap.datagrams(ports.datagrams),
+      },
+      settings: {
+        ...settingsOf(config),
+        membership: membershipOf(config),
+        walFileBytes: 2 * MIB,
+        journalFileBytes: MIB,
+      },
+      version: '0.0.0',
+      hooks: { onFatal: (error) => this.violation(error.message) },
+    })
+    this.brokers[broker] = { running, process, disk }
+  }
+
+  /** The Raft entries of all shards that the first broker has applied. */
+  protected get appliedEntries(): number {
+    const { shards } = this.broker(0).running
+    let applied = 0
+    for (let shard = 0; shard < shards.count; shard++)
+      applied += shards.stateMachineOf(shard).appliedIndex
+    return applied
+  }
+
+  /** Waits until the metadata has not changed for `quietMs`. Returns the time of the last change. */
+  protected async settle(quietMs: number = QUIET_MS): Promise<number> {
+    const { clock } = this.world
+    let changedMs = clock.monotonic()
+    for (let last = 0; clock.monotonic() - changedMs < quietMs; await this.pause(100)) {
+      if (this.appliedEntries !== last) changedMs = clock.monotonic()
+      last = this.appliedEntries
+    }
+    return changedMs
+  }
+}

@@ -1,0 +1,82 @@
+// Counts the work per roll, so that a regression fails without a clock.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { measureRolls, type RollCosts } from './rolls.ts'
+
+const TOPICS = 200
+const ROLL_MESSAGES =
+  /^(ask-end|give-end|fence|fence-answer|stage|stage-order|stage-report|stage-stored|open|opened)$/
+
+function sum(counts: ReadonlyMap<string, number>, kinds: RegExp): number {
+  return [...counts].reduce((total, [kind, count]) => total + (kinds.test(kind) ? count : 0), 0)
+}
+
+/** The limits are per roll and for the whole cluster. WAL and journal writes include their sync. */
+function assertCosts(costs: RollCosts, limits: Readonly<Record<string, number>>): void {
+  const { rolls, raftEntries, messages, diskOperations } = costs
+  const found: Readonly<Record<string, number>> = {
+    raftEntries,
+    rollMessages: sum(messages, ROLL_MESSAGES),
+    raftMessages: sum(messages, /^raft$/),
+    syncs: sum(diskOperations, /^(wal|journal) write$|^staged sync/),
+    renames: sum(diskOperations, /^(topics|staged) rename$/),
+    segmentFiles: sum(diskOperations, /^topics sync$/),
+  }
+  for (const [name, limit] of Object.entries(limits)) {
+    const perRoll = (found[name] ?? Number.NaN) / rolls
+    assert.ok(perRoll <= limit, `${perRoll.toFixed(2)} ${name} per roll; the limit is ${limit}`)
+  }
+}
+
+test('a kill, a return and a graceful stop each cost one cheap roll per range', async () => {
+  await measureRolls(async (run) => {
+    await run.begin(TOPICS, { metadata_shards: 8 })
+
+    const kill = await run.measure(0, async () => {
+      run.kill()
+      await run.write(run.topics)
+    })
+    assert.equal(kill.rolls, TOPICS)
+    assertCosts(kill, {
+      raftEntries: 1.1,
+      rollMessages: 8,
+      raftMessages: 3.5,
+      syncs: 1.2,
+      renames: 0,
+      segmentFiles: 0.8,
+    })
+
+    // Longer than the balancer waits. The entries also settle and repair the sealed segments.
+    const back = await run.measure(12_000, () => run.restart())
+    assert.ok(back.rolls <= 1.05 * TOPICS, `${back.rolls} rolls`)
+    assert.ok(back.rollsPerSecondMax <= 180, `${back.rollsPerSecondMax} rolls in a second`)
+    assertCosts(back, { raftEntries: 4.2, rollMessages: 14, renames: 0.1 })
+    const { led, held } = run.victimLoad
+    assert.equal(held, TOPICS)
+    assert.ok(Math.abs(led - TOPICS / 3) < 0.05 * TOPICS, `it leads ${led} ranges`)
+
+    const stop = await run.measure(0, () => run.stop())
+    assert.equal(stop.rolls, TOPICS)
+    assert.deepEqual(run.victimLoad, { led: 0, held: 0 })
+    assertCosts(stop, { raftEntries: 2.1, rollMessages: 10, syncs: 1.2, renames: 0.05 })
+  })
+})
+
+test('a broker that is still replaying its WAL gets neither segments nor metadata shards to lead', async () => {
+  await measureRolls(async (run) => {
+    await run.begin(12, { metadata_shards: 8 })
+    run.kill()
+    await run.write(run.topics)
+    await run.wait(5000)
+    const finishRecovery = run.restartSlowly()
+    for (let second = 0; second < 15; second++) {
+      await run.wait(1000)
+      const { rolls, tookMs } = await run.measure(0, () => run.write(run.topics))
+      assert.ok(rolls === 0 && tookMs < 100, `${rolls} rolls, writes took ${tookMs} ms`)
+    }
+    await finishRecovery()
+    await run.wait(8000)
+    assert.equal(run.victimLoad.held, 12)
+  })
+})

@@ -1,0 +1,140 @@
+// Measures what segment rolls cost when a broker of a simulated cluster fails, returns or stops.
+
+import type { Producer } from '../../../src/client/api.ts'
+import type { Segment } from '../../../src/core/metadata/types.ts'
+import { watched } from '../run.ts'
+import { TappedCluster } from './cluster.ts'
+
+/** The work of the whole cluster during one phase. */
+export interface RollCosts {
+  readonly rolls: number
+  /** Virtual time until the phase's writes were acknowledged, or its broker had started or stopped. */
+  readonly tookMs: number
+  /** The most rolls in any second. */
+  readonly rollsPerSecondMax: number
+  readonly raftEntries: number
+  readonly messages: ReadonlyMap<string, number>
+  readonly diskOperations: ReadonlyMap<string, number>
+}
+
+export function measureRolls<T>(script: (run: RollRun) => Promise<T>): Promise<T> {
+  return watched((loop) => {
+    const run = new RollRun(1, loop)
+    return run.finish(script(run), 600_000)
+  })
+}
+
+/** The broker that fails or stops. */
+const VICTIM = 2
+const SAMPLES_PER_SECOND = 10
+
+export class RollRun extends TappedCluster {
+  topics: readonly string[] = []
+  private producer: Producer | undefined
+
+  /** Starts three brokers with `count` topics, each with one range and three replicas. */
+  async begin(count: number, config: TappedCluster['config'] = {}): Promise<void> {
+    this.config = config
+    await this.form(3)
+    const client = this.connect()
+    this.topics = Array.from({ length: count }, (_, i) => `topic-${i}`)
+    const policy = { partitions: 1, replicationFactor: 3, minInsyncReplicas: 2 }
+    for (let from = 0; from < count; from += 100) {
+      const some = this.topics.slice(from, from + 100)
+      await Promise.all(some.map((topic) => client.admin().createTopic(topic, { policy })))
+    }
+    this.producer = client.producer()
+    await this.write(this.topics)
+    await this.settle()
+  }
+
+  async write(topics: readonly string[]): Promise<void> {
+    await this.producer?.sendBatch(topics.map((topic) => ({ topic, value: 'x' })))
+  }
+
+  kill(): void {
+    this.broker(VICTIM).process.kill()
+  }
+
+  async stop(): Promise<void> {
+    await this.broker(VICTIM).running.stop()
+    this.kill()
+  }
+
+  restart(): Promise<void> {
+    return this.start(VICTIM)
+  }
+
+  /** Restarts the victim, whose recovery waits until the returned function is called. */
+  restartSlowly(): () => Promise<void> {
+    const { disk } = this.broker(VICTIM)
+    const { before } = disk
+    let resolve = (): void => {}
+    const promise = new Promise<void>((done) => {
+      resolve = done
+    })
+    disk.before = (operation) =>
+      operation.path.startsWith('wal') && operation.kind === 'write' ? promise : before?.(operation)
+    const started = this.restart()
+    return () => {
+      resolve()
+      return started
+    }
+  }
+
+  wait(ms: number): Promise<void> {
+    return this.pause(ms)
+  }
+
+  /** How many open segments the victim leads and holds. */
+  get victimLoad(): { readonly led: number; readonly held: number } {
+    const { nodeId } = this.broker(VICTIM).running
+    const open = this.openSegments()
+    return {
+      led: open.filter(({ replicas }) => replicas[0] === nodeId).length,
+      held: open.filter(({ replicas }) => replicas.includes(nodeId)).length,
+    }
+  }
+
+  /** Counts from the start of `phase` until the metadata has not changed for `quietMs`. */
+  async measure(quietMs: number, phase: () => Promise<void>): Promise<RollCosts> {
+    const { tap, appliedEntries } = this
+    const { clock } = this.world
+    const startMs = clock.monotonic()
+    const samples: number[] = []
+    const sample = (): void => {
+      samples.push(this.rolls)
+      timer = clock.after(1000 / SAMPLES_PER_SECOND, sample)
+    }
+    let timer = clock.after(0, sample)
+    const before = this.rolls
+    tap.counts.clear()
+    tap.diskOperations.clear()
+    tap.counting = true
+    await phase()
+    const tookMs = clock.monotonic() - startMs
+    await this.settle(quietMs)
+    tap.counting = false
+    timer.cancel()
+    const perSecond = samples.map((rolls, i) => rolls - (samples[i - SAMPLES_PER_SECOND] ?? before))
+    return {
+      rolls: this.rolls - before,
+      tookMs,
+      rollsPerSecondMax: Math.max(...perSecond),
+      raftEntries: this.appliedEntries - appliedEntries,
+      messages: new Map([...tap.counts].map(([kind, { messages }]) => [kind, messages])),
+      diskOperations: new Map(tap.diskOperations),
+    }
+  }
+
+  private get rolls(): number {
+    return this.openSegments().reduce((sum, { segment }) => sum + segment, 0)
+  }
+
+  private openSegments(): readonly Segment[] {
+    const { shards } = this.broker(0).running
+    return Array.from({ length: shards.count }, (_, shard) => shards.stateMachineOf(shard).state)
+      .flatMap(({ topics }) => [...topics.values()])
+      .flatMap(({ active }) => active.flatMap(({ segments }) => segments.slice(-1)))
+  }
+}
