@@ -31,6 +31,7 @@ import type {
   VoteRequest,
 } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { electionTimeoutMs } from './election-timeout.ts'
 import { type HeartbeatSink, RaftLeader, type RaftLeaderHost } from './leader.ts'
 import { RaftLog } from './log.ts'
 import { hasQuorum, isVoter } from './members.ts'
@@ -45,12 +46,6 @@ import type {
   Role,
   SyncMark,
 } from './types.ts'
-
-/**
- * Election time-outs are randomised between 1 and 1.5 times the base: enough to avoid split votes
- * without delaying fail-over.
- */
-const ELECTION_SPREAD = 0.5
 
 export class Raft implements RaftLeaderHost {
   readonly options: RaftOptions
@@ -67,6 +62,9 @@ export class Raft implements RaftLeaderHost {
   private electionDue = 0
   /** Time of the last leader contact or of start-up. Votes are refused for a time-out after it. */
   private leaderContactAt: number
+  /** The last term that was seen to have a leader, or the term at start-up. */
+  private lastLedTerm: number
+  private yieldedTerm = -1
   private votes = new Map<NodeId, boolean>()
   private incoming: PartialSnapshot | undefined
   private readonly outbox = new RaftOutbox()
@@ -75,6 +73,7 @@ export class Raft implements RaftLeaderHost {
     this.options = options
     this.log = new RaftLog(restored)
     this.term = restored.hardState.term
+    this.lastLedTerm = this.term
     this.vote = restored.hardState.vote
     this.synced = this.log.lastIndex
     this.commit = restored.snapshot?.index ?? 0
@@ -157,9 +156,7 @@ export class Raft implements RaftLeaderHost {
         if (message.term === this.term) this.leading?.onSnapshotAnswer(message)
         return
       case 'timeout-now':
-        if (message.term === this.term && this.mayLead()) {
-          this.campaign('candidate', true)
-        }
+        if (message.term === this.term && this.mayLead()) this.campaign('candidate', true)
         return
     }
   }
@@ -286,13 +283,13 @@ export class Raft implements RaftLeaderHost {
   }
 
   private resetElectionTimer(): void {
-    const { electionTimeoutMs, rng } = this.options
-    this.electionDue = this.now + electionTimeoutMs * (1 + ELECTION_SPREAD * rng())
+    this.electionDue = this.now + electionTimeoutMs(this.options, this.term - this.lastLedTerm)
   }
 
   private onLeaderContact(leader: NodeId): void {
     assert(this.leading === undefined, 'a term has one leader')
     if (this.role !== 'follower' || this.leader !== leader) this.becomeFollower(this.term, leader)
+    this.lastLedTerm = this.term
     this.leaderContactAt = this.now
     this.resetElectionTimer()
   }
@@ -317,12 +314,12 @@ export class Raft implements RaftLeaderHost {
     this.leader = undefined
     this.role = role
     this.votes = new Map([[this.id, true]])
-    this.resetElectionTimer()
     if (role === 'candidate') {
       this.term++
       this.vote = this.id
       this.outbox.changeHardState()
     }
+    this.resetElectionTimer()
     if (this.tallyVotes()) return
     const pre = role === 'pre-candidate'
     for (const to of this.members.voters) {
@@ -349,6 +346,7 @@ export class Raft implements RaftLeaderHost {
     else {
       this.role = 'leader'
       this.leader = this.id
+      this.lastLedTerm = this.term
       this.leading = new RaftLeader(this)
     }
     return true
@@ -369,6 +367,7 @@ export class Raft implements RaftLeaderHost {
     // Even without a vote in this term, an older leader's lease may still bind this member.
     const bound = this.leader !== undefined || (!transfer && this.isInLeaderLease())
     const granted = term >= this.term && free && upToDate && (pre || !bound)
+    if (granted && pre) this.yieldTo(from)
     if (granted && !pre) {
       if (this.vote !== from) this.outbox.changeHardState()
       this.vote = from
@@ -382,6 +381,14 @@ export class Raft implements RaftLeaderHost {
       pre,
       granted,
     })
+  }
+
+  /** Avoids a split vote. Once per term, so that a rival that cannot win does not block others. */
+  private yieldTo(rival: NodeId): void {
+    const mayYield = this.role === 'follower' || (this.role === 'pre-candidate' && rival < this.id)
+    if (!mayYield || this.yieldedTerm === this.term) return
+    this.yieldedTerm = this.term
+    this.stepDown()
   }
 
   private onVoteAnswer({ from, pre, term, granted }: VoteAnswer): void {
@@ -450,16 +457,8 @@ export class Raft implements RaftLeaderHost {
     const incoming = addPart(this.incoming, part)
     this.incoming = incoming
     if (incoming.bytes < totalBytes) {
-      this.outbox.send({
-        kind: 'snapshot-answer',
-        from: this.id,
-        to: from,
-        term: this.term,
-        index,
-        offset: incoming.bytes,
-        round,
-      })
-      return
+      const route = { from: this.id, to: from, term: this.term, round }
+      return this.send({ kind: 'snapshot-answer', ...route, index, offset: incoming.bytes })
     }
     this.incoming = undefined
     const data = concatBytes(incoming.parts)
