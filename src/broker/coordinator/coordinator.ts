@@ -313,7 +313,8 @@ export class Coordinator {
     this.ticker.wake()
     for (const topicId of changed) {
       const topic = topics.get(topicId)
-      const before = led.onTopicChanged(topicId, topic, this.now)
+      const old = led.onTopicChanged(topicId, topic, this.now)
+      const before = old?.policy === topic?.policy ? old : undefined
       this.ranges.onTopicChanged(topicId)
       this.sealed.onTopicChanged(topicId)
       this.resizer.onTopicChanged(topicId)
@@ -337,7 +338,7 @@ export class Coordinator {
   private scanTopic(led: LedShard, topic: Topic, status: ClusterStatus, before?: Topic): void {
     const { topicId } = topic
     this.autoscaler.observe(topic)
-    for (const { range, priority } of findUnhealthyRanges(topic, status)) {
+    for (const { range, priority } of findUnhealthyRanges(topic, status, before)) {
       this.ranges.enqueue(led, { topicId, range }, priority)
     }
     for (const { range, segment } of findUnhealthySegments(topic, status, before)) {

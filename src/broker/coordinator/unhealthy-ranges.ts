@@ -4,7 +4,7 @@
 import type { Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type SegmentKey, storageNumber } from '../../model/segment/key.ts'
-import { changedSegments } from '../metadata/changed-segments.ts'
+import { changedSegments, rangeChanges } from '../metadata/changed-segments.ts'
 import type { Priority } from './waiting-ranges.ts'
 
 export interface ClusterStatus {
@@ -30,16 +30,19 @@ export interface UnhealthyRange {
   readonly priority: Priority
 }
 
+/** Given an earlier version of the topic, it examines only the ranges that have changed. */
 export function findUnhealthyRanges(
   topic: Topic,
   status: ClusterStatus,
+  before?: Topic,
 ): readonly UnhealthyRange[] {
   const unhealthy: UnhealthyRange[] = []
   const target = Math.min(topic.policy.replicationFactor, status.healthy)
-  for (const { range, segments } of topic.active) {
+  const examined = before && rangeChanges(topic, before).flatMap(({ after }) => after ?? [])
+  for (const { range, state, segments } of examined ?? topic.active) {
     const replicas = segments.at(-1)?.replicas ?? []
     const [leader] = replicas
-    if (leader === undefined) continue
+    if (state !== 'active' || leader === undefined) continue
     const isFailing = (node: NodeId): boolean =>
       !status.alive(node) || status.stopping(node) || status.full(node)
     const leaderFails = status.leaseExpired(leader) || isFailing(leader)
@@ -56,7 +59,7 @@ export function findUnhealthyRanges(
 
 /**
  * Sealed segments that need digest verification or replica reassignment. Given an earlier
- * version of the topic with the same policy, it examines only those that have changed.
+ * version of the topic, it examines only those that have changed.
  */
 export function findUnhealthySegments(
   topic: Topic,
@@ -65,7 +68,7 @@ export function findUnhealthySegments(
 ): readonly { readonly range: number; readonly segment: number }[] {
   const unhealthy: { range: number; segment: number }[] = []
   const target = Math.min(topic.policy.replicationFactor, status.healthy)
-  const examined = changedSegments(topic, before?.policy === topic.policy ? before : undefined)
+  const examined = changedSegments(topic, before)
   for (const { range, segment: other } of examined) {
     const { state, replicas, digest } = other
     const segment = storageNumber(other)
