@@ -8,7 +8,7 @@
 
 import { assert } from './assert.ts'
 import { toHex } from './bytes.ts'
-import { type ByteReader, type ByteWriter, readItems, Truncated } from './cursor.ts'
+import { type ByteReader, ByteWriter, readItems, Truncated } from './cursor.ts'
 
 export interface Schema<T> {
   /** No encoding is shorter. */
@@ -142,6 +142,25 @@ export function convert<Encoded, T>(
     minBytes: schema.minBytes,
     write: (w, value) => schema.write(w, encode(value)),
     read: (r) => decode(schema.read(r)),
+  }
+}
+
+/** Encodes each object once. For immutable values that are written many times. */
+export function memoized<T extends object>(schema: Schema<T>): Schema<T> {
+  const encodings = new WeakMap<T, Uint8Array>()
+  return {
+    ...schema,
+    write(w, value) {
+      let bytes = encodings.get(value)
+      if (bytes === undefined) {
+        const own = new ByteWriter()
+        schema.write(own, value)
+        // Copied, because a view would keep the writer's whole buffer in memory.
+        bytes = new Uint8Array(own.finish())
+        encodings.set(value, bytes)
+      }
+      w.raw(bytes)
+    },
   }
 }
 

@@ -236,14 +236,14 @@ export class BatchingProducer implements Producer {
   }
 
   /**
-   * Refreshes the two least recently checked topics for each new one. This evicts deleted topics
-   * faster than they can accumulate.
+   * Refreshes the two least recently checked topics for each new one, if their routes have expired.
+   * This evicts deleted topics faster than they can accumulate.
    */
   private refreshOldestTopics(): void {
     for (const [name, topic] of Array.from(take(this.topics, 2))) {
       this.topics.delete(name)
       this.topics.set(name, topic)
-      void this.sender.refresh(topic)
+      if (this.cluster.routeIfKnown(name) === undefined) void this.sender.refresh(topic)
     }
   }
 

@@ -58,7 +58,7 @@ const CLUSTER_DESCRIPTION: s.Schema<DescribeClusterResponse> = s.struct({
 export const describeCluster = {
   operation: OPERATION.DESCRIBE_CLUSTER,
   request: s.empty,
-  response: CLUSTER_DESCRIPTION,
+  response: s.memoized(CLUSTER_DESCRIPTION),
 }
 
 const BROKER_USAGE: s.Schema<BrokerUsage> = s.struct({

@@ -60,7 +60,7 @@ const RANGE = s.struct({
 export const TOPIC_VIEW: s.Schema<TopicView> = s.struct({
   name: s.text,
   topicId: TOPIC_ID,
-  policy: POLICY,
+  policy: s.memoized(POLICY),
   createdAtMs: s.i64,
   version: s.i64,
   logStartOffsets: s.list(s.i64),

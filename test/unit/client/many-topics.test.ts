@@ -41,6 +41,20 @@ test('a producer with 2,000 stalled topics looks up at most 5,000 a second', asy
   await w.until(sent)
 })
 
+test('a slow broker gets the next batch of lookups only after it has answered', async () => {
+  const w = await world()
+  const [first = '', ...topics] = createTopics(w, 1200)
+  const producer = w.client.producer()
+  await w.until(producer.send({ topic: first, value: 'x' }))
+  w.broker.setDeaf(true)
+  const sent = producer.sendBatch(topics.map((topic) => ({ topic, value: 'x' })))
+  await w.pass(2000)
+  w.broker.setDeaf(false)
+  assert.equal(w.broker.topicsLookedUp, 1 + 500)
+  await w.until(sent)
+  assert.equal(w.broker.topicsLookedUp, 1200)
+})
+
 test('a lookup is not held up by others that fail', async () => {
   const w = await world()
   createTopics(w, 2)

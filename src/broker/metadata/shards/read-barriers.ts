@@ -101,7 +101,8 @@ export class ReadBarriers {
         this.reads.delete(id)
         this.host.countTimeout('metadata_read')
         const reason = read.index === undefined ? 'no leader responded' : 'this broker lags behind'
-        for (const waiter of read.waiting) waiter.reject(unavailable(read.shard, reason))
+        const error = unavailable(read.shard, reason)
+        for (const waiter of read.waiting) waiter.reject(error)
       } else if (read.index === undefined && now >= read.dueMs) this.send(id, read)
     }
   }
