@@ -32,7 +32,8 @@ const KAFKA_RETRY = { retries: 120, initialRetryTime: 100, maxRetryTime: 1000 }
 interface Waiting {
   readonly topic: string
   readonly value: string
-  readonly resolve: (sent: Promise<unknown>) => void
+  readonly resolve: (value: undefined) => void
+  readonly reject: (error: unknown) => void
 }
 
 /** KafkaJS sends a request per call. Like Java's client, this batches while a call is in flight. */
@@ -49,17 +50,26 @@ export async function kafkaWriter(cluster: LocalCluster): Promise<Writer> {
     while (waiting.length > 0) {
       const taken = waiting.splice(0)
       const topicMessages = taken.map(({ topic, value }) => ({ topic, messages: [{ value }] }))
-      const sent = producer.sendBatch({ topicMessages })
-      for (const { resolve } of taken) resolve(sent)
-      await Promise.allSettled([sent])
+      try {
+        const responses = await producer.sendBatch({ topicMessages })
+        const stored = new Set(responses.map(({ topicName }) => topicName))
+        // A retry of KafkaJS skips the brokers that have answered. It then resolves without having
+        // sent the records of a topic whose leader has moved to one of them.
+        for (const send of taken) {
+          if (stored.has(send.topic)) send.resolve(undefined)
+          else waiting.push(send)
+        }
+      } catch (error) {
+        for (const { reject } of taken) reject(error)
+      }
     }
     sending = false
   }
   return {
     mayRepeat: true,
     send: (topic, value) =>
-      new Promise((resolve) => {
-        waiting.push({ topic, value, resolve })
+      new Promise((resolve, reject) => {
+        waiting.push({ topic, value, resolve, reject })
         if (!sending) setImmediate(() => void drain())
         sending = true
       }),
