@@ -14,6 +14,7 @@ import type { LoginApi } from './api/login.ts'
 import type { OffsetsApi } from './api/offsets.ts'
 import type { RecordsApi } from './api/records.ts'
 import type { TopicsApi } from './api/topics.ts'
+import type { MemoryBudget } from './memory/budget.ts'
 
 export interface BrokerApi {
   readonly identity: {
@@ -21,6 +22,7 @@ export interface BrokerApi {
     readonly clusterId: string
     readonly version: string
   }
+  readonly memory: MemoryBudget
   readonly records: RecordsApi
   readonly topics: TopicsApi
   readonly offsets: OffsetsApi
@@ -43,6 +45,18 @@ export type * from './api/topics.ts'
 export { msUntilAlignedTick } from './common/aligned-tick.ts'
 export { toEastGuardError } from './common/errors.ts'
 export { ACKS_ALL, ACKS_LEADER, ACKS_NONE, KEY_HASH_MAX, type ProduceSink } from './common/sinks.ts'
+export type { MemoryBudget } from './memory/budget.ts'
+export {
+  type BuildKind,
+  type ClientMemory,
+  disconnected,
+  isHeavy,
+  type MemoryClient,
+  type Transfer,
+} from './memory/client-memory.ts'
+export type { Charge } from './memory/pool.ts'
+export * from './memory/request-cost.ts'
 export type { FetchedPartition } from './read/fetch.ts'
 export type { PartitionReader } from './read/partition-reader.ts'
+export { memoryOf } from './read/response-memory.ts'
 export { ConsumeStream, type StreamSink } from './read/stream.ts'

@@ -28,7 +28,7 @@ import type { RangeContext } from './range/context.ts'
 import { TopicRuntime } from './range/topic-runtime.ts'
 import { TopicRuntimes } from './range/topic-runtimes.ts'
 import type { CoordinatorClient, Replicas } from './range/types.ts'
-import { FILE_READS_BYTES_MAX, FileReads } from './read/file-reads.ts'
+import { FileReads } from './read/file-reads.ts'
 import { StaleReplicaMonitor } from './read/staleness.ts'
 import { Scrubber } from './repair/scrubber.ts'
 import { SegmentRepairer } from './repair/segment-repairer.ts'
@@ -137,7 +137,7 @@ export class Broker {
     this.scrubber = new Scrubber(context, options, parts.ports, () => repairs.fetched)
     this.maintenance = new MaintenanceScheduler(context, options, runtimes, parts.wallClocks)
     // Limits file reads across all clients.
-    const reads = new FileReads(FILE_READS_BYTES_MAX)
+    const reads = new FileReads(parts.memory.limits.fileReadBytes)
     this.partitions = new LocalPartitions({
       ...parts,
       options,
@@ -166,6 +166,7 @@ export class Broker {
     }
     const services: Services = {
       identity: { nodeId: options.nodeId, clusterId: options.clusterId, version: options.version },
+      memory: parts.memory,
       records,
       topics: topicsApi(deps),
       offsets: offsetsApi({ systemTopics, calls }, offsets),

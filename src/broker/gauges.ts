@@ -35,6 +35,23 @@ export function registerGauges(
   metrics.gauge('eastguard_disk_full', '1 if writes are rejected because the disk is full', () => {
     return Number(parts.store.isFull)
   })
+  const { memory } = parts
+  const pools = Object.values(memory.pools)
+  metrics.gauge(
+    'eastguard_client_memory_bytes',
+    'Bytes charged to the memory budget of clients',
+    () => pools.reduce((sum, pool) => sum + pool.bytes, 0),
+  )
+  metrics.gauge(
+    'eastguard_client_memory_waiting',
+    'Requests and responses that wait for memory',
+    () => pools.reduce((sum, pool) => sum + pool.waiting, 0),
+  )
+  metrics.gauge(
+    'eastguard_client_memory_evictions',
+    'Stalled clients that were disconnected to free memory',
+    () => memory.evictions,
+  )
   const { totals } = context
   metrics.gauge('eastguard_produced_batches', 'Batches appended', () => totals.batches)
   metrics.gauge('eastguard_produced_bytes', 'Bytes of batches appended', () => totals.bytes)

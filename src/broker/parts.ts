@@ -5,6 +5,7 @@ import type { LogStore } from '../storage/types.ts'
 import type { AuthOptions } from './auth/options.ts'
 import type { BrokerPorts } from './common/options.ts'
 import type { WallClocks } from './common/wall-clocks.ts'
+import type { MemoryBudget } from './memory/budget.ts'
 import type { MetadataLog } from './metadata/types.ts'
 import type { CoordinatorClient, Replicas } from './range/types.ts'
 import type { DataLinks } from './transport/data/types.ts'
@@ -17,6 +18,7 @@ export interface BrokerParts {
   /** Creates the control plane for this broker's replicas. */
   readonly control: (replicas: Replicas) => CoordinatorClient
   readonly ports: BrokerPorts
+  readonly memory: MemoryBudget
   readonly wallClocks: WallClocks
   readonly metadata: MetadataLog
   readonly store: LogStore

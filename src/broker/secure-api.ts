@@ -15,7 +15,7 @@ import type { TopicRuntimes } from './range/topic-runtimes.ts'
 /** The areas of BrokerApi without authorisation. */
 export type Services = Omit<BrokerApi, 'login' | 'access'>
 
-type Guarded = Omit<BrokerApi, 'identity' | 'login'>
+type Guarded = Omit<BrokerApi, 'identity' | 'memory' | 'login'>
 
 /** An area or call that is missing here is a compile error. */
 const RULES: { readonly [Area in keyof Guarded]-?: Rules<Guarded[Area]> } = {
@@ -45,6 +45,7 @@ export function secureApi(
   return {
     ...(Object.fromEntries(areas) as Guarded),
     identity: services.identity,
+    memory: services.memory,
     login: loginApi(deps, audit),
   }
 }

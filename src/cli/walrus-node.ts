@@ -6,7 +6,6 @@ import { EastGuardError } from '../base/errors.ts'
 import { printFailure } from './failure.ts'
 import { rootCommand } from './grammar.ts'
 import { terminalOutput } from './output.ts'
-import { growHeapFreely } from './server/heap.ts'
 import { serve } from './server/server-command.ts'
 import { addWalrusFlags, type WalrusFlags, walrusConfig } from './server/walrus-flags.ts'
 
@@ -17,7 +16,6 @@ const program = addWalrusFlags(rootCommand('walrus-node'))
   .parse()
 
 try {
-  growHeapFreely(process.execArgv)
   process.exit(await serve(walrusConfig(program.opts<WalrusFlags>(), process.env)))
 } catch (error) {
   if (!(error instanceof EastGuardError) || error.code !== 'INVALID_CONFIG') throw error

@@ -10,7 +10,7 @@
 //
 // A declared length is checked against the limit before allocating. Beyond EAGER_BYTES the buffer
 // grows to at most GROWTH times the bytes received, so a peer can neither reserve 72 MiB with four
-// bytes nor cause quadratic copying.
+// bytes nor cause quadratic copying. A frame that was admitted to a budget is allocated at once.
 
 import { EMPTY, getU32 } from '../base/bytes.ts'
 import { EastGuardError } from '../base/errors.ts'
@@ -30,6 +30,12 @@ const RUN_BYTES_MAX = 64 * 1024
 /** Smaller copies go into a slab shared by all readers. */
 const OWN_BUFFER_FROM_BYTES = 16 * 1024
 const SLAB_BYTES = 64 * 1024
+
+const STOPPED = -1
+
+type OnFrame = (frame: Uint8Array) => boolean | void
+/** Decides whether a frame of this length may be received now. */
+export type Admit = (length: number) => boolean
 
 export class FrameReader {
   /** May be raised after HELLO. */
@@ -58,20 +64,36 @@ export class FrameReader {
    * MALFORMED_REQUEST or the callback's error. After a throw, or if `onFrame` returns false, all
    * further input is dropped.
    */
-  push(chunk: Uint8Array, onFrame: (frame: Uint8Array) => boolean | void): void {
-    if (this.ended) return
-    // Only a chunk read to its end leaves the stream readable.
+  push(chunk: Uint8Array, onFrame: OnFrame): void {
+    this.read(chunk, onFrame, undefined, false)
+  }
+
+  /** The bytes that the frame being reassembled still lacks. */
+  get missingBytes(): number {
+    return this.neededBytes === 0 ? 0 : this.neededBytes - this.have
+  }
+
+  /**
+   * Like `push`, but stops before a frame whose length `admit` refuses, and returns the bytes that
+   * were consumed. If the chunk `isOwned`, frames are views of it.
+   */
+  read(chunk: Uint8Array, onFrame: OnFrame, admit: Admit | undefined, isOwned: boolean): number {
+    if (this.ended) return chunk.length
+    // The stream stays readable only if nothing throws or stops.
     this.ended = true
     let at = 0
     while (at < chunk.length) {
       if (this.neededBytes === 0) {
         const end = this.lengthHave > 0 ? at : this.runEnd(chunk, at)
         if (end > at) {
-          if (!emitFrames(chunk.subarray(at, end), onFrame)) return
-          at = end
+          const run = chunk.subarray(at, end)
+          const emitted = emitFrames(isOwned ? run : copyOf(run), onFrame, admit)
+          if (emitted === STOPPED) return chunk.length
+          at += emitted
+          if (at < end) break
           continue
         }
-        at = this.readLength(chunk, at)
+        at = this.readLength(chunk, at, admit)
         if (this.neededBytes === 0) break
       }
       const take = Math.min(this.neededBytes - this.have, chunk.length - at)
@@ -81,9 +103,10 @@ export class FrameReader {
       const frame = this.gathered
       this.gathered = EMPTY
       this.neededBytes = 0
-      if (onFrame(frame) === false) return
+      if (onFrame(frame) === false) return chunk.length
     }
     this.ended = false
+    return at
   }
 
   /** Returns the end of the run of complete, valid frames that starts at `at`. */
@@ -100,16 +123,18 @@ export class FrameReader {
   }
 
   /** Reads a length prefix and, once it is complete, starts reassembling the frame. */
-  private readLength(chunk: Uint8Array, from: number): number {
+  private readLength(chunk: Uint8Array, from: number, admit: Admit | undefined): number {
     let at = from
     while (this.lengthHave < LENGTH_BYTES) {
       if (at === chunk.length) return at
       this.lengthField[this.lengthHave++] = chunk[at++] as number
     }
+    const length = this.checked(getU32(this.lengthField, 0))
+    if (admit !== undefined && (at === chunk.length || !admit(length))) return at
     this.lengthHave = 0
-    this.neededBytes = this.checked(getU32(this.lengthField, 0))
+    this.neededBytes = length
     this.have = 0
-    this.gathered = memory(Math.min(this.neededBytes, EAGER_BYTES))
+    this.gathered = memory(admit === undefined ? Math.min(length, EAGER_BYTES) : length)
     return at
   }
 
@@ -142,16 +167,22 @@ export class FrameReader {
   }
 }
 
-/** Copies a run of frames and emits views of the copy. Returns false if `onFrame` does. */
-function emitFrames(borrowed: Uint8Array, onFrame: (frame: Uint8Array) => boolean | void): boolean {
-  const run = memory(borrowed.length)
-  run.set(borrowed)
-  for (let at = 0; at < run.length; ) {
-    const end = at + LENGTH_BYTES + getU32(run, at)
-    if (onFrame(run.subarray(at + LENGTH_BYTES, end)) === false) return false
-    at = end
+/** Returns the bytes of the frames that were emitted, or STOPPED if `onFrame` returned false. */
+function emitFrames(run: Uint8Array, onFrame: OnFrame, admit: Admit | undefined): number {
+  let at = 0
+  while (at < run.length) {
+    const length = getU32(run, at)
+    if (admit !== undefined && !admit(length)) break
+    at += LENGTH_BYTES + length
+    if (onFrame(run.subarray(at - length, at)) === false) return STOPPED
   }
-  return true
+  return at
+}
+
+function copyOf(borrowed: Uint8Array): Uint8Array {
+  const copy = memory(borrowed.length)
+  copy.set(borrowed)
+  return copy
 }
 
 let slab: Uint8Array = EMPTY

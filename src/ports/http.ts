@@ -16,6 +16,9 @@ export interface HttpRequest {
   readonly tls?: TlsSession | undefined
   /** Resolves when the response has been sent or the client has disconnected. */
   readonly closed: Promise<void>
+  /** The body's bytes that have not arrived, and the response's that the client has not taken. */
+  transfers(): readonly { readonly pendingBytes: number; readonly doneBytes: number }[]
+  disconnect(): void
   /** Call at most once. Undefined if the body is longer than `maxBytes` or was cut short. */
   readBody(maxBytes: number): Promise<Uint8Array | undefined>
 }
@@ -24,11 +27,12 @@ export interface HttpResponse {
   readonly status: number
   readonly contentType: string
   readonly headers?: Readonly<Record<string, string>>
-  /** An iterable is streamed, no faster than the client reads. */
-  readonly body: string | Uint8Array | AsyncIterable<string>
+  /** An iterable is streamed. Its next item is taken when the previous one has been sent. */
+  readonly body: string | Uint8Array | AsyncIterable<Uint8Array>
 }
 
 export interface Http {
+  /** The handler gets one request of a connection at a time. */
   serve(
     address: Address,
     handler: (request: HttpRequest) => Promise<HttpResponse>,

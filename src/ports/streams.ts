@@ -37,8 +37,10 @@ export interface Connection {
   highWaterBytes: number
   /** Under overload, this connection is read in every event loop turn while others wait. */
   hasReadPriority?: boolean
-  /** Bytes queued and not yet taken by the operating system. */
+  /** Bytes of the writes that the operating system has not taken completely. */
   readonly queuedBytes: number
+  /** Total bytes taken by the operating system. It also advances in the middle of a long write. */
+  readonly sentBytes: number
   pause(): void
   resume(): void
   /** Sends what is queued, then closes. */
@@ -50,6 +52,8 @@ export interface Connection {
 export interface ConnectionHandlers {
   onData(chunk: Uint8Array): void
   onDrain?(): void
+  /** `queuedBytes` has fallen. */
+  onSent?(): void
   /** The peer has half-closed a TCP connection. The handler must call `end`; the default does. */
   onEnd?(): void
   onClose(error?: Error): void

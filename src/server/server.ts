@@ -7,10 +7,12 @@ import { assert } from '../base/assert.ts'
 import type { Broker } from '../broker/broker.ts'
 import { WallClocks } from '../broker/common/wall-clocks.ts'
 import { finishDeletions } from '../broker/maintenance/recovery.ts'
+import { MemoryBudget } from '../broker/memory/budget.ts'
 import type { ShardedLog } from '../broker/metadata/sharded-log.ts'
 import { serveAdmin } from '../listeners/admin/admin.ts'
 import { HttpApi } from '../listeners/http/http-api.ts'
 import { segmentsHeld } from '../model/cluster/segments-held.ts'
+import { DEFAULT_MEMORY_BYTES, memoryLimits } from '../model/memory-limits.ts'
 import type { Address } from '../ports/streams.ts'
 import { type DataDir, openDataDir } from '../storage/datadir/data-dir.ts'
 import { JOURNAL_DIR, openJournal } from '../storage/journal/journal.ts'
@@ -38,8 +40,16 @@ export async function startServer(options: ServerOptions): Promise<RunningBroker
   const shutdown = new ShutdownStack()
   const fatal = new FatalErrorHandler(options.ports.log, options.hooks)
   void options.stopping?.then(() => fatal.abortStartup())
+  const limits = options.settings.memory ?? memoryLimits(DEFAULT_MEMORY_BYTES)
+  const memory = new MemoryBudget(options.ports.clock, limits)
   try {
-    return await runPhases({ ...options, shutdown, fatal, notReady: 'the broker is starting' })
+    return await runPhases({
+      ...options,
+      memory,
+      shutdown,
+      fatal,
+      notReady: 'the broker is starting',
+    })
   } catch (error) {
     await shutdown.close().catch(() => undefined)
     throw error
@@ -83,6 +93,7 @@ async function startAdminListener(startup: Startup): Promise<Address> {
     { host: settings.host, port: settings.httpPort },
     {
       metrics: ports.metrics,
+      memory: startup.memory,
       httpApi: startup.httpApi,
       notReady: () => fatal.reason ?? startup.notReady ?? startup.removal?.reason,
     },

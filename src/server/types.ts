@@ -16,6 +16,7 @@ import type { KafkaSettings } from '../listeners/kafka/settings.ts'
 import type { NativeListenerSettings } from '../listeners/native/settings.ts'
 import type { WalrusSettings } from '../listeners/walrus/session.ts'
 import type { ClusterId, NodeId } from '../model/ids.ts'
+import type { MemoryLimits } from '../model/memory-limits.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Compute } from '../ports/compute.ts'
 import type { Datagrams } from '../ports/datagrams.ts'
@@ -74,6 +75,8 @@ export interface ServerSettings
   readonly dataPort: number
   readonly httpPort: number
   /** Absent: no JSON API and no console. */
+  /** The budgets that have no setting of their own. Absent: those of 2 GiB. */
+  readonly memory?: MemoryLimits | undefined
   readonly httpApi?: HttpApiSettings | undefined
   /** Absent: no Kafka listener. */
   readonly kafka?: KafkaSettings

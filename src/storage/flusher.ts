@@ -90,7 +90,7 @@ class Flusher implements SegmentEngine, FlushRequests {
       },
       budget: new CacheBudget(env.options.cacheBytes),
       openFiles: new OpenFiles(env.disk, env.options.openFilesMax),
-      indexCache: new IndexCache(),
+      indexCache: new IndexCache(env.options.indexCacheBytes),
       ahead: new ReadAhead(),
       slabs: new SlabPool(),
       flusher: this,

@@ -238,6 +238,8 @@ export interface LogStoreOptions {
   readonly reserveBytes: number
   /** Lowers the number of segment and index files that are open at once. */
   readonly openFilesMax?: number | undefined
+  /** The indexes of sealed segments that stay in memory. */
+  readonly indexCacheBytes?: number | undefined
 }
 
 export interface Catalog {

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { parseAddress } from '../../base/address.ts'
 import { systemClock } from '../../io/clock/system-clock.ts'
+import { collectingCompute } from '../../io/compute/collecting-compute.ts'
 import { nodeCompute } from '../../io/compute/node-compute.ts'
 import { fileDisk } from '../../io/disk/file-disk.ts'
 import { HostCache } from '../../io/dns/host-cache.ts'
@@ -14,6 +15,7 @@ import { nodeSecrets } from '../../io/secrets/node-secrets.ts'
 import { nodeStreamsWith } from '../../io/tcp/node-streams.ts'
 import { nodeDatagrams } from '../../io/udp/node-datagrams.ts'
 import { ThreadWorker } from '../../io/worker/thread-worker.ts'
+import { memoryLimits } from '../../model/memory-limits.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'
 import { replicationOptions } from '../../server/startup/replication.ts'
@@ -33,7 +35,7 @@ export interface LocalServerOptions {
   readonly log: Log
   /** Receives the audit records. Default: `log`. */
   readonly auditLog?: Log
-  /** Also export Node's process metrics. Enable for only one broker per process. */
+  /** Set if the broker has the process to itself: exports its metrics and collects its garbage. */
   readonly processMetrics: boolean
   readonly hooks: BrokerHooks
   /** See ServerOptions. */
@@ -64,7 +66,7 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
     ports: {
       clock,
       random: systemRandom(),
-      compute: nodeCompute,
+      compute: options.processMetrics ? collectingCompute(nodeCompute) : nodeCompute,
       compactionWorker: () =>
         new ThreadWorker(join(packageRoot(), 'build/bin/compaction-worker.js')),
       secrets: nodeSecrets,
@@ -173,6 +175,7 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     metadataTiming: METADATA_TIMING,
     walFileBytes: config.walFileBytes,
     walFilesMax: config.walFilesMax,
+    memory: memoryLimits(config.memoryBytes),
     cacheBytes: config.cacheBytes,
     unflushedBytesMax: config.unflushedBytesMax,
     blockBytes: config.blockBytes,

@@ -27,6 +27,7 @@ import {
   type ResolvedConfig,
 } from './key.ts'
 import { KEYS } from './keys.ts'
+import { availableMemory, deriveMemory, memoryWarnings } from './memory.ts'
 import { tlsFaults } from './tls.ts'
 import { parseValue } from './values.ts'
 
@@ -44,6 +45,8 @@ export interface ConfigInputs extends FileInputs {
   readonly env?: Environment
   /** The name of the machine, for derived defaults. */
   readonly machineName?: string
+  /** The memory of the container or machine, for the default of memory_bytes. */
+  readonly availableBytes?: number
 }
 
 export interface LoadedConfig {
@@ -91,7 +94,9 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
   if (faults.length > 0) throw invalidConfig(faults)
   values['defaultSegmentMsMode'] ??=
     sources['default_segment_ms'] === DEFAULT_SOURCE ? 'adaptive' : 'exact'
-  const config = derive(values, inputs.machineName ?? hostname())
+  const { availableBytes = availableMemory() } = inputs
+  const sized = { ...values, ...deriveMemory(values, availableBytes) }
+  const config = derive(sized, inputs.machineName ?? hostname())
   faults.push(...relationFaults(config), ...tlsFaults(config))
   const clusterKeys = readClusterKeys(config, inputs.readFile, faults)
   faults.push(...authFaults(config, clusterKeys.length === 0 && !LOOPBACK.test(config.host)))
@@ -100,7 +105,11 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
     config,
     sources: sources as Record<ConfigKey, ConfigSource>,
     clusterKeys,
-    warnings: [...warnings, ...warningsOf(config, clusterKeys.length > 0)],
+    warnings: [
+      ...warnings,
+      ...warningsOf(config, clusterKeys.length > 0),
+      ...memoryWarnings(config, availableBytes),
+    ],
   }
 }
 

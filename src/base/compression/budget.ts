@@ -11,19 +11,29 @@ export const SMALL_OUTPUT_BYTES: number = 8 * 1024 * 1024
 const SMALL_CONCURRENCY = 4
 
 /** For error messages. */
-export const DECOMPRESSION_LIMIT: string = `the decompression limit of ${DECOMPRESSED_BYTES_MAX / 2 ** 20} MiB`
+export function decompressionLimit(bytesMax: number = DECOMPRESSED_BYTES_MAX): string {
+  return `the decompression limit of ${Math.floor(bytesMax / 2 ** 20)} MiB`
+}
 
 export class DecompressionBudget {
+  readonly bytesMax: number
   private readonly small = new PrioritySemaphore(SMALL_CONCURRENCY)
   private readonly large = new PrioritySemaphore(1)
 
-  /** Calls `work` once or twice. It must decompress at most `maxBytes`. Callers bound the queue. */
+  constructor(bytesMax: number = DECOMPRESSED_BYTES_MAX) {
+    this.bytesMax = bytesMax
+  }
+
+  /**
+   * Calls `work` once or twice. It must decompress at most `maxBytes`, and its result must not keep
+   * the output alive on a broker. Callers bound the queue.
+   */
   async run<T>(work: (maxBytes: number) => Promise<T>): Promise<T> {
     try {
       return await this.small.run(() => work(SMALL_OUTPUT_BYTES))
     } catch (error) {
       if (!exceedsLimit(error)) throw error
-      return await this.large.run(() => work(DECOMPRESSED_BYTES_MAX))
+      return await this.large.run(() => work(this.bytesMax))
     }
   }
 }

@@ -3,6 +3,7 @@
 import type { EastGuardError } from '../../base/errors.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
+import type { ReadState } from '../read/file-reads.ts'
 import type { PartitionReader } from '../read/partition-reader.ts'
 import type { FoundOffset } from '../read/time-search.ts'
 import type { RequestContext } from './request-context.ts'
@@ -28,14 +29,16 @@ export interface RecordsApi {
    * called exactly once, possibly synchronously. Call `commit` in the same event loop turn.
    */
   produce(context: RequestContext, request: ProduceRequest): void
+  /** Why `produce` would deny the caller this topic. Ask before preparing batches. */
+  produceDenial(context: RequestContext, topicId: TopicId): EastGuardError | undefined
   /** Starts a group commit of the produced batches, unless one is running. */
   commit(): void
   /** Returns an id for an idempotent producer. Ids are never reused. */
   allocateProducerId(context: RequestContext): Promise<number>
   /** Returns the error instead of throwing it, because it affects only this partition. */
   openReader(context: RequestContext, position: ReadPosition): PartitionReader | EastGuardError
-  /** Back-pressure: while paused, no file read starts for this caller. */
-  setReadsPaused(context: RequestContext, paused: boolean): void
+  /** While paused, no file read starts for this caller. Once closed, its reads fail. */
+  setReadState(context: RequestContext, state: ReadState): void
   /** Adds a fetch to the request metrics. `startFetch` calls it. */
   observeFetch(readMs: number, hasError: boolean): void
   /** One result per query, in order. The queries share one decompression limit. */

@@ -39,6 +39,13 @@ export const produceRule: Rule<RecordsApi['produce']> =
     call(context, request)
   }
 
+export const produceDenialRule: Rule<RecordsApi['produceDenial']> =
+  (_call, guard) => (context, topicId) => {
+    const permission = onTopic('produce', { topicId })
+    if (guard.allows(context, permission)) return undefined
+    return guard.denial(context, 'records.produce', permission)
+  }
+
 /** A late acknowledgement slows the producer down through its limit on requests in flight. */
 function delayed(clock: Clock, sink: ProduceSink, delayMs: number): ProduceSink {
   if (delayMs === 0) return sink

@@ -7,7 +7,7 @@ import type { ClusterApi } from '../api/cluster.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { TopicsApi } from '../api/topics.ts'
 import { audited, loggedOnce } from './change-rules.ts'
-import { findOffsetsRule, openReaderRule, produceRule } from './record-rules.ts'
+import { findOffsetsRule, openReaderRule, produceDenialRule, produceRule } from './record-rules.ts'
 import {
   inOrder,
   onGroup,
@@ -20,10 +20,11 @@ import {
 
 export const RECORD_RULES: Rules<RecordsApi> = {
   produce: produceRule,
+  produceDenial: produceDenialRule,
   commit: unrestricted,
   allocateProducerId: requires(() => []),
   openReader: openReaderRule,
-  setReadsPaused: unrestricted,
+  setReadState: unrestricted,
   observeFetch: unrestricted,
   findOffsets: findOffsetsRule,
 }

@@ -6,6 +6,8 @@ export interface FilterOptions {
   readonly partition: number
   /** The size of the key map. */
   readonly memoryBytes: number
+  /** The limit for the records of one batch. Absent: the highest that a broker has. */
+  readonly decompressedBytesMax?: number | undefined
   readonly hashSeed: number
   /** The keys at the offsets [dirtyFrom, dirtyEnd) are mapped, or as many as fit. */
   readonly dirtyFrom: number

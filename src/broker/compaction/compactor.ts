@@ -78,7 +78,7 @@ export class Compactor {
 
   constructor(
     options: BrokerOptions,
-    parts: Pick<JobDeps, 'metadata' | 'ports' | 'wallClocks'>,
+    parts: Pick<JobDeps, 'memory' | 'metadata' | 'ports' | 'wallClocks'>,
     context: RangeContext,
     runtimes: TopicRuntimes,
     calls: PeerCalls,

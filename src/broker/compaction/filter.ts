@@ -2,6 +2,7 @@
 
 import { DECOMPRESSED_BYTES_MAX } from '../../base/compression/budget.ts'
 import type { Codec } from '../../base/compression/codecs.ts'
+import { exceedsLimit } from '../../base/compression/refusal.ts'
 import { isXerialFrame, unframeSnappy } from '../../base/compression/snappy.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import {
@@ -148,16 +149,15 @@ export class RecordFilter implements FilterState {
 
   private async open(batch: Uint8Array): Promise<OpenBatch> {
     const { compute } = this
-    const { partition } = this.options
+    const { partition, decompressedBytesMax: maxBytes = DECOMPRESSED_BYTES_MAX } = this.options
     const codec = batchCodec(batch) ?? 'none'
     try {
       const stored = recordsSection(batch)
-      const records =
-        codec === 'none' ? stored : await compute.decompress(codec, stored, DECOMPRESSED_BYTES_MAX)
+      const records = codec === 'none' ? stored : await compute.decompress(codec, stored, maxBytes)
       const reader = new RecordReader(batch, records)
       const next = (): StoredRecord | undefined => {
         try {
-          return reader.next()
+          return reader.skim()
         } catch (error) {
           throw undecodable(partition, batch, error)
         }
@@ -189,6 +189,7 @@ function nextFields(raw: VarintReader): Uint8Array {
 
 function undecodable(partition: number, batch: Uint8Array, cause: unknown): EastGuardError {
   const message = `partition ${partition}, offset ${baseOffset(batch)}: ${messageOf(cause)}`
-  const hint = `republish the earlier records that you need, then run delete-records on partition ${partition} up to offset ${batchEndOffset(batch)}`
+  const raise = exceedsLimit(cause) ? 'raise memory_bytes if it is below 2GiB; otherwise ' : ''
+  const hint = `${raise}republish the earlier records that you need, then run delete-records on partition ${partition} up to offset ${batchEndOffset(batch)}`
   return new EastGuardError('DECODE_FAILED', message, { hint, cause })
 }

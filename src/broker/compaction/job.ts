@@ -16,6 +16,7 @@ import { entriesBytes } from '../../wire/data/entries.ts'
 import type { FilterRequest, FilterResponse, FilterState } from '../common/filter-messages.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
+import type { MemoryBudget } from '../memory/budget.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { ScrubPacer } from '../repair/scrub-pacer.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
@@ -50,6 +51,7 @@ export interface JobDeps {
   readonly worker: OnDemandWorker<FilterRequest, FilterResponse>
   readonly buffer: ChunkBuffer
   readonly memoryBytes: number
+  readonly memory: MemoryBudget
 }
 
 type Chain = readonly SegmentOfPartition[]
@@ -183,10 +185,11 @@ export class Job {
     dirtyEnd: number,
   ): PartitionCleaner {
     const { topic } = this.plan
-    const { memoryBytes, ports, buffer } = this.deps
+    const { memoryBytes, memory, ports, buffer } = this.deps
     const options = {
       partition,
       memoryBytes,
+      decompressedBytesMax: memory.limits.decompressedBytes,
       hashSeed: Math.floor(ports.random.float() * 2 ** 31),
       dirtyFrom: firstDirtyOffset(topic, partition),
       dirtyEnd,

@@ -4,7 +4,12 @@
 import type { DecompressionBudget } from '../../base/compression/budget.ts'
 import { messageOf } from '../../base/errors.ts'
 import { runStepsSync, runStepsYielding, type Steps } from '../../base/steps.ts'
-import { RecordReader, recordsSection } from '../../model/batch/decode.ts'
+import {
+  RECORD_HEADERS_MAX,
+  RecordReader,
+  recordsSection,
+  tooManyHeaders,
+} from '../../model/batch/decode.ts'
 import {
   BATCH_HEADER_BYTES,
   type BatchFault,
@@ -18,7 +23,6 @@ import type { BrokerPorts } from '../common/options.ts'
 const QUEUED_BYTES_MAX = 64 * MIB
 /** The memory of a queued check, apart from its batch. */
 const OVERHEAD_BYTES = 512
-const RECORDS_PER_STEP = 20_000
 
 type Verdict = BatchFault | undefined
 
@@ -88,14 +92,15 @@ export class KeyChecker {
 function* keyFault({ name }: TopicView, batch: Uint8Array, records?: Uint8Array): Steps<Verdict> {
   try {
     const reader = new RecordReader(batch, records)
-    for (let record = reader.next(); record !== undefined; record = reader.next()) {
+    for (let record = reader.skim(); record !== undefined; record = reader.skim()) {
+      if (reader.headerCount > RECORD_HEADERS_MAX) throw tooManyHeaders(reader.headerCount)
       if (record.key === null) {
         return {
           code: 'KEY_REQUIRED',
           message: `the topic ${name} is compacted, and the batch has a record without a key`,
         }
       }
-      if (reader.left > 0 && reader.left % RECORDS_PER_STEP === 0) yield
+      if (reader.shouldYield()) yield
     }
     return undefined
   } catch (error) {

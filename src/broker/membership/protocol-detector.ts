@@ -65,6 +65,10 @@ export class ProtocolDetector implements Connection {
     this.connection.highWaterBytes = bytes
   }
 
+  get sentBytes(): number {
+    return this.connection.sentBytes
+  }
+
   get queuedBytes(): number {
     return this.connection.queuedBytes
   }

@@ -28,6 +28,7 @@ import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { FileReads, ReadAccount } from './file-reads.ts'
 import { refreshMetadata } from './metadata-freshness.ts'
 import type { PartitionReader } from './partition-reader.ts'
+import { detached } from './response-memory.ts'
 import { isStale } from './staleness.ts'
 
 export type CursorDeps = Pick<
@@ -230,7 +231,7 @@ export class Cursor implements PartitionReader {
     } catch (error) {
       return this.onReadFailed(log, error, maxBytes)
     }
-    if (entries.length > 0) return this.withoutHoles(entries)
+    if (entries.length > 0) return detached(this.withoutHoles(entries))
     if (log !== this.log) return this.next(maxBytes)
     const next = this.locate()
     if (next === log) throw this.missing(log)

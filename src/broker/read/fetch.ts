@@ -1,5 +1,6 @@
 // Fetch with long polling. If fewer than `minBytes` are available, it waits for new records or the
-// deadline and reads again. An error in one partition does not affect the others.
+// deadline and reads again. An error in one partition does not affect the others. When memory is
+// scarce, it returns fewer records, or waits for the memory of the first ones.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { batchEndOffset } from '../../model/batch/decode.ts'
@@ -9,7 +10,9 @@ import type { Entry } from '../../model/segment/entry.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { Watcher } from '../common/sinks.ts'
+import type { Charge } from '../memory/pool.ts'
 import type { PartitionReader } from './partition-reader.ts'
+import { bytesToWaitFor, coveredEntries, memoryOf, readableBytes } from './response-memory.ts'
 
 export interface FetchedPartition {
   readonly error: EastGuardError | undefined
@@ -34,6 +37,8 @@ export interface FetchLimits {
    * instead of returning them.
    */
   readonly skipsGaps?: boolean
+  /** Grows to cover the result. The caller releases it once the response is queued. */
+  readonly memory?: Charge | undefined
 }
 
 const NO_ENTRIES: readonly Entry[] = []
@@ -50,6 +55,10 @@ export class Fetch implements Watcher {
   private running = false
   private rerun = false
   private completed = false
+  /** The memory that the entries of the current read use. */
+  private usedBytes = 0
+  /** Set when entries did not fit: the memory to wait for if the read returns no others. */
+  private missingBytes = 0
 
   constructor(
     clock: Clock,
@@ -78,6 +87,7 @@ export class Fetch implements Watcher {
   cancel(): void {
     this.completed = true
     this.release()
+    this.limits.memory?.release()
     for (const { cursor } of this.parts) {
       if (!(cursor instanceof EastGuardError)) cursor.cancelRead()
     }
@@ -97,12 +107,21 @@ export class Fetch implements Watcher {
       this.readStartMs = this.clock.monotonic()
       const read = await this.readAll()
       if (this.completed) return
-      const last = this.limits.maxWaitMs === 0 || this.clock.monotonic() >= this.deadline
-      if (last || read.bytes >= this.limits.minBytes || read.blocked) {
+      const { memory, maxWaitMs, minBytes } = this.limits
+      const last = maxWaitMs === 0 || this.clock.monotonic() >= this.deadline
+      const lacksMemory = memory !== undefined && this.missingBytes > 0
+      if (lacksMemory && this.usedBytes === 0) {
+        memory.release()
+        this.rerun = await memory.add(this.missingBytes)
+        if (this.completed) return
+        if (this.rerun) continue
+      }
+      if (last || read.bytes >= minBytes || read.blocked || lacksMemory) {
         this.completed = true
         this.done(read.partitions)
         return
       }
+      memory?.release()
       this.wait(read.partitions)
     } while (this.rerun)
     this.running = false
@@ -141,9 +160,15 @@ export class Fetch implements Watcher {
     const partitions: FetchedPartition[] = []
     let bytes = 0
     let blocked = false
+    this.usedBytes = 0
+    this.missingBytes = 0
+    const { memory, minBytes } = this.limits
+    const readable = memory === undefined ? Infinity : Math.max(readableBytes(memory), minBytes)
+    const totalMax = Math.min(this.limits.maxBytes, readable)
     for (const { cursor, maxBytes } of this.parts) {
-      const max = Math.min(maxBytes, this.limits.maxBytes - bytes)
-      let fetched = await this.readMoree(cursor, max)
+      if (this.completed) break
+      const max = this.missingBytes > 0 ? 0 : Math.min(maxBytes, totalMax - bytes)
+      let fetched = await this.readPartition(cursor, max)
       if (!(cursor instanceof EastGuardError) && this.wantsMore(fetched, bytes, cursor.offset)) {
         const more = await this.readMore(cursor, fetched, bytes, max)
         fetched = more.partition
@@ -162,7 +187,8 @@ export class Fetch implements Watcher {
     otherBytes: number,
     offset: number,
   ): boolean {
-    if (this.completed || entries.length === 0 || endOf(entries) >= highWatermark) return false
+    if (this.completed || this.missingBytes > 0) return false
+    if (entries.length === 0 || endOf(entries) >= highWatermark) return false
     return otherBytes + bytesOf(entries) < this.limits.minBytes || mayLackRecords(entries, offset)
   }
 
@@ -183,7 +209,7 @@ export class Fetch implements Watcher {
       const bytesRead = bytesOf(partition.entries)
       const needsRecord = mayLackRecords(partition.entries, offset)
       cursor.advance(partition.entries)
-      const next = await this.readMoree(cursor, needsRecord ? 1 : maxBytes - bytesRead)
+      const next = await this.readPartition(cursor, needsRecord ? 1 : maxBytes - bytesRead)
       const { entries, error } = next
       if (error !== undefined && this.limits.skipsGaps === true && !hasRecords(partition))
         partition = next
@@ -197,7 +223,7 @@ export class Fetch implements Watcher {
     return { partition, blocked }
   }
 
-  private async readMoree(
+  private async readPartition(
     cursor: PartitionReader | EastGuardError,
     maxBytes: number,
   ): Promise<FetchedPartition> {
@@ -209,7 +235,7 @@ export class Fetch implements Watcher {
         return { error: undefined, highWatermark, logStart: cursor.logStart, entries: NO_ENTRIES }
       }
       const entries = await cursor.next(maxBytes)
-      return withEntries(cursor, highWatermark, entries)
+      return withEntries(cursor, highWatermark, this.covered(entries))
     } catch (error) {
       const known = toEastGuardError(error)
       const { end, nextOffset } = known.detail
@@ -218,6 +244,16 @@ export class Fetch implements Watcher {
         return withEntries(cursor, highWatermark, [gapEntry(cursor, nextOffset)])
       return failure(known, typeof end === 'number' ? end : -1, cursor.logStart)
     }
+  }
+
+  private covered(entries: readonly Entry[]): readonly Entry[] {
+    const { memory } = this.limits
+    if (memory === undefined || entries.length === 0) return entries
+    if (this.completed) return NO_ENTRIES
+    const covered = coveredEntries(memory, this.usedBytes, entries)
+    if (covered.length < entries.length) this.missingBytes = bytesToWaitFor(entries)
+    this.usedBytes += memoryOf(covered)
+    return covered
   }
 }
 

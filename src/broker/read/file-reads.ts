@@ -6,8 +6,8 @@
 //
 // A client that is not draining its responses is skipped, which bounds the memory it can occupy.
 
-/** Limit on bytes being read for all clients. Also stated in the configuration reference. */
-export const FILE_READS_BYTES_MAX: number = 64 * 1024 * 1024
+import { disconnected } from '../memory/client-memory.ts'
+
 /** Limit on bytes being read for one client. A single read may exceed it. */
 const CLIENT_BYTES_MAX: number = 8 * 1024 * 1024
 
@@ -23,10 +23,15 @@ export interface ReadAccount {
   readonly waiting: Map<object, QueuedRead>
   bytes: number
   paused: boolean
+  /** The client has disconnected. Its queued reads fail instead of running. */
+  closed: boolean
 }
 
+/** `paused`: the client is not reading its responses. */
+export type ReadState = 'open' | 'paused' | 'closed'
+
 export function newReadAccount(): ReadAccount {
-  return { waiting: new Map(), bytes: 0, paused: false }
+  return { waiting: new Map(), bytes: 0, paused: false, closed: false }
 }
 
 export class FileReads {
@@ -54,6 +59,7 @@ export class FileReads {
       this.dispatch(account)
     })
     try {
+      if (account.closed) throw disconnected()
       return await read()
     } finally {
       this.bytes -= bytes
@@ -66,9 +72,9 @@ export class FileReads {
     if (account.waiting.delete(reader)) this.dispatch(account)
   }
 
-  /** Pauses the client's reads while it is not draining its responses. */
-  setPaused(account: ReadAccount, paused: boolean): void {
-    account.paused = paused
+  setState(account: ReadAccount, state: ReadState): void {
+    account.paused = state === 'paused'
+    account.closed = state === 'closed'
     this.dispatch(account)
   }
 

@@ -27,6 +27,7 @@ export async function offsetByTime(
   cursor: Cursor,
   timestamp: number,
   fromSegment: number,
+  isRepeated: boolean = search.isRepeated(cursor.runtime.topic.topicId, cursor.partition),
 ): Promise<FoundOffset> {
   // Read the high watermark first: the search may miss records committed while it runs.
   await cursor.refreshEnd()
@@ -47,13 +48,13 @@ export async function offsetByTime(
     if (log === undefined) continue
     try {
       const found = await cursor.withReadBudget(0, () =>
-        firstInSegment(search, cursor, log, timestamp),
+        firstInSegment(search, cursor, log, timestamp, isRepeated),
       )
       if (found !== undefined) return found
     } catch (error) {
       const failure = cursor.readError(log, error)
       if (failure !== undefined) throw failure
-      return offsetByTime(search, cursor, timestamp, segment.segment)
+      return offsetByTime(search, cursor, timestamp, segment.segment, isRepeated)
     }
   }
   if (tailError !== undefined) throw tailError
@@ -72,10 +73,11 @@ async function firstInSegment(
   { partition, logStart }: Cursor,
   log: SegmentLog,
   timestamp: number,
+  isRepeated: boolean,
 ): Promise<FoundOffset | undefined> {
   let entry = await log.readByTime(partition, timestamp)
   while (entry !== undefined) {
-    const found = await search.inBatch(entry.batch, timestamp, logStart)
+    const found = await search.inBatch(entry.batch, timestamp, logStart, isRepeated)
     if (found !== undefined) return found
     // The batch's matches are below the log start offset, or its maximum timestamp is wrong.
     const next = await log.read(partition, entry.baseOffset + entry.recordCount, 1)

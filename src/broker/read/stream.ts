@@ -6,14 +6,16 @@
 //    └─────────────────────────────────────────── at the high watermark ────────┘
 //
 // Partitions are served round-robin. A push may exceed the credit by one batch, which is deducted
-// from the next grant. A slow consumer uses at most its credit plus the socket buffer. With a key
+// from the next grant. Nothing is read while the socket is full, or pushed without memory. With a key
 // span, batches outside it are skipped; every push carries the next offset, even an empty one.
 
 import type { EastGuardError } from '../../base/errors.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { Watcher } from '../common/sinks.ts'
+import type { Charge } from '../memory/pool.ts'
 import type { PartitionReader } from './partition-reader.ts'
+import { bytesToWaitFor, coveredEntries } from './response-memory.ts'
 
 /** Bytes that one partition may push per round. */
 const READ_BYTES_MAX = 512 * 1024
@@ -26,19 +28,20 @@ export interface KeySpan {
 }
 
 export interface StreamSink {
-  /**
-   * Delivers zero or more batches of the partition at `index`. Returning false pauses the stream
-   * until `drained`.
-   */
+  /** While true, the stream is paused. Call `resume` afterwards. */
+  readonly isBlocked: boolean
+  /** Covers the entries until `push` returns. */
+  readonly memory: Charge
+  /** Delivers zero or more batches of the partition at `index`. */
   push(
     index: number,
     highWatermark: number,
     logStart: number,
     nextOffset: number,
     entries: readonly Entry[],
-  ): boolean
-  /** Ends one partition with an error; the others continue. Returns as `push` does. */
-  ended(index: number, error: EastGuardError): boolean
+  ): void
+  /** Ends one partition with an error; the others continue. */
+  ended(index: number, error: EastGuardError): void
 }
 
 class StreamPartition implements Watcher {
@@ -66,7 +69,7 @@ export class ConsumeStream {
   private queue: StreamPartition[] = []
   private credit: number
   private reads = 0
-  private blocked = false
+  private awaitsMemory = false
   private pumping = false
   private closed = false
 
@@ -95,20 +98,14 @@ export class ConsumeStream {
     this.pump()
   }
 
-  /** Pauses the stream until `drained`. */
-  block(): void {
-    this.blocked = true
-  }
-
-  /** Resumes the stream after the socket has drained. */
-  drained(): void {
-    this.blocked = false
+  resume(): void {
     this.pump()
   }
 
   close(): void {
     this.closed = true
     this.queue = []
+    this.sink.memory.release()
     for (const partition of this.partitions) {
       partition.cursor.unwatch(partition)
       partition.cursor.cancelRead()
@@ -127,14 +124,19 @@ export class ConsumeStream {
     this.pump()
   }
 
+  private get isPaused(): boolean {
+    return this.closed || this.awaitsMemory || this.sink.isBlocked
+  }
+
   private pump(): void {
     if (this.pumping) return
     this.pumping = true
-    while (this.credit > 0 && !this.blocked && !this.closed && this.reads < READS_MAX) {
+    while (this.credit > 0 && this.reads < READS_MAX && !this.isPaused) {
       const partition = this.queue.shift()
       if (partition === undefined) break
       this.readPartition(partition)
     }
+    if (this.reads === 0 && !this.awaitsMemory) this.sink.memory.release()
     this.pumping = false
   }
 
@@ -168,25 +170,39 @@ export class ConsumeStream {
       )
   }
 
-  private deliver(partition: StreamPartition, entries: readonly Entry[]): void {
+  private deliver(partition: StreamPartition, read: readonly Entry[]): void {
     const { cursor, index } = partition
-    partition.queued = false
+    const { sink } = this
     // On a lagging replica, the high watermark may be below the reader's offset.
-    if (entries.length === 0 && cursor.committedEnd() <= cursor.offset) {
+    if (read.length === 0 && cursor.committedEnd() <= cursor.offset) {
+      partition.queued = false
       cursor.watch(partition)
       return
     }
+    const entries = this.awaitsMemory ? [] : coveredEntries(sink.memory, 0, read)
+    if (entries.length === 0 && read.length > 0) return this.awaitMemory(partition, read)
+    partition.queued = false
     const matching =
       this.span === undefined ? entries : entries.filter((entry) => this.matches(entry))
     cursor.advance(entries)
     for (const entry of matching) this.credit -= entry.batch.length
-    const highWatermark = cursor.committedEnd()
-    if (!this.sink.push(index, highWatermark, cursor.logStart, cursor.offset, matching)) {
-      this.blocked = true
-    }
+    sink.push(index, cursor.committedEnd(), cursor.logStart, cursor.offset, matching)
+    sink.memory.set(0)
     if (this.closed) return
     partition.queued = true
     this.queue.push(partition)
+  }
+
+  private awaitMemory(partition: StreamPartition, read: readonly Entry[]): void {
+    this.queue.unshift(partition)
+    if (this.awaitsMemory) return
+    this.awaitsMemory = true
+    const { memory } = this.sink
+    memory.release()
+    void memory.add(bytesToWaitFor(read)).then((isGranted) => {
+      this.awaitsMemory = !isGranted
+      this.pump()
+    })
   }
 
   private matches(entry: Entry): boolean {
@@ -197,6 +213,6 @@ export class ConsumeStream {
   private end(partition: StreamPartition, error: unknown): void {
     partition.ended = true
     partition.queued = false
-    if (!this.sink.ended(partition.index, toEastGuardError(error))) this.blocked = true
+    this.sink.ended(partition.index, toEastGuardError(error))
   }
 }

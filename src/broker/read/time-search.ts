@@ -2,13 +2,10 @@
 //
 // The broker's DecompressionBudget bounds memory; this class bounds a request's work. A normal seek
 // decompresses one batch per partition, which is not counted. Batches that expand beyond any
-// topic's batch size, or lack the timestamp their header promises, count against the limit.
+// topic's batch size or lack the timestamp their header promises count against the limit, and so do
+// further seeks in the same partition.
 
-import {
-  DECOMPRESSED_BYTES_MAX,
-  DECOMPRESSION_LIMIT,
-  type DecompressionBudget,
-} from '../../base/compression/budget.ts'
+import { type DecompressionBudget, decompressionLimit } from '../../base/compression/budget.ts'
 import { exceedsLimit } from '../../base/compression/refusal.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { runStepsYielding, type Steps } from '../../base/steps.ts'
@@ -29,16 +26,21 @@ interface SearchPorts {
   readonly clock: Pick<Clock, 'nextTurn'>
 }
 
-const RECORDS_PER_STEP = 20_000
-
 export class TimeSearch {
   private readonly ports: SearchPorts
   private readonly budget: DecompressionBudget
   private countedBytes = 0
+  private readonly searched = new Set<string>()
 
   constructor(ports: SearchPorts, budget: DecompressionBudget) {
     this.ports = ports
     this.budget = budget
+  }
+
+  /** Call once per seek. Returns whether the request has searched the partition before. */
+  isRepeated(topicId: string, partition: number): boolean {
+    const { size } = this.searched
+    return this.searched.add(`${topicId}/${partition}`).size === size
   }
 
   /**
@@ -50,6 +52,7 @@ export class TimeSearch {
     batch: Uint8Array,
     timestamp: number,
     logStart: number,
+    isRepeated: boolean = false,
   ): Promise<FoundOffset | undefined> {
     const codec = batchCodec(batch)
     if (codec === undefined || maxTimestamp(batch) < timestamp) return undefined
@@ -58,20 +61,29 @@ export class TimeSearch {
     const undecodable = { offset: Math.max(baseOffset(batch), logStart), timestamp: -1 }
     const scan = (records?: Uint8Array): Promise<FoundOffset | undefined> =>
       runStepsYielding(firstRecord(batch, records, timestamp, logStart), clock)
-    if (codec === 'none') return await scan().catch(() => undecodable)
+    const { bytesMax } = this.budget
+    const checkLimit = (): void => {
+      if (this.countedBytes > bytesMax) throw limitError(batch, bytesMax)
+    }
+    checkLimit()
+    if (codec === 'none') {
+      const found = await scan().catch(() => undecodable)
+      if (isRepeated) this.countedBytes += batch.length
+      return found
+    }
     return await this.budget.run(async (maxBytes) => {
-      if (this.countedBytes > DECOMPRESSED_BYTES_MAX) throw limitError(batch)
+      checkLimit()
       try {
         const records = await compute.decompress(codec, recordsSection(batch), maxBytes)
         const found = await scan(records).catch(() => undecodable)
-        if (found === undefined || records.length > BATCH_BYTES_MAX)
+        if (isRepeated || found === undefined || records.length > BATCH_BYTES_MAX)
           this.countedBytes += records.length
         return found
       } catch (error) {
-        const lastAttempt = maxBytes === DECOMPRESSED_BYTES_MAX
+        const lastAttempt = maxBytes === bytesMax
         if (lastAttempt) this.countedBytes += maxBytes
         if (!exceedsLimit(error)) return undecodable
-        throw lastAttempt ? limitError(batch) : error
+        throw lastAttempt ? limitError(batch, bytesMax) : error
       }
     })
   }
@@ -84,16 +96,16 @@ function* firstRecord(
   logStart: number,
 ): Steps<FoundOffset | undefined> {
   const reader = new RecordReader(batch, records)
-  for (let record = reader.next(); record !== undefined; record = reader.next()) {
+  for (let record = reader.skim(); record !== undefined; record = reader.skim()) {
     if (record.timestamp >= timestamp && record.offset >= logStart) {
       return { offset: record.offset, timestamp: record.timestamp }
     }
-    if (reader.left > 0 && reader.left % RECORDS_PER_STEP === 0) yield
+    if (reader.shouldYield()) yield
   }
   return undefined
 }
 
-function limitError(batch: Uint8Array): EastGuardError {
-  const message = `the seek by time exceeded ${DECOMPRESSION_LIMIT} at offset ${baseOffset(batch)}`
+function limitError(batch: Uint8Array, bytesMax: number): EastGuardError {
+  const message = `the seek by time exceeded ${decompressionLimit(bytesMax)} at offset ${baseOffset(batch)}`
   return new EastGuardError('DECODE_FAILED', message)
 }

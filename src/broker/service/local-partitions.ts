@@ -1,7 +1,6 @@
 // Routes produce and read requests to local replicas, or redirects them to another broker.
 
 import { toHex } from '../../base/bytes.ts'
-import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
@@ -10,12 +9,13 @@ import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
 import { KeyChecker } from '../compaction/key-check.ts'
+import type { MemoryBudget } from '../memory/budget.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { reachable } from '../monitoring/describe-cluster.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { Cursor, type CursorDeps } from '../read/cursor.ts'
-import { type FileReads, newReadAccount, type ReadAccount } from '../read/file-reads.ts'
+import { FileReads, newReadAccount, type ReadAccount } from '../read/file-reads.ts'
 import { earliestOffset, latestOffset, offsetByTime } from '../read/offsets.ts'
 import { type FoundOffset, TimeSearch } from '../read/time-search.ts'
 
@@ -26,17 +26,20 @@ interface Dependencies {
   readonly runtimes: TopicRuntimes
   readonly context: CursorDeps
   readonly reads: FileReads
+  readonly memory: MemoryBudget
   isStopped(): boolean
 }
 
 export class LocalPartitions {
   private readonly deps: Dependencies
-  private readonly decompression = new DecompressionBudget()
   private readonly keys: KeyChecker
+  /** Apart from other reads, because a seek by time keeps its batch while it waits to decompress it. */
+  readonly seeks: FileReads
 
   constructor(deps: Dependencies) {
     this.deps = deps
-    this.keys = new KeyChecker(deps.ports, this.decompression, () => {
+    this.seeks = new FileReads(deps.memory.limits.fileReadBytes / 2)
+    this.keys = new KeyChecker(deps.ports, deps.memory.decompression, () => {
       if (!deps.isStopped()) deps.context.store.commit()
     })
   }
@@ -85,6 +88,7 @@ export class LocalPartitions {
     partition: number,
     offset: number,
     client: ReadAccount = newReadAccount(),
+    reads: FileReads = this.deps.reads,
   ): Cursor | EastGuardError {
     if (this.deps.isStopped()) return new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
     const runtime = this.deps.runtimes.get(topicId)
@@ -92,15 +96,15 @@ export class LocalPartitions {
       return this.unknownTopic(topicId)
     }
     if (runtime.openSegment(partition) === undefined) return this.routingError(runtime, partition)
-    return new Cursor(this.deps.context, this.deps.reads, runtime, partition, offset, client)
+    return new Cursor(this.deps.context, reads, runtime, partition, offset, client)
   }
 
   /** Share one among the lookups of a request, so that they have one decompression limit. */
   timeSearch(): TimeSearch {
-    return new TimeSearch(this.deps.ports, this.decompression)
+    return new TimeSearch(this.deps.ports, this.deps.memory.decompression)
   }
 
-  /** See OffsetQuery in api/records.ts. Rejects with an EastGuardError. */
+  /** See OffsetQuery in api/records.ts. `client` is an account with `seeks`. Rejects with an EastGuardError. */
   async findOffset(
     topicId: TopicId,
     partition: number,
@@ -109,7 +113,7 @@ export class LocalPartitions {
     fromSegment: number = 0,
     search: TimeSearch = this.timeSearch(),
   ): Promise<FoundOffset> {
-    const cursor = this.cursor(topicId, partition, 0, client)
+    const cursor = this.cursor(topicId, partition, 0, client, this.seeks)
     if (cursor instanceof EastGuardError) throw cursor
     try {
       if (at === 'earliest') return await earliestOffset(cursor)

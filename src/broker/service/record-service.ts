@@ -3,8 +3,10 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { nextTurn } from '../../base/timing.ts'
 import { ID_BYTES } from '../../model/id-bytes.ts'
 import type { TopicId } from '../../model/ids.ts'
+import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 import { redirectIn, redirects } from '../../model/topic/redirect.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { OffsetQuery, RecordsApi } from '../api/records.ts'
@@ -17,13 +19,11 @@ import { findRemoteOffset } from '../forwarding/remote-offsets.ts'
 import { RemoteTails } from '../forwarding/remote-tails.ts'
 import { RoutedReader } from '../forwarding/routed-reader.ts'
 import type { Router } from '../forwarding/router.ts'
+import type { MemoryBudget } from '../memory/budget.ts'
+import { disconnected } from '../memory/client-memory.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import {
-  FILE_READS_BYTES_MAX,
-  FileReads,
-  newReadAccount,
-  type ReadAccount,
-} from '../read/file-reads.ts'
+import { FileReads, newReadAccount, type ReadAccount } from '../read/file-reads.ts'
+import type { FoundOffset } from '../read/time-search.ts'
 import type { LocalPartitions } from './local-partitions.ts'
 import { refused } from './topic-lookup.ts'
 
@@ -36,6 +36,7 @@ interface Dependencies {
   readonly store: LogStore
   readonly router: Router
   readonly reads: FileReads
+  readonly memory: MemoryBudget
 }
 
 export function recordsApi(deps: Dependencies): RecordsApi {
@@ -52,6 +53,7 @@ export function recordsApi(deps: Dependencies): RecordsApi {
       // `reads` identifies the connection even if the context was copied.
       forwarder.produce(context.reads, ref, request)
     },
+    produceDenial: () => undefined,
     commit: () => store.commit(),
     allocateProducerId: () => producerIds.allocate(),
     // RequestMeter replaces this for clients; the broker's own reads are not measured.
@@ -66,48 +68,74 @@ function readCalls({
   partitions,
   router,
   reads,
-}: Dependencies): Pick<RecordsApi, 'openReader' | 'setReadsPaused' | 'findOffsets'> {
-  const budget = new FileReads(FILE_READS_BYTES_MAX)
+  memory,
+}: Dependencies): Pick<RecordsApi, 'openReader' | 'setReadState' | 'findOffsets'> {
+  const budget = new FileReads(memory.limits.fileReadBytes)
   const remote = { router, budget, tails: new RemoteTails(router) }
-  const accounts = new WeakMap<ReadAccount, ReadAccount>()
-  const accountOf = ({ reads }: RequestContext): ReadAccount => {
-    const account = accounts.get(reads) ?? newReadAccount()
-    accounts.set(reads, account)
-    return account
-  }
+  const accountOf = separateAccounts()
+  const seekAccountOf = separateAccounts()
   return {
     openReader(context, { topicId, partition, offset }) {
       const cursor = partitions.cursor(topicId, partition, offset, context.reads)
       if (context.routing === undefined || cursor instanceof EastGuardError) return cursor
       return new RoutedReader(remote, cursor, accountOf(context))
     },
-    setReadsPaused(context, paused) {
-      reads.setPaused(context.reads, paused)
-      if (context.routing !== undefined) budget.setPaused(accountOf(context), paused)
+    setReadState(context, state) {
+      reads.setState(context.reads, state)
+      // A seek adds little to the unsent responses, so it goes on while they wait.
+      if (state === 'closed') partitions.seeks.setState(seekAccountOf(context), state)
+      if (context.routing !== undefined) budget.setState(accountOf(context), state)
     },
     async findOffsets(context, queries) {
       const search = partitions.timeSearch()
-      const results = await Promise.all(
-        queries.map(({ topicId, partition, at, fromSegment }) =>
-          partitions
-            .findOffset(topicId, partition, at, context.reads, fromSegment, search)
-            .catch(toEastGuardError),
-        ),
-      )
-      if (context.routing === undefined) return results
-      return Promise.all(
-        results.map(async (result, i) => {
-          if (!(result instanceof EastGuardError && redirects(result.code))) return result
-          const query = queries[i] as OffsetQuery
-          const ref = partitions.cursor(query.topicId, query.partition, 0)
-          if (ref instanceof EastGuardError) return ref
-          const fromSegment = Math.max(query.fromSegment ?? 0, redirectIn(result).segment)
-          return await findRemoteOffset(router, ref, { ...query, fromSegment }).catch(
-            toEastGuardError,
-          )
-        }),
-      )
+      const find = async (query: OffsetQuery): Promise<FoundOffset | EastGuardError> => {
+        const { topicId, partition, at } = query
+        const result = await partitions
+          .findOffset(topicId, partition, at, seekAccountOf(context), query.fromSegment, search)
+          .catch(toEastGuardError)
+        const isElsewhere = result instanceof EastGuardError && redirects(result.code)
+        if (context.routing === undefined || !isElsewhere) return result
+        const ref = partitions.cursor(topicId, partition, 0)
+        if (ref instanceof EastGuardError) return ref
+        const fromSegment = Math.max(query.fromSegment ?? 0, redirectIn(result).segment)
+        return await findRemoteOffset(router, ref, { ...query, fromSegment }).catch(
+          toEastGuardError,
+        )
+      }
+      const found: (FoundOffset | EastGuardError)[] = []
+      for (let at = 0; at < queries.length; at += REQUEST_PARTITIONS_MAX) {
+        if (at > 0) await nextTurn(router.clock)
+        if (context.reads.closed) throw disconnected()
+        found.push(...(await eachOnce(queries.slice(at, at + REQUEST_PARTITIONS_MAX), find)))
+      }
+      return found
     },
+  }
+}
+
+/** A repeated query is answered once. */
+function eachOnce<T>(
+  queries: readonly OffsetQuery[],
+  find: (query: OffsetQuery) => Promise<T>,
+): Promise<T[]> {
+  const results = new Map<string, Promise<T>>()
+  return Promise.all(
+    queries.map((query) => {
+      const key = `${query.topicId}/${query.partition}/${query.at}/${query.fromSegment}`
+      const result = results.get(key) ?? find(query)
+      results.set(key, result)
+      return result
+    }),
+  )
+}
+
+/** Gives each caller an account with a further budget. */
+function separateAccounts(): (context: RequestContext) => ReadAccount {
+  const accounts = new WeakMap<ReadAccount, ReadAccount>()
+  return ({ reads }) => {
+    const account = accounts.get(reads) ?? newReadAccount()
+    accounts.set(reads, account)
+    return account
   }
 }
 

@@ -2,19 +2,34 @@
 // threshold, which is only 8 MiB for a small heap. A broker has a small heap and a stream of large
 // buffers, so by default it would mark its whole heap for every few MB received.
 //
-// This fixes the growth factor at 4, the largest that V8 would choose itself. A higher factor means
-// fewer collections but more memory held by dead buffers.
+// This raises the growth factor to 4, the largest that V8 would choose itself. As the heap grows,
+// the factor falls, so that garbage takes only a share of memory_bytes.
 //
 // V8's memory reducer also collects every few minutes under load, and discards most optimised code.
 // It can only be turned off on Node's command line, which scripts/bundle.mjs arranges.
 
-import { setFlagsFromString } from 'node:v8'
+import { PerformanceObserver } from 'node:perf_hooks'
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
 
 const FLAG = '--heap-growing-percent'
-const GROWING_PERCENT = 300
+const PERCENT_MAX = 300
+const PERCENT_STEP = 25
+const GARBAGE_SHARE = 1 / 8
 
-/** Sets the factor unless a Node flag already does. V8 reads it at every collection. */
-export function growHeapFreely(nodeFlags: readonly string[]): void {
+export function growingPercent(heapBytes: number, memoryBytes: number): number {
+  const steps = Math.floor((100 * GARBAGE_SHARE * memoryBytes) / heapBytes / PERCENT_STEP)
+  return Math.min(PERCENT_MAX, PERCENT_STEP * Math.max(1, steps))
+}
+
+/** Sets the factor unless a Node flag already does. V8 reads it at every full collection. */
+export function tuneHeap(nodeFlags: readonly string[], memoryBytes: number): void {
   if (nodeFlags.some((flag) => flag.startsWith(FLAG))) return
-  setFlagsFromString(`${FLAG}=${GROWING_PERCENT}`)
+  let current = 0
+  const update = (): void => {
+    const percent = growingPercent(getHeapStatistics().used_heap_size, memoryBytes)
+    if (percent !== current) setFlagsFromString(`${FLAG}=${percent}`)
+    current = percent
+  }
+  update()
+  new PerformanceObserver(update).observe({ entryTypes: ['gc'] })
 }

@@ -16,7 +16,7 @@ import type { LoadedConfig } from '../../app/config/load.ts'
 import { packageVersion } from '../../app/version.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { addConfigFlags, configFromFlags } from './config-flags.ts'
-import { growHeapFreely } from './heap.ts'
+import { tuneHeap } from './heap.ts'
 
 type Env = Readonly<Record<string, string | undefined>>
 /** Test-only options that have no flag. */
@@ -26,7 +26,6 @@ export function addServerCommand(program: Command, env: Env, overrides: TestOver
   addConfigFlags(program.command('server'))
     .description('run a broker; SIGTERM or SIGINT shuts it down gracefully')
     .action(async (options: Readonly<Record<string, unknown>>) => {
-      growHeapFreely(process.execArgv)
       process.exit(await serve(configFromFlags(options, env), overrides))
     })
 }
@@ -36,6 +35,7 @@ export async function serve(
   { config, clusterKeys, warnings }: LoadedConfig,
   overrides: TestOverrides = {},
 ): Promise<number> {
+  tuneHeap(process.execArgv, config.memoryBytes)
   const log = startLog(config.logLevel)
   for (const warning of warnings) log.warn(warning)
   let failed = (_error: Error): void => {}

@@ -1,6 +1,6 @@
 // The `onUnreadable` option: what a consumer does at an undecodable batch or at lost records.
 
-import { DECOMPRESSION_LIMIT } from '../../base/compression/budget.ts'
+import { decompressionLimit } from '../../base/compression/budget.ts'
 import { exceedsLimit } from '../../base/compression/refusal.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { batchEndOffset } from '../../model/batch/decode.ts'
@@ -39,7 +39,7 @@ function describe(topic: string, taken: FetchedBatch, cause: unknown): Unreadabl
   const offset = lost ? position : Math.max(position, baseOffset(batch))
   const nextOffset = lost ? taken.nextOffset : batchEndOffset(batch)
   let reason = lost ? 'the records were lost' : messageOf(cause)
-  if (exceedsLimit(cause)) reason = `the batch exceeds ${DECOMPRESSION_LIMIT}`
+  if (exceedsLimit(cause)) reason = `the batch exceeds ${decompressionLimit()}`
   const where = `offsets ${offset} to ${nextOffset - 1} of '${topic}', partition ${partition}`
   const message = `${where}: ${reason}; the next offset that can be read is ${nextOffset}`
   const detail = { topic, partition, offset, nextOffset }

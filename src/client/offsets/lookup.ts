@@ -1,6 +1,5 @@
 // Offset lookup: the earliest or latest offset, or the first record at or after a timestamp.
 
-import { DECOMPRESSION_LIMIT } from '../../base/compression/budget.ts'
 import { EastGuardError, ERRORS, type ErrorCode } from '../../base/errors.ts'
 import { Backoff, type Deadline, sleep } from '../../base/timing.ts'
 import type { Address } from '../../ports/streams.ts'
@@ -171,7 +170,8 @@ async function lookUpWithRetries(
 /** An unknown topic is retriable, as the broker may lag. The next route lookup detects deletion. */
 function failureOf(code: ErrorCode, what: string): EastGuardError {
   if (code === 'DECODE_FAILED') {
-    const reason = `the seek by time could not decode its batches within ${DECOMPRESSION_LIMIT}`
+    const reason =
+      "the seek by time could not decode its batches within the broker's decompression limit"
     const hint =
       'seek in fewer partitions at once or start at an offset, and produce smaller batches'
     return new EastGuardError(code, `${what}: ${reason}`, { hint })

@@ -3,6 +3,7 @@
 import { types } from 'node:util'
 import { utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { RECORD_HEADERS_MAX } from '../../model/batch/decode.ts'
 import { type RecordHeaderBytes, recordBytesMax, TIMESTAMP_MAX } from '../../model/batch/encode.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ProducerRecord } from '../api.ts'
@@ -39,7 +40,7 @@ export function encodeRecord(record: unknown, clock: Clock): RecordBytes {
     topic: topicArgument(topic),
     key: dataBytes('key', key),
     value: dataBytes('value', value),
-    headers: isOmitted(headers) ? NO_HEADERS : headerBytes(headers),
+    headers: isOmitted(headers) ? NO_HEADERS : withinLimit(headerBytes(headers)),
     timestamp:
       timestamp === null ? clock.wall() : timeArgument('timestamp', timestamp, TIMESTAMP_MAX),
     partition:
@@ -86,6 +87,12 @@ function checkFields(record: Fields): void {
     if (name === 'headers' || name === 'timestamp' || name === 'offset') continue
     if (Object.hasOwn(record, name)) throw unknownName('a record', name, FIELDS)
   }
+}
+
+function withinLimit(headers: RecordHeaderBytes[]): RecordHeaderBytes[] {
+  if (headers.length <= RECORD_HEADERS_MAX) return headers
+  const message = `the record has ${headers.length} headers, and the limit is ${RECORD_HEADERS_MAX}`
+  throw new EastGuardError('RECORD_TOO_LARGE', message, { hint: 'put the data into the value' })
 }
 
 function headerBytes(headers: unknown): RecordHeaderBytes[] {

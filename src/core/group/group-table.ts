@@ -44,6 +44,8 @@ interface Group {
   /** The changes after version `recentFrom`. A cache for readers; not stored. */
   readonly recent: GroupChange[]
   recentFrom: number
+  /** Shared by the readers until the next message, so that many of them cost one copy. */
+  snapshot?: GroupUpdate | undefined
 }
 
 export class GroupTable implements StateSection {
@@ -70,7 +72,7 @@ export class GroupTable implements StateSection {
     const group = this.groups.get(name)
     if (group === undefined) return { version: nextOffset - 1, members: [], owners: [] }
     if (version >= group.state.version) return { changes: [] }
-    if (version < group.recentFrom) return group.state.snapshot()
+    if (version < group.recentFrom) return (group.snapshot ??= group.state.snapshot())
     return { changes: group.recent.filter(({ offset }) => offset > version) }
   }
 
@@ -114,6 +116,7 @@ export class GroupTable implements StateSection {
     if (refusal !== undefined) return refusal
     this.drop(name)
     group.timeMs = timeMs
+    group.snapshot = undefined
     const change = group.state.apply(offset, timeMs, message)
     if (change !== undefined) {
       group.bytes = groupBytes(name, group.state)

@@ -79,6 +79,9 @@ function open(codec: Codec, input: Buffer, maxBytes: number): Uint8Array | Promi
 
 function openGzip(input: Buffer, maxBytes: number, small: boolean): Buffer | Promise<Buffer> {
   const bound = Math.max(1, maxBytes)
+  // Saves an attempt that would fail. If the trailer is wrong, the attempt under the large limit decides.
+  if (maxBytes === SMALL_OUTPUT_BYTES && gzipDeclaredBytes(input) > bound)
+    throw outputLimitError(gzipDeclaredBytes(input), bound)
   const options = { maxOutputLength: bound, chunkSize: gzipChunkBytes(input, bound) }
   if (!small) return gunzip(input, options)
   try {
@@ -94,8 +97,12 @@ function openGzip(input: Buffer, maxBytes: number, small: boolean): Buffer | Pro
  * chunks, which would double the memory. The size is only a hint and is not trusted beyond `bound`.
  */
 function gzipChunkBytes(input: Buffer, bound: number): number {
-  const declared = input.length < 4 ? 0 : input.readUInt32LE(input.length - 4)
-  return Math.max(SYNC_CONTENT_BYTES_MAX, Math.min(declared, bound) + 1)
+  const expected = Math.min(gzipDeclaredBytes(input), bound)
+  return Math.max(SYNC_CONTENT_BYTES_MAX, expected + 1)
+}
+
+function gzipDeclaredBytes(input: Buffer): number {
+  return input.length < 4 ? 0 : input.readUInt32LE(input.length - 4)
 }
 
 async function compressSnappy(input: Buffer, small: boolean): Promise<Uint8Array> {

@@ -2,17 +2,17 @@
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { pipeline } from 'node:stream/promises'
 import type { Http, HttpRequest, HttpResponse } from '../../ports/http.ts'
 import type { Address, Listener } from '../../ports/streams.ts'
 import { networkError, showAddress } from '../tcp/errors.ts'
+import { sentBytesOf } from '../tcp/sent-bytes.ts'
 import type { ServerTls } from '../tls/acceptor.ts'
 import { requireHttps, tlsSessionOf } from '../tls/https.ts'
+import { HttpConnections } from './connections.ts'
 
 const REQUEST_TIMEOUT_MS = 10_000
 /** Disconnects a client that has stopped reading. */
 const IDLE_TIMEOUT_MS = 60_000
-const CONNECTIONS_MAX = 256
 const CLOSE_GRACE_MS = 1000
 
 export const nodeHttp: Http = { serve }
@@ -28,13 +28,15 @@ function serve(
   tls?: ServerTls,
 ): Promise<Listener> {
   return new Promise((resolve, reject) => {
+    const connections = new HttpConnections()
     const server = createServer(
       { requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS },
-      (request, response) => void answer(handler, request, response),
+      (request, response) =>
+        connections.enqueue(request.socket, () => answer(handler, request, response)),
     )
     const acceptor = tls && requireHttps(server, tls)
     server.timeout = IDLE_TIMEOUT_MS
-    server.maxConnections = CONNECTIONS_MAX
+    server.prependListener('connection', (socket) => connections.add(socket))
     // Once listening, an error means one failed accept (such as EMFILE) and is ignored.
     server.on('error', (cause) => {
       reject(networkError(`cannot listen on ${showAddress(address)}`, cause))
@@ -60,55 +62,81 @@ async function answer(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  const result = await respond(handler, request, response)
-  const { status, body } = result
-  const headers = { ...result.headers, 'content-type': result.contentType }
-  if (typeof body === 'string' || body instanceof Uint8Array) {
-    response.writeHead(status, { ...headers, 'content-length': Buffer.byteLength(body) }).end(body)
-    return
+  if (request.socket.destroyed) return
+  const closed = whenClosed(request, response)
+  try {
+    const { status, body, contentType, headers } = await respond(handler, request, closed)
+    const head = { ...headers, 'content-type': contentType }
+    if (typeof body === 'string' || body instanceof Uint8Array) {
+      response.writeHead(status, { ...head, 'content-length': Buffer.byteLength(body) }).end(body)
+    } else if (request.method === 'HEAD') response.writeHead(status, head).end()
+    else await stream(body, response.writeHead(status, head))
+  } catch {
+    response.destroy()
   }
-  response.writeHead(status, headers)
-  if (request.method === 'HEAD') response.end()
-  else await pipeline(body, response).catch(() => response.destroy())
+  await closed
 }
 
-/** Watches the socket too, because a pipelined response that is still queued gets no event. */
+async function stream(body: AsyncIterable<Uint8Array>, response: ServerResponse): Promise<void> {
+  for await (const item of body) {
+    if (response.destroyed) return
+    await new Promise<void>((resolve) => {
+      response.once('close', resolve).write(item, () => {
+        response.off('close', resolve)
+        resolve()
+      })
+    })
+  }
+  response.end()
+}
+
+/** Watches the socket too, because a response that has not been given the socket gets no event. */
 function whenClosed({ socket }: IncomingMessage, response: ServerResponse): Promise<void> {
   return new Promise((resolve) => {
     const done = (): void => {
       socket.off('close', done)
       resolve()
     }
-    socket.setMaxListeners(0).once('close', done)
+    socket.once('close', done)
     response.once('close', done)
   })
+}
+
+interface BodyProgress {
+  pendingBytes: number
+  doneBytes: number
 }
 
 /** Discards the rest of an oversized body, so that the client still receives the response. */
 async function readBody(
   request: IncomingMessage,
   maxBytes: number,
+  progress: BodyProgress,
 ): Promise<Uint8Array | undefined> {
   if (request.destroyed || Number(request.headers['content-length']) > maxBytes) return undefined
-  return new Promise((resolve) => {
-    const chunks: Buffer[] = []
-    let size = 0
+  // One buffer, because a chunk of one byte would cost a hundred as an object.
+  const body = Buffer.allocUnsafe(Number(request.headers['content-length'] ?? maxBytes))
+  progress.pendingBytes = body.length
+  return new Promise<Uint8Array | undefined>((resolve) => {
     request.on('data', (chunk: Buffer) => {
-      size += chunk.length
-      if (size <= maxBytes) chunks.push(chunk)
-      else resolve(undefined)
+      if (chunk.length > body.length - progress.doneBytes) resolve(undefined)
+      else chunk.copy(body, progress.doneBytes)
+      progress.doneBytes += chunk.length
     })
-    request.on('end', () => resolve(Buffer.concat(chunks)))
+    request.on('end', () => resolve(body.subarray(0, progress.doneBytes)))
     request.on('close', () => resolve(undefined))
+  }).finally(() => {
+    progress.pendingBytes = 0
   })
 }
 
 async function respond(
   handler: (request: HttpRequest) => Promise<HttpResponse>,
   request: IncomingMessage,
-  response: ServerResponse,
+  closed: Promise<void>,
 ): Promise<HttpResponse> {
   const { method = 'GET', url = '/', socket } = request
+  const body: BodyProgress = { pendingBytes: 0, doneBytes: 0 }
   try {
     const { pathname, searchParams } = new URL(url, 'http://broker')
     return await handler({
@@ -120,8 +148,13 @@ async function respond(
       headers: { ...request.headers, 'set-cookie': undefined } as HttpRequest['headers'],
       remote: { host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 },
       tls: tlsSessionOf(request),
-      closed: whenClosed(request, response),
-      readBody: (maxBytes) => readBody(request, maxBytes),
+      closed,
+      transfers: () => [
+        { ...body },
+        { pendingBytes: socket.writableLength, doneBytes: sentBytesOf(socket) },
+      ],
+      disconnect: () => void socket.destroy(),
+      readBody: (maxBytes) => readBody(request, maxBytes, body),
     })
   } catch (error) {
     if (error instanceof URIError || error instanceof TypeError) {

@@ -15,6 +15,7 @@ import { gather } from '../gather.ts'
 import { networkError, showAddress } from './errors.ts'
 import { BACKLOG_BYTES, ReadScheduler, type ScheduledReader } from './read-scheduler.ts'
 import type { ReadSink } from './receive-buffer.ts'
+import { sentBytesOf } from './sent-bytes.ts'
 
 const HIGH_WATER_BYTES = 1024 * 1024
 
@@ -92,6 +93,10 @@ export class TcpConnection implements Connection, ScheduledReader {
     return this.pendingBytes + this.socket.writableLength
   }
 
+  get sentBytes(): number {
+    return sentBytesOf(this.socket)
+  }
+
   write(buffers: readonly Uint8Array[]): boolean {
     if (this.state !== 'open') return false
     for (const buffer of buffers) {
@@ -116,7 +121,7 @@ export class TcpConnection implements Connection, ScheduledReader {
     }
     if (this.state === 'ending') {
       this.socket.end()
-      this.watchEnd(this.socket.writableLength)
+      this.watchEnd(this.sentBytes)
     }
   }
 
@@ -129,6 +134,7 @@ export class TcpConnection implements Connection, ScheduledReader {
   }
 
   private readonly afterWrite = (): void => {
+    if (this.state !== 'closed') this.handlers?.onSent?.()
     if (!this.overHighWater || this.state !== 'open') return
     if (this.queuedBytes > this.highWaterBytes / 2) return
     this.overHighWater = false
@@ -171,10 +177,9 @@ export class TcpConnection implements Connection, ScheduledReader {
     this.flushLater(this)
   }
 
-  private watchEnd(queuedBefore: number): void {
+  private watchEnd(sentBefore: number): void {
     const timer = setTimeout(() => {
-      const queued = this.socket.writableLength
-      if (queued > 0 && queued < queuedBefore) this.watchEnd(queued)
+      if (this.queuedBytes > 0 && this.sentBytes > sentBefore) this.watchEnd(this.sentBytes)
       else this.socket.destroy()
     }, END_STALL_MS)
     timer.unref()

@@ -97,12 +97,15 @@ function listen(
     new TlsAcceptor(serverTls, psk?.plaintextReply ?? TLS_REQUIRED_ALERT, (socket, from, session) =>
       onConnection(tlsConnection(socket, from, session)),
     )
+  let openSockets = 0
   return new Promise((resolve, reject) => {
     const options = { allowHalfOpen: true, noDelay: true, pauseOnConnect: true, ...KEEP_ALIVE }
     const server = net.createServer(options, (accepted) => {
       if (acceptor !== undefined) return acceptor.accept(accepted)
       const sink = newReadSink()
-      const socket = acceptWithSharedBuffer(accepted, sink)
+      openSockets++
+      const socket = acceptWithSharedBuffer(accepted, sink, () => openSockets)
+      socket.once('close', () => openSockets--)
       const remote = { host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 }
       onConnection(new TcpConnection(socket, sink, remote, flushLater))
     })

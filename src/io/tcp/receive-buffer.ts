@@ -17,15 +17,22 @@ const RECEIVE_BYTES = 256 * 1024
 /** Not a Buffer: receivers copy with `slice`, and Buffer's `slice` returns a view. */
 const RECEIVED: Uint8Array = new Uint8Array(RECEIVE_BYTES)
 
+/** A paused listener holds one read per socket, so reads shrink as the sockets grow in number. */
+const ALL_ACCEPTED_BYTES = 32 * 1024 * 1024
+const RECEIVE_BYTES_MIN = 16 * 1024
+
 /** Receives a socket's bytes. Must be set before the first read. */
 export interface ReadSink {
   onChunk: (chunk: Uint8Array) => void
 }
 
 /** For `net.connect`. */
-export function sharedBufferReads(sink: ReadSink): net.OnReadOpts {
+export function sharedBufferReads(
+  sink: ReadSink,
+  buffer: net.OnReadOpts['buffer'] = RECEIVED,
+): net.OnReadOpts {
   return {
-    buffer: RECEIVED,
+    buffer,
     callback: (bytes) => {
       sink.onChunk(RECEIVED.subarray(0, bytes))
       return true
@@ -33,8 +40,15 @@ export function sharedBufferReads(sink: ReadSink): net.OnReadOpts {
   }
 }
 
-/** Replaces a socket accepted with `pauseOnConnect` by a paused one on the shared buffer. */
-export function acceptWithSharedBuffer(accepted: net.Socket, sink: ReadSink): net.Socket {
+/**
+ * Replaces a socket accepted with `pauseOnConnect` by a paused one on the shared buffer.
+ * `openSockets` counts those of its listener.
+ */
+export function acceptWithSharedBuffer(
+  accepted: net.Socket,
+  sink: ReadSink,
+  openSockets: () => number,
+): net.Socket {
   const inside = accepted as unknown as { _handle?: { useUserBuffer?: unknown } | null }
   const handle = inside._handle
   if (typeof handle?.useUserBuffer !== 'function') {
@@ -42,6 +56,11 @@ export function acceptWithSharedBuffer(accepted: net.Socket, sink: ReadSink): ne
     return accepted.pause()
   }
   inside._handle = null
-  const options: object = { handle, allowHalfOpen: true, onread: sharedBufferReads(sink) }
+  const nextBuffer = (): Uint8Array => {
+    const bytes = Math.max(RECEIVE_BYTES_MIN, ALL_ACCEPTED_BYTES / openSockets())
+    return bytes >= RECEIVE_BYTES ? RECEIVED : RECEIVED.subarray(0, bytes)
+  }
+  const onread = sharedBufferReads(sink, nextBuffer)
+  const options: object = { handle, allowHalfOpen: true, onread }
   return new net.Socket(options).pause()
 }

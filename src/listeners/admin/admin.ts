@@ -4,9 +4,12 @@
 //   /readyz    200 when requests are taken; 503 while starting or stopping
 //   /metrics   the Prometheus text format
 
+import { utf8 } from '../../base/bytes.ts'
+import type { MemoryBudget } from '../../broker/api.ts'
 import type { Http, HttpRequest, HttpResponse } from '../../ports/http.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { Address, Listener } from '../../ports/streams.ts'
+import { memoryOfRequest } from '../common/http-memory.ts'
 
 const PATHS = ['/healthz', '/readyz', '/metrics']
 
@@ -14,6 +17,7 @@ export interface AdminState {
   /** Serves all other paths. Undefined unless `http_api` is on. */
   readonly httpApi?: { handle(request: HttpRequest): Promise<HttpResponse> } | undefined
   readonly metrics: Metrics
+  readonly memory: MemoryBudget
   /** The reason the broker is not ready, or undefined if it is. */
   notReady(): string | undefined
 }
@@ -38,7 +42,7 @@ async function answer(state: AdminState, request: HttpRequest): Promise<HttpResp
       return {
         status: 200,
         contentType: 'text/plain; version=0.0.4; charset=utf-8',
-        body: await state.metrics.render(),
+        body: await renderMetrics(state, request),
       }
     default:
       return text(
@@ -46,6 +50,13 @@ async function answer(state: AdminState, request: HttpRequest): Promise<HttpResp
         'not found; try /healthz, /readyz or /metrics, or set http_api to true for the console\n',
       )
   }
+}
+
+function renderMetrics({ metrics, memory }: AdminState, request: HttpRequest): Promise<Uint8Array> {
+  const client = memoryOfRequest(memory, request)
+  return client.buildResponse('encode', client.lastingCharge('responses'), async () =>
+    utf8(await metrics.render()),
+  )
 }
 
 function text(status: number, body: string): HttpResponse {

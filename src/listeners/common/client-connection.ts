@@ -2,23 +2,44 @@
 //
 //   open ── drain ──> draining ── last response ──> ended ── the client closes ──> closed
 
+import type { ClientMemory, MemoryBudget, Transfer } from '../../broker/api.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Connection } from '../../ports/streams.ts'
 
 export abstract class ClientConnection {
   protected readonly socket: Connection
+  protected readonly memory: ClientMemory
   private readonly clock: Clock
   protected phase: 'open' | 'draining' | 'ended' | 'closed' = 'open'
   protected paused = false
   /** When the client last made progress, on the monotonic clock. */
   protected activeAt: number
-  private lastQueuedBytes = 0
+  private lastSentBytes = 0
 
-  constructor(socket: Connection, clock: Clock) {
+  /** The subclass must close `memory` when the socket has closed. */
+  constructor(socket: Connection, clock: Clock, budget: MemoryBudget, unsentBytesMax?: number) {
     this.socket = socket
     this.clock = clock
     this.activeAt = clock.monotonic()
+    const client = {
+      transfers: () => [
+        this.receiving(),
+        { pendingBytes: socket.queuedBytes, doneBytes: socket.sentBytes },
+      ],
+      finishPolls: () => this.finishPolls(),
+      evict: () => this.evict('it was too slow to keep memory that other clients were waiting for'),
+    }
+    this.memory = budget.open(client, unsentBytesMax)
   }
+
+  /** The progress of the request that is being received. */
+  protected abstract receiving(): Transfer
+
+  /** Answers the requests that are waiting for an event. */
+  protected abstract finishPolls(): void
+
+  /** Logs the reason and destroys the connection. */
+  protected abstract evict(reason: string): void
 
   /** Disconnects the client if a timeout has expired. Called periodically by the listener. */
   abstract checkTimeouts(now: number): void
@@ -32,8 +53,8 @@ export abstract class ClientConnection {
 
   /** The time since the client's last progress. Reading a part of a response counts. */
   protected inactiveMs(now: number): number {
-    if (this.socket.queuedBytes !== this.lastQueuedBytes) this.activeAt = now
-    this.lastQueuedBytes = this.socket.queuedBytes
+    if (this.socket.sentBytes !== this.lastSentBytes) this.activeAt = now
+    this.lastSentBytes = this.socket.sentBytes
     return now - this.activeAt
   }
 

@@ -2,26 +2,30 @@
 
 import { Buffer } from 'node:buffer'
 import { addRoute, createRouter, findRoute } from 'rou3'
-import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { waitAtMost } from '../../base/timing.ts'
 import {
   type BrokerApi,
+  disconnected,
   type Login,
   type RequestContext,
   requestContext,
   toEastGuardError,
 } from '../../broker/api.ts'
 import type { HttpRequest, HttpResponse } from '../../ports/http.ts'
+import { memoryOfRequest } from '../common/http-memory.ts'
 import { checkHost, checkOrigin, SECURITY_HEADERS } from './browser-guards.ts'
 import { openApiDocument } from './openapi.ts'
-import { errorResponse, HttpError, json } from './responses.ts'
+import { errorResponse, HttpError, jsonBytes } from './responses.ts'
 import type { HttpApiPorts, Route } from './route.ts'
 import { ROUTES } from './routes.ts'
 
 /** Both are below the port's connection limit, which leaves room for health probes. */
 const REQUESTS_MAX = 128
 const STREAMS_MAX = 64
+/** Past those limits, a caller with few requests may still use these slots. */
+const RESERVED_REQUESTS = 32
+const FEW_REQUESTS = 4
 
 const CONSOLE_FILES = new Map([
   ['/', 'text/html; charset=utf-8'],
@@ -36,14 +40,21 @@ export interface HttpApiSettings {
   readConsoleFile(name: string): Promise<Uint8Array>
 }
 
+interface ActiveRequest {
+  readonly route: Route
+  /** The user, or the address of an anonymous client. Undefined during the login. */
+  caller: string | undefined
+}
+
 export class HttpApi {
   private readonly ports: HttpApiPorts
   private readonly settings: HttpApiSettings
   private readonly router = createRouter<Route>()
-  private readonly decompression = new DecompressionBudget()
-  private readonly active = new Map<AbortController, Route>()
+  /** Read once, so that all responses share one copy. */
+  private readonly consoleFiles = new Map<string, Uint8Array>()
+  private readonly active = new Map<AbortController, ActiveRequest>()
   private api: BrokerApi | undefined
-  private document: HttpResponse | undefined
+  private document: Uint8Array | undefined
   private onIdle: (() => void) | undefined
 
   constructor(ports: HttpApiPorts, settings: HttpApiSettings) {
@@ -88,7 +99,10 @@ export class HttpApi {
     checkHost(request, this.settings.allowedHosts)
     const contentType = CONSOLE_FILES.get(path)
     if (method === 'GET' && contentType !== undefined) {
-      const body = await this.settings.readConsoleFile(path.slice(1) || 'index.html')
+      const body =
+        this.consoleFiles.get(path) ??
+        (await this.settings.readConsoleFile(path.slice(1) || 'index.html'))
+      this.consoleFiles.set(path, body)
       return { status: 200, contentType, body }
     }
     checkOrigin(request)
@@ -96,8 +110,8 @@ export class HttpApi {
     if (api === undefined)
       throw new EastGuardError('NOT_READY', 'the broker is starting or stopping')
     if (method === 'GET' && path === '/v1/openapi.json') {
-      this.document ??= json(200, openApiDocument(api.identity.version))
-      return this.document
+      this.document ??= jsonBytes(openApiDocument(api.identity.version))
+      return { status: 200, contentType: 'application/json', body: this.document }
     }
     const match = findRoute(this.router, method, path)
     if (match === undefined) return this.noRoute(method, path)
@@ -118,9 +132,12 @@ export class HttpApi {
     return { ...errorResponse(error), headers: allow ? { allow } : {} }
   }
 
-  private checkCapacity(route: Route): void {
-    const streams = route.isStream ? [...this.active.values()].filter((each) => each.isStream) : []
-    if (this.active.size < REQUESTS_MAX && streams.length < STREAMS_MAX) return
+  private checkCapacity(route: Route, caller: string): void {
+    const admitted = [...this.active.values()].filter((each) => each.caller !== undefined)
+    const streams = route.isStream ? admitted.filter((each) => each.route.isStream) : []
+    if (admitted.length < REQUESTS_MAX && streams.length < STREAMS_MAX) return
+    const hasFew = admitted.filter((each) => each.caller === caller).length < FEW_REQUESTS
+    if (hasFew && admitted.length < REQUESTS_MAX + RESERVED_REQUESTS) return
     const message = `a broker serves ${REQUESTS_MAX} HTTP requests at a time, including at most ${STREAMS_MAX} tails`
     throw new EastGuardError('TOO_MANY_REQUESTS', message)
   }
@@ -131,7 +148,6 @@ export class HttpApi {
     name: string,
     request: HttpRequest,
   ): Promise<HttpResponse> {
-    this.checkCapacity(route)
     const controller = new AbortController()
     const context: RequestContext = { ...requestContext(request.remote), routing: 'forward' }
     const login = api.login.open(context, {
@@ -140,19 +156,27 @@ export class HttpApi {
       certificateName: request.tls?.clientCertificate?.commonName,
       disconnect: (error) => controller.abort(error),
     })
-    this.active.set(controller, route)
-    void request.closed.then(() =>
-      controller.abort(new EastGuardError('ABORTED', 'the client disconnected')),
-    )
+    const active: ActiveRequest = { route, caller: undefined }
+    this.active.set(controller, active)
+    void request.closed.then(() => {
+      controller.abort(disconnected())
+      api.records.setReadState(context, 'closed')
+    })
     try {
       // With `auth` off, an Authorization header is meant for a proxy in front of the broker.
       if (api.login.mode !== 'off') await logIn(login, request.headers['authorization'])
-      const { ports, decompression } = this
+      const { principal } = context
+      const caller =
+        principal === undefined ? `address ${request.remote.host}` : `user ${principal.name}`
+      this.checkCapacity(route, caller)
+      active.caller = caller
+      const memory = memoryOfRequest(api.memory, request)
       return await route.respond({
         api,
         context,
-        ports,
-        decompression,
+        ports: this.ports,
+        memory,
+        responseCharge: memory.lastingCharge('responses'),
         request,
         name,
         signal: controller.signal,

@@ -2,9 +2,9 @@
 
 import { utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { nextTurn } from '../../base/timing.ts'
-import { type FetchedPartition, startFetch } from '../../broker/api.ts'
-import { RecordReader, recordsSection } from '../../model/batch/decode.ts'
+import { runStepsYielding, type Steps } from '../../base/steps.ts'
+import { disconnected, type FetchedPartition, memoryOf, startFetch } from '../../broker/api.ts'
+import { RecordReader, recordsSection, type StoredRecord } from '../../model/batch/decode.ts'
 import { batchCodec } from '../../model/batch/header.ts'
 import type { ApiRecord, ApiRecordPage } from '../../model/http-api.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -14,9 +14,12 @@ import { invalid } from './responses.ts'
 import type { Call } from './route.ts'
 
 const PAGE_BYTES = 1024 * 1024
+const PAGE_DECOMPRESSED_BYTES = 64 * 1024 * 1024
 const PARTITION_BYTES = 256 * 1024
 const RECORD_BYTES_MAX = 16 * 1024 * 1024
-const RECORDS_PER_TURN = 4096
+/** A record as objects, as JSON text and as bytes. JSON can escape one byte as six. */
+const MEMORY_PER_BYTE = 8
+const RECORD_OVERHEAD_BYTES = 512
 /** The JSON around a header, so that many empty headers count towards the limits. */
 const HEADER_BYTES = 24
 
@@ -35,6 +38,12 @@ interface Page {
   readonly records: ApiRecord[]
   scanned: number
   scannedBytes: number
+  /** Includes the records before the cursor. */
+  decompressedBytes: number
+  /** The memory of the fetched entries and of `records`. */
+  usedBytes: number
+  /** The memory that the next record needs and that there was no room for, or 0. */
+  missingBytes: number
 }
 
 export class RecordPager {
@@ -57,11 +66,31 @@ export class RecordPager {
     this.filter = utf8(options.contains)
   }
 
+  /** The call's response charge covers the page. When memory is scarce, pages are shorter. */
   async next(waitMs: number): Promise<ApiRecordPage> {
+    const { responseCharge } = this.call
+    for (let maxWaitMs = waitMs; ; maxWaitMs = 0) {
+      const page = await this.read(maxWaitMs)
+      if (typeof page !== 'number') return page
+      responseCharge.release()
+      if (!(await responseCharge.add(page))) throw disconnected()
+    }
+  }
+
+  /** Returns the memory to wait for if there was none for the first record. */
+  private async read(waitMs: number): Promise<ApiRecordPage | number> {
     const { positions } = this
     const order = [...positions.keys()]
     const fetched = await this.fetch(waitMs)
-    const page: Page = { records: [], scanned: 0, scannedBytes: 0 }
+    const usedBytes = fetched.reduce((sum, { entries }) => sum + memoryOf(entries), 0)
+    const page: Page = {
+      records: [],
+      scanned: 0,
+      scannedBytes: 0,
+      decompressedBytes: 0,
+      usedBytes,
+      missingBytes: 0,
+    }
     let atEnd = true
     for (const [i, { error, entries, highWatermark }] of fetched.entries()) {
       if (error !== undefined) throw error
@@ -76,16 +105,22 @@ export class RecordPager {
       }
       atEnd &&= highWatermark >= 0 && offset >= highWatermark
     }
+    if (page.missingBytes > 0 && page.scanned === 0) return usedBytes + page.missingBytes
     const cursor = [this.topicId, ...Array.from(positions, (pair) => pair.join('-'))].join('.')
     return { records: page.records, scanned: page.scanned, cursor, atEnd }
   }
 
   private isFull(page: Page): boolean {
-    return page.records.length >= this.limit || page.scannedBytes >= PAGE_BYTES
+    return (
+      page.records.length >= this.limit ||
+      page.scannedBytes >= PAGE_BYTES ||
+      page.decompressedBytes >= PAGE_DECOMPRESSED_BYTES ||
+      page.missingBytes > 0
+    )
   }
 
   private fetch(maxWaitMs: number): Promise<readonly FetchedPartition[]> {
-    const { api, context, ports, signal } = this.call
+    const { api, context, ports, signal, responseCharge: memory } = this.call
     signal.throwIfAborted()
     const partitions = Array.from(this.positions, ([partition, offset]) => ({
       topicId: this.topicId,
@@ -93,7 +128,7 @@ export class RecordPager {
       offset,
       maxBytes: PARTITION_BYTES,
     }))
-    const query = { partitions, minBytes: 1, maxBytes: PAGE_BYTES, maxWaitMs }
+    const query = { partitions, minBytes: 1, maxBytes: PAGE_BYTES, maxWaitMs, memory }
     const pending = startFetch(api.records, context, ports.clock, query)
     return new Promise((resolve, reject) => {
       const cancel = (): void => {
@@ -110,50 +145,77 @@ export class RecordPager {
 
   /** Adds the entry's records to the page and returns the next offset to read. */
   private async scan(entry: Entry, partition: number, from: number, page: Page): Promise<number> {
-    const reader = await this.decode(entry.batch)
-    for (let record = reader.next(); record !== undefined; record = reader.next()) {
-      if ((reader.left + 1) % RECORDS_PER_TURN === 0) {
-        await nextTurn(this.call.ports.clock)
-      }
-      const { offset, timestamp, key, value, headers } = record
-      if (offset < from) continue
-      if (this.isFull(page)) return offset
-      const bytes = headers.reduce(
-        (sum, header) => sum + HEADER_BYTES + header.key.length + (header.value?.length ?? 0),
-        1 + (key?.length ?? 0) + (value?.length ?? 0),
+    const { api, ports, signal } = this.call
+    const { batch } = entry
+    const codec = batchCodec(batch)
+    if (codec === undefined)
+      throw new EastGuardError('DECODE_FAILED', 'a batch has an unknown codec')
+    const scan = (records?: Uint8Array): Promise<number | undefined> =>
+      runStepsYielding(
+        this.addRecords(new RecordReader(batch, records), partition, from, page),
+        ports.clock,
       )
-      page.scanned++
-      page.scannedBytes += bytes
-      if (this.filter.length > 0 && !this.matches(key) && !this.matches(value)) continue
+    const stoppedAt =
+      codec === 'none'
+        ? await scan()
+        : await api.memory.decompression.run(async (maxBytes) => {
+            signal.throwIfAborted()
+            const records = await ports.compute.decompress(codec, recordsSection(batch), maxBytes)
+            const next = await scan(records)
+            page.decompressedBytes += records.length
+            return next
+          })
+    return stoppedAt ?? entry.baseOffset + entry.recordCount
+  }
+
+  /** Returns the offset of the first record that did not fit, if any. */
+  private *addRecords(
+    reader: RecordReader,
+    partition: number,
+    from: number,
+    page: Page,
+  ): Steps<number | undefined> {
+    for (let record = reader.skim(); record !== undefined; record = reader.skim()) {
+      if (record.offset >= from && !this.add(reader, record, partition, page)) return record.offset
+      if (reader.shouldYield()) yield
+    }
+    return undefined
+  }
+
+  /** Returns false if the page is full. */
+  private add(reader: RecordReader, record: StoredRecord, partition: number, page: Page): boolean {
+    if (this.isFull(page)) return false
+    const { offset, timestamp, key, value } = record
+    const headerBytes = reader.headerBytes + HEADER_BYTES * reader.headerCount
+    const bytes = 1 + (key?.length ?? 0) + (value?.length ?? 0) + headerBytes
+    if (this.filter.length === 0 || this.matches(key) || this.matches(value)) {
       if (bytes > RECORD_BYTES_MAX) {
         const message = `the record at offset ${offset} of partition ${partition} is too large for HTTP`
         throw new EastGuardError('RECORD_TOO_LARGE', message, { hint: 'read it with eg-cli' })
       }
+      const memory = RECORD_OVERHEAD_BYTES + MEMORY_PER_BYTE * bytes
+      if (!this.call.responseCharge.tryCover(page.usedBytes + memory)) {
+        page.missingBytes = memory
+        return false
+      }
+      page.usedBytes += memory
       page.records.push({
         partition,
         offset,
         timestamp,
         key: toJsonBytes(key),
         value: toJsonBytes(value),
-        headers: headers.map((header) => ({ key: header.key, value: toJsonBytes(header.value) })),
+        headers: reader
+          .headers()
+          .map((each) => ({ key: each.key, value: toJsonBytes(each.value) })),
       })
     }
-    return entry.baseOffset + entry.recordCount
+    page.scanned++
+    page.scannedBytes += bytes
+    return true
   }
 
   private matches(bytes: Uint8Array | null): boolean {
     return bytes !== null && asBuffer(bytes).indexOf(this.filter) >= 0
-  }
-
-  private async decode(batch: Uint8Array): Promise<RecordReader> {
-    const codec = batchCodec(batch)
-    if (codec === undefined)
-      throw new EastGuardError('DECODE_FAILED', 'a batch has an unknown codec')
-    if (codec === 'none') return new RecordReader(batch)
-    const { decompression, ports } = this.call
-    const records = await decompression.run((maxBytes) =>
-      ports.compute.decompress(codec, recordsSection(batch), maxBytes),
-    )
-    return new RecordReader(batch, records)
   }
 }

@@ -1,5 +1,6 @@
 // JSON responses, and the HTTP status of each error.
 
+import { utf8 } from '../../base/bytes.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import type { ApiError } from '../../model/http-api.ts'
 import type { HttpResponse } from '../../ports/http.ts'
@@ -49,6 +50,10 @@ export function invalid(message: string): EastGuardError {
 
 export function json(status: number, value: unknown): HttpResponse {
   return { status, contentType: 'application/json', body: `${JSON.stringify(value)}\n` }
+}
+
+export function jsonBytes(value: unknown): Uint8Array {
+  return utf8(`${JSON.stringify(value)}\n`)
 }
 
 export function errorBody({ code, message, hint, retriable }: EastGuardError): ApiError {

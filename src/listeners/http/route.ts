@@ -1,18 +1,26 @@
 // A route's definition. Its schemas validate requests and generate the OpenAPI document.
 
 import * as z from 'zod'
-import type { DecompressionBudget } from '../../base/compression/budget.ts'
-import { messageOf } from '../../base/errors.ts'
-import type { BrokerApi, RequestContext } from '../../broker/api.ts'
+import type {
+  BrokerApi,
+  Charge,
+  ClientMemory,
+  RequestContext,
+  RequestCost,
+} from '../../broker/api.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Compute } from '../../ports/compute.ts'
 import type { HttpRequest, HttpResponse } from '../../ports/http.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Random } from '../../ports/random.ts'
-import { HttpError, invalid, json } from './responses.ts'
+import { readJson } from './json-body.ts'
+import { invalid, jsonBytes } from './responses.ts'
 
-const BODY_MIB_MAX = 4
-const decoder = new TextDecoder('utf-8', { fatal: true })
+/** The costs of routes. An item is a JSON value of the body. */
+export const PLAIN: RequestCost = { itemBytes: 192 }
+/** The response describes the broker's state. A query may run more than once. */
+export const QUERY: RequestCost = { ...PLAIN, build: 'query' }
+export const ENCODED: RequestCost = { ...PLAIN, build: 'encode' }
 
 export interface HttpApiPorts {
   readonly clock: Clock
@@ -25,7 +33,9 @@ export interface Call {
   readonly api: BrokerApi
   readonly context: RequestContext
   readonly ports: HttpApiPorts
-  readonly decompression: DecompressionBudget
+  readonly memory: ClientMemory
+  /** Covers the response until it has been sent. */
+  readonly responseCharge: Charge
   readonly request: HttpRequest
   /** The decoded `:name` of the path. */
   readonly name: string
@@ -38,9 +48,12 @@ interface Definition<Query, Body, Result> {
   readonly method: 'GET' | 'POST' | 'DELETE'
   readonly path: string
   readonly summary: string
+  readonly cost: RequestCost
   readonly query?: z.ZodType<Query>
   readonly body?: z.ZodType<Body>
   readonly response: z.ZodType<Result>
+  /** Rejects if the caller may not use the route. Runs before the body is read. */
+  authorize?(call: Call): Promise<void>
   /** Whether the result is a partial failure, which has status 207. */
   isPartial?(result: Result): boolean
 }
@@ -59,11 +72,45 @@ export function jsonRoute<Query, Body, Result>(
     ...definition,
     async respond(call) {
       const query = parse<unknown>(definition.query ?? NO_QUERY, call.request.query, 'query')
-      const body = definition.body && parse(definition.body, await readJson(call.request), 'body')
-      const result = await handle(call, query as Query, body as Body)
-      return json(definition.isPartial?.(result) ? 207 : 200, result)
+      await definition.authorize?.(call)
+      const { cost } = definition
+      const { memory, request } = call
+      const charges = {
+        memory,
+        received: memory.charge('received'),
+        decoded: memory.charge('decoded'),
+      }
+      try {
+        const body =
+          definition.body && parse(definition.body, await readJson(request, cost, charges), 'body')
+        let status = 200
+        const bytes = await buildBody(call, cost, async () => {
+          const result = await handle(call, query as Query, body as Body)
+          status = definition.isPartial?.(result) ? 207 : 200
+          return result
+        })
+        return { status, contentType: 'application/json', body: bytes }
+      } finally {
+        charges.decoded.release()
+        charges.received.release()
+      }
     },
   }
+}
+
+async function buildBody(
+  { memory, responseCharge }: Call,
+  { build }: RequestCost,
+  run: () => Promise<unknown>,
+): Promise<Uint8Array> {
+  if (build === 'query')
+    return await memory.buildResponse(build, responseCharge, async () => jsonBytes(await run()))
+  const result = await run()
+  if (build === 'encode')
+    return await memory.buildResponse(build, responseCharge, () => jsonBytes(result))
+  const bytes = jsonBytes(result)
+  responseCharge.set(bytes.length)
+  return bytes
 }
 
 const NO_QUERY = z.strictObject({})
@@ -73,24 +120,6 @@ export function parse<T>(schema: z.ZodType<T>, value: unknown, where: string): T
   if (result.success) return result.data
   const [issue] = result.error.issues
   throw invalid(`${[where, ...(issue?.path ?? [])].join('.')}: ${issue?.message}`.slice(0, 500))
-}
-
-async function readJson(request: HttpRequest): Promise<unknown> {
-  // A browser cannot send this type to another origin without a preflight, which is refused.
-  if (!/^application\/json\s*(;|$)/i.test(request.headers['content-type'] ?? '')) {
-    const hint = 'send the header "Content-Type: application/json"'
-    throw new HttpError(415, 'MALFORMED_REQUEST', 'the body must be JSON', hint)
-  }
-  const bytes = await request.readBody(BODY_MIB_MAX * 2 ** 20)
-  if (bytes === undefined) {
-    const message = `the body is larger than ${BODY_MIB_MAX} MiB`
-    throw new HttpError(413, 'FRAME_TOO_LARGE', message, 'send fewer records per request')
-  }
-  try {
-    return JSON.parse(decoder.decode(bytes))
-  } catch (error) {
-    throw invalid(`the body is not valid JSON in UTF-8: ${messageOf(error)}`)
-  }
 }
 
 /** A query parameter in decimal digits. */

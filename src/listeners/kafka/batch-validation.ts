@@ -2,6 +2,8 @@
 
 import { exceedsLimit } from '../../base/compression/refusal.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
+import { runStepsYielding } from '../../base/steps.ts'
+import { disconnected } from '../../broker/api.ts'
 import { recordsSection } from '../../model/batch/decode.ts'
 import {
   BATCH_HEADER_BYTES,
@@ -17,6 +19,15 @@ import { type Failure, failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 
 const ZSTD_PRODUCE_VERSION = 7
+/** What one request may decompress, in multiples of the limit for one batch. */
+const REQUEST_DECOMPRESSIONS = 4
+/** Of zstd, which expands the most. */
+const EXPANSION_MAX = 32_768
+
+export interface ValidatedRequest {
+  readonly version: number
+  decompressedBytes: number
+}
 
 export function isCompressed(batch: Uint8Array): boolean {
   return batch.length >= BATCH_HEADER_BYTES && batchCodec(batch) !== 'none'
@@ -35,28 +46,35 @@ export function batchFailure(batch: Uint8Array, { code, message }: BatchFault): 
 
 /** Kafka consumers cannot skip an undecodable batch, so compressed records are checked too. */
 export async function validateCompressed(
-  { ports, decompression }: KafkaClientSession,
+  { ports, broker, memory }: KafkaClientSession,
   batch: Uint8Array,
   maxBytes: number,
-  version: number,
+  request: ValidatedRequest,
 ): Promise<Failure | undefined> {
   const headerFault = batchFault(batch, maxBytes)
   if (headerFault !== undefined) return batchFailure(batch, headerFault)
   const codec = batchCodec(batch) ?? 'none'
-  if (codec === 'zstd' && version < ZSTD_PRODUCE_VERSION) {
+  if (codec === 'zstd' && request.version < ZSTD_PRODUCE_VERSION) {
     return failure('UNSUPPORTED_COMPRESSION_TYPE', 'zstd needs Produce version 7 or later')
   }
+  // The client sends the remaining batches again, in another request.
+  if (request.decompressedBytes > REQUEST_DECOMPRESSIONS * broker.memory.limits.decompressedBytes)
+    return failure('REQUEST_TIMED_OUT', 'the batches of this request decompress to too many bytes')
   try {
-    const fault = await decompression.run(async (limit) => {
+    const fault = await broker.memory.decompression.run(async (limit) => {
+      if (memory.isClosed) throw disconnected()
       const records = await ports.compute.decompress(
         codec,
         recordsSection(batch),
         Math.min(limit, BATCH_BYTES_MAX),
       )
-      return validateRecords(batch, records)
+      request.decompressedBytes += records.length
+      return await runStepsYielding(validateRecords(batch, records), ports.clock)
     })
     return fault && batchFailure(batch, fault)
   } catch (error) {
+    // How far it got is unknown.
+    request.decompressedBytes += Math.min(BATCH_BYTES_MAX, batch.length * EXPANSION_MAX)
     return exceedsLimit(error)
       ? failure('MESSAGE_TOO_LARGE', `the batch decompresses to more than ${BATCH_BYTES_MAX} bytes`)
       : failure('INVALID_RECORD', `the batch is not valid ${codec}: ${messageOf(error)}`)

@@ -9,14 +9,22 @@ import { getI16 } from '../../base/bytes.ts'
 import { Truncated } from '../../base/cursor.ts'
 import { Deque } from '../../base/deque.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
-import { type RequestContext, requestContext } from '../../broker/api.ts'
+import {
+  type Charge,
+  disconnected,
+  isHeavy,
+  type RequestContext,
+  requestContext,
+  type Transfer,
+} from '../../broker/api.ts'
 import { FrameReader } from '../../model/frame-reader.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
 import { totalBytes } from '../../wire/kafka/primitives.ts'
 import { ClientConnection } from '../common/client-connection.ts'
+import { frameMemory, RequestReader } from '../common/request-reader.ts'
 import type { KafkaClientSession, Services } from './handler.ts'
-import { dispatch } from './requests.ts'
+import { measure } from './requests.ts'
 import { SaslState } from './sasl.ts'
 
 /** Reading continues up to this backlog, so that a disconnect is noticed during a long poll. */
@@ -29,6 +37,9 @@ interface InFlight {
   readonly isProduce: boolean
   /** The size of the request, plus that of its response while it waits for earlier ones. */
   bytes: number
+  readonly frameBytes: number
+  /** The memory of the decoded request. */
+  charge?: Charge
   response?: readonly Uint8Array[]
 }
 
@@ -41,7 +52,8 @@ interface ConnectionEvents {
 export class KafkaConnection extends ClientConnection {
   private readonly events: ConnectionEvents
   private readonly session: KafkaClientSession
-  private readonly reader: FrameReader
+  private readonly frames = new FrameReader(FRAME_BYTES_BEFORE_LOGIN)
+  private readonly reader: RequestReader<Uint8Array>
   /** Both queues are bounded by pausing the socket. */
   private readonly backlog = new Deque<Uint8Array>(Infinity)
   private readonly inFlight = new Deque<InFlight>(Infinity)
@@ -50,12 +62,23 @@ export class KafkaConnection extends ClientConnection {
   private delayed: Parameters<KafkaClientSession['delay']>[0] | undefined
   /** The socket's send buffer is full. */
   private blocked = false
+  /** A request is waiting for memory or its turn, and later ones must not start before it. */
+  private awaitsMemory = false
+  /** A client's pipelined requests would otherwise all run in one event loop turn. */
+  private startedSinceRead = 0
   private readonly loginDeadline: number
 
   constructor(services: Services, socket: Connection, events: ConnectionEvents) {
-    super(socket, services.ports.clock)
+    super(socket, services.ports.clock, services.broker.memory)
     this.events = events
-    this.reader = new FrameReader(FRAME_BYTES_BEFORE_LOGIN)
+    this.reader = new RequestReader(this.frames, this.memory, {
+      hasRoom: () => this.phase === 'open' && this.backlogBytes <= BACKLOG_BYTES_MAX,
+      onFrame: (frame) => {
+        this.backlog.push(frame)
+        this.backlogBytes += frameMemory(frame.length)
+      },
+      onGranted: () => this.onData(),
+    })
     const context: RequestContext = { ...requestContext(socket.remote), routing: 'remote-reads' }
     const login = services.broker.login.open(context, {
       listener: 'kafka',
@@ -67,6 +90,8 @@ export class KafkaConnection extends ClientConnection {
       ...services,
       context,
       sasl: new SaslState(login),
+      memory: this.memory,
+      responseCharge: this.memory.charge('responses'),
       delay: (request) => {
         this.delayed = request
         if (this.phase === 'closed') request.cancel()
@@ -82,26 +107,37 @@ export class KafkaConnection extends ClientConnection {
         this.activeAt = this.now()
         this.advance()
       },
+      onSent: () => {
+        this.memory.setUnsent(socket.queuedBytes)
+        if (this.backlog.size > 0) this.advance()
+      },
       onClose: () => {
         this.phase = 'closed'
         this.delayed?.cancel()
+        this.discardInput()
+        this.memory.close()
+        services.broker.records.setReadState(context, 'closed')
         login.close()
         events.onClosed()
       },
     })
   }
 
-  private onData(chunk: Uint8Array): void {
+  private onData(chunk?: Uint8Array): void {
+    if (chunk !== undefined) this.startedSinceRead = 0
+    this.read(chunk)
+    this.advance()
+  }
+
+  /** Without a chunk, continues with the bytes that were held back. */
+  private read(chunk?: Uint8Array): void {
     if (this.phase !== 'open') return
     const { backlogBytes } = this
     const needsLogin = this.session.sasl.login.isRequired
-    if (!needsLogin) this.reader.frameBytesMax = this.session.settings.requestBytesMax
-    const startsFrame = !this.reader.midFrame
+    if (!needsLogin) this.frames.frameBytesMax = this.session.settings.requestBytesMax
+    const startsFrame = !this.frames.midFrame
     try {
-      this.reader.push(chunk, (frame) => {
-        this.backlog.push(frame)
-        this.backlogBytes += frame.length
-      })
+      this.reader.read(chunk)
     } catch (error) {
       if (!(error instanceof EastGuardError)) throw error
       const hint = needsLogin ? ' before the login; check' : '; check kafka_max_request_bytes and'
@@ -109,25 +145,28 @@ export class KafkaConnection extends ClientConnection {
     }
     if (!this.blocked && (startsFrame || this.backlogBytes > backlogBytes))
       this.activeAt = this.now()
-    this.advance()
   }
 
   /** Starts the requests that may run now, and pauses or resumes reading. */
   private advance(): void {
     let produced = false
-    while (this.phase === 'open' && !this.blocked) {
+    while (this.phase === 'open' && !this.blocked && !this.awaitsMemory) {
+      if (this.reader.canResume) this.read()
       const frame = this.backlog.peek()
-      if (frame === undefined) break
+      if (frame === undefined || this.memory.isBackedUp) break
       const isProduce = getI16(frame, 0) === PRODUCE.key
       if (this.inFlight.size > 0 && !(isProduce && this.mayOverlap())) break
       this.backlog.shift()
-      this.backlogBytes -= frame.length
-      this.start(frame, { isProduce, bytes: frame.length })
+      this.backlogBytes -= frameMemory(frame.length)
+      this.start(frame, { isProduce, bytes: frame.length, frameBytes: frame.length })
       produced ||= isProduce
     }
     if (produced) this.session.broker.records.commit()
     if (this.phase === 'draining' && this.inFlight.size === 0) this.end()
-    this.setPaused(this.phase === 'open' && this.backlogBytes > BACKLOG_BYTES_MAX)
+    const pauses = this.phase === 'open' && this.reader.isHolding
+    // Time spent paused does not count towards the frame timeout.
+    if (this.paused && !pauses && !this.blocked) this.activeAt = this.now()
+    this.setPaused(pauses)
   }
 
   private mayOverlap(): boolean {
@@ -142,13 +181,48 @@ export class KafkaConnection extends ClientConnection {
   private start(frame: Uint8Array, request: InFlight): void {
     this.inFlight.push(request)
     this.inFlightBytes += request.bytes
+    let response: Promise<readonly Uint8Array[]>
     try {
-      dispatch(this.session, frame)
-        .then((response) => this.complete(request, response))
-        .catch((error: unknown) => this.fail(error))
+      response = this.run(frame, request)
     } catch (error) {
-      this.fail(error)
+      this.release(request)
+      return this.fail(error)
     }
+    response
+      .then((parts) => this.complete(request, parts))
+      .catch((error: unknown) => this.fail(error))
+      .finally(() => this.release(request))
+  }
+
+  private run(frame: Uint8Array, request: InFlight): Promise<readonly Uint8Array[]> {
+    const measured = measure(this.session, frame)
+    const charge = this.memory.charge(measured.cost?.isPoll ? 'polls' : 'decoded')
+    request.charge = charge
+    const mayStart = request.isProduce || this.startedSinceRead++ === 0 || this.memory.hasTimeLeft
+    if (mayStart && !isHeavy(measured.bytes) && charge.tryAdd(measured.bytes)) return measured.run()
+    this.awaitsMemory = true
+    const startLater = (): Promise<readonly Uint8Array[]> => {
+      if (this.phase === 'closed') throw disconnected()
+      const response = measured.run()
+      this.awaitsMemory = false
+      this.session.broker.records.commit()
+      this.advance()
+      return response
+    }
+    return charge.add(measured.bytes).then(() => this.memory.inTurn(measured.bytes, startLater))
+  }
+
+  private release({ charge, frameBytes }: InFlight): void {
+    charge?.release()
+    this.reader.release(frameMemory(frameBytes))
+    if (this.phase === 'closed') this.session.responseCharge.release()
+  }
+
+  private discardInput(): void {
+    this.reader.discard()
+    while (this.backlog.size > 0) this.backlog.pop()
+    this.reader.release(this.backlogBytes)
+    this.backlogBytes = 0
   }
 
   private complete(request: InFlight, response: readonly Uint8Array[]): void {
@@ -167,11 +241,14 @@ export class KafkaConnection extends ClientConnection {
       this.inFlightBytes -= first.bytes
       if (first.response.length > 0 && !this.socket.write(first.response)) this.blocked = true
     }
+    this.memory.setUnsent(this.socket.queuedBytes)
+    this.session.responseCharge.release()
     this.activeAt = this.now()
     this.advance()
   }
 
   private fail(error: unknown): void {
+    if (this.phase === 'closed' && error instanceof EastGuardError) return
     if (error instanceof AssertionFailed) {
       // Rethrown outside the promise chain, so that it stops the broker.
       queueMicrotask(() => {
@@ -191,6 +268,8 @@ export class KafkaConnection extends ClientConnection {
 
   checkTimeouts(now: number): void {
     const { frameTimeoutMs, answerTimeoutMs } = this.session.settings
+    // Other clients may have released the memory whose lack stopped this one.
+    if (this.backlog.size > 0) this.advance()
     const inactiveMs = this.inactiveMs(now)
     const expire = (limitMs: number, reason?: string): void => {
       if (inactiveMs < limitMs) return
@@ -202,12 +281,26 @@ export class KafkaConnection extends ClientConnection {
       this.destroy()
     } else if (this.phase === 'ended') expire(answerTimeoutMs)
     else if (this.blocked) expire(answerTimeoutMs, 'it did not read its responses in time')
-    else if (this.reader.midFrame && !this.paused)
+    else if (this.frames.midFrame && !this.paused)
       expire(frameTimeoutMs, 'it did not finish a request in time')
-    else if (this.inFlight.size === 0) expire(IDLE_MS_MAX)
+    else if (this.inFlight.size === 0 && !this.paused) expire(IDLE_MS_MAX)
+  }
+
+  protected receiving(): Transfer {
+    return this.reader.transfer
+  }
+
+  protected finishPolls(): void {
+    this.delayed?.finish()
+  }
+
+  protected evict(reason: string): void {
+    this.events.onRejected(reason)
+    this.destroy()
   }
 
   protected onDraining(): void {
+    this.discardInput()
     this.delayed?.finish()
     this.advance()
   }

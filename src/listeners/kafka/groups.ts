@@ -40,7 +40,8 @@ export function awaitRebalance<Result extends { readonly status: GroupStatus }>(
   pending: Promise<Result>,
 ): Promise<Failure | (Result & { readonly errorCode: number })> {
   return new Promise((resolve, reject) => {
-    const finish = (): void => resolve(failure('NOT_COORDINATOR', 'the connection is closing'))
+    const finish = (): void =>
+      resolve(failure('NOT_COORDINATOR', 'the broker is stopping or short of memory'))
     session.delay({ finish, cancel: finish })
     pending
       .then((result) => ({ ...result, errorCode: KAFKA_ERROR[result.status] }), groupFailure)

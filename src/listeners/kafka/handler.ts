@@ -1,13 +1,19 @@
 // The contract between a connection and the request handlers.
 
-import type { DecompressionBudget } from '../../base/compression/budget.ts'
-import type { BrokerApi, RequestContext } from '../../broker/api.ts'
+import type {
+  BrokerApi,
+  Charge,
+  ClientMemory,
+  RequestContext,
+  RequestCost,
+} from '../../broker/api.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Compute } from '../../ports/compute.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Random } from '../../ports/random.ts'
 import { decodeRequest, encodeResponse, type RequestHeader } from '../../wire/kafka/frame.ts'
 import type { ApiSchema, RequestOf, ResponseOf } from '../../wire/kafka/schema.ts'
+import { costOf } from './costs.ts'
 import type { SaslState } from './sasl.ts'
 import type { KafkaSettings, RequestLimits } from './settings.ts'
 
@@ -23,7 +29,6 @@ export interface Services {
   readonly broker: BrokerApi
   readonly ports: KafkaPorts
   readonly settings: KafkaSettings & RequestLimits
-  readonly decompression: DecompressionBudget
 }
 
 /** A request that is waiting for an event, such as a long poll. */
@@ -38,6 +43,9 @@ interface DelayedRequest {
 export interface KafkaClientSession extends Services {
   readonly context: RequestContext
   readonly sasl: SaslState
+  readonly memory: ClientMemory
+  /** Covers the response of the current request. The connection releases it. */
+  readonly responseCharge: Charge
   /** Registers the current request as waiting. The registration ends with its response. */
   delay(request: DelayedRequest): void
   /** Stops reading requests and closes the connection after the responses in flight. */
@@ -46,25 +54,46 @@ export interface KafkaClientSession extends Services {
 
 export interface Handler {
   readonly api: ApiSchema
+  readonly cost: RequestCost
   /** Resolves with the response frame. Throws Truncated synchronously for a malformed request. */
   run(session: KafkaClientSession, header: RequestHeader): Promise<readonly Uint8Array[]>
 }
 
-/** If `respond` returns undefined, no response is sent. */
+/** Builds a large response from what the handler has looked up. It may be called again. */
+type Deferred<Response> = () => Promise<Response>
+
+/** If `respond` returns undefined, no response is sent. For a query it may be called again. */
 export function handler<A extends ApiSchema>(
   api: A,
   respond: (
     request: RequestOf<A>,
     session: KafkaClientSession,
     header: RequestHeader,
-  ) => NoInfer<ResponseOf<A> | Promise<ResponseOf<A> | undefined>>,
+  ) => NoInfer<ResponseOf<A> | Promise<ResponseOf<A> | Deferred<ResponseOf<A>> | undefined>>,
 ): Handler {
+  const cost = costOf(api)
+  const { build } = cost
   return {
     api,
-    run: (session, header) =>
-      Promise.resolve(respond(decodeRequest(api, header), session, header)).then((response) =>
-        response === undefined ? [] : encodeResponse(api, header, response),
-      ),
+    cost,
+    run(session, header) {
+      const { memory, responseCharge } = session
+      const request = decodeRequest(api, header)
+      const encode = async (result: Awaited<ReturnType<typeof respond>>): Promise<Uint8Array[]> => {
+        if (result === undefined) return []
+        return encodeResponse(api, header, typeof result === 'function' ? await result() : result)
+      }
+      if (build === 'query') {
+        return memory.buildResponse(build, responseCharge, async () =>
+          encode(await respond(request, session, header)),
+        )
+      }
+      return Promise.resolve(respond(request, session, header)).then((result) =>
+        build === undefined
+          ? encode(result)
+          : memory.buildResponse(build, responseCharge, () => encode(result)),
+      )
+    },
   }
 }
 

@@ -4,19 +4,34 @@ import { nextTurn } from '../../base/timing.ts'
 import type { KafkaClientSession } from './handler.ts'
 
 const CHUNK_ITEMS = 200
+/** Nested lists share this limit, which they would otherwise multiply. */
+const TURN_ITEMS_MAX = 2 * CHUNK_ITEMS
+
+/** The items that each connection has started in this event loop turn. */
+const started = new WeakMap<KafkaClientSession, number>()
 
 /** Bounds the concurrent work of one request, and lets other clients run between chunks. */
 export async function mapInChunks<T, R>(
-  { ports }: KafkaClientSession,
+  session: KafkaClientSession,
   items: readonly T[],
   map: (item: T) => Promise<R>,
 ): Promise<R[]> {
   const results: R[] = []
   for (let at = 0; at < items.length; at += CHUNK_ITEMS) {
-    if (at > 0) await nextTurn(ports.clock)
-    results.push(...(await Promise.all(items.slice(at, at + CHUNK_ITEMS).map((item) => map(item)))))
+    const chunk = items.slice(at, at + CHUNK_ITEMS)
+    if (at > 0) await nextTurn(session.ports.clock)
+    while (chunk.length > 1 && !tryStart(session, chunk.length)) await nextTurn(session.ports.clock)
+    results.push(...(await Promise.all(chunk.map((item) => map(item)))))
   }
   return results
+}
+
+function tryStart(session: KafkaClientSession, items: number): boolean {
+  const count = started.get(session) ?? 0
+  if (count + items > TURN_ITEMS_MAX) return false
+  if (count === 0) session.ports.clock.nextTurn(() => started.delete(session))
+  started.set(session, count + items)
+  return true
 }
 
 /** Keeps a small request that repeats an item from producing a huge response. */

@@ -1,6 +1,5 @@
 // The Kafka protocol listener. It rejects clients until the broker is ready.
 
-import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { BrokerApi } from '../../broker/api.ts'
 import type { Address, Connection } from '../../ports/streams.ts'
@@ -23,7 +22,7 @@ export class KafkaListener extends TcpListener<KafkaConnection, Ports, Services[
 
   open(broker: BrokerApi): void {
     const { ports, settings } = this
-    this.services = { broker, ports, settings, decompression: new DecompressionBudget() }
+    this.services = { broker, ports, settings }
     this.scheduleTimeoutChecks()
   }
 

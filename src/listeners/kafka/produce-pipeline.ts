@@ -2,11 +2,18 @@
 // topics are submitted synchronously. Others are prepared first, and later requests wait for them.
 
 import { fromHex } from '../../base/bytes.ts'
-import { KEY_HASH_MAX, type ProduceSink } from '../../broker/api.ts'
+import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { nextTurn } from '../../base/timing.ts'
+import { type Charge, KEY_HASH_MAX, type ProduceSink } from '../../broker/api.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
-import { batchFailure, isCompressed, validateCompressed } from './batch-validation.ts'
-import { type Failure, failure } from './errors.ts'
+import {
+  batchFailure,
+  isCompressed,
+  type ValidatedRequest,
+  validateCompressed,
+} from './batch-validation.ts'
+import { type Failure, failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 import { mapInChunks } from './items.ts'
 import { type SequencedBatch, SequenceGaps } from './sequence-gaps.ts'
@@ -14,6 +21,11 @@ import { findTopic } from './topics.ts'
 
 /** A connection with more failed producers than this is closed. */
 const GAPS_MAX = 100_000
+const GAP_BYTES = 512
+/** Per connection, so that connections take turns at the broker's decompression budget. */
+const DECOMPRESSIONS_MAX = 2
+/** Batches that are submitted in one event loop turn. */
+const SUBMIT_MAX = 1000
 /** The errors after which a client sends the same batch again. */
 const RETRIABLE: ReadonlySet<number> = new Set([
   KAFKA_ERROR.CORRUPT_MESSAGE,
@@ -38,14 +50,22 @@ interface WriteOptions {
   readonly version: number
 }
 
+/** What the batches of one request share. */
+interface Preparation extends ValidatedRequest {
+  readonly topics: Map<string, Promise<TopicView | Failure>>
+}
+
 export class ProducePipeline {
   private readonly session: KafkaClientSession
   private readonly gaps = new SequenceGaps()
+  private readonly gapsCharge: Charge
+  private readonly decompressions = new PrioritySemaphore(DECOMPRESSIONS_MAX)
   /** Resolves when all earlier requests have been submitted. Undefined if they already are. */
   private submitted: Promise<unknown> | undefined
 
   constructor(session: KafkaClientSession) {
     this.session = session
+    this.gapsCharge = session.memory.lastingCharge('streams')
   }
 
   async run(writes: readonly PartitionWrite[], options: WriteOptions): Promise<void> {
@@ -54,33 +74,47 @@ export class ProducePipeline {
         failed === undefined && (view === undefined || isCompressed(batch)),
     )
     // The connection commits after all requests of a received chunk.
-    if (unprepared.length === 0 && this.submitted === undefined)
+    if (unprepared.length === 0 && this.submitted === undefined && writes.length <= SUBMIT_MAX)
       return await this.submit(writes, options)
-    const prepared = mapInChunks(this.session, unprepared, (write) => this.prepare(write, options))
-    const submitted = Promise.all([prepared, this.submitted]).then(() => {
+    const shared: Preparation = {
+      version: options.version,
+      topics: new Map(),
+      decompressedBytes: 0,
+    }
+    const prepared = mapInChunks(this.session, unprepared, (write) => this.prepare(write, shared))
+    const submitted = Promise.all([prepared, this.submitted]).then(async () => {
+      const stored: Promise<void>[] = []
+      for (let at = 0; at < writes.length; at += SUBMIT_MAX) {
+        if (at > 0) await nextTurn(this.session.ports.clock)
+        stored.push(this.submit(writes.slice(at, at + SUBMIT_MAX), options))
+        this.session.broker.records.commit()
+      }
       if (this.submitted === submitted) this.submitted = undefined
-      const stored = this.submit(writes, options)
-      this.session.broker.records.commit()
-      return { stored }
+      return stored
     })
     this.submitted = submitted
-    await (await submitted).stored
+    await Promise.all(await submitted)
   }
 
-  private async prepare(write: PartitionWrite, { version }: WriteOptions): Promise<void> {
-    const found = write.view ?? (await findTopic(this.session, { name: write.topic }))
+  private async prepare(write: PartitionWrite, shared: Preparation): Promise<void> {
+    const { topic: name } = write
+    if (write.view === undefined && !shared.topics.has(name))
+      shared.topics.set(name, findTopic(this.session, { name }))
+    const found = write.view ?? (await (shared.topics.get(name) as Promise<TopicView | Failure>))
     if ('errorCode' in found) {
       write.failed = found
       return
     }
     write.view = found
     if (!isCompressed(write.batch)) return
-    write.failed = await validateCompressed(
-      this.session,
-      write.batch,
-      found.policy.maxMessageBytes,
-      version,
-    )
+    const { broker, context } = this.session
+    const denial = broker.records.produceDenial(context, found.topicId)
+    write.failed =
+      denial === undefined
+        ? await this.decompressions.run(() =>
+            validateCompressed(this.session, write.batch, found.policy.maxMessageBytes, shared),
+          )
+        : failureOf(denial, 'NOT_LEADER_OR_FOLLOWER')
   }
 
   private submit(
@@ -95,7 +129,9 @@ export class ProducePipeline {
       const settle = (slot: number, failed?: Failure): void => {
         if (failed === undefined) this.gaps.onStored(at(slot))
         else this.onFailed(at(slot), failed)
-        if (--pending === 0) resolve()
+        if (--pending > 0) return
+        this.gapsCharge.set(Math.min(this.gapsCharge.bytes, this.gaps.size * GAP_BYTES))
+        resolve()
       }
       const sink: ProduceSink = {
         produced(slot, offset) {
@@ -135,7 +171,8 @@ export class ProducePipeline {
         : failed
     if (!RETRIABLE.has(failed.errorCode)) return
     gaps.onRetriableError(write, this.now())
-    if (gaps.size > GAPS_MAX) this.session.close(`over ${GAPS_MAX} of its producers are failing`)
+    if (gaps.size > GAPS_MAX || !this.gapsCharge.tryCover(gaps.size * GAP_BYTES))
+      this.session.close(`${gaps.size} of its producers are failing`)
   }
 
   private now(): number {

@@ -1,7 +1,8 @@
 // The handler table. ApiVersions advertises exactly these APIs, at their schemas' versions.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { decodeHeader } from '../../wire/kafka/frame.ts'
+import { checkDecodedBytes, decodedBytes, type RequestCost } from '../../broker/api.ts'
+import { decodeHeader, measureRequest } from '../../wire/kafka/frame.ts'
 import { API_VERSIONS } from '../../wire/kafka/messages/api-versions.ts'
 import type { Handler, KafkaClientSession } from './handler.ts'
 import { alterConfigs } from './handlers/alter-configs.ts'
@@ -83,12 +84,21 @@ export const HANDLERS: ReadonlyMap<number, Handler> = new Map(
   [apiVersions(SERVED), ...SERVED].map((served) => [served.api.key, served]),
 )
 
+/** Decoded text, and the copies in error messages and in the response. */
+const BYTES_PER_TEXT_BYTE = 4
+
+export interface MeasuredRequest {
+  readonly cost: RequestCost | undefined
+  /** The memory that the request needs besides its frame. */
+  readonly bytes: number
+  /** Throws Truncated. */
+  run(): Promise<readonly Uint8Array[]>
+}
+
 /** Throws if the request is malformed, unsupported or lacks a login: these have no response. */
-export function dispatch(
-  session: KafkaClientSession,
-  frame: Uint8Array,
-): Promise<readonly Uint8Array[]> {
-  if (session.sasl.phase === 'bare-tokens') return session.sasl.bareStep(frame)
+export function measure(session: KafkaClientSession, frame: Uint8Array): MeasuredRequest {
+  if (session.sasl.phase === 'bare-tokens')
+    return { cost: undefined, bytes: 0, run: () => session.sasl.bareStep(frame) }
   const header = decodeHeader(frame)
   const { key, version } = header
   session.sasl.admit(key)
@@ -96,9 +106,16 @@ export function dispatch(
   if (served === undefined) {
     throw new EastGuardError('UNKNOWN_OPERATION', `API key ${key} is not supported`)
   }
-  const [min, max] = served.api.versions
-  if (version >= min && version <= max) return served.run(session, header)
-  if (key === API_VERSIONS.key) return Promise.resolve(unsupportedApiVersions(header))
-  const message = `${served.api.name} version ${version} is not supported, only ${min} to ${max}`
+  const { api, cost } = served
+  const [min, max] = api.versions
+  if (version >= min && version <= max) {
+    const { elements, textBytes } = measureRequest(api, header)
+    const bytes = decodedBytes(cost, elements, BYTES_PER_TEXT_BYTE * textBytes)
+    checkDecodedBytes(session.broker.memory.limits, api.name, bytes)
+    return { cost, bytes, run: () => served.run(session, header) }
+  }
+  if (key === API_VERSIONS.key)
+    return { cost, bytes: 0, run: () => Promise.resolve(unsupportedApiVersions(header)) }
+  const message = `${api.name} version ${version} is not supported, only ${min} to ${max}`
   throw new EastGuardError('UNSUPPORTED_VERSION', message)
 }

@@ -9,20 +9,19 @@
 //   bad operation, version or body             error response, stays open
 //   frame incomplete after frame_timeout_ms    closed
 //   too many requests or bytes in flight       reading pauses
+//   the broker's memory budget is used up      reading pauses; a stalled client is closed
 //   client does not read responses             reading pauses; closed after answer_timeout_ms
 //   client does not close after the broker     closed after answer_timeout_ms
 //
 // The produce requests in one received chunk share a group commit.
 
-import { AssertionFailed, assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import {
   type BrokerApi,
   type Login,
   type RequestContext,
   requestContext,
-  startFetch,
-  toEastGuardError,
+  type Transfer,
 } from '../../broker/api.ts'
 import { FrameReader } from '../../model/frame-reader.ts'
 import { HELLO_BYTES_MAX } from '../../model/limits.ts'
@@ -30,8 +29,6 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { authenticate } from '../../wire/native/access.ts'
-import { consume, consumeCredit } from '../../wire/native/consume.ts'
-import { fetch } from '../../wire/native/fetch.ts'
 import {
   errorFrame,
   operationOf,
@@ -44,21 +41,18 @@ import { hello } from '../../wire/native/hello.ts'
 import {
   agreeVersion,
   OPERATION,
-  operationName,
   requestFault,
   VERSION_MAX,
   VERSION_MIN,
 } from '../../wire/native/operations.ts'
 import { ClientConnection } from '../common/client-connection.ts'
-import { FetchHandler } from './fetch-handler.ts'
-import { ProduceHandler } from './produce-handler.ts'
-import { handlerOf } from './requests.ts'
+import { frameMemory, RequestReader } from '../common/request-reader.ts'
+import { Dispatcher } from './dispatcher.ts'
 import { ResponseWriter } from './response-writer.ts'
 import type { NativeListenerSettings } from './settings.ts'
-import { StreamHandler } from './stream-handler.ts'
 
-/** Estimated memory of a decoded request, as a multiple of its frame size. */
-const DECODED_SIZE_FACTOR = 32
+/** Most of a request's work runs after it is dispatched, where the reader cannot time it. */
+const REQUESTS_PER_YIELD = 32
 
 interface ConnectionPorts {
   readonly clock: Clock
@@ -70,28 +64,24 @@ export class NativeConnection extends ClientConnection {
   private readonly ports: ConnectionPorts
   private readonly settings: NativeListenerSettings
   private readonly onClosed: () => void
-  private readonly reader = new FrameReader(HELLO_BYTES_MAX)
+  private readonly frames = new FrameReader(HELLO_BYTES_MAX)
+  private readonly reader: RequestReader<Uint8Array>
   private readonly writer: ResponseWriter
-  private readonly produces: ProduceHandler
-  private readonly streams: StreamHandler
-  private readonly fetches: FetchHandler
+  private readonly requests: Dispatcher
   private readonly context: RequestContext
   private readonly login: Login
   /** A login step is running. Later frames wait for its outcome. */
   private authenticating = false
-  /** Frames received after the in-flight limits were reached, in arrival order. */
-  private queuedFrames: Uint8Array[] = []
-  private drainScheduled = false
+  private readScheduled = false
   private awaitsHello = true
   private version = 0
-  private inFlight = 0
-  private inFlightBytes = 0
   /** The hello deadline, then the start times of the other timeouts, on the monotonic clock. */
   private helloDeadline: number
   private frameStartedAt: number | undefined
   private blockedSince: number | undefined
-  private lastSentBytes = 0
+  private sentWhenChecked = 0
   private framesSeen = 0
+  private dispatched = 0
 
   constructor(
     broker: BrokerApi,
@@ -100,22 +90,28 @@ export class NativeConnection extends ClientConnection {
     socket: Connection,
     onClosed: () => void,
   ) {
-    super(socket, ports.clock)
+    super(socket, ports.clock, broker.memory, settings.answerBytesMax)
     this.broker = broker
     this.ports = ports
     this.context = requestContext(socket.remote)
     this.settings = settings
     this.onClosed = onClosed
-    this.writer = new ResponseWriter(socket, () => this.onBlocked())
-    const taken = (requests: number, bytes: number): void => {
-      this.inFlight += requests
-      this.inFlightBytes += bytes
-    }
-    const answered = (bytes: number): void => this.onResponded(bytes)
-    this.produces = new ProduceHandler(this.writer, taken, answered)
-    const takenOne = (bytes: number): void => taken(1, bytes)
-    this.fetches = new FetchHandler(this.writer, takenOne, answered)
-    this.streams = new StreamHandler(broker, this.writer, this.context)
+    const { context, memory } = this
+    this.writer = new ResponseWriter(socket, memory, () => this.onBlocked())
+    this.reader = new RequestReader(this.frames, memory, {
+      hasRoom: () => this.phase === 'open' && !this.isFull,
+      onFrame: (frame) => this.onFrame(frame),
+      onGranted: () => this.onData(),
+    })
+    this.requests = new Dispatcher({
+      broker,
+      ports,
+      context,
+      memory,
+      writer: this.writer,
+      adjustReceived: (bytes) => this.reader.adjust(bytes),
+      onProgress: () => this.onProgress(),
+    })
     this.login = broker.login.open(this.context, {
       listener: 'native',
       encrypted: socket.tls !== undefined,
@@ -126,36 +122,35 @@ export class NativeConnection extends ClientConnection {
     socket.handle({
       onData: (chunk) => this.onData(chunk),
       onDrain: () => this.onDrain(),
+      onSent: () => {
+        this.writer.updateMemory()
+        this.onProgress()
+      },
       onClose: () => this.onClose(),
     })
   }
 
-  private onData(chunk: Uint8Array): void {
+  /** Without a chunk, continues with the bytes that were held back. */
+  private onData(chunk?: Uint8Array): void {
     if (this.phase !== 'open') return
     const seen = this.framesSeen
     try {
-      this.reader.push(chunk, this.onFrame)
+      this.reader.read(chunk)
     } catch (error) {
       if (!(error instanceof EastGuardError)) throw error
       // Frame boundaries are lost, so the connection cannot continue.
       this.fatal(0, 0, error)
     }
     this.broker.records.commit()
-    if (!this.reader.midFrame) this.frameStartedAt = undefined
+    if (!this.frames.midFrame) this.frameStartedAt = undefined
     else if (this.frameStartedAt === undefined || this.framesSeen !== seen) {
       this.frameStartedAt = this.now()
     }
     this.updateFlowControl()
   }
 
-  private readonly onFrame = (frame: Uint8Array): boolean => {
+  private onFrame(frame: Uint8Array): boolean {
     this.framesSeen++
-    if (this.queuedFrames.length === 0 && !this.isFull) return this.handleFrame(frame)
-    this.queuedFrames.push(frame)
-    return true
-  }
-
-  private handleFrame(frame: Uint8Array): boolean {
     const operation = operationOf(frame)
     const requestId = requestIdOf(frame)
     try {
@@ -163,14 +158,25 @@ export class NativeConnection extends ClientConnection {
       else if (operation === OPERATION.AUTHENTICATE) this.handleLogin(requestId, frame)
       else if (this.login.isRequired) this.fatal(operation, requestId, this.login.reject())
       else if (operation === OPERATION.PRODUCE && versionOf(frame) === this.version) {
-        this.produces.handle(this.broker, this.context, frame)
-      } else this.dispatch(operation, requestId, frame)
+        this.requests.produce(frame)
+      } else {
+        this.checkRequest(frame)
+        this.requests.dispatch(frame)
+        if (++this.dispatched % REQUESTS_PER_YIELD === 0) this.reader.yield()
+      }
     } catch (error) {
       if (!(error instanceof EastGuardError)) throw error
       if (this.awaitsHello) this.fatal(operation, requestId, error)
       else this.writer.push(errorFrame(operation, requestId, error))
     }
+    // A request that is still in flight has charged its frame again.
+    this.reader.release(frameMemory(frame.length))
     return this.phase === 'open'
+  }
+
+  private checkRequest(frame: Uint8Array): void {
+    const fault = requestFault(operationOf(frame), versionOf(frame), this.version)
+    if (fault !== undefined) throw fault
   }
 
   private handleHello(operation: number, requestId: number, frame: Uint8Array): void {
@@ -196,7 +202,7 @@ export class NativeConnection extends ClientConnection {
     }
     this.version = version
     this.awaitsHello = false
-    if (!this.login.isRequired) this.reader.frameBytesMax = this.settings.frameBytesMax
+    if (!this.login.isRequired) this.frames.frameBytesMax = this.settings.frameBytesMax
     this.writer.push(
       responseFrame(hello, requestId, {
         version,
@@ -210,14 +216,13 @@ export class NativeConnection extends ClientConnection {
   }
 
   private handleLogin(requestId: number, frame: Uint8Array): void {
-    const fault = requestFault(OPERATION.AUTHENTICATE, versionOf(frame), this.version)
-    if (fault !== undefined) throw fault
+    this.checkRequest(frame)
     const { mechanism, message } = readRequest(authenticate, frame)
     this.authenticating = true
-    this.run(OPERATION.AUTHENTICATE, requestId, frame.length, async () => {
+    this.requests.run(frame, async () => {
       try {
         const step = await this.login.sasl(mechanism, message)
-        if (step.done) this.reader.frameBytesMax = this.settings.frameBytesMax
+        if (step.done) this.frames.frameBytesMax = this.settings.frameBytesMax
         this.writer.push(responseFrame(authenticate, requestId, step))
       } catch (error) {
         this.drain()
@@ -228,146 +233,72 @@ export class NativeConnection extends ClientConnection {
     })
   }
 
-  private dispatch(operation: number, requestId: number, frame: Uint8Array): void {
-    const fault = requestFault(operation, versionOf(frame), this.version)
-    if (fault !== undefined) throw fault
-    switch (operation) {
-      case OPERATION.FETCH: {
-        const request = readRequest(fetch, frame)
-        const pending = startFetch(this.broker.records, this.context, this.ports.clock, request)
-        this.fetches.track(requestId, pending, frame.length * DECODED_SIZE_FACTOR)
-        return
-      }
-      case OPERATION.CONSUME: {
-        const request = readRequest(consume, frame)
-        this.run(operation, requestId, frame.length, () => this.streams.open(requestId, request))
-        return
-      }
-      case OPERATION.CONSUME_CREDIT:
-        this.streams.grant(requestId, readRequest(consumeCredit, frame).bytes)
-        return
-      case OPERATION.CONSUME_CLOSE:
-        this.streams.close(requestId)
-        return
-      default: {
-        const handler = handlerOf(operation)
-        assert(handler !== undefined, `${operationName(operation)} has no handler`)
-        this.run(operation, requestId, frame.length, async () => {
-          this.writer.push(await handler(this.broker, this.context, frame))
-        })
-      }
-    }
-  }
-
-  /** Tracks an asynchronous request as in flight. `work` writes the response. */
-  private run(
-    operation: number,
-    requestId: number,
-    frameBytes: number,
-    work: () => Promise<void>,
-  ): void {
-    const bytes = frameBytes * DECODED_SIZE_FACTOR
-    this.inFlight++
-    this.inFlightBytes += bytes
-    work()
-      .catch((error: unknown) => this.onRequestFailed(operation, requestId, error))
-      .finally(() => this.onResponded(bytes))
-      .catch((error: unknown) => this.crash(error))
-  }
-
-  private onRequestFailed(operation: number, requestId: number, error: unknown): void {
-    if (error instanceof AssertionFailed) throw error
-    const known = toEastGuardError(error)
-    if (known.code === 'INTERNAL') {
-      this.ports.log.error('a request failed with an internal error', {
-        operation,
-        err: error,
-      })
-    }
-    this.writer.push(errorFrame(operation, requestId, known))
-  }
-
-  /** Rethrows a failed assertion outside the promise chain, so that it is not swallowed. */
-  private crash(error: unknown): void {
-    queueMicrotask(() => {
-      throw error
-    })
-  }
-
-  private onResponded(bytes: number): void {
-    this.inFlight--
-    this.inFlightBytes -= bytes
+  private onProgress(): void {
     if (this.paused || this.phase === 'draining') this.updateFlowControl()
   }
 
   /** Pauses or resumes reading, and ends a draining connection after its last response. */
   private updateFlowControl(): void {
-    if (this.phase === 'draining' && this.inFlight === 0) {
+    if (this.phase === 'draining' && this.requests.inFlight === 0) {
       this.writer.flush()
       this.end()
     }
     if (this.phase !== 'open') return
-    const { isFull: full } = this
-    if (!full && this.queuedFrames.length > 0) {
-      this.handleQueuedFrames()
-      return
-    }
-    if (full === this.paused) return
+    if (this.reader.canResume) this.readLater()
+    // An admitted frame has its memory, and pausing in it would look like a stalled client.
+    const pauses = this.reader.isHolding || (this.isFull && this.frames.missingBytes === 0)
+    if (pauses === this.paused) return
     // Time spent paused does not count towards the frame timeout.
-    if (!full && this.frameStartedAt !== undefined) this.frameStartedAt = this.now()
-    this.setPaused(full)
+    if (!pauses && this.frameStartedAt !== undefined) this.frameStartedAt = this.now()
+    this.setPaused(pauses)
   }
 
   /** Whether a limit is reached, so that further requests must wait. */
   private get isFull(): boolean {
     const { requestsInFlightMax, connectionBytesMax, answerBytesMax } = this.settings
+    const { requests, writer } = this
     return (
       this.authenticating ||
-      this.inFlight >= requestsInFlightMax ||
-      this.inFlightBytes >= connectionBytesMax ||
-      (this.writer.blocked && this.writer.waitingBytes >= answerBytesMax)
+      requests.awaitsMemory ||
+      requests.inFlight >= requestsInFlightMax ||
+      requests.inFlightBytes >= connectionBytesMax ||
+      (writer.blocked && writer.waitingBytes >= answerBytesMax) ||
+      this.memory.isBackedUp
     )
   }
 
-  /** Handles held frames in a microtask, because the caller may be in the middle of a commit. */
-  private handleQueuedFrames(): void {
-    if (this.drainScheduled) return
-    this.drainScheduled = true
+  /** In a microtask, because the caller may be in the middle of a commit. */
+  private readLater(): void {
+    if (this.readScheduled) return
+    this.readScheduled = true
     queueMicrotask(() => {
-      this.drainScheduled = false
-      let at = 0
-      while (at < this.queuedFrames.length && this.phase === 'open' && !this.isFull) {
-        this.handleFrame(this.queuedFrames[at++] as Uint8Array)
-      }
-      this.queuedFrames = this.queuedFrames.slice(at)
-      this.broker.records.commit()
-      this.updateFlowControl()
+      this.readScheduled = false
+      this.onData()
     })
   }
 
   private onBlocked(): void {
-    this.broker.records.setReadsPaused(this.context, true)
+    if (this.phase === 'closed') return
+    this.broker.records.setReadState(this.context, 'paused')
     if (this.blockedSince === undefined) {
       this.blockedSince = this.now()
-      this.lastSentBytes = this.sentBytes()
+      this.sentWhenChecked = this.socket.sentBytes
     }
     this.updateFlowControl()
   }
 
-  private sentBytes(): number {
-    return this.writer.writtenBytes - this.socket.queuedBytes
-  }
-
   private onDrain(): void {
     this.writer.blocked = false
-    this.broker.records.setReadsPaused(this.context, false)
+    this.broker.records.setReadState(this.context, 'open')
     this.blockedSince = undefined
-    this.streams.onDrained()
+    this.requests.streams.onDrained()
     this.updateFlowControl()
   }
 
   checkTimeouts(now: number): void {
     const { frameTimeoutMs, answerTimeoutMs } = this.settings
+    // Other clients may have released the memory whose lack paused this one.
+    this.onProgress()
     if (this.phase === 'open' && this.awaitsHello && now >= this.helloDeadline)
       this.disconnect('did not send a hello')
     else if (this.login.isRequired && now >= this.helloDeadline) this.disconnect('did not log in')
@@ -380,9 +311,9 @@ export class NativeConnection extends ClientConnection {
     ) {
       this.disconnect('did not finish a frame')
     } else if (this.blockedSince !== undefined) {
-      const taken = this.sentBytes()
-      if (taken > this.lastSentBytes) {
-        this.lastSentBytes = taken
+      const { sentBytes } = this.socket
+      if (sentBytes > this.sentWhenChecked) {
+        this.sentWhenChecked = sentBytes
         this.blockedSince = now
       } else if (now - this.blockedSince >= answerTimeoutMs)
         this.disconnect('did not read its responses')
@@ -390,11 +321,25 @@ export class NativeConnection extends ClientConnection {
   }
 
   private disconnect(reason: string): void {
+    this.destroyWith(`a client ${reason} in time and was disconnected`)
+  }
+
+  protected evict(reason: string): void {
+    this.destroyWith(`a client was disconnected: ${reason}`)
+  }
+
+  private destroyWith(message: string): void {
     const { host, port } = this.socket.remote
-    this.ports.log.info(`a client ${reason} in time and was disconnected`, {
-      client: `${host}:${port}`,
-    })
+    this.ports.log.info(message, { client: `${host}:${port}` })
     this.socket.destroy()
+  }
+
+  protected receiving(): Transfer {
+    return this.reader.transfer
+  }
+
+  protected finishPolls(): void {
+    this.requests.fetches.finish()
   }
 
   /** Sends the error and closes the connection. */
@@ -404,19 +349,19 @@ export class NativeConnection extends ClientConnection {
   }
 
   protected onDraining(): void {
-    this.streams.closeAll()
-    this.queuedFrames = []
-    this.fetches.finish()
+    this.reader.discard()
+    this.requests.stop()
     this.updateFlowControl()
   }
 
   private onClose(): void {
     this.phase = 'closed'
     this.login.close()
-    this.streams.closeAll()
-    this.queuedFrames = []
-    this.fetches.cancel()
-    this.broker.records.setReadsPaused(this.context, true)
+    this.reader.discard()
+    this.requests.fetches.cancel()
+    this.requests.stop()
+    this.memory.close()
+    this.broker.records.setReadState(this.context, 'closed')
     this.onClosed()
   }
 }

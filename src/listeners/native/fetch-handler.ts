@@ -1,5 +1,4 @@
-// The fetch requests in flight on one connection. Each counts its largest possible response against
-// the connection's byte limit.
+// The fetch requests in flight on one connection.
 
 import type { EastGuardError } from '../../base/errors.ts'
 import type { FetchedPartition, PendingFetch } from '../../broker/api.ts'
@@ -8,43 +7,36 @@ import type { ResponseWriter } from './response-writer.ts'
 
 export class FetchHandler {
   private readonly writer: ResponseWriter
-  private readonly onTaken: (bytes: number) => void
-  private readonly onAnswered: (bytes: number) => void
-  private readonly waiting = new Set<PendingFetch>()
+  private readonly waiting = new Map<PendingFetch, () => void>()
 
-  constructor(
-    writer: ResponseWriter,
-    onTaken: (bytes: number) => void,
-    onAnswered: (bytes: number) => void,
-  ) {
+  constructor(writer: ResponseWriter) {
     this.writer = writer
-    this.onTaken = onTaken
-    this.onAnswered = onAnswered
   }
 
-  /** `requestBytes` is the estimated memory of the decoded request. */
-  track(requestId: number, fetch: PendingFetch, requestBytes: number): void {
-    const bytes = requestBytes + fetch.resultBytesMax
-    this.onTaken(bytes)
-    this.waiting.add(fetch)
-    void this.respond(requestId, fetch, bytes)
-  }
-
-  private async respond(requestId: number, fetch: PendingFetch, bytes: number): Promise<void> {
-    const partitions = (await fetch.result).map(fetched)
-    if (!this.waiting.delete(fetch)) return
-    for (const part of fetchedParts(requestId, { partitions })) this.writer.push(part)
-    this.onAnswered(bytes)
+  /** Resolves when the response is queued, or the fetch is cancelled. */
+  respond(requestId: number, fetch: PendingFetch): Promise<void> {
+    return new Promise((resolve) => {
+      this.waiting.set(fetch, resolve)
+      void fetch.result.then((result) => {
+        if (!this.waiting.delete(fetch)) return
+        const partitions = result.map(fetched)
+        for (const part of fetchedParts(requestId, { partitions })) this.writer.push(part)
+        resolve()
+      })
+    })
   }
 
   /** Ends all long polls and responds with the records available now. */
   finish(): void {
-    for (const waiting of this.waiting) waiting.finish()
+    for (const fetch of this.waiting.keys()) fetch.finish()
   }
 
   /** Cancels all fetches after the client has disconnected. */
   cancel(): void {
-    for (const waiting of this.waiting) waiting.cancel()
+    for (const [fetch, resolve] of this.waiting) {
+      fetch.cancel()
+      resolve()
+    }
     this.waiting.clear()
   }
 }

@@ -28,12 +28,15 @@ import {
   slotLeastKeyHash,
   slotPartition,
 } from '../../wire/native/produce.ts'
+import { frameMemory } from '../common/request-reader.ts'
 import type { ResponseWriter } from './response-writer.ts'
 
 /** A produce with several batches. */
 interface MultiBatchRequest {
   readonly results: ProduceResult[]
   left: number
+  /** The memory of the request, which is held until its last batch completes. */
+  readonly bytes: number
 }
 
 /** Marks an acks=0 request, which gets no response. Real request ids are unsigned. */
@@ -71,13 +74,14 @@ export class ProduceHandler implements ProduceSink {
     }
     const timeoutMs = produceTimeoutMs(frame)
     const requestId = acks === ACKS_NONE ? NO_RESPONSE : requestIdOf(frame)
-    const several = count === 1 ? undefined : { results: [], left: count }
-    this.onTaken(count, frame.length - PRODUCE_SLOTS_AT)
+    const bytes = frame.length + count * frameMemory(0)
+    const several = count === 1 ? undefined : { results: [], left: count, bytes }
+    this.onTaken(count, bytes)
     let at = PRODUCE_SLOTS_AT
     for (let i = 0; i < count; i++) {
       const batchAt = at + SLOT_HEAD_BYTES
       const end = batchAt + slotBatchLength(frame, at)
-      const slot = this.open(requestId, end - at, i, several)
+      const slot = this.open(requestId, several === undefined ? bytes : 0, i, several)
       records.produce(context, {
         topicIdBytes: frame,
         topicIdAt: at,
@@ -110,9 +114,10 @@ export class ProduceHandler implements ProduceSink {
   }
 
   private close(slot: number): void {
+    const several = this.several[slot]
     this.several[slot] = undefined
     this.free.push(slot)
-    this.onAnswered(this.bytes[slot] as number)
+    this.onAnswered(several?.left === 0 ? several.bytes : (this.bytes[slot] as number))
   }
 
   produced(slot: number, baseOffset: number, logTimeMs: number): void {

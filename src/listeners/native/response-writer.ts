@@ -4,12 +4,14 @@
 //
 //   slab  [ sent | pending responses | free ]        parts  [ slice, frame, slice, ... ]
 
+import type { ClientMemory } from '../../broker/api.ts'
 import type { Connection } from '../../ports/streams.ts'
 
-const SLAB_BYTES = 64 * 1024
+const SLAB_BYTES = 8 * 1024
 
 export class ResponseWriter {
   private readonly connection: Connection
+  private readonly memory: ClientMemory
   private readonly onBlocked: () => void
   private slab: Uint8Array = Buffer.allocUnsafeSlow(0)
   private from = 0
@@ -19,10 +21,9 @@ export class ResponseWriter {
   private writing = 0
   /** The socket has signalled back-pressure. Streams pause until it drains. */
   blocked = false
-  /** Total bytes written to the connection. */
-  writtenBytes = 0
 
-  constructor(connection: Connection, onBlocked: () => void) {
+  constructor(connection: Connection, memory: ClientMemory, onBlocked: () => void) {
+    this.memory = memory
     this.connection = connection
     this.onBlocked = onBlocked
   }
@@ -55,7 +56,13 @@ export class ResponseWriter {
     this.cut()
     this.parts.push(part)
     this.writing += part.length
+    this.updateMemory()
     this.schedule()
+  }
+
+  /** Charges the bytes that wait to the client's memory. */
+  updateMemory(): void {
+    this.memory.setUnsent(this.waitingBytes)
   }
 
   private cut(): void {
@@ -77,9 +84,10 @@ export class ResponseWriter {
     if (this.parts.length === 0) return
     const parts = this.parts
     this.parts = []
-    this.writtenBytes += this.writing
     this.writing = 0
-    if (this.connection.write(parts)) return
+    const hasRoom = this.connection.write(parts)
+    this.updateMemory()
+    if (hasRoom) return
     this.blocked = true
     this.onBlocked()
   }

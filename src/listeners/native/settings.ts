@@ -13,5 +13,5 @@ export interface NativeListenerSettings extends ConnectionLimits {
 
 /** Limit on open consume streams per connection. */
 export const STREAMS_MAX = 1000
-/** Limit on partitions across a connection's streams. Each uses about 512 bytes. */
+/** Limit on partitions across a connection's streams. */
 export const STREAMED_PARTITIONS_MAX = 200_000

@@ -4,6 +4,8 @@
 import { EastGuardError } from '../../base/errors.ts'
 import {
   type BrokerApi,
+  type Charge,
+  type ClientMemory,
   ConsumeStream,
   type PartitionReader,
   type RequestContext,
@@ -19,9 +21,14 @@ import { statusOf } from '../../wire/native/redirect.ts'
 import type { ResponseWriter } from './response-writer.ts'
 import { STREAMED_PARTITIONS_MAX, STREAMS_MAX } from './settings.ts'
 
+/** The memory of a stream, and of each of its partitions. */
+const STREAM_BYTES = 2048
+const PARTITION_BYTES = 512
+
 interface OpenStream {
   stream: ConsumeStream | undefined
   readonly partitions: number
+  readonly charge: Charge
   /** Bytes of credit granted before the stream opened. */
   credit: number
 }
@@ -30,10 +37,17 @@ export class StreamHandler {
   private readonly broker: BrokerApi
   private readonly writer: ResponseWriter
   private readonly context: RequestContext
+  private readonly memory: ClientMemory
   private readonly opened = new Map<number, OpenStream>()
   private streamed = 0
 
-  constructor(broker: BrokerApi, writer: ResponseWriter, context: RequestContext) {
+  constructor(
+    broker: BrokerApi,
+    writer: ResponseWriter,
+    context: RequestContext,
+    memory: ClientMemory,
+  ) {
+    this.memory = memory
     this.broker = broker
     this.writer = writer
     this.context = context
@@ -54,9 +68,16 @@ export class StreamHandler {
         hint: 'close unused streams, or open another connection',
       })
     }
+    const charge = this.memory.charge('streams')
+    if (!charge.tryAdd(STREAM_BYTES + length * PARTITION_BYTES)) {
+      throw new EastGuardError('TOO_MANY_REQUESTS', 'the broker has no memory for more streams', {
+        hint: 'close unused consumers, or raise memory_bytes',
+      })
+    }
     const opened: OpenStream = {
       stream: undefined,
       partitions: length,
+      charge,
       credit: request.creditBytes,
     }
     this.opened.set(requestId, opened)
@@ -75,10 +96,9 @@ export class StreamHandler {
       live.push(cursor)
       indexes.push(index)
     }
-    const sink = new FrameSink(this.writer, requestId, indexes)
+    const sink = new FrameSink(this.writer, this.memory, requestId, indexes)
     const stream = new ConsumeStream(live, opened.credit, request.keySpan, sink)
     opened.stream = stream
-    if (this.writer.blocked) stream.block()
     stream.start()
   }
 
@@ -95,10 +115,17 @@ export class StreamHandler {
     this.opened.delete(requestId)
     this.streamed -= opened.partitions
     opened.stream?.close()
+    opened.charge.release()
   }
 
   onDrained(): void {
-    for (const { stream } of this.opened.values()) stream?.drained()
+    for (const [requestId, opened] of Array.from(this.opened)) {
+      if (this.writer.blocked) return
+      // Move the stream to the back, so that a busy one cannot starve the others.
+      this.opened.delete(requestId)
+      this.opened.set(requestId, opened)
+      opened.stream?.resume()
+    }
   }
 
   closeAll(): void {
@@ -124,15 +151,26 @@ async function partitionStatus(
 
 /** Encodes stream data as frames: a header, then the batches without copying. */
 class FrameSink implements StreamSink {
+  readonly memory: Charge
   private readonly writer: ResponseWriter
   private readonly requestId: number
   /** Maps a partition's index in the stream to its index in the request. */
   private readonly indexes: readonly number[]
 
-  constructor(writer: ResponseWriter, requestId: number, indexes: readonly number[]) {
+  constructor(
+    writer: ResponseWriter,
+    memory: ClientMemory,
+    requestId: number,
+    indexes: readonly number[],
+  ) {
+    this.memory = memory.charge('responses')
     this.writer = writer
     this.requestId = requestId
     this.indexes = indexes
+  }
+
+  get isBlocked(): boolean {
+    return this.writer.blocked
   }
 
   push(
@@ -141,7 +179,7 @@ class FrameSink implements StreamSink {
     logStart: number,
     nextOffset: number,
     entries: readonly Entry[],
-  ): boolean {
+  ): void {
     // A batch with gaps ends its frame. SDK 0.0.1 takes the end of every other batch to be its base
     // offset plus its record count, and would move its position backwards.
     let first = 0
@@ -154,7 +192,7 @@ class FrameSink implements StreamSink {
     }
     const rest = first === 0 ? entries : entries.slice(first)
     this.writeFrame(index, highWatermark, logStart, nextOffset, rest)
-    return this.canContinue()
+    this.flushIfFull()
   }
 
   private writeFrame(
@@ -174,20 +212,17 @@ class FrameSink implements StreamSink {
     for (const entry of entries) writer.push(entry.batch)
   }
 
-  ended(index: number, error: EastGuardError): boolean {
+  ended(index: number, error: EastGuardError): void {
     const slot = this.indexes[index] as number
     const { nextOffset } = error.detail
     const next = typeof nextOffset === 'number' ? nextOffset : -1
     this.writer.push(consumeEndFrame(this.requestId, slot, next, statusOf(error)))
-    return this.canContinue()
+    this.flushIfFull()
   }
 
-  /** Whether more may be pushed. Flushes early, because buffered data causes no back-pressure. */
-  private canContinue(): boolean {
-    if (this.writer.blocked) return false
-    if (this.writer.waitingBytes < WAITING_BYTES_MAX) return true
-    this.writer.flush()
-    return !this.writer.blocked
+  /** Flushes early, because buffered data causes no back-pressure. */
+  private flushIfFull(): void {
+    if (!this.writer.blocked && this.writer.waitingBytes >= WAITING_BYTES_MAX) this.writer.flush()
   }
 }
 

@@ -4,11 +4,14 @@
 import { AssertionFailed } from '../../base/assert.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { type Deadline } from '../../base/timing.ts'
+import type { Charge, MemoryBudget, Transfer } from '../../broker/api.ts'
 import { encodeFrames, REQUEST_BYTES_MAX, WalrusFrameReader } from '../../model/walrus-frame.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { parseRequest, type WalrusRequest } from '../../wire/walrus/request.ts'
 import { ClientConnection } from '../common/client-connection.ts'
+import { frameMemory, RequestReader } from '../common/request-reader.ts'
 import { errorResponse, execute, isError } from './commands.ts'
+import { WALRUS_COSTS } from './costs.ts'
 import type { Cursors } from './cursors.ts'
 import {
   type ListenerSettings,
@@ -20,8 +23,6 @@ import {
 import { REQUEST_TIMEOUT_MS, timeLeft } from './time-limits.ts'
 
 const QUEUED_BYTES_MAX = 1024 * 1024
-/** Charged per request for its bookkeeping. */
-const OVERHEAD_BYTES = 256
 const RUN_REQUESTS_MAX = 2048
 const RUN_TOPICS_MAX = 16
 const DEADLINE_SPREAD_MS = 100
@@ -38,6 +39,7 @@ interface Pending {
 
 interface ConnectionHost {
   readonly ports: WalrusPorts
+  readonly memory: MemoryBudget
   readonly settings: ListenerSettings
   readonly cursors: Cursors
   onClosed(): void
@@ -45,21 +47,31 @@ interface ConnectionHost {
 
 export class WalrusConnection extends ClientConnection {
   private readonly host: ConnectionHost
-  private readonly reader = new WalrusFrameReader(REQUEST_BYTES_MAX)
+  private readonly frames = new WalrusFrameReader(REQUEST_BYTES_MAX)
+  private readonly reader: RequestReader<Uint8Array | undefined>
+  /** The responses in the queue, which wait for earlier ones. */
+  private readonly responses: Charge
   /** Bounded by pausing the socket. */
   private readonly queue: Pending[] = []
   private queuedBytes = 0
   private session: WalrusClientSession | undefined
   private loginError: string | undefined
   private running = false
+  private hasHalfClosed = false
   /** The socket's send buffer is full. */
   private blocked = false
   /** Time in the queue counts against a request only while the requests before it are stalled. */
   private progressAt = 0
 
   constructor(host: ConnectionHost, socket: Connection) {
-    super(socket, host.ports.clock)
+    super(socket, host.ports.clock, host.memory)
     this.host = host
+    this.responses = this.memory.lastingCharge('responses')
+    this.reader = new RequestReader(this.frames, this.memory, {
+      hasRoom: () => this.acceptsInput && this.queuedBytes <= QUEUED_BYTES_MAX,
+      onFrame: (body) => this.onFrame(body),
+      onGranted: () => this.onData(),
+    })
     socket.handle({
       onData: (chunk) => this.onData(chunk),
       onDrain: () => {
@@ -67,11 +79,21 @@ export class WalrusConnection extends ClientConnection {
         this.progressAt = this.now()
         this.advance()
       },
-      onEnd: () => this.drain(),
+      onSent: () => {
+        this.memory.setUnsent(socket.queuedBytes)
+        if (this.queue.length > 0) this.advance()
+      },
+      onEnd: () => {
+        this.hasHalfClosed = true
+        this.drain()
+      },
       onClose: () => {
         this.phase = 'closed'
         if (this.session !== undefined) this.session.disconnected = true
         this.session?.logOut()
+        this.reader.discard()
+        this.memory.close()
+        this.advance()
         host.onClosed()
       },
     })
@@ -87,49 +109,76 @@ export class WalrusConnection extends ClientConnection {
     this.advance()
   }
 
-  private onData(chunk: Uint8Array): void {
-    if (this.phase !== 'open') return
-    const receivedAt = this.now()
-    let progressed = !this.reader.midFrame
-    // The chunk is borrowed, and payloads are views of it.
-    this.reader.push(new Uint8Array(chunk), (body) => {
-      const bytes = OVERHEAD_BYTES + (body?.length ?? 0)
-      this.queue.push({ request: parseRequest(body), bytes, receivedAt, response: undefined })
-      this.queuedBytes += bytes
-      progressed = true
-    })
-    if (progressed && !this.blocked) this.activeAt = receivedAt
+  /** The requests that a client sent before its half-close are still executed. */
+  private get acceptsInput(): boolean {
+    return this.phase === 'open' || (this.phase === 'draining' && this.hasHalfClosed)
+  }
+
+  /** Without a chunk, continues with the bytes that were held back. */
+  private onData(chunk?: Uint8Array): void {
+    if (!this.acceptsInput) return
+    if (!this.frames.midFrame && !this.blocked) this.activeAt = this.now()
+    this.reader.read(chunk)
     this.advance()
   }
 
+  private onFrame(body: Uint8Array | undefined): void {
+    const receivedAt = this.now()
+    const request = parseRequest(body)
+    const bytes = frameMemory(body?.length ?? 0)
+    this.queue.push({ request, bytes, receivedAt, response: undefined })
+    this.queuedBytes += bytes
+    if (!this.blocked) this.activeAt = receivedAt
+  }
+
   private advance(): void {
+    if (this.phase === 'closed' && !this.running) this.dequeue(this.queue.length)
     if (this.phase === 'closed' || this.phase === 'ended') return
     if (this.loginError !== undefined && this.queue.length > 0) {
       this.rejectQueued(this.loginError)
       this.phase = 'draining'
     }
     this.flush()
+    while (this.reader.canResume && !this.memory.isBackedUp) {
+      this.reader.read()
+      this.flush()
+    }
     const [first] = this.queue
-    if (first === undefined && this.phase === 'draining') this.end()
-    else if (first && this.session && !this.running && !this.blocked) {
+    const isDone = first === undefined && !(this.acceptsInput && this.reader.isHolding)
+    if (isDone && this.phase === 'draining') this.end()
+    else if (first && this.session && !this.running && !this.blocked && !this.memory.isBackedUp) {
       void this.run(this.session, first)
     }
-    this.setPaused(this.queuedBytes > QUEUED_BYTES_MAX)
+    const pauses = this.acceptsInput && this.reader.isHolding
+    // Time spent paused does not count towards the frame timeout.
+    if (this.paused && !pauses && !this.blocked) this.activeAt = this.now()
+    this.setPaused(pauses)
   }
 
   private flush(): void {
-    if (this.blocked) return
+    if (this.blocked || this.memory.isBackedUp) return
     const responses: Uint8Array[] = []
-    for (const { request, response, bytes } of this.queue) {
+    for (const { request, response } of this.queue) {
       const body = typeof request === 'string' ? errorResponse(request) : response
       if (body === undefined) break
       responses.push(body)
-      this.queuedBytes -= bytes
     }
     if (responses.length === 0) return
-    this.queue.splice(0, responses.length)
     this.blocked = !this.socket.write([encodeFrames(responses)])
+    this.memory.setUnsent(this.socket.queuedBytes)
+    this.dequeue(responses.length)
     this.activeAt = this.now()
+  }
+
+  private dequeue(count: number): void {
+    const bytes = this.queue.splice(0, count).reduce((sum, pending) => sum + pending.bytes, 0)
+    this.queuedBytes -= bytes
+    this.reader.release(bytes)
+    this.chargeResponses()
+  }
+
+  private chargeResponses(): void {
+    this.responses.set(this.queue.reduce((sum, { response }) => sum + (response?.length ?? 0), 0))
   }
 
   private async run(session: WalrusClientSession, first: Pending): Promise<void> {
@@ -154,9 +203,11 @@ export class WalrusConnection extends ClientConnection {
       command ??= request.command
       if (request.command !== command || ++count > RUN_REQUESTS_MAX) break
       if (receivedAt - startAt > DEADLINE_SPREAD_MS) break
+      // A response must not hold memory while an earlier one waits for some without a deadline.
+      const topicsMax = WALRUS_COSTS[request.command].build === undefined ? RUN_TOPICS_MAX : 1
       const group = groups.get(request.topic)
       if (group !== undefined) group.push(pending)
-      else if (groups.size < RUN_TOPICS_MAX) groups.set(request.topic, [pending])
+      else if (groups.size < topicsMax) groups.set(request.topic, [pending])
       else break
     }
     return [...groups.values()]
@@ -167,9 +218,14 @@ export class WalrusConnection extends ClientConnection {
     group: Pending[],
     deadline: Deadline,
   ): Promise<void> {
+    const requests = group.map(({ request }) => request as WalrusRequest)
+    const { build } = WALRUS_COSTS[(requests[0] as WalrusRequest).command]
+    const charge = this.memory.charge('responses')
+    const run = (): Promise<Uint8Array[]> => execute(session, this.host.cursors, requests, deadline)
     try {
-      const requests = group.map(({ request }) => request as WalrusRequest)
-      const responses = await execute(session, this.host.cursors, requests, deadline)
+      const responses = await (build === undefined
+        ? run()
+        : this.memory.buildResponse(build, charge, run))
       for (const [i, pending] of group.entries()) pending.response = responses[i]
     } catch (error) {
       if (error instanceof AssertionFailed) throw error
@@ -178,6 +234,8 @@ export class WalrusConnection extends ClientConnection {
       const response = errorResponse(messageOf(error))
       for (const pending of group) pending.response = response
     }
+    this.chargeResponses()
+    charge.release()
   }
 
   private rejectQueued(message: string): void {
@@ -192,11 +250,29 @@ export class WalrusConnection extends ClientConnection {
       this.rejectQueued('the node is starting or waiting for a quorum')
       this.advance()
     }
+    // Other clients may have released the memory whose lack stopped this one.
+    if (this.queue.length > 0 || this.paused) this.advance()
     let limitMs = Infinity
     if (this.loginError !== undefined) limitMs = helloTimeoutMs
     else if (this.blocked || this.phase === 'ended') limitMs = answerTimeoutMs
-    else if (this.reader.midFrame && !this.paused) limitMs = frameTimeoutMs
+    else if (this.frames.midFrame && !this.paused) limitMs = frameTimeoutMs
     if (this.inactiveMs(now) >= limitMs) this.destroy()
+  }
+
+  protected receiving(): Transfer {
+    return this.reader.transfer
+  }
+
+  /** No Walrus request waits for an event. */
+  protected finishPolls(): void {}
+
+  protected evict(reason: string): void {
+    const { host, port } = this.socket.remote
+    this.host.ports.log.info('a Walrus client was disconnected', {
+      client: `${host}:${port}`,
+      reason,
+    })
+    this.destroy()
   }
 
   protected onDraining(): void {

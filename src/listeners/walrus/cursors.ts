@@ -79,6 +79,7 @@ async function runRound(
   const user = session.context.principal?.name
   const waiters = [...queue].filter((waiter) => waiter.session.context.principal?.name === user)
   if (dropExpired(waiters, queue)) return false
+  const charge = session.broker.memory.sharedCharge('responses')
   try {
     const count = waiters.reduce((sum, waiter) => sum + waiter.count, 0)
     const position = await fetchPosition(session, topic, deadline)
@@ -88,6 +89,7 @@ async function runRound(
       position.offset,
       count,
       deadline,
+      charge,
     )
     const last = records.at(-1)
     if (last !== undefined) {
@@ -111,6 +113,9 @@ async function runRound(
       waiter.reject(error)
     }
     return false
+  } finally {
+    // The connections charge their responses before the next turn.
+    session.ports.clock.nextTurn(() => charge.release())
   }
 }
 

@@ -1,10 +1,9 @@
 // The Walrus protocol listener. Scripts treat an open port as a ready node, so connections made
 // during start-up wait instead of being refused.
 
-import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { messageOf } from '../../base/errors.ts'
 import { deadlineIn } from '../../base/timing.ts'
-import type { BrokerApi } from '../../broker/api.ts'
+import type { BrokerApi, MemoryBudget } from '../../broker/api.ts'
 import type { Address, Connection } from '../../ports/streams.ts'
 import { type ListenerPorts, TcpListener } from '../common/tcp-listener.ts'
 import { register } from './commands.ts'
@@ -13,7 +12,8 @@ import { Cursors } from './cursors.ts'
 import { type ListenerSettings, openSession, type Services, type WalrusPorts } from './session.ts'
 import { REQUEST_TIMEOUT_MS } from './time-limits.ts'
 
-type Ports = ListenerPorts & WalrusPorts
+/** Clients connect before the broker is ready, so the budget cannot come from there. */
+type Ports = ListenerPorts & WalrusPorts & { readonly memory: MemoryBudget }
 
 export class WalrusListener extends TcpListener<WalrusConnection, Ports, ListenerSettings> {
   private readonly cursors = new Cursors()
@@ -31,7 +31,7 @@ export class WalrusListener extends TcpListener<WalrusConnection, Ports, Listene
 
   open(broker: BrokerApi): void {
     const { ports, settings } = this
-    const services = { broker, ports, settings, decompression: new DecompressionBudget() }
+    const services = { broker, ports, settings }
     void this.createInitialTopic(services).then(() => {
       if (this.stopped) return
       this.services = services
@@ -54,7 +54,10 @@ export class WalrusListener extends TcpListener<WalrusConnection, Ports, Listene
 
   protected connect(socket: Connection, onClosed: () => void): WalrusConnection {
     const { ports, settings, cursors } = this
-    const connection = new WalrusConnection({ ports, settings, cursors, onClosed }, socket)
+    const connection = new WalrusConnection(
+      { ports, memory: ports.memory, settings, cursors, onClosed },
+      socket,
+    )
     if (this.services !== undefined) connection.open(this.services)
     return connection
   }

@@ -3,6 +3,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { runStepsYielding, type Steps } from '../../base/steps.ts'
 import { type Deadline, sleep } from '../../base/timing.ts'
+import type { Charge } from '../../broker/api.ts'
 import { RecordReader, recordsSection, type StoredRecord } from '../../model/batch/decode.ts'
 import { batchCodec } from '../../model/batch/header.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -13,7 +14,9 @@ import { limit, retry, timedOut, timeLeft } from './time-limits.ts'
 
 const READ_BYTES_PER_RECORD = 4096
 const READ_BYTES_MAX = MIB
-const RECORDS_PER_STEP = 20_000
+/** A value is copied into its response and into the frame, and decoded to check that it is text. */
+const MEMORY_PER_VALUE_BYTE = 4
+const RECORD_OVERHEAD_BYTES = 256
 const CATCH_UP_MS = 5
 const LEADER = 'the leader of the topic'
 
@@ -24,13 +27,14 @@ interface Read {
   readonly nextOffset: number
 }
 
-/** Up to `count` records, skipping deleted ones. */
+/** Up to `count` records, skipping deleted ones. They have only values, which `charge` covers. */
 export async function readFrom(
   session: WalrusClientSession,
   topicId: TopicId,
   from: number,
   count: number,
   deadline: Deadline,
+  charge: Charge,
 ): Promise<Read> {
   const { broker, context, ports } = session
   const maxBytes = Math.min(READ_BYTES_MAX, count * READ_BYTES_PER_RECORD)
@@ -61,7 +65,13 @@ export async function readFrom(
       await sleep(ports.clock, CATCH_UP_MS)
       continue
     }
-    const records = await decode(session, entries, offset, count)
+    const { records, missingBytes } = await decode(session, entries, offset, count, charge)
+    if (records.length === 0 && missingBytes > 0) {
+      entries = []
+      charge.release()
+      await limit(session, deadline, 'free memory on the broker', charge.add(missingBytes))
+      continue
+    }
     const last = records.at(-1)
     if (last !== undefined) return { records, nextOffset: last.offset + 1 }
     reader.advance(entries)
@@ -76,37 +86,61 @@ async function logEnd({ broker, context }: WalrusClientSession, topicId: TopicId
   return end.offset
 }
 
+interface Decoded {
+  readonly records: StoredRecord[]
+  /** The memory that the next record needs and that there was no room for, or 0. */
+  missingBytes: number
+}
+
 async function decode(
-  { ports, decompression }: WalrusClientSession,
+  { ports, broker }: WalrusClientSession,
   entries: readonly Entry[],
   from: number,
   count: number,
-): Promise<StoredRecord[]> {
-  const records: StoredRecord[] = []
-  let bytes = 0
+  charge: Charge,
+): Promise<Decoded> {
+  const decoded: Decoded = { records: [], missingBytes: 0 }
+  const { records } = decoded
+  let scannedBytes = 0
+  let usedBytes = 0
+  const isFull = (): boolean =>
+    records.length === count ||
+    decoded.missingBytes > 0 ||
+    usedBytes >= MEMORY_PER_VALUE_BYTE * READ_BYTES_MAX
   function* collect(reader: RecordReader): Steps<void> {
-    for (let record = reader.next(); record !== undefined; record = reader.next()) {
-      if (record.offset >= from && records.push(record) === count) return
-      if (reader.left > 0 && reader.left % RECORDS_PER_STEP === 0) yield
+    for (let record = reader.skim(); record !== undefined; record = reader.skim()) {
+      const { offset, value } = record
+      if (offset >= from) {
+        const bytes = RECORD_OVERHEAD_BYTES + MEMORY_PER_VALUE_BYTE * (value?.length ?? 0)
+        if (charge.tryCover(usedBytes + bytes)) {
+          usedBytes += bytes
+          // A view would keep the whole batch alive.
+          records.push({ ...record, key: null, value: value && new Uint8Array(value) })
+        } else decoded.missingBytes = bytes
+        if (isFull()) return
+      }
+      if (reader.shouldYield()) yield
     }
+  }
+  const scan = async (batch: Uint8Array, section?: Uint8Array): Promise<void> => {
+    await runStepsYielding(collect(new RecordReader(batch, section)), ports.clock)
+    scannedBytes += (section ?? batch).length
   }
   for (const { batch } of entries) {
     const codec = batchCodec(batch)
     try {
-      const section =
-        codec === 'none' || codec === undefined
-          ? undefined
-          : await decompression.run((max) =>
-              ports.compute.decompress(codec, recordsSection(batch), max),
-            )
-      await runStepsYielding(collect(new RecordReader(batch, section)), ports.clock)
-      bytes += (section ?? batch).length
+      if (codec === 'none' || codec === undefined) await scan(batch)
+      else {
+        await broker.memory.decompression.run(async (max) =>
+          scan(batch, await ports.compute.decompress(codec, recordsSection(batch), max)),
+        )
+      }
     } catch (error) {
       // The records before an undecodable batch are delivered first.
       if (records.length === 0) throw error
       break
     }
-    if (records.length === count || (records.length > 0 && bytes >= READ_BYTES_MAX)) break
+    if (isFull() || (records.length > 0 && scannedBytes >= READ_BYTES_MAX)) break
   }
-  return records
+  return decoded
 }

@@ -1,6 +1,5 @@
 // The listener's settings, and the state that the requests of one connection share.
 
-import type { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { type BrokerApi, type RequestContext, requestContext } from '../../broker/api.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -32,7 +31,6 @@ export interface Services {
   readonly broker: BrokerApi
   readonly ports: WalrusPorts
   readonly settings: ListenerSettings
-  readonly decompression: DecompressionBudget
 }
 
 /** One logged-in connection, as the commands see it. */

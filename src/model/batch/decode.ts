@@ -8,6 +8,7 @@
 //   }
 
 import { fromUtf8, getI32 } from '../../base/bytes.ts'
+import type { EastGuardError } from '../../base/errors.ts'
 import {
   attributes,
   BATCH_HEADER_BYTES,
@@ -24,6 +25,12 @@ import { decodeFailed, VarintReader } from './varint.ts'
 const RECORD_BYTES_MIN = 7
 const HEADER_BYTES_MIN = 2
 const LAST_OFFSET_DELTA_AT = 23
+/** Headers that a produced record may have. A header of two bytes decodes to about a hundred. */
+export const RECORD_HEADERS_MAX = 65_536
+/** Higher, because earlier releases and compressed native batches can store any number. */
+const DECODED_HEADERS_MAX = 1_000_000
+/** The records that one step of a long scan may cover. */
+const STEP_BYTES = 256 * 1024
 /** Attribute bit: the batch's max timestamp is the timestamp of every record. */
 export const LOG_APPEND_TIME = 0x08
 
@@ -80,6 +87,10 @@ export function batchesIn(bytes: Uint8Array): Uint8Array[] {
 export class RecordReader {
   /** Records not read yet. */
   left: number
+  /** The headers of the last record that was read. */
+  headerCount = 0
+  private headersAt = 0
+  private stepEnd: number
   private readonly input: VarintReader
   private readonly baseOffset: number
   /**
@@ -108,6 +119,7 @@ export class RecordReader {
       throw decodeFailed(`${count} records cannot fit in ${bytes} bytes`)
     }
     this.left = count
+    this.stepEnd = this.input.at + STEP_BYTES
     this.lastDelta = getI32(batch, LAST_OFFSET_DELTA_AT) === count - 1 ? count - 1 : undefined
     this.baseOffset = baseOffset(batch)
     this.baseTimestamp = baseTimestamp(batch)
@@ -116,6 +128,37 @@ export class RecordReader {
 
   /** Returns undefined after the last record. */
   next(): StoredRecord | undefined {
+    return this.read(true)
+  }
+
+  /** Like `next`, but skips the headers in constant time, unchecked. `headers` decodes them. */
+  skim(): StoredRecord | undefined {
+    return this.read(false)
+  }
+
+  /** The encoded size of the last record's headers. */
+  get headerBytes(): number {
+    return this.input.at - this.headersAt
+  }
+
+  /** The headers of the last record that was read. */
+  headers(): readonly RecordHeader[] {
+    const { input, headerCount } = this
+    const recordEnd = input.at
+    input.at = this.headersAt
+    const headers = headerCount === 0 ? NO_HEADERS : readHeaders(input, headerCount, recordEnd)
+    if (input.at === recordEnd) return headers
+    throw decodeFailed(`a record ends at byte ${input.at} instead of ${recordEnd}`)
+  }
+
+  /** True once per few milliseconds of reading, when a broker should let other work run. */
+  shouldYield(): boolean {
+    if (this.input.at < this.stepEnd) return false
+    this.stepEnd = this.input.at + STEP_BYTES
+    return this.left > 0
+  }
+
+  private read(withHeaders: boolean): StoredRecord | undefined {
     const { input } = this
     if (this.left === 0) {
       if (input.at !== input.end) throw decodeFailed(`${input.end - input.at} bytes too many`)
@@ -133,10 +176,16 @@ export class RecordReader {
     const key = sized(input, recordEnd)
     const value = sized(input, recordEnd)
     const headerCount = input.varint()
-    const headers = headerCount === 0 ? NO_HEADERS : readHeaders(input, headerCount, recordEnd)
-    if (input.at !== recordEnd) {
+    if (headerCount < 0 || headerCount * HEADER_BYTES_MIN > recordEnd - input.at) {
+      throw decodeFailed(`${headerCount} headers cannot fit in ${recordEnd - input.at} bytes`)
+    }
+    if (headerCount === 0 && input.at !== recordEnd) {
       throw decodeFailed(`a record ends at byte ${input.at} instead of ${recordEnd}`)
     }
+    this.headerCount = headerCount
+    this.headersAt = input.at
+    input.at = recordEnd
+    const headers = withHeaders && headerCount > 0 ? this.headers() : NO_HEADERS
     return {
       offset:
         this.baseOffset + (this.lastDelta === undefined ? offsetDelta : this.lastDelta - this.left),
@@ -183,9 +232,7 @@ function readHeaders(
   count: number,
   recordEnd: number,
 ): readonly RecordHeader[] {
-  if (count < 0 || count * HEADER_BYTES_MIN > recordEnd - input.at) {
-    throw decodeFailed(`${count} headers cannot fit in ${recordEnd - input.at} bytes`)
-  }
+  if (count > DECODED_HEADERS_MAX) throw tooManyHeaders(count, DECODED_HEADERS_MAX)
   const headers: RecordHeader[] = []
   for (let i = 0; i < count; i++) {
     const key = sized(input, recordEnd)
@@ -193,6 +240,10 @@ function readHeaders(
     headers.push({ key: headerKey(key), value: sized(input, recordEnd) })
   }
   return headers
+}
+
+export function tooManyHeaders(count: number, max: number = RECORD_HEADERS_MAX): EastGuardError {
+  return decodeFailed(`a record has ${count} headers, and the limit is ${max}`)
 }
 
 export function headerKey(bytes: Uint8Array): string {

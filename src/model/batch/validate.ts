@@ -4,7 +4,8 @@
 
 import { putI64, putU16 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { headerKey, LOG_APPEND_TIME } from './decode.ts'
+import type { Steps } from '../../base/steps.ts'
+import { headerKey, LOG_APPEND_TIME, RECORD_HEADERS_MAX, tooManyHeaders } from './decode.ts'
 import {
   attributes,
   BATCH_HEADER_BYTES,
@@ -20,6 +21,7 @@ import { decodeFailed, VarintReader } from './varint.ts'
 
 const ATTRIBUTES_AT = 21
 const MAX_TIMESTAMP_AT = 35
+const STEP_BYTES = 1024 * 1024
 
 /**
  * Returns why the batch must be refused, or undefined. Corrects a wrong max timestamp in place,
@@ -28,7 +30,8 @@ const MAX_TIMESTAMP_AT = 35
 export function validateProducedBatch(batch: Uint8Array, maxBytes: number): BatchFault | undefined {
   const fault = batchFault(batch, maxBytes)
   if (fault !== undefined || batchCodec(batch) !== 'none') return fault
-  return validateRecords(batch, batch, BATCH_HEADER_BYTES)
+  const check = new RecordCheck(batch, batch, BATCH_HEADER_BYTES)
+  return check.advance(Infinity) ?? check.finish()
 }
 
 /** Makes `timeMs` the timestamp of every record. Only the header changes. */
@@ -38,30 +41,57 @@ export function setLogAppendTime(batch: Uint8Array, timeMs: number): void {
   setBatchCrc(batch)
 }
 
-/** The record checks of `validateProducedBatch`, on uncompressed records that start at `from`. */
-export function validateRecords(
+/** The record checks of `validateProducedBatch`, on the decompressed records of a batch. */
+export function* validateRecords(
   batch: Uint8Array,
   records: Uint8Array,
-  from: number = 0,
-): BatchFault | undefined {
-  const input = new VarintReader(records, from, records.length)
-  const count = recordCount(batch)
-  let maxDelta = -Infinity
-  let index = 0
-  try {
-    for (; index < count; index++) maxDelta = Math.max(maxDelta, checkRecord(input, index))
-  } catch (error) {
-    if (!(error instanceof EastGuardError)) throw error
-    return { code: 'CORRUPT_BATCH', message: `${error.message} (record ${index + 1} of ${count})` }
+): Steps<BatchFault | undefined> {
+  const check = new RecordCheck(batch, records, 0)
+  for (let end = STEP_BYTES; ; end += STEP_BYTES) {
+    const fault = check.advance(end)
+    if (fault !== undefined || check.isDone) return fault ?? check.finish()
+    yield
   }
-  if (input.at !== input.end) {
-    return {
-      code: 'CORRUPT_BATCH',
-      message: `${input.end - input.at} bytes follow the last record`,
+}
+
+class RecordCheck {
+  private readonly batch: Uint8Array
+  private readonly input: VarintReader
+  private readonly count: number
+  private index = 0
+  private maxDelta = -Infinity
+
+  constructor(batch: Uint8Array, records: Uint8Array, from: number) {
+    this.batch = batch
+    this.input = new VarintReader(records, from, records.length)
+    this.count = recordCount(batch)
+  }
+
+  get isDone(): boolean {
+    return this.index >= this.count
+  }
+
+  /** Checks the records that start before the byte position `end`. */
+  advance(end: number): BatchFault | undefined {
+    const { input, count } = this
+    try {
+      for (; this.index < count && input.at < end; this.index++)
+        this.maxDelta = Math.max(this.maxDelta, checkRecord(input, this.index))
+      return undefined
+    } catch (error) {
+      if (!(error instanceof EastGuardError)) throw error
+      const message = `${error.message} (record ${this.index + 1} of ${count})`
+      return { code: 'CORRUPT_BATCH', message }
     }
   }
-  correctMaxTimestamp(batch, baseTimestamp(batch) + maxDelta)
-  return undefined
+
+  finish(): BatchFault | undefined {
+    const extraBytes = this.input.end - this.input.at
+    if (extraBytes !== 0)
+      return { code: 'CORRUPT_BATCH', message: `${extraBytes} bytes follow the last record` }
+    correctMaxTimestamp(this.batch, baseTimestamp(this.batch) + this.maxDelta)
+    return undefined
+  }
 }
 
 function correctMaxTimestamp(batch: Uint8Array, actual: number): void {
@@ -84,6 +114,7 @@ function checkRecord(input: VarintReader, index: number): number {
   skipField(input)
   const headers = input.varint()
   if (headers < 0) throw decodeFailed(`the header count is ${headers}`)
+  if (headers > RECORD_HEADERS_MAX) throw tooManyHeaders(headers)
   for (let i = 0; i < headers; i++) {
     checkHeaderKey(input)
     skipField(input)

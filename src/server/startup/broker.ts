@@ -55,6 +55,7 @@ export async function startBroker(
   let control: ReturnType<typeof openControl> | undefined
   const parts: BrokerParts = {
     auth: startup.auth,
+    memory: startup.memory,
     ports,
     wallClocks,
     metadata,
@@ -81,7 +82,7 @@ export async function startBroker(
 }
 
 function brokerOptions(
-  { settings, version }: Startup,
+  { settings, version, memory }: Startup,
   { dataDir, cluster, discovery }: MetadataOptions,
   metadata: ShardedLog,
   bound: ListenerAddresses,
@@ -111,7 +112,7 @@ function brokerOptions(
     compaction: settings.compaction,
     scrub: settings.scrub,
     producerIdExpiryMs: settings.producerIdExpiryMs,
-    queuedProduceBytesMax: settings.unflushedBytesMax,
+    queuedProduceBytesMax: Math.min(settings.unflushedBytesMax, memory.limits.queuedProduceBytes),
     boot: dataDir.bootCount,
     others: () => discovery.known(),
     segmentTiming: settings.segmentTiming,
@@ -121,7 +122,7 @@ function brokerOptions(
 }
 
 function openStore(
-  { ports, settings, fatal }: Startup,
+  { ports, settings, fatal, memory }: Startup,
   dataDir: DataDir,
   metadata: ShardedLog,
   listener: Parameters<typeof openLogStore>[0]['listener'],
@@ -140,7 +141,7 @@ function openStore(
     },
     listener,
     featureLevel: () => clusterLevel(metadata),
-    options: settings,
+    options: { ...settings, indexCacheBytes: memory.limits.indexCacheBytes },
   })
 }
 

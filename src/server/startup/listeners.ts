@@ -9,14 +9,15 @@ import { NativeListener } from '../../listeners/native/listener.ts'
 import { WalrusListener } from '../../listeners/walrus/listener.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { ShutdownStack } from '../lifecycle/shutdown-stack.ts'
-import type { ListenerAddresses, ServerOptions } from '../types.ts'
+import type { ListenerAddresses } from '../types.ts'
+import type { Startup } from './state.ts'
 
 export interface Listeners extends Pick<TcpListener, 'open' | 'stop'> {
   readonly addresses: ListenerAddresses
 }
 
 export async function bindListeners(
-  { ports: serverPorts, settings }: ServerOptions,
+  { ports: serverPorts, settings, memory }: Startup,
   shutdown: ShutdownStack,
 ): Promise<Listeners> {
   // With TLS configured, every listener gets it through these ports.
@@ -33,7 +34,7 @@ export async function bindListeners(
       walrus:
         settings.walrus &&
         (await bind(
-          new WalrusListener(ports, { ...settings, ...settings.walrus }),
+          new WalrusListener({ ...ports, memory }, { ...settings, ...settings.walrus }),
           settings.walrus.port,
         )),
       kafka:

@@ -1,5 +1,6 @@
 // The state shared by all start-up phases.
 
+import type { MemoryBudget } from '../../broker/memory/budget.ts'
 import type { HttpApi } from '../../listeners/http/http-api.ts'
 import type { DecommissionWatcher } from '../lifecycle/decommission-watcher.ts'
 import type { FatalErrorHandler } from '../lifecycle/fatal-error-handler.ts'
@@ -11,6 +12,7 @@ export interface Startup extends ServerOptions {
   readonly fatal: FatalErrorHandler
   /** The reason reported by /readyz. Undefined between start-up and shutdown. */
   notReady: string | undefined
+  readonly memory: MemoryBudget
   httpApi?: HttpApi | undefined
   removal?: DecommissionWatcher | undefined
 }

@@ -100,6 +100,8 @@ export class SimConnection implements Connection {
     })
   }
 
+  sentBytes = 0
+
   get queuedBytes(): number {
     return this.queueBytes
   }
@@ -212,11 +214,15 @@ export class SimConnection implements Connection {
   }
 
   private pump(): void {
+    const { sentBytes } = this
     while (this.queueBytes > 0 && this.inFlightBytes < WINDOW_BYTES && this.sending()) {
       const chunk = this.takeChunk(WINDOW_BYTES - this.inFlightBytes)
       this.inFlightBytes += chunk.length
+      this.sentBytes += chunk.length
       this.out.send(chunk.length, () => this.cross(chunk))
     }
+    if (this.sentBytes > sentBytes && this.handlers?.onSent !== undefined)
+      this.line.gate.pass(() => this.handlers?.onSent?.())
     if (this.state === 'open' && this.overHighWater && this.queueBytes <= this.highWaterBytes / 2) {
       this.overHighWater = false
       this.line.gate.pass(() => this.handlers?.onDrain?.())

@@ -1,6 +1,7 @@
 // The cached entries of one segment, by entry number. They are indexed by rows in a typed array, and
 // committed ones move to pooled pages, so the garbage collector has nothing to trace per entry.
-// Large batches stay in their receive buffers, and are flushed and served without a copy.
+// Large batches stay in their receive buffers, and are flushed and served without a copy, unless
+// most of the buffer is something else.
 
 import { Deque } from '../../base/deque.ts'
 import { allocTransient } from '../../base/slab.ts'
@@ -60,6 +61,7 @@ export class CachedEntries {
     rows[row + PARTITION] = entry.partition
     rows[row + NEXT_OFFSET] = entry.baseOffset + entry.recordCount
     rows[row + BATCH_BYTES] = entry.batch.length
+    if (entry.batch.length >= LARGE_BATCH_BYTES) this.pool.onLargeBatch(entry.batch)
     this.pending.push(entry)
   }
 
@@ -69,7 +71,10 @@ export class CachedEntries {
       const entry = this.pending.shift()
       if (entry === undefined) return
       const { length } = entry.batch
-      const copied = length < LARGE_BATCH_BYTES || this.pool.idleBytes > length + IDLE_BYTES_MAX
+      const copied =
+        length < LARGE_BATCH_BYTES ||
+        this.pool.idleBytes > length + IDLE_BYTES_MAX ||
+        !this.pool.isMostlyBatches(entry.batch.buffer)
       this.rows[this.rowOf(n) + POSITION] = this.bytes.end
       if (copied) this.copyToPages(entry)
       this.committed.push(copied ? undefined : entry)

@@ -15,6 +15,8 @@ import {
 interface Codec<T = unknown> {
   readonly empty: T
   read(r: KafkaReader): unknown
+  /** Advances like `read`, without allocating. */
+  skip(r: KafkaReader): void
   write(w: KafkaWriter, value: T): void
 }
 
@@ -44,23 +46,78 @@ function readBytes(r: KafkaReader): Uint8Array | null {
   return length < 0 ? null : r.raw(length)
 }
 
+function skipBytes(r: KafkaReader): void {
+  r.skip(r.lengthPrefix())
+}
+
+function fixed<T>(
+  bytes: number,
+  empty: T,
+  read: Codec['read'],
+  write: Codec<T>['write'],
+): Codec<T> {
+  return { empty, read, write, skip: (r) => r.skip(bytes) }
+}
+
 const PRIMITIVES: Readonly<Record<string, Codec>> = {
-  int8: { empty: 0, read: (r) => (r.u8() << 24) >> 24, write: (w, n: number) => w.u8(n) },
-  int16: { empty: 0, read: (r) => r.i16(), write: (w, n: number) => w.u16(n) },
-  int32: { empty: 0, read: (r) => r.i32(), write: (w, n: number) => w.i32(n) },
-  int64: { empty: 0, read: (r) => r.i64(), write: (w, n: number) => w.i64(n) },
-  float64: { empty: 0, read: (r) => r.f64(), write: (w, n: number) => w.f64(n) },
-  bool: { empty: false, read: (r) => r.u8() !== 0, write: (w, value: boolean) => w.bool(value) },
-  string: { empty: '', read: (r) => r.string(), write: (w, text: string | null) => w.string(text) },
-  uuid: { empty: ZERO_UUID, read: (r) => toHex(r.raw(16)), write: (w, id: string) => w.hex(id) },
+  int8: fixed(
+    1,
+    0,
+    (r) => (r.u8() << 24) >> 24,
+    (w, n) => w.u8(n),
+  ),
+  int16: fixed(
+    2,
+    0,
+    (r) => r.i16(),
+    (w, n) => w.u16(n),
+  ),
+  int32: fixed(
+    4,
+    0,
+    (r) => r.i32(),
+    (w, n) => w.i32(n),
+  ),
+  int64: fixed(
+    8,
+    0,
+    (r) => r.i64(),
+    (w, n) => w.i64(n),
+  ),
+  float64: fixed(
+    8,
+    0,
+    (r) => r.f64(),
+    (w, n) => w.f64(n),
+  ),
+  bool: fixed(
+    1,
+    false,
+    (r) => r.u8() !== 0,
+    (w, value) => w.bool(value),
+  ),
+  uuid: fixed(
+    16,
+    ZERO_UUID,
+    (r) => toHex(r.raw(16)),
+    (w, id) => w.hex(id),
+  ),
+  string: {
+    empty: '',
+    read: (r) => r.string(),
+    skip: (r) => r.skip(r.stringLength()),
+    write: (w, text: string | null) => w.string(text),
+  },
   bytes: {
     empty: EMPTY,
     read: readBytes,
+    skip: skipBytes,
     write: (w, bytes: Uint8Array | null) => w.lengthPrefix(bytes?.length ?? -1).raw(bytes ?? EMPTY),
   },
   records: {
     empty: [],
     read: readBytes,
+    skip: skipBytes,
     write: (w, batches: Uint8Array[] | null) =>
       batches === null ? w.lengthPrefix(-1) : w.records(batches),
   },
@@ -75,6 +132,11 @@ function arrayCodec(element: Codec): Codec<readonly unknown[] | null> {
       if (count < 0) return null
       r.reserve(count)
       return readItems(r, count, () => readElement(r))
+    },
+    skip(r) {
+      const count = Math.max(0, r.lengthPrefix())
+      r.reserve(count)
+      for (let i = 0; i < count; i++) element.skip(r)
     },
     write(w, items) {
       w.lengthPrefix(items?.length ?? -1)
@@ -147,6 +209,11 @@ function structCodec(schema: StructSchema, version: number): Codec<Struct> {
       })
       return struct
     },
+    skip(r) {
+      for (const { codec } of ordered) codec.skip(r)
+      if (r.flexible)
+        r.taggedFields((tag) => tagged.find((known) => known.tag === tag)?.codec.skip(r))
+    },
     write(w, struct) {
       for (const field of ordered) writeField(w, field, struct)
       if (!w.flexible) return
@@ -182,6 +249,11 @@ export function decode<S extends StructSchema>(
   version: number,
 ): Decoded<S> {
   return codecOf(schema, version).read(r) as Decoded<S>
+}
+
+/** Advances like `decode`, which leaves the size of the message in the reader. Throws Truncated. */
+export function skip(r: KafkaReader, schema: StructSchema, version: number): void {
+  codecOf(schema, version).skip(r)
 }
 
 /**

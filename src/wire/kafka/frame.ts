@@ -3,7 +3,7 @@
 //   request   i32 size │ i16 key │ i16 version │ i32 correlation id │ client id │ tags │ body
 //   response  i32 size │ i32 correlation id │ tags │ body
 
-import { decode, encode } from './codec.ts'
+import { decode, encode, skip } from './codec.ts'
 import { API_VERSIONS } from './messages/api-versions.ts'
 import { KafkaReader, KafkaWriter, totalBytes } from './primitives.ts'
 import type { ApiSchema, RequestOf, ResponseOf } from './schema.ts'
@@ -41,6 +41,18 @@ export function decodeRequest<A extends ApiSchema>(
   rest.flexible = isFlexible(api, version)
   if (rest.flexible) rest.taggedFields()
   return decode<A['request']>(rest, api.request, version)
+}
+
+/** Counts what `decodeRequest` would allocate. Throws Truncated. */
+export function measureRequest(
+  api: ApiSchema,
+  { version, rest }: RequestHeader,
+): Pick<KafkaReader, 'elements' | 'textBytes'> {
+  const r = new KafkaReader(rest.bytes, rest.at, rest.end)
+  r.flexible = isFlexible(api, version)
+  if (r.flexible) r.taggedFields()
+  skip(r, api.request, version)
+  return r
 }
 
 export function encodeResponse<A extends ApiSchema>(

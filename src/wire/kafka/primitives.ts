@@ -13,7 +13,10 @@ const BY_REFERENCE_BYTES_MIN = 1024
 /** Throws only Truncated. */
 export class KafkaReader extends ByteReader {
   flexible: boolean = false
-  private elements = 0
+  /** The array elements and tagged fields read so far. */
+  elements = 0
+  /** The bytes of the strings read so far. */
+  textBytes = 0
 
   i16(): number {
     return (this.u16() << 16) >> 16
@@ -45,10 +48,23 @@ export class KafkaReader extends ByteReader {
     return this.flexible ? this.uvarint() - 1 : this.i32()
   }
 
-  string(): string | null {
+  /** Negative for null. */
+  stringLength(): number {
     const length = this.flexible ? this.uvarint() - 1 : this.i16()
-    if (length < 0) return null
     if (length > STRING_BYTES_MAX) throw new Truncated(`a string declares ${length} bytes`)
+    this.textBytes += Math.max(0, length)
+    return length
+  }
+
+  /** Skips nothing for a negative length. */
+  skip(length: number): void {
+    if (length > this.left) throw new Truncated(`need ${length} bytes, ${this.left} left`)
+    if (length > 0) this.at += length
+  }
+
+  string(): string | null {
+    const length = this.stringLength()
+    if (length < 0) return null
     const bytes = this.raw(length)
     try {
       return fromUtf8(bytes)

@@ -2,6 +2,7 @@
 //
 // A brief view has only routing data: each range's last segment, without offsets. Full views can be
 // large, so the broker falls back to brief ones if the response would exceed DESCRIBE_BYTES_MAX.
+// Past twice that, the remaining topics get FRAME_TOO_LARGE.
 
 import type { ErrorCode } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
@@ -30,6 +31,11 @@ const DESCRIPTION: s.Schema<TopicDescription> = {
     if ('error' in item) {
       STATUS.write(w, item.error)
       w.text(item.message.slice(0, MESSAGE_CHARACTERS_MAX)).text(item.name)
+      return
+    }
+    if (w.size > 2 * DESCRIBE_BYTES_MAX) {
+      const message = 'the response is full; describe fewer topics at a time'
+      DESCRIPTION.write(w, { error: 'FRAME_TOO_LARGE', message, name: item.topic.name })
       return
     }
     const brief = item.brief === true || w.size + topicViewBytesMax(item.topic) > DESCRIBE_BYTES_MAX

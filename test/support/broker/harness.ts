@@ -20,6 +20,7 @@ import { type SimLog, simLog } from '../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../src/sim/ports/metrics.ts'
 import { simCompactionWorker } from '../../../src/sim/ports/worker.ts'
 import { type ManualClock, manualClock } from '../../unit/storage/support/ports.ts'
+import { defaultBudget } from './memory.ts'
 import { MemoryStore } from './memory-store.ts'
 import { controlAlone } from './single-broker-coordinator.ts'
 
@@ -107,6 +108,7 @@ export async function runBroker(
   }
   let spaceCalls = 0
   const parts = {
+    memory: defaultBudget(ownPorts.clock),
     store,
     metadata,
     space: async () => {

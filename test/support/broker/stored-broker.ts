@@ -31,6 +31,7 @@ import {
   manualClock,
   seededRandom,
 } from '../../unit/storage/support/ports.ts'
+import { defaultBudget } from './memory.ts'
 import { produceRequest } from './produce-request.ts'
 import { controlAlone } from './single-broker-coordinator.ts'
 
@@ -116,7 +117,8 @@ export async function openStored(
     const { nodeId } = dataDir
     const control = controlAlone({ ...ports, nodeId, metadata })
     const wallClocks = new WallClocks(ports)
-    const parts = { ports, wallClocks, metadata, store, space: () => disk.space(), control }
+    const memory = defaultBudget(ports.clock)
+    const parts = { ports, memory, wallClocks, metadata, store, space: () => disk.space(), control }
     await settleRecovered(parts)
     await dataDir.confirm('journal')
     await dataDir.confirm('wal')

@@ -48,6 +48,8 @@ httpSuite('simulated', 'a', network.http('a'), (to, request) =>
     headers: {},
     remote: to,
     closed: Promise.resolve(),
+    transfers: () => [],
+    disconnect: () => {},
     readBody: async () => undefined,
   }),
 )

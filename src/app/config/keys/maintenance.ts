@@ -53,7 +53,8 @@ export const MAINTENANCE_KEYS = {
   },
   compaction_memory_bytes: {
     kind: 'size',
-    default: '64MiB',
+    default: '',
+    derived: 'a quarter of the default of cache_bytes',
     least: 65_536,
     most: 2_147_483_648,
     section: 'Maintenance',

@@ -1,19 +1,33 @@
 // Configuration keys for caching and flushing.
 
 export const MEMORY_KEYS = {
+  memory_bytes: {
+    kind: 'size',
+    default: '',
+    derived: "2GiB, or the container's or machine's memory if that is less",
+    least: 134_217_728,
+    most: 1_099_511_627_776,
+    section: 'Memory and flushing',
+    what: 'The memory that the broker plans for. It sizes the cache and the budgets for requests, responses and decompression. When clients have used up their budget, they wait. Needs at least 512MiB to hold under any client load.',
+    raising: 'allows a larger cache, and more requests and responses in flight',
+    lowering: 'fits a smaller machine; clients wait sooner',
+  },
   cache_bytes: {
     kind: 'size',
-    default: '256MiB',
+    default: '',
+    derived:
+      '256MiB at a memory_bytes of 2GiB; a seventh of what it has beyond 256MiB, and at least 32MiB',
     least: 4_194_304,
     most: 1_099_511_627_776,
     section: 'Memory and flushing',
-    what: 'The size of the cache of recent records, which serves caught-up consumers. Lagging consumers share a separate 64 MiB for file reads.',
+    what: 'The size of the cache of recent records, which serves caught-up consumers.',
     raising: 'lets consumers fall further behind before they read the disk; takes memory',
     lowering: 'saves memory; slower consumers read the disk',
   },
   unflushed_bytes_max: {
     kind: 'size',
-    default: '128MiB',
+    default: '',
+    derived: 'half of the default of cache_bytes, or of cache_bytes if that would not fit',
     least: 1_048_576,
     most: 1_099_511_627_776,
     section: 'Memory and flushing',

@@ -2,7 +2,7 @@
 
 import * as z from 'zod'
 import { LATENCY_BUCKETS_SECONDS } from '../../../model/cluster/monitoring.ts'
-import { jsonRoute, type Route } from '../route.ts'
+import { jsonRoute, PLAIN, QUERY, type Route } from '../route.ts'
 import { ALERTS, CLUSTER, TRAFFIC } from '../schemas.ts'
 
 export const CLUSTER_ROUTES: readonly Route[] = [
@@ -12,6 +12,7 @@ export const CLUSTER_ROUTES: readonly Route[] = [
       method: 'GET',
       path: '/v1/cluster',
       summary: 'Describe the brokers and the health of ranges and metadata shards',
+      cost: QUERY,
       response: CLUSTER,
     },
     async ({ api, context }) => {
@@ -37,6 +38,7 @@ export const CLUSTER_ROUTES: readonly Route[] = [
       method: 'GET',
       path: '/v1/whoami',
       summary: 'Show the logged-in user',
+      cost: PLAIN,
       response: z.object({ auth: z.string(), user: z.string(), method: z.string() }),
     },
     ({ api, context }) => api.access.whoami(context),
@@ -47,6 +49,7 @@ export const CLUSTER_ROUTES: readonly Route[] = [
       method: 'GET',
       path: '/v1/cluster/alerts',
       summary: 'List pending and firing alerts',
+      cost: QUERY,
       response: ALERTS,
     },
     async ({ api, context }) => ({ alerts: await api.cluster.alerts(context) }),
@@ -57,6 +60,7 @@ export const CLUSTER_ROUTES: readonly Route[] = [
       method: 'GET',
       path: '/v1/cluster/traffic',
       summary: 'Read the running totals of each broker that responds',
+      cost: QUERY,
       response: TRAFFIC,
     },
     async ({ api, context }) => ({

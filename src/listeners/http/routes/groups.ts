@@ -2,13 +2,16 @@
 
 import * as z from 'zod'
 import { EastGuardError } from '../../../base/errors.ts'
+import { disconnected } from '../../../broker/api.ts'
 import type { GroupOffsets } from '../../../model/group/offsets.ts'
 import type { ApiGroup, ApiReset } from '../../../model/http-api.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { offsetsAt, partitionsOf } from '../offsets.ts'
 import { PAGE_QUERY, pageOf } from '../paging.ts'
-import { type Call, jsonRoute, type Route } from '../route.ts'
+import { type Call, ENCODED, jsonRoute, PLAIN, QUERY, type Route } from '../route.ts'
 import { DELETED, GROUP, GROUPS, RESET } from '../schemas.ts'
+
+const RESET_BYTES_PER_PARTITION = 1024
 
 const RESET_BODY = z.strictObject({
   topic: z.string(),
@@ -80,7 +83,11 @@ async function resetOffsets(call: Call, body: z.infer<typeof RESET_BODY>): Promi
   const topic = await api.topics.route(context, { name: body.topic })
   const commits = commitsOf(await api.offsets.fetch(context, group), topic.name)
   const at = typeof to === 'string' ? to : 'timestamp' in to ? to.timestamp : 'latest'
-  const found = await offsetsAt(call, topic, partitionsOf(topic, body.partition), at)
+  const chosen = partitionsOf(topic, body.partition)
+  // The body is small, but the work and the response grow with the topic.
+  if (!(await call.memory.lastingCharge('polls').add(chosen.length * RESET_BYTES_PER_PARTITION)))
+    throw disconnected()
+  const found = await offsetsAt(call, topic, chosen, at)
   const target = typeof to === 'object' && 'offset' in to ? to.offset : undefined
   const partitions = Array.from(found, ([partition, offset]) => ({
     topic: topic.name,
@@ -108,6 +115,7 @@ export const GROUP_ROUTES: readonly Route[] = [
       method: 'GET',
       path: '/v1/groups',
       summary: 'List consumer groups by name',
+      cost: QUERY,
       query: PAGE_QUERY,
       response: GROUPS,
     },
@@ -120,6 +128,7 @@ export const GROUP_ROUTES: readonly Route[] = [
       method: 'GET',
       path: '/v1/groups/:name',
       summary: "Describe a group's members, offsets and lag",
+      cost: QUERY,
       response: GROUP,
     },
     describeGroup,
@@ -130,6 +139,7 @@ export const GROUP_ROUTES: readonly Route[] = [
       method: 'POST',
       path: '/v1/groups/:name/reset',
       summary: 'Set the offsets of an inactive group, creating it if needed',
+      cost: ENCODED,
       body: RESET_BODY,
       response: RESET,
     },
@@ -141,6 +151,7 @@ export const GROUP_ROUTES: readonly Route[] = [
       method: 'DELETE',
       path: '/v1/groups/:name',
       summary: 'Delete an inactive group',
+      cost: PLAIN,
       response: DELETED,
     },
     async ({ api, context, name }) => {

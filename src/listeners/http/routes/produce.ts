@@ -10,7 +10,7 @@ import { isCompacted } from '../../../model/topic/policy.ts'
 import { fromJsonBytes } from '../json-bytes.ts'
 import { checkPartition } from '../offsets.ts'
 import { errorBody } from '../responses.ts'
-import { boundedArray, type Call, jsonRoute, type Route } from '../route.ts'
+import { boundedArray, type Call, jsonRoute, PLAIN, type Route } from '../route.ts'
 import { BYTES, PRODUCED, TEXT } from '../schemas.ts'
 
 const TIMEOUT_MS = 30_000
@@ -73,8 +73,15 @@ export const PRODUCE_ROUTE: Route = jsonRoute(
     method: 'POST',
     path: '/v1/topics/:name/records',
     summary: 'Write records and wait for all in-sync replicas',
+    cost: PLAIN,
     body: z.strictObject({ records: boundedArray(RECORD, 1000) }),
     response: PRODUCED,
+    async authorize({ api, context, name }) {
+      const { topicId } =
+        api.topics.local(context, { name }) ?? (await api.topics.route(context, { name }))
+      const denial = api.records.produceDenial(context, topicId)
+      if (denial !== undefined) throw denial
+    },
     isPartial: ({ results }) => results.some(({ error }) => error !== null),
   },
   async (call, _query, { records }) => {

@@ -1,6 +1,7 @@
 // Reading records: one page, or a stream of pages as server-sent events.
 
 import * as z from 'zod'
+import { EMPTY, utf8 } from '../../../base/bytes.ts'
 import { sleep } from '../../../base/timing.ts'
 import { toEastGuardError } from '../../../broker/api.ts'
 import type { ApiRecordPage } from '../../../model/http-api.ts'
@@ -8,7 +9,7 @@ import type { TopicView } from '../../../model/topic/metadata.ts'
 import { offsetsAt, partitionsOf } from '../offsets.ts'
 import { type Positions, parseCursor, RecordPager } from '../record-pager.ts'
 import { errorBody, invalid } from '../responses.ts'
-import { type Call, jsonRoute, parse, type Route, wholeNumber } from '../route.ts'
+import { type Call, jsonRoute, PLAIN, parse, type Route, wholeNumber } from '../route.ts'
 import { RECORD_PAGE } from '../schemas.ts'
 
 /** Keeps a cursor within the size limit of request headers. */
@@ -70,19 +71,32 @@ async function openPager(call: Call, query: Query, edge: Edge): Promise<RecordPa
   return new RecordPager(call, topic.topicId, positions, query)
 }
 
+interface PageEvent {
+  /** Dropped once they are sent. */
+  bytes: Uint8Array
+  readonly atEnd: boolean
+}
+
+function eventOf(page: ApiRecordPage): PageEvent {
+  return { bytes: utf8(`id: ${page.cursor}\ndata: ${JSON.stringify(page)}\n\n`), atEnd: page.atEnd }
+}
+
 async function* events(
-  { ports }: Call,
+  { ports, responseCharge }: Call,
   pager: RecordPager,
-  first: ApiRecordPage,
-): AsyncIterable<string> {
+  first: PageEvent,
+): AsyncIterable<Uint8Array> {
   try {
-    for (let page = first; ; page = await pager.next(HEARTBEAT_MS)) {
-      yield `id: ${page.cursor}\ndata: ${JSON.stringify(page)}\n\n`
-      const pauseMs = page.atEnd ? LINGER_MS : 0
-      await sleep(ports.clock, pauseMs)
+    for (let event = first; ; event = eventOf(await pager.next(HEARTBEAT_MS))) {
+      responseCharge.set(event.bytes.length)
+      yield event.bytes
+      event.bytes = EMPTY
+      responseCharge.release()
+      await sleep(ports.clock, event.atEnd ? LINGER_MS : 0)
     }
   } catch (error) {
-    yield `event: failure\ndata: ${JSON.stringify({ error: errorBody(toEastGuardError(error)) })}\n\n`
+    const data = JSON.stringify({ error: errorBody(toEastGuardError(error)) })
+    yield utf8(`event: failure\ndata: ${data}\n\n`)
   }
 }
 
@@ -93,6 +107,7 @@ export const READ_ROUTES: readonly Route[] = [
       method: 'GET',
       path: '/v1/topics/:name/records',
       summary: 'Read a page of records, by default from the earliest',
+      cost: PLAIN,
       query: QUERY.extend({
         waitMs: wholeNumber(0, 30_000).default(0).describe('How long to wait for a record.'),
       }),
@@ -105,6 +120,7 @@ export const READ_ROUTES: readonly Route[] = [
     method: 'GET',
     path: '/v1/topics/:name/tail',
     summary: 'Stream pages of records as server-sent events, by default from the latest',
+    cost: PLAIN,
     query: QUERY,
     response: RECORD_PAGE,
     isStream: true,
@@ -113,7 +129,7 @@ export const READ_ROUTES: readonly Route[] = [
       const cursor = call.request.headers['last-event-id'] ?? query.cursor
       const pager = await openPager(call, { ...query, cursor }, 'latest')
       // Read once before sending the status, so that a refusal is an HTTP error.
-      const body = events(call, pager, await pager.next(0))
+      const body = events(call, pager, eventOf(await pager.next(0)))
       return {
         status: 200,
         contentType: 'text/event-stream',

@@ -6,7 +6,7 @@ import type { ApiTopic, ApiTopicSummary } from '../../../model/http-api.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { parsePolicy, policyTexts } from '../../../model/topic/policy-keys.ts'
 import { PAGE_QUERY, pageOf } from '../paging.ts'
-import { jsonRoute, type Route } from '../route.ts'
+import { ENCODED, jsonRoute, PLAIN, QUERY, type Route } from '../route.ts'
 import { DELETED, TOPIC, TOPICS } from '../schemas.ts'
 
 function summaryOf({ name, policy, ranges, createdAtMs }: TopicView): ApiTopicSummary {
@@ -28,6 +28,7 @@ export const TOPIC_ROUTES: readonly Route[] = [
       method: 'GET',
       path: '/v1/topics',
       summary: 'List topics by name',
+      cost: QUERY,
       query: PAGE_QUERY,
       response: TOPICS,
     },
@@ -43,6 +44,7 @@ export const TOPIC_ROUTES: readonly Route[] = [
       method: 'POST',
       path: '/v1/topics',
       summary: 'Create a topic',
+      cost: ENCODED,
       body: z.strictObject({
         name: z.string(),
         policy: z
@@ -71,6 +73,7 @@ export const TOPIC_ROUTES: readonly Route[] = [
       method: 'GET',
       path: '/v1/topics/:name',
       summary: "Describe a topic's policy, ranges and segments",
+      cost: QUERY,
       response: TOPIC,
     },
     async ({ api, context, name }) => detailsOf(await api.topics.describe(context, { name })),
@@ -81,6 +84,7 @@ export const TOPIC_ROUTES: readonly Route[] = [
       method: 'DELETE',
       path: '/v1/topics/:name',
       summary: 'Delete a topic and its records',
+      cost: PLAIN,
       response: DELETED,
     },
     async ({ api, context, name }) => {

@@ -1,6 +1,6 @@
 // Fetch without sessions: the session id is always 0, so clients send every partition each time.
 
-import { type FetchedPartition, startFetch } from '../../../broker/api.ts'
+import { disconnected, type FetchedPartition, startFetch } from '../../../broker/api.ts'
 import { batchCodec } from '../../../model/batch/header.ts'
 import { type TopicId, topicId } from '../../../model/ids.ts'
 import type { SegmentView } from '../../../model/topic/metadata.ts'
@@ -131,10 +131,20 @@ async function readAll(
     maxWaitMs: mayWait ? Math.max(0, request.maxWaitMs) : 0,
     // Kafka has no error for lost records.
     skipsGaps: true,
+    memory: session.responseCharge,
   })
-  session.delay(pending)
+  const result = await new Promise<readonly FetchedPartition[]>((resolve, reject) => {
+    void pending.result.then(resolve)
+    session.delay({
+      finish: () => pending.finish(),
+      cancel() {
+        pending.cancel()
+        reject(disconnected())
+      },
+    })
+  })
   let bytes = 0
-  for (const [index, fetched] of (await pending.result).entries()) {
+  for (const [index, fetched] of result.entries()) {
     const read = partitions[index] as PartitionRead
     const response = responseTo(session, read, fetched, version)
     const size = totalBytes(response.records ?? [])

@@ -7,34 +7,53 @@ import { epochAt } from '../epochs.ts'
 import { failureOf } from '../errors.ts'
 import { findOffset, type TimedOffset } from '../find-offset.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
-import { distinct, mapInChunks } from '../items.ts'
+import { mapInChunks } from '../items.ts'
 import { checkRole, findTopic, openSegment } from '../topics.ts'
 
 type TopicRequest = Item<RequestOf<typeof LIST_OFFSETS>['topics']>
+type PartitionRequest = Item<TopicRequest['partitions']>
 type PartitionResponse = Item<Item<ResponseOf<typeof LIST_OFFSETS>['topics']>['partitions']>
 
 const LATEST = -1
 const EARLIEST = -2
 const MAX_TIMESTAMP = -3
 
-export const listOffsets: Handler = handler(LIST_OFFSETS, async (request, session) => ({
-  topics: await mapInChunks(session, request.topics, async ({ name, partitions }) => {
-    const topic = await findTopic(session, { name })
-    const unique = distinct(partitions, ({ partitionIndex }) => String(partitionIndex))
-    return {
-      name,
-      partitions: await mapInChunks(session, unique, async (requested) => ({
-        partitionIndex: requested.partitionIndex,
-        ...('errorCode' in topic ? topic : await lookUp(session, topic, requested)),
-      })),
-    }
-  }),
-}))
+export const listOffsets: Handler = handler(LIST_OFFSETS, async (request, session) => {
+  const requested = groupByTopic(request.topics)
+  return {
+    topics: await mapInChunks(session, [...requested], async ([name, partitions]) => {
+      const topic = await findTopic(session, { name })
+      return {
+        name,
+        partitions: await mapInChunks(session, [...partitions], async ([partitionIndex, asked]) => {
+          if ('errorCode' in topic) return { partitionIndex, ...topic }
+          if (asked === 'repeated')
+            return { partitionIndex, errorCode: KAFKA_ERROR.INVALID_REQUEST }
+          return { partitionIndex, ...(await lookUp(session, topic, asked)) }
+        }),
+      }
+    }),
+  }
+})
+
+/** Kafka does not look up a partition that the request names more than once. */
+function groupByTopic(
+  topics: readonly TopicRequest[],
+): Map<string, Map<number, PartitionRequest | 'repeated'>> {
+  const byTopic = new Map<string, Map<number, PartitionRequest | 'repeated'>>()
+  for (const { name, partitions } of topics) {
+    const byIndex = byTopic.get(name) ?? new Map<number, PartitionRequest | 'repeated'>()
+    for (const asked of partitions)
+      byIndex.set(asked.partitionIndex, byIndex.has(asked.partitionIndex) ? 'repeated' : asked)
+    byTopic.set(name, byIndex)
+  }
+  return byTopic
+}
 
 async function lookUp(
   session: KafkaClientSession,
   topic: TopicView,
-  { partitionIndex: partition, currentLeaderEpoch, timestamp }: Item<TopicRequest['partitions']>,
+  { partitionIndex: partition, currentLeaderEpoch, timestamp }: PartitionRequest,
 ): Promise<PartitionResponse> {
   const errorCode = checkRole(session, openSegment(topic, partition), currentLeaderEpoch, 'leader')
   if (errorCode !== KAFKA_ERROR.NONE) return { errorCode }

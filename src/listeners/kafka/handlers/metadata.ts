@@ -31,27 +31,28 @@ export const metadata: Handler = handler(METADATA, async (request, session, { ve
     encodeElement(topicSchema, version, isFlexible(METADATA, version), describe(topic, brokers))
   const { clock } = session.ports
   const freshUntilMs = clock.monotonic() + FRESH_MS_MAX
-  const topics = wantsAll
-    ? await mapInChunks(session, broker.topics.list(context), async (topic) => encoded(topic))
-    : await mapInChunks(session, named, async (requested) => {
-        const ref =
-          requested.name || requested.topicId === ZERO_UUID
-            ? { name: requested.name ?? '' }
-            : { topicId: topicId(requested.topicId) }
-        try {
-          const local =
-            clock.monotonic() < freshUntilMs ? undefined : broker.topics.local(context, ref)
-          return encoded(local ?? (await findOrCreate(session, ref, mayCreate)))
-        } catch (error) {
-          return { ...requested, ...topicFailure(ref, error, 'LEADER_NOT_AVAILABLE') }
-        }
-      })
-  return {
+  const found = await mapInChunks(session, named, async (requested) => {
+    const ref =
+      requested.name || requested.topicId === ZERO_UUID
+        ? { name: requested.name ?? '' }
+        : { topicId: topicId(requested.topicId) }
+    try {
+      const local = clock.monotonic() < freshUntilMs ? undefined : broker.topics.local(context, ref)
+      return local ?? (await findOrCreate(session, ref, mayCreate))
+    } catch (error) {
+      return { ...requested, ...topicFailure(ref, error, 'LEADER_NOT_AVAILABLE') }
+    }
+  })
+  return async () => ({
     brokers: brokers.nodes(),
     clusterId: broker.identity.clusterId,
     controllerId: brokers.controllerId,
-    topics,
-  }
+    topics: await mapInChunks(
+      session,
+      wantsAll ? broker.topics.list(context) : found,
+      async (topic) => ('errorCode' in topic ? topic : encoded(topic)),
+    ),
+  })
 })
 
 async function findOrCreate(

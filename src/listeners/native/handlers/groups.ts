@@ -1,6 +1,7 @@
 // Handlers for group membership, committed offsets and group administration.
 
 import { EastGuardError } from '../../../base/errors.ts'
+import { partitionKey } from '../../../model/group/membership.ts'
 import {
   claimOffsets,
   commitOffsets,
@@ -16,7 +17,12 @@ import { type HandlerEntry, handler } from './handler.ts'
 export const GROUP_HANDLERS: readonly HandlerEntry[] = [
   handler(groupPublish, (api, context, request) => api.groups.publish(context, request)),
   handler(groupWatch, (api, context, request) => api.groups.watch(context, request)),
-  handler(claimOffsets, (api, context, request) => api.offsets.claim(context, request)),
+  handler(claimOffsets, (api, context, request) => {
+    // The response would repeat the partition's commit metadata.
+    if (new Set(request.partitions.map(partitionKey)).size < request.partitions.length)
+      throw new EastGuardError('INVALID_ARGUMENT', 'the claim names a partition more than once')
+    return api.offsets.claim(context, request)
+  }),
   handler(commitOffsets, async (api, context, request) => {
     await api.offsets.commit(context, request)
     return {}

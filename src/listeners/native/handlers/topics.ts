@@ -30,9 +30,20 @@ export const TOPIC_HANDLERS: readonly HandlerEntry[] = [
     const topic = await api.topics.addPartitions(context, { name }, partitions)
     return { partitions: topic.policy.partitions }
   }),
-  handler(describeTopics, async (api, context, { names, brief }) => ({
-    topics: await Promise.all(names.map((name) => describe(api, context, name, brief))),
-  })),
+  handler(
+    describeTopics,
+    async (api, context, { names, brief }) => {
+      const described = new Map<string, Promise<TopicDescription>>()
+      const topics = names.map((name) => {
+        const topic = described.get(name) ?? describe(api, context, name, brief)
+        described.set(name, topic)
+        return topic
+      })
+      return { topics: await Promise.all(topics) }
+    },
+    // A route is a reference to the metadata, and producers must not wait behind slow queries.
+    ({ brief }) => (brief ? 'encode' : 'query'),
+  ),
   handler(listTopics, (api, context, { after, limit }) => {
     const found = api.topics.list(context, { after, limit: limit + 1 })
     return {

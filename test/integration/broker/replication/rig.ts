@@ -24,6 +24,7 @@ import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import { simCompactionWorker } from '../../../../src/sim/ports/worker.ts'
 import { CONTROL_DEFAULTS } from '../../../support/broker/control-defaults.ts'
 import { MemoryMetadata } from '../../../support/broker/harness.ts'
+import { defaultBudget } from '../../../support/broker/memory.ts'
 import { MemoryStore } from '../../../support/broker/memory-store.ts'
 import { produceRequest } from '../../../support/broker/produce-request.ts'
 import { batchOf } from '../../../support/broker/raw-client.ts'
@@ -141,6 +142,7 @@ export class Rig {
       },
       {
         ports,
+        memory: defaultBudget(ports.clock),
         wallClocks: new WallClocks(ports),
         metadata,
         store,

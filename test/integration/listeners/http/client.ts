@@ -1,7 +1,7 @@
 // An HTTP client for brokers in virtual time. It checks every result against its OpenAPI schema.
 
 import assert from 'node:assert/strict'
-import { EMPTY, utf8 } from '../../../../src/base/bytes.ts'
+import { EMPTY, fromUtf8, utf8 } from '../../../../src/base/bytes.ts'
 import type { AuthOptions } from '../../../../src/broker/auth/options.ts'
 import { ROUTES } from '../../../../src/listeners/http/routes.ts'
 import type { ApiError } from '../../../../src/model/http-api.ts'
@@ -55,6 +55,8 @@ export class HttpClient {
       closed: new Promise((resolve) => {
         close = resolve
       }),
+      transfers: () => [],
+      disconnect: () => close(),
       readBody: async () => utf8(typeof body === 'string' ? body : JSON.stringify(body)),
       ...this.given,
       headers: { host: 'localhost', 'content-type': 'application/json', ...this.given.headers },
@@ -66,7 +68,11 @@ export class HttpClient {
     const response = await this.open(line, sent)
     const { status, body: text } = response
     const body = JSON.parse(
-      typeof text === 'string' ? text : await nextEvent(response),
+      typeof text === 'string'
+        ? text
+        : text instanceof Uint8Array
+          ? fromUtf8(text)
+          : await nextEvent(response),
     ) as Reply<T>['body']
     response.close()
     const route = ROUTES.find(({ method, path }) =>
@@ -85,6 +91,8 @@ export class HttpClient {
 
 /** The data of the next server-sent event. */
 export async function nextEvent({ body }: HttpResponse): Promise<string> {
-  const next = await (body as AsyncIterable<string>)[Symbol.asyncIterator]().next()
-  return /^data: (.*)$/m.exec(String(next.value))?.[1] ?? assert.fail('the stream has ended')
+  const next = await (body as AsyncIterable<Uint8Array>)[Symbol.asyncIterator]().next()
+  return (
+    /^data: (.*)$/m.exec(fromUtf8(next.value ?? EMPTY))?.[1] ?? assert.fail('the stream has ended')
+  )
 }

@@ -19,6 +19,7 @@ const MIB = 1024 * 1024
 class Client implements Connection {
   readonly remote = { host: 'here', port: 1 }
   queuedBytes = 0
+  readonly sentBytes = 0
   highWaterBytes = 1024
   reads = true
   paused = false
@@ -118,6 +119,7 @@ test('disk reads and queued bytes stay bounded for a client that does not read i
   assert.ok(reads() <= 16, `${reads()} reads`)
   client.reads = true
   client.queuedBytes = 0
+  client.handlers?.onSent?.()
   client.handlers?.onDrain?.()
   await eventually(() => reads() >= 100)
 })

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import type { Watcher } from '../../../../src/broker/common/sinks.ts'
 import type { Cursor } from '../../../../src/broker/read/cursor.ts'
 import { ConsumeStream } from '../../../../src/broker/read/stream.ts'
+import { clientMemory } from '../../../support/broker/memory.ts'
 
 test('a consume stream positioned past the high watermark of its replica waits and pushes nothing', () => {
   const waiting: Watcher[] = []
@@ -21,9 +22,13 @@ test('a consume stream positioned past the high watermark of its replica waits a
   }
   let pushes = 0
   const stream = new ConsumeStream([cursor as unknown as Cursor], 1000, undefined, {
+    memory: clientMemory().charge('responses'),
     // An endless push loop would never return.
-    push: () => ++pushes < 3,
-    ended: () => true,
+    get isBlocked() {
+      return pushes >= 3
+    },
+    push: () => void pushes++,
+    ended: () => {},
   })
   stream.start()
   assert.deepEqual({ pushes, waiting: waiting.length }, { pushes: 0, waiting: 1 })

@@ -10,6 +10,7 @@ import { batchesIn } from '../../../../src/model/batch/decode.ts'
 import { SparseBatchBuilder } from '../../../../src/model/batch/sparse.ts'
 import { topicId } from '../../../../src/model/ids.ts'
 import { readConsumeData } from '../../../../src/wire/native/consume-data.ts'
+import { clientMemory } from '../../../support/broker/memory.ts'
 
 test('a batch with gaps ends its frame, so that SDK 0.0.1 gets its end offset', async () => {
   const ends = [1, 10, 20, 21, 22]
@@ -42,7 +43,7 @@ test('a batch with gaps ends its frame, so that SDK 0.0.1 gets its end offset', 
     waitingBytes: 0,
   } as unknown as ResponseWriter
   const partitions = [{ topicId: topicId('ab'.repeat(16)), partition: 0, offset: 0 }]
-  await new StreamHandler(broker, writer, requestContext()).open(1, {
+  await new StreamHandler(broker, writer, requestContext(), clientMemory()).open(1, {
     creditBytes: 1,
     keySpan: undefined,
     partitions,
@@ -61,7 +62,7 @@ test('streamed partitions are limited per connection, and closing streams frees 
   const unknown = new EastGuardError('UNKNOWN_TOPIC', 'there is no such topic')
   const broker = { records: { openReader: () => unknown } } as unknown as BrokerApi
   const outbox = { push: () => {}, blocked: false } as unknown as ResponseWriter
-  const streams = new StreamHandler(broker, outbox, requestContext())
+  const streams = new StreamHandler(broker, outbox, requestContext(), clientMemory())
   const one = { topicId: topicId('ab'.repeat(16)), partition: 0, offset: 0 }
   const open = (requestId: number, count: number): Promise<void> => {
     const partitions = Array.from({ length: count }, () => one)

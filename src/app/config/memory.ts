@@ -1,0 +1,57 @@
+// The defaults that follow from memory_bytes.
+
+import { totalmem } from 'node:os'
+import { DEFAULT_MEMORY_BYTES, memoryLimits } from '../../model/memory-limits.ts'
+import { type ConfigValue, keySpec, type ResolvedConfig } from './key.ts'
+
+type MemoryConfig = Pick<
+  ResolvedConfig,
+  'memoryBytes' | 'cacheBytes' | 'unflushedBytesMax' | 'compactionMemoryBytes'
+>
+
+/** The memory limit of the process's cgroup, or else the machine's memory. */
+export function availableMemory(): number {
+  // Without a limit, Node reports 0, undefined or a huge number, depending on its version.
+  return Math.min(process.constrainedMemory() || Infinity, totalmem())
+}
+
+/** A derived value makes room for the explicit ones that would be valid with 2 GiB. */
+export function deriveMemory(
+  values: Readonly<Record<string, ConfigValue>>,
+  availableBytes: number,
+): MemoryConfig {
+  const given = values as Partial<MemoryConfig> & Pick<ResolvedConfig, 'blockBytes'>
+  const { least = 0 } = keySpec('memory_bytes')
+  const memoryBytes =
+    given.memoryBytes ?? Math.max(least, Math.min(DEFAULT_MEMORY_BYTES, availableBytes))
+  const limits = memoryLimits(memoryBytes)
+  const needed = given.unflushedBytesMax ?? given.blockBytes
+  const usualBytes = Math.max(limits.cacheBytes, memoryLimits(DEFAULT_MEMORY_BYTES).cacheBytes)
+  const cacheBytes =
+    given.cacheBytes ??
+    (needed < limits.cacheBytes ? limits.cacheBytes : Math.min(2 * needed, usualBytes))
+  const half = limits.cacheBytes / 2
+  const unflushedBytes = half < cacheBytes ? half : Math.floor(cacheBytes / 2)
+  const { most = Infinity } = keySpec('compaction_memory_bytes')
+  return {
+    memoryBytes,
+    cacheBytes,
+    unflushedBytesMax:
+      given.unflushedBytesMax ??
+      Math.max(unflushedBytes, Math.min(given.blockBytes, usualBytes / 2)),
+    compactionMemoryBytes: given.compactionMemoryBytes ?? Math.min(limits.compactionBytes, most),
+  }
+}
+
+export function memoryWarnings(config: ResolvedConfig, availableBytes: number): string[] {
+  const mib = (bytes: number): string => `${Math.floor(bytes / 2 ** 20)}MiB`
+  const { cacheBytes, compactionBytes } = memoryLimits(config.memoryBytes)
+  const extraBytes =
+    Math.max(0, config.cacheBytes - cacheBytes) +
+    Math.max(0, config.compactionMemoryBytes - compactionBytes)
+  const neededBytes = config.memoryBytes + extraBytes
+  if (neededBytes <= availableBytes) return []
+  return [
+    `memory_bytes, cache_bytes and compaction_memory_bytes plan for ${mib(neededBytes)}, but the container or machine has ${mib(availableBytes)}: the broker may be killed under load. Lower them, or give it more memory.`,
+  ]
+}

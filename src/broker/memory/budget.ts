@@ -1,0 +1,115 @@
+// The memory that all clients of a broker may cause it to hold. docs/internals/memory.md has the
+// design.
+//
+// A client that stops reading, or stops in the middle of a request, never releases its memory. So
+// while a pool is exhausted, such clients are disconnected, and long polls are answered early.
+
+import { DecompressionBudget } from '../../base/compression/budget.ts'
+import { type MemoryLimits, POOL_NAMES, type PoolName } from '../../model/memory-limits.ts'
+import type { Clock, Timer } from '../../ports/clock.ts'
+import {
+  ClientMemory,
+  type MemoryClient,
+  type SharedMemory,
+  type Transfer,
+} from './client-memory.ts'
+import { Charge, MemoryAccount, MemoryPool } from './pool.ts'
+import { TurnScheduler } from './turn-scheduler.ts'
+
+const CHECK_MS = 500
+/** A client is judged by its progress over this many checks, not by time: the broker may stall. */
+const STALL_CHECKS = 3
+/** A client has stalled if it would need longer than this for what is pending. */
+const TRANSFER_MS_MAX = 30_000
+const ENCODES_MAX = 2
+
+export class MemoryBudget {
+  readonly limits: MemoryLimits
+  readonly pools: Readonly<Record<PoolName, MemoryPool>>
+  readonly decompression: DecompressionBudget
+  evictions = 0
+  private readonly clock: Clock
+  private readonly shared: SharedMemory
+  /** Each client's transfers at the latest checks, oldest first. */
+  private readonly clients = new Map<ClientMemory, (readonly Transfer[])[]>()
+  private timer: Timer | undefined
+
+  constructor(clock: Clock, limits: MemoryLimits) {
+    this.clock = clock
+    this.limits = limits
+    this.decompression = new DecompressionBudget(limits.decompressedBytes)
+    const pools = POOL_NAMES.map((name) => [
+      name,
+      new MemoryPool(limits.pools[name], () => this.scheduleCheck()),
+    ])
+    this.pools = Object.fromEntries(pools) as Record<PoolName, MemoryPool>
+    this.shared = {
+      pools: this.pools,
+      schedulers: {
+        request: new TurnScheduler(clock, 1),
+        encode: new TurnScheduler(clock, ENCODES_MAX),
+        query: new TurnScheduler(clock, limits.queries),
+      },
+      onClosed: (memory) => void this.clients.delete(memory),
+    }
+  }
+
+  /** No response is built while `unsentBytesMax` are unsent. The caller must close the result. */
+  open(client: MemoryClient, unsentBytesMax: number = Infinity): ClientMemory {
+    const memory = new ClientMemory(this.shared, client, unsentBytesMax)
+    this.clients.set(memory, [])
+    return memory
+  }
+
+  /** An empty charge for work on behalf of several clients. */
+  sharedCharge(pool: PoolName): Charge {
+    return new Charge(new MemoryAccount(this.pools[pool]))
+  }
+
+  private scheduleCheck(): void {
+    this.timer ??= this.clock.after(CHECK_MS, () => {
+      this.timer = undefined
+      this.check()
+    })
+  }
+
+  private check(): void {
+    const exhausted = POOL_NAMES.filter(
+      (name) => this.pools[name].waiting > 0 || this.pools[name].isOverLimit,
+    )
+    for (const [{ client }, samples] of this.clients) {
+      if (exhausted.length === 0) samples.length = 0
+      else if (samples.push(client.transfers()) > STALL_CHECKS) samples.shift()
+    }
+    for (const name of exhausted) this.reclaim(name)
+    if (exhausted.length > 0) this.scheduleCheck()
+  }
+
+  /** Takes memory from the clients that hold the most, until the waiters can be served. */
+  private reclaim(name: PoolName): void {
+    const holders = [...this.clients]
+      .map(([memory, samples]) => ({ memory, samples, bytes: memory.accounts[name].bytes }))
+      .filter(({ bytes }) => bytes > 0)
+      .sort((a, b) => b.bytes - a.bytes)
+    let missing = Math.max(1, this.pools[name].shortfall)
+    for (const { memory, samples, bytes } of holders) {
+      if (missing <= 0) return
+      if (hasStalled(samples)) {
+        this.evictions++
+        missing -= bytes
+        memory.client.evict()
+      } else if (name !== 'responses' && !memory.accounts[name].isSmall) memory.client.finishPolls()
+    }
+  }
+}
+
+function hasStalled(samples: readonly (readonly Transfer[])[]): boolean {
+  const [first] = samples
+  if (first === undefined || samples.length < STALL_CHECKS) return false
+  const elapsedMs = (STALL_CHECKS - 1) * CHECK_MS
+  return first.some(({ pendingBytes, doneBytes }, direction) => {
+    const moved = (samples.at(-1)?.[direction]?.doneBytes ?? 0) - doneBytes
+    const isPending = samples.every((sample) => (sample[direction]?.pendingBytes ?? 0) > 0)
+    return isPending && moved * TRANSFER_MS_MAX < pendingBytes * elapsedMs
+  })
+}

@@ -1,0 +1,42 @@
+// Collects garbage between large decompressions. They allocate hundreds of MiB a second while hardly
+// any JavaScript runs, so V8's incremental collector falls behind by several outputs.
+
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
+import { SMALL_OUTPUT_BYTES } from '../../base/compression/budget.ts'
+import { exceedsLimit } from '../../base/compression/refusal.ts'
+import type { Compute } from '../../ports/compute.ts'
+
+const GARBAGE_BYTES_MAX = 32 * 1024 * 1024
+/** With a larger heap, the pause of a full collection would delay heartbeats. */
+const HEAP_BYTES_MAX = 192 * 1024 * 1024
+
+/** For a process that runs only a broker. */
+export function collectingCompute(compute: Compute): Compute {
+  let garbageBytes = 0
+  let collect: (() => void) | undefined
+  return {
+    compress: (codec, bytes) => compute.compress(codec, bytes),
+    async decompress(codec, bytes, maxBytes) {
+      if (maxBytes <= SMALL_OUTPUT_BYTES) return await compute.decompress(codec, bytes, maxBytes)
+      if (garbageBytes > GARBAGE_BYTES_MAX && getHeapStatistics().used_heap_size < HEAP_BYTES_MAX) {
+        garbageBytes = 0
+        collect ??= exposeCollector()
+        collect()
+      }
+      try {
+        const output = await compute.decompress(codec, bytes, maxBytes)
+        garbageBytes += output.length
+        return output
+      } catch (error) {
+        garbageBytes += exceedsLimit(error) ? maxBytes : SMALL_OUTPUT_BYTES
+        throw error
+      }
+    },
+  }
+}
+
+function exposeCollector(): () => void {
+  setFlagsFromString('--expose-gc')
+  return runInNewContext('gc') as () => void
+}

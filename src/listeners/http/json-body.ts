@@ -1,0 +1,85 @@
+// Reads a request's JSON body. Its values are counted and charged before it is parsed, because two
+// bytes of JSON can become an object of a hundred.
+
+import { type EastGuardError, messageOf } from '../../base/errors.ts'
+import {
+  type Charge,
+  type ClientMemory,
+  decodedBytes,
+  disconnected,
+  type RequestCost,
+} from '../../broker/api.ts'
+import type { HttpRequest } from '../../ports/http.ts'
+import { HttpError, invalid } from './responses.ts'
+
+const BODY_MIB_MAX = 4
+/** Enough for the most records, each with the most headers. */
+const VALUES_MAX = 300_000
+const DEPTH_MAX = 32
+/** The text, its strings, and the batches that are built from them. */
+const MEMORY_PER_BODY_BYTE = 6
+const decoder = new TextDecoder('utf-8', { fatal: true })
+
+export interface BodyCharges {
+  readonly memory: ClientMemory
+  readonly received: Charge
+  readonly decoded: Charge
+}
+
+export async function readJson(
+  request: HttpRequest,
+  cost: RequestCost,
+  { memory, received, decoded }: BodyCharges,
+): Promise<unknown> {
+  // A browser cannot send this type to another origin without a preflight, which is refused.
+  if (!/^application\/json\s*(;|$)/i.test(request.headers['content-type'] ?? '')) {
+    const hint = 'send the header "Content-Type: application/json"'
+    throw new HttpError(415, 'MALFORMED_REQUEST', 'the body must be JSON', hint)
+  }
+  const bytesMax = BODY_MIB_MAX * 2 ** 20
+  const declared = Number(request.headers['content-length'] ?? bytesMax)
+  if (declared <= bytesMax && !(await received.add(declared))) throw disconnected()
+  const bytes = await request.readBody(bytesMax)
+  if (bytes === undefined) throw tooLarge(`the body is larger than ${BODY_MIB_MAX} MiB`)
+  const needed = decodedBytes(cost, countValues(bytes), MEMORY_PER_BODY_BYTE * bytes.length)
+  if (!(await decoded.add(needed))) throw disconnected()
+  return await memory.inTurn(needed, () => parseJson(bytes))
+}
+
+function parseJson(bytes: Uint8Array): unknown {
+  try {
+    return JSON.parse(decoder.decode(bytes))
+  } catch (error) {
+    throw invalid(`the body is not valid JSON in UTF-8: ${messageOf(error)}`)
+  }
+}
+
+const code = (character: string): number => character.charCodeAt(0)
+const [QUOTE, BACKSLASH, COMMA] = [code('"'), code('\\'), code(',')]
+const [OPEN_ARRAY, CLOSE_ARRAY] = [code('['), code(']')]
+const [OPEN_OBJECT, CLOSE_OBJECT] = [code('{'), code('}')]
+
+/** An upper bound on the values in valid JSON. Throws past the limits. */
+export function countValues(json: Uint8Array): number {
+  let values = 1
+  let depth = 0
+  let inString = false
+  for (let at = 0; at < json.length; at++) {
+    const byte = json[at]
+    if (byte === QUOTE) inString = !inString
+    else if (inString) at += byte === BACKSLASH ? 1 : 0
+    else if (byte === COMMA) values++
+    else if (byte === CLOSE_ARRAY || byte === CLOSE_OBJECT) depth--
+    else if (byte === OPEN_ARRAY || byte === OPEN_OBJECT) {
+      values++
+      if (++depth > DEPTH_MAX)
+        throw invalid(`the body is nested more than ${DEPTH_MAX} levels deep`)
+    }
+  }
+  if (values > VALUES_MAX) throw tooLarge(`the body has more than ${VALUES_MAX} values`)
+  return values
+}
+
+function tooLarge(message: string): EastGuardError {
+  return new HttpError(413, 'FRAME_TOO_LARGE', message, 'send fewer records per request')
+}

@@ -1,0 +1,94 @@
+// The memory that each native request needs. A test sends every operation at these limits.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { decodedBytes, type RequestCost } from '../../broker/api.ts'
+import { GRANTS_PER_USER_MAX } from '../../model/access/types.ts'
+import { GROUP_PARTITIONS_MAX } from '../../model/group/membership.ts'
+import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
+import { MIB, PARTITIONS_MAX } from '../../model/topic/policy.ts'
+import { DESCRIBE_TOPICS_MAX } from '../../wire/native/describe-topics.ts'
+import { OPERATION, type OperationName, operationName } from '../../wire/native/operations.ts'
+
+export interface NativeCost extends RequestCost {
+  /** A larger frame is refused before it is decoded. */
+  readonly frameBytesMax: number
+  /** The limit that the request's schema puts on its lists. */
+  readonly itemsMax: number
+  /** The smallest encoding of an item. */
+  readonly encodedItemBytes: number
+}
+
+/** Decoded text, and the copies in commands and error messages. */
+const BYTES_PER_FRAME_BYTE = 4
+
+function list(itemsMax: number, encodedItemBytes: number, itemBytes: number): NativeCost {
+  return { frameBytesMax: MIB, itemsMax, encodedItemBytes, itemBytes }
+}
+
+const NO_LIST = list(0, 1, 0)
+const POLICY = list(1000, 4, 256)
+/** A lookup or a reader per partition. An error, with its stack trace, is the largest part. */
+const PARTITIONS = list(REQUEST_PARTITIONS_MAX, 28, 2048)
+/** Above the size of a stored group, so that a group's own limit is what refuses a commit. */
+const OFFSETS = { ...list(PARTITIONS_MAX, 20, 384), frameBytesMax: 8 * MIB }
+const CLUSTER_STATE: NativeCost = { ...NO_LIST, build: 'encode' }
+const QUERY: NativeCost = { ...NO_LIST, build: 'query' }
+
+/** A produce is not decoded: its frame and its batches are charged as received bytes. */
+type Decoded = Exclude<OperationName, 'PRODUCE' | 'CONSUME_DATA'>
+
+export const NATIVE_COSTS: Readonly<Record<Decoded, NativeCost>> = {
+  HELLO: NO_LIST,
+  CREATE_TOPIC: POLICY,
+  DELETE_TOPIC: NO_LIST,
+  ALTER_TOPIC: POLICY,
+  DESCRIBE_TOPICS: { ...list(DESCRIBE_TOPICS_MAX, 2, 2048), build: 'query' },
+  LIST_TOPICS: QUERY,
+  DESCRIBE_CLUSTER: CLUSTER_STATE,
+  FETCH: { ...PARTITIONS, isPoll: true },
+  CONSUME: PARTITIONS,
+  CONSUME_CREDIT: NO_LIST,
+  CONSUME_CLOSE: NO_LIST,
+  LIST_OFFSETS: PARTITIONS,
+  ALLOCATE_PRODUCER_ID: NO_LIST,
+  ADD_PARTITIONS: NO_LIST,
+  SET_BROKER_ROLE: NO_LIST,
+  FORCE_END: NO_LIST,
+  RESUME_SEARCH: PARTITIONS,
+  SCRUB: CLUSTER_STATE,
+  DELETE_RECORDS: list(REQUEST_PARTITIONS_MAX, 12, 2048),
+  COMPACT_TOPIC: { ...list(PARTITIONS_MAX, 8, 32), build: 'encode' },
+  GROUP_PUBLISH: { ...OFFSETS, itemsMax: GROUP_PARTITIONS_MAX, build: 'encode' },
+  GROUP_WATCH: { ...NO_LIST, isPoll: true, build: 'encode' },
+  CLAIM_OFFSETS: { ...OFFSETS, build: 'encode' },
+  COMMIT_OFFSETS: OFFSETS,
+  FETCH_OFFSETS: QUERY,
+  RESET_OFFSETS: OFFSETS,
+  DELETE_GROUP: NO_LIST,
+  LIST_GROUPS: QUERY,
+  RESIZE_RANGES: NO_LIST,
+  DESCRIBE_USAGE: CLUSTER_STATE,
+  LIST_ALERTS: QUERY,
+  AUTHENTICATE: NO_LIST,
+  ALTER_ACCESS: list(GRANTS_PER_USER_MAX, 4, 512),
+  LIST_USERS: QUERY,
+  WHOAMI: NO_LIST,
+  CHECK_ACCESS: NO_LIST,
+}
+
+const BY_CODE: ReadonlyMap<number, NativeCost> = new Map(
+  Object.entries(NATIVE_COSTS).map(([name, cost]) => [OPERATION[name as Decoded], cost]),
+)
+
+/** The cost of a known operation other than PRODUCE. Throws if the frame is too large for it. */
+export function costOf(operation: number, frameBytes: number): NativeCost {
+  const cost = BY_CODE.get(operation) ?? NO_LIST
+  if (frameBytes <= cost.frameBytesMax) return cost
+  const message = `a ${operationName(operation)} request has ${frameBytes} bytes, and the limit is ${cost.frameBytesMax}`
+  throw new EastGuardError('FRAME_TOO_LARGE', message, { hint: 'send less in one request' })
+}
+
+export function requestMemory(cost: NativeCost, frameBytes: number): number {
+  const items = Math.min(cost.itemsMax, Math.floor(frameBytes / cost.encodedItemBytes))
+  return decodedBytes(cost, items, BYTES_PER_FRAME_BYTE * frameBytes)
+}

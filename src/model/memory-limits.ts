@@ -1,0 +1,67 @@
+// Divides memory_bytes among the broker's budgets. docs/operate/sizing.md shows the result.
+
+import { DECOMPRESSED_BYTES_MAX } from '../base/compression/budget.ts'
+import { BATCH_BYTES_MAX } from './limits.ts'
+import { MIB } from './topic/policy.ts'
+
+/** Node itself, and the broker's code. */
+const RUNTIME_BYTES = 256 * MIB
+/** The budgets take about five units. The rest is for metadata, connections and garbage. */
+const UNITS = 7
+const UNIT_BYTES_MIN = 32 * MIB
+
+export const DEFAULT_MEMORY_BYTES: number = 2048 * MIB
+
+/**
+ * A request takes memory from the pools in this order and never waits for an earlier one, so
+ * requests cannot deadlock.
+ *
+ *   received   request frames, from their length prefix until their response
+ *   decoded    requests as objects, and responses whose size follows from the request
+ *   polls      the same for requests that may wait long, such as fetches
+ *   streams    what a connection keeps between requests, such as consume streams
+ *   responses  records and other responses, until the operating system has taken them
+ */
+export const POOL_NAMES = ['received', 'decoded', 'polls', 'streams', 'responses'] as const
+export type PoolName = (typeof POOL_NAMES)[number]
+
+export interface MemoryLimits {
+  readonly pools: Readonly<Record<PoolName, number>>
+  /** A request that would need more than this when decoded is refused. */
+  readonly decodedRequestBytes: number
+  /** Queries that run at a time. Their working memory follows from the broker's state. */
+  readonly queries: number
+  /** The records of one batch. */
+  readonly decompressedBytes: number
+  /** Reads from segment files, and as much again for reads from other brokers. */
+  readonly fileReadBytes: number
+  readonly queuedProduceBytes: number
+  readonly indexCacheBytes: number
+  /** The defaults of cache_bytes and compaction_memory_bytes. */
+  readonly cacheBytes: number
+  readonly compactionBytes: number
+}
+
+export function memoryLimits(memoryBytes: number): MemoryLimits {
+  const unit = Math.max(UNIT_BYTES_MIN, (memoryBytes - RUNTIME_BYTES) / UNITS)
+  const units = (count: number): number => Math.floor((count * unit) / MIB) * MIB
+  const oneRequest = Math.min(Math.max(units(1), BATCH_BYTES_MAX), DECOMPRESSED_BYTES_MAX)
+  return {
+    pools: {
+      received: units(1 / 2),
+      decoded: units(1 / 4),
+      polls: units(1 / 4),
+      streams: units(5 / 8),
+      responses: units(3 / 8),
+    },
+    decodedRequestBytes: oneRequest,
+    queries: Math.max(2, Math.floor(unit / UNIT_BYTES_MIN)),
+    decompressedBytes: oneRequest,
+    fileReadBytes: units(1 / 4),
+    // Less than the received pool, so that an unavailable range cannot block the others.
+    queuedProduceBytes: units(1 / 4),
+    indexCacheBytes: units(1 / 4),
+    cacheBytes: units(1),
+    compactionBytes: units(1 / 4),
+  }
+}
