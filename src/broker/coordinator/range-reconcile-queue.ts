@@ -4,7 +4,7 @@
 //
 // A broker's failure affects all its segments, so concurrency is bounded and ranges with blocked
 // producers go first. Senders retry, so a waiting range keeps only the latest event of each name.
-// A tick visits the rolls in progress and a bounded number of other ranges.
+// Events drive a roll. A tick visits a bounded number of ranges, least recently stepped first.
 
 import { assert } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
@@ -39,7 +39,8 @@ const ROLLS_MAX: Readonly<Record<Priority, number>> = {
 /** Rolls that only add a replica are spaced by this interval, after a first few. */
 const RESTORE_INTERVAL_MS = 20
 const RESTORE_BURST = 8
-/** Reconcilers stepped per tick, in addition to those with a roll in progress. */
+/** Reconcilers stepped per tick for their time-outs, with a roll in progress and without. */
+const ROLL_CHECKS_MAX = 64
 const CHECKS_MAX = 32
 /** How long an idle reconciler is kept, to preserve its history of the leader. */
 const LINGER_MS = 15_000
@@ -211,12 +212,7 @@ export class RangeReconcileQueue {
       if (this.now - (task.idleMs ?? 0) < LINGER_MS) break
       this.forget(task)
     }
-    const due = Array.from(this.rolling).filter((task) => !this.awaitingStage.has(task))
-    let checks = 0
-    for (const task of this.watching) {
-      if (checks++ === CHECKS_MAX) break
-      due.push(task)
-    }
+    const due = [...first(this.rolling, ROLL_CHECKS_MAX), ...first(this.watching, CHECKS_MAX)]
     for (const task of due) this.step(task)
     this.fill()
   }
@@ -380,16 +376,23 @@ export class RangeReconcileQueue {
     const { idle, isRolling, isStaging, isLeaseWithheld, isEnding, fault } = task.reconciler
     task.idleMs = idle ? (task.idleMs ?? this.now) : undefined
     include(this.idle, task, idle)
-    include(this.rolling, task, isRolling)
     include(this.staging, task, isStaging)
     include(this.awaitingStage, task, this.isStageDenied)
     include(this.fenced, task, isLeaseWithheld)
     include(this.faulty, task, fault !== undefined)
+    this.rolling.delete(task)
     this.watching.delete(task)
+    if (isRolling) this.rolling.add(task)
     if (idle || isRolling) return
     // A queued range is stepped when its turn comes.
     if (isEnding || this.waiting.get(textOf(task.key)) === undefined) this.watching.add(task)
   }
+}
+
+function first(tasks: ReadonlySet<RangeTask>, count: number): readonly RangeTask[] {
+  const found: RangeTask[] = []
+  for (const task of tasks) if (found.push(task) === count) break
+  return found
 }
 
 function include(set: Set<RangeTask>, task: RangeTask, isMember: boolean): void {

@@ -9,6 +9,9 @@ import type { EndReason } from './types.ts'
 /** A transfer slower than this is considered stalled. */
 const UNSEEN_BYTES_PER_MS_MIN = 4 * 1024
 
+/** Resends back off up to this multiple of their interval, because a slow holder is often busy. */
+const RESEND_BACKOFF_MAX = 4
+
 /** Extra time-out for bytes in socket buffers or disk writes, which show no progress. */
 export function transferAllowanceMs(bytes: number): number {
   return Math.ceil(bytes / UNSEEN_BYTES_PER_MS_MIN)
@@ -42,6 +45,7 @@ export class Staging {
   /** The bytes that the holder last reported as built and sent. */
   moved = 0
   private sentMs: number | undefined
+  private timesSent = 0
   private readonly boots = new Map<NodeId, number>()
 
   constructor(plan: StagePlan, token: string, nowMs: number) {
@@ -91,7 +95,9 @@ export class Staging {
   /** Whether to send or resend the stage request now. */
   due(nowMs: number, retryMs: number): boolean {
     if (this.staged !== undefined) return false
-    if (this.sentMs !== undefined && nowMs - this.sentMs < retryMs) return false
+    const pauseMs = retryMs * Math.min(RESEND_BACKOFF_MAX, 2 ** (this.timesSent - 1))
+    if (this.sentMs !== undefined && nowMs - this.sentMs < pauseMs) return false
+    this.timesSent++
     this.sentMs = nowMs
     return true
   }
