@@ -59,6 +59,8 @@ export class StagedLog {
   private fileBytes = 0
   private liveBytes = 0
   private queuedBytes = 0
+  /** A failed write may have left bytes beyond `fileBytes`. */
+  private hasLeftovers = false
   /** The batch that has not started to be written. */
   private batch: Batch | undefined
   /** The end of the chain of appends and rewrites, which run one at a time. Never rejects. */
@@ -184,6 +186,10 @@ export class StagedLog {
       this.batch = undefined
       try {
         await this.append(records)
+      } catch (error) {
+        this.hasLeftovers ||= this.file !== undefined
+        this.scheduleRewrite()
+        throw error
       } finally {
         this.queuedBytes -= bytesOf(records)
       }
@@ -231,7 +237,7 @@ export class StagedLog {
   }
 
   private scheduleRewrite(): void {
-    if (this.closed || this.rewriteTimer !== undefined) return
+    if (this.closed || this.failure !== undefined || this.rewriteTimer !== undefined) return
     const delayMs = Math.max(REWRITE_DELAY_MS, this.liveBytes / REWRITE_BYTES_PER_MS)
     this.rewriteTimer = this.env.clock.after(delayMs, () => {
       this.rewriteTimer = undefined
@@ -245,12 +251,13 @@ export class StagedLog {
   }
 
   private async rewrite(): Promise<void> {
-    if (this.failure !== undefined || this.garbageBytes === 0) return
+    if (this.failure !== undefined || (this.garbageBytes === 0 && !this.hasLeftovers)) return
     await this.closeFile()
     const { liveBytes } = this
     const records = Array.from(this.all(), ({ bytes }) => bytes)
     await replaceFile(this.env.disk, this.path, records)
     this.fileBytes = liveBytes
+    this.hasLeftovers = false
   }
 }
 

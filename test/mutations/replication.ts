@@ -88,6 +88,13 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     find: 'if (event.segment === task.open.segment)',
     replace: '',
   },
+  {
+    name: "count a lease from the reconciler's start instead of its latest confirmation",
+    judge: { file: 'test/unit/broker/coordinator/many-ranges.test.js', test: 'at most 60 ranges' },
+    file: 'src/broker/coordinator/range-reconcile-queue.js',
+    find: 'reconciler.onLeaseConfirmed(leaderOf(open), led.confirmedMs(leaderOf(open)));',
+    replace: '',
+  },
   // Fences.
   ofSegments('acknowledge a fence without fencing the follower'),
   {

@@ -21,7 +21,7 @@ interface Sample {
   readonly wal: { readonly files: number; readonly bytes: number }
   readonly journal: { readonly files: number; readonly bytes: number }
   readonly topics: { readonly files: number; readonly bytes: number }
-  readonly states: number
+  readonly stagedBytes: number
   readonly segments: number
   readonly heap: number
 }
@@ -44,7 +44,7 @@ await testApart(import.meta.url, PROMISE, async (tell) => {
       wal: living.below('wal'),
       journal: living.below('journal'),
       topics: living.below('topics'),
-      states: living.disk.paths().filter((path) => path.endsWith('.state')).length,
+      stagedBytes: living.below('staged').bytes,
       segments,
       heap: hour % 24 === 0 ? heapBytes() : 0,
     })
@@ -105,7 +105,7 @@ await testApart(import.meta.url, PROMISE, async (tell) => {
   tell(
     `most: WAL ${most((s) => s.wal.files)} files ${most((s) => s.wal.bytes)} B, journal ` +
       `${most((s) => s.journal.files)} files ${most((s) => s.journal.bytes)} B, segments ` +
-      `${most((s) => s.segments)}, files of topics ${most((s) => s.topics.files)}, states ${most((s) => s.states)}`,
+      `${most((s) => s.segments)}, files of topics ${most((s) => s.topics.files)}, staged bytes ${most((s) => s.stagedBytes)}`,
   )
   assert.deepEqual(living.complaints, [])
   // In use, what a rotation under way adds, and a spare.
@@ -114,7 +114,7 @@ await testApart(import.meta.url, PROMISE, async (tell) => {
   assert.ok(most((s) => s.journal.bytes) <= 5 * journalFileBytes)
   // 24 hourly segments, the open one, and one awaiting the next retention check.
   assert.ok(most((s) => s.segments) <= 24 + 2 + 3 + DAYS + 1)
-  assert.ok(most((s) => s.states) <= 2)
+  assert.ok(most((s) => s.stagedBytes) <= 4096)
   assert.ok(most((s) => s.topics.files) - least((s) => s.topics.files) <= 6 + 2 * DAYS)
   const heaps = settled.filter(({ heap }) => heap > 0).map(({ heap }) => heap)
   // JIT output makes samples vary by a megabyte, so use the median of three.

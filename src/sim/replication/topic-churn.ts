@@ -129,6 +129,11 @@ export class TopicChurn {
     for (const { disk, host } of machines) {
       const path = disk.paths().find((one) => this.ids.some((id) => one.includes(id)))
       if (path !== undefined) return `${host} still has ${path}, which was deleted`
+      for (const staged of disk.paths().filter((one) => one.startsWith('staged/'))) {
+        const bytes = Buffer.from(disk.bytesOf(staged))
+        const id = this.ids.find((one) => bytes.includes(one, 0, 'hex'))
+        if (id !== undefined) return `${host} still has the deleted topic ${id} in ${staged}`
+      }
     }
     return undefined
   }

@@ -52,14 +52,14 @@ async function repair(disk: Disk, accept: boolean): Promise<DataDirScan> {
 }
 
 /** Sealed segments, an open one that is in its file in part, and one that only the WAL has. */
-async function written(): Promise<Written> {
+async function written(featureLevel: number = 1): Promise<Written> {
   const sim = simDisk()
   const disk = sim.mount()
-  const first = await openStored(disk, 1)
+  const first = await openStored(disk, 1, { featureLevel })
   const rolled = await makeTopic(first, 'rolled', { partitions: 2, segmentEntries: 8 })
   await fill(first, rolled, 2, 20)
   await first.close()
-  const running = await openStored(disk, 2)
+  const running = await openStored(disk, 2, { featureLevel })
   const young = await makeTopic(running, 'young', { partitions: 1 })
   await fill(running, rolled, 2, 3)
   await running.store.flush()
@@ -272,6 +272,25 @@ test('a disk read error aborts startup without marking damage; repair skips the 
   const survey = await repair(disk, true)
   assert.equal(bad, false)
   await check(all, survey, disk, 'a bad page')
+})
+
+test('range states go to the staging log from feature level 2, and repair finds them there', async () => {
+  const stagedIn = ({ image }: Written): readonly string[] =>
+    simDisk({ image })
+      .paths()
+      .flatMap((path) => /\.(state|stage)$/.exec(path)?.[1] ?? [])
+  assert.deepEqual(stagedIn(await written(1)), ['state'])
+  const all = await written(2)
+  assert.deepEqual(stagedIn(all), ['stage'])
+  const sim = simDisk({ image: all.image })
+  assert.deepEqual((await repair(sim.mount(), false)).losses, [])
+  // The last record is the open segment's.
+  flipIn(sim, /\.stage$/, -1)
+  const survey = await repair(sim.mount(), true)
+  assert.equal(survey.losses.length, 1)
+  assert.match(survey.losses[0]?.what ?? '', /producer state is lost/)
+  assert.deepEqual((await repair(sim.mount(), false)).losses, [])
+  await check(all, survey, sim.mount(), 'a record of the staging log')
 })
 
 /** Something bad in a segment's middle, in its WAL, in a range state, and in the list of what is bad. */

@@ -61,7 +61,7 @@ export interface StoredBroker {
 export async function openStored(
   disk: Disk,
   seed: number,
-  options: Partial<LogStoreOptions> = {},
+  { featureLevel = 1, ...options }: Partial<LogStoreOptions> & { featureLevel?: number } = {},
   onFailed: (error: Error) => void = (error) => {
     throw error
   },
@@ -111,6 +111,7 @@ export async function openStored(
       ...ports,
       identity,
       catalog: catalogOf(metadata.state, dataDir.nodeId),
+      featureLevel: () => featureLevel,
       options: { ...SMALL, ...options },
       listener: { onCapacityAvailable: () => broker?.onCapacityAvailable(), failed: onFailed },
     })

@@ -2,11 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { mkdtemp, open, readdir, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, open, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
+import { topicId } from '../../../src/model/ids.ts'
+import { encodeStaged } from '../../../src/storage/staged-log-format.ts'
 import { spawnBroker } from '../../support/broker-process.ts'
 
 const RECORDS = 3000
@@ -184,6 +186,27 @@ test('inspect and repair distinguish the gaps of a compacted segment from lost r
   const repaired = await run('eastguard', ['repair', dataDir, '--accept-loss'])
   assert.match(repaired.out, /^at most 2 records in all$/m)
   assert.deepEqual(await counts(), [true, 1, 2])
+})
+
+test('inspect counts the records of the staging log and reports an invalid one', async () => {
+  const id = {
+    kind: 'state',
+    key: { topicId: topicId('1'.repeat(32)), range: 0, segment: 2 },
+    token: 'a',
+  } as const
+  const { bytes } = encodeStaged(id, new Uint8Array(20), 0xab)
+  const path = join(root, '000000ab.stage')
+  await writeFile(path, bytes)
+  const intact = await run('eastguard', ['inspect', path])
+  assert.equal(intact.code, 0, intact.err)
+  assert.match(intact.out, /1 range state, 0 tails/)
+  await writeFile(path, Buffer.concat([bytes.subarray(0, -1), bytes]))
+  const damaged = await run('eastguard', ['inspect', path, '--json'])
+  const { states, invalid } = JSON.parse(damaged.out)
+  assert.deepEqual(
+    [damaged.code, states, invalid],
+    [1, 1, [{ position: 0, bytes: bytes.length - 1 }]],
+  )
 })
 
 test('repair does not turn an ordinary directory into a data directory', async () => {

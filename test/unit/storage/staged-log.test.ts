@@ -176,6 +176,20 @@ test('a full disk refuses a record and postpones a rewrite, and both work again 
   assert.deepEqual(await rangesAfterPowerCut(sim), [1, 3])
 })
 
+test('what a full disk left of a refused record is removed', async () => {
+  const sim = simDisk()
+  const { log, clock } = await open(sim)
+  await put(log, 0)
+  const usedBytes = sim.usedBytes()
+  sim.capacityBytes = usedBytes + 500
+  await assert.rejects(put(log, 2), { fault: 'full' })
+  assert.ok(sim.usedBytes() > usedBytes)
+  sim.capacityBytes = Number.POSITIVE_INFINITY
+  clock.advance(REWRITE_DELAY_MS)
+  await settle()
+  assert.equal(sim.usedBytes(), usedBytes)
+})
+
 test('nothing is acknowledged after a failed sync', async () => {
   const sim = simDisk()
   const { log, failures } = await open(sim)
