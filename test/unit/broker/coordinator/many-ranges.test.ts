@@ -70,6 +70,19 @@ describe('a coordinator with many ranges', () => {
     assert.ok(place >= 0 && place < 200, `it was roll ${place}`)
   })
 
+  it('moves the ranges that a stopping broker leads before most of those that it follows', async () => {
+    const world = new World(3)
+    for (let i = 0; i < 400; i++) world.create(`followed-${i}`, [3, 1, 2], 2)
+    const led = Array.from({ length: 20 }, (_, i) => world.create(`led-${i}`, [2, 1, 3], 2))
+    await world.run(500)
+    for (const machine of world.machines) machine.stageMs = 2
+    void world.machine(2).control?.drain(10_000)
+    await world.run(2000)
+    assert.equal(world.rolls.length, 420)
+    const last = world.rolls.findLastIndex(({ key }) => led.includes(key.topicId))
+    assert.ok(last < 200, `the last one that it led was roll ${last}`)
+  })
+
   it("never takes a queued end for that of the segment's successor", async () => {
     const { world, topics } = await withQueuedRolls(600)
     const keys = world.openSegments().map(({ key }) => key)
