@@ -87,11 +87,13 @@ export class MemoryBudget {
 
   /** Takes memory from the clients that hold the most, until the waiters can be served. */
   private reclaim(name: PoolName): void {
+    const { isReserveExhausted, shortfall } = this.pools[name]
     const holders = [...this.clients]
+      .filter(([memory]) => isReserveExhausted || !memory.accounts[name].isSmall)
       .map(([memory, samples]) => ({ memory, samples, bytes: memory.accounts[name].bytes }))
       .filter(({ bytes }) => bytes > 0)
       .sort((a, b) => b.bytes - a.bytes)
-    let missing = Math.max(1, this.pools[name].shortfall)
+    let missing = Math.max(1, shortfall)
     for (const { memory, samples, bytes } of holders) {
       if (missing <= 0) return
       if (hasStalled(samples)) {

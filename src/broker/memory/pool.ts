@@ -26,6 +26,8 @@ export class MemoryPool {
   private reserveBytes = 0
   /** By `finishAt`. The limits on requests in flight bound it. */
   private readonly waiters: Waiter[] = []
+  /** The waiters that the reserve could serve if it had room, in arrival order. */
+  private readonly smallWaiters = new Set<Waiter>()
   private virtualTime = 0
   private readonly onExhausted: () => void
 
@@ -41,6 +43,10 @@ export class MemoryPool {
 
   get waiting(): number {
     return this.waiters.length
+  }
+
+  get isReserveExhausted(): boolean {
+    return this.smallWaiters.size > 0
   }
 
   /** What a large charge could get now. */
@@ -76,15 +82,29 @@ export class MemoryPool {
     const finishAt = Math.max(this.virtualTime, account.finishAt) + bytes
     account.finishAt = finishAt
     const at = this.waiters.findLastIndex((waiter) => waiter.finishAt <= finishAt) + 1
-    this.waiters.splice(at, 0, { charge, bytes, finishAt, resolve })
+    const waiter = { charge, bytes, finishAt, resolve }
+    this.waiters.splice(at, 0, waiter)
+    if (this.isSmall(waiter)) this.smallWaiters.add(waiter)
     this.grant()
     if (this.waiters.length > 0) this.onExhausted()
   }
 
   cancel(charge: Charge): void {
-    const at = this.waiters.findIndex((waiter) => waiter.charge === charge)
-    if (at >= 0) this.waiters.splice(at, 1)[0]?.resolve(false)
+    const waiter = this.waiters.find((each) => each.charge === charge)
+    if (waiter !== undefined) this.endWait(waiter, false)
     this.grant()
+  }
+
+  private isSmall({ charge, bytes }: Waiter): boolean {
+    const total = charge.account.bytes + bytes
+    return total <= Math.min(SMALL_ACCOUNT_BYTES, this.bytesMax - this.mainMax)
+  }
+
+  private endWait(waiter: Waiter, isGranted: boolean): void {
+    this.waiters.splice(this.waiters.indexOf(waiter), 1)
+    this.smallWaiters.delete(waiter)
+    if (isGranted) this.move(waiter.charge.account, waiter.bytes)
+    waiter.resolve(isGranted)
   }
 
   private fitsReserve({ isSmall, bytes }: MemoryAccount, total: number): boolean {
@@ -110,16 +130,24 @@ export class MemoryPool {
   }
 
   private grant(): void {
+    if (this.waiters.length === 0) return
+    for (const waiter of this.smallWaiters) {
+      const { account } = waiter.charge
+      if (!this.isSmall(waiter)) this.smallWaiters.delete(waiter)
+      else if (this.fitsReserve(account, account.bytes + waiter.bytes)) {
+        // It has not used its share of the main part.
+        account.finishAt -= waiter.bytes
+        this.endWait(waiter, true)
+      } else break
+    }
     for (let next = this.waiters[0]; next !== undefined; next = this.waiters[0]) {
       const { charge, bytes } = next
       const { account } = charge
       if (!this.fitsReserve(account, account.bytes + bytes) && !this.fitsMain(account, bytes))
         return
       this.virtualTime += bytes / this.waiters.length
-      this.waiters.shift()
-      if (this.waiters.length === 0) this.virtualTime = Math.max(this.virtualTime, next.finishAt)
-      this.move(account, bytes)
-      next.resolve(true)
+      if (this.waiters.length === 1) this.virtualTime = Math.max(this.virtualTime, next.finishAt)
+      this.endWait(next, true)
     }
   }
 }
