@@ -75,6 +75,7 @@ async function runPhases(startup: Startup): Promise<RunningBroker> {
     cluster: metadata.cluster,
     data: discovery.data?.address,
     shards: metadata.log.shards,
+    memory: startup.memory,
     nodeId: dataDir.nodeId,
     clusterId: member.cluster.id,
     stop: () => {

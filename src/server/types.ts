@@ -9,6 +9,7 @@ import type {
   ReplicationOptions,
 } from '../broker/common/options.ts'
 import type { MembersOptions } from '../broker/membership/types.ts'
+import type { MemoryBudget } from '../broker/memory/budget.ts'
 import type { Shards } from '../broker/metadata/shards/shards.ts'
 import type { ShardTiming } from '../broker/metadata/shards/types.ts'
 import type { HttpApiSettings } from '../listeners/http/http-api.ts'
@@ -74,9 +75,9 @@ export interface ServerSettings
   /** The replication port. A stand-alone broker does not bind it. */
   readonly dataPort: number
   readonly httpPort: number
-  /** Absent: no JSON API and no console. */
   /** The budgets that have no setting of their own. Absent: those of 2 GiB. */
   readonly memory?: MemoryLimits | undefined
+  /** Absent: no JSON API and no console. */
   readonly httpApi?: HttpApiSettings | undefined
   /** Absent: no Kafka listener. */
   readonly kafka?: KafkaSettings
@@ -184,6 +185,7 @@ export interface RunningBroker extends ListenerAddresses {
   readonly cluster: Address | undefined
   readonly data: Address | undefined
   readonly shards: ShardsControl
+  readonly memory: MemoryBudget
   readonly nodeId: NodeId
   readonly clusterId: ClusterId
   /**

@@ -31,3 +31,21 @@ export function expandingBatch(mebibytes: number): Uint8Array {
   const zeros = Array<Buffer>(mebibytes).fill(gzipSync(new Uint8Array(2 ** 20)))
   return gzipBatch((records) => Buffer.concat([gzipSync(records), ...zeros]))
 }
+
+/** One record with the key 'k', the value 'v' and `count` empty headers, at timestamp 2000. */
+export function manyHeadersBatch(count: number, codec: 'none' | 'gzip'): Uint8Array {
+  const varint = (value: number): number[] => {
+    const bytes: number[] = []
+    let rest = 2 * value
+    for (; rest >= 0x80; rest >>>= 7) bytes.push((rest & 0x7f) | 0x80)
+    return [...bytes, rest]
+  }
+  const fields = [0, 0, 0, 2, ...Buffer.from('k'), 2, ...Buffer.from('v'), ...varint(count)]
+  const head = Buffer.from([...varint(fields.length + 2 * count), ...fields])
+  const records = Buffer.concat([head, Buffer.alloc(2 * count)])
+  const builder = new BatchBuilder()
+  builder.append(null, null, [], 2000)
+  const compressedRecords = codec === 'gzip' ? gzipSync(records) : records
+  const batch = builder.finish({ ...NOT_IDEMPOTENT, codec: 'gzip', compressedRecords })
+  return codec === 'gzip' ? batch : withByte(batch, 22, 0)
+}

@@ -12,6 +12,8 @@ export abstract class ClientConnection {
   private readonly clock: Clock
   protected phase: 'open' | 'draining' | 'ended' | 'closed' = 'open'
   protected paused = false
+  /** The client has closed its end. What it sent before may still be waiting for memory. */
+  protected hasHalfClosed = false
   /** When the client last made progress, on the monotonic clock. */
   protected activeAt: number
   private lastSentBytes = 0

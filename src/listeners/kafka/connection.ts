@@ -111,6 +111,10 @@ export class KafkaConnection extends ClientConnection {
         this.memory.setUnsent(socket.queuedBytes)
         if (this.backlog.size > 0) this.advance()
       },
+      onEnd: () => {
+        this.hasHalfClosed = true
+        this.advance()
+      },
       onClose: () => {
         this.phase = 'closed'
         this.delayed?.cancel()
@@ -154,7 +158,7 @@ export class KafkaConnection extends ClientConnection {
       if (this.reader.canResume) this.read()
       const frame = this.backlog.peek()
       if (frame === undefined || this.memory.isBackedUp) break
-      const isProduce = getI16(frame, 0) === PRODUCE.key
+      const isProduce = isProduceFrame(frame)
       if (this.inFlight.size > 0 && !(isProduce && this.mayOverlap())) break
       this.backlog.shift()
       this.backlogBytes -= frameMemory(frame.length)
@@ -163,10 +167,17 @@ export class KafkaConnection extends ClientConnection {
     }
     if (produced) this.session.broker.records.commit()
     if (this.phase === 'draining' && this.inFlight.size === 0) this.end()
+    if (this.hasHalfClosed && !this.mayBeProducing) this.socket.end()
     const pauses = this.phase === 'open' && this.reader.isHolding
     // Time spent paused does not count towards the frame timeout.
     if (this.paused && !pauses && !this.blocked) this.activeAt = this.now()
     this.setPaused(pauses)
+  }
+
+  /** A producer with acks=0 closes without waiting, and its batches must still be stored. */
+  private get mayBeProducing(): boolean {
+    const next = this.backlog.peek()
+    return this.inFlight.peek()?.isProduce ?? (next ? isProduceFrame(next) : this.reader.isHolding)
   }
 
   private mayOverlap(): boolean {
@@ -304,4 +315,8 @@ export class KafkaConnection extends ClientConnection {
     this.delayed?.finish()
     this.advance()
   }
+}
+
+function isProduceFrame(frame: Uint8Array): boolean {
+  return getI16(frame, 0) === PRODUCE.key
 }

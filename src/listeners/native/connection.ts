@@ -126,6 +126,10 @@ export class NativeConnection extends ClientConnection {
         this.writer.updateMemory()
         this.onProgress()
       },
+      onEnd: () => {
+        this.hasHalfClosed = true
+        this.updateFlowControl()
+      },
       onClose: () => this.onClose(),
     })
   }
@@ -243,6 +247,7 @@ export class NativeConnection extends ClientConnection {
       this.writer.flush()
       this.end()
     }
+    if (this.hasHalfClosed) this.endAfterInput()
     if (this.phase !== 'open') return
     if (this.reader.canResume) this.readLater()
     // An admitted frame has its memory, and pausing in it would look like a stalled client.
@@ -251,6 +256,13 @@ export class NativeConnection extends ClientConnection {
     // Time spent paused does not count towards the frame timeout.
     if (!pauses && this.frameStartedAt !== undefined) this.frameStartedAt = this.now()
     this.setPaused(pauses)
+  }
+
+  /** A producer with acks=0 closes without waiting, and its requests must still start. */
+  private endAfterInput(): void {
+    const hasInput = this.reader.isHolding || this.requests.awaitsMemory
+    if (this.phase === 'open' && hasInput) this.finishPolls()
+    else this.socket.end()
   }
 
   /** Whether a limit is reached, so that further requests must wait. */

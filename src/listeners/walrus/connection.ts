@@ -57,7 +57,6 @@ export class WalrusConnection extends ClientConnection {
   private session: WalrusClientSession | undefined
   private loginError: string | undefined
   private running = false
-  private hasHalfClosed = false
   /** The socket's send buffer is full. */
   private blocked = false
   /** Time in the queue counts against a request only while the requests before it are stalled. */

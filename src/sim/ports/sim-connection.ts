@@ -66,6 +66,7 @@ export class SimConnection implements Connection {
   private readingHeld = false
   private unread: Uint8Array[] = []
   private peerEnded = false
+  private endNotified = false
   private closeDue = false
   private error: Error | undefined
   private vanished = false
@@ -304,7 +305,11 @@ export class SimConnection implements Connection {
     }
     if (!this.peerEnded || this.unread.length > 0 || this.state === 'closed') return
     if (this.state === 'ended') this.close(undefined)
-    else this.end()
+    else if (handlers.onEnd === undefined) this.end()
+    else if (!this.endNotified) {
+      this.endNotified = true
+      handlers.onEnd()
+    }
   }
 
   private readLater(): void {

@@ -1,0 +1,154 @@
+// Clients of a broker whose memory pools are used up.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ACKS_NONE } from '../../../../src/broker/api.ts'
+import type { ApiRecordPage } from '../../../../src/model/http-api.ts'
+import { MIB } from '../../../../src/model/topic/policy.ts'
+import { requestFrame as kafkaFrame } from '../../../../src/sim/combined/kafka-client.ts'
+import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
+import { consume } from '../../../../src/wire/native/consume.ts'
+import { fetch } from '../../../../src/wire/native/fetch.ts'
+import { requestFrame } from '../../../../src/wire/native/header.ts'
+import { produceFrame } from '../../../../src/wire/native/produce.ts'
+import { gzipBatch } from '../../../support/batches.ts'
+import { IDLE_CLIENT, poolsInUse } from '../../../support/broker/memory.ts'
+import { batchOf, slotOf } from '../../../support/broker/raw-client.ts'
+import { connectKafka } from '../../auth/kafka-support.ts'
+import type { SecuredCluster } from '../../auth/support.ts'
+import { HttpClient } from '../http/client.ts'
+import { poll, produceRequest } from '../kafka/partition.ts'
+import { pipeline } from '../walrus/cluster.ts'
+import {
+  connectNative,
+  connectWalrus,
+  createTopic,
+  produceNative,
+  withListeners,
+} from './broker.ts'
+
+const TINY = { received: 16_384, decoded: 16_384, polls: 16_384, responses: 16_384 }
+const VALUES = Array.from({ length: 120 }, (_, i) => `${i}-`.padEnd(((i * 7919) % 9000) + 5, 'x'))
+
+async function assertReleased(cluster: SecuredCluster): Promise<void> {
+  await cluster.pause(1000)
+  assert.deepEqual(poolsInUse(cluster.broker().memory), [])
+}
+
+async function endOffset(cluster: SecuredCluster): Promise<number> {
+  await cluster.pause(2000)
+  return (await poll(await connectKafka(cluster), 0)).highWatermark
+}
+
+test('Walrus clients get every record once and in order from tiny pools', () =>
+  withListeners(TINY, async (cluster) => {
+    const clients = await Promise.all([0, 1, 2].map(() => connectWalrus(cluster)))
+    const writer = clients[0] ?? assert.fail()
+    await writer.request('REGISTER t')
+    const puts = VALUES.map((value) => `PUT t ${value}`)
+    assert.deepEqual(new Set(await pipeline(writer, puts)), new Set(['OK']))
+    const gets = Array<string>(VALUES.length / 3).fill('GET t')
+    const read = await Promise.all(clients.map((client) => pipeline(client, gets)))
+    const expected = VALUES.map((value) => `OK ${value}`)
+    for (const own of read)
+      assert.deepEqual(
+        own,
+        expected.filter((response) => own.includes(response)),
+      )
+    assert.equal(new Set(read.flat()).size, VALUES.length)
+    for (const client of clients) client.close()
+    await assertReleased(cluster)
+  }))
+
+test('HTTP readers get every record once and in order from tiny pools', () =>
+  withListeners(TINY, async (cluster) => {
+    const topicId = await createTopic(cluster)
+    const http = new HttpClient(cluster)
+    for (let at = 0; at < VALUES.length; at += 10) {
+      const records = VALUES.slice(at, at + 10).map((value) => ({ value }))
+      await http.ok('POST /v1/topics/t/records', { records })
+    }
+    await produceNative(cluster, topicId, gzipBatch())
+    const readAll = async (): Promise<unknown[]> => {
+      const values: unknown[] = []
+      for (let query = ''; ; ) {
+        const page = await http.ok<ApiRecordPage>(`GET /v1/topics/t/records${query}`)
+        values.push(...page.records.map(({ value }) => value))
+        if (page.atEnd) return values
+        query = `?cursor=${page.cursor}`
+      }
+    }
+    for (const values of await Promise.all([readAll(), readAll(), readAll()]))
+      assert.deepEqual(values, [...VALUES, 'x', 'y'])
+    await assertReleased(cluster)
+  }))
+
+test('1,000 unread streams on one connection hold little memory, and others are served', () =>
+  withListeners({}, async (cluster) => {
+    const topicId = await createTopic(cluster)
+    await produceNative(cluster, topicId, batchOf(['x'.repeat(500_000)]))
+    const socket = await connectNative(cluster)
+    socket.pause()
+    const partitions = [{ topicId, partition: 0, offset: 0 }]
+    const request = { creditBytes: 10 * MIB, keySpan: undefined, partitions }
+    socket.write(Array.from({ length: 1000 }, (_, i) => requestFrame(consume, 1, i + 2, request)))
+    await cluster.pause(1000)
+    const { bytes } = cluster.broker().memory.pools.responses
+    assert.ok(bytes > MIB && bytes < 4 * MIB, `${bytes} bytes are unsent`)
+    assert.equal((await produceNative(cluster, topicId, batchOf(['y']))).baseOffset, 1)
+    socket.destroy()
+    await assertReleased(cluster)
+  }))
+
+test('a client that does not read its fetches is disconnected when another needs the memory', () =>
+  withListeners({ responses: MIB }, async (cluster) => {
+    const topicId = await createTopic(cluster)
+    await produceNative(cluster, topicId, batchOf(['x'.repeat(500_000)]))
+    const socket = await connectNative(cluster)
+    socket.pause()
+    const partitions = [{ topicId, partition: 0, offset: 0, maxBytes: MIB }]
+    const request = { maxWaitMs: 0, minBytes: 1, maxBytes: MIB, partitions }
+    socket.write(Array.from({ length: 8 }, (_, i) => requestFrame(fetch, 1, i + 2, request)))
+    await cluster.pause(100)
+    const { records } = await poll(await connectKafka(cluster), 0)
+    assert.ok((records?.length ?? 0) > 500_000)
+    assert.equal(cluster.broker().memory.evictions, 1)
+    await assertReleased(cluster)
+  }))
+
+for (const pool of ['received', 'decoded', 'none'] as const) {
+  test(`a Kafka producer with acks=0 that closes at once loses nothing (full pool: ${pool})`, () =>
+    withListeners(TINY, async (cluster) => {
+      await createTopic(cluster)
+      const { socket } = await connectKafka(cluster)
+      const rival = cluster.broker().memory.open(IDLE_CLIENT)
+      if (pool !== 'none') {
+        rival.lastingCharge(pool).set(TINY[pool])
+        cluster
+          .broker()
+          .memory.sharedCharge(pool)
+          .set(TINY[pool] / 4)
+      }
+      const frame = kafkaFrame(PRODUCE, 9, produceRequest(gzipBatch(), 0))
+      socket.write(Array<Uint8Array>(20).fill(frame))
+      socket.end()
+      await cluster.pause(100)
+      rival.close()
+      assert.equal(await endOffset(cluster), 40)
+    }))
+}
+
+test('a native producer with acks=0 that closes while it waits for memory loses nothing', () =>
+  withListeners(TINY, async (cluster) => {
+    const topicId = await createTopic(cluster)
+    const socket = await connectNative(cluster)
+    const rival = cluster.broker().memory.sharedCharge('received')
+    rival.set(TINY.received)
+    const slots = [slotOf(topicId, 0, batchOf(['x'.repeat(5000)]))]
+    const frame = Buffer.concat(produceFrame(1, 2, ACKS_NONE, 5000, slots))
+    for (let i = 0; i < 3; i++) socket.write([frame])
+    socket.end()
+    await cluster.pause(100)
+    rival.release()
+    assert.equal(await endOffset(cluster), 3)
+  }))
