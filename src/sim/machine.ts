@@ -100,6 +100,10 @@ export class Machine {
     return part?.life.alive === true && !part.life.paused ? part.shards : undefined
   }
 
+  get memory(): RunningBroker['memory'] | undefined {
+    return this.running?.memory
+  }
+
   get ready(): boolean {
     return this.running !== undefined
   }

@@ -22,6 +22,7 @@ const IN_SOME_RUNS = [
   'resets to latest',
   'member crash',
   'member pause',
+  'runs with small pools',
 ]
 
 test('consumers miss only records that the topic policy removes, and expired data is deleted', async () => {

@@ -3,6 +3,7 @@
 import { CAPABILITIES } from '../../broker/capabilities.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { SEGMENT_TIMING } from '../../core/segment/types.ts'
+import { DEFAULT_MEMORY_BYTES, memoryLimits } from '../../model/memory-limits.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import type { ServerSettings } from '../../server/types.ts'
 import { FaultInjector } from '../cluster/faults.ts'
@@ -18,6 +19,8 @@ import type { Context, Workload } from './context.ts'
 import { KAFKA_PORT } from './kafka-client.ts'
 import { memberHost } from './plan.ts'
 import type { Step } from './step.ts'
+
+const HOUR_MS = 3_600_000
 
 export class Brokers implements Workload {
   readonly machines: readonly Machine[]
@@ -120,13 +123,28 @@ export class Brokers implements Workload {
     while (!this.machines.every(({ ready }) => ready)) await context.sleep(100)
   }
 
+  /** Stops the brokers under load. Describes any memory that clients are still charged for. */
+  async shutDown(): Promise<string | undefined> {
+    const budgets = this.machines.map(({ host, memory }) => ({ host, memory }))
+    await Promise.all(this.machines.map((machine) => machine.stop(HOUR_MS)))
+    for (const { host, memory } of budgets) {
+      this.context.count('evictions', memory?.evictions ?? 0)
+      for (const [name, { bytes, waiting }] of Object.entries(memory?.pools ?? {})) {
+        if (bytes > 0 || waiting > 0)
+          return `the ${name} pool of ${host} has ${bytes} bytes and ${waiting} waiters`
+      }
+    }
+    return undefined
+  }
+
   private setClockError(errorMs: number): void {
     const byMs = errorMs - this.wrongClock.wallShiftMs
     if (byMs !== 0) this.machines[this.context.plan.wrongClock]?.setWall(byMs)
   }
 
   private settingsOf(host: string): ServerSettings {
-    const { brokers, compaction, featureLevel = CAPABILITIES.featureLevel } = this.context.plan
+    const { plan } = this.context
+    const { brokers, compaction, pools, featureLevel = CAPABILITIES.featureLevel } = plan
     return {
       ...brokerSettings(host, SMALL_FILES),
       displayName: host,
@@ -137,6 +155,7 @@ export class Brokers implements Workload {
       leaseSyncMs: 250,
       membership: membershipOf([0], 60_000),
       compaction,
+      memory: pools && { ...memoryLimits(DEFAULT_MEMORY_BYTES), pools },
       capabilities: { ...CAPABILITIES, featureLevel },
       kafka: {
         port: KAFKA_PORT,

@@ -1,6 +1,7 @@
 // The cluster, topics and groups of a run, drawn from its seed. episodes.ts draws the steps.
 
 import { type Prng, prng } from '../../base/prng.ts'
+import { POOL_NAMES, type PoolName } from '../../model/memory-limits.ts'
 import { MIB, type TopicPolicy } from '../../model/topic/policy.ts'
 import { type ClockPlan, drawnClock } from '../ports/machine-clock.ts'
 import { drawSteps, oneOf } from './episodes.ts'
@@ -40,6 +41,8 @@ export interface Setup {
 export interface CombinedPlan extends Setup {
   readonly seed: number
   readonly steps: readonly TimedStep[]
+  /** Replaces the sizes of the memory pools, so that requests wait for memory. */
+  readonly pools?: Readonly<Record<PoolName, number>>
 }
 
 export const OUTPUT_TOPIC = 'output'
@@ -64,7 +67,22 @@ export function combinedPlan(seed: number): CombinedPlan {
     topics: drawTopics(rng, isUpgrading),
     groups: drawGroups(rng),
   }
-  return { seed, ...setup, steps: drawSteps(rng, setup) }
+  const steps = drawSteps(rng, setup)
+  return { seed, ...setup, steps, ...(rng.below(3) === 0 && { pools: drawPools(rng) }) }
+}
+
+function drawPools(rng: Prng): Record<PoolName, number> {
+  const kibibytes = {
+    received: [16, 32, 128, 1024],
+    decoded: [8, 32, 128],
+    // Polls that do not fit wait for others to end, which takes seconds.
+    polls: [128, 256],
+    // Streams are refused instead of waiting.
+    streams: [1024],
+    responses: [4, 32, 128, 1024],
+  }
+  const sizes = POOL_NAMES.map((name) => [name, oneOf(rng, kibibytes[name]) * KIB])
+  return Object.fromEntries(sizes) as Record<PoolName, number>
 }
 
 function drawTopics(rng: Prng, isUpgrading: boolean): TopicPlan[] {

@@ -79,6 +79,8 @@ class CombinedRun extends Simulation implements Context {
       const { nextGeneration = 1 } = this.brokers.metadataOf(name)?.compaction ?? {}
       this.count('compaction outputs', nextGeneration - 1)
     }
+    await this.untilAll('the shutdown', [this.brokers.shutDown()], RUN_MS_MAX)
+    if (this.plan.pools !== undefined) this.count('runs with small pools')
     this.count('virtual seconds', this.nowMs() / 1000)
     return { violations: this.violations, story: this.story, counts: this.counts }
   }
