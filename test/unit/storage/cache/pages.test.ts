@@ -58,3 +58,12 @@ test('the cache copies large batches only to use pages that would otherwise be i
   assert.ok(budget.pages.residentBytes > 7 * MIB)
   assert.ok(budget.pages.idleBytes < 2 * MIB)
 })
+
+test('the cache does not keep a frame alive for a batch that is a small part of it', () => {
+  const budget = new CacheBudget(8 * MIB)
+  const tail = new TailCache(budget, PLACE, 0)
+  const entry = append(budget, tail, 40_000)
+  const [cached] = tail.slice(0, 1)
+  assert.deepEqual(cached, entry)
+  assert.notEqual(cached?.batch.buffer, PATTERN.buffer)
+})
