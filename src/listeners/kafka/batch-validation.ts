@@ -3,7 +3,6 @@
 import { exceedsLimit } from '../../base/compression/refusal.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { runStepsYielding } from '../../base/steps.ts'
-import { disconnected } from '../../broker/api.ts'
 import { recordsSection } from '../../model/batch/decode.ts'
 import {
   BATCH_HEADER_BYTES,
@@ -46,7 +45,7 @@ export function batchFailure(batch: Uint8Array, { code, message }: BatchFault): 
 
 /** Kafka consumers cannot skip an undecodable batch, so compressed records are checked too. */
 export async function validateCompressed(
-  { ports, broker, memory }: KafkaClientSession,
+  { ports, broker }: KafkaClientSession,
   batch: Uint8Array,
   maxBytes: number,
   request: ValidatedRequest,
@@ -62,7 +61,6 @@ export async function validateCompressed(
     return failure('REQUEST_TIMED_OUT', 'the batches of this request decompress to too many bytes')
   try {
     const fault = await broker.memory.decompression.run(async (limit) => {
-      if (memory.isClosed) throw disconnected()
       const records = await ports.compute.decompress(
         codec,
         recordsSection(batch),

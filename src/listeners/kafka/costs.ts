@@ -11,7 +11,7 @@ const ITEMS: RequestCost = { itemBytes: 1024 }
 const QUERY: RequestCost = { ...ITEMS, build: 'query' }
 const REBALANCE: RequestCost = { ...SMALL, isPoll: true, build: 'encode' }
 
-export const KAFKA_COSTS: Readonly<Record<string, RequestCost>> = {
+const KAFKA_COSTS: Readonly<Record<string, RequestCost>> = {
   Produce: ITEMS,
   Fetch: { ...ITEMS, isPoll: true },
   ListOffsets: ITEMS,

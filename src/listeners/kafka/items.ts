@@ -1,6 +1,7 @@
 // Helpers for the lists of topics, partitions or resources in a request.
 
 import { nextTurn } from '../../base/timing.ts'
+import { disconnected } from '../../broker/api.ts'
 import type { KafkaClientSession } from './handler.ts'
 
 const CHUNK_ITEMS = 200
@@ -10,16 +11,21 @@ const TURN_ITEMS_MAX = 2 * CHUNK_ITEMS
 /** The items that each connection has started in this event loop turn. */
 const started = new WeakMap<KafkaClientSession, number>()
 
-/** Bounds the concurrent work of one request, and lets other clients run between chunks. */
+/**
+ * Bounds the concurrent work of one request, and lets other clients run between chunks. After a
+ * disconnect it gives up between chunks, unless the client may leave without its response.
+ */
 export async function mapInChunks<T, R>(
   session: KafkaClientSession,
   items: readonly T[],
   map: (item: T) => Promise<R>,
+  outlivesClient: boolean = false,
 ): Promise<R[]> {
   const results: R[] = []
   for (let at = 0; at < items.length; at += CHUNK_ITEMS) {
     const chunk = items.slice(at, at + CHUNK_ITEMS)
     if (at > 0) await nextTurn(session.ports.clock)
+    if (at > 0 && session.memory.isClosed && !outlivesClient) throw disconnected()
     while (chunk.length > 1 && !tryStart(session, chunk.length)) await nextTurn(session.ports.clock)
     results.push(...(await Promise.all(chunk.map((item) => map(item)))))
   }

@@ -81,7 +81,12 @@ export class ProducePipeline {
       topics: new Map(),
       decompressedBytes: 0,
     }
-    const prepared = mapInChunks(this.session, unprepared, (write) => this.prepare(write, shared))
+    const prepared = mapInChunks(
+      this.session,
+      unprepared,
+      (write) => this.prepare(write, shared),
+      true,
+    )
     const submitted = Promise.all([prepared, this.submitted]).then(async () => {
       const stored: Promise<void>[] = []
       for (let at = 0; at < writes.length; at += SUBMIT_MAX) {

@@ -1,8 +1,7 @@
 // Every operation of every listener at its largest, pipelined and unread, against a broker with the
-// least memory that the sizing page allows. The sample sends several operations at a time, on a few
-// connections each; the soak run sends each alone, on many.
+// least memory that the sizing page allows. The soak run has more variants and more connections.
 //
-// EASTGUARD_LOADS=<regular expression> runs the matching operations alone and prints their figures.
+// EASTGUARD_LOADS=<regular expression> sends each matching load alone and prints its figures.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -16,31 +15,44 @@ import { nativeLoads } from './native-loads.ts'
 import { httpLoads, walrusLoads } from './text-loads.ts'
 
 const ONLY = process.env['EASTGUARD_LOADS']
-const IS_ALONE = SOAK || ONLY !== undefined
-const LOADS_AT_ONCE = IS_ALONE ? 1 : 24
-const CONNECTIONS = IS_ALONE ? 30 : 2
-const FLOOD_MS = 1000
+const LOADS_AT_ONCE = ONLY !== undefined ? 1 : SOAK ? 4 : 16
+const CONNECTIONS = ONLY !== undefined ? 30 : SOAK ? 3 : 1
+const FLOOD_MS = 500
+/** Small requests with large responses, and the connections on which to send each. */
+const CROWDS = {
+  'kafka Fetch, records': 90,
+  'native FETCH, records': 90,
+  'native CONSUME, records': 10,
+  'native DESCRIBE_TOPICS, one name': 30,
+  'http /main.js, short': 20,
+  'http /metrics, short': 20,
+  'http read, full': 100,
+}
 
-async function endure(fixture: Fixture, loads: readonly Load[]): Promise<void> {
-  const names = loads.map(({ listener, name }) => `${listener} ${name}`).join('; ')
+function titleOf({ listener, name }: Load): string {
+  return `${listener} ${name}`
+}
+
+async function endure(
+  fixture: Fixture,
+  loads: readonly Load[],
+  connections: number,
+): Promise<void> {
+  const titles = loads.map(titleOf).join('; ')
   const flood = new Flood()
   try {
-    for (const load of loads) flood.add(fixture, load, CONNECTIONS)
+    for (const load of loads) flood.add(fixture, load, connections)
     await sleep(FLOOD_MS)
     const startMs = performance.now()
     await useHonestly(fixture)
-    const servedMs = performance.now() - startMs
+    const servedMs = Math.ceil(performance.now() - startMs)
     flood.stop()
     await untilReleased(fixture)
-    const peak = await peakResidentBytes(fixture)
-    const releasedMs = performance.now() - startMs - servedMs
-    if (IS_ALONE)
-      console.log(
-        `${names}: peak ${Math.ceil(peak / MIB)} MiB, served in ${Math.ceil(servedMs)} ms, released in ${Math.ceil(releasedMs)} ms`,
-      )
-    assert.ok(peak <= MEMORY_BYTES, `the broker has used ${Math.ceil(peak / MIB)} MiB`)
+    const peakMib = Math.ceil((await peakResidentBytes(fixture)) / MIB)
+    console.log(`${titles.slice(0, 60)}: peak so far ${peakMib} MiB, served in ${servedMs} ms`)
+    assert.ok(peakMib * MIB <= MEMORY_BYTES, `the broker has used ${peakMib} MiB`)
   } catch (cause) {
-    throw new Error(`with ${names}\n${fixture.broker.log().slice(-2000)}`, { cause })
+    throw new Error(`with ${titles}\n${fixture.broker.log().slice(-2000)}`, { cause })
   } finally {
     flood.stop()
   }
@@ -50,14 +62,21 @@ test('a broker stays within memory_bytes and serves others under the largest unr
   inTempDir(async (dataDir) => {
     const fixture = await startFixture(dataDir)
     try {
-      const loads = [
+      const all = [
         ...nativeLoads(fixture),
         ...kafkaLoads(fixture),
         ...httpLoads(),
         ...walrusLoads(),
-      ].filter(({ listener, name }) => new RegExp(ONLY ?? '').test(`${listener} ${name}`))
+      ]
+      const loads = all.filter((load) =>
+        ONLY === undefined ? SOAK || load.isExtra !== true : new RegExp(ONLY).test(titleOf(load)),
+      )
       for (let at = 0; at < loads.length; at += LOADS_AT_ONCE)
-        await endure(fixture, loads.slice(at, at + LOADS_AT_ONCE))
+        await endure(fixture, loads.slice(at, at + LOADS_AT_ONCE), CONNECTIONS)
+      for (const [title, connections] of ONLY === undefined ? Object.entries(CROWDS) : []) {
+        const load = all.find((each) => titleOf(each) === title) ?? assert.fail(`no load ${title}`)
+        await endure(fixture, [load], connections)
+      }
     } finally {
       fixture.broker.child.kill('SIGKILL')
       await fixture.broker.exited

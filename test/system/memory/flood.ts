@@ -1,4 +1,4 @@
-// Clients that send one request again and again and read nothing, and a client that behaves.
+// Clients that pipeline copies of one request and read nothing, and a client that behaves.
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'
@@ -11,6 +11,8 @@ import { type Fixture, gauge, MIB } from './fixture.ts'
 export interface Load {
   readonly name: string
   readonly listener: keyof Fixture['ports']
+  /** Left to the soak run, because another load of the same operation is larger. */
+  readonly isExtra?: boolean
   /** Sent once per connection. */
   readonly greeting?: Uint8Array
   /** Some requests. Called once, because it may take a while. */
@@ -19,6 +21,7 @@ export interface Load {
 
 /** Small requests are repeated up to this size, so that one write pipelines many. */
 const WRITE_BYTES = MIB / 4
+const WRITES_PER_CONNECTION = 3
 
 export class Flood {
   private readonly sockets: Socket[] = []
@@ -31,10 +34,7 @@ export class Flood {
       const socket = connect({ host: '127.0.0.1', port: ports[load.listener] }).pause()
       this.sockets.push(socket.on('error', () => {}))
       if (load.greeting !== undefined) socket.write(load.greeting)
-      const send = (error?: Error | null): void => {
-        if (!error && !socket.destroyed) socket.write(bytes, (next) => setImmediate(send, next))
-      }
-      send()
+      for (let n = 0; n < WRITES_PER_CONNECTION; n++) socket.write(bytes)
     }
   }
 

@@ -35,7 +35,9 @@ const VALUES: Record<string, unknown> = {
   sessionTimeoutMs: 6000,
   protocolType: 'consumer',
   resourceType: 2,
+  // Topics that exist are metadata, which the budget does not limit.
   validateOnly: true,
+  allowAutoTopicCreation: false,
   includeSynonyms: true,
   numPartitions: 1,
   replicationFactor: 1,
@@ -160,13 +162,14 @@ function handwritten({ topics }: Fixture): Record<string, Record<string, () => U
 
 export function kafkaLoads(fixture: Fixture): Load[] {
   const more = handwritten(fixture)
-  return [...HANDLERS.values()].flatMap(({ api }) =>
-    Object.entries({ ...generated(api, fixture), ...more[api.name] }).map(
-      ([variant, requests]) => ({
-        name: `${api.name}, ${variant}`,
-        listener: 'kafka' as const,
-        requests,
-      }),
-    ),
-  )
+  return [...HANDLERS.values()].flatMap(({ api }) => {
+    const variants = generated(api, fixture)
+    const [main = 'smallest'] = Object.keys(variants).filter((name) => name.startsWith('distinct'))
+    return Object.entries({ ...variants, ...more[api.name] }).map(([variant, requests]) => ({
+      name: `${api.name}, ${variant}`,
+      listener: 'kafka' as const,
+      isExtra: variant in variants && variant !== main,
+      requests,
+    }))
+  })
 }

@@ -20,6 +20,9 @@ type TopicResponse = Item<ResponseOf<typeof METADATA>['topics']>
  */
 const FRESH_MS_MAX = 1000
 
+/** Further topics get LEADER_NOT_AVAILABLE, on which a client that needs them asks again. */
+const CREATIONS_MAX = 1000
+
 export const metadata: Handler = handler(METADATA, async (request, session, { version }) => {
   const { broker, context, settings } = session
   const brokers = new Brokers(session)
@@ -31,6 +34,7 @@ export const metadata: Handler = handler(METADATA, async (request, session, { ve
     encodeElement(topicSchema, version, isFlexible(METADATA, version), describe(topic, brokers))
   const { clock } = session.ports
   const freshUntilMs = clock.monotonic() + FRESH_MS_MAX
+  const creations = { left: CREATIONS_MAX }
   const found = await mapInChunks(session, named, async (requested) => {
     const ref =
       requested.name || requested.topicId === ZERO_UUID
@@ -38,7 +42,7 @@ export const metadata: Handler = handler(METADATA, async (request, session, { ve
         : { topicId: topicId(requested.topicId) }
     try {
       const local = clock.monotonic() < freshUntilMs ? undefined : broker.topics.local(context, ref)
-      return local ?? (await findOrCreate(session, ref, mayCreate))
+      return local ?? (await findOrCreate(session, ref, mayCreate, creations))
     } catch (error) {
       return { ...requested, ...topicFailure(ref, error, 'LEADER_NOT_AVAILABLE') }
     }
@@ -59,6 +63,7 @@ async function findOrCreate(
   { broker: { topics }, context }: KafkaClientSession,
   ref: TopicRef,
   mayCreate: boolean,
+  creations: { left: number },
 ): Promise<TopicView> {
   const { name } = ref
   if (name !== undefined) checkTopicName(name)
@@ -67,6 +72,8 @@ async function findOrCreate(
   } catch (error) {
     if (!mayCreate || name === undefined || !hasCode(error, 'UNKNOWN_TOPIC')) throw error
   }
+  if (--creations.left < 0)
+    throw new EastGuardError('TOO_MANY_REQUESTS', 'the request has created too many topics')
   try {
     return (
       await topics.create(context, { name, policy: {}, creationToken: '', ifNotExists: true })
