@@ -51,7 +51,6 @@ export {
   type ClientMemory,
   disconnected,
   isHeavy,
-  type MemoryClient,
   type Transfer,
 } from './memory/client-memory.ts'
 export type { Charge } from './memory/pool.ts'

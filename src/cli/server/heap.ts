@@ -16,7 +16,7 @@ const PERCENT_MAX = 300
 const PERCENT_STEP = 25
 const GARBAGE_SHARE = 1 / 8
 
-export function growingPercent(heapBytes: number, memoryBytes: number): number {
+function growingPercent(heapBytes: number, memoryBytes: number): number {
   const steps = Math.floor((100 * GARBAGE_SHARE * memoryBytes) / heapBytes / PERCENT_STEP)
   return Math.min(PERCENT_MAX, PERCENT_STEP * Math.max(1, steps))
 }

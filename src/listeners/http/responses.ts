@@ -48,7 +48,7 @@ export function invalid(message: string): EastGuardError {
   return new EastGuardError('INVALID_ARGUMENT', message)
 }
 
-export function json(status: number, value: unknown): HttpResponse {
+function json(status: number, value: unknown): HttpResponse {
   return { status, contentType: 'application/json', body: `${JSON.stringify(value)}\n` }
 }
 

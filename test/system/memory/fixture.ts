@@ -17,7 +17,7 @@ export const MEMORY_BYTES = 512 * MIB
 export const WIDE_PARTITIONS = 50_000
 export const FULL_PARTITIONS = 20
 /** The group has 4 KiB of metadata for each of these partitions of `wide`. */
-export const COMMITTED_PARTITIONS = 400
+const COMMITTED_PARTITIONS = 400
 
 export interface Fixture {
   readonly broker: BrokerProcess
