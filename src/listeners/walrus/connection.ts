@@ -25,6 +25,8 @@ import { REQUEST_TIMEOUT_MS, timeLeft } from './time-limits.ts'
 const QUEUED_BYTES_MAX = 1024 * 1024
 const RUN_REQUESTS_MAX = 2048
 const RUN_TOPICS_MAX = 16
+/** What the GETs of one topic return in one run, unless a single record is larger. */
+const GET_GROUP_BYTES = 1024 * 1024
 const DEADLINE_SPREAD_MS = 100
 /** How long a request waits for a starting broker. */
 const STARTUP_WAIT_MS = 3000
@@ -51,6 +53,8 @@ export class WalrusConnection extends ClientConnection {
   private readonly reader: RequestReader<Uint8Array | undefined>
   /** The responses in the queue, which wait for earlier ones. */
   private readonly responses: Charge
+  /** Covers them instead during a run, which may wait for the responses pool and must not hold it. */
+  private readonly reserved: Charge
   /** Bounded by pausing the socket. */
   private readonly queue: Pending[] = []
   private queuedBytes = 0
@@ -66,6 +70,7 @@ export class WalrusConnection extends ClientConnection {
     super(socket, host.ports.clock, host.memory)
     this.host = host
     this.responses = this.memory.lastingCharge('responses')
+    this.reserved = this.memory.lastingCharge('polls')
     this.reader = new RequestReader(this.frames, this.memory, {
       hasRoom: () => this.acceptsInput && this.queuedBytes <= QUEUED_BYTES_MAX,
       onFrame: (body) => this.onFrame(body),
@@ -177,14 +182,22 @@ export class WalrusConnection extends ClientConnection {
   }
 
   private chargeResponses(): void {
-    this.responses.set(this.queue.reduce((sum, { response }) => sum + (response?.length ?? 0), 0))
+    const { reserved } = this
+    const bytes = this.queue.reduce((sum, { response }) => sum + (response?.length ?? 0), 0)
+    if (reserved.bytes > 0) reserved.set(Math.max(reserved.bytes, bytes))
+    this.responses.set(reserved.bytes > 0 ? 0 : bytes)
   }
 
   private async run(session: WalrusClientSession, first: Pending): Promise<void> {
     this.running = true
     const startAt = Math.max(first.receivedAt, this.progressAt)
     const deadline = { atMs: startAt + REQUEST_TIMEOUT_MS }
-    await Promise.all(this.nextRun(startAt).map((group) => this.runGroup(session, group, deadline)))
+    this.reserved.set(this.responses.bytes)
+    const groups = this.nextRun(startAt)
+    this.responses.release()
+    await Promise.all(groups.map((group) => this.runGroup(session, group, deadline)))
+    this.reserved.release()
+    this.chargeResponses()
     const stalled = isError(first.response) && timeLeft(session, deadline) < REQUEST_TIMEOUT_MS / 2
     if (!stalled) this.progressAt = this.now()
     this.running = false
@@ -202,14 +215,19 @@ export class WalrusConnection extends ClientConnection {
       command ??= request.command
       if (request.command !== command || ++count > RUN_REQUESTS_MAX) break
       if (receivedAt - startAt > DEADLINE_SPREAD_MS) break
-      // A response must not hold memory while an earlier one waits for some without a deadline.
-      const topicsMax = WALRUS_COSTS[request.command].build === undefined ? RUN_TOPICS_MAX : 1
       const group = groups.get(request.topic)
       if (group !== undefined) group.push(pending)
-      else if (groups.size < topicsMax) groups.set(request.topic, [pending])
+      else if (groups.size === 0 || this.admitTopic(request, groups.size))
+        groups.set(request.topic, [pending])
       else break
     }
     return [...groups.values()]
+  }
+
+  /** Whether a run that has `topics` may take another. Its responses wait for each other. */
+  private admitTopic({ command }: WalrusRequest, topics: number): boolean {
+    if (topics >= RUN_TOPICS_MAX || WALRUS_COSTS[command].build !== undefined) return false
+    return command !== 'GET' || this.reserved.tryAdd((topics === 1 ? 2 : 1) * GET_GROUP_BYTES)
   }
 
   private async runGroup(

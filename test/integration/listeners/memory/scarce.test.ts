@@ -18,7 +18,7 @@ import { connectKafka } from '../../auth/kafka-support.ts'
 import type { SecuredCluster } from '../../auth/support.ts'
 import { HttpClient } from '../http/client.ts'
 import { poll, produceRequest } from '../kafka/partition.ts'
-import { pipeline } from '../walrus/cluster.ts'
+import { numbered, pipeline } from '../walrus/cluster.ts'
 import {
   connectNative,
   connectWalrus,
@@ -57,6 +57,30 @@ test('Walrus clients get every record once and in order from tiny pools', () =>
       )
     assert.equal(new Set(read.flat()).size, VALUES.length)
     for (const client of clients) client.close()
+    await assertReleased(cluster)
+  }))
+
+test('Walrus GETs of several topics do not wait for the memory of their own responses', () =>
+  withListeners({ responses: MIB / 2 }, async (cluster) => {
+    const client = await connectWalrus(cluster)
+    const topics = numbered('t', 16)
+    const value = 'x'.repeat(60_000)
+    const each = (command: (topic: string) => string): string[] =>
+      Array.from({ length: 2 }, () => topics.map(command)).flat()
+    for (const topic of topics) await client.request(`REGISTER ${topic}`)
+    await pipeline(
+      client,
+      each((topic) => `PUT ${topic} ${value}`),
+    )
+    const responses = await pipeline(
+      client,
+      each((topic) => `GET ${topic}`),
+    )
+    assert.deepEqual(
+      responses.filter((response) => response !== `OK ${value}`),
+      [],
+    )
+    client.close()
     await assertReleased(cluster)
   }))
 
