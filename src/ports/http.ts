@@ -17,7 +17,11 @@ export interface HttpRequest {
   /** Resolves when the response has been sent or the client has disconnected. */
   readonly closed: Promise<void>
   /** The body's bytes that have not arrived, and the response's that the client has not taken. */
-  transfers(): readonly { readonly pendingBytes: number; readonly doneBytes: number }[]
+  transfers(): readonly {
+    readonly pendingBytes: number
+    readonly doneBytes: number
+    readonly isBuffered?: boolean
+  }[]
   disconnect(): void
   /** Call at most once. Undefined if the body is longer than `maxBytes` or was cut short. */
   readBody(maxBytes: number): Promise<Uint8Array | undefined>

@@ -19,6 +19,12 @@ import { TurnScheduler } from './turn-scheduler.ts'
 const CHECK_MS = 500
 /** A client is judged by its progress over this many checks, not by time: the broker may stall. */
 const STALL_CHECKS = 3
+/**
+ * A client that reads steadily may show no progress for seconds, while the kernel drains its send
+ * buffer. One that has read more than the kernel can buffer is judged over more checks.
+ */
+const READER_STALL_CHECKS = 13
+const KERNEL_BUFFER_BYTES = 8 * 1024 * 1024
 /** A client has stalled if it would need longer than this for what is pending. */
 const TRANSFER_MS_MAX = 30_000
 const ENCODES_MAX = 2
@@ -49,6 +55,7 @@ export class MemoryBudget {
         request: new TurnScheduler(clock, 1),
         encode: new TurnScheduler(clock, ENCODES_MAX),
         query: new TurnScheduler(clock, limits.queries),
+        status: new TurnScheduler(clock, limits.queries),
       },
       onClosed: (memory) => void this.clients.delete(memory),
     }
@@ -79,7 +86,7 @@ export class MemoryBudget {
     )
     for (const [{ client }, samples] of this.clients) {
       if (exhausted.length === 0) samples.length = 0
-      else if (samples.push(client.transfers()) > STALL_CHECKS) samples.shift()
+      else if (samples.push(client.transfers()) > READER_STALL_CHECKS) samples.shift()
     }
     for (const name of exhausted) this.reclaim(name)
     if (exhausted.length > 0) this.scheduleCheck()
@@ -106,12 +113,14 @@ export class MemoryBudget {
 }
 
 function hasStalled(samples: readonly (readonly Transfer[])[]): boolean {
-  const [first] = samples
-  if (first === undefined || samples.length < STALL_CHECKS) return false
-  const elapsedMs = (STALL_CHECKS - 1) * CHECK_MS
-  return first.some(({ pendingBytes, doneBytes }, direction) => {
-    const moved = (samples.at(-1)?.[direction]?.doneBytes ?? 0) - doneBytes
-    const isPending = samples.every((sample) => (sample[direction]?.pendingBytes ?? 0) > 0)
-    return isPending && moved * TRANSFER_MS_MAX < pendingBytes * elapsedMs
+  return (samples.at(-1) ?? []).some((last, direction) => {
+    const isReader = last.isBuffered === true && last.doneBytes > KERNEL_BUFFER_BYTES
+    const checks = isReader ? READER_STALL_CHECKS : STALL_CHECKS
+    const recent = samples.slice(-checks).map((sample) => sample[direction] as Transfer)
+    if (recent.length < checks || recent.some(({ pendingBytes }) => pendingBytes === 0))
+      return false
+    const first = recent[0] as Transfer
+    const moved = last.doneBytes - first.doneBytes
+    return moved * TRANSFER_MS_MAX < first.pendingBytes * (checks - 1) * CHECK_MS
   })
 }

@@ -18,6 +18,8 @@ export interface Transfer {
   /** The bytes that the broker is waiting for the client to send or to read. */
   readonly pendingBytes: number
   readonly doneBytes: number
+  /** `doneBytes` includes the kernel's send buffer, and grows in steps of up to megabytes. */
+  readonly isBuffered?: boolean
 }
 
 /** What the budget needs from a connection to get memory back. */
@@ -31,9 +33,10 @@ export interface MemoryClient {
 
 /**
  * How a response that describes the broker's state is built. `encode` only computes. `query` may
- * also wait for other brokers.
+ * also wait for other brokers. `status` is a query that never waits for a leader or a quorum. It has
+ * its own queue, so that an operator can see the state of a broker during an outage.
  */
-export type BuildKind = 'encode' | 'query'
+export type BuildKind = 'encode' | 'query' | 'status'
 
 export interface SharedMemory {
   readonly pools: Readonly<Record<PoolName, MemoryPool>>
@@ -52,6 +55,7 @@ export class ClientMemory {
   private readonly builds = {
     encode: new PrioritySemaphore(1),
     query: new PrioritySemaphore(QUERIES_PER_CLIENT),
+    status: new PrioritySemaphore(1),
   }
   private weight: Weight = 'light'
   private onWritable: (() => void)[] = []

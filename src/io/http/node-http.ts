@@ -123,7 +123,11 @@ async function readBody(
       else chunk.copy(body, progress.doneBytes)
       progress.doneBytes += chunk.length
     })
-    request.on('end', () => resolve(body.subarray(0, progress.doneBytes)))
+    request.on('end', () => {
+      const { doneBytes } = progress
+      // A body without a length is copied, so that it does not keep the largest size alive.
+      resolve(doneBytes < body.length ? new Uint8Array(body.subarray(0, doneBytes)) : body)
+    })
     request.on('close', () => resolve(undefined))
   }).finally(() => {
     progress.pendingBytes = 0
@@ -151,7 +155,7 @@ async function respond(
       closed,
       transfers: () => [
         { ...body },
-        { pendingBytes: socket.writableLength, doneBytes: sentBytesOf(socket) },
+        { pendingBytes: socket.writableLength, doneBytes: sentBytesOf(socket), isBuffered: true },
       ],
       disconnect: () => void socket.destroy(),
       readBody: (maxBytes) => readBody(request, maxBytes, body),

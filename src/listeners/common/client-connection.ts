@@ -26,7 +26,7 @@ export abstract class ClientConnection {
     const client = {
       transfers: () => [
         this.receiving(),
-        { pendingBytes: socket.queuedBytes, doneBytes: socket.sentBytes },
+        { pendingBytes: socket.queuedBytes, doneBytes: socket.sentBytes, isBuffered: true },
       ],
       finishPolls: () => this.finishPolls(),
       evict: () => this.evict('it was too slow to keep memory that other clients were waiting for'),

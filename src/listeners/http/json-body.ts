@@ -41,6 +41,7 @@ export async function readJson(
   if (declared <= bytesMax && !(await received.add(declared))) throw disconnected()
   const bytes = await request.readBody(bytesMax)
   if (bytes === undefined) throw tooLarge(`the body is larger than ${BODY_MIB_MAX} MiB`)
+  received.set(bytes.length)
   const needed = decodedBytes(cost, countValues(bytes), MEMORY_PER_BODY_BYTE * bytes.length)
   if (!(await decoded.add(needed))) throw disconnected()
   return await memory.inTurn(needed, () => parseJson(bytes))

@@ -20,6 +20,7 @@ import { invalid, jsonBytes } from './responses.ts'
 export const PLAIN: RequestCost = { itemBytes: 192 }
 /** The response describes the broker's state. A query may run more than once. */
 export const QUERY: RequestCost = { ...PLAIN, build: 'query' }
+export const STATUS: RequestCost = { ...PLAIN, build: 'status' }
 export const ENCODED: RequestCost = { ...PLAIN, build: 'encode' }
 
 export interface HttpApiPorts {
@@ -103,7 +104,7 @@ async function buildBody(
   { build }: RequestCost,
   run: () => Promise<unknown>,
 ): Promise<Uint8Array> {
-  if (build === 'query')
+  if (build === 'query' || build === 'status')
     return await memory.buildResponse(build, responseCharge, async () => jsonBytes(await run()))
   const result = await run()
   if (build === 'encode')

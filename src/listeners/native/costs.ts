@@ -33,6 +33,7 @@ const PARTITIONS = list(REQUEST_PARTITIONS_MAX, 28, 2048)
 const OFFSETS = { ...list(PARTITIONS_MAX, 20, 384), frameBytesMax: 8 * MIB }
 const CLUSTER_STATE: NativeCost = { ...NO_LIST, build: 'encode' }
 const QUERY: NativeCost = { ...NO_LIST, build: 'query' }
+const STATUS: NativeCost = { ...NO_LIST, build: 'status' }
 
 /** A produce is not decoded: its frame and its batches are charged as received bytes. */
 type Decoded = Exclude<OperationName, 'PRODUCE' | 'CONSUME_DATA'>
@@ -43,7 +44,7 @@ export const NATIVE_COSTS: Readonly<Record<Decoded, NativeCost>> = {
   DELETE_TOPIC: NO_LIST,
   ALTER_TOPIC: POLICY,
   DESCRIBE_TOPICS: { ...list(DESCRIBE_TOPICS_MAX, 2, 2048), build: 'query' },
-  LIST_TOPICS: QUERY,
+  LIST_TOPICS: STATUS,
   DESCRIBE_CLUSTER: CLUSTER_STATE,
   FETCH: { ...PARTITIONS, isPoll: true },
   CONSUME: PARTITIONS,
@@ -68,7 +69,7 @@ export const NATIVE_COSTS: Readonly<Record<Decoded, NativeCost>> = {
   LIST_GROUPS: QUERY,
   RESIZE_RANGES: NO_LIST,
   DESCRIBE_USAGE: CLUSTER_STATE,
-  LIST_ALERTS: QUERY,
+  LIST_ALERTS: STATUS,
   AUTHENTICATE: NO_LIST,
   ALTER_ACCESS: list(GRANTS_PER_USER_MAX, 4, 512),
   LIST_USERS: QUERY,

@@ -11,5 +11,5 @@ export const WALRUS_COSTS: Readonly<Record<WalrusRequest['command'], Pick<Reques
     // The records are charged when they are read, before the cursor moves.
     GET: {},
     STATE: { build: 'query' },
-    METRICS: { build: 'query' },
+    METRICS: { build: 'status' },
   }

@@ -2,7 +2,7 @@
 
 import * as z from 'zod'
 import { LATENCY_BUCKETS_SECONDS } from '../../../model/cluster/monitoring.ts'
-import { jsonRoute, PLAIN, QUERY, type Route } from '../route.ts'
+import { jsonRoute, PLAIN, type Route, STATUS } from '../route.ts'
 import { ALERTS, CLUSTER, TRAFFIC } from '../schemas.ts'
 
 export const CLUSTER_ROUTES: readonly Route[] = [
@@ -12,7 +12,7 @@ export const CLUSTER_ROUTES: readonly Route[] = [
       method: 'GET',
       path: '/v1/cluster',
       summary: 'Describe the brokers and the health of ranges and metadata shards',
-      cost: QUERY,
+      cost: STATUS,
       response: CLUSTER,
     },
     async ({ api, context }) => {
@@ -49,7 +49,7 @@ export const CLUSTER_ROUTES: readonly Route[] = [
       method: 'GET',
       path: '/v1/cluster/alerts',
       summary: 'List pending and firing alerts',
-      cost: QUERY,
+      cost: STATUS,
       response: ALERTS,
     },
     async ({ api, context }) => ({ alerts: await api.cluster.alerts(context) }),
@@ -60,7 +60,7 @@ export const CLUSTER_ROUTES: readonly Route[] = [
       method: 'GET',
       path: '/v1/cluster/traffic',
       summary: 'Read the running totals of each broker that responds',
-      cost: QUERY,
+      cost: STATUS,
       response: TRAFFIC,
     },
     async ({ api, context }) => ({

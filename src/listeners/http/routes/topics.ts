@@ -6,7 +6,7 @@ import type { ApiTopic, ApiTopicSummary } from '../../../model/http-api.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { parsePolicy, policyTexts } from '../../../model/topic/policy-keys.ts'
 import { PAGE_QUERY, pageOf } from '../paging.ts'
-import { ENCODED, jsonRoute, PLAIN, QUERY, type Route } from '../route.ts'
+import { ENCODED, jsonRoute, PLAIN, QUERY, type Route, STATUS } from '../route.ts'
 import { DELETED, TOPIC, TOPICS } from '../schemas.ts'
 
 function summaryOf({ name, policy, ranges, createdAtMs }: TopicView): ApiTopicSummary {
@@ -28,7 +28,7 @@ export const TOPIC_ROUTES: readonly Route[] = [
       method: 'GET',
       path: '/v1/topics',
       summary: 'List topics by name',
-      cost: QUERY,
+      cost: STATUS,
       query: PAGE_QUERY,
       response: TOPICS,
     },

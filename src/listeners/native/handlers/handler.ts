@@ -37,7 +37,7 @@ export function handler<Request, Response>(
       const encode = (response: Response): Uint8Array =>
         responseFrame(message, requestIdOf(frame), response)
       const build = buildOf?.(request) ?? cost.build
-      if (build === 'query') {
+      if (build === 'query' || build === 'status') {
         return await memory.buildResponse(build, responseCharge, async () =>
           encode(await run(api, context, request)),
         )

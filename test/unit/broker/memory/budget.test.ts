@@ -66,6 +66,28 @@ test('a slow client stays if it will finish within 30 s', async () => {
   assert.deepEqual(await rig.after(20_000), ['evicted too slow'])
 })
 
+test('a client that has been reading stays while its send buffer hides its progress', async () => {
+  const rig = new Rig()
+  let isReading = true
+  let doneBytes = 20 * MIB
+  const memory = rig.budget.open({
+    ...IDLE_CLIENT,
+    transfers: () => [{ pendingBytes: 12 * MIB, doneBytes, isBuffered: true }],
+    evict: () => memory.close(),
+  })
+  memory.lastingCharge('responses').set(12 * MIB)
+  rig.wait('responses', MIB)
+  // Linux reports a socket as writable only when a third of its buffer is free.
+  const step = (): void => {
+    doneBytes += 1.5 * MIB
+    if (isReading) rig.clock.after(1700, step)
+  }
+  rig.clock.after(1700, step)
+  assert.deepEqual(await rig.after(20_000), [])
+  isReading = false
+  assert.deepEqual(await rig.after(8000), ['granted'])
+})
+
 test('a stalled client stays if disconnecting it would not help the waiters', async () => {
   const rig = new Rig()
   rig.hold('slow', 'responses', 12 * MIB, MIB)

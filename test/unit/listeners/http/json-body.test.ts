@@ -3,7 +3,10 @@ import { test } from 'node:test'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { type Prng, prng } from '../../../../src/base/prng.ts'
-import { countValues } from '../../../../src/listeners/http/json-body.ts'
+import { countValues, readJson } from '../../../../src/listeners/http/json-body.ts'
+import { PLAIN } from '../../../../src/listeners/http/route.ts'
+import type { HttpRequest } from '../../../../src/ports/http.ts'
+import { clientMemory } from '../../../support/broker/memory.ts'
 import { damaged, pick } from '../../../support/damage.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 
@@ -47,4 +50,15 @@ test('a JSON body may have 32 levels and 300,000 values', () => {
   assert.equal(countValues(flat(300_000)), 300_000)
   for (const json of [nested(33), flat(300_001)])
     assert.throws(() => countValues(json), EastGuardError)
+})
+
+test('a body without a length is charged for its size once it has been read', async () => {
+  const memory = clientMemory()
+  const charges = { memory, received: memory.charge('received'), decoded: memory.charge('decoded') }
+  const request: Partial<HttpRequest> = {
+    headers: { 'content-type': 'application/json' },
+    readBody: async () => utf8('[1]'),
+  }
+  assert.deepEqual(await readJson(request as HttpRequest, PLAIN, charges), [1])
+  assert.equal(charges.received.bytes, 3)
 })
