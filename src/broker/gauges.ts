@@ -47,11 +47,12 @@ export function registerGauges(
     'Requests and responses that wait for memory',
     () => pools.reduce((sum, pool) => sum + pool.waiting, 0),
   )
-  metrics.gauge(
-    'eastguard_client_memory_evictions',
-    'Stalled clients that were disconnected to free memory',
-    () => memory.evictions,
-  )
+  metrics.family({
+    name: 'eastguard_client_memory_evictions_total',
+    help: 'Stalled clients that were disconnected to free memory',
+    type: 'counter',
+    read: () => [{ labels: {}, value: memory.evictions }],
+  })
   const { totals } = context
   metrics.gauge('eastguard_produced_batches', 'Batches appended', () => totals.batches)
   metrics.gauge('eastguard_produced_bytes', 'Bytes of batches appended', () => totals.bytes)

@@ -4,6 +4,9 @@ import { totalmem } from 'node:os'
 import { DEFAULT_MEMORY_BYTES, memoryLimits } from '../../model/memory-limits.ts'
 import { type ConfigValue, keySpec, type ResolvedConfig } from './key.ts'
 
+/** The least for which docs/operate/sizing.md promises that requests stay within it. */
+const SUFFICIENT_BYTES = 512 * 1024 * 1024
+
 type MemoryConfig = Pick<
   ResolvedConfig,
   'memoryBytes' | 'cacheBytes' | 'unflushedBytesMax' | 'compactionMemoryBytes'
@@ -50,8 +53,22 @@ export function memoryWarnings(config: ResolvedConfig, availableBytes: number): 
     Math.max(0, config.cacheBytes - cacheBytes) +
     Math.max(0, config.compactionMemoryBytes - compactionBytes)
   const neededBytes = config.memoryBytes + extraBytes
-  if (neededBytes <= availableBytes) return []
-  return [
-    `memory_bytes, cache_bytes and compaction_memory_bytes plan for ${mib(neededBytes)}, but the container or machine has ${mib(availableBytes)}: the broker may be killed under load. Lower them, or give it more memory.`,
-  ]
+  const warnings: string[] = []
+  const keys =
+    extraBytes > 0
+      ? 'memory_bytes and the larger cache_bytes or compaction_memory_bytes plan'
+      : 'memory_bytes plans'
+  if (neededBytes > availableBytes) {
+    warnings.push(
+      `${keys} for ${mib(neededBytes)}, but the container or machine has ${mib(availableBytes)}: the broker may be killed under load. Plan for less, or give it more memory.`,
+    )
+  } else if (extraBytes > 0 && config.memoryBytes !== DEFAULT_MEMORY_BYTES) {
+    warnings.push(`${keys} for ${mib(neededBytes)}, which is more than memory_bytes alone.`)
+  }
+  if (config.memoryBytes < SUFFICIENT_BYTES) {
+    warnings.push(
+      `memory_bytes is ${mib(config.memoryBytes)}: below ${mib(SUFFICIENT_BYTES)}, heavy requests can take the broker past it.`,
+    )
+  }
+  return warnings
 }

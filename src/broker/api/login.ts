@@ -37,6 +37,8 @@ export interface Login {
   readonly isRequired: boolean
   /** The credential is no longer valid, and `disconnect` will follow within a second. */
   readonly isRevoked: boolean
+  /** Too many logins from the client's address have failed, so the next would be refused. */
+  readonly isThrottled: boolean
   /** The error for a request made while `isRequired`. Writes an audit record. */
   reject(): EastGuardError
   /** Handles the next client message of a SASL exchange. */

@@ -131,6 +131,11 @@ export class Authenticator {
     throw new EastGuardError('AUTHENTICATION_FAILED', message)
   }
 
+  /** Whether logins from the address are throttled for every user. */
+  isThrottled(host: string): boolean {
+    return this.byHost.isExceeded(host, this.deps.ports.clock.monotonic())
+  }
+
   private checkThrottle(host: string, name: string): void {
     const now = this.deps.ports.clock.monotonic()
     if (

@@ -13,6 +13,7 @@ const NO_LOGIN: Login = {
   mechanisms: [],
   isRequired: false,
   isRevoked: false,
+  isThrottled: false,
   reject: disabled,
   sasl: refuse,
   password: refuse,

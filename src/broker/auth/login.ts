@@ -78,6 +78,10 @@ class ConnectionLogin implements Login {
     return this.session !== undefined && this.session.currentUser() === undefined
   }
 
+  get isThrottled(): boolean {
+    return this.services.authenticator.isThrottled(this.host)
+  }
+
   reject(): EastGuardError {
     const error =
       this.certificateError ??

@@ -36,9 +36,6 @@ interface Loaded {
 export function loadTlsFiles(files: TlsFiles): Loaded {
   const read = (part: keyof Credentials): string | undefined => {
     const path = files[part]
-    if (path?.includes('-----BEGIN') === true) {
-      throw new Error(`tls_${part}_file takes a file name, not PEM text`)
-    }
     try {
       return path === undefined ? undefined : readFileSync(path, 'utf8')
     } catch (cause) {

@@ -28,6 +28,9 @@ export class SaslState {
 
   /** Throws if the connection may not use this API now. */
   admit(apiKey: number): void {
+    // kafkajs retries a disconnect here, but not one in the middle of the exchange.
+    if (apiKey === SASL_HANDSHAKE.key && this.login.isThrottled)
+      throw new EastGuardError('LOGIN_THROTTLED', 'too many logins from its address have failed')
     if (LOGIN_APIS.has(apiKey)) return
     if (this.login.isRequired) throw this.login.reject()
     if (this.phase === 'requests') {

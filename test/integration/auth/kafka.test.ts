@@ -215,6 +215,23 @@ test('SCRAM credentials are created, described and deleted', () =>
     )
   }))
 
+test('a throttled address is disconnected at the handshake, where kafkajs retries too', () =>
+  securedKafka(async (cluster) => {
+    const host = cluster.ports()
+    const handshake = async (): Promise<unknown> =>
+      (await connectKafka(cluster, host)).call(SASL_HANDSHAKE, { mechanism: 'SCRAM-SHA-256' })
+    const failures = Array.from({ length: 120 }, async (_, i) =>
+      scram(await connectKafka(cluster, host), `user-${i}`, 'wrong'),
+    )
+    await Promise.allSettled(failures)
+    await assert.rejects(handshake(), /closed the connection on SaslHandshake/)
+    await cluster.pause(1000)
+    assert.equal(
+      await scram(await connectKafka(cluster, host), 'admin', PASSWORD),
+      KAFKA_ERROR.NONE,
+    )
+  }))
+
 test('a throttled login gets a disconnect, which clients retry, whatever its password', () =>
   securedKafka(async (cluster) => {
     const host = cluster.ports()

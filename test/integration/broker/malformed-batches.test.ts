@@ -54,7 +54,7 @@ test('a seek over 32 batches of 200 MiB stops at the decompression limit', async
   const consumer = sdk.consumer({ topic: 't', from: { timestampMs: 2001 } })
   await assert.rejects(consumer[Symbol.asyncIterator]().next(), {
     code: 'DECODE_FAILED',
-    message: /seek by time .* decompression limit of 256 MiB/,
+    message: /seek by time .* the broker's decompression limit/,
   })
   assert.deepEqual(await running.broker.partitions.findOffset(topic, 0, 2001), {
     offset: 1,

@@ -138,7 +138,10 @@ test('an invalid TLS configuration names the configuration key and the cause', (
     [{ ...FILES, tls_cert_file: path('missing') }, /tls_cert_file cannot be read.*missing/],
     [{ ...FILES, tls_key_file: path('ca.key') }, /tls_key_file.*does not match/],
     [{ ...FILES, tls_key_file: path('ca.crt') }, /not a PEM private key/],
-    [{ ...FILES, tls_key_file: billing.key }, /^tls_key_file takes a file name, not PEM text$/],
+    [
+      { ...FILES, tls_key_file: billing.key },
+      /^tls_key_file is not shown \(options\): expected the path of a file, not its content$/,
+    ],
     [{ ...FILES, tls_ca_file: path('ca.key') }, /tls_ca_file.*no PEM certificate/],
   ] as const) {
     assert.throws(() => configOf(config), { code: 'INVALID_CONFIG', message })

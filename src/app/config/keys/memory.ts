@@ -8,7 +8,7 @@ export const MEMORY_KEYS = {
     least: 134_217_728,
     most: 1_099_511_627_776,
     section: 'Memory and flushing',
-    what: 'The memory that the broker plans for. It sizes the cache and the budgets for requests, responses and decompression. When clients have used up their budget, they wait. Needs at least 512MiB to hold under any client load.',
+    what: 'The memory that the broker plans for. It sizes the cache and the budgets for requests, responses and decompression. When clients have used up their budget, they wait. Below 512MiB, heavy requests can take the broker past it.',
     raising: 'allows a larger cache, and more requests and responses in flight',
     lowering: 'fits a smaller machine; clients wait sooner',
   },
@@ -16,7 +16,7 @@ export const MEMORY_KEYS = {
     kind: 'size',
     default: '',
     derived:
-      '256MiB at a memory_bytes of 2GiB; a seventh of what it has beyond 256MiB, and at least 32MiB',
+      '256MiB at a memory_bytes of 2GiB; a seventh of what it has beyond 256MiB, and at least 32MiB; more, up to 256MiB, if unflushed_bytes_max needs it',
     least: 4_194_304,
     most: 1_099_511_627_776,
     section: 'Memory and flushing',

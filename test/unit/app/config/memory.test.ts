@@ -64,3 +64,11 @@ test('the budget table of the sizing page has the values that a broker uses', ()
     }
   }
 })
+
+test('a memory_bytes that is too small, or that a larger cache exceeds, gets a warning', () => {
+  const warningsOf = (flags: Record<string, string>): string =>
+    loadConfig({ flags, availableBytes: 2 ** 36 }).warnings.join()
+  assert.equal(warningsOf({ memory_bytes: '512MiB' }), '')
+  assert.match(warningsOf({ memory_bytes: '512MB' }), /488MiB: below 512MiB/)
+  assert.match(warningsOf({ memory_bytes: '512MiB', cache_bytes: '1GiB' }), /plan for 1500MiB/)
+})
