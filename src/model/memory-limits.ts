@@ -17,12 +17,13 @@ export const DEFAULT_MEMORY_BYTES: number = 2048 * MIB
  * requests cannot deadlock.
  *
  *   received   request frames, from their length prefix until their response
+ *   large      instead of the next two, for a request that would fill them and delay all others
  *   decoded    requests as objects, and responses whose size follows from the request
  *   polls      the same for requests that may wait long, such as fetches
  *   streams    what a connection keeps between requests, such as consume streams
  *   responses  records and other responses, until the operating system has taken them
  */
-export const POOL_NAMES = ['received', 'decoded', 'polls', 'streams', 'responses'] as const
+export const POOL_NAMES = ['received', 'large', 'decoded', 'polls', 'streams', 'responses'] as const
 export type PoolName = (typeof POOL_NAMES)[number]
 
 export interface MemoryLimits {
@@ -49,6 +50,7 @@ export function memoryLimits(memoryBytes: number): MemoryLimits {
   return {
     pools: {
       received: units(1 / 2),
+      large: units(1 / 2),
       decoded: units(1 / 4),
       polls: units(1 / 4),
       streams: units(5 / 8),

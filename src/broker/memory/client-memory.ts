@@ -11,6 +11,7 @@ const BACKED_UP_BYTES = 16 * 1024
 /** After a response of this size, the client's next one is built after those of other clients. */
 const HEAVY_RESPONSE_BYTES = 64 * 1024
 const HEAVY_REQUEST_BYTES = 4 * 1024 * 1024
+const LARGE_SHARE = 1 / 3
 const QUERIES_PER_CLIENT = 2
 
 /** One direction of a connection. */
@@ -72,6 +73,13 @@ export class ClientMemory {
   /** An empty charge. */
   charge(pool: PoolName): Charge {
     return new Charge(this.accounts[pool])
+  }
+
+  /** The pool for a decoded request of this size. */
+  poolFor(decodedBytes: number, isPoll: boolean = false): PoolName {
+    const usual = isPoll ? 'polls' : 'decoded'
+    const fillsPool = decodedBytes > LARGE_SHARE * this.shared.pools[usual].bytesMax
+    return fillsPool && isHeavy(decodedBytes) ? 'large' : usual
   }
 
   /** An empty charge that `close` releases. It does not grow afterwards. */

@@ -20,16 +20,12 @@ const DEPTH_MAX = 32
 const MEMORY_PER_BODY_BYTE = 6
 const decoder = new TextDecoder('utf-8', { fatal: true })
 
-export interface BodyCharges {
-  readonly memory: ClientMemory
-  readonly received: Charge
-  readonly decoded: Charge
-}
-
+/** Adds its charges to `charges`, which the caller releases when the request is done. */
 export async function readJson(
   request: HttpRequest,
   cost: RequestCost,
-  { memory, received, decoded }: BodyCharges,
+  memory: ClientMemory,
+  charges: Charge[],
 ): Promise<unknown> {
   // A browser cannot send this type to another origin without a preflight, which is refused.
   if (!/^application\/json\s*(;|$)/i.test(request.headers['content-type'] ?? '')) {
@@ -38,11 +34,15 @@ export async function readJson(
   }
   const bytesMax = BODY_MIB_MAX * 2 ** 20
   const declared = Number(request.headers['content-length'] ?? bytesMax)
+  const received = memory.charge('received')
+  charges.push(received)
   if (declared <= bytesMax && !(await received.add(declared))) throw disconnected()
   const bytes = await request.readBody(bytesMax)
   if (bytes === undefined) throw tooLarge(`the body is larger than ${BODY_MIB_MAX} MiB`)
   received.set(bytes.length)
   const needed = decodedBytes(cost, countValues(bytes), MEMORY_PER_BODY_BYTE * bytes.length)
+  const decoded = memory.charge(memory.poolFor(needed))
+  charges.push(decoded)
   if (!(await decoded.add(needed))) throw disconnected()
   return await memory.inTurn(needed, () => parseJson(bytes))
 }

@@ -76,14 +76,11 @@ export function jsonRoute<Query, Body, Result>(
       await definition.authorize?.(call)
       const { cost } = definition
       const { memory, request } = call
-      const charges = {
-        memory,
-        received: memory.charge('received'),
-        decoded: memory.charge('decoded'),
-      }
+      const charges: Charge[] = []
       try {
         const body =
-          definition.body && parse(definition.body, await readJson(request, cost, charges), 'body')
+          definition.body &&
+          parse(definition.body, await readJson(request, cost, memory, charges), 'body')
         let status = 200
         const bytes = await buildBody(call, cost, async () => {
           const result = await handle(call, query as Query, body as Body)
@@ -92,8 +89,7 @@ export function jsonRoute<Query, Body, Result>(
         })
         return { status, contentType: 'application/json', body: bytes }
       } finally {
-        charges.decoded.release()
-        charges.received.release()
+        for (const charge of charges) charge.release()
       }
     },
   }

@@ -207,7 +207,7 @@ export class KafkaConnection extends ClientConnection {
 
   private run(frame: Uint8Array, request: InFlight): Promise<readonly Uint8Array[]> {
     const measured = measure(this.session, frame)
-    const charge = this.memory.charge(measured.cost?.isPoll ? 'polls' : 'decoded')
+    const charge = this.memory.charge(this.memory.poolFor(measured.bytes, measured.cost?.isPoll))
     request.charge = charge
     const mayStart = request.isProduce || this.startedSinceRead++ === 0 || this.memory.hasTimeLeft
     if (mayStart && !isHeavy(measured.bytes) && charge.tryAdd(measured.bytes)) return measured.run()

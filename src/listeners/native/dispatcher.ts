@@ -96,7 +96,7 @@ export class Dispatcher {
     const { broker: api, context, memory } = this.host
     const cost = costOf(operationOf(frame), frame.length)
     const bytes = requestMemory(cost, frame.length)
-    const charge = memory.charge(cost.isPoll ? 'polls' : 'decoded')
+    const charge = memory.charge(memory.poolFor(bytes, cost.isPoll))
     const responseCharge = memory.charge('responses')
     this.run(frame, async () => {
       this.inFlightBytes += bytes

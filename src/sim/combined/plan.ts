@@ -74,6 +74,7 @@ export function combinedPlan(seed: number): CombinedPlan {
 function drawPools(rng: Prng): Record<PoolName, number> {
   const kibibytes = {
     received: [16, 32, 128, 1024],
+    large: [1024],
     decoded: [8, 32, 128],
     // Polls that do not fit wait for others to end, which takes seconds.
     polls: [128, 256],

@@ -78,8 +78,8 @@ function freePort(): Promise<number> {
     const server = createServer().listen(0, '127.0.0.1', () => {
       const address = server.address()
       const found = typeof address === 'object' && address !== null ? address.port : 0
-      // Below those that the system gives to others meanwhile.
-      server.close(() => resolve(10_000 + (found % 15_000)))
+      // Below those that the system or a PortPool gives to others meanwhile.
+      server.close(() => resolve(10_000 + (found % 6000)))
     })
   })
 }

@@ -43,7 +43,7 @@ test('explicit keys keep their values in a small container, and derived ones mak
 test('the budget table of the sizing page has the values that a broker uses', () => {
   const rows: Record<string, (limits: MemoryLimits) => number[]> = {
     'cache of': ({ cacheBytes }) => [cacheBytes],
-    received: ({ pools }) => [pools.received],
+    received: ({ pools }) => [pools.received, pools.large],
     decoded: ({ pools }) => [pools.decoded, pools.polls],
     consume: ({ pools }) => [pools.streams],
     unsent: ({ pools }) => [pools.responses],

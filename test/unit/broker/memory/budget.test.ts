@@ -4,7 +4,12 @@ import { MemoryBudget } from '../../../../src/broker/memory/budget.ts'
 import type { PoolName } from '../../../../src/model/memory-limits.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
-import { IDLE_CLIENT, limitsWith, poolsInUse } from '../../../support/broker/memory.ts'
+import {
+  defaultBudget,
+  IDLE_CLIENT,
+  limitsWith,
+  poolsInUse,
+} from '../../../support/broker/memory.ts'
 import { settle } from '../../ports/support.ts'
 
 /** Pools whose main part has 12 MiB. */
@@ -131,4 +136,16 @@ test('a response without room is dropped and built again, and a disconnect ends 
   assert.deepEqual([(await response)[0], charge.bytes], [3, MIB])
   charge.release()
   assert.deepEqual(poolsInUse(rig.budget), [])
+})
+
+test('a request that would fill the pool of ordinary ones does not make them wait', () => {
+  const budget = defaultBudget()
+  const [first, second] = [budget.open(IDLE_CLIENT), budget.open(IDLE_CLIENT)]
+  for (const isPoll of [false, true]) {
+    const large = first.charge(first.poolFor(200 * MIB, isPoll))
+    assert.ok(large.tryAdd(200 * MIB))
+    assert.ok(second.charge(second.poolFor(10 * MIB, isPoll)).tryAdd(10 * MIB))
+    assert.ok(!second.charge(second.poolFor(200 * MIB, isPoll)).tryAdd(200 * MIB))
+    large.release()
+  }
 })

@@ -54,11 +54,10 @@ test('a JSON body may have 32 levels and 300,000 values', () => {
 
 test('a body without a length is charged for its size once it has been read', async () => {
   const memory = clientMemory()
-  const charges = { memory, received: memory.charge('received'), decoded: memory.charge('decoded') }
   const request: Partial<HttpRequest> = {
     headers: { 'content-type': 'application/json' },
     readBody: async () => utf8('[1]'),
   }
-  assert.deepEqual(await readJson(request as HttpRequest, PLAIN, charges), [1])
-  assert.equal(charges.received.bytes, 3)
+  assert.deepEqual(await readJson(request as HttpRequest, PLAIN, memory, []), [1])
+  assert.equal(memory.accounts.received.bytes, 3)
 })
