@@ -23,7 +23,7 @@ export interface Transfer {
   readonly isBuffered?: boolean
 }
 
-/** What the budget needs from a connection to get memory back. */
+/** The calls with which the budget reclaims a connection's memory. */
 export interface MemoryClient {
   transfers(): readonly Transfer[]
   /** Answers the requests that are waiting for an event. */

@@ -49,7 +49,7 @@ export class MemoryPool {
     return this.smallWaiters.size > 0
   }
 
-  /** What a large charge could get now. */
+  /** The bytes that a large charge could get now. */
   get freeBytes(): number {
     return this.waiters.length > 0 ? 0 : Math.max(0, this.mainMax - this.mainBytes)
   }

@@ -33,7 +33,7 @@ export function coveredEntries(
   return entries.slice(0, end)
 }
 
-/** What to wait for after none of `entries` was covered. */
+/** The memory to wait for after none of `entries` was covered. */
 export function bytesToWaitFor(entries: readonly Entry[]): number {
   return Math.max(memoryOf(entries.slice(0, 1)), Math.min(memoryOf(entries), SCARCE_READ_BYTES))
 }

@@ -29,7 +29,10 @@ export abstract class ClientConnection {
         { pendingBytes: socket.queuedBytes, doneBytes: socket.sentBytes, isBuffered: true },
       ],
       finishPolls: () => this.finishPolls(),
-      evict: () => this.evict('it was too slow to keep memory that other clients were waiting for'),
+      evict: () =>
+        this.evict(
+          'it had stalled while other clients waited for memory; if it is healthy, raise memory_bytes',
+        ),
     }
     this.memory = budget.open(client, unsentBytesMax)
   }

@@ -74,7 +74,12 @@ export function countValues(json: Uint8Array): number {
     else if (byte === OPEN_ARRAY || byte === OPEN_OBJECT) {
       values++
       if (++depth > DEPTH_MAX)
-        throw invalid(`the body is nested more than ${DEPTH_MAX} levels deep`)
+        throw new HttpError(
+          400,
+          'INVALID_ARGUMENT',
+          `the body is nested more than ${DEPTH_MAX} levels deep`,
+          'send nested data as a string',
+        )
     }
   }
   if (values > VALUES_MAX) throw tooLarge(`the body has more than ${VALUES_MAX} values`)

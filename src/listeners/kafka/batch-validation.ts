@@ -18,7 +18,7 @@ import { type Failure, failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 
 const ZSTD_PRODUCE_VERSION = 7
-/** What one request may decompress, in multiples of the limit for one batch. */
+/** The bytes that a request may decompress, in multiples of the limit for one batch. */
 const REQUEST_DECOMPRESSIONS = 4
 /** Of zstd, which expands the most. */
 const EXPANSION_MAX = 32_768

@@ -50,7 +50,7 @@ interface WriteOptions {
   readonly version: number
 }
 
-/** What the batches of one request share. */
+/** The state that the batches of one request share. */
 interface Preparation extends ValidatedRequest {
   readonly topics: Map<string, Promise<TopicView | Failure>>
 }

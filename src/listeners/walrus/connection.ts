@@ -25,7 +25,7 @@ import { REQUEST_TIMEOUT_MS, timeLeft } from './time-limits.ts'
 const QUEUED_BYTES_MAX = 1024 * 1024
 const RUN_REQUESTS_MAX = 2048
 const RUN_TOPICS_MAX = 16
-/** What the GETs of one topic return in one run, unless a single record is larger. */
+/** The bytes that a topic's GETs return in one run, unless a single record is larger. */
 const GET_GROUP_BYTES = 1024 * 1024
 const DEADLINE_SPREAD_MS = 100
 /** How long a request waits for a starting broker. */

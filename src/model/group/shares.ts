@@ -20,7 +20,7 @@ export const USER_HEADER = 'user'
 const NEW_GROUP_SHARE = 1 / 2
 const GROWTH_SHARE = 2 / 3
 const GROUP_BYTES_MIN = 48
-/** What the groups' user numbers leave: room for 10,000 names of 24 bytes. */
+/** The bytes left beside the groups' user numbers: room for 10,000 names of 24 bytes. */
 const NAME_BYTES_MAX = SECTION_USERS_BYTES_MAX - (4 * SECTION_BYTES_MAX) / GROUP_BYTES_MIN
 
 export function userOf(record: StoredRecord | undefined): string | undefined {
@@ -55,7 +55,7 @@ export class Shares {
     return this.byGroup.size === 0 ? BASE_FEATURE_LEVEL : FEATURE_LEVEL_2
   }
 
-  /** What the users add to the encoding of a section with this many groups. */
+  /** The bytes that users add to an encoded section with this many groups. */
   encodedBytes(groups: number): number {
     return this.byGroup.size === 0 ? 0 : 4 * groups + this.nameBytes
   }

@@ -14,7 +14,7 @@ import type { Entry } from './entry.ts'
 export const SYSTEM_PARTITIONS = 16
 /** The groups of a system topic's section stay within this size, so that its range can always roll. */
 export const SECTION_BYTES_MAX: number = 6 * MIB
-/** What the users of those groups may add to it. */
+/** The bytes that the users of those groups may add to it. */
 export const SECTION_USERS_BYTES_MAX: number = 0.75 * MIB
 
 export interface StateSection {

@@ -1,0 +1,61 @@
+// Kafka requests that are served in parts, or only up to a limit.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
+import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
+import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
+import { gzipBatch } from '../../../support/batches.ts'
+import { batchOf } from '../../../support/broker/raw-client.ts'
+import { connectKafka } from '../../auth/kafka-support.ts'
+import { createTopic, withListeners } from '../memory/broker.ts'
+import { type RawClient, withKafkaCluster } from './client.ts'
+import { first } from './partition.ts'
+
+async function produce(client: RawClient, count: number, batch: Uint8Array) {
+  const partitionData = Array.from({ length: count }, () => ({ records: [batch] }))
+  const request = { acks: -1, timeoutMs: 10_000, topicData: [{ name: 't', partitionData }] }
+  return first((await client.call(PRODUCE, request)).responses).partitionResponses
+}
+
+test('the batches of a large Produce are stored in order, before those of the next request', () =>
+  withListeners({}, async (cluster) => {
+    await createTopic(cluster)
+    const client = await connectKafka(cluster)
+    const batch = batchOf(['x'])
+    const results = await Promise.all([produce(client, 5000, batch), produce(client, 1, batch)])
+    assert.deepEqual(
+      results.flat().map(({ baseOffset }) => baseOffset),
+      Array.from({ length: 5001 }, (_, offset) => offset),
+    )
+  }))
+
+test('a Produce that decompresses too much stores its first batches, and the rest can be retried', (t) =>
+  withListeners({}, async (cluster) => {
+    await createTopic(cluster)
+    const { memory } = cluster.broker()
+    Object.assign(memory.limits, { decompressedBytes: 16 })
+    const decompress = t.mock.method(memory.decompression, 'run')
+    const codes = (await produce(await connectKafka(cluster), 50, gzipBatch())).map(
+      ({ errorCode }) => errorCode,
+    )
+    const stored = decompress.mock.callCount()
+    assert.ok(stored >= 4 && stored < 10, `${stored} batches of 16 bytes were decompressed`)
+    const { NONE, REQUEST_TIMED_OUT } = KAFKA_ERROR
+    assert.deepEqual(codes, [
+      ...Array(stored).fill(NONE),
+      ...Array(50 - stored).fill(REQUEST_TIMED_OUT),
+    ])
+  }))
+
+test('a Metadata request creates at most 1,000 topics, and a retry creates the rest', () =>
+  withKafkaCluster(async ({ connect }) => {
+    const client = await connect()
+    const topics = Array.from({ length: 1003 }, (_, i) => ({ name: `t${i}` }))
+    const failures = async (): Promise<number[]> => {
+      const response = await client.call(METADATA, { topics, allowAutoTopicCreation: true })
+      return response.topics.map(({ errorCode }) => errorCode).filter((code) => code !== 0)
+    }
+    assert.deepEqual(await failures(), Array(3).fill(KAFKA_ERROR.LEADER_NOT_AVAILABLE))
+    assert.deepEqual(await failures(), [])
+  }))
