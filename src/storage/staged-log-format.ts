@@ -13,13 +13,14 @@ import { ByteReader, ByteWriter } from '../base/cursor.ts'
 import { EastGuardError } from '../base/errors.ts'
 import { topicId } from '../model/ids.ts'
 import { SMALL_SNAPSHOT_BYTES_MAX } from '../model/limits.ts'
-import type { Disk } from '../ports/disk.ts'
+import { type Disk, DiskError } from '../ports/disk.ts'
 import { readWhole } from './checked-file.ts'
 import { listIfExists } from './recovery/on-disk.ts'
 import type { StagedFile } from './types.ts'
 
 export const STAGED_DIR = 'staged'
 
+const SECTOR_BYTES = 4096
 const MAGIC = 0x45475354 // EGST
 const FORMAT = 1
 const FRAME_BYTES = 12
@@ -68,11 +69,34 @@ export function encodeStaged(id: StagedId, content: Uint8Array, salt: number): S
 }
 
 /** Undefined if the data directory has no staging log. Rejects with DATA_DIR_NEWER. */
-export async function readStagedLog(disk: Disk): Promise<StagedLogContents | undefined> {
+export async function readStagedLog(
+  disk: Disk,
+  unreadableIsDamage: boolean = false,
+): Promise<StagedLogContents | undefined> {
   const names = (await listIfExists(disk, STAGED_DIR)).map(({ name }) => name)
   const [salt] = names.toSorted().flatMap((name) => saltOf(name) ?? [])
   if (salt === undefined) return undefined
-  return decodeStagedLog(await readWhole(disk, stagedLogPath(salt)), salt)
+  const path = stagedLogPath(salt)
+  const bytes = await readWhole(disk, path).catch((error: unknown) => {
+    if (!unreadableIsDamage || !(error instanceof DiskError)) throw error
+    return readSectors(disk, path)
+  })
+  return decodeStagedLog(bytes, salt)
+}
+
+/** Returns unreadable sectors as zeros, which the decoder skips. */
+async function readSectors(disk: Disk, path: string): Promise<Uint8Array> {
+  const file = await disk.open(path, { mode: 'read' })
+  try {
+    const bytes = new Uint8Array(await file.size())
+    for (let at = 0; at < bytes.length; at += SECTOR_BYTES) {
+      const sector = bytes.subarray(at, at + SECTOR_BYTES)
+      await file.read(sector, at).catch(() => sector.fill(0))
+    }
+    return bytes
+  } finally {
+    await file.close()
+  }
 }
 
 /** Throws DATA_DIR_NEWER. */

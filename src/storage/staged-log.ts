@@ -39,6 +39,8 @@ export interface StagedLogEnv {
   readonly clock: Clock
   readonly random: Random
   readonly log: Log
+  /** For an offline repair: sectors that cannot be read count as damaged records. */
+  readonly unreadableIsDamage?: boolean
   /** Whether every broker that may open this directory can read the log. */
   isEnabled(): boolean
   /** The disk failed. Nothing more is acknowledged. */
@@ -75,7 +77,7 @@ export class StagedLog {
 
   /** Rejects with DATA_DIR_NEWER or a disk error. */
   async open(): Promise<void> {
-    const found = await readStagedLog(this.env.disk)
+    const found = await readStagedLog(this.env.disk, this.env.unreadableIsDamage)
     if (found === undefined) return
     this.knownSalt = found.salt
     this.fileBytes = found.fileBytes

@@ -129,7 +129,7 @@ async function unflushedEntries(
 
 /** The keys and tokens of the intact range states in the staging log. */
 async function loggedStates(disk: Disk): Promise<ReadonlySet<string>> {
-  const { records = [] } = (await readStagedLog(disk)) ?? {}
+  const { records = [] } = (await readStagedLog(disk, true)) ?? {}
   const states = records.filter(({ kind }) => kind === 'state')
   return new Set(states.map(({ key, token }) => `${keyText(key)}/${token}`))
 }

@@ -4,11 +4,13 @@ import { concatBytes, fromHex, putU32, toHex } from '../../../src/base/bytes.ts'
 import { crc32c } from '../../../src/base/checksum.ts'
 import { topicId } from '../../../src/model/ids.ts'
 import { SMALL_SNAPSHOT_BYTES_MAX } from '../../../src/model/limits.ts'
+import { type Disk, DiskError } from '../../../src/ports/disk.ts'
 import { type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
 import { StagedLog } from '../../../src/storage/staged-log.ts'
 import {
   decodeStagedLog,
   encodeStaged,
+  readStagedLog,
   type StagedId,
 } from '../../../src/storage/staged-log-format.ts'
 import { keptLog, type ManualClock, manualClock, seededRandom, settle } from './support/ports.ts'
@@ -223,4 +225,27 @@ test('format 1 keeps its bytes, and a later format is refused', () => {
   later[12] = 2
   putU32(later, 4, crc32c(later.subarray(8), salt))
   assert.throws(() => decodeStagedLog(later, salt), { code: 'DATA_DIR_NEWER' })
+})
+
+test('a repair reads the records around an unreadable sector, on which a start fails', async (t) => {
+  const sim = simDisk()
+  const ranges = Array.from({ length: 20 }, (_, range) => range)
+  await put((await open(sim)).log, ...ranges)
+  const disk: Disk = sim.mount()
+  const openFile = disk.open.bind(disk)
+  t.mock.method(disk, 'open', async (...args: Parameters<Disk['open']>) => {
+    const file = await openFile(...args)
+    const read = file.read.bind(file)
+    file.read = async (into, position) => {
+      if (position < 12_288 && position + into.length > 8192)
+        throw new DiskError('io', file.path, 'EIO')
+      return await read(into, position)
+    }
+    return file
+  })
+  await assert.rejects(readStagedLog(disk), DiskError)
+  const { records = [], invalid = [] } = (await readStagedLog(disk, true)) ?? {}
+  assert.equal(invalid.length, 1)
+  assert.ok(records.length >= 14 && records.length < 20, `${records.length} records`)
+  assert.equal(records.at(-1)?.key.range, 19)
 })
