@@ -20,7 +20,10 @@ class Grammar extends Command {
 
   /** Commander quotes an unknown `--option=value` whole, and the value may be a secret. */
   override error(message: string, options?: ErrorOptions): never {
-    return super.error(message.replace(/^(error: unknown option '[^=]*)=.*'/s, "$1'"), options)
+    return super.error(
+      message.replace(/^(error: unknown option '(?:--[^=]*(?==)|-[^-])).*'/s, "$1'"),
+      options,
+    )
   }
 
   private printHelp(): never {

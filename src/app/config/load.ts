@@ -125,7 +125,9 @@ export function configOf(given: Readonly<Record<string, unknown>> = {}): Resolve
 function shown(key: ConfigKey, raw: unknown): string {
   if (keySpec(key).secret === true || isFileContent(key, raw)) return 'not shown'
   const isNested = [raw].flat().some((item) => typeof item === 'object' && item !== null)
-  return isNested ? 'a nested value' : JSON.stringify(raw)
+  // YAML appends an indented line to the value above it.
+  const unfolded = typeof raw === 'string' ? raw.replace(/(\s[\w-]+\s*[=:]).+/s, '$1...') : raw
+  return isNested ? 'a nested value' : JSON.stringify(unfolded)
 }
 
 /** Some programs take a private key itself where this one takes its path. */

@@ -22,7 +22,8 @@ const KINDS = {
     bytesPerSecond: 256 * KIB,
   },
   denied: { message: 'a request was denied', bytesPerSecond: 32 * KIB },
-  change: { message: CHANGED, bytesPerSecond: Infinity },
+  /** Past its bytes it is still written, with shorter lists. */
+  change: { message: CHANGED, bytesPerSecond: 256 * KIB },
   /** A successful change that is also part of some clients' routine. */
   routine_change: { message: CHANGED, bytesPerSecond: 256 * KIB },
   refused_change: { message: CHANGED, bytesPerSecond: 32 * KIB },
@@ -66,7 +67,9 @@ export class AuditLog {
   }
 
   record(kind: AuditKind, { remote, principal }: RequestContext, supplied: LogFields): void {
-    const itemsMax = kind === 'change' ? CHANGE_ITEMS_MAX : OTHER_ITEMS_MAX
+    const isDetailed =
+      kind === 'change' && (this.periods.get(kind)?.bytes ?? 0) < KINDS.change.bytesPerSecond
+    const itemsMax = isDetailed ? CHANGE_ITEMS_MAX : OTHER_ITEMS_MAX
     const fields: LogFields = {
       audit: KINDS[kind].message === CHANGED ? 'change' : kind,
       client: remote && `${remote.host}:${remote.port}`,
@@ -75,6 +78,7 @@ export class AuditLog {
       token: principal?.tokenId,
       ...(shorten(supplied, itemsMax) as LogFields),
     }
+    if (isDetailed && !this.isStopped) this.periodOf(kind).bytes += lineBytes(fields)
     if (kind === 'change' || this.isStopped) return this.write(kind, fields)
     const request = kind === 'routine_change' ? undefined : fields['request']
     const key = JSON.stringify({ ...fields, client: remote?.host, request })
@@ -129,7 +133,11 @@ export class AuditLog {
 
 function track(period: Period, key: string, fields: LogFields): void {
   period.byKey.set(key, { count: 0, last: fields })
-  period.bytes += LINE_BYTES + utf8(printableJson(fields)).length
+  period.bytes += lineBytes(fields)
+}
+
+function lineBytes(fields: LogFields): number {
+  return LINE_BYTES + utf8(printableJson(fields)).length
 }
 
 function count(repeats: Repeats, fields: LogFields): void {

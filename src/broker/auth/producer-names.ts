@@ -5,6 +5,7 @@
 // stores, and runs on the caller's broker, whatever release the coordinator has.
 
 import { isProducerGroup } from '../../model/group/name.ts'
+import type { OffsetCommit } from '../../model/group/offsets.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import type { Guard, Permission } from './guard.ts'
@@ -38,21 +39,33 @@ async function checkWrite(
   const requested = producing(topics ?? [])
   const lacking = await firstMissing(guard, context, requested)
   if (lacking !== undefined) throw guard.denial(context, call, lacking)
-  const registered = producing((await guard.offsets.fetch(context, group))?.offsets ?? [])
+  const registrations = (await guard.offsets.fetch(context, group))?.offsets ?? []
+  const registered = producing(registrations)
   const deny = (reason: string): Error =>
     guard.deny(context, call, onGroup('consume', group), `group '${group}' ${reason}`)
   if (topics?.length === 0 && registered.length === 0)
     throw deny('is reserved for a named producer; use another group name')
-  const missing = await firstMissing(guard, context, registered)
-  if (missing === undefined) return
-  // The owner keeps its name after it has lost the grant for a topic that it wrote earlier.
+  if ((await firstMissing(guard, context, registered)) === undefined) return
+  // The owner keeps its name after it has lost the grant for a topic that it wrote earlier. If no
+  // user is recorded, as before feature level 2, only the topics of the latest producer count.
   const user = context.principal?.name
-  if (user !== undefined && (await guard.offsets.lastWriter(context, group)) === user) return
+  const owner = await guard.offsets.lastWriter(context, group)
+  if (user !== undefined && owner === user) return
+  const needed = owner === undefined ? producing(ofLatestProducer(registrations)) : registered
+  const missing = await firstMissing(guard, context, needed)
+  if (missing === undefined) return
   const topic = guard.actionOf(missing)?.name
   const isVisible = topic !== undefined && guard.allows(context, onTopic('describe', topic))
   throw deny(
-    `belongs to a named producer of ${isVisible ? `topic '${topic}'` : 'a topic'}, on which user '${user}' has no grant for produce`,
+    `belongs to a named producer of ${isVisible ? `topic '${topic}'` : 'a topic'}, on which user '${user}' has no grant for produce; a user that has can free the name with delete-group`,
   )
+}
+
+/** A registration's offset is its generation, and its metadata ends with the producer's instance. */
+function ofLatestProducer(registrations: readonly OffsetCommit[]): readonly OffsetCommit[] {
+  const instanceOf = ({ metadata }: OffsetCommit): string | undefined => metadata.split(' ').at(-1)
+  const latest = registrations.reduce((a, b) => (b.offset > a.offset ? b : a))
+  return registrations.filter((each) => instanceOf(each) === instanceOf(latest))
 }
 
 function producing(partitions: readonly { readonly topicId: TopicId }[]): Permission[] {

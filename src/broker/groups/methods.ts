@@ -47,7 +47,8 @@ export const ADVANCE = {
 
 export const FETCH = {
   name: 'offsets.fetch',
-  request: json(GROUP),
+  /** A query does not keep a producer name from expiring. */
+  request: json(WRITE.extend({ isQuery: z.boolean().optional() })),
   response: s.optional(GROUP_OFFSETS),
 }
 

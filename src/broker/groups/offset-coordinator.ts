@@ -168,10 +168,19 @@ export class OffsetCoordinator {
     return this.read(group, (state) => state?.header)
   }
 
-  /** The offsets as stored. See negative-offsets.ts. */
-  async fetch(group: string): Promise<GroupOffsets | undefined> {
+  /**
+   * The offsets as stored. See negative-offsets.ts. A read that may be a named producer's check of
+   * its registration has a `checker`, and keeps the name from expiring unless another user holds it.
+   */
+  async fetch(
+    group: string,
+    checker?: { readonly user?: string | undefined },
+  ): Promise<GroupOffsets | undefined> {
+    const isCheck = checker !== undefined && isProducerGroup(group)
+    const owner = isCheck && checker.user !== undefined ? await this.lastWriter(group) : undefined
+    const renews = isCheck && (owner === undefined || owner === checker.user)
     const [header, positions] = await this.read(group, (state) => {
-      if (state !== undefined && isProducerGroup(group)) this.checkedNames.add(state)
+      if (state !== undefined && renews) this.checkedNames.add(state)
       return [state?.header, [...(state?.positions.values() ?? [])]] as const
     })
     if (header === undefined) return undefined

@@ -34,15 +34,17 @@ export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): Offs
   const removeOffsets = forwarded(deps, DELETE_OFFSETS, ({ group, partitions }) =>
     local.deleteOffsets(group, partitions),
   )
-  const read = forwarded(deps, FETCH, ({ group }) => local.fetch(group))
+  const read = forwarded(deps, FETCH, ({ group, user, isQuery }) =>
+    local.fetch(group, isQuery ? undefined : { user }),
+  )
   const lastWriter = forwarded(deps, LAST_WRITER, ({ group }) => local.lastWriter(group))
-  const stored: OffsetsApi['fetch'] = async (context, group) => {
+  const stored = async (context: RequestContext, group: string, isQuery: boolean) => {
     checkGroupName(group)
     if ((await systemTopics.find(OFFSETS_TOPIC)) === undefined) return undefined
-    return read(context, { group })
+    return read(context, { group, isQuery })
   }
-  const fetch: OffsetsApi['fetch'] = async (context, group) => {
-    const found = await stored(context, group)
+  const fetch = async (context: RequestContext, group: string, isQuery: boolean) => {
+    const found = await stored(context, group, isQuery)
     return found && local.nativeView(found)
   }
   return {
@@ -54,13 +56,13 @@ export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): Offs
     commit: forwarded(deps, COMMIT, (request) => local.commit(request)),
     reset: forwarded(deps, RESET, (request) => local.reset(request)),
     advance: forwarded(deps, ADVANCE, (request) => local.advance(request)),
-    fetch,
+    fetch: (context, group) => fetch(context, group, false),
     async fetchForKafka(context, group) {
-      const found = await stored(context, group)
+      const found = await stored(context, group, true)
       return found && { ...found, offsets: found.offsets.map(forKafka) }
     },
     async describe(context, group) {
-      const found = await fetch(context, group)
+      const found = await fetch(context, group, true)
       if (found === undefined) throw unknownGroup(group)
       return { ...found, members: await local.membersOf(found) }
     },

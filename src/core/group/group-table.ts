@@ -207,7 +207,10 @@ export class GroupTable implements StateSection {
         },
       )
     }
-    const growth = { group: name, before: group.bytes, after: group.bytes + added, free }
+    // Only a small user may grow into the space that new groups cannot use, or one user could take
+    // the partition past the point where they are admitted.
+    const shared = Math.max(ADMISSION_BYTES_MAX - this.bytes, free / 4)
+    const growth = { group: name, before: group.bytes, after: group.bytes + added, free: shared }
     const refusal = this.shares.refusal(user, growth)
     if (refusal === undefined) return undefined
     return new EastGuardError('GROUP_FULL', refusal, { hint: "close the user's unused consumers" })

@@ -133,3 +133,16 @@ test('a long list of grants is logged whole', () =>
     await c.user('app', ...Array.from({ length: 1000 }, (_, i) => topicGrant('consume', `t${i}`)))
     assert.match(JSON.stringify(records(c, 'change').at(-1)), /consume on topic 't999'/)
   }))
+
+test('every change has its line, but a flood of large ones has shorter lists', () =>
+  secured(1, async (c) => {
+    await c.admin.admin().createTopic('wide', { policy: { partitions: 1000 } })
+    await c.admin.admin().resetOffsets('g', 'earliest', { topic: 'wide' })
+    const before = c.logs.length
+    const reset = (i: number) =>
+      c.admin.admin().resetOffsets(`g${i}`, 'earliest', { topic: 'wide' })
+    await Promise.all(Array.from({ length: 40 }, (_, i) => reset(i)))
+    const lines = c.logs.slice(before).map((line) => JSON.stringify(line))
+    assert.equal(lines.filter((line) => line.includes('offsets.reset')).length, 40)
+    assert.ok(lines.join().length < 700_000, `${lines.join().length} bytes`)
+  }))

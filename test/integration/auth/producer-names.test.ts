@@ -155,6 +155,35 @@ test('the owner keeps its name without the grant for a topic that it wrote earli
     await sender(other)('fees')
   }))
 
+test('an owner that lost the grant for an earlier topic under 0.1.0 keeps its name', () =>
+  secured(0, async (c) => {
+    await c.start(0, REQUIRED, LEVEL_1)
+    const { owner, other } = await setUp(c)
+    await sender(owner)('fees')
+    await sender(owner)('payments')
+    await c.access.revoke('owner', [topicGrant('produce', 'fees')])
+    await assert.rejects(sender(other)('scratch'), DENIED)
+    await sender(owner)('payments')
+    await c.start(0, REQUIRED)
+    await c.pause(10_000)
+    await assert.rejects(sender(other)('scratch'), DENIED)
+    await sender(owner)('payments')
+  }))
+
+test('a name expires although it is described, and others try to take it', () =>
+  secured(0, async (c) => {
+    await c.start(0, REQUIRED, { offsetsRetentionMs: 20_000 })
+    const { owner, other } = await setUp(c)
+    await sender(owner)()
+    const outcomes: string[] = []
+    for (let i = 0; i < 12; i++) {
+      await c.pause(5000)
+      await outcomeOf(owner.admin().describeGroup(GROUP))
+      outcomes.push(await outcomeOf(sender(other)('scratch')))
+    }
+    assert.deepEqual([outcomes[0], outcomes.at(-1)], ['NOT_AUTHORIZED', 'ok'])
+  }))
+
 test('a name does not expire while its producer sends', () =>
   secured(0, async (c) => {
     await c.start(0, REQUIRED, { offsetsRetentionMs: 20_000 })

@@ -61,11 +61,13 @@ for (const [program, ...words] of [
 ]) {
   test(`${program} ${words.join(' ')} names an unknown flag without its value`, async () => {
     const script = fileURLToPath(new URL(`../../../src/cli/${program}.js`, import.meta.url))
-    const output = await new Promise<string>((resolve) => {
-      const args = [script, ...words, `--admin-password=${SECRET}`]
-      execFile(process.execPath, args, (_error, out, err) => resolve(out + err))
-    })
-    assert.match(output, /unknown option '--admin-password'/)
-    assert.ok(!output.includes(SECRET), output)
+    for (const flag of ['--admin-password=', '-Z']) {
+      const output = await new Promise<string>((resolve) => {
+        const args = [script, ...words, flag + SECRET]
+        execFile(process.execPath, args, (_error, out, err) => resolve(out + err))
+      })
+      assert.ok(output.includes(`unknown option '${flag.replace('=', '')}'`), output)
+      assert.ok(!output.includes(SECRET), output)
+    }
   })
 }

@@ -184,3 +184,8 @@ test('default_acks sets the acks of new topics, and may be a number in a YAML fi
     assert.equal(acksOf({ readFile: yaml(`default_acks: ${acks}`) }), acks)
   }
 })
+
+test('a line that YAML has folded into an invalid value is shown without its own value', () => {
+  const fault = faultOf({ given: { auth: 'required admin_password=hunter2' } })
+  assert.match(fault, /auth is "required admin_password=\.\.\."/)
+})

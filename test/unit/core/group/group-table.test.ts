@@ -116,3 +116,26 @@ test('partition assignment is complete, even and order-independent, and a join m
     before = owners
   }
 })
+
+test("one user's growing groups leave room for another user's new group", () => {
+  const table = new GroupTable()
+  let offset = 0
+  const append = (user: string, group: string, message: GroupMessage): string | undefined =>
+    table.applyMessage(group, offset++, 0, message, user)?.code
+  const grow = (user: string, group: string, memberId: number, from: number, count: number) => {
+    const partitions = Array.from({ length: count }, (_, i) => ({ ...ID, partition: from + i }))
+    return append(user, group, { kind: 'acquire', memberId, partitions })
+  }
+  const joined = (user: string, group: string): number => {
+    assert.equal(append(user, group, join('c', 32_000)), undefined)
+    return offset - 1
+  }
+  for (let i = 0; i < 16; i++)
+    assert.equal(grow(`u${i}`, `g${i}`, joined(`u${i}`, `g${i}`), 0, 3200), undefined)
+  const members = Array.from({ length: 10 }, (_, i) => joined('greedy', `big${i}`))
+  const codes = members.flatMap((memberId, i) =>
+    Array.from({ length: 32 }, (_, step) => grow('greedy', `big${i}`, memberId, 1000 * step, 1000)),
+  )
+  assert.ok(codes.includes('GROUP_FULL'))
+  joined('newcomer', 'new')
+})
