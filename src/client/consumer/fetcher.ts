@@ -313,7 +313,9 @@ export class Fetcher<P extends ReadPartition> {
       this.events.failed(retriesTimedOut(this.describe(fetchState), reported))
       return
     }
-    this.stallReporter.onFailure(fetchState.state.partition, this.userError(fetchState, error))
+    this.stallReporter.onFailure(fetchState.state.partition, () =>
+      this.userError(fetchState, error),
+    )
     this.scheduleStallCheck()
     retryState.notBeforeMs = nowMs + retryState.backoff.next()
     retryState.backingOff = true
@@ -330,7 +332,9 @@ export class Fetcher<P extends ReadPartition> {
       for (const fetchState of this.fetchStates.values()) {
         if (fetchState.retryState === undefined) continue
         const { last } = fetchState.retryState
-        this.stallReporter.onFailure(fetchState.state.partition, this.userError(fetchState, last))
+        this.stallReporter.onFailure(fetchState.state.partition, () =>
+          this.userError(fetchState, last),
+        )
         this.scheduleStallCheck()
         return
       }

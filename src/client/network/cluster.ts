@@ -330,12 +330,15 @@ export class Cluster {
     return lookup
   }
 
-  /** Settles the lookups. `shared` is the description of the cluster, if it was requested already. */
+  /**
+   * Settles the lookups, and returns how many found no change. `shared` is the description of the
+   * cluster, if it was requested already.
+   */
   private async load(
     lookups: readonly Lookup[],
     brief: boolean,
     shared?: Promise<DescribeClusterResponse>,
-  ): Promise<void> {
+  ): Promise<number> {
     const deadline: CallDeadline = {
       atMs: this.ports.clock.monotonic() + this.settings.requestTimeoutMs,
       signal: undefined,
@@ -360,12 +363,13 @@ export class Cluster {
     const cluster = shared ?? this.call(what, describeCluster, {}, deadline, undefined, onRetry)
     try {
       const answers = await Promise.all([topics, cluster])
-      this.onLoaded(lookups, answers[0].topics, answers[1], seedIndex)
+      return this.onLoaded(lookups, answers[0].topics, answers[1], seedIndex)
     } catch (error) {
       for (const lookup of lookups) {
         if (isSplit) void this.load([lookup], brief, cluster)
         else this.fail(lookup, error)
       }
+      return 0
     }
   }
 
@@ -374,7 +378,8 @@ export class Cluster {
     descriptions: readonly TopicDescription[],
     cluster: DescribeClusterResponse,
     seedIndex: number,
-  ): void {
+  ): number {
+    let unchanged = 0
     this.membership = cluster
     const brokers = brokerTable(cluster.brokers)
     const nowMs = this.ports.clock.monotonic()
@@ -391,11 +396,13 @@ export class Cluster {
         continue
       }
       const view = this.newest(description.topic, seedIndex)
+      if (view.version === this.routes.get(topic)?.route.view.version) unchanged++
       const route = routeOf(view, brokers, cluster.issues, nowMs)
       this.cacheRoute(topic, route)
       this.lookups.delete(topic)
       lookup.resolve(route)
     }
+    return unchanged
   }
 
   private fail({ topic, reject }: Lookup, error: unknown): void {

@@ -48,7 +48,8 @@ export class StallReporter {
     this.done = done
   }
 
-  onFailure(partition: number, error: EastGuardError): void {
+  /** `errorOf` is called only for a warning. */
+  onFailure(partition: number, errorOf: () => EastGuardError): void {
     const nowMs = this.clock.monotonic()
     const since = this.sinceMs.get(partition) ?? nowMs
     this.sinceMs.set(partition, since)
@@ -64,7 +65,7 @@ export class StallReporter {
     const which =
       unreported.length === 1 ? `partition ${partition}` : `${unreported.length} ${more}partitions`
     const seconds = Math.round((nowMs - since) / 1000)
-    const { code, message } = error
+    const { code, message } = errorOf()
     this.log.warn(
       `${which} of '${this.topic}' could not be ${this.done} for ${seconds} s, still retrying: ${message}`,
       { code },

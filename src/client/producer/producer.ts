@@ -451,7 +451,7 @@ export class BatchingProducer implements Producer {
     for (const lane of this.busy) {
       const { queue, topic } = lane
       const lastError = this.sender.producerIdErrorOf(lane)
-      if (lastError !== undefined) topic.stallReporter.onFailure(queue.partition, lastError)
+      if (lastError !== undefined) topic.stallReporter.onFailure(queue.partition, () => lastError)
       queue.expire(nowMs, (batch) =>
         this.timeoutError(queue.topic, batch.lastError ?? lastError, lane),
       )

@@ -286,7 +286,7 @@ export class Sender {
   private backOff(lane: Lane, error: EastGuardError): void {
     const { queue } = lane
     const { stallReporter, route } = lane.topic
-    stallReporter.onFailure(queue.partition, unreachableError(route, queue.partition, error))
+    stallReporter.onFailure(queue.partition, () => unreachableError(route, queue.partition, error))
     if (queue.backingOff) return
     queue.backingOff = true
     const { address, segment } = targetOf(lane)

@@ -26,7 +26,7 @@ test('consumers of different topics share their lookups', async () => {
   assert.ok(w.broker.lookups <= 4, `${w.broker.lookups} topic lookups`)
 })
 
-test('a producer with 2,000 stalled topics looks up at most 5,000 a second', async () => {
+test('a producer with 2,000 stalled topics polls about 1,000 a second', async () => {
   const w = await world()
   const records = createTopics(w, 2000).map((topic) => ({ topic, value: 'x' }))
   const producer = w.client.producer()
@@ -37,7 +37,7 @@ test('a producer with 2,000 stalled topics looks up at most 5,000 a second', asy
   const before = w.broker.topicsLookedUp
   await w.pass(1000)
   const lookedUp = w.broker.topicsLookedUp - before
-  assert.ok(lookedUp >= 2000 && lookedUp <= 6000, `${lookedUp} topics`)
+  assert.ok(lookedUp >= 500 && lookedUp <= 1500, `${lookedUp} topics`)
   await w.until(sent)
 })
 

@@ -16,7 +16,7 @@ test('stalled partitions are logged together, and their recovery is logged once'
   const told = (): string[] => lines.splice(0)
   const failing = async (from: number, to: number, ms: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += 500) {
-      for (let one = from; one < to; one++) patience.onFailure(one, LOST)
+      for (let one = from; one < to; one++) patience.onFailure(one, () => LOST)
       await clock.advance(500, async () => {})
     }
   }
@@ -52,7 +52,7 @@ test('a thousand stalled topics cause five warnings a second', async () => {
     (_, i) => new StallReporter(client, `t${i}`, 'read'),
   )
   for (let passedMs = 0; passedMs < 7000; passedMs += 500) {
-    for (const reporter of reporters) reporter.onFailure(0, LOST)
+    for (const reporter of reporters) reporter.onFailure(0, () => LOST)
     await clock.advance(500, async () => {})
   }
   assert.equal(warnings, 10)
