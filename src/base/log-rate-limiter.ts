@@ -1,5 +1,5 @@
 // Rate-limits repeated log messages, so that they cannot hide other messages or fill the disk. Each
-// name is logged at most once per `everyMs`, with the number of suppressed occurrences.
+// name is logged at most `burst` times per `everyMs`, with the number of suppressed occurrences.
 //
 // Names beyond `namesMax` in one period share one limit, which bounds both memory and output.
 
@@ -7,16 +7,18 @@ const OTHERS = ''
 
 interface LogWindow {
   readonly sinceMs: number
-  suppressed: number
+  count: number
 }
 
 export class LogRateLimiter {
   private readonly everyMs: number
   private readonly namesMax: number
+  private readonly burst: number
   /** Least recently logged first. */
   private readonly windows = new Map<string, LogWindow>()
 
-  constructor(everyMs: number, namesMax: number) {
+  constructor(everyMs: number, namesMax: number, burst: number = 1) {
+    this.burst = burst
     this.everyMs = everyMs
     this.namesMax = namesMax
   }
@@ -26,12 +28,11 @@ export class LogRateLimiter {
     const known = this.windows.has(name) || this.hasRoom(nowMs) ? name : OTHERS
     const last = this.windows.get(known)
     if (last !== undefined && nowMs - last.sinceMs < this.everyMs) {
-      last.suppressed++
-      return undefined
+      return ++last.count > this.burst ? undefined : 0
     }
     this.windows.delete(known)
-    this.windows.set(known, { sinceMs: nowMs, suppressed: 0 })
-    return last?.suppressed ?? 0
+    this.windows.set(known, { sinceMs: nowMs, count: 1 })
+    return Math.max(0, (last?.count ?? 0) - this.burst)
   }
 
   private hasRoom(nowMs: number): boolean {

@@ -31,3 +31,6 @@ assert(FRAME_BYTES_MAX > BATCH_BYTES_MAX, 'a frame holds the largest batch that 
 
 /** A range state or tail of up to this size is staged in a shared log instead of its own file. */
 export const SMALL_SNAPSHOT_BYTES_MAX: number = 16 * 1024
+
+/** A sealed segment up to this size is settled by its roll, copied with others and flushed late. */
+export const TINY_SEGMENT_BYTES_MAX: number = 64 * 1024

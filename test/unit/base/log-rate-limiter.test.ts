@@ -15,6 +15,12 @@ describe('the log rate limiter', () => {
     assert.equal(seldom.next('a', 2000), 0)
   })
 
+  it('lets a burst of each name through in every period', () => {
+    const limiter = new LogRateLimiter(100, 10, 2)
+    const results = [0, 1, 2, 3, 100, 101, 102].map((nowMs) => limiter.next('a', nowMs))
+    assert.deepEqual(results, [0, 0, undefined, undefined, 2, 0, undefined])
+  })
+
   it('stays limited when given many distinct names, and reports them all again later', () => {
     const seldom = new LogRateLimiter(100, 10)
     const told = (nowMs: number): number => {
