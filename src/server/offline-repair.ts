@@ -20,6 +20,7 @@ import { type DataDir, lockDataDir } from '../storage/datadir/data-dir.ts'
 import { readNodeFile } from '../storage/datadir/node-file.ts'
 import { JOURNAL_DIR, openJournal, readJournal } from '../storage/journal/journal.ts'
 import { openLogStore, WAL_DIR } from '../storage/log-store.ts'
+import { PackedDisk } from '../storage/pack/packed-disk.ts'
 import { forgetDamage, renewDamage, unreadableDamage } from '../storage/recovery/damage-file.ts'
 import { renameUnnamedTopics } from '../storage/recovery/provisional-catalog.ts'
 import { acceptLosses } from '../storage/repair/accept-losses.ts'
@@ -69,7 +70,8 @@ export async function repairDataDir(options: RepairOptions): Promise<boolean> {
 /** The catalog of an uninitialised data directory. */
 const EMPTY_CATALOG: Catalog = { topicName: () => undefined, segments: () => [] }
 
-async function scan(disk: Disk): Promise<DataDirScan> {
+async function scan(plain: Disk): Promise<DataDirScan> {
+  const disk = await new PackedDisk(plain).load(true)
   const state = journaledState(await readJournal(disk))
   const node = await readNodeFile(disk)
   if (node === undefined) return scanDataDir(disk, WAL_DIR, EMPTY_CATALOG, [])
@@ -93,7 +95,12 @@ async function repair(options: RepairOptions, dataDir: DataDir): Promise<void> {
     await renameUnnamedTopics(disk, catalog)
     if (await unreadableDamage(disk)) await renewDamage(disk, catalog)
     const facts = segmentFacts(state, dataDir.nodeId)
-    const { states } = await scanDataDir(disk, WAL_DIR, catalog, facts)
+    const { states } = await scanDataDir(
+      await new PackedDisk(disk).load(true),
+      WAL_DIR,
+      catalog,
+      facts,
+    )
     const listener = { onCapacityAvailable: () => undefined, failed }
     const store = await openLogStore({
       ...ports,
@@ -111,12 +118,13 @@ async function repair(options: RepairOptions, dataDir: DataDir): Promise<void> {
     if (failure !== undefined) throw failure
     await dataDir.confirm('journal')
     await dataDir.confirm('wal')
-    const { findings } = await scanDataDir(disk, WAL_DIR, catalog, facts)
+    const packed = await new PackedDisk(disk).load(true)
+    const { findings } = await scanDataDir(packed, WAL_DIR, catalog, facts)
     for (const { facts: segment, base, entries, gaps, rebuild } of findings) {
       if (!rebuild) continue
       const { key, firstPartition, firstOffsets } = segment
       const firstOffset = firstOffsets[0] ?? 0
-      await rebuildSegment(disk, { key, base, firstPartition, firstOffset, entries, gaps })
+      await rebuildSegment(packed, { key, base, firstPartition, firstOffset, entries, gaps })
     }
     await acceptLosses(disk, findings)
     await forgetDamage(disk, catalog)

@@ -131,7 +131,8 @@ export class Machine {
     })
     startServer({
       ports: { ...life.ports, disk: life.disk },
-      settings: settings(),
+      // Simulations have few segments, so half of the seeds pack even a single one.
+      settings: { packSegmentsMin: this.world.seed % 2 === 1 ? 1 : undefined, ...settings() },
       version: '0.0.0',
       hooks: {
         onFatal: (error) => {

@@ -19,6 +19,7 @@ export interface DiskTiming {
 export interface World {
   readonly clock: SimClock
   readonly network: SimNetwork
+  readonly seed: number
   /** Creates a disk with its own seed. `timing` may be modified later. */
   disk(timing?: Partial<DiskTiming>): SimDisk
   /** A process that starts now on `host`, on `disk` if it has one. A restart is a new process. */
@@ -40,6 +41,7 @@ export function simWorld(seed: number, conditions: NetworkConditions = {}): Worl
   const clock = new SimClock()
   const network = simNetwork({ ...conditions, clock, seed: rng.u32() })
   return {
+    seed,
     clock,
     network,
     disk: (timing = {}) => {

@@ -6,26 +6,28 @@
 //   walGrew ──> holds the oldest WAL file? ─┤
 //   advance ──> memory short? the largest ──┘
 //
+// Tiny segments that are ready together and will not grow share one job and one file (pack/).
+//
 // With two jobs, one slow file does not block the rest and IO threads remain for the WAL. On a full
 // disk the flush is retried later; the entries are safe in the WAL. Any other failure is fatal,
 // because the file's content is unknown after a failed write or sync.
 
 import { EastGuardError } from '../base/errors.ts'
+import { RoundRobin } from '../base/round-robin.ts'
 import { nextTurn, sleep } from '../base/timing.ts'
+import { TINY_SEGMENT_BYTES_MAX } from '../model/limits.ts'
 import type { SegmentKey } from '../model/segment/key.ts'
 import type { Timer } from '../ports/clock.ts'
-import { DiskError, isDiskFullError } from '../ports/disk.ts'
+import { isDiskFullError } from '../ports/disk.ts'
 import { CacheBudget } from './cache/budget.ts'
-import { TailCache } from './cache/tail.ts'
 import { FlushDeadlines } from './flush-deadlines.ts'
 import { IndexCache } from './index/index-file.ts'
+import { Packer } from './pack/packer.ts'
 import type { FlushRequests, SegmentContext } from './segment/context.ts'
 import { OpenFiles } from './segment/file.ts'
-import { type OpenedFile, openSegmentFile } from './segment/open.ts'
-import { segmentBase } from './segment/paths.ts'
+import { openSegment } from './segment/load.ts'
 import { ReadAhead } from './segment/reader.ts'
 import { SlabPool } from './segment/slab-pool.ts'
-import { resumeTruncation } from './segment/truncation.ts'
 import type { OpenSegment, SegmentEngine, SegmentEnv, StoredSegment } from './segment/types.ts'
 import { TopicDeleted } from './segment/writer.ts'
 import { Segment } from './segment-log.ts'
@@ -37,13 +39,14 @@ const BLOCKS_PER_SYNC = 4
 /** A flush that is not urgent pauses this long between steps, to leave the CPU to requests. */
 const PAUSE_MS = 5
 /**
- * A sealed segment is flushed at once, but only this many small ones per tick. The others wait for
- * flushAgeMs, so that a fail-over of many ranges does not compete with the creation of their files.
+ * A sealed segment is flushed at once, but only this many tiny ones per tick, and none while that
+ * rate is exceeded. The others wait for a pack, or else for flushAgeMs.
  */
-const SMALL_SEALS_PER_TICK = 16
-const SMALL_SEAL_BYTES = 64 * 1024
+const TINY_SEALS_PER_TICK = 16
 /** Finding the WAL's floor visits all dirty segments, so it waits for one sync per this many. */
-const DIRTY_PER_SYNC = 64
+const DIRTY_PER_SYNC = 16
+/** Dirty segments that a tick visits, on average. */
+const DIRTY_PER_TICK = 512
 const RETRY_MS_MIN = 500
 const RETRY_MS_MAX = 30_000
 
@@ -65,15 +68,23 @@ class Flusher implements SegmentEngine, FlushRequests {
   private readonly env: SegmentEnv
   private readonly segments: Set<Segment> = new Set()
   /** Segments with entries that are not yet synced to their file. */
-  private readonly dirty: Set<Segment> = new Set()
+  private readonly dirty: RoundRobin<Segment> = new RoundRobin()
   private readonly ready: Map<Segment, FlushLevel> = new Map()
+  /** The ready segments that a pack could take. */
+  private readonly packable: Set<Segment> = new Set()
+  /** Tiny sealed segments that wait for a pack. */
+  private readonly deferred: Set<Segment> = new Set()
+  private readonly packer: Packer
+  private jobs = 0
+  private isLastFlush = false
   private readonly running: Map<Segment, Promise<void>> = new Map()
   private readonly backoffs: Map<Segment, { until: number; ms: number }> = new Map()
   private readonly waiters: Map<Segment, Waiter[]> = new Map()
   /** Segments whose flushing is paused while they are sealed and truncated. */
   private readonly paused: Set<Segment> = new Set()
   private readonly deadlines: FlushDeadlines<Segment>
-  private smallSeals = 0
+  private tinySeals = 0
+  private hadManySeals = false
   /** Segments synced or dropped since the WAL's floor was last raised. */
   private unreleased = 0
   private timer: Timer | undefined
@@ -82,6 +93,7 @@ class Flusher implements SegmentEngine, FlushRequests {
 
   constructor(env: SegmentEnv) {
     this.env = env
+    this.packer = new Packer(env)
     this.deadlines = new FlushDeadlines(env.options.flushAgeMs, this.tickMs)
     this.context = {
       env,
@@ -110,36 +122,19 @@ class Flusher implements SegmentEngine, FlushRequests {
   }
 
   async open(key: SegmentKey, options: OpenSegment): Promise<StoredSegment> {
-    const segment = new Segment(this.context, key, undefined, true)
-    segment.repairable = options.repairable === true
-    const base = segmentBase(options.topicName, key)
-    const files = segment.useFiles(base)
-    const cutDamage = await damageOf(resumeTruncation(this.env.disk, base, files.log))
-    const found = await openSegmentFile(segment.ref, files.log, files.index, options).catch(
-      (error: unknown) => this.unreadable(error),
-    )
-    if (found.absent) {
-      // As with a new segment, the file is created when the first block is written.
-      await segment.closeFiles()
-      segment.files = undefined
-    } else {
-      segment.writer.onOpened(found.fileBytes, found.entryEnd, options.walFirst !== undefined)
-      segment.tail = new TailCache(this.context.budget, segment.ref, found.entryEnd)
-    }
-    segment.end = found.entryEnd
-    segment.durableEnd = found.entryEnd
-    segment.bytes = found.entryBytes
-    const damage = cutDamage ?? found.damage
-    if (damage !== undefined) segment.markDamaged(damage)
+    const segment = await openSegment(this.context, key, options)
     this.segments.add(segment)
     return segment
   }
 
-  private unreadable(error: unknown): OpenedFile {
-    const readFailed = error instanceof DiskError && error.fault === 'io'
-    if (!readFailed || !this.env.unreadableIsDamage) throw error
-    // Treat the file as absent, so that it is left untouched and WAL entries go to .salvage.
-    return { fileBytes: 0, entryEnd: 0, entryBytes: 0, damage: error.message, absent: true }
+  async packRecovered(recovered: Iterable<StoredSegment>): Promise<void> {
+    const { packer } = this
+    const tiny = [...recovered].filter((one) => one instanceof Segment && packer.accepts(one))
+    while (packer.isWorthwhile(tiny.length)) {
+      const batch = packer.nextBatch(tiny as Segment[])
+      tiny.splice(0, batch.length)
+      await packer.pack(batch)
+    }
   }
 
   onDirty(segment: Segment): void {
@@ -151,9 +146,12 @@ class Flusher implements SegmentEngine, FlushRequests {
   onFlushable(segment: Segment): void {
     const { options } = this.env
     if (segment.writer.flushableBytes >= options.blockBytes) this.requestFlush(segment, 'blocks')
+    else if (segment.sealed && this.dirty.has(segment) && this.packer.accepts(segment)) {
+      this.deferred.add(segment)
+    }
     const { unflushedBytes } = this.context.budget
     const jobsMax = this.isMemoryShort ? JOBS_MAX : 1
-    if (unflushedBytes * 2 > options.unflushedBytesMax && this.running.size < jobsMax) {
+    if (unflushedBytes * 2 > options.unflushedBytesMax && this.jobs < jobsMax) {
       this.flushLargest()
     }
   }
@@ -166,6 +164,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     // Segments are not tracked as dirty during recovery, when the new WAL does not exist yet.
     if (!this.dirty.has(segment)) return
     if (!segment.writer.dirty) this.dirty.delete(segment)
+    this.deferred.delete(segment)
     this.deadlines.update(segment)
     const waiting = this.waiters.get(segment)
     if (waiting !== undefined) {
@@ -179,15 +178,16 @@ class Flusher implements SegmentEngine, FlushRequests {
     this.releaseSoon()
   }
 
-  private releaseSoon(): void {
-    if (++this.unreleased * DIRTY_PER_SYNC >= this.dirty.size) this.release()
+  private releaseSoon(syncs: number = 1): void {
+    this.unreleased += syncs
+    if (this.unreleased * DIRTY_PER_SYNC >= this.dirty.size) this.release()
   }
 
   /** Tells the WAL the smallest LSN that is not in a segment file yet. */
   private release(): void {
     this.unreleased = 0
     let least = Number.POSITIVE_INFINITY
-    for (const segment of this.dirty) {
+    for (const segment of this.dirty.values()) {
       const lsn = segment.lsns.at(0)
       if (lsn !== undefined && lsn < least) least = lsn
     }
@@ -197,9 +197,9 @@ class Flusher implements SegmentEngine, FlushRequests {
 
   async pause(segment: Segment): Promise<void> {
     this.paused.add(segment)
-    this.ready.delete(segment)
+    this.unqueue(segment)
     await this.running.get(segment)
-    this.ready.delete(segment)
+    this.unqueue(segment)
     // A sync that succeeds after a failed one does not prove durability.
     if (this.failure !== undefined) throw this.failure
   }
@@ -208,8 +208,10 @@ class Flusher implements SegmentEngine, FlushRequests {
     this.paused.delete(segment)
     if (segment.retired) return
     if (segment.writer.dirty) {
-      const isSmall = segment.bytes < SMALL_SEAL_BYTES && !this.waiters.has(segment)
-      if (!isSmall || this.smallSeals++ < SMALL_SEALS_PER_TICK) this.requestFlush(segment, 'all')
+      const isTiny = segment.bytes <= TINY_SEGMENT_BYTES_MAX && !this.waiters.has(segment)
+      const defers = isTiny && (++this.tinySeals > TINY_SEALS_PER_TICK || this.hadManySeals)
+      if (defers) this.deferred.add(segment)
+      else this.requestFlush(segment, 'all')
     } else {
       segment.writer.dirtySince = undefined
       this.onSynced(segment)
@@ -217,31 +219,39 @@ class Flusher implements SegmentEngine, FlushRequests {
   }
 
   async forget(segment: Segment): Promise<void> {
-    this.ready.delete(segment)
+    this.unqueue(segment)
     await this.running.get(segment)
-    this.ready.delete(segment)
+    this.unqueue(segment)
+    this.deferred.delete(segment)
     this.backoffs.delete(segment)
     this.paused.delete(segment)
     this.segments.delete(segment)
     for (const waiter of this.waiters.get(segment) ?? []) waiter.resolve()
     this.waiters.delete(segment)
     this.deadlines.delete(segment)
-    if (this.dirty.delete(segment) && !this.closed) this.releaseSoon()
+    const wasDirty = this.dirty.has(segment)
+    this.dirty.delete(segment)
+    if (wasDirty && !this.closed) this.releaseSoon()
   }
 
   onWalRotated(): void {
     const { wal } = this.context
     if (wal.filesInUse <= this.env.options.walFilesMax) return
     const below = wal.oldestFileEndLsn
-    const pinning = [...this.dirty].filter((segment) => (segment.lsns.at(0) ?? below) < below)
+    const pinning = [...this.dirty.values()].filter(
+      (segment) => (segment.lsns.at(0) ?? below) < below,
+    )
     pinning.sort((a, b) => (a.lsns.at(0) ?? 0) - (b.lsns.at(0) ?? 0))
-    for (const segment of pinning) this.requestFlush(segment, 'all')
+    for (const segment of pinning) this.queue(segment, 'all')
+    this.pump()
     // No segment pins the oldest WAL file: its remaining records belong to deleted segments.
     if (pinning.length === 0) this.release()
   }
 
-  async flush(): Promise<void> {
-    const all = [...this.dirty].map((segment) => this.flushed(segment))
+  async flush(isLast: boolean = false): Promise<void> {
+    this.isLastFlush = isLast
+    const all = [...this.dirty.values()].map((segment) => this.flushed(segment))
+    this.pump()
     const failed = (await Promise.allSettled(all)).find((result) => result.status === 'rejected')
     if (failed !== undefined) throw failed.reason
     if (this.unreleased > 0) this.release()
@@ -257,7 +267,7 @@ class Flusher implements SegmentEngine, FlushRequests {
       // A caller is waiting, so skip the disk-full back-off.
       const late = this.backoffs.get(segment)
       if (late !== undefined) late.until = 0
-      this.requestFlush(segment, 'all')
+      this.queue(segment, 'all')
     })
   }
 
@@ -266,40 +276,75 @@ class Flusher implements SegmentEngine, FlushRequests {
     this.timer?.cancel()
     this.timer = undefined
     this.ready.clear()
+    this.packable.clear()
     await Promise.all(this.running.values())
     for (const segment of this.segments) await segment.closeFiles()
   }
 
   private requestFlush(segment: Segment, level: FlushLevel): void {
+    this.queue(segment, level)
+    this.pump()
+  }
+
+  private queue(segment: Segment, level: FlushLevel): void {
     if (this.closed || this.failure !== undefined || segment.retired || this.paused.has(segment))
       return
     if (this.ready.get(segment) !== 'all') this.ready.set(segment, level)
-    this.pump()
+    const isFinal = this.isLastFlush || !segment.mayGrow
+    const isFree = !this.running.has(segment) && !this.backoffs.has(segment)
+    if (isFinal && isFree && this.packer.accepts(segment)) this.packable.add(segment)
+  }
+
+  private unqueue(segment: Segment): void {
+    this.ready.delete(segment)
+    this.packable.delete(segment)
+  }
+
+  private get mayStartJob(): boolean {
+    return this.jobs < JOBS_MAX && !this.closed && this.failure === undefined
   }
 
   private pump(): void {
+    const { packer, packable } = this
     const now = this.env.clock.monotonic()
     for (const [segment, level] of this.ready) {
-      if (this.running.size >= JOBS_MAX || this.closed || this.failure !== undefined) return
+      if (!this.mayStartJob) return
       if (this.running.has(segment) || now < (this.backoffs.get(segment)?.until ?? 0)) continue
-      this.ready.delete(segment)
-      this.running.set(segment, this.run(segment, level))
+      if (packable.has(segment) && packer.isWorthwhile(packable.size)) {
+        const batch = packer.nextBatch(packable)
+        this.start(batch, () => this.packJob(batch))
+      } else this.start([segment], () => this.job(segment, level))
     }
   }
 
+  private start(segments: readonly Segment[], job: () => Promise<void>): void {
+    this.jobs++
+    for (const segment of segments) this.unqueue(segment)
+    const running = this.run(segments, job)
+    for (const segment of segments) this.running.set(segment, running)
+  }
+
   /** Never rejects. */
-  private async run(segment: Segment, level: FlushLevel): Promise<void> {
+  private async run(segments: readonly Segment[], job: () => Promise<void>): Promise<void> {
     try {
-      await this.job(segment, level)
-      this.backoffs.delete(segment)
+      await job()
+      for (const segment of segments) this.backoffs.delete(segment)
     } catch (error) {
-      this.jobFailed(segment, error)
+      for (const segment of segments) this.jobFailed(segment, error)
     }
-    this.running.delete(segment)
-    if (segment.writer.flushableBytes >= this.env.options.blockBytes)
-      this.requestFlush(segment, 'blocks')
+    this.jobs--
+    for (const segment of segments) {
+      this.running.delete(segment)
+      if (segment.writer.flushableBytes >= this.env.options.blockBytes)
+        this.queue(segment, 'blocks')
+    }
     this.schedule()
     this.pump()
+  }
+
+  private async packJob(segments: readonly Segment[]): Promise<void> {
+    // They count as running, so they do not join another pack.
+    for (const segment of await this.packer.pack(segments)) this.queue(segment, 'all')
   }
 
   private async job(segment: Segment, level: FlushLevel): Promise<void> {
@@ -365,7 +410,7 @@ class Flusher implements SegmentEngine, FlushRequests {
 
   private flushLargest(): void {
     let largest: Segment | undefined
-    for (const segment of this.dirty) {
+    for (const segment of this.dirty.values()) {
       if (this.running.has(segment) || this.backoffs.has(segment)) continue
       if (segment.writer.flushableBytes > (largest?.writer.flushableBytes ?? 0)) largest = segment
     }
@@ -386,23 +431,17 @@ class Flusher implements SegmentEngine, FlushRequests {
   private tick(): void {
     this.timer = undefined
     const now = this.env.clock.monotonic()
-    for (const segment of this.dirty) segment.checkStalled(now)
-    this.smallSeals = 0
-    for (const segment of this.deadlines.due(now)) this.requestFlush(segment, 'all')
-    if (this.unreleased > 0) this.release()
+    for (const segment of this.dirty.next(DIRTY_PER_TICK)) segment.checkStalled(now)
+    this.hadManySeals = this.tinySeals > TINY_SEALS_PER_TICK
+    this.tinySeals = 0
+    if (this.packer.isWorthwhile(this.deferred.size)) {
+      for (const segment of this.deferred) this.queue(segment, 'all')
+      this.deferred.clear()
+    }
+    for (const segment of this.deadlines.due(now)) this.queue(segment, 'all')
+    if (this.unreleased > 0) this.releaseSoon(DIRTY_PER_TICK / DIRTY_PER_SYNC)
     this.onWalRotated()
     this.pump()
     this.schedule()
-  }
-}
-
-/** Returns a DAMAGED error as a message, so that one bad segment does not fail the others. */
-async function damageOf(work: Promise<void>): Promise<string | undefined> {
-  try {
-    await work
-    return undefined
-  } catch (error) {
-    if (error instanceof EastGuardError && error.code === 'DAMAGED') return error.message
-    throw error
   }
 }

@@ -25,6 +25,7 @@ import { openSegmentEngine } from './flusher.ts'
 import { FreeSpace } from './free-space.ts'
 import { checkAgainstInventory, loadInventory } from './inventory/check.ts'
 import { InventoryWriter } from './inventory/writer.ts'
+import { PackedDisk } from './pack/packed-disk.ts'
 import { discardsCommitted, Quarantine } from './quarantine.ts'
 import { forgetSegmentDamage, rememberDamage } from './recovery/damage-file.ts'
 import { DATA_EXTENSIONS, listTopics } from './recovery/on-disk.ts'
@@ -80,12 +81,14 @@ export interface LogStoreEnv {
 
 /** Opens and recovers the store. Rejects with DATA_DIR_NEWER, STORAGE_FULL or a disk error. */
 export async function openLogStore(env: LogStoreEnv): Promise<LogStore> {
-  const store = new Store({ ...env, catalog: new ProvisionalCatalog(env.catalog) })
+  const disk = await new PackedDisk(env.disk).load(env.unreadableIsDamage ?? false)
+  const store = new Store({ ...env, disk, catalog: new ProvisionalCatalog(env.catalog) })
   await store.open()
   return store
 }
 
 interface StoreEnv extends LogStoreEnv {
+  readonly disk: PackedDisk
   readonly catalog: ProvisionalCatalog
 }
 
@@ -117,26 +120,17 @@ class Store implements LogStore {
     this.space = new FreeSpace(env.options.reserveBytes, env.log)
     this.durableDirs = new DurableDirs(env.disk)
     this.stagedFiles = new StagedFiles(env.disk, env.catalog, this.durableDirs)
-    this.stagedLog = new StagedLog({
-      ...env,
-      isEnabled: () => (env.featureLevel?.() ?? 1) >= FEATURE_LEVEL_2,
-      failed: (error) => this.fail(error),
-    })
+    const hasLevel2 = (): boolean => (env.featureLevel?.() ?? 1) >= FEATURE_LEVEL_2
+    const failed = (error: Error): void => this.fail(error)
+    this.stagedLog = new StagedLog({ ...env, isEnabled: hasLevel2, failed })
     this.states = new StagedStates(this.stagedFiles, this.stagedLog)
     this.tails = new StagedTails(this.stagedFiles, this.stagedLog)
     this.trash = new Trash(env.disk)
     this.quarantined = new Quarantine(env)
-    this.inventory = new InventoryWriter({
-      disk: env.disk,
-      wal: () => this.openWal,
-      failed: (error) => this.fail(error),
-    })
+    this.inventory = new InventoryWriter({ disk: env.disk, wal: () => this.openWal, failed })
     this.engine = openSegmentEngine({
-      disk: env.disk,
-      clock: env.clock,
-      log: env.log,
-      catalog: env.catalog,
-      options: env.options,
+      ...env,
+      mayPack: hasLevel2,
       durableDirs: this.durableDirs,
       unreadableIsDamage: env.unreadableIsDamage ?? false,
       wal: () => this.openWal,
@@ -144,7 +138,7 @@ class Store implements LogStore {
       quarantine: (segment, end) => this.quarantined.add(segment, end),
       recordEnd: (kind, key, end) => this.recordEnd(kind, key, end),
       synced: () => this.openWal.sync(),
-      failed: (error) => this.fail(error),
+      failed,
       onCapacityAvailable: () => this.onCapacityFreed(),
     })
   }
@@ -169,6 +163,7 @@ class Store implements LogStore {
     await this.stagedLog.open()
     await disk.makeDir(TOPICS_DIR)
     await disk.syncDir('.')
+    await disk.recover(log)
     const turn = (): Promise<void> => nextTurn(this.env.clock)
     const found = await recoverLog(disk, WAL_DIR, turn)
     const { recovering } = this.env.listener
@@ -180,6 +175,7 @@ class Store implements LogStore {
     // Persist damage before the old WAL is reused, or the next boot could not detect the loss.
     await rememberDamage(recovery, recovered)
     await this.inventory.begin(unsealed, expected.segments, found.endLsn)
+    disk.onRecovered()
     for (const segment of recovered.values()) this.segments.set(segment)
     this.wal = await beginDataWal(found, {
       disk,
@@ -452,7 +448,7 @@ class Store implements LogStore {
       if (!this.failed) {
         // On a full disk the WAL queue may not drain. Nothing in it was acknowledged.
         await this.openWal.drain()
-        await this.engine.flush()
+        await this.engine.flush(true)
       }
     } catch (error) {
       // Whatever could not be flushed is in the WAL, and the next start flushes it.

@@ -112,6 +112,15 @@ export class Segment implements StoredSegment {
     return Math.max(this.highWatermark, this.recoveredHighWatermark)
   }
 
+  get isPacked(): boolean {
+    return this.files !== undefined && this.context.env.disk.isPacked(this.files.log.path)
+  }
+
+  /** Whether a leader may still append. */
+  get mayGrow(): boolean {
+    return !this.sealed && !this.recovered && this.fencedAt === undefined
+  }
+
   /** Whether uncommitted entries may wait indefinitely to be committed or truncated. */
   private get unresolved(): boolean {
     return this.recovered || this.stalled || this.fencedAt !== undefined
@@ -271,7 +280,7 @@ export class Segment implements StoredSegment {
       const what = `segment ${this.key.segment} is unsealed or incomplete`
       throw new EastGuardError('NOT_READY', `${what}: it has no digest yet`)
     }
-    const digest = new EntryDigest(this.ref)
+    const digest = new EntryDigest(this.ref, this.bytes)
     for (let next = 0; next < this.end; ) {
       this.checkServed()
       // Read flushed entries from the file, not the cache: the digest must verify the file.
@@ -411,7 +420,8 @@ export class Segment implements StoredSegment {
     const log = new LogFile(openFiles, `${base}.log`)
     const indexFile = new LogFile(openFiles, `${base}.index`, 'derived')
     const seed = checksumSeed(this.ref)
-    this.files = { base, log, index: new IndexSlot(indexCache, log, indexFile, seed, env.log) }
+    const index = new IndexSlot(indexCache, log, indexFile, seed, env.log, () => this.isPacked)
+    this.files = { base, log, index }
     return this.files
   }
 }

@@ -238,6 +238,8 @@ export interface LogStoreOptions {
   readonly reserveBytes: number
   /** Lowers the number of segment and index files that are open at once. */
   readonly openFilesMax?: number | undefined
+  /** Changes the number of tiny segments from which they share a pack. */
+  readonly packSegmentsMin?: number | undefined
   /** The indexes of sealed segments that stay in memory. */
   readonly indexCacheBytes?: number | undefined
 }

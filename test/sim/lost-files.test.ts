@@ -47,6 +47,8 @@ async function run(damage: (b: Machine) => void | Promise<void>) {
       Promise.all(VALUES.slice(i, i + 100).map((value) => producer.send({ topic, value }))),
     )
   }
+  // B must learn that the last entry is committed, or it would keep that entry in its WAL.
+  await clock.advance(100, settle)
   c.kill(KILL, STAYS_DOWN_MS, 'is killed')
   await finish(b.stop(STAYS_DOWN_MS))
   await finish(Promise.resolve(damage(b)))

@@ -1,12 +1,16 @@
 // Read-only inspection of one data file. Takes no lock, so it is safe while the broker runs.
 
-import { basename, dirname } from 'node:path'
+import { basename, dirname, relative, resolve } from 'node:path'
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { fileDisk } from '../../io/disk/file-disk.ts'
 import { type Disk, DiskError } from '../../ports/disk.ts'
 import { readWhole } from '../../storage/checked-file.ts'
+import { packNumberOf } from '../../storage/pack/format.ts'
+import { Pack } from '../../storage/pack/pack.ts'
+import { PackedDisk } from '../../storage/pack/packed-disk.ts'
 import { type InspectedSegment, inspectSegment } from '../../storage/segment/inspect.ts'
+import { TOPICS_DIR } from '../../storage/segment/paths.ts'
 import { decodeStagedLog, type StagedLogContents, saltOf } from '../../storage/staged-log-format.ts'
 import { decodeHeader, sequenceOf } from '../../storage/wal/header.ts'
 import { scanFile } from '../../storage/wal/scan.ts'
@@ -26,7 +30,15 @@ interface InspectedLog {
   }[]
 }
 
+interface PackedSegment {
+  /** The segment file that it stands for, relative to the data directory. */
+  readonly file: string
+  readonly entries: number
+  readonly fault: string | undefined
+}
+
 export type Inspected =
+  | { readonly kind: 'pack'; readonly segments: readonly PackedSegment[] }
   | { readonly kind: 'segment'; readonly segment: InspectedSegment }
   | { readonly kind: 'log'; readonly log: InspectedLog }
   | { readonly kind: 'staged'; readonly staged: StagedLogContents }
@@ -44,16 +56,42 @@ export async function inspectFile(path: string, digest: boolean): Promise<Inspec
         staged: decodeStagedLog(await readWhole(disk, basename(path)), salt),
       }
     }
-    const found = await inspectSegment(disk, basename(path), { digest })
+    if (packNumberOf(basename(path)) !== undefined) return await inspectPack(disk, basename(path))
+    const [from, file] = (await findPacked(path)) ?? [disk, basename(path)]
+    const found = await inspectSegment(from, file, { digest })
     if ('segment' in found) return { kind: 'segment', segment: found }
     return { kind: 'unreadable', fault: found.fault }
   } catch (error) {
     if (!(error instanceof DiskError)) throw error
     throw new EastGuardError('INVALID_ARGUMENT', `${path}: ${error.message}`, {
       cause: error,
-      hint: 'give a segment file (topics/.../*.log), a WAL file (wal/...) or the staging log (staged/...)',
+      hint: 'give a segment file (topics/.../*.log), a pack (topics/packs/...), a WAL file (wal/...) or the staging log (staged/...)',
     })
   }
+}
+
+/** The data directory and the path in it, if `path` names a segment that is in a pack. */
+async function findPacked(path: string): Promise<readonly [Disk, string] | undefined> {
+  const dataDir = resolve(path, '../../../..')
+  const file = relative(dataDir, path)
+  if (!file.startsWith(`${TOPICS_DIR}/`)) return undefined
+  const disk = await new PackedDisk(fileDisk(dataDir)).load(true)
+  return disk.isPacked(file) ? [disk, file] : undefined
+}
+
+async function inspectPack(disk: Disk, name: string): Promise<Inspected> {
+  const pack = await Pack.open(disk, name)
+  if (pack === undefined) {
+    return { kind: 'unreadable', fault: 'neither copy of its directory is valid' }
+  }
+  const view = new PackedDisk(disk)
+  view.register(pack)
+  const segments: PackedSegment[] = []
+  for (const file of pack.segments.keys()) {
+    const found = await inspectSegment(view, file, { digest: false })
+    segments.push({ file, entries: 'entries' in found ? found.entries : 0, fault: found.fault })
+  }
+  return { kind: 'pack', segments }
 }
 
 /**

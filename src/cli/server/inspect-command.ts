@@ -1,4 +1,4 @@
-// `eastguard inspect`: verifies a segment, WAL or staging log file and summarises its contents.
+// `eastguard inspect`: verifies a segment, pack, WAL or staging log file and summarises its contents.
 
 import type { Command } from 'commander'
 import { inspectFile } from '../../app/offline/inspect.ts'
@@ -8,6 +8,7 @@ import { type Output, plural, showBytesCount } from '../output.ts'
 type Inspected = Awaited<ReturnType<typeof inspectFile>>
 type Log = Extract<Inspected, { kind: 'log' }>['log']
 type Segment = Extract<Inspected, { kind: 'segment' }>['segment']
+type Packed = Extract<Inspected, { kind: 'pack' }>['segments']
 type Staged = Extract<Inspected, { kind: 'staged' }>['staged']
 
 const BLOCKS_SHOWN = 20
@@ -15,7 +16,7 @@ const BLOCKS_SHOWN = 20
 export function addInspectCommand(program: Command, output: () => Output): void {
   program
     .command('inspect')
-    .description('check a segment, WAL or staging log file and show what it holds')
+    .description('check a segment, pack, WAL or staging log file and show what it holds')
     .argument('<file>')
     .option('--digest', 'print the SHA-256 of the entries, for comparing replicas')
     .action(async (path: string, options: { readonly digest?: true }) => {
@@ -29,6 +30,7 @@ export function addInspectCommand(program: Command, output: () => Output): void 
         await showLog(output(), path, found.log)
         return
       }
+      if (found.kind === 'pack') return await showPack(output(), path, found.segments)
       if (found.kind === 'staged') return await showStaged(output(), path, found.staged)
       await showSegment(output(), path, found.segment)
       if (found.segment.fault !== undefined) throw damaged(path, found.segment.fault)
@@ -78,6 +80,26 @@ async function showSegment(out: Output, path: string, segment: Segment): Promise
   if (segment.blocks.length > BLOCKS_SHOWN) {
     await out.line(`and ${plural(segment.blocks.length - BLOCKS_SHOWN, 'block')} more`)
   }
+}
+
+async function showPack(out: Output, path: string, segments: Packed): Promise<void> {
+  if (out.json) {
+    const listed = segments.map(({ file, entries, fault }) => ({
+      file,
+      entries,
+      fault: fault ?? null,
+    }))
+    await out.document({ file: path, kind: 'pack', segments: listed })
+  } else {
+    await out.line(`pack with ${plural(segments.length, 'segment')}`)
+    const rows = segments.map(({ file, entries, fault }) => [file, entries, fault ?? ''])
+    await out.table(['segment file', 'entries', 'fault'], rows)
+  }
+  const { length } = segments.filter(({ fault }) => fault !== undefined)
+  if (length === 0) return
+  throw new EastGuardError('DAMAGED', `${path}: damage in ${plural(length, 'segment')}`, {
+    hint: 'with other replicas, run eg-cli scrub; otherwise see eastguard repair',
+  })
 }
 
 async function showLog(out: Output, path: string, log: Log): Promise<void> {

@@ -10,8 +10,13 @@ import { errorCode } from './faults.ts'
 const STEP_BYTES = 8 * 1024 * 1024
 
 export async function remove(path: string): Promise<void> {
-  // The steps are an optimisation, so their errors are ignored. Closing frees whatever is left.
-  const file = await openIfLarge(path).catch(() => undefined)
+  let file: FileHandle | undefined
+  try {
+    file = await openIfLarge(path)
+  } catch (error) {
+    // The steps are an optimisation, so their errors are ignored. Closing frees whatever is left.
+    if (errorCode(error) === 'ENOENT') return
+  }
   try {
     await fs.unlink(path)
     if (file !== undefined) await shrink(file, dirname(path)).catch(() => {})

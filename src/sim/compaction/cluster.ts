@@ -11,7 +11,7 @@ import { brokerHost } from '../cluster/step.ts'
 import { Machine } from '../machine.ts'
 import { membershipOf } from '../membership/brokers.ts'
 import { connect } from '../replication/client.ts'
-import { HEADER_PAGE_BYTES, segmentOf } from '../replication/files.ts'
+import { currentCopies, durableCopies } from '../replication/files.ts'
 import { type Loop, Simulation } from '../simulation.ts'
 import { brokerSettings, SMALL_FILES } from '../storage/machine.ts'
 import type { TextRecord } from './model.ts'
@@ -123,10 +123,8 @@ export class CompactionCluster extends Simulation {
         if (generation === undefined || bytes === 0 || this.generations.has(generation)) continue
         this.generations.add(generation)
         const key = keyText({ topicId, range, segment: storageNumber(segment) })
-        const copies = this.machines.filter(({ disk }) =>
-          [...disk.durable(['topics/'])].some(
-            ([path, file]) => segmentOf(path) === key && file.length > HEADER_PAGE_BYTES + bytes,
-          ),
+        const copies = this.machines.filter(
+          ({ disk }) => (durableCopies(disk).get(key)?.blocks.length ?? 0) > bytes,
         )
         if (copies.length < Math.min(policy.replicationFactor, replicas.length)) {
           this.violation(
@@ -144,10 +142,8 @@ export class CompactionCluster extends Simulation {
       segments.map((segment) => keyText({ topicId, range, segment: storageNumber(segment) })),
     )
     for (const { host, disk } of this.machines) {
-      const key = disk
-        .paths()
-        .map(segmentOf)
-        .find((one) => one?.startsWith(topicId) === true && !live.includes(one))
+      const stored = [...currentCopies(disk).keys()]
+      const key = stored.find((one) => one.startsWith(topicId) && !live.includes(one))
       if (key !== undefined) return `${host} still has the obsolete segment ${key}`
     }
     return undefined

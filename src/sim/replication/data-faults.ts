@@ -1,9 +1,10 @@
 // Injects data faults: full disks, bit flips, lost files and drains.
 
+import { keyText, parseKeyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { Machine, Watcher } from '../machine.ts'
 import type { Operator } from '../membership/operator.ts'
 import type { World } from '../world.ts'
-import { segmentOf } from './files.ts'
+import { type Copy, currentCopies } from './files.ts'
 import { loseFiles } from './lost-files.ts'
 import type { DataStep } from './step.ts'
 
@@ -57,11 +58,13 @@ export class DataFaults {
   }
 
   private flip(machine: Machine, step: Extract<DataStep, { kind: 'flip' }>): boolean {
-    const ended = endedFiles(machine.disk.paths())
-    const path = ended[Math.floor(step.file * ended.length)]
-    if (path === undefined) return false
+    const ended = endedCopies(currentCopies(machine.disk))
+    const copy = ended[Math.floor(step.file * ended.length)]
+    if (copy === undefined) return false
     this.options.onFlipped(step.broker)
-    machine.flipBit(path, 0, step.byte, step.bit)
+    const { path, isPacked, at, blocks } = copy
+    if (isPacked) machine.disk.flipBit(path, at + Math.floor(step.byte * blocks.length), step.bit)
+    else machine.flipBit(path, 0, step.byte, step.bit)
     return true
   }
 
@@ -79,10 +82,10 @@ export class DataFaults {
   }
 }
 
-/** All segment files except the newest of each range. */
-function endedFiles(paths: readonly string[]): readonly string[] {
-  const logs = paths.filter((path) => segmentOf(path) !== undefined)
-  const rangeOf = (path: string | undefined): string | undefined =>
-    path?.slice(0, path.lastIndexOf('/'))
-  return logs.filter((path, i) => rangeOf(logs[i + 1]) === rangeOf(path))
+/** The copies of all segments except the newest of each range. */
+function endedCopies(copies: ReadonlyMap<string, Copy>): readonly Copy[] {
+  const keys = Array.from(copies.keys(), parseKeyText)
+  const isEnded = ({ topicId, range, segment }: SegmentKey): boolean =>
+    keys.some((key) => key.topicId === topicId && key.range === range && key.segment > segment)
+  return keys.filter(isEnded).flatMap((key) => copies.get(keyText(key)) ?? [])
 }

@@ -1,9 +1,12 @@
 // Segment file parser, independent of the storage code that it is used to check.
 //
 //   file    header page │ block │ block │ ...
+//   pack    u32 n │ directory of n bytes │ the blocks of each segment │ directory │ u32 n
 //   block   48-byte header │ 48 bytes per piece │ entries
 //   entry   88-byte envelope │ batch
 
+import { toHex } from '../../base/bytes.ts'
+import { ByteReader } from '../../base/cursor.ts'
 import type { SimDisk } from '../ports/disk.ts'
 
 export const HEADER_PAGE_BYTES = 4096
@@ -18,23 +21,59 @@ const UNEQUAL: readonly (readonly [from: number, to: number])[] = [
 /** Entries by `<topic id>/<range>/<segment>` and entry number. */
 export type SegmentFiles = ReadonlyMap<string, ReadonlyMap<number, Uint8Array>>
 
-export function segmentFiles(disk: SimDisk): SegmentFiles {
-  const found = new Map<string, ReadonlyMap<number, Uint8Array>>()
-  for (const path of disk.paths()) {
+/** A segment's blocks, in its own file or in a pack. */
+export interface Copy {
+  readonly path: string
+  readonly isPacked: boolean
+  /** The position of `blocks` in the file. */
+  readonly at: number
+  readonly blocks: Uint8Array
+}
+
+/** The copies by `<topic id>/<range>/<segment>`, as a running broker sees them. */
+export function currentCopies(disk: SimDisk): ReadonlyMap<string, Copy> {
+  const paths = disk.paths().filter((path) => /^topics\/.*\.(log|pack)$/.test(path))
+  return copiesIn(paths.map((path) => [path, disk.bytesOf(path)]))
+}
+
+/** The copies that would survive a power cut now. */
+export function durableCopies(disk: SimDisk): ReadonlyMap<string, Copy> {
+  return copiesIn([...disk.durable(['topics/'])])
+}
+
+/** A pack takes precedence over a segment's own file, and over older packs. */
+function copiesIn(files: readonly (readonly [string, Uint8Array])[]): ReadonlyMap<string, Copy> {
+  const found = new Map<string, Copy>()
+  const at = HEADER_PAGE_BYTES
+  for (const [path, bytes] of files) {
     const segment = segmentOf(path)
-    if (segment !== undefined) found.set(segment, entriesOf(disk.bytesOf(path)))
+    if (segment !== undefined)
+      found.set(segment, { path, isPacked: false, at, blocks: bytes.subarray(at) })
+  }
+  const packs = files.filter(([path, bytes]) => path.endsWith('.pack') && bytes.length > 0)
+  for (const [path, bytes] of packs.toSorted(([a], [b]) => (a < b ? -1 : 1))) {
+    for (const [segment, copy] of copiesInPack(path, bytes)) found.set(segment, copy)
   }
   return found
 }
 
-/** The entries that would survive a power cut now. */
-function durableFiles(disk: SimDisk): SegmentFiles {
-  const found = new Map<string, ReadonlyMap<number, Uint8Array>>()
-  for (const [path, bytes] of disk.durable(['topics/'])) {
-    const segment = segmentOf(path)
-    if (segment !== undefined) found.set(segment, entriesOf(bytes))
+function* copiesInPack(path: string, bytes: Uint8Array): Generator<readonly [string, Copy]> {
+  // After the directory's length, checksum and format.
+  const r = new ByteReader(bytes, 12)
+  for (let left = r.u32(); left > 0; left--) {
+    r.text()
+    const segment = `${toHex(r.raw(16))}/${r.u32()}/${r.i64()}`
+    const at = r.u32()
+    yield [segment, { path, isPacked: true, at, blocks: bytes.subarray(at, at + r.u32()) }]
   }
-  return found
+}
+
+export function segmentFiles(disk: SimDisk): SegmentFiles {
+  return entriesBySegment(currentCopies(disk))
+}
+
+function entriesBySegment(copies: ReadonlyMap<string, Copy>): SegmentFiles {
+  return new Map(Array.from(copies, ([segment, { blocks }]) => [segment, entriesOf(blocks)]))
 }
 
 /** The entries in segment files that a power cut would lose. */
@@ -43,7 +82,7 @@ export function* unsyncedEntries(disk: SimDisk): Generator<{
   readonly entry: number
   readonly batch: Buffer
 }> {
-  const durable = durableFiles(disk)
+  const durable = entriesBySegment(durableCopies(disk))
   for (const [segment, entries] of segmentFiles(disk)) {
     const kept = durable.get(segment)
     for (const [entry, bytes] of entries) {
@@ -57,14 +96,14 @@ export function* unsyncedEntries(disk: SimDisk): Generator<{
 /** The batch of entry `end - 1`, from the first disk that has it in a segment file. */
 export function lastEntry(disks: readonly SimDisk[], key: string, end: number): Buffer | undefined {
   for (const disk of disks) {
-    const path = disk.paths().find((one) => segmentOf(one) === key)
-    const entry = path === undefined ? undefined : entriesOf(disk.bytesOf(path)).get(end - 1)
+    const copy = currentCopies(disk).get(key)
+    const entry = copy && entriesOf(copy.blocks).get(end - 1)
     if (entry !== undefined) return Buffer.from(entry.subarray(ENVELOPE_BYTES))
   }
   return undefined
 }
 
-export function segmentOf(path: string): string | undefined {
+function segmentOf(path: string): string | undefined {
   const match = /^topics\/.*-([0-9a-f]{32})\/range-(\d+)\/(\d{20})\.log$/.exec(path)
   return match === null ? undefined : `${match[1]}/${match[2]}/${Number(match[3])}`
 }
@@ -73,7 +112,7 @@ export function segmentOf(path: string): string | undefined {
 function entriesOf(bytes: Uint8Array): ReadonlyMap<number, Uint8Array> {
   const found = new Map<number, Uint8Array>()
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-  for (let at = HEADER_PAGE_BYTES; at + 48 <= bytes.length; ) {
+  for (let at = 0; at + 48 <= bytes.length; ) {
     const headerBytes = view.getUint32(at + 8)
     const end = at + headerBytes + view.getUint32(at + 12)
     if (view.getUint32(at) !== BLOCK_MAGIC || end > bytes.length) break

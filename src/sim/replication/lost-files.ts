@@ -2,22 +2,27 @@
 // a partial restore.
 
 import { getU32 } from '../../base/bytes.ts'
+import { parseKeyText } from '../../model/segment/key.ts'
 import type { SimDisk } from '../ports/disk.ts'
-import { HEADER_PAGE_BYTES, segmentOf } from './files.ts'
+import { type Copy, currentCopies, HEADER_PAGE_BYTES } from './files.ts'
 
 export const FILE_LOSSES = ['deleted', 'emptied', 'stale', 'folder', 'with-inventory'] as const
 export type FileLoss = (typeof FILE_LOSSES)[number]
 
-/** Damages the newest segment file of every range. Returns false if there is none. */
+/** Damages the file or pack of every range's newest segment. Returns false if there is none. */
 export function loseFiles(disk: SimDisk, loss: FileLoss): boolean {
-  const newest = new Map<string, string>()
-  for (const path of disk.paths()) {
-    if (segmentOf(path) !== undefined) newest.set(path.slice(0, path.lastIndexOf('/')), path)
+  const newest = new Map<string, { readonly segment: number; readonly copy: Copy }>()
+  for (const [key, copy] of currentCopies(disk)) {
+    const { topicId, range, segment } = parseKeyText(key)
+    const id = `${topicId}/${range}`
+    if (segment >= (newest.get(id)?.segment ?? 0)) newest.set(id, { segment, copy })
   }
-  for (const [folder, path] of newest) {
+  const files = new Map(Array.from(newest.values(), ({ copy }) => [copy.path, copy.isPacked]))
+  for (const [path, isPacked] of files) {
     if (loss === 'emptied') disk.replace(path, new Uint8Array(0))
+    else if (isPacked) disk.replace(path, undefined)
     else if (loss === 'stale') disk.replace(path, withoutLastBlock(disk.bytesOf(path)))
-    else disk.replace(loss === 'folder' ? folder : path, undefined)
+    else disk.replace(loss === 'folder' ? path.slice(0, path.lastIndexOf('/')) : path, undefined)
   }
   if (loss === 'with-inventory') disk.replace('inventory', undefined)
   return newest.size > 0

@@ -46,6 +46,8 @@ export class IndexSlot {
   private readonly indexFile: LogFile
   private readonly seed: number
   private readonly log: Log
+  /** A packed segment has few blocks, and no index file. */
+  private readonly isPacked: () => boolean
   private loaded: SegmentIndex | undefined
   private loading: Promise<SegmentIndex> | undefined
   /** Length of the index file's valid prefix. Undefined if unknown, which disables writes. */
@@ -57,7 +59,9 @@ export class IndexSlot {
     indexFile: LogFile,
     seed: number,
     log: Log,
+    isPacked: () => boolean,
   ) {
+    this.isPacked = isPacked
     this.indexCache = indexCache
     this.logFile = logFile
     this.indexFile = indexFile
@@ -68,7 +72,7 @@ export class IndexSlot {
   /** For a segment without blocks: an empty index is complete. */
   startEmpty(): void {
     this.loaded = new SegmentIndex()
-    this.writtenBytes = 0
+    this.writtenBytes = this.isPacked() ? undefined : 0
   }
 
   /** The index when it is in memory. */
@@ -136,6 +140,7 @@ export class IndexSlot {
   /** Reads the valid prefix of the index file, up to the first block that `accept` rejects. */
   async readFile(accept: (block: BlockHeader) => boolean): Promise<SegmentIndex> {
     const index = new SegmentIndex()
+    if (this.isPacked()) return index
     let at = 0
     let bytes: Uint8Array
     try {

@@ -21,6 +21,7 @@ import type { Disk } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Random } from '../../ports/random.ts'
 import { readChecked, writeChecked } from '../checked-file.ts'
+import { PackedDisk } from '../pack/packed-disk.ts'
 import { listTopics } from '../recovery/on-disk.ts'
 import { TOPICS_DIR } from '../segment/paths.ts'
 import { beginRecordLog } from '../wal/record-log.ts'
@@ -139,7 +140,7 @@ async function readAll(disk: Disk, mayBeEmpty: boolean = false): Promise<Found> 
  * directories with an empty journal indicate damage and must not be garbage-collected.
  */
 async function checkNotWiped(disk: Disk): Promise<void> {
-  const topics = await listTopics(disk)
+  const topics = await listTopics(await new PackedDisk(disk).load(true))
   if (topics.length === 0) return
   const message = `the metadata journal is damaged: ${JOURNAL_DIR}/ is empty, but ${TOPICS_DIR}/ has data for ${topics.length} topic(s)`
   throw new EastGuardError('DAMAGED', message, { detail: { topics } })

@@ -5,6 +5,8 @@ import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import { type DirEntry, type Disk, DiskError } from '../../ports/disk.ts'
 import { parseRangeDir, parseSegmentFile, parseTopicDir, TOPICS_DIR } from '../segment/paths.ts'
 
+const CONCURRENT_LISTINGS = 16
+
 export interface SegmentOnDisk {
   readonly key: SegmentKey
   /** Taken from the directory name. */
@@ -49,21 +51,36 @@ export async function* segmentFiles(
   disk: Disk,
   onRangeDir?: (topicId: TopicId, range: number) => void,
 ): AsyncGenerator<SegmentFileOnDisk> {
-  for (const topic of await listIfExists(disk, TOPICS_DIR)) {
-    const parsed = topic.kind === 'directory' ? parseTopicDir(topic.name) : undefined
-    if (parsed === undefined) continue
-    for (const dir of await listIfExists(disk, `${TOPICS_DIR}/${topic.name}`)) {
-      const range = dir.kind === 'directory' ? parseRangeDir(dir.name) : undefined
-      if (range === undefined) continue
-      onRangeDir?.(parsed.id, range)
-      for (const file of await listIfExists(disk, `${TOPICS_DIR}/${topic.name}/${dir.name}`)) {
-        const part = parseSegmentFile(file.name)
-        if (part === undefined) continue
-        const key = { topicId: parsed.id, range, segment: part.segment }
-        yield { key, topicName: parsed.name, extension: part.extension }
-      }
+  const topics = (await listIfExists(disk, TOPICS_DIR)).filter(({ kind }) => kind === 'directory')
+  for (let at = 0; at < topics.length; at += CONCURRENT_LISTINGS) {
+    const names = topics.slice(at, at + CONCURRENT_LISTINGS).map(({ name }) => name)
+    for (const files of await Promise.all(
+      names.map((name) => filesOfTopic(disk, name, onRangeDir)),
+    ))
+      yield* files
+  }
+}
+
+async function filesOfTopic(
+  disk: Disk,
+  topicDir: string,
+  onRangeDir?: (topicId: TopicId, range: number) => void,
+): Promise<readonly SegmentFileOnDisk[]> {
+  const parsed = parseTopicDir(topicDir)
+  if (parsed === undefined) return []
+  const found: SegmentFileOnDisk[] = []
+  for (const dir of await listIfExists(disk, `${TOPICS_DIR}/${topicDir}`)) {
+    const range = dir.kind === 'directory' ? parseRangeDir(dir.name) : undefined
+    if (range === undefined) continue
+    onRangeDir?.(parsed.id, range)
+    for (const file of await listIfExists(disk, `${TOPICS_DIR}/${topicDir}/${dir.name}`)) {
+      const part = parseSegmentFile(file.name)
+      if (part === undefined) continue
+      const key = { topicId: parsed.id, range, segment: part.segment }
+      found.push({ key, topicName: parsed.name, extension: part.extension })
     }
   }
+  return found
 }
 
 export async function listIfExists(disk: Disk, path: string): Promise<readonly DirEntry[]> {

@@ -11,15 +11,12 @@ import type { TopicId } from '../../model/ids.ts'
 import { keyText, parseKeyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { LoadedInventory } from '../inventory/check.ts'
-import { parseTopicDir, TOPICS_DIR, topicDir } from '../segment/paths.ts'
+import { parseTopicDir, TOPICS_DIR, topicDir, UNNAMED } from '../segment/paths.ts'
 import type { Catalog, CatalogSegment } from '../types.ts'
 import type { LogRecovery } from '../wal/types.ts'
 import { readDamage } from './damage-file.ts'
 import { listIfExists, listSegments } from './on-disk.ts'
 import { placedEntries } from './wal-contents.ts'
-
-/** Not a valid topic name. */
-const UNNAMED = '+unnamed'
 
 export class ProvisionalCatalog implements Catalog {
   private readonly catalog: Catalog

@@ -34,6 +34,8 @@ const SETTLE_EVERY_BYTES = 32 * 1024 * 1024
 
 /** No request competes for the IO threads yet, and a file system can combine concurrent syncs. */
 const CONCURRENT_FLUSHES = 4
+/** Several results per event loop turn cost much less than one. */
+const CONCURRENT_READS = 16
 // Damage reasons are stored on disk and matched by text, so these two must not be reworded.
 const WAL_LOSS_REASON = 'entries of it may be among the lost records of the write-ahead log'
 export const END_UNKNOWN = 'the length of the segment cannot be verified'
@@ -59,6 +61,7 @@ export async function recoverSegments(
   const catalog = catalogByText(env.catalog)
   const segments = await openAll(env, catalog, await listSegments(env.disk), inWal)
   await secondPass(env, segments, inWal, wal)
+  await env.engine.packRecovered(segments.values())
   await settleAll(segments, segments.values(), env.recovering)
   for (const [text, { sealedAt, fencedAt }] of inWal) {
     const segment = segments.get(text)
@@ -110,16 +113,13 @@ async function recoverHighWatermarks(
   catalog: ReadonlyMap<string, CatalogSegment>,
   segments: ReadonlyMap<string, StoredSegment>,
 ): Promise<void> {
-  for (const [text, segment] of segments) {
+  await forEachConcurrently([...segments], CONCURRENT_READS, async ([text, segment]) => {
     const known = catalog.get(text)
-    if (
-      known !== undefined &&
-      (known.hasOtherReplicas !== true || segment.end <= (known.endEntry ?? 0))
-    ) {
-      continue
-    }
-    await marked(segment, segment.recoverHighWatermark())
-  }
+    const isNeeded =
+      known === undefined ||
+      (known.hasOtherReplicas === true && segment.end > (known.endEntry ?? 0))
+    if (isNeeded) await marked(segment, segment.recoverHighWatermark())
+  })
 }
 
 async function cut(segment: StoredSegment, end: number): Promise<void> {
@@ -156,7 +156,8 @@ async function openAll(
   const segments = new Map<string, StoredSegment>()
   const count = new Set([...onDisk.keys(), ...inWal.keys()]).size
   const reportProgress = (): void => recovering?.('opening segments', segments.size, count)
-  for (const [text, { key, topicName, salvaged }] of onDisk) {
+  await forEachConcurrently([...onDisk], CONCURRENT_READS, async ([text, found]) => {
+    const { key, topicName, salvaged } = found
     reportProgress()
     const first = inWal.get(text)?.first
     const walFirst = first === undefined || !Number.isFinite(first) ? undefined : first
@@ -166,7 +167,7 @@ async function openAll(
     const whole = segment.end >= (catalog.get(text)?.endEntry ?? Infinity)
     if (salvaged && !whole) segment.markDamaged('entries before those in its .salvage are lost')
     segments.set(text, segment)
-  }
+  })
   for (const [text, { key, topicName, first }] of inWal) {
     if (segments.has(text) || !Number.isFinite(first)) continue
     // The WAL may still hold entries of a segment that was dropped with its file.
@@ -174,7 +175,8 @@ async function openAll(
     if (known === undefined) continue
     const repairable = isRepairable(known)
     reportProgress()
-    segments.set(text, await engine.open(key, { topicName, walFirst: first, repairable }))
+    const options = { topicName, walFirst: first, repairable, hasNoFiles: true }
+    segments.set(text, await engine.open(key, options))
   }
   return segments
 }
@@ -206,6 +208,7 @@ async function secondPass(
       touched.add(segment)
     }
     if (bytes < SETTLE_EVERY_BYTES) continue
+    await env.engine.packRecovered(touched)
     await settleAll(segments, touched)
     touched.clear()
     bytes = 0

@@ -4,6 +4,8 @@
 // Input is buffered, because a native call costs more than hashing a small batch.
 
 import { createHash } from 'node:crypto'
+import { allocBytes } from '../../base/slab.ts'
+import type { SegmentContents } from '../../model/segment/ends.ts'
 import {
   ENVELOPE_BYTES,
   type Entry,
@@ -18,19 +20,21 @@ const TURN_BYTES = 128 * 1024
 export class EntryDigest {
   private readonly ref: SegmentRef
   private readonly hash = createHash('sha256')
-  private readonly gathered = new Uint8Array(GATHER_BYTES)
+  private readonly gathered: Uint8Array
   private length = 0
 
-  constructor(ref: SegmentRef) {
+  /** `bytes` is the size of the entries with their envelopes, if it is known. */
+  constructor(ref: SegmentRef, bytes: number = GATHER_BYTES) {
+    this.gathered = allocBytes(Math.max(ENVELOPE_BYTES, Math.min(GATHER_BYTES, bytes)))
     this.ref = ref
   }
 
   add(entry: Entry): void {
     const { batch } = entry
-    if (this.length + ENVELOPE_BYTES + batch.length > GATHER_BYTES) this.flush()
+    if (this.length + ENVELOPE_BYTES + batch.length > this.gathered.length) this.flush()
     putEnvelope(this.gathered, this.length, this.ref, { ...entry, highWatermark: 0 })
     this.length += ENVELOPE_BYTES
-    if (this.length + batch.length > GATHER_BYTES) {
+    if (this.length + batch.length > this.gathered.length) {
       this.flush()
       this.hash.update(batch)
       return
@@ -62,4 +66,12 @@ export class EntryDigest {
     this.flush()
     return this.hash.digest('hex')
   }
+}
+
+/** Computed without yielding, so only for a small segment. */
+export function contentsOf(ref: SegmentRef, entries: readonly Entry[]): SegmentContents {
+  const bytes = entries.reduce((sum, { batch }) => sum + ENVELOPE_BYTES + batch.length, 0)
+  const digest = new EntryDigest(ref, bytes)
+  for (const entry of entries) digest.add(entry)
+  return { digest: digest.hex(), bytes }
 }

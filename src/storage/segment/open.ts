@@ -39,12 +39,18 @@ export interface OpenedFile {
   readonly absent: boolean
 }
 
+interface OpenOptions extends Pick<OpenSegment, 'walFirst' | 'repairable'> {
+  /** A pack is synced before it gets its name, so its blocks are verified but not rewritten. */
+  readonly isPacked?: boolean
+}
+
 export async function openSegmentFile(
   ref: SegmentRef,
   file: LogFile,
   slot: IndexSlot,
-  { walFirst, repairable }: Pick<OpenSegment, 'walFirst' | 'repairable'>,
+  options: OpenOptions,
 ): Promise<OpenedFile> {
+  const { walFirst, repairable, isPacked = false } = options
   const size = await sizeOf(file)
   if (size === undefined || size === 0) {
     // A missing file is normal before the first flush, when the WAL has every entry.
@@ -60,10 +66,10 @@ export async function openSegmentFile(
     const damage = `${file.path} is damaged: ${what}`
     return { fileBytes: 0, entryEnd: 0, entryBytes: 0, damage, absent: false }
   }
-  if (walFirst === 0) await file.write([encodeHeaderPage(ref)], 0)
-  let found = await walk(ref, file, slot, walFirst, size, true)
+  if (walFirst === 0 && !isPacked) await file.write([encodeHeaderPage(ref)], 0)
+  let found = await walk(ref, file, slot, options, size, true)
   // The index is not synced and may be stale after a crash, so retry without it.
-  if (found.index.fileEnd < size) found = await walk(ref, file, slot, walFirst, size, false)
+  if (found.index.fileEnd < size) found = await walk(ref, file, slot, options, size, false)
   const { fileEnd, entryEnd } = found.index
   let damage = repairable === true ? undefined : gapOf(file.path, entryEnd, walFirst)
   if (fileEnd < size) {
@@ -98,7 +104,7 @@ async function walk(
   ref: SegmentRef,
   file: LogFile,
   slot: IndexSlot,
-  walFirst: number | undefined,
+  { walFirst, isPacked = false }: OpenOptions,
   size: number,
   trustIndex: boolean,
 ): Promise<Walked> {
@@ -123,7 +129,7 @@ async function walk(
       const bytes = await file.read(block.position, block.headerBytes + block.bodyBytes)
       const read = readBlock(ref, block, bytes)
       if (isBad(read)) return { index, entryBytes, reason: read.reason }
-      await file.write([bytes], block.position)
+      if (!isPacked) await file.write([bytes], block.position)
     }
     index.add(block)
     entryBytes += block.bodyBytes

@@ -10,6 +10,8 @@ import { type TopicId, topicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 
 export const TOPICS_DIR = 'topics'
+/** The temporary name of a topic whose metadata is unavailable. It is not a valid topic name. */
+export const UNNAMED = '+unnamed'
 
 export function topicDir(name: string, id: TopicId): string {
   return `${TOPICS_DIR}/${name}-${id}`

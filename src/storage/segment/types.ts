@@ -8,14 +8,14 @@
 import type { Entry } from '../../model/segment/entry.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { Disk } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'
 import type { DurableDirs } from '../durable-dirs.ts'
+import type { PackedDisk } from '../pack/packed-disk.ts'
 import type { Catalog, LogStoreOptions, SegmentListener, SegmentLog } from '../types.ts'
 import type { Wal, WalTarget } from '../wal/types.ts'
 
 export interface SegmentEnv {
-  readonly disk: Disk
+  readonly disk: PackedDisk
   readonly clock: Clock
   readonly log: Log
   readonly catalog: Catalog
@@ -26,6 +26,8 @@ export interface SegmentEnv {
    * error may be transient and a damage mark persists.
    */
   readonly unreadableIsDamage: boolean
+  /** Whether the feature level allows packs. */
+  mayPack(): boolean
   /** A function because recovery opens segments before the new WAL exists. */
   wal(): Wal
   /** All entries below `lsn` are synced in segment files, so the WAL no longer needs them. */
@@ -52,6 +54,8 @@ export interface OpenSegment {
   readonly walFirst: number | undefined
   /** The segment is sealed and replicated, so missing entries can be copied and are not damage. */
   readonly repairable?: boolean
+  /** The data directory was listed, and only the WAL has this segment. */
+  readonly hasNoFiles?: boolean
 }
 
 /** A segment with the methods that only the log store uses. */
@@ -91,8 +95,13 @@ export interface SegmentEngine {
   readonly unflushedBytes: number
   /** Call after a WAL rotation. If too many files are in use, flushes to free the oldest. */
   onWalRotated(): void
-  /** Writes all entries below the high watermark of every segment to its file and syncs it. */
-  flush(): Promise<void>
+  /** Recovery: settles the tiny ones among the segments together. */
+  packRecovered(segments: Iterable<StoredSegment>): Promise<void>
+  /**
+   * Writes all entries below the high watermark of every segment to its file and syncs it. Set
+   * `isLast` if no segment will grow any more.
+   */
+  flush(isLast?: boolean): Promise<void>
   /** Lets running work end and closes all files. Flushes nothing. */
   close(): Promise<void>
 }

@@ -6,14 +6,21 @@
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
+import { allocBytes } from '../../base/slab.ts'
 import { ENVELOPE_BYTES } from '../../model/segment/entry.ts'
 import { isDiskFullError } from '../../ports/disk.ts'
 import { ENTRY_OVERHEAD_BYTES } from '../cache/budget.ts'
 import { TailCache } from '../cache/tail.ts'
 import { directoryOf } from '../checked-file.ts'
 import type { Segment, SegmentFiles } from '../segment-log.ts'
-import { buildBlock, buildBlockFrom, slabBytes } from './block.ts'
-import { BLOCK_ENTRIES_MAX, blockEnd, encodeHeaderPage, HEADER_PAGE_BYTES } from './format.ts'
+import { type BuiltBlock, buildBlock, buildBlockFrom, slabBytes } from './block.ts'
+import {
+  BLOCK_ENTRIES_MAX,
+  type BlockHeader,
+  blockEnd,
+  encodeHeaderPage,
+  HEADER_PAGE_BYTES,
+} from './format.ts'
 import { segmentBase } from './paths.ts'
 import { readFailed } from './reader.ts'
 import { applyTruncation, type Truncation, writeTruncationRedo } from './truncation.ts'
@@ -131,6 +138,25 @@ export class SegmentWriter {
     return true
   }
 
+  /** Builds one block of all entries that may be flushed, for a pack. */
+  buildNextBlock(): Promise<BuiltBlock> {
+    const { tail, flushLimit, context } = this.segment
+    return buildBlockFrom(tail.entries, this.writtenEnd, flushLimit, {
+      position: Math.max(HEADER_PAGE_BYTES, this.fileBytes),
+      turn: context.turn,
+      slab: allocBytes(slabBytes(tail.entries, this.writtenEnd, flushLimit)),
+    })
+  }
+
+  /** The block from `buildNextBlock` is durable in a pack. */
+  onPacked(base: string, block: BlockHeader): void {
+    const { segment } = this
+    if (segment.files === undefined) segment.useFiles(base).index.startEmpty()
+    this.onBlockWritten(block.firstEntry + block.entryCount, blockEnd(block))
+    segment.files?.index.add(block)
+    this.onSynced(this.writtenEnd)
+  }
+
   private onBlockWritten(end: number, fileBytes: number): void {
     const { segment } = this
     const { budget, env } = segment.context
@@ -166,6 +192,11 @@ export class SegmentWriter {
         cause,
       })
     }
+    this.onSynced(end)
+  }
+
+  private onSynced(end: number): void {
+    const { segment } = this
     for (let e = this.syncedEnd; e < end; e++) segment.lsns.shift()
     this.syncedEnd = end
     this.unsyncedBytes = 0
@@ -250,6 +281,7 @@ async function beginTruncation(segment: Segment, end: number): Promise<PendingTr
     block = concatBytes(buffers)
   }
   const cut = { position, block, dropped }
+  await context.env.disk.unpack(files.log.path).catch(rethrowIfFull)
   await writeTruncationRedo(context.env.disk, files.base, cut).catch(rethrowIfFull)
   return cut
 }

@@ -52,14 +52,14 @@ async function repair(disk: Disk, accept: boolean): Promise<DataDirScan> {
 }
 
 /** Sealed segments, an open one that is in its file in part, and one that only the WAL has. */
-async function written(featureLevel: number = 1): Promise<Written> {
+async function written(featureLevel: number = 1, packSegmentsMin?: number): Promise<Written> {
   const sim = simDisk()
   const disk = sim.mount()
-  const first = await openStored(disk, 1, { featureLevel })
+  const first = await openStored(disk, 1, { featureLevel, packSegmentsMin })
   const rolled = await makeTopic(first, 'rolled', { partitions: 2, segmentEntries: 8 })
   await fill(first, rolled, 2, 20)
   await first.close()
-  const running = await openStored(disk, 2, { featureLevel })
+  const running = await openStored(disk, 2, { featureLevel, packSegmentsMin })
   const young = await makeTopic(running, 'young', { partitions: 1 })
   await fill(running, rolled, 2, 3)
   await running.store.flush()
@@ -291,6 +291,28 @@ test('range states go to the staging log from feature level 2, and repair finds 
   assert.match(survey.losses[0]?.what ?? '', /producer state is lost/)
   assert.deepEqual((await repair(sim.mount(), false)).losses, [])
   await check(all, survey, sim.mount(), 'a record of the staging log')
+})
+
+test('repair reports the exact loss after a bit flip or a bad sector in a pack', async () => {
+  const all = await written(2, 1)
+  const whole = simDisk({ image: all.image })
+  const path = whole.paths().find((each) => each.endsWith('.pack')) ?? assert.fail('no pack')
+  const { length } = whole.bytesOf(path)
+  const outcomes = new Set<string>()
+  for (let byte = 9; byte < length; byte += Math.ceil(length / seedCount(100, 6))) {
+    outcomes.add(await judge(all, path, byte))
+  }
+  assert.deepEqual(outcomes, new Set(['right', 'repaired']))
+
+  let isBad = true
+  whole.before = ({ kind, path: at, to }) => {
+    if (kind === 'rename' && (to === path || at === path)) isBad = false
+    if (isBad && kind === 'read' && at === path) throw new DiskError('io', path, 'cannot be read')
+  }
+  await assert.rejects(openStored(whole.mount(), 5), { message: /cannot be read/ })
+  const survey = await repair(whole.mount(), true)
+  assert.ok(survey.losses.length > 0)
+  await check(all, survey, whole.mount(), 'an unreadable pack')
 })
 
 /** Something bad in a segment's middle, in its WAL, in a range state, and in the list of what is bad. */

@@ -2,14 +2,19 @@
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
-import { mkdtemp, open, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, open, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { topicId } from '../../../src/model/ids.ts'
+import { segmentRefOf } from '../../../src/model/segment/key.ts'
+import { encodePack, packPath } from '../../../src/storage/pack/format.ts'
+import { buildBlock } from '../../../src/storage/segment/block.ts'
+import { segmentBase } from '../../../src/storage/segment/paths.ts'
 import { encodeStaged } from '../../../src/storage/staged-log-format.ts'
 import { spawnBroker } from '../../support/broker-process.ts'
+import { entryOf, keyOf } from '../../unit/storage/pack/store.ts'
 
 const RECORDS = 3000
 
@@ -215,4 +220,32 @@ test('repair does not turn an ordinary directory into a data directory', async (
   assert.equal(code, 1)
   assert.match(err, /DATA_DIR_UNUSABLE: there is no node\.json/)
   await assert.rejects(readdir(nothing), { code: 'ENOENT' })
+})
+
+test('inspect lists a pack and finds a packed segment by the path of its file', async () => {
+  const dir = join(root, 'packed')
+  const segments = []
+  for (const n of [0, 1]) {
+    const { buffers } = await buildBlock(
+      segmentRefOf(keyOf(n)),
+      [entryOf(n, 0)],
+      4096,
+      async () => {},
+    )
+    segments.push({ topicName: 't', key: keyOf(n), blocks: Buffer.concat(buffers) })
+  }
+  const bytes = Buffer.concat(encodePack(segments).buffers)
+  bytes[bytes.indexOf(entryOf(1, 0).batch) + 70] = 0
+  await mkdir(join(dir, 'topics/packs'), { recursive: true })
+  await writeFile(join(dir, packPath(1)), bytes)
+
+  const pack = await run('eastguard', ['inspect', join(dir, packPath(1)), '--json'])
+  const listed: { file: string; fault: string | null }[] = JSON.parse(pack.out).segments
+  assert.equal(pack.code, 1)
+  assert.deepEqual(
+    listed.map(({ file, fault }) => [file, fault !== null]),
+    [0, 1].map((n) => [`${segmentBase('t', keyOf(n))}.log`, n === 1]),
+  )
+  const one = await run('eastguard', ['inspect', join(dir, listed[0]?.file ?? ''), '--json'])
+  assert.deepEqual([one.code, JSON.parse(one.out).entries], [0, 1])
 })

@@ -18,6 +18,13 @@ test('consumers of a compacted topic see the newest values while brokers fail an
   assert.ok((counts['generations'] ?? 0) > 3 * seeds)
 })
 
+function outputOf({ disk }: Machine): Copy {
+  const found = [...currentCopies(disk)].find(
+    ([key]) => parseKeyText(key).segment >= GENERATION_BASE,
+  )
+  return found?.[1] ?? assert.fail('no compacted segment')
+}
+
 onCluster(
   'compaction combines the segments of split and merged ranges, and seeks skip the gaps',
   {},
@@ -118,11 +125,8 @@ onCluster(
     await rig.put('a=1 a=2')
     await rig.compact()
     const { replica } = rig
-    replica.disk.flipBit(
-      replica.disk.paths().find((path) => /\/00001\d+\.log$/.test(path)) ?? '',
-      4300,
-      1,
-    )
+    const { path, at } = outputOf(replica)
+    replica.disk.flipBit(path, at + 204, 1)
     const { damaged, repaired } = await rig.client.admin().scrub(TOPIC)
     assert.deepEqual([damaged, repaired], [1, 1])
     replica.kill({ keepUnsynced: false }, 15_000, 'crashes')

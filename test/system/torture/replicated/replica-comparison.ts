@@ -6,7 +6,7 @@
 
 import { createHash } from 'node:crypto'
 import { readdir, stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { inspectFile } from '../../../../src/app/offline/inspect.ts'
 import { fileDisk } from '../../../../src/io/disk/file-disk.ts'
 import {
@@ -16,6 +16,8 @@ import {
   type SegmentRef,
 } from '../../../../src/model/segment/entry.ts'
 import type { SegmentView, TopicView } from '../../../../src/model/topic/metadata.ts'
+import type { Disk } from '../../../../src/ports/disk.ts'
+import { PackedDisk } from '../../../../src/storage/pack/packed-disk.ts'
 import { isBad, readBlock } from '../../../../src/storage/segment/check.ts'
 import { LogFile, OpenFiles } from '../../../../src/storage/segment/file.ts'
 import {
@@ -97,8 +99,13 @@ async function copiesOf(
     }
     const path = await logFile(join(dataDir, dir), segment.segment)
     const content = path === undefined ? undefined : await contentOf(path, known)
-    if (path === undefined || content === undefined) nothing(node, 'it has no file')
-    else copies.push({ node, path, content })
+    if (path !== undefined && content !== undefined) copies.push({ node, path, content })
+    else {
+      const file = `${dir}/${String(segment.segment).padStart(20, '0')}.log`
+      const disk = await new PackedDisk(fileDisk(dataDir)).load(true)
+      if (!disk.isPacked(file)) nothing(node, 'it has no file')
+      else copies.push({ node, path: join(dataDir, file), content: await read(disk, file) })
+    }
   }
   return copies
 }
@@ -121,14 +128,13 @@ async function contentOf(path: string, known: Known): Promise<Content | undefine
   const stamp = `${found.ino} ${found.size} ${found.mtimeNs} ${found.ctimeNs}`
   const before = known.get(path)
   if (before?.stamp === stamp) return before.content
-  const content = await read(path)
+  const content = await read(fileDisk(dirname(path)), basename(path))
   known.set(path, { stamp, content })
   return content
 }
 
-async function read(path: string): Promise<Content> {
-  const at = path.lastIndexOf('/')
-  const file = new LogFile(new OpenFiles(fileDisk(path.slice(0, at))), path.slice(at + 1), 'read')
+async function read(disk: Disk, path: string): Promise<Content> {
+  const file = new LogFile(new OpenFiles(disk), path, 'read')
   const entries: string[] = []
   try {
     const place = decodeHeaderPage(await file.read(0, HEADER_PAGE_BYTES))

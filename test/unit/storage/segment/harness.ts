@@ -9,6 +9,7 @@ import type { SegmentKey } from '../../../../src/model/segment/key.ts'
 import type { Disk } from '../../../../src/ports/disk.ts'
 import { DurableDirs } from '../../../../src/storage/durable-dirs.ts'
 import { openSegmentEngine } from '../../../../src/storage/flusher.ts'
+import { PackedDisk } from '../../../../src/storage/pack/packed-disk.ts'
 import type {
   SegmentEngine,
   SegmentEnv,
@@ -91,7 +92,8 @@ export function rig(
   const wal = fakeWal()
   const failures: Error[] = []
   const engine = openSegmentEngine({
-    disk,
+    disk: new PackedDisk(disk),
+    mayPack: () => false,
     clock,
     log: keptLog(),
     catalog: { topicName: () => 't', segments: () => [] },

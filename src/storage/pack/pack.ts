@@ -1,0 +1,185 @@
+// One pack. It is written whole and atomically, and never grows. Removing segments replaces it, so
+// that their records leave the disk. Reads and removals take turns, because positions change.
+
+import { getU32 } from '../../base/bytes.ts'
+import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { type Disk, DiskError, type DiskFile, isDiskFullError } from '../../ports/disk.ts'
+import { readWhole, replaceFile } from '../checked-file.ts'
+import { segmentBase } from '../segment/paths.ts'
+import {
+  decodeDirectory,
+  encodeEnds,
+  encodePack,
+  LENGTH_BYTES,
+  PACKS_DIR,
+  type PackEntry,
+  type PackedSegment,
+  type SegmentBlocks,
+} from './format.ts'
+
+/** The path of the segment file that a packed segment stands for. */
+export function logPathOf({ topicName, key }: PackedSegment): string {
+  return `${segmentBase(topicName, key)}.log`
+}
+
+export class Pack {
+  readonly path: string
+  /** The whole file, while start-up opens its segments. */
+  cached: Uint8Array | undefined
+  private readonly disk: Disk
+  /** The directory on disk, by log path. */
+  private entries: ReadonlyMap<string, PackEntry>
+  private readonly removals = new Set<string>()
+  private readonly turns = new PrioritySemaphore(1)
+
+  private constructor(disk: Disk, path: string, entries: readonly PackEntry[]) {
+    this.disk = disk
+    this.path = path
+    this.entries = byLogPath(entries)
+  }
+
+  /** Durable when it resolves. */
+  static async create(disk: Disk, path: string, segments: readonly SegmentBlocks[]): Promise<Pack> {
+    const { entries, buffers } = encodePack(segments)
+    await replaceFile(disk, path, buffers)
+    return new Pack(disk, path, entries)
+  }
+
+  /** Undefined if both copies of the directory are damaged. Rejects if one cannot be read. */
+  static async open(disk: Disk, path: string): Promise<Pack | undefined> {
+    const entries = await withFile(disk, path, 'read', async (file) => {
+      const errors: unknown[] = []
+      for (const copy of ['head', 'tail'] as const) {
+        const found = await readDirectory(file, copy).catch((error: unknown) => {
+          if (!(error instanceof DiskError)) throw error
+          errors.push(error)
+        })
+        if (found !== undefined) return found
+      }
+      if (errors.length > 0) throw errors[0]
+      return undefined
+    })
+    return entries && new Pack(disk, path, entries)
+  }
+
+  get segments(): ReadonlyMap<string, PackEntry> {
+    return this.entries
+  }
+
+  /** The segment's blocks, or as much as a truncated file has. Undefined once it is removed. */
+  read(logPath: string): Promise<Uint8Array | undefined> {
+    return this.turns.run(async () => {
+      const entry = this.entries.get(logPath)
+      if (entry === undefined) return undefined
+      const { position, bytes } = entry
+      if (this.cached !== undefined) return this.cached.subarray(position, position + bytes)
+      return await withFile(this.disk, this.path, 'read', (file) => readAt(file, position, bytes))
+    })
+  }
+
+  /** The length of what `read` would return, without reading it. */
+  size(logPath: string): Promise<number | undefined> {
+    return this.turns.run(async () => {
+      const entry = this.entries.get(logPath)
+      if (entry === undefined) return undefined
+      const fileBytes =
+        this.cached?.length ?? (await withFile(this.disk, this.path, 'read', (file) => file.size()))
+      return Math.max(0, Math.min(entry.bytes, fileBytes - entry.position))
+    })
+  }
+
+  /** Durable when it resolves. Concurrent calls share the work. */
+  remove(logPath: string): Promise<void> {
+    this.removals.add(logPath)
+    return this.turns.run(async () => {
+      // Lets the caller's other removals join.
+      await Promise.resolve()
+      if (!this.entries.has(logPath)) return
+      const kept = new Map(this.entries)
+      for (const path of this.removals.add(logPath)) kept.delete(path)
+      this.removals.clear()
+      this.cached = undefined
+      this.entries = byLogPath(await this.keepOnly([...kept.values()]))
+    })
+  }
+
+  private async keepOnly(kept: readonly PackEntry[]): Promise<readonly PackEntry[]> {
+    const { disk, path } = this
+    if (kept.length === 0) {
+      await disk.remove(path)
+      await disk.syncDir(PACKS_DIR)
+      return kept
+    }
+    const file = await readWhole(disk, path).catch((error: unknown) => {
+      if (!(error instanceof DiskError)) throw error
+      return error
+    })
+    if (file instanceof DiskError) {
+      // A missing pack has nothing to remove, and reads of its segments report it.
+      return file.fault === 'not-found' ? kept : await this.overwriteDirectory(kept)
+    }
+    const { entries, buffers } = encodePack(
+      kept.map(({ topicName, key, position, bytes }) => {
+        return { topicName, key, blocks: file.subarray(position, position + bytes) }
+      }),
+    )
+    try {
+      await replaceFile(disk, path, buffers)
+      return entries
+    } catch (error) {
+      if (!isDiskFullError(error)) throw error
+      return await this.overwriteDirectory(kept)
+    }
+  }
+
+  /** Needs no space and no read. One copy is always intact, and the blocks stay where they are. */
+  private async overwriteDirectory(kept: readonly PackEntry[]): Promise<readonly PackEntry[]> {
+    const { head, tail } = encodeEnds(kept)
+    const blocksEnd = Math.max(...kept.map(({ position, bytes }) => position + bytes))
+    await withFile(this.disk, this.path, 'write', async (file) => {
+      await file.write([head], 0)
+      await file.sync()
+      // A truncated pack has no second copy, and must not lose blocks to a new one.
+      const position = (await file.size()) - tail.length
+      if (position < blocksEnd) return
+      await file.write([tail], position)
+      await file.sync()
+    })
+    return kept
+  }
+}
+
+function byLogPath(entries: readonly PackEntry[]): ReadonlyMap<string, PackEntry> {
+  return new Map(entries.map((entry) => [logPathOf(entry), entry]))
+}
+
+async function readDirectory(
+  file: DiskFile,
+  copy: 'head' | 'tail',
+): Promise<readonly PackEntry[] | undefined> {
+  const lastLengthAt = (await file.size()) - LENGTH_BYTES
+  if (lastLengthAt <= 0) return undefined
+  const length = getU32(await readAt(file, copy === 'head' ? 0 : lastLengthAt, LENGTH_BYTES), 0)
+  if (length > lastLengthAt) return undefined
+  const position = copy === 'head' ? LENGTH_BYTES : lastLengthAt - length
+  return decodeDirectory(await readAt(file, position, length), file.path)
+}
+
+async function readAt(file: DiskFile, position: number, length: number): Promise<Uint8Array> {
+  const bytes = new Uint8Array(length)
+  return bytes.subarray(0, await file.read(bytes, position))
+}
+
+async function withFile<T>(
+  disk: Disk,
+  path: string,
+  mode: 'read' | 'write',
+  use: (file: DiskFile) => Promise<T>,
+): Promise<T> {
+  const file = await disk.open(path, { mode })
+  try {
+    return await use(file)
+  } finally {
+    await file.close()
+  }
+}

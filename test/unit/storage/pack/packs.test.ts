@@ -1,0 +1,242 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { concatBytes, fromHex, putU32, toHex } from '../../../../src/base/bytes.ts'
+import { crc32c } from '../../../../src/base/checksum.ts'
+import { type SimDisk, simDisk } from '../../../../src/sim/ports/disk.ts'
+import { JOURNAL_DIR, readJournal } from '../../../../src/storage/journal/journal.ts'
+import { decodeDirectory, encodePack } from '../../../../src/storage/pack/format.ts'
+import type { LogStore, SegmentLog } from '../../../../src/storage/types.ts'
+import { SOAK } from '../../../support/seed-count.ts'
+import { until } from '../segment/harness.ts'
+import { shuffled } from '../support/shuffled.ts'
+import { CUT, KILL, untilCrash } from '../support/until-crash.ts'
+import {
+  entryOf,
+  filesOf,
+  keyOf,
+  open,
+  readBack,
+  TOPICS,
+  upTo,
+  write,
+  writePacked,
+} from './store.ts'
+
+const POWER_CUT = { keepUnsynced: false }
+
+function logOf(store: LogStore, n: number): SegmentLog {
+  return store.find(keyOf(n)) ?? assert.fail(`segment ${n} is missing`)
+}
+
+function onlyPack(sim: SimDisk): string {
+  assert.equal(filesOf(sim, '.pack').length, 1)
+  return filesOf(sim, '.pack')[0] ?? ''
+}
+
+function isOnDisk(sim: SimDisk, n: number): boolean {
+  const wanted = Buffer.from(entryOf(n, 0).batch)
+  return [...sim.durable(['topics/'])].some(([, bytes]) => Buffer.from(bytes).includes(wanted))
+}
+
+async function assertAllServed(sim: SimDisk, count: number): Promise<void> {
+  sim.crash(POWER_CUT)
+  const { store } = await open(sim, count)
+  for (const n of upTo(count)) assert.equal(await readBack(store, n), 2)
+}
+
+test('a shutdown puts hundreds of tiny segments into two packs, and reading them creates no file', async () => {
+  const sim = simDisk()
+  await writePacked(sim, 300)
+  await assertAllServed(sim, 300)
+  assert.deepEqual(
+    sim.paths().filter((path) => path.startsWith('topics/')),
+    ['topics/packs/000000000001.pack', 'topics/packs/000000000002.pack'],
+  )
+})
+
+test('recovery packs the tiny segments of the WAL', async () => {
+  const sim = simDisk()
+  await write((await open(sim, 20)).store, 20)
+  await assertAllServed(sim, 20)
+  await assertAllServed(sim, 20)
+  assert.deepEqual([filesOf(sim, '.pack').length, filesOf(sim, '.log').length], [1, 0])
+})
+
+test('tiny segments that are sealed together share a pack, apart from the first few', async () => {
+  const sim = simDisk()
+  const { store, clock } = await open(sim, 100)
+  await write(store, 100)
+  await Promise.all(upTo(100).map((n) => logOf(store, n).seal(2)))
+  clock.advance(500)
+  await until(() => upTo(100).every((n) => logOf(store, n).verifier.fileBytes > 0))
+  assert.ok(filesOf(sim, '.log').length <= 16)
+  await store.close()
+  await assertAllServed(sim, 100)
+})
+
+test('a few tiny segments, and any number at feature level 1, get a file each', async () => {
+  for (const [count, level] of [
+    [7, 2],
+    [30, 1],
+  ] as const) {
+    const sim = simDisk()
+    const { store } = await open(sim, count, level)
+    await write(store, count)
+    await store.close()
+    assert.deepEqual([filesOf(sim, '.pack').length, filesOf(sim, '.log').length], [0, count])
+  }
+})
+
+test('no entry is lost and no deletion undone by a crash while segments are packed, grown, truncated and dropped', async () => {
+  const count = 12
+  for (let at = 1, isOver = false; !isOver; at += SOAK ? 1 : 7) {
+    for (const crash of [KILL, CUT]) {
+      const sim = simDisk({ seed: at, later: shuffled(at) })
+      await write((await open(sim, count)).store, count)
+      sim.crash(POWER_CUT)
+      /** The lengths that each segment may have afterwards. */
+      const allowed = upTo(count).map(() => [2])
+      const change = async (ns: readonly number[], end: number, work: () => Promise<unknown>) => {
+        for (const n of ns) allowed[n]?.push(end)
+        await work()
+        for (const n of ns) allowed[n] = [end]
+      }
+      const run = async (): Promise<true> => {
+        const { store } = await open(sim, count)
+        const grow = (ns: readonly number[], end: number): Promise<void> =>
+          change(ns, end, () =>
+            Promise.all(ns.map((n) => logOf(store, n).install([entryOf(n, end - 1)]))),
+          )
+        await grow(upTo(9), 3)
+        await store.flush()
+        await grow([0], 4)
+        await store.flush()
+        await change([2], 1, () => logOf(store, 2).seal(1))
+        await change([4, 10], 0, () => store.dropSegments([keyOf(4), keyOf(10)]))
+        await store.flush()
+        return true
+      }
+      isOver = (await untilCrash(sim, sim.operations + at, crash, run)) === true
+      // The second start sees only what the first made durable.
+      for (const next of [POWER_CUT, POWER_CUT]) {
+        const { store } = await open(sim, count)
+        for (const n of upTo(count)) {
+          // Until the WAL releases them, a dropped segment's entries return if it is still listed.
+          if (allowed[n]?.includes(0) === true && !isOver) continue
+          if (allowed[n]?.[0] === 0) assert.equal(isOnDisk(sim, n), false)
+          else assert.ok(allowed[n]?.includes(await readBack(store, n)), `segment ${n} at ${at}`)
+        }
+        sim.crash(next)
+      }
+    }
+  }
+})
+
+test('deleted segments and topics leave their pack, and an empty pack is removed [I15]', async () => {
+  const sim = simDisk()
+  await writePacked(sim, 10)
+  const { store } = await open(sim, 10)
+  assert.deepEqual(await store.topics(), new Set(TOPICS))
+  await store.dropSegments([keyOf(1)])
+  await store.dropTopic(TOPICS[0])
+  assert.deepEqual(
+    upTo(10).filter((n) => isOnDisk(sim, n)),
+    [3, 5, 7, 9],
+  )
+  assert.equal(await readBack(store, 9), 2)
+  await store.dropTopic(TOPICS[1])
+  assert.deepEqual([...sim.durable(['topics/'])], [])
+})
+
+test('a segment leaves a pack that cannot be rewritten, and the others keep their entries', async () => {
+  for (const [operation, fault] of [
+    ['write', 'full'],
+    ['read', 'io'],
+  ] as const) {
+    const sim = simDisk()
+    await writePacked(sim, 10)
+    const { store } = await open(sim, 10)
+    sim.fail({ operation, fault, path: 'topics/packs' })
+    await store.dropSegments([keyOf(3)])
+    assert.equal(sim.failures, 1)
+    await store.close()
+    // The second copy of the directory must agree.
+    sim.flipBit(onlyPack(sim), 8, 0)
+    sim.crash(POWER_CUT)
+    const again = (await open(sim, 10)).store
+    for (const n of upTo(10)) assert.equal(await readBack(again, n), n === 3 ? 0 : 2)
+  }
+})
+
+test('a flipped bit in a pack is never served, and costs one segment at most [I8]', async () => {
+  const sim = simDisk()
+  await writePacked(sim, 8)
+  const image = sim.snapshot()
+  const path = onlyPack(sim)
+  let harmless = 0
+  for (let byte = 0; byte < sim.bytesOf(path).length; byte += 13) {
+    sim.flipBit(path, byte, byte % 8)
+    const { store } = await open(sim, 8)
+    const served = upTo(8).filter((n) => logOf(store, n).damage === undefined)
+    const lengths = await Promise.all(
+      served.map((n) =>
+        readBack(store, n).catch((error: { code?: string }) => assert.equal(error.code, 'DAMAGED')),
+      ),
+    )
+    const intact = lengths.filter((length) => length !== undefined)
+    assert.ok(intact.length >= 7 && intact.every((length) => length === 2), `byte ${byte}`)
+    if (intact.length === 8) harmless++
+    sim.restore(image)
+  }
+  assert.ok(harmless > 0)
+})
+
+test('a scrub finds a pack that was corrupted or deleted while the broker ran', async () => {
+  const sim = simDisk()
+  await writePacked(sim, 8)
+  const { store } = await open(sim, 8)
+  const faults = async (): Promise<readonly string[]> => {
+    for (const n of upTo(8)) await logOf(store, n).verifier.verify(async () => {})
+    return upTo(8).flatMap((n) => logOf(store, n).verifier.fault?.message ?? [])
+  }
+  assert.deepEqual(await faults(), [])
+  const path = onlyPack(sim)
+  sim.flipBit(path, Buffer.from(sim.bytesOf(path)).indexOf(entryOf(5, 1).batch) + 70, 0)
+  assert.match((await faults()).join(), /^[^,]*range-5\/\d+\.log is damaged[^,]*$/)
+  sim.replace(path, undefined)
+  assert.equal((await faults()).filter((fault) => fault.endsWith('is missing')).length, 8)
+})
+
+test('a pack without an intact directory is set aside, and its open segments count as damaged', async () => {
+  const sim = simDisk()
+  await writePacked(sim, 8)
+  const path = onlyPack(sim)
+  for (const byte of [10, sim.bytesOf(path).length - 10]) sim.flipBit(path, byte, 0)
+  const { store, lines } = await open(sim, 8)
+  for (const n of upTo(8)) assert.match(logOf(store, n).damage ?? '', /2 entries were flushed/)
+  assert.deepEqual(filesOf(sim, '.damaged'), [`${path}.damaged`])
+  assert.match(lines.join(), /the directory of a pack is damaged/)
+})
+
+test('an empty journal beside a pack is reported as wiped', async () => {
+  const sim = simDisk()
+  await writePacked(sim, 8)
+  await sim.mount().makeDir(JOURNAL_DIR)
+  await assert.rejects(readJournal(sim.mount()), { code: 'DAMAGED', message: /2 topic\(s\)/ })
+})
+
+test('the bytes of format 1 do not change, and a later format is refused', () => {
+  const segment = { topicName: 't', key: keyOf(3), blocks: Uint8Array.of(0xab, 0xcd) }
+  const { buffers, entries } = encodePack([segment])
+  const body = `0000000100000001000174${'77'.repeat(16)}0000000300000000000000010000003700000002`
+  const directory = fromHex(`00000000${body}`)
+  putU32(directory, 0, crc32c(fromHex(body)))
+  assert.equal(
+    toHex(concatBytes(buffers)),
+    `00000033${toHex(directory)}abcd${toHex(directory)}00000033`,
+  )
+  assert.deepEqual(decodeDirectory(directory, 'pack'), entries)
+  putU32(directory, 4, 2)
+  putU32(directory, 0, crc32c(directory.subarray(4)))
+  assert.throws(() => decodeDirectory(directory, 'pack'), { code: 'DATA_DIR_NEWER' })
+})
