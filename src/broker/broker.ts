@@ -81,7 +81,7 @@ export class Broker {
     const { boot } = options
     const { data = NO_PEERS } = parts
     const { clock } = parts.ports
-    const channels = new Channels(data, clock, options.hwStaleMs)
+    const channels = new Channels(data, clock, options.hwStaleMs, () => this.control.hasAllLeases())
     this.context = makeContext(options, parts, {
       control: () => this.control,
       replicators: channels,
@@ -209,7 +209,7 @@ export class Broker {
       parked.delete(follower)
       follower.resume()
     }
-    for (const leader of this.context.blockedLeaders.all()) leader.resumeQueued()
+    this.context.blockedLeaders.resume()
   }
 
   /** Fails waiting requests with BROKER_STOPPED. The caller closes `parts` afterwards. */

@@ -3,6 +3,7 @@
 import { FollowerFailureDetector } from '../core/segment/follower-failure-detector.ts'
 import type { Counter, Metrics } from '../ports/metrics.ts'
 import type { BrokerOptions } from './common/options.ts'
+import { RangeLog } from './common/range-log.ts'
 import { timeoutCounter, type WaitingState } from './common/timeouts.ts'
 import { TrafficMeter } from './common/traffic.ts'
 import { reachable } from './monitoring/describe-cluster.ts'
@@ -38,6 +39,7 @@ export function makeContext(
     metadata,
     clock,
     log,
+    rangeLog: new RangeLog(ports),
     nodeId: options.nodeId,
     producerIdExpiryMs: options.producerIdExpiryMs,
     timing: options.segmentTiming,

@@ -67,6 +67,10 @@ export class ControlPlane implements CoordinatorClient {
     return this.leases.hasLease(key)
   }
 
+  hasAllLeases(): boolean {
+    return this.leases.hasAllLeases()
+  }
+
   /** Active alerts from all coordinators. */
   alerts(): readonly RangeAlert[] {
     return this.alertBroadcaster.all()

@@ -15,10 +15,8 @@ import type {
 import { AdaptiveTicker } from '../common/adaptive-ticker.ts'
 import type { ControlOptions } from '../coordinator/types.ts'
 
-/** Failed replicas reported per request. The rest follow as these are resolved. */
-const UNFIT_MAX = 256
-/** Failed replicas scanned per round. */
-const UNFIT_SCAN_MAX = 4096
+/** Failed replicas reported per round, with waiting producers and without. */
+const UNFIT_MAX = 128
 /** Upper bound of the random first sequence number. */
 const FIRST_SEQ_MAX = 2 ** 40
 
@@ -107,6 +105,11 @@ export class LeaseRenewer {
       shards.stateMachineOf(shard).appliedIndex,
       ports.clock.monotonic(),
     )
+  }
+
+  hasAllLeases(): boolean {
+    const nowMs = this.options.ports.clock.monotonic()
+    return this.options.replicas.ledShards().every((at) => this.table.coversShard(at, nowMs))
   }
 
   /** Starts a round early because a producer is blocked on a failed replica. */
@@ -226,14 +229,8 @@ export class LeaseRenewer {
   }
 
   private addUnfit(drafts: Map<NodeId, RequestDraft>): void {
-    let scanned = 0
-    for (const unfit of this.options.replicas.unfitSegments()) {
-      if (scanned++ >= UNFIT_SCAN_MAX) return
-      const draft = this.draftFor(
-        drafts,
-        shardOfTopic(unfit.key.topicId, this.options.shards.count),
-      )
-      if (draft !== undefined && draft.unfit.length < UNFIT_MAX) draft.unfit.push(unfit)
+    for (const unfit of this.options.replicas.unfitSegments(UNFIT_MAX)) {
+      this.draftFor(drafts, this.shardOf(unfit.key))?.unfit.push(unfit)
     }
   }
 

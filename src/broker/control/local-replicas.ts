@@ -3,9 +3,10 @@
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
+import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
 import type { EndReason, FenceAnswer, InspectAnswer } from '../../model/segment/ends.ts'
 import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
-import { EntryDigest } from '../../storage/segment/digest.ts'
+import { contentsOf } from '../../storage/segment/digest.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { RangeRate, ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
 import type { RangeContext } from '../range/context.ts'
@@ -92,7 +93,7 @@ export class LocalReplicas implements Replicas {
   }
 
   resumeQueued(): void {
-    for (const leader of this.options.context.blockedLeaders.all()) leader.resumeQueued()
+    this.options.context.blockedLeaders.resume()
   }
 
   stage(order: Omit<StageOrder, 'kind'>): void {
@@ -102,7 +103,10 @@ export class LocalReplicas implements Replicas {
 
   async inspect(key: SegmentKey): Promise<InspectAnswer> {
     const found = this.inspectWithoutReading(key)
-    return 'kind' in found ? found : await this.digesting.run(() => this.computeDigest(key))
+    if ('kind' in found) return found
+    // Coordinators limit their inspections, and a tiny segment takes one read at most.
+    if (found.bytes <= TINY_SEGMENT_BYTES_MAX) return await this.computeDigest(key)
+    return await this.digesting.run(() => this.computeDigest(key))
   }
 
   private async computeDigest(key: SegmentKey): Promise<InspectAnswer> {
@@ -134,7 +138,7 @@ export class LocalReplicas implements Replicas {
     repairs.check(key)
     if (log === undefined) {
       return end === 0
-        ? { kind: 'whole', digest: new EntryDigest(segmentRefOf(key)).hex(), bytes: 0 }
+        ? { kind: 'whole', ...contentsOf(segmentRefOf(key), []) }
         : repairs.partialAnswer(key, 0)
     }
     if (log.damage !== undefined) return { kind: 'damaged', why: log.damage }
@@ -148,17 +152,11 @@ export class LocalReplicas implements Replicas {
     return this.blocksDigested
   }
 
-  /** Yields failed replicas, starting with those that block producers. */
-  *unfitSegments(): Generator<UnfitSegment> {
-    const { blockedLeaders, replicaIndex } = this.options.context
-    const waited = new Set<RangeReplica>()
-    for (const { replica } of blockedLeaders.all()) {
-      if (!replicaIndex.unfit.has(replica)) continue
-      waited.add(replica)
-      yield unfitSegment(replica, true)
-    }
-    for (const replica of replicaIndex.unfit)
-      if (!waited.has(replica)) yield unfitSegment(replica, false)
+  unfitSegments(limit: number): readonly UnfitSegment[] {
+    const { unfit, awaited } = this.options.context.replicaIndex
+    const urgent = awaited.next(limit)
+    const others = unfit.next(limit).filter((replica) => !awaited.has(replica))
+    return [...urgent, ...others].map((replica) => unfitSegment(replica, awaited.has(replica)))
   }
 
   sampleRates(elapsedMs: number): readonly RangeRate[] {

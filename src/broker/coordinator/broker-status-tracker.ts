@@ -21,6 +21,8 @@ export interface BrokerStatusTrackerOptions {
 }
 
 export class BrokerStatusTracker {
+  /** When a broker last appeared, or changed its liveness, role or free space. */
+  stableSinceMs = 0
   private readonly options: BrokerStatusTrackerOptions
   private readonly startedMs: number
   private known = new Map<NodeId, SeenBroker>()
@@ -34,6 +36,8 @@ export class BrokerStatusTracker {
   private readonly full = new Map<NodeId, number>()
   /** Brokers that were seen to restart and have sent no control message since. */
   private readonly recovering = new Set<NodeId>()
+  /** The latest boot in which each broker has sent a lease request. Gossip may report it later. */
+  private readonly recoveredBoots = new Map<NodeId, number>()
 
   constructor(options: BrokerStatusTrackerOptions) {
     this.options = options
@@ -51,7 +55,8 @@ export class BrokerStatusTracker {
     let differs = seen.length !== this.known.size || !seen.every(isKnown)
     if (differs) {
       for (const { node, boot = 0 } of seen) {
-        if (boot > (this.known.get(node)?.boot ?? boot)) this.recovering.add(node)
+        const hasRestarted = boot > (this.known.get(node)?.boot ?? boot)
+        if (hasRestarted && boot > (this.recoveredBoots.get(node) ?? 0)) this.recovering.add(node)
       }
       this.known = new Map(seen.map((broker) => [broker.node, broker]))
       this.roles = new Map(seen.map(({ node }) => [node, nodes.get(node)?.role]))
@@ -66,6 +71,7 @@ export class BrokerStatusTracker {
       differs = true
     }
     this.trackDowntime(nowMs)
+    if (differs) this.stableSinceMs = nowMs
     return differs
   }
 
@@ -120,8 +126,9 @@ export class BrokerStatusTracker {
   }
 
   /** A broker sends lease requests and load reports only once it has recovered its log. */
-  markRecovered(node: NodeId): void {
+  markRecovered(node: NodeId, boot?: number): void {
     this.recovering.delete(node)
+    if (boot !== undefined) this.recoveredBoots.set(node, boot)
   }
 
   /** Live brokers that are still replaying their WAL, and can neither store nor coordinate. */
@@ -131,10 +138,11 @@ export class BrokerStatusTracker {
 
   /** Records a disk status report. Returns whether the status changed. */
   setDiskFull(node: NodeId, full: boolean, nowMs: number): boolean {
-    if (!full) return this.full.delete(node)
-    const isNew = !this.full.has(node)
-    this.full.set(node, nowMs)
-    return isNew
+    const changed = full !== this.full.has(node)
+    if (full) this.full.set(node, nowMs)
+    else this.full.delete(node)
+    if (changed) this.stableSinceMs = nowMs
+    return changed
   }
 
   isFull(node: NodeId): boolean {

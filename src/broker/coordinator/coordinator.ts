@@ -450,7 +450,7 @@ export class Coordinator {
   }
 
   private onStatusReport(from: NodeId, { boot, stopping, diskFull, unfit }: LeaseRequest): void {
-    this.brokers.markRecovered(from)
+    this.brokers.markRecovered(from, boot)
     // A stopping broker is also replaced as a follower, or leaders would time out on its acks.
     const stops = stopping && this.brokers.markStopping(from, boot)
     if (this.brokers.setDiskFull(from, diskFull, this.now) || stops) this.brokersChanged()

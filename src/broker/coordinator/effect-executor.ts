@@ -11,11 +11,14 @@ import type {
   RollEffect,
 } from '../../core/segment/reconciler-types.ts'
 import type { SealedEffect } from '../../core/segment/sealed-segment-reconciler.ts'
+import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import type { Counter, Metrics } from '../../ports/metrics.ts'
 import type { SegmentMessage } from '../../wire/peer/segments.ts'
+import { RangeLog } from '../common/range-log.ts'
 import { timeoutCounter } from '../common/timeouts.ts'
+import { clusterLevel } from '../metadata/feature-level.ts'
 import type { LedShard } from './led-shard.ts'
 import type { RangeTask } from './range-reconcile-queue.ts'
 import type { SealedTask } from './sealed-reconcile-queue.ts'
@@ -57,6 +60,7 @@ export class EffectExecutor {
   private readonly send: (to: NodeId, message: SegmentMessage) => void
   private readonly settled: OutcomeListener
   private readonly counters: Counters
+  private readonly rangeLog: RangeLog
   private readonly shared = new LogRateLimiter(SHARED_LOG_INTERVAL_MS, SHARED_MAX)
 
   constructor(
@@ -67,11 +71,13 @@ export class EffectExecutor {
     this.options = options
     this.send = send
     this.settled = settled
+    this.rangeLog = new RangeLog(options.ports)
     this.counters = makeCounters(options.ports.metrics)
   }
 
   range(task: RangeTask, effect: ReconcilerEffect): void {
-    const key: SegmentKey = { ...task.key, segment: task.open.segment }
+    const { topicId, range } = task.key
+    const key: SegmentKey = { topicId, range, segment: task.open.segment }
     switch (effect.kind) {
       case 'ask-end': {
         const { attempt, why } = effect
@@ -132,10 +138,13 @@ export class EffectExecutor {
   }
 
   private rollOf(key: SegmentKey, effect: RollEffect): CommandOf<'RollSegment'> {
-    const { attempt, end: endEntry, tailFrom, nextOffsets, placement } = effect
+    const { attempt, end: endEntry, tailFrom, nextOffsets, placement, contents } = effect
     const timeMs = this.options.wallClocks.latest()
     const given = { attempt, endEntry, tailFrom, nextOffsets }
-    return { kind: 'RollSegment', ...key, ...given, placement, timeMs }
+    const roll = { kind: 'RollSegment', ...key, ...given, placement, timeMs } as const
+    // The holder may have learned of the level before this broker.
+    const settles = contents !== undefined && clusterLevel(this.options.metadata) >= FEATURE_LEVEL_2
+    return settles ? { contents, ...roll } : roll
   }
 
   private propose(
@@ -167,17 +176,11 @@ export class EffectExecutor {
     { range, segment }: SegmentKey,
     { why, end, placement }: RollEffect,
   ): void {
-    const { log } = this.options.ports
     const { replicas } = placement
     this.counters.rolls.add(1)
     if (!PLANNED.has(why)) this.counters.failovers.add(1)
-    log.info(`rolled a segment: ${why}`, {
-      topic,
-      range,
-      segment,
-      end,
-      successor: segment + 1,
-      replicas,
+    this.rangeLog.write('info', `rolled a segment: ${why}`, () => {
+      return { topic, range, segment, end, successor: segment + 1, replicas }
     })
   }
 
@@ -191,12 +194,12 @@ export class EffectExecutor {
     { topicName: topic }: EffectSource,
     { level, text, detail, shared = false, timedOut }: LogEffect,
   ): void {
-    const { clock, log, metrics } = this.options.ports
+    const { clock, metrics } = this.options.ports
     if (timedOut !== undefined) timeoutCounter(metrics)(timedOut)
     const sinceLast = shared ? this.shared.next(text, clock.monotonic()) : 0
     if (sinceLast === undefined) return
     const more = sinceLast === 0 ? {} : { alsoSinceLastLine: sinceLast }
-    log[level](text, { topic, ...detail, ...more })
+    this.rangeLog.write(level, text, () => ({ topic, ...detail, ...more }))
   }
 }
 

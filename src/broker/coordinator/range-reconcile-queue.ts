@@ -33,17 +33,20 @@ const ROLLS_MAX: Readonly<Record<Priority, number>> = {
   leader: 384,
   follower: 128,
   routine: 64,
-  'restore-written': 16,
-  restore: 16,
+  'restore-written': 32,
+  restore: 32,
 }
-/** Rolls that only add a replica are spaced by this interval, after a first few. */
-const RESTORE_INTERVAL_MS = 20
-const RESTORE_BURST = 8
+/** Rolls that only add a replica are paced. They start in groups, which share frames and syncs. */
+const RESTORE_INTERVAL_MS = 500
+const RESTORES_PER_INTERVAL = 25
 /** Reconcilers stepped per tick for their time-outs, with a roll in progress and without. */
-const ROLL_CHECKS_MAX = 64
-const CHECKS_MAX = 32
+const ROLL_CHECKS_MAX = 32
+const CHECKS_MAX = 8
+/** Alerts for ranges that are not rolling. More imply a broker outage, which is visible anyway. */
+const WATCHED_ALERTS_MAX = 32
 /** How long an idle reconciler is kept, to preserve its history of the leader. */
 const LINGER_MS = 15_000
+const IDLE_MAX = 256
 const TOKEN_BYTES = 16
 
 export type RangeKey = Pick<SegmentKey, 'topicId' | 'range'>
@@ -107,7 +110,8 @@ export class RangeReconcileQueue {
   private readonly awaitingStage = new Set<RangeTask>()
   /** The range whose turn it is to regain a replica, while it is stepped. */
   private restoring: RangeTask | undefined
-  private nextRestoreMs = Number.NEGATIVE_INFINITY
+  private restoreIntervalEndMs = Number.NEGATIVE_INFINITY
+  private restoresLeft = 0
   /** Whether the staging limit held back the reconciler that is being stepped. */
   private isStageDenied = false
   private filling = false
@@ -209,7 +213,7 @@ export class RangeReconcileQueue {
 
   tick(): void {
     for (const task of this.idle) {
-      if (this.now - (task.idleMs ?? 0) < LINGER_MS) break
+      if (this.idle.size <= IDLE_MAX && this.now - (task.idleMs ?? 0) < LINGER_MS) break
       this.forget(task)
     }
     const due = [...first(this.rolling, ROLL_CHECKS_MAX), ...first(this.watching, CHECKS_MAX)]
@@ -281,7 +285,8 @@ export class RangeReconcileQueue {
   }
 
   private admits(priority: Priority): boolean {
-    if (isRestore(priority) && this.now < this.nextRestoreMs) return false
+    if (isRestore(priority) && this.restoresLeft === 0 && this.now < this.restoreIntervalEndMs)
+      return false
     return this.rolling.size < ROLLS_MAX[priority]
   }
 
@@ -339,8 +344,11 @@ export class RangeReconcileQueue {
       )
       return false
     }
-    const earliestMs = this.now - RESTORE_BURST * RESTORE_INTERVAL_MS
-    this.nextRestoreMs = Math.max(this.nextRestoreMs, earliestMs) + RESTORE_INTERVAL_MS
+    if (this.now >= this.restoreIntervalEndMs) {
+      this.restoreIntervalEndMs = this.now + RESTORE_INTERVAL_MS
+      this.restoresLeft = RESTORES_PER_INTERVAL
+    }
+    this.restoresLeft--
     return true
   }
 
@@ -379,7 +387,8 @@ export class RangeReconcileQueue {
     include(this.staging, task, isStaging)
     include(this.awaitingStage, task, this.isStageDenied)
     include(this.fenced, task, isLeaseWithheld)
-    include(this.faulty, task, fault !== undefined)
+    const isListed = isEnding || this.faulty.has(task) || this.faulty.size < WATCHED_ALERTS_MAX
+    include(this.faulty, task, fault !== undefined && isListed)
     this.rolling.delete(task)
     this.watching.delete(task)
     if (isRolling) this.rolling.add(task)

@@ -69,7 +69,7 @@ export class MaintenanceScheduler {
     this.deadlineTimer ??= this.context.clock.after(DEADLINE_CHECK_MS, () => {
       const now = this.context.clock.monotonic()
       this.deadlineTimer = undefined
-      for (const leader of this.context.blockedLeaders.all()) leader.expireQueued(now)
+      this.context.blockedLeaders.expire(now)
       if (this.context.blockedLeaders.size > 0) this.scheduleDeadlineCheck()
     })
   }

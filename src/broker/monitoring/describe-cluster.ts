@@ -45,10 +45,11 @@ export function describeCluster(
 }
 
 /** Alerts for damaged local replicas, which the coordinator may not have reported yet. */
-export function localDamageAlerts({ unfit }: Pick<ReplicaIndex, 'unfit'>): readonly RangeAlert[] {
-  return Array.from(unfit).flatMap(({ key, status, fault }) => {
-    return status === 'broken' ? [{ key, text: `damaged here: ${fault?.message ?? ''}` }] : []
-  })
+export function localDamageAlerts({ broken }: Pick<ReplicaIndex, 'broken'>): readonly RangeAlert[] {
+  return Array.from(broken, ({ key, fault }) => ({
+    key,
+    text: `damaged here: ${fault?.message ?? ''}`,
+  }))
 }
 
 function livenessOf(options: BrokerOptions, { nodes }: MetadataView): Liveness {

@@ -40,33 +40,30 @@ function issueOf(
   liveness: Liveness,
   alerts: readonly RangeAlert[],
 ): RangeIssue | undefined {
-  const at = { topic: topic.name, range: range.range }
+  const issue = (segment: number, kind: RangeIssue['kind'], why: string): RangeIssue => {
+    return { topic: topic.name, range: range.range, segment, kind, why }
+  }
   const open = openOf(range)
   const ofOpen = alerts.find(({ key }) => key.segment === open?.segment)
   // An alert on a sealed segment means suspect records, which outranks missing replicas.
   const ofSealed = alerts.find(({ key }) => key.segment !== open?.segment)
   if (open !== undefined) {
     const why = unavailableReason(topic, open, liveness, ofOpen)
-    if (why !== undefined) return { ...at, segment: open.segment, kind: 'unavailable', why }
+    if (why !== undefined) return issue(open.segment, 'unavailable', why)
   }
   const { lost, short } = firstWithoutReplicas(range, liveness, topic.policy.replicationFactor)
   if (lost !== undefined) {
-    return {
-      ...at,
-      segment: lost.segment,
-      kind: 'unavailable',
-      why: `it cannot be read: ${NO_LIVE_REPLICA}`,
-    }
+    return issue(lost.segment, 'unavailable', `it cannot be read: ${NO_LIVE_REPLICA}`)
   }
   if (ofSealed !== undefined) {
-    return { ...at, segment: ofSealed.key.segment, kind: 'under-replicated', why: ofSealed.text }
+    return issue(ofSealed.key.segment, 'under-replicated', ofSealed.text)
   }
   if (short !== undefined) {
     const why = `${aliveCount(short, liveness)} of ${topic.policy.replicationFactor} replicas are alive`
-    return { ...at, segment: short.segment, kind: 'under-replicated', why }
+    return issue(short.segment, 'under-replicated', why)
   }
   if (ofOpen === undefined) return undefined
-  return { ...at, segment: ofOpen.key.segment, kind: 'under-replicated', why: ofOpen.text }
+  return issue(ofOpen.key.segment, 'under-replicated', ofOpen.text)
 }
 
 function unavailableReason(

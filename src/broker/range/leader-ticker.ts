@@ -2,6 +2,7 @@
 // only while a leader waits. A late tick means that this process stalled and has unread input, so
 // the delay does not count against followers. Each tick also reports local delays to the detector.
 
+import { RoundRobin } from '../../base/round-robin.ts'
 import type { FollowerFailureDetector } from '../../core/segment/follower-failure-detector.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 
@@ -9,6 +10,8 @@ const TICK_MS = 25
 /** The interval grows by TICK_MS for this many waiting leaders, up to the limit below. */
 const LEADERS_PER_TICK = 250
 const TICK_MS_MAX = 100
+/** Frozen leaders take turns, because a fail-over may leave thousands waiting for their rolls. */
+const FROZEN_PER_TICK = 16
 
 export interface Tickable {
   /** `stalledMs` is how long the process stalled before this tick. Return false to unregister. */
@@ -19,7 +22,8 @@ export class LeaderTicker {
   readonly detector: FollowerFailureDetector
   private readonly clock: Clock
   private readonly syncAgeMs: () => number
-  private readonly tickables = new Set<Tickable>()
+  private readonly replicating = new Set<Tickable>()
+  private readonly frozen = new RoundRobin<Tickable>()
   private timer: Timer | undefined
   private stopped = false
 
@@ -29,18 +33,23 @@ export class LeaderTicker {
     this.clock = clock
   }
 
-  /** How many leaders are waiting. */
-  get size(): number {
-    return this.tickables.size
+  /** Registers a leader that waits for acknowledgements. */
+  add(tickable: Tickable): void {
+    this.frozen.delete(tickable)
+    this.replicating.add(tickable)
+    this.schedule()
   }
 
-  add(tickable: Tickable): void {
-    this.tickables.add(tickable)
+  /** Registers a leader that waits for its roll. It may miss ticks. */
+  addFrozen(tickable: Tickable): void {
+    this.replicating.delete(tickable)
+    this.frozen.add(tickable)
     this.schedule()
   }
 
   delete(tickable: Tickable): void {
-    this.tickables.delete(tickable)
+    this.replicating.delete(tickable)
+    this.frozen.delete(tickable)
   }
 
   stop(): void {
@@ -49,8 +58,9 @@ export class LeaderTicker {
   }
 
   private schedule(): void {
-    if (this.stopped || this.timer !== undefined || this.tickables.size === 0) return
-    const ms = Math.min(TICK_MS_MAX, TICK_MS * Math.ceil(this.size / LEADERS_PER_TICK))
+    const { size } = this.replicating
+    if (this.stopped || this.timer !== undefined || size + this.frozen.size === 0) return
+    const ms = Math.min(TICK_MS_MAX, TICK_MS * Math.max(1, Math.ceil(size / LEADERS_PER_TICK)))
     const dueMs = this.clock.monotonic() + ms
     this.timer = this.clock.after(ms, () => {
       this.timer = undefined
@@ -58,8 +68,8 @@ export class LeaderTicker {
       const lateMs = now - dueMs
       const stalledMs = lateMs >= TICK_MS ? lateMs : 0
       this.detector.onLocalSample(now, stalledMs, this.syncAgeMs())
-      for (const tickable of Array.from(this.tickables))
-        if (!tickable.tick(now, stalledMs)) this.tickables.delete(tickable)
+      for (const tickable of [...this.replicating, ...this.frozen.next(FROZEN_PER_TICK)])
+        if (!tickable.tick(now, stalledMs)) this.delete(tickable)
       this.schedule()
     })
   }

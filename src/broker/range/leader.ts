@@ -46,7 +46,7 @@ export interface LeaderDeps extends RollDeps {
   readonly blockedLeaders: BlockedLeaders
   readonly replicators: ReplicatorFactory
   readonly partitionMeter: PartitionMeter
-  readonly replicaIndex: Pick<ReplicaIndex, 'writes'>
+  readonly replicaIndex: Pick<ReplicaIndex, 'writes' | 'onProducerBlocked'>
   /** Plain counters for the hot path, read when metrics are collected. */
   readonly totals: { batches: number; bytes: number }
   readonly counters: RollDeps['counters'] & { readonly queueTimeouts: Counter }
@@ -272,6 +272,8 @@ export class RangeLeader implements RangeRole {
 
   /** Starts a roll. Produce requests are queued until it commits or is cancelled. */
   roll(why: EndReason): void {
+    // A coordinator that asks a frozen leader has not received its end.
+    this.pendingRoll.sendEnd()
     this.segment?.roll(why)
     this.onProgress()
   }
@@ -366,8 +368,13 @@ export class RangeLeader implements RangeRole {
       request.sink.refused(request.slot, 'TOO_MANY_REQUESTS', message)
       return
     }
-    this.context.blockedLeaders.add(this)
+    this.markBlocked()
     this.wakeUp()
+  }
+
+  private markBlocked(): void {
+    this.context.blockedLeaders.add(this, this.segment?.mayAppend !== true)
+    this.context.replicaIndex.onProducerBlocked(this.replica)
   }
 
   private rollRejection(): Fault | undefined {
@@ -397,7 +404,10 @@ export class RangeLeader implements RangeRole {
       taken = true
     }
     if (this.queue.size === 0) this.context.blockedLeaders.delete(this)
-    else if (this.replica.state === undefined) this.wakeUp()
+    else {
+      this.markBlocked()
+      if (this.replica.state === undefined) this.wakeUp()
+    }
     if (taken) this.context.store.commit()
   }
 
@@ -429,8 +439,9 @@ export class RangeLeader implements RangeRole {
 
   /** Time since the lease was last found valid; 0 while it is valid. */
   unleasedForMs(now: number): number {
-    if (this.segment !== undefined && this.context.leased(this.replica.key)) this.leasedAtMs = now
-    return now - this.leasedAtMs
+    if (this.segment === undefined) return now - this.leasedAtMs
+    if (this.context.leased(this.replica.key)) this.leasedAtMs = now
+    return now - Math.max(this.leasedAtMs, this.context.replicators.allLeasedAtMs)
   }
 
   private blockedReason(): string {

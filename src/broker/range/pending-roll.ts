@@ -3,25 +3,24 @@
 // committed decision (docs/internals/protocols.md §5).
 
 import { EastGuardError } from '../../base/errors.ts'
+import { backoffMs } from '../../base/timing.ts'
 import type { SegmentLeader } from '../../core/segment/leader.ts'
 import type { LeadersEnd, SegmentTiming } from '../../core/segment/types.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { Log } from '../../ports/log.ts'
 import type { Counter } from '../../ports/metrics.ts'
+import type { RangeLog } from '../common/range-log.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { LeaderTicker, Tickable } from './leader-ticker.ts'
 import type { RangeReplica } from './range-replica.ts'
 import type { ReplicaHooks } from './types.ts'
 
 const CANCEL_RETRY_MS = 1000
-/** The resend interval grows by `retryMs` for this many waiting leaders, up to the limit below. */
-const LEADERS_PER_INTERVAL = 100
-/** Half the time for which the coordinator uses a reported end. */
+/** The interval doubles up to half the time for which a coordinator uses a reported end. */
 const RESEND_MS_MAX = 500
 
 export interface RollDeps {
   readonly clock: Clock
-  readonly log: Log
+  readonly rangeLog: RangeLog
   readonly metadata: Pick<MetadataLog, 'propose'>
   readonly timing: SegmentTiming
   /** Time-out timer for leaders that wait for acknowledgements or a roll. */
@@ -41,6 +40,7 @@ export class PendingRoll implements Tickable {
   private readonly context: RollDeps
   private readonly leader: RollingLeader
   private sentAtMs: number | undefined
+  private timesSent = 0
   private cancelRetryAtMs = 0
   private cancelling = false
 
@@ -54,12 +54,14 @@ export class PendingRoll implements Tickable {
     if (segment === undefined) return
     if (segment.proposedEnd !== undefined && this.sentAtMs === undefined) {
       this.log(segment.proposedEnd)
+      this.timesSent = 0
       this.sendEnd()
     }
     if (segment.proposedEnd === undefined) this.sentAtMs = undefined
     // Without followers, only a roll can time out.
     const follows = replica.pending.size > 0 && replica.open.replicas.length > 1
-    if (segment.proposedEnd !== undefined || follows) this.context.ticker.add(this)
+    if (segment.proposedEnd !== undefined) this.context.ticker.addFrozen(this)
+    else if (follows) this.context.ticker.add(this)
   }
 
   private log({ end, highWatermark, failed }: LeadersEnd): void {
@@ -67,13 +69,20 @@ export class PendingRoll implements Tickable {
     const { replica } = this.leader
     this.context.counters.endsWithoutFollowers.add(1)
     const what = 'rolling a segment because followers have failed'
-    this.context.log.warn(what, { ...replica.fields, end, highWatermark, failed })
+    this.context.rangeLog.write('warn', what, () => ({
+      ...replica.fields,
+      end,
+      highWatermark,
+      failed,
+    }))
   }
 
-  private sendEnd(): void {
+  /** Sends the proposed end, if there is one. */
+  sendEnd(): void {
     const { segment, replica } = this.leader
     if (segment?.proposedEnd === undefined) return
     this.sentAtMs = this.context.clock.monotonic()
+    this.timesSent++
     this.context.hooks.onEndProposed(replica.key, segment.proposedEnd)
   }
 
@@ -91,9 +100,8 @@ export class PendingRoll implements Tickable {
   }
 
   private get resendMs(): number {
-    const { timing, ticker } = this.context
-    const spreadMs = timing.retryMs * Math.ceil(ticker.size / LEADERS_PER_INTERVAL)
-    return Math.max(timing.retryMs, Math.min(RESEND_MS_MAX, spreadMs))
+    const { retryMs } = this.context.timing
+    return Math.max(retryMs, backoffMs(this.timesSent, retryMs, RESEND_MS_MAX))
   }
 
   private cancel(attempt: number, nowMs: number): void {
@@ -102,7 +110,11 @@ export class PendingRoll implements Tickable {
     this.cancelling = true
     this.cancelRetryAtMs = nowMs + CANCEL_RETRY_MS
     this.context.counters.endsTakenBack.add(1)
-    this.context.log.warn('cancelling a segment roll that timed out', replica.fields)
+    this.context.rangeLog.write(
+      'warn',
+      'cancelling a segment roll that timed out',
+      () => replica.fields,
+    )
     const { topicId, range, segment } = replica.key
     this.context.metadata.propose({ kind: 'CancelEnd', topicId, range, segment, attempt }).then(
       () => {

@@ -3,8 +3,10 @@
 // so that a stalled disk cannot exhaust memory.
 
 import { Deque } from '../../base/deque.ts'
+import { RoundRobin } from '../../base/round-robin.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
-import type { RangeReplica } from './range-replica.ts'
+
+const EXPIRY_CHECKS_MAX = 128
 
 /** Byte budget shared by all produce queues of a broker. */
 export class ProduceQueueBudget {
@@ -17,14 +19,15 @@ export class ProduceQueueBudget {
 }
 
 interface BlockedLeader {
-  readonly replica: RangeReplica
   resumeQueued(): void
   expireQueued(now: number): void
 }
 
 /** Leaders with queued requests, so that resuming or expiring them needs no full scan. */
 export class BlockedLeaders {
-  private readonly leaders = new Set<BlockedLeader>()
+  private readonly leaders = new RoundRobin<BlockedLeader>()
+  /** Those that do not wait for a roll, which resumes its leader itself. */
+  private readonly resumable = new Set<BlockedLeader>()
   /** Called when the set becomes non-empty, to start the deadline timer. */
   onFirst: () => void = () => {}
 
@@ -32,18 +35,26 @@ export class BlockedLeaders {
     return this.leaders.size
   }
 
-  add(leader: BlockedLeader): void {
+  add(leader: BlockedLeader, awaitsRoll: boolean): void {
     this.leaders.add(leader)
+    if (awaitsRoll) this.resumable.delete(leader)
+    else this.resumable.add(leader)
     if (this.leaders.size === 1) this.onFirst()
   }
 
   delete(leader: BlockedLeader): void {
     this.leaders.delete(leader)
+    this.resumable.delete(leader)
   }
 
-  /** Returns a copy, because callers change the set while iterating. */
-  all(): readonly BlockedLeader[] {
-    return [...this.leaders]
+  /** Retries the requests that wait for a lease or for capacity. */
+  resume(): void {
+    for (const leader of Array.from(this.resumable)) leader.resumeQueued()
+  }
+
+  /** Times out requests. With many leaders, each call covers the next few. */
+  expire(now: number): void {
+    for (const leader of this.leaders.next(EXPIRY_CHECKS_MAX)) leader.expireQueued(now)
   }
 }
 

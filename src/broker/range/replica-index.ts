@@ -1,6 +1,7 @@
 // Index of the replicas that this broker leads, by shard, and of those that are fenced or damaged.
 // It is updated incrementally so that lease renewals need not scan idle ranges.
 
+import { RoundRobin } from '../../base/round-robin.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { RangeReplica } from './range-replica.ts'
 import { WriteMeter } from './write-meter.ts'
@@ -8,7 +9,11 @@ import { WriteMeter } from './write-meter.ts'
 export class ReplicaIndex {
   private readonly shardOf: (topicId: TopicId) => number
   private readonly byShard = new Map<number, Set<RangeReplica>>()
-  readonly unfit: Set<RangeReplica> = new Set()
+  readonly unfit: RoundRobin<RangeReplica> = new RoundRobin()
+  /** The unfit replicas at which a producer has had to wait. */
+  readonly awaited: RoundRobin<RangeReplica> = new RoundRobin()
+  /** The unfit replicas that are damaged. */
+  readonly broken: Set<RangeReplica> = new Set()
   readonly writes: WriteMeter = new WriteMeter(({ topicId }) => {
     this.writtenIn.set(this.shardOf(topicId), this.writes.period)
   })
@@ -34,8 +39,17 @@ export class ReplicaIndex {
     const led = this.byShard.get(shard)
     if (leads) this.byShard.set(shard, (led ?? new Set<RangeReplica>()).add(replica))
     else if (led?.delete(replica) === true && led.size === 0) this.byShard.delete(shard)
+    if (replica.status === 'broken') this.broken.add(replica)
+    else this.broken.delete(replica)
     const fenced = replica.status === 'live' && (replica.fenced || replica.fencedHere)
     if (replica.status === 'broken' || fenced) this.unfit.add(replica)
-    else this.unfit.delete(replica)
+    else {
+      this.unfit.delete(replica)
+      this.awaited.delete(replica)
+    }
+  }
+
+  onProducerBlocked(replica: RangeReplica): void {
+    if (this.unfit.has(replica)) this.awaited.add(replica)
   }
 }

@@ -25,5 +25,7 @@ export interface ReplicatedLeader {
 }
 
 export interface ReplicatorFactory {
+  /** When a heartbeat last found every lease of this broker valid. */
+  readonly allLeasedAtMs: number
   create(leader: ReplicatedLeader): Replicator
 }

@@ -45,10 +45,10 @@ export interface Replicas {
   /** Number of blocks hashed in this boot. Growth shows that inspections are making progress. */
   digestedBlocks(): number
   /**
-   * Open segments whose local replica is fenced, damaged or from an earlier boot. Those with
-   * waiting producers come first, so the caller may stop early.
+   * Open segments whose local replica is fenced, damaged or from an earlier boot. Returns up to
+   * `limit` with waiting producers and as many others. The next call continues with the rest.
    */
-  unfitSegments(): Iterable<UnfitSegment>
+  unfitSegments(limit: number): readonly UnfitSegment[]
   /** Shards in which this broker leads open segments, each with its applied index. */
   ledShards(): readonly ShardAt[]
   /** Whether this broker has accepted writes for a topic of the shard in the last few seconds. */
@@ -76,6 +76,8 @@ export interface CoordinatorClient {
   readonly hooks: ReplicaHooks
   /** True if this broker holds a valid leader lease for the segment. */
   leased(key: SegmentKey): boolean
+  /** True if that holds for every segment that it leads. Takes no time per segment. */
+  hasAllLeases(): boolean
   /**
    * Describes an open segment that only an operator can seal. With `end`, also seals it there.
    * Throws END_NOT_FORCED.

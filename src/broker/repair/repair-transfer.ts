@@ -24,6 +24,8 @@ const FETCHES_MAX = 16
 const FETCH_TIMEOUT_MS = 10_000
 /** How long the first request to a broker waits for the connection. */
 const CONNECT_MS = 1000
+/** Shared, because a returning broker may ask for thousands of segments before it is connected. */
+const UNREACHABLE = notReady('the source broker cannot be reached')
 const NO_FRAMES: readonly Uint8Array[] = []
 
 /** Serves repair requests from other brokers. */
@@ -194,7 +196,7 @@ export class RepairClient {
       const timer = this.startTimeout(id, sent ? FETCH_TIMEOUT_MS : CONNECT_MS)
       const unsent = sent ? undefined : request
       this.pending.set(id, { node, ref: segmentRefOf(key), entries: [], timer, unsent, settle })
-      if (!sent && this.dialled.has(node)) settle(notReady('the source broker cannot be reached'))
+      if (!sent && this.dialled.has(node)) settle(UNREACHABLE)
       this.dialled.add(node)
     })
   }

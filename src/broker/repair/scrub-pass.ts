@@ -13,6 +13,8 @@ type ScrubDeps = Pick<RangeContext, 'clock' | 'log' | 'metadata' | 'nodeId' | 's
 
 const FINDINGS_MAX = 100
 const PROBLEM_LENGTH_MAX = 1000
+/** Without this pause, a pass over tiny segments would take a whole core at any byte rate. */
+const SEGMENT_PAUSE_MS = 4
 const TOPICS_PER_TURN = 100
 const REPAIR_POLL_MS = 100
 /** The pass stops waiting when no repair advances for this long. The repairs keep retrying. */
@@ -60,7 +62,7 @@ export class ScrubPass {
     for (const target of [...targets.slice(first), ...targets.slice(0, first)]) {
       await this.verify(target)
       this.counts.segmentsDone++
-      await this.sleep(0)
+      await this.sleep(SEGMENT_PAUSE_MS)
     }
     this.phase = 'repairing'
     await this.awaitRepairs()

@@ -1,7 +1,7 @@
 // Repairs local copies of sealed segments that are missing, incomplete or damaged. Entries are
 // copied from other replicas or from the holders of the tail (docs/internals/protocols.md §5).
 //
-//   topic change, seal or inspection ──> check ──> copy, two segments at a time ──> complete
+//   topic change, seal or inspection ──> check ──> copy, a few segments at a time ──> complete
 //                                                    ^               │
 //                                                    └── back-off ───┘ no source available
 
@@ -10,6 +10,7 @@ import { sleep } from '../../base/timing.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
 import type { InspectAnswer } from '../../model/segment/ends.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { keyText, type SegmentKey, storageNumber } from '../../model/segment/key.ts'
@@ -21,21 +22,34 @@ import type { RangeContext } from '../range/context.ts'
 import { isPastForcedEnd } from '../range/segment-sealer.ts'
 import type { RepairClient } from './repair-transfer.ts'
 
-type RepairerDeps = Pick<RangeContext, 'clock' | 'log' | 'metadata' | 'nodeId' | 'seals' | 'store'>
+type RepairerDeps = Pick<
+  RangeContext,
+  'clock' | 'log' | 'metadata' | 'nodeId' | 'rangeLog' | 'seals' | 'store'
+>
 
 const COPIES_MAX = 2
+/** Concurrent copies share their frames and WAL syncs. A source serves 16 requests at a time. */
+const TINY_COPIES_MAX = 12
 const CHUNK_BYTES = 4 * 1024 * 1024
+/** Bounds the memory of copies that turn out to have large entries. */
+const TINY_CHUNK_BYTES = 4 * TINY_SEGMENT_BYTES_MAX
 const RETRY_MS_MIN = 500
 const RETRY_MS_MAX = 30_000
 
+/** Jobs that wait for one of a limited number of slots. */
+interface CopyQueue {
+  readonly ready: Set<RepairJob>
+  freeSlots: number
+}
+
 interface RepairJob {
   readonly key: SegmentKey
+  readonly queue: CopyQueue
   /** The cause. Logged on completion with `copied` and `sources`, which span all attempts. */
   readonly reason: string
   copied: number
   readonly sources: Set<NodeId>
   retryMs: number
-  running: boolean
   timer: Timer | undefined
 }
 
@@ -48,7 +62,8 @@ export class SegmentRepairer {
   private readonly context: RepairerDeps
   private readonly repairClient: RepairClient
   private readonly jobs = new Map<string, RepairJob>()
-  private running = 0
+  private readonly large: CopyQueue = { ready: new Set(), freeSlots: COPIES_MAX }
+  private readonly tiny: CopyQueue = { ready: new Set(), freeSlots: TINY_COPIES_MAX }
   /** Total number of entries copied in this boot. */
   private copied = 0
   /** Entries received from other replicas, whether to verify or to copy them. */
@@ -81,7 +96,7 @@ export class SegmentRepairer {
   /** The inspection result for a copy that has only the entries below `end`. */
   partialAnswer(key: SegmentKey, end: number): InspectAnswer {
     const job = this.jobs.get(keyText(key))
-    const queued = job !== undefined && !job.running && job.timer === undefined
+    const queued = job?.queue.ready.has(job) === true
     return queued ? { kind: 'part', end, ahead: this.copied } : { kind: 'part', end }
   }
 
@@ -106,16 +121,18 @@ export class SegmentRepairer {
     if (isComplete(log, endEntry) || this.sources(segment).length === 0) return
     const text = keyText(key)
     if (this.jobs.has(text)) return
-    this.jobs.set(text, {
+    const topic = this.context.metadata.state.topics.get(key.topicId)
+    const job: RepairJob = {
       key,
+      queue: isTinyCopy(segment, log, topic?.policy.maxMessageBytes) ? this.tiny : this.large,
       reason: repairReason(log, endEntry),
       copied: 0,
       sources: new Set(),
       retryMs: RETRY_MS_MIN,
-      running: false,
       timer: undefined,
-    })
-    this.pump()
+    }
+    this.jobs.set(text, job)
+    this.enqueue(job)
   }
 
   /** The other replicas and the tail holders, which may include this broker. */
@@ -125,12 +142,16 @@ export class SegmentRepairer {
     return [...others, ...(tail?.holders ?? [])]
   }
 
-  private pump(): void {
-    for (const job of this.jobs.values()) {
-      if (this.running >= COPIES_MAX || this.stopped) return
-      if (job.running || job.timer !== undefined) continue
-      job.running = true
-      this.running++
+  private enqueue(job: RepairJob): void {
+    job.queue.ready.add(job)
+    this.pump(job.queue)
+  }
+
+  private pump(queue: CopyQueue): void {
+    for (const job of queue.ready) {
+      if (queue.freeSlots === 0 || this.stopped) return
+      queue.ready.delete(job)
+      queue.freeSlots--
       void this.run(job)
     }
   }
@@ -147,17 +168,13 @@ export class SegmentRepairer {
         err: error,
       })
     }
-    this.running--
-    job.running = false
+    job.queue.freeSlots++
     if (done || this.stopped) this.jobs.delete(keyText(key))
     else {
-      job.timer = this.context.clock.after(job.retryMs, () => {
-        job.timer = undefined
-        this.pump()
-      })
+      job.timer = this.context.clock.after(job.retryMs, () => this.enqueue(job))
       job.retryMs = Math.min(RETRY_MS_MAX, 2 * job.retryMs)
     }
-    this.pump()
+    this.pump(job.queue)
   }
 
   /** Returns true if the copy is complete or no longer needed, and false to retry later. */
@@ -209,8 +226,9 @@ export class SegmentRepairer {
 
   private logRepaired({ key, reason, copied, sources }: RepairJob): void {
     if (copied === 0) return
-    const fields = { ...this.logFields(key), entries: copied, sources: [...sources] }
-    this.context.log.info(`a segment was repaired: ${reason}`, fields)
+    this.context.rangeLog.write('info', `a segment was repaired: ${reason}`, () => {
+      return { ...this.logFields(key), entries: copied, sources: [...sources] }
+    })
   }
 
   /**
@@ -313,8 +331,10 @@ export class SegmentRepairer {
     below: number,
   ): Promise<readonly Entry[]> {
     if (node === this.context.nodeId) return []
+    const isTiny = this.jobs.get(keyText(key))?.queue === this.tiny
+    const bytesMax = isTiny ? TINY_CHUNK_BYTES : CHUNK_BYTES
     try {
-      const entries = await this.repairClient.fetch(node, key, token, from, below, CHUNK_BYTES)
+      const entries = await this.repairClient.fetch(node, key, token, from, below, bytesMax)
       const dense = entries.every((entry, i) => entry.entryNumber === from + i)
       if (dense) this.fetched += entries.length
       return dense ? entries : []
@@ -340,6 +360,17 @@ export class SegmentRepairer {
     this.stopped = true
     for (const { timer } of this.jobs.values()) timer?.cancel()
   }
+}
+
+function isTinyCopy(
+  { bytes, endEntry = 0 }: Segment,
+  log: SegmentLog | undefined,
+  entryBytesMax: number = CHUNK_BYTES,
+): boolean {
+  if (log !== undefined && isLost(log, endEntry)) return false
+  if (bytes !== undefined) return bytes - (log?.bytes ?? 0) <= TINY_SEGMENT_BYTES_MAX
+  // The size of an unsettled segment is unknown, but a replica rarely lacks more than a few entries.
+  return (endEntry - (log?.end ?? 0)) * entryBytesMax <= CHUNK_BYTES
 }
 
 /** True if the copy must be replaced rather than completed. */

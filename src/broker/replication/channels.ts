@@ -24,7 +24,9 @@ const WATERMARKS_PER_MESSAGE_MAX = 4096
 export class Channels implements ReplicatorFactory, StreamRegistry {
   readonly links: DataLinks
   readonly clock: Clock
+  allLeasedAtMs: number = Number.NEGATIVE_INFINITY
   private readonly heartbeatMs: number
+  private readonly hasAllLeases: () => boolean
   private readonly streams = new Map<number, FollowerStream>()
   private readonly byNode = new Map<NodeId, Set<FollowerStream>>()
   /** Boot counts of connected peers. */
@@ -34,7 +36,8 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
   private heartbeatTimer: Timer | undefined
   private lastChannel = 0
 
-  constructor(links: DataLinks, clock: Clock, hwStaleMs: number) {
+  constructor(links: DataLinks, clock: Clock, hwStaleMs: number, hasAllLeases: () => boolean) {
+    this.hasAllLeases = hasAllLeases
     this.links = links
     this.clock = clock
     this.heartbeatMs = hwStaleMs / HEARTBEATS_PER_STALE_PERIOD
@@ -136,9 +139,11 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
   /** Sends heartbeats. Streams without a lease are left out, as another broker may lead them. */
   private sendHeartbeats(): void {
     this.heartbeatTimer = undefined
+    const allLeased = this.hasAllLeases()
+    if (allLeased) this.allLeasedAtMs = this.clock.monotonic()
     for (const [node, streams] of this.byNode) {
       if (streams.size === 0) this.byNode.delete(node)
-      else if (this.boots.has(node)) this.sendHeartbeat(node, Array.from(streams))
+      else if (this.boots.has(node)) this.sendHeartbeat(node, allLeased ? [] : Array.from(streams))
     }
     if (this.byNode.size > 0) this.scheduleHeartbeats()
   }
@@ -149,9 +154,9 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
     )
   }
 
-  private sendHeartbeat(node: NodeId, streams: readonly FollowerStream[]): void {
-    const withLease = streams.filter(({ hasLease: leased }) => leased)
-    if (withLease.length < streams.length) this.sendWatermarks(node, withLease)
+  private sendHeartbeat(node: NodeId, doubtful: readonly FollowerStream[]): void {
+    const withLease = doubtful.filter(({ hasLease: leased }) => leased)
+    if (withLease.length < doubtful.length) this.sendWatermarks(node, withLease)
     else this.links.send(node, { kind: 'watermarks', of: [] })
   }
 

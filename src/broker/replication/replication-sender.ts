@@ -120,7 +120,7 @@ export class FollowerStream {
     return this.leader.replica.log?.end ?? 0
   }
 
-  /** Polled on each heartbeat, which also keeps an idle leader's lease timestamp current. */
+  /** Polled while any lease is missing, which keeps an idle leader's lease timestamp current. */
   get hasLease(): boolean {
     const { leader } = this
     return leader.unleasedForMs(this.channels.clock.monotonic()) === 0

@@ -14,14 +14,18 @@ import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { runStepsYielding, type Steps } from '../../base/steps.ts'
 import { RangeState } from '../../core/producers/range-state.ts'
 import { transferAllowanceMs } from '../../core/segment/staging.ts'
+import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { FailedReplica, StageOutcome } from '../../model/segment/ends.ts'
+import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
+import type { FailedReplica, SegmentContents, StageOutcome } from '../../model/segment/ends.ts'
 import type { Entry } from '../../model/segment/entry.ts'
-import { keyText, type SegmentKey } from '../../model/segment/key.ts'
+import { keyText, type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import type { ChildTarget } from '../../model/topic/resize.ts'
 import type { Clock } from '../../ports/clock.ts'
+import { contentsOf } from '../../storage/segment/digest.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
 import type { StageOrder as StageOrderMessage } from '../../wire/peer/segments.ts'
+import { clusterLevel } from '../metadata/feature-level.ts'
 import type { RangeContext } from '../range/context.ts'
 import { RangeLeader } from '../range/leader.ts'
 import { stagedState } from '../range/load.ts'
@@ -31,7 +35,7 @@ import { SnapshotMemoryBudget } from './snapshot-memory-budget.ts'
 
 export type SnapshotStoreDeps = Pick<RangeContext, 'store' | 'staged' | 'stored'>
 
-type StagerDeps = Pick<RangeContext, 'clock' | 'hooks' | 'log' | 'nodeId' | 'store'>
+type StagerDeps = Pick<RangeContext, 'clock' | 'hooks' | 'log' | 'metadata' | 'nodeId' | 'store'>
 
 const ENTRIES_PER_STEP = 1000
 
@@ -173,7 +177,21 @@ export class Stager {
     const stored = order.replicas.map((node) => this.storedAt(node, snapshot, onProgress))
     const failed = (await Promise.all(stored)).filter((failure) => failure !== undefined)
     if (failed.length > 0) return { failed }
-    return { nextOffsets: fold.nextOffsets, stateDigest: fold.digest }
+    const staged = { nextOffsets: fold.nextOffsets, stateDigest: fold.digest }
+    const contents = this.contentsOf(order)
+    return contents === undefined ? staged : { contents, ...staged }
+  }
+
+  /** Lets the roll settle a tiny segment. Undefined if that would take a disk read. */
+  private contentsOf({ key, end, tailFrom, child }: StageOrder): SegmentContents | undefined {
+    const { store, metadata } = this.context
+    if (tailFrom < end || child !== undefined || clusterLevel(metadata) < FEATURE_LEVEL_2) {
+      return undefined
+    }
+    const log = store.find(key)
+    if (log !== undefined && log.bytes > TINY_SEGMENT_BYTES_MAX) return undefined
+    const entries = end === 0 ? [] : log?.readEntries(0, Number.POSITIVE_INFINITY)?.slice(0, end)
+    return entries?.length === end ? contentsOf(segmentRefOf(key), entries) : undefined
   }
 
   private async storedAt(

@@ -122,6 +122,11 @@ export const COMMANDS = {
         return { ...roll, tailFrom: roll.endEntry }
       },
     ],
+    // Also settles the segment, which must have no tail.
+    extension: {
+      level: FEATURE_LEVEL_2,
+      fields: { contents: s.struct({ digest: s.text, bytes: s.u53 }) },
+    },
   }),
   CancelEnd: command({ number: 6, level: BASE, fields: { ...SEGMENT, attempt: s.u32 } }),
   /** `atPartition` is the first partition of the right child. */

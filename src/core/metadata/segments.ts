@@ -12,6 +12,8 @@
 // keep the tail until the segment is settled:
 //
 //   sealed, tail held by others ──SettleSegment(digest)──> sealed, no tail, every replica provable by the digest
+//
+// The roll of a tiny segment without a tail carries the digest, and settles the segment itself.
 
 import type { CommandOf, GivenEnd, Refusal, ResultOf } from './commands.ts'
 import { openOf, rangeByNumber, segmentByNumber } from './lookup.ts'
@@ -39,18 +41,36 @@ export function rollSegment(
   if (fault !== undefined) return { result: fault }
   const { nextOffsets, placement, timeMs, endEntry } = command
   const successor = openSegment(command.segment + 1, nextOffsets, placement, timeMs)
-  const segments = sealLast(range, endEntry, tailOf(command)).concat(successor)
+  const segments = sealLast(range, endEntry, {
+    tail: tailOf(command),
+    ...settledByRoll(lastSegment(range), command),
+  }).concat(successor)
   const changed = withRange(topic, { ...range, segments })
   return { result: rolled(changed, successor, endEntry), topic: changed }
+}
+
+/** A roll that only adds replicas adds them to the sealed segment too, saving a ReassignSegment. */
+function settledByRoll(
+  { replicas }: Segment,
+  { contents, placement }: CommandOf<'RollSegment'>,
+): Partial<Segment> {
+  if (contents === undefined) return {}
+  const added = placement.replicas.filter((node) => !replicas.includes(node))
+  const onlyAdds = added.length > 0 && replicas.length + added.length === placement.replicas.length
+  return { replicas: onlyAdds ? [...replicas, ...added] : replicas, ...contents }
 }
 
 function tailFault({
   tailFrom,
   endEntry,
   placement,
+  contents,
 }: CommandOf<'RollSegment'>): Refusal | undefined {
   if (!Number.isSafeInteger(tailFrom) || tailFrom < 0 || tailFrom > endEntry) {
     return refuse('INTERNAL', `invalid tail start ${tailFrom} in a segment of ${endEntry} entries`)
+  }
+  if (contents !== undefined && (tailFrom < endEntry || contents.digest === '')) {
+    return refuse('INTERNAL', 'settling by a roll requires a digest and no tail')
   }
   const unnamed = tailFrom < endEntry && placement.token === ''
   return unnamed ? refuse('INTERNAL', 'a tail requires a staging token') : undefined
@@ -163,12 +183,8 @@ export function settleSegment(
       ),
     }
   }
-  const settled: Segment = {
-    ...segment,
-    digest,
-    tail: undefined,
-    ...(bytes !== undefined && { bytes }),
-  }
+  const size = bytes === undefined ? {} : { bytes }
+  const settled: Segment = Object.assign({}, segment, { digest, tail: undefined }, size)
   const changed = withRange(topic, withSegment(range, segment, settled))
   return { result: { ok: true, answer: { topic: changed } }, topic: changed }
 }

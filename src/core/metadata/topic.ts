@@ -54,8 +54,14 @@ export function openRange(
 }
 
 /** Returns the range's segments with the last one sealed. The caller adds the successor. */
-export function sealLast(range: Range, endEntry: number, tail?: Tail): readonly Segment[] {
-  return range.segments.with(-1, { ...lastSegment(range), state: 'sealed', endEntry, tail })
+export function sealLast(
+  range: Range,
+  endEntry: number,
+  changes: Partial<Segment> = {},
+): readonly Segment[] {
+  // Not a spread: see "Object spread" in docs/internals/style.md.
+  const sealed = Object.assign({}, lastSegment(range), { state: 'sealed', endEntry }, changes)
+  return range.segments.with(-1, sealed)
 }
 
 /** Always defined, because a range is removed with its last segment. */

@@ -53,7 +53,9 @@ export class LoadTable {
   /** Does nothing for an unknown range. */
   update(id: string, changes: Partial<RangeLoad>): void {
     const range = this.ranges.get(id)
-    if (range !== undefined) this.set(id, { ...range, ...changes })
+    if (range === undefined) return
+    const { replicas = range.replicas, rate = range.rate, rotates = range.rotates } = changes
+    this.set(id, { replicas, rate, rotates })
   }
 
   delete(id: string): void {
@@ -64,7 +66,8 @@ export class LoadTable {
   private count(range: RangeLoad | undefined, sign: 1 | -1): void {
     if (range === undefined) return
     for (const [at, node] of range.replicas.entries()) {
-      const totals = this.totals.get(node) ?? { ...NO_LOAD }
+      const known = this.totals.get(node)
+      const totals = known ?? { ...NO_LOAD }
       totals.held += sign
       totals.heldRate += sign * range.rate
       if (at === 0) totals.led += sign
@@ -72,8 +75,8 @@ export class LoadTable {
         totals.stickyLed += sign
         totals.stickyLedRate += sign * range.rate
       }
-      if (totals.held > 0) this.totals.set(node, totals)
-      else this.totals.delete(node)
+      if (totals.held === 0) this.totals.delete(node)
+      else if (known === undefined) this.totals.set(node, totals)
     }
   }
 }

@@ -82,6 +82,15 @@ export class LeaseTable {
     return last.untilMs - this.ttlMs
   }
 
+  /** Whether `hasLease` holds for all segments of the shard, given its local applied index. */
+  coversShard({ shard, index: appliedIndex }: ShardAt, nowMs: number): boolean {
+    const answers = this.leases.get(shard)?.answers ?? []
+    const last = answers.findLast(
+      ({ index, withheld }) => appliedIndex >= index || withheld.size > 0,
+    )
+    return last !== undefined && last.withheld.size === 0 && nowMs < last.untilMs
+  }
+
   /** Whether the segment's leader may accept writes, given the shard's local applied index. */
   hasLease(shard: number, key: SegmentKey, appliedIndex: number, nowMs: number): boolean {
     const lease = this.leases.get(shard)

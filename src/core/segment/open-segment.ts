@@ -6,7 +6,7 @@ import { type FencedEnd, Fencing } from './fencing.ts'
 import type { Candidates, ReconcilerView } from './reconciler-types.ts'
 import type { EndReason, FenceAnswer, Forceable, LeadersEnd, SegmentTiming } from './types.ts'
 
-/** A frozen leader keeps resending its end. A report older than this is not used. */
+/** A reported end is not used after the leader has been silent for this long. */
 const REPORT_FRESH_MS = 1000
 /** After this many failed stagings, another holder is preferred. */
 const HOLDER_FAILURES = 2
@@ -55,6 +55,8 @@ export class OpenSegment {
   private attempt: number
   private readonly boots: Map<NodeId, number>
   private confirmedMs: number
+  /** When the leader last renewed its lease. Unlike `confirmedMs`, an election does not count. */
+  private renewedMs = Number.NEGATIVE_INFINITY
   /** The boot count under which the leader leads, once it has reported one. */
   private leaderBoot: number | undefined
   /** The leader has fenced the segment or restarted, so it accepts no more writes. */
@@ -119,7 +121,9 @@ export class OpenSegment {
 
   onLeaseConfirmed(boot: number | undefined, nowMs: number): void {
     this.confirmedMs = Math.max(this.confirmedMs, nowMs)
-    if (boot !== undefined && this.observeBoot(this.leader, boot)) this.leaderBoot ??= boot
+    if (boot === undefined || !this.observeBoot(this.leader, boot)) return
+    this.leaderBoot ??= boot
+    this.renewedMs = nowMs
   }
 
   onFenceAnswer(from: NodeId, answer: FenceAnswer, nowMs: number): void {
@@ -155,11 +159,14 @@ export class OpenSegment {
     return nowMs >= this.fullDiskRetryAtMs
   }
 
-  /** The leader's end, if it was reported recently. */
+  /** The leader's end, if the leader was heard from recently. */
   private freshReportedEnd(nowMs: number): LeadersEnd | undefined {
-    if (this.reportedEnd === undefined || nowMs - this.reportedEnd.receivedMs >= REPORT_FRESH_MS)
-      return undefined
-    return this.reportedEnd.end
+    return nowMs - this.heardMs < REPORT_FRESH_MS ? this.reportedEnd?.end : undefined
+  }
+
+  /** A leader stays frozen until the metadata changes, so a lease renewal also renews its report. */
+  private get heardMs(): number {
+    return Math.max(this.reportedEnd?.receivedMs ?? 0, this.renewedMs)
   }
 
   /** Whether the broker has failed as holder often enough to prefer another. */
@@ -214,7 +221,7 @@ export class OpenSegment {
     const silent = nowMs - this.confirmedMs >= timing.leaseGraceMs
     const expected = (node: NodeId): boolean => alive(node) && !(silent && node === this.leader)
     if (!fencing.isWaitOver(expected, nowMs, timing)) return undefined
-    return { ...found, why: this.fencedReason, fromLeader: false }
+    return { why: this.fencedReason, fromLeader: false, ...found }
   }
 
   private forced(fencing: Fencing, alive: (node: NodeId) => boolean): FoundEnd | undefined {
@@ -241,7 +248,7 @@ export class OpenSegment {
     if (unfit !== undefined) return { why: unfit, cause: unfit }
     if (this.leaderStopped) return { why: 'restarted', cause: 'restarted' }
     if (this.reportedEnd !== undefined) {
-      if (nowMs - this.reportedEnd.receivedMs >= timing.frozenTimeoutMs) {
+      if (nowMs - this.heardMs >= timing.frozenTimeoutMs) {
         return leaderFailed('it stopped responding during a roll')
       }
       if (this.isUnreliableHolder(this.leader)) return leaderFailed('it cannot stage a successor')

@@ -270,7 +270,7 @@ export class RangeReconciler {
   private watch(candidates: Candidates, nowMs: number, out: ReconcilerEffect[]): void {
     const { view, avoided, timing } = this
     const { unfitReplicas } = this.open
-    const without = avoidedBrokers({ avoided, open: this.open, candidates }, nowMs)
+    const without = avoidedBrokers({ avoided, candidates }, nowMs)
     const found = findRollReason({ view, candidates, unfitReplicas, without })
     this.report.fault = found.fault
     const { mayAsk = () => true } = this.options
@@ -334,7 +334,7 @@ export class RangeReconciler {
   ): void {
     this.report.fault = undefined
     const { attempt } = this.view.segment
-    this.staging = new Staging({ ...plan, attempt }, this.options.token(), nowMs)
+    this.staging = new Staging({ attempt, ...plan }, this.options.token(), nowMs)
     for (const node of this.staging.members()) {
       this.open.observeBoot(node, candidates.boot(node))
       const boot = this.boots.get(node)
@@ -383,17 +383,9 @@ export class RangeReconciler {
   }
 
   private roll(staging: Staging, nowMs: number, out: ReconcilerEffect[]): void {
-    const { plan, token, staged } = staging
     // A replica may have reported a greater high watermark since the end was chosen.
-    if (isDamaged(this.report, this.open, plan)) {
-      this.staging = undefined
-      return
-    }
-    if (staged === undefined) return
-    const { attempt, end, tailFrom, why, replicas } = plan
-    const { nextOffsets, stateDigest } = staged
-    const placement = { replicas, token, stateDigest }
-    this.propose({ kind: 'roll', attempt, end, tailFrom, nextOffsets, placement, why }, nowMs, out)
+    if (isDamaged(this.report, this.open, staging.plan)) this.staging = undefined
+    else this.propose(staging.rollEffect(), nowMs, out)
   }
 
   private propose(effect: RollEffect | CancelEffect, nowMs: number, out: ReconcilerEffect[]): void {

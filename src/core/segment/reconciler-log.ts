@@ -18,11 +18,16 @@ export class ReconcilerLog {
   }
 
   log(level: LogEffect['level'], text: string, detail: Detail = {}): void {
-    this.lines.push({ kind: 'log', level, text, detail: { ...this.baseFields(), ...detail } })
+    this.lines.push({
+      kind: 'log',
+      level,
+      text,
+      detail: Object.assign({}, this.baseFields(), detail),
+    })
   }
 
   warn(text: string, detail: Detail, timedOut: LogEffect['timedOut']): void {
-    const fields = { ...this.baseFields(), ...detail }
+    const fields = Object.assign({}, this.baseFields(), detail)
     this.lines.push({ kind: 'log', level: 'warn', text, detail: fields, timedOut })
   }
 

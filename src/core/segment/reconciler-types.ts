@@ -3,6 +3,7 @@
 
 import type { ErrorCode } from '../../base/errors.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
+import type { SegmentContents } from '../../model/segment/ends.ts'
 import type { EndReason } from './types.ts'
 
 /** An active range and its open segment, from the locally applied metadata. */
@@ -41,6 +42,8 @@ export interface Candidates {
   balanceLeader?(replicas: readonly NodeId[], added: NodeId): readonly NodeId[]
   /** Whether SWIM considers the broker alive or suspect. */
   alive(node: NodeId): boolean
+  /** Since when no broker's status has changed. */
+  stableSince?(): number
   /** When the broker died or left, if known. */
   deadSince(node: NodeId): number | undefined
   /** Whether the broker is draining or removed, so that its replicas must move. */
@@ -74,6 +77,8 @@ export interface RollEffect {
   readonly tailFrom: number
   readonly nextOffsets: readonly number[]
   readonly placement: StagedPlacement
+  /** Set if the roll may also settle the segment. */
+  readonly contents?: SegmentContents
   /** For logs. */
   readonly why: EndReason
 }

@@ -11,10 +11,11 @@
 // Both commands compare and set the parent's segment and attempt, so at most one of them commits.
 
 import type { NodeId } from '../../model/ids.ts'
+import type { Staged } from '../../model/segment/ends.ts'
 import type { ChildTarget } from '../../model/topic/resize.ts'
 import type { Candidates } from './reconciler-types.ts'
 import type { Child, Parent, ResizePlan } from './resize-plan.ts'
-import { type Staged, Staging } from './staging.ts'
+import { Staging } from './staging.ts'
 import type { LeadersEnd, StageReport } from './types.ts'
 
 export interface ResizeCommit {

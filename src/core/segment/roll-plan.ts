@@ -44,15 +44,13 @@ export function planEnd(known: PlanningInput, nowMs: number): SuccessorPlan | un
   })
 }
 
-/** Brokers that failed recently, and then those that would join while they are still recovering. */
+/** Brokers that failed recently, and then those that are still recovering. */
 export function avoidedBrokers(
-  { avoided, open, candidates }: Pick<PlanningInput, 'avoided' | 'open' | 'candidates'>,
+  { avoided, candidates }: Pick<PlanningInput, 'avoided' | 'candidates'>,
   nowMs: number,
 ): Set<NodeId> {
   const without = avoided.excludedAt(nowMs)
-  for (const node of candidates.recovering?.() ?? []) {
-    if (!open.replicas.includes(node)) without.add(node)
-  }
+  for (const node of candidates.recovering?.() ?? []) without.add(node)
   return without
 }
 

@@ -33,9 +33,11 @@ export interface FoundReason {
   readonly reason: RollReason | undefined
   /** A successor could open. */
   readonly possible: boolean
-  /** The segment is healthy and no back-off is pending. */
+  /** The segment is healthy, and no live broker's back-off is pending. */
   readonly healthy: boolean
   readonly fault: string | undefined
+  /** Since when the brokers have been as they are now, if that is known. */
+  readonly stableSinceMs?: number | undefined
 }
 
 export function findRollReason(input: RollInput): FoundReason {
@@ -51,10 +53,11 @@ export function findRollReason(input: RollInput): FoundReason {
   return {
     reason,
     possible,
+    stableSinceMs: candidates.stableSince?.(),
     healthy:
       reason === undefined &&
       replicas.every((node) => candidates.alive(node)) &&
-      without.size === 0,
+      ![...without].some((node) => candidates.alive(node)),
     fault: underReplicated
       ? `under-replicated: on ${replicas.length} of ${replicationFactor} brokers`
       : reason !== undefined && !possible
@@ -132,12 +135,12 @@ export class RollRequester {
     return reason.why
   }
 
-  private dueReason({ reason }: FoundReason, nowMs: number): RollReason | undefined {
+  private dueReason({ reason, stableSinceMs }: FoundReason, nowMs: number): RollReason | undefined {
     if (reason?.why !== 'under-replicated') {
       this.betterSinceMs = undefined
       return reason
     }
-    this.betterSinceMs ??= nowMs
+    this.betterSinceMs ??= stableSinceMs ?? nowMs
     return nowMs - this.betterSinceMs >= MORE_BROKERS_FOR_MS ? reason : undefined
   }
 }

@@ -264,7 +264,11 @@ export class SealedSegmentReconciler {
       this.underReplicatedSinceMs =
         fresh === undefined ? undefined : (this.underReplicatedSinceMs ?? nowMs)
       const lost = remaining.length < replicas.length
-      const waitOver = lost || nowMs - (this.underReplicatedSinceMs ?? nowMs) >= MORE_BROKERS_FOR_MS
+      const sinceMs = Math.min(
+        this.underReplicatedSinceMs ?? nowMs,
+        candidates.stableSince?.() ?? nowMs,
+      )
+      const waitOver = lost || nowMs - sinceMs >= MORE_BROKERS_FOR_MS
       if (fresh !== undefined && waitOver) {
         return { kind: 'reassign', change: 'add', replica: fresh, seen: replicas }
       }

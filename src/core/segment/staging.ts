@@ -2,8 +2,10 @@
 // replicas (docs/internals/protocols.md §5). It is abandoned if a participant dies or restarts,
 // because a restart fences the staged segment.
 
+import { assert } from '../../base/assert.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Candidates } from './reconciler-types.ts'
+import type { Staged } from '../../model/segment/ends.ts'
+import type { Candidates, RollEffect } from './reconciler-types.ts'
 import type { EndReason } from './types.ts'
 
 /** A transfer slower than this is considered stalled. */
@@ -28,11 +30,6 @@ export interface StagePlan {
   readonly hasFullDisks?: boolean
   /** The attempt under which the end was found. */
   readonly attempt: number
-}
-
-export interface Staged {
-  readonly nextOffsets: readonly number[]
-  readonly stateDigest: string
 }
 
 export class Staging {
@@ -90,6 +87,18 @@ export class Staging {
         return `${node} has restarted`
     }
     return undefined
+  }
+
+  /** The roll to propose once the snapshot is staged. */
+  rollEffect(): RollEffect {
+    assert(this.staged !== undefined, 'a roll is proposed only after its staging')
+    const { attempt, end, tailFrom, why, replicas } = this.plan
+    const { nextOffsets, stateDigest, contents } = this.staged
+    const placement = { replicas, token: this.token, stateDigest }
+    const roll = { kind: 'roll', attempt, end, tailFrom, nextOffsets, placement, why } as const
+    // Without a tail, every replica has acknowledged every entry. After damage, they must prove it.
+    const isComplete = tailFrom === end && why !== 'forced' && why !== 'damaged'
+    return isComplete && contents !== undefined ? { contents, ...roll } : roll
   }
 
   /** Whether to send or resend the stage request now. */

@@ -59,11 +59,23 @@ export interface Forceable {
   readonly highWatermark: number
 }
 
+/** The digest and size of a segment's entries. */
+export interface SegmentContents {
+  readonly digest: string
+  readonly bytes: number
+}
+
+/** All replicas stored the state and tail. */
+export interface Staged {
+  /** In partition order. */
+  readonly nextOffsets: readonly number[]
+  readonly stateDigest: string
+  /** Given for a tiny segment without a tail, from feature level 2. */
+  readonly contents?: SegmentContents
+}
+
 /** The result of a staging, reported by the replica that sent the snapshot. */
-export type StageOutcome =
-  /** All replicas stored the state and tail. `nextOffsets` is in partition order. */
-  | { readonly nextOffsets: readonly number[]; readonly stateDigest: string }
-  | { readonly failed: readonly FailedReplica[] }
+export type StageOutcome = Staged | { readonly failed: readonly FailedReplica[] }
 
 /** A staging's outcome or, while it is running, the bytes transferred so far. */
 export type StageReport = StageOutcome | { readonly moved: number }

@@ -163,6 +163,7 @@ function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined)
     send: (to, messages) => {
       peers?.send(to, messages)
     },
+    isConnected: (node) => peers?.isConnected(node) === true,
     others,
     onLead: (shard, term) => discovery.lead(shard, term),
     onFailed: (error) => options.onFailed(error),

@@ -47,7 +47,7 @@ export function readDataMessage(frame: Uint8Array): DataMessage {
   const header = variantOf(kind).read(head)
   head.done()
   if (header.kind === 'append' || header.kind === 'stage' || header.kind === 'fetched') {
-    return { ...header, place, entries }
+    return { place, entries, ...header }
   }
   if (count > 0) throw new Truncated(`unexpected entries in ${header.kind} message`)
   return header

@@ -30,7 +30,7 @@ import { FRAME, frameOf } from './frame.ts'
 /** 'EGPL', the cluster port's magic number. Detects connections to the wrong port. */
 export const PEER_MAGIC = 0x4547504c
 /** Raise for a new or changed message. See Compatibility in CONTRIBUTING.md. */
-export const PEER_VERSION = 3
+export const PEER_VERSION = 4
 export const PEER_VERSIONS: VersionRange = { min: 3, max: PEER_VERSION }
 /** Frame size limit during the handshake. */
 export const PEER_HELLO_BYTES_MAX = 1024

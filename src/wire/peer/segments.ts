@@ -66,15 +66,20 @@ const CHILD: s.Schema<ChildTarget> = s.struct({
   joinToken: STAGING_TOKEN,
 })
 
+const STAGED = { nextOffsets: s.list(VARINT), stateDigest: s.text }
+
 const STAGE_REPORT = s.oneOf<StageReport>(
   [
     s.struct({ failed: FAILED_REPLICAS }),
-    s.struct({ nextOffsets: s.list(VARINT), stateDigest: s.text }),
+    s.struct(STAGED),
     s.struct({ moved: VARINT }),
+    // From version 4.
+    s.struct({ ...STAGED, contents: s.struct({ digest: s.text, bytes: VARINT }) }),
   ],
   (report) => {
     if ('moved' in report) return 2
-    return 'failed' in report ? 0 : 1
+    if ('failed' in report) return 0
+    return report.contents === undefined ? 1 : 3
   },
 )
 

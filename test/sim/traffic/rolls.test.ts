@@ -2,9 +2,11 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { SOAK } from '../../support/seed-count.ts'
 import { measureRolls, type RollCosts } from './rolls.ts'
 
-const TOPICS = 200
+/** The same limits hold at ten times the size. */
+const TOPICS = SOAK ? 2000 : 200
 const ROLL_MESSAGES =
   /^(ask-end|give-end|fence|fence-answer|stage|stage-order|stage-report|stage-stored|open|opened)$/
 
@@ -12,7 +14,10 @@ function sum(counts: ReadonlyMap<string, number>, kinds: RegExp): number {
   return [...counts].reduce((total, [kind, count]) => total + (kinds.test(kind) ? count : 0), 0)
 }
 
-/** The limits are per roll and for the whole cluster. WAL and journal writes include their sync. */
+/**
+ * The limits are per roll and for the whole cluster. WAL and journal writes include their sync, and
+ * a pack counts as one segment file.
+ */
 function assertCosts(costs: RollCosts, limits: Readonly<Record<string, number>>): void {
   const { rolls, raftEntries, messages, diskOperations } = costs
   const found: Readonly<Record<string, number>> = {
@@ -21,6 +26,7 @@ function assertCosts(costs: RollCosts, limits: Readonly<Record<string, number>>)
     raftMessages: sum(messages, /^raft$/),
     syncs: sum(diskOperations, /^(wal|journal) write$|^staged sync/),
     renames: sum(diskOperations, /^(topics|staged) rename$/),
+    inspections: sum(messages, /^inspect$/),
     segmentFiles: sum(diskOperations, /^topics sync$/),
   }
   for (const [name, limit] of Object.entries(limits)) {
@@ -43,15 +49,16 @@ test('a kill, a return and a graceful stop each cost one cheap roll per range', 
       rollMessages: 8,
       raftMessages: 3.5,
       syncs: 1.2,
-      renames: 0,
-      segmentFiles: 0.8,
+      renames: 0.1,
+      segmentFiles: 0.25,
+      inspections: 0.5,
     })
 
-    // Longer than the balancer waits. The entries also settle and repair the sealed segments.
+    // Longer than the balancer waits. The entries also settle the segments that have a tail.
     const back = await run.measure(12_000, () => run.restart())
     assert.ok(back.rolls <= 1.05 * TOPICS, `${back.rolls} rolls`)
     assert.ok(back.rollsPerSecondMax <= 180, `${back.rollsPerSecondMax} rolls in a second`)
-    assertCosts(back, { raftEntries: 4.2, rollMessages: 14, renames: 0.1 })
+    assertCosts(back, { raftEntries: 1.8, rollMessages: 14, renames: 0.15, segmentFiles: 0.4 })
     const { led, held } = run.victimLoad
     assert.equal(held, TOPICS)
     assert.ok(Math.abs(led - TOPICS / 3) < 0.05 * TOPICS, `it leads ${led} ranges`)
@@ -59,7 +66,13 @@ test('a kill, a return and a graceful stop each cost one cheap roll per range', 
     const stop = await run.measure(0, () => run.stop())
     assert.equal(stop.rolls, TOPICS)
     assert.deepEqual(run.victimLoad, { led: 0, held: 0 })
-    assertCosts(stop, { raftEntries: 2.1, rollMessages: 10, syncs: 1.2, renames: 0.05 })
+    assertCosts(stop, {
+      raftEntries: 1.1,
+      rollMessages: 9,
+      syncs: 0.5,
+      segmentFiles: 0.2,
+      inspections: 0,
+    })
   })
 })
 

@@ -44,6 +44,7 @@ function controlOf(parts: AloneParts, replicas: Replicas): CoordinatorClient {
     ...CONTROL_DEFAULTS,
     hooks: alone,
     leased: () => true,
+    hasAllLeases: () => true,
     stop: () => alone.stop(),
   }
 }

@@ -69,10 +69,18 @@ export class Placer {
         brokers.all().flatMap(({ node, alive }) => (alive && brokers.isFull(node) ? node : [])),
       members: () => brokers.members(),
       boot: (node) => brokers.boot(node),
+      stableSince: () => brokers.stableSinceMs,
       deadSince: (node) => brokers.deadSince(node),
       pick: (count, keep, first, without) => {
         const usable = this.eligible(keep, state).filter(({ node }) => without?.has(node) !== true)
-        const weighted = new Striping(this.load.table, usable).weighted()
+        // Costs matter only if some brokers are left out.
+        const weighted =
+          usable.length > count
+            ? new Striping(this.load.table, usable).weighted()
+            : usable.map(({ node, host, rack }) => {
+                const { held, led } = this.load.of(node)
+                return { node, host, rack, held, led }
+              })
         return placeSegment(weighted, { count, keep, first, salt })
       },
       stripe: (view, without, why) => this.stripe(view, without, why),

@@ -207,7 +207,10 @@ export class RaftGroups {
       }
       if (replica.isWaitingForSpace || nextTick > now) continue
       if (!leadersToo && role === 'leader') continue
-      this.heartbeats.tick(replica, now, graceMs)
+      // A slow event loop does not explain the silence of a leader whose connection has closed.
+      const isLost =
+        role === 'follower' && leader !== undefined && this.options.isConnected?.(leader) === false
+      this.heartbeats.tick(replica, now, isLost ? 0 : graceMs)
       if (replica.raft.hasWork) this.scheduler.mark(replica)
     }
     this.heartbeats.flush()

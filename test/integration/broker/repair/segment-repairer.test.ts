@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
+import { RangeLog } from '../../../../src/broker/common/range-log.ts'
 import type { RangeContext } from '../../../../src/broker/range/context.ts'
 import type { RepairClient } from '../../../../src/broker/repair/repair-transfer.ts'
 import { SegmentRepairer } from '../../../../src/broker/repair/segment-repairer.ts'
@@ -10,6 +11,7 @@ import type { Topic } from '../../../../src/core/metadata/types.ts'
 import { type NodeId, nodeId, topicId } from '../../../../src/model/ids.ts'
 import type { Entry } from '../../../../src/model/segment/entry.ts'
 import type { SegmentKey } from '../../../../src/model/segment/key.ts'
+import { POLICY_DEFAULTS } from '../../../../src/model/topic/policy.ts'
 import { type SimLog, simLog } from '../../../../src/sim/ports/log.ts'
 import { MemoryStore } from '../../../support/broker/memory-store.ts'
 import { LISTENER, Model, plain, until } from '../../../unit/storage/segment/harness.ts'
@@ -54,12 +56,14 @@ function world(tailFrom?: number): World {
   const topic = {
     name: 't',
     topicId: KEY.topicId,
+    policy: POLICY_DEFAULTS,
     ranges: [{ range: 0, segments: [segment] }],
   } as unknown
   const context = {
     store,
     clock,
     log,
+    rangeLog: new RangeLog({ log, clock }),
     nodeId: OWN,
     metadata: { state: { topics: new Map([[KEY.topicId, topic]]) } },
     seals: { has: () => true },

@@ -168,7 +168,7 @@ test('a broker reports a fenced segment until it has a successor, in case the co
   rig.placement = []
   const { key } = rig
   const saidBy = (id: NodeId): readonly string[] => {
-    return [...rig.node(id).replicas.unfitSegments()].map(({ why }) => why)
+    return [...rig.node(id).replicas.unfitSegments(10)].map(({ why }) => why)
   }
   for (const id of [A, B]) {
     assert.deepEqual(saidBy(id), [])
@@ -257,7 +257,7 @@ test('a restarted follower reports its restart and rejoins only in the next segm
   await rig.stop(C)
   const again = rig.start(C, store, 2)
   assert.deepEqual(
-    [...again.replicas.unfitSegments()].map(({ why }) => why),
+    [...again.replicas.unfitSegments(10)].map(({ why }) => why),
     ['restarted'],
   )
   assert.deepEqual((await again.replicas.fence(rig.key)).boot, 2)

@@ -160,6 +160,7 @@ export class Rig {
     return {
       ...CONTROL_DEFAULTS,
       leased: () => !this.unleased.has(id),
+      hasAllLeases: () => !this.unleased.has(id),
       hooks: {
         onProducerBlocked: () => {},
         onEndProposed: (key, given) => {

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { TINY_SEGMENT_BYTES_MAX } from '../../../../src/model/limits.ts'
 import type { InspectAnswer } from '../../../../src/model/segment/ends.ts'
 import { MemoryLog } from '../../../support/broker/memory-store.ts'
 import { A, B, Rig } from './rig.ts'
@@ -44,24 +45,29 @@ test('a read that finds a damaged sealed segment is redirected, and the replica 
   await rig.until('B is whole', async () => (await rig.read(B)).length === 3)
 })
 
-test('a broker computes at most two segment digests at a time', async () => {
+test('a broker computes at most two segment digests at a time, apart from those of tiny segments', async () => {
   await using rig = await Rig.make({ segmentEntries: 1 })
   for (let i = 0; i < 6; i++) await rig.produce(A, `${i}`)
   const { replicas, store } = rig.node(A)
-  let [running, most] = [0, 0]
-  const answers = [1, 2, 3, 4].map((segment) => {
-    const key = { ...rig.key, segment }
-    const log = store.find(key) ?? assert.fail()
-    log.digest = async () => {
-      most = Math.max(most, ++running)
-      await new Promise((resolve) => setImmediate(resolve))
-      running--
-      return 'd'
-    }
-    return replicas.inspect(key)
-  })
-  await Promise.all(answers)
-  assert.equal(most, 2)
+  for (const [bytes, expected] of [
+    [TINY_SEGMENT_BYTES_MAX + 1, 2],
+    [TINY_SEGMENT_BYTES_MAX, 4],
+  ]) {
+    let [running, most] = [0, 0]
+    const answers = [1, 2, 3, 4].map((segment) => {
+      const key = { ...rig.key, segment }
+      const log = Object.assign(store.find(key) ?? assert.fail(), { bytes })
+      log.digest = async () => {
+        most = Math.max(most, ++running)
+        await new Promise((resolve) => setImmediate(resolve))
+        running--
+        return 'd'
+      }
+      return replicas.inspect(key)
+    })
+    await Promise.all(answers)
+    assert.equal(most, expected)
+  }
 })
 
 test('a slow digest computation reports progress, so it is not mistaken for a stalled one', async () => {
@@ -83,7 +89,8 @@ test('a slow digest computation reports progress, so it is not mistaken for a st
 })
 
 test('a queued repair reports the progress of the repairs ahead of it', async () => {
-  await using rig = await Rig.make({ segmentEntries: 1 })
+  // Any entry of this topic may be large, so only two segments are copied at a time.
+  await using rig = await Rig.make({ segmentEntries: 1, maxMessageBytes: 8 * 1024 * 1024 })
   for (let i = 0; i < 6; i++) await rig.produce(A, `${i}`)
   const { replicas, store } = rig.node(B)
   const keys = [1, 2, 3].map((segment) => ({ ...rig.key, segment }))
@@ -97,4 +104,14 @@ test('a queued repair reports the progress of the repairs ahead of it', async ()
       (await inspect()).every(({ kind }) => kind === 'whole'),
     )
   }
+})
+
+test('a dozen tiny segments are copied at a time', async () => {
+  await using rig = await Rig.make({ segmentEntries: 1 })
+  for (let i = 0; i < 16; i++) await rig.produce(A, `${i}`)
+  const { replicas, store } = rig.node(B)
+  const keys = Array.from({ length: 14 }, (_, i) => ({ ...rig.key, segment: i + 1 }))
+  for (const key of keys) await store.replaceSegment(key)
+  const answers = await Promise.all(keys.map((key) => replicas.inspect(key)))
+  assert.equal(answers.filter((answer) => 'ahead' in answer).length, 2)
 })

@@ -12,7 +12,7 @@ import {
   Stager,
 } from '../../../../src/broker/staging/stager.ts'
 import type { CommandOf } from '../../../../src/core/metadata/commands.ts'
-import { apply } from '../../../../src/core/metadata/machine.ts'
+import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import { RangeState } from '../../../../src/core/producers/range-state.ts'
 import { SegmentLeader } from '../../../../src/core/segment/leader.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
@@ -46,6 +46,7 @@ class World {
     const context = {
       clock: this.clock,
       producerIdExpiryMs: 1000,
+      metadata: { state: emptyState() },
       hooks: {
         onStaged: (_key: unknown, _token: unknown, report: StageReport) => this.told.push(report),
       },

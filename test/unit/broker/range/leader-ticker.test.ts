@@ -23,3 +23,21 @@ test('a late tick reports how long the broker stalled, and a slightly late tick 
   ])
   ticking.stop()
 })
+
+test('a tick visits every replicating leader but only a few frozen ones, each in its turn', () => {
+  const clock = manualClock()
+  const ticker = new LeaderTicker(clock, new FollowerFailureDetector(750), () => 0)
+  const leaders = Array.from({ length: 1010 }, () => ({
+    ticks: 0,
+    tick(): boolean {
+      this.ticks++
+      return true
+    },
+  }))
+  for (const leader of leaders) ticker.add(leader)
+  for (const leader of leaders.slice(10)) ticker.addFrozen(leader)
+  for (let tick = 0; tick < 125; tick++) clock.advance(25)
+  assert.deepEqual(new Set(leaders.slice(0, 10).map(({ ticks }) => ticks)), new Set([125]))
+  assert.deepEqual(new Set(leaders.slice(10).map(({ ticks }) => ticks)), new Set([2]))
+  ticker.stop()
+})

@@ -162,3 +162,33 @@ test('older SettleSegment commands and snapshots decode without a segment size',
   run(state, settle('d'))
   assert.deepEqual(decodeSnapshot(Buffer.from(snapshot, 'hex')), state)
 })
+
+test('a roll with a digest settles its segment, and gives it the replicas that the range regains', () => {
+  const state = emptyState()
+  const three = policy({ partitions: 2, replicationFactor: 3, minInsyncReplicas: 1 })
+  run(state, createTopic({ policy: three, placement: [placement('', [node(1)])] }))
+  const contents = { digest: 'digest', bytes: 300 }
+  const rollOnto = (numbers: readonly number[], tailFrom: number = 3) =>
+    run(state, {
+      kind: 'RollSegment',
+      topicId: topic(1),
+      ...given(onlyRange(state), 3),
+      tailFrom,
+      timeMs: 5,
+      placement: placement('next', numbers.map(node)),
+      contents,
+    })
+  refused(rollOnto([1], 2), 'INTERNAL')
+  for (const numbers of [[2, 1], [1, 3, 4], [1]]) assert.ok(rollOnto(numbers).ok)
+  const sealed = onlyRange(state).segments.slice(0, -1)
+  assert.deepEqual(
+    sealed.map(({ replicas }) => replicas),
+    [
+      [1, 2],
+      [2, 1],
+      [1, 3, 4],
+    ].map((numbers) => numbers.map(node)),
+  )
+  for (const { digest, bytes } of sealed) assert.deepEqual({ digest, bytes }, contents)
+  assert.deepEqual(decodeSnapshot(encodeSnapshot(state)), state)
+})

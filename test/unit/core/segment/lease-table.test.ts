@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { prng } from '../../../../src/base/prng.ts'
 import { LeaseTable } from '../../../../src/core/segment/lease-table.ts'
 import { topicId } from '../../../../src/model/ids.ts'
 import type { SegmentKey } from '../../../../src/model/segment/key.ts'
@@ -97,4 +98,20 @@ test('a lease renewal extends the lease, except for segments that the coordinato
     assert.equal(book.hasLease(SHARD, KEY, 10, nowMs + TTL - 1), withheld.length === 0)
     assert.equal(book.hasLease(SHARD, OTHER, 10, nowMs + TTL), false)
   }
+})
+
+test('a shard is covered exactly when every one of its segments has a lease', () => {
+  const chance = prng(1)
+  const book = new LeaseTable(TTL)
+  let covered = 0
+  for (let seq = 1, nowMs = 0; seq < 2000; seq++, nowMs += chance.below(TTL)) {
+    book.onRequestSent(seq, nowMs)
+    const withheld = chance.below(4) === 0 ? [KEY] : []
+    if (chance.below(3) > 0) book.onAnswer(seq, [{ shard: SHARD, index: seq }], withheld)
+    const index = seq - chance.below(3)
+    const expected = [KEY, OTHER].every((key) => book.hasLease(SHARD, key, index, nowMs))
+    assert.equal(book.coversShard({ shard: SHARD, index }, nowMs), expected)
+    if (expected) covered++
+  }
+  assert.ok(covered > 200 && covered < 1800)
 })

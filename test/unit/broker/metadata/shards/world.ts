@@ -44,6 +44,8 @@ export class World {
   readonly truth: InvariantChecker = new InvariantChecker()
   readonly brokers: readonly Broker[]
   readonly chance: Prng
+  /** How late the brokers' timers fire, as with a slow event loop. */
+  lateMs = 0
   private readonly cut = new Set<string>()
   private lossy = 0
   /** When the last frame from one to another arrives. */
@@ -140,6 +142,7 @@ export class World {
         this.truth.sent(`${id} ${boot}`, messages)
         this.send(id, to, messages)
       },
+      isConnected: (node) => this.brokers.some((other) => other.id === node && other.running),
       others: () => this.brokers.filter((other) => other !== broker).map((other) => other.id),
       onLead: () => {},
       onFailed,
@@ -154,7 +157,7 @@ export class World {
     return {
       monotonic: () => clock.monotonic(),
       wall: () => clock.wall(),
-      after: (ms, run) => clock.after(ms, ifAlive(run)),
+      after: (ms, run) => clock.after(ms + this.lateMs, ifAlive(run)),
       nextTurn: (run) => clock.nextTurn(ifAlive(run)),
     }
   }
