@@ -9,8 +9,8 @@
 // Tiny segments that are ready together and will not grow share one job and one file (pack/).
 //
 // With two jobs, one slow file does not block the rest and IO threads remain for the WAL. On a full
-// disk the flush is retried later; the entries are safe in the WAL. Any other failure is fatal,
-// because the file's content is unknown after a failed write or sync.
+// disk or after a read error the flush is retried later; the entries are safe in the WAL. Any other
+// failure is fatal, because the file's content is unknown after a failed write or sync.
 
 import { EastGuardError } from '../base/errors.ts'
 import { RoundRobin } from '../base/round-robin.ts'
@@ -116,7 +116,9 @@ class Flusher implements SegmentEngine, FlushRequests {
 
   create(key: SegmentKey, listener: SegmentListener, pathFree?: Promise<unknown>): StoredSegment {
     const segment = new Segment(this.context, key, listener, false)
-    segment.pathFree = pathFree
+    segment.pathFree = pathFree?.then(() => {
+      segment.pathFree = undefined
+    })
     this.segments.add(segment)
     return segment
   }
@@ -291,8 +293,12 @@ class Flusher implements SegmentEngine, FlushRequests {
       return
     if (this.ready.get(segment) !== 'all') this.ready.set(segment, level)
     const isFinal = this.isLastFlush || !segment.mayGrow
-    const isFree = !this.running.has(segment) && !this.backoffs.has(segment)
+    const isFree = !this.running.has(segment) && !this.isBackingOff(segment)
     if (isFinal && isFree && this.packer.accepts(segment)) this.packable.add(segment)
+  }
+
+  private isBackingOff(segment: Segment): boolean {
+    return this.env.clock.monotonic() < (this.backoffs.get(segment)?.until ?? 0)
   }
 
   private unqueue(segment: Segment): void {
@@ -306,10 +312,9 @@ class Flusher implements SegmentEngine, FlushRequests {
 
   private pump(): void {
     const { packer, packable } = this
-    const now = this.env.clock.monotonic()
     for (const [segment, level] of this.ready) {
       if (!this.mayStartJob) return
-      if (this.running.has(segment) || now < (this.backoffs.get(segment)?.until ?? 0)) continue
+      if (this.running.has(segment) || this.isBackingOff(segment)) continue
       if (packable.has(segment) && packer.isWorthwhile(packable.size)) {
         const batch = packer.nextBatch(packable)
         this.start(batch, () => this.packJob(batch))
@@ -330,7 +335,10 @@ class Flusher implements SegmentEngine, FlushRequests {
       await job()
       for (const segment of segments) this.backoffs.delete(segment)
     } catch (error) {
-      for (const segment of segments) this.jobFailed(segment, error)
+      this.jobFailed(
+        segments.filter(({ retired }) => !retired),
+        error,
+      )
     }
     this.jobs--
     for (const segment of segments) {
@@ -372,23 +380,31 @@ class Flusher implements SegmentEngine, FlushRequests {
     return sleep(this.env.clock, PAUSE_MS)
   }
 
-  private jobFailed(segment: Segment, error: unknown): void {
-    if (segment.retired) return
+  private jobFailed(segments: readonly Segment[], error: unknown): void {
+    const [first] = segments
+    if (first === undefined) return
     if (error instanceof TopicDeleted) {
       // The topic was deleted, so discard the entries. The log store drops the segment.
-      void segment.retire()
+      void first.retire()
       return
     }
-    const fields = { topic: segment.key.topicId, segment: segment.key.segment, err: error }
-    if (isDiskFullError(error)) {
+    const cause = retriableCause(error)
+    if (cause === undefined) return this.fail(error)
+    const what =
+      cause.code === 'STORAGE_FULL'
+        ? 'no space for a segment file'
+        : 'a packed segment is unreadable'
+    const { topicId: topic, segment: number } = first.key
+    this.env.log.warn(`${what}; its entries stay in the WAL`, {
+      topic,
+      segment: number,
+      err: error,
+    })
+    for (const segment of segments) {
       this.backOff(segment)
-      this.env.log.warn('no space for a segment file; its entries stay in the WAL', fields)
-      const full = new EastGuardError('STORAGE_FULL', error.message, { cause: error })
-      for (const waiter of this.waiters.get(segment) ?? []) waiter.reject(full)
+      for (const waiter of this.waiters.get(segment) ?? []) waiter.reject(cause)
       this.waiters.delete(segment)
-      return
     }
-    this.fail(error)
   }
 
   fail(error: unknown): void {
@@ -444,4 +460,12 @@ class Flusher implements SegmentEngine, FlushRequests {
     this.pump()
     this.schedule()
   }
+}
+
+/** A full disk, or a packed segment that could not be read in order to extend it. */
+function retriableCause(error: unknown): EastGuardError | undefined {
+  if (isDiskFullError(error)) {
+    return new EastGuardError('STORAGE_FULL', error.message, { cause: error })
+  }
+  return error instanceof EastGuardError && error.code === 'DAMAGED' ? error : undefined
 }

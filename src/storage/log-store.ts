@@ -31,7 +31,7 @@ import { forgetSegmentDamage, rememberDamage } from './recovery/damage-file.ts'
 import { DATA_EXTENSIONS, listTopics } from './recovery/on-disk.ts'
 import { ProvisionalCatalog } from './recovery/provisional-catalog.ts'
 import { recoverSegments } from './recovery/recover-segments.ts'
-import { dirsOfTopic, filesOfSegments } from './removal.ts'
+import { dirsOfTopic, filesOfSegments, removeFromPacks } from './removal.ts'
 import { rangeDir, segmentBase, TOPICS_DIR, topicDir } from './segment/paths.ts'
 import type { SegmentEngine } from './segment/types.ts'
 import { SegmentMap } from './segment-map.ts'
@@ -393,6 +393,7 @@ class Store implements LogStore {
     for (const key of keys) this.segments.delete(key)
     for (const segment of removed) await segment?.retire()
     const { disk, catalog } = this.env
+    await removeFromPacks(disk, catalog, keys)
     for await (const paths of filesOfSegments(disk, catalog, keys)) await this.trash.remove(paths)
   }
 

@@ -3,9 +3,24 @@
 import type { TopicId } from '../model/ids.ts'
 import type { SegmentKey } from '../model/segment/key.ts'
 import type { Disk } from '../ports/disk.ts'
+import { logPathOf } from './pack/pack.ts'
+import type { PackedDisk } from './pack/packed-disk.ts'
 import { listIfExists } from './recovery/on-disk.ts'
 import { parseSegmentFile, parseTopicDir, rangeDir, TOPICS_DIR } from './segment/paths.ts'
 import type { Catalog } from './types.ts'
+
+/** Removes those of the segments that are packed, with one rewrite of each pack. */
+export async function removeFromPacks(
+  disk: PackedDisk,
+  catalog: Catalog,
+  keys: readonly SegmentKey[],
+): Promise<void> {
+  const removals = keys.map(async (key) => {
+    const topicName = catalog.topicName(key.topicId)
+    if (topicName !== undefined) await disk.removePacked(logPathOf({ topicName, key }))
+  })
+  await Promise.all(removals)
+}
 
 /** Yields the segments' files, one directory at a time. */
 export async function* filesOfSegments(

@@ -22,8 +22,13 @@ export function logPathOf({ topicName, key }: PackedSegment): string {
   return `${segmentBase(topicName, key)}.log`
 }
 
+const COPIES = ['head', 'tail'] as const
+type Copy = (typeof COPIES)[number]
+
 export class Pack {
   readonly path: string
+  /** The copies of the directory that were last found to be damaged or outdated. */
+  badCopies: readonly Copy[] = []
   /** The whole file, while start-up opens its segments. */
   cached: Uint8Array | undefined
   private readonly disk: Disk
@@ -31,6 +36,8 @@ export class Pack {
   private entries: ReadonlyMap<string, PackEntry>
   private readonly removals = new Set<string>()
   private readonly turns = new PrioritySemaphore(1)
+  /** After a failed change, `entries` may not describe the file, so it is not used again. */
+  private failure: Error | undefined
 
   private constructor(disk: Disk, path: string, entries: readonly PackEntry[]) {
     this.disk = disk
@@ -47,19 +54,14 @@ export class Pack {
 
   /** Undefined if both copies of the directory are damaged. Rejects if one cannot be read. */
   static async open(disk: Disk, path: string): Promise<Pack | undefined> {
-    const entries = await withFile(disk, path, 'read', async (file) => {
-      const errors: unknown[] = []
-      for (const copy of ['head', 'tail'] as const) {
-        const found = await readDirectory(file, copy).catch((error: unknown) => {
-          if (!(error instanceof DiskError)) throw error
-          errors.push(error)
-        })
-        if (found !== undefined) return found
-      }
-      if (errors.length > 0) throw errors[0]
-      return undefined
-    })
-    return entries && new Pack(disk, path, entries)
+    const found = await readDirectories(disk, path)
+    const entries = found.find((copy) => Array.isArray(copy)) as readonly PackEntry[] | undefined
+    const error = found.find((copy) => copy instanceof DiskError)
+    if (entries === undefined && error !== undefined) throw error
+    if (entries === undefined) return undefined
+    const pack = new Pack(disk, path, entries)
+    pack.badCopies = differing(found, entries)
+    return pack
   }
 
   get segments(): ReadonlyMap<string, PackEntry> {
@@ -68,7 +70,7 @@ export class Pack {
 
   /** The segment's blocks, or as much as a truncated file has. Undefined once it is removed. */
   read(logPath: string): Promise<Uint8Array | undefined> {
-    return this.turns.run(async () => {
+    return this.inTurn(async () => {
       const entry = this.entries.get(logPath)
       if (entry === undefined) return undefined
       const { position, bytes } = entry
@@ -79,7 +81,7 @@ export class Pack {
 
   /** The length of what `read` would return, without reading it. */
   size(logPath: string): Promise<number | undefined> {
-    return this.turns.run(async () => {
+    return this.inTurn(async () => {
       const entry = this.entries.get(logPath)
       if (entry === undefined) return undefined
       const fileBytes =
@@ -91,16 +93,48 @@ export class Pack {
   /** Durable when it resolves. Concurrent calls share the work. */
   remove(logPath: string): Promise<void> {
     this.removals.add(logPath)
-    return this.turns.run(async () => {
+    return this.inTurn(async () => {
       // Lets the caller's other removals join.
       await Promise.resolve()
       if (!this.entries.has(logPath)) return
       const kept = new Map(this.entries)
       for (const path of this.removals.add(logPath)) kept.delete(path)
       this.removals.clear()
-      this.cached = undefined
-      this.entries = byLogPath(await this.keepOnly([...kept.values()]))
+      await this.change([...kept.values()])
     })
+  }
+
+  /** Reads both copies of the directory again, and updates `badCopies`. */
+  checkDirectory(): Promise<void> {
+    return this.inTurn(async () => {
+      if (this.entries.size === 0) return
+      const found = await readDirectories(this.disk, this.path)
+      this.badCopies = differing(found, [...this.entries.values()])
+    })
+  }
+
+  /** Restores the bad copies from memory. */
+  repairDirectory(): Promise<void> {
+    return this.inTurn(async () => {
+      if (this.entries.size > 0) await this.change([...this.entries.values()])
+    })
+  }
+
+  private inTurn<T>(work: () => Promise<T>): Promise<T> {
+    return this.turns.run(() =>
+      this.failure === undefined ? work() : Promise.reject(this.failure),
+    )
+  }
+
+  private async change(kept: readonly PackEntry[]): Promise<void> {
+    this.cached = undefined
+    try {
+      this.entries = byLogPath(await this.keepOnly(kept))
+      this.badCopies = []
+    } catch (error) {
+      if (!isDiskFullError(error)) this.failure = error as Error
+      throw error
+    }
   }
 
   private async keepOnly(kept: readonly PackEntry[]): Promise<readonly PackEntry[]> {
@@ -132,21 +166,47 @@ export class Pack {
     }
   }
 
-  /** Needs no space and no read. One copy is always intact, and the blocks stay where they are. */
+  /** Needs no new file and no read. The blocks stay where they are, and a bad copy goes first. */
   private async overwriteDirectory(kept: readonly PackEntry[]): Promise<readonly PackEntry[]> {
-    const { head, tail } = encodeEnds(kept)
+    const ends = encodeEnds(kept)
     const blocksEnd = Math.max(...kept.map(({ position, bytes }) => position + bytes))
     await withFile(this.disk, this.path, 'write', async (file) => {
-      await file.write([head], 0)
-      await file.sync()
-      // A truncated pack has no second copy, and must not lose blocks to a new one.
-      const position = (await file.size()) - tail.length
-      if (position < blocksEnd) return
-      await file.write([tail], position)
-      await file.sync()
+      const tailAt = (await file.size()) - ends.tail.length
+      for (const copy of new Set([...this.badCopies, ...COPIES])) {
+        // A truncated pack has no second copy, and must not lose blocks to a new one.
+        if (copy === 'tail' && tailAt < blocksEnd) continue
+        await file.write([ends[copy]], copy === 'head' ? 0 : tailAt)
+        await file.sync()
+      }
     })
     return kept
   }
+}
+
+type FoundCopy = readonly PackEntry[] | DiskError | undefined
+
+/** In the order of COPIES. Undefined stands for an invalid copy. */
+function readDirectories(disk: Disk, path: string): Promise<readonly FoundCopy[]> {
+  return withFile(disk, path, 'read', async (file) => {
+    const found: FoundCopy[] = []
+    for (const copy of COPIES) {
+      try {
+        found.push(await readDirectory(file, copy))
+      } catch (error) {
+        if (!(error instanceof DiskError)) throw error
+        found.push(error)
+      }
+    }
+    return found
+  })
+}
+
+/** A directory only ever loses entries, so an outdated copy has more of them. */
+function differing(found: readonly FoundCopy[], entries: readonly PackEntry[]): readonly Copy[] {
+  return COPIES.filter((_, i) => {
+    const copy = found[i]
+    return copy instanceof DiskError || copy?.length !== entries.length
+  })
 }
 
 function byLogPath(entries: readonly PackEntry[]): ReadonlyMap<string, PackEntry> {
@@ -155,7 +215,7 @@ function byLogPath(entries: readonly PackEntry[]): ReadonlyMap<string, PackEntry
 
 async function readDirectory(
   file: DiskFile,
-  copy: 'head' | 'tail',
+  copy: Copy,
 ): Promise<readonly PackEntry[] | undefined> {
   const lastLengthAt = (await file.size()) - LENGTH_BYTES
   if (lastLengthAt <= 0) return undefined

@@ -17,12 +17,13 @@ import type {
   DiskSpace,
   OpenOptions,
 } from '../../ports/disk.ts'
-import { DiskError } from '../../ports/disk.ts'
+import { DiskError, isDiskFullError } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'
 import { directoryOf, readWhole, replaceFile } from '../checked-file.ts'
 import { listIfExists } from '../recovery/on-disk.ts'
 import { encodeHeaderPage } from '../segment/format.ts'
 import { TOPICS_DIR } from '../segment/paths.ts'
+import { readFailed } from '../segment/reader.ts'
 import { TRASH_DIR } from '../trash.ts'
 import { PACKS_DIR, packNumberOf, packPath, type SegmentBlocks } from './format.ts'
 import { Pack } from './pack.ts'
@@ -42,6 +43,8 @@ export class PackedDisk implements Disk {
   private readonly unpacking = new Map<string, Promise<void>>()
   /** Older packs that still have a copy. Those go first, or they would win after a restart. */
   private readonly superseded = new Map<string, readonly Pack[]>()
+  /** The packs that `recover` has yet to check, and those that it has read into memory. */
+  private readonly loaded: Pack[] = []
   private readonly cached: Pack[] = []
   private lastNumber = 0
   private hasDir = false
@@ -61,7 +64,10 @@ export class PackedDisk implements Disk {
         if (!unreadableIsDamage || !(error instanceof DiskError)) throw error
       })
       if (pack === undefined) this.damaged.push(packPath(number))
-      else this.register(pack)
+      else {
+        this.loaded.push(pack)
+        this.register(pack)
+      }
     }
     return this
   }
@@ -74,12 +80,13 @@ export class PackedDisk implements Disk {
       await disk.rename(path, file)
       log.error('the directory of a pack is damaged, so its segments count as missing', { file })
     }
-    const found = await listIfExists(disk, PACKS_DIR)
-    if (found.length === 0) return
-    for (const { name } of found)
+    if (!(await listIfExists(disk, TOPICS_DIR)).some(({ name }) => name === nameOf(PACKS_DIR)))
+      return
+    for (const { name } of await disk.list(PACKS_DIR))
       if (name.endsWith('.tmp')) await disk.remove(`${PACKS_DIR}/${name}`)
-    // A killed process may have renamed a pack without syncing the directory.
+    // A killed process may have left a rename, a removal or one copy of a directory unsynced.
     await disk.syncDir(PACKS_DIR)
+    for (const pack of this.loaded.splice(0)) await repairDirectory(pack, log)
     await Promise.all(Array.from(this.superseded.keys(), (path) => this.removeSuperseded(path)))
     let bytes = 0
     for (const pack of new Set(this.packs.values())) {
@@ -100,16 +107,28 @@ export class PackedDisk implements Disk {
     return this.packs.has(path)
   }
 
+  /** Checks and repairs the directory of the pack whose first segment this is, so once per scrub. */
+  async scrubPack(path: string, log: Log): Promise<void> {
+    const pack = this.packs.get(path)
+    if (pack?.segments.keys().next().value !== path) return
+    await pack.checkDirectory()
+    await repairDirectory(pack, log)
+  }
+
   /** Durable when it resolves. Until then, the caller must not modify or remove these segments. */
   async add(segments: readonly SegmentBlocks[]): Promise<void> {
     if (!this.hasDir) await this.makeDurableDir(PACKS_DIR)
     this.hasDir = true
     const pack = await Pack.create(this.disk, packPath(++this.lastNumber), segments)
     this.register(pack)
-    await Promise.all(Array.from(pack.segments.keys(), (path) => this.removeSuperseded(path)))
+    const removals = Array.from(pack.segments.keys(), (path) => this.removeSuperseded(path))
+    // On a full disk the old copies stay until a later removal, and the newest pack wins.
+    await Promise.all(removals).catch((error: unknown) => {
+      if (!isDiskFullError(error)) throw error
+    })
   }
 
-  /** Gives a packed segment its own file. */
+  /** Gives a packed segment its own file. Rejects with DAMAGED if it cannot be read. */
   async unpack(path: string): Promise<void> {
     if (!this.packs.has(path)) return
     const work =
@@ -121,7 +140,9 @@ export class PackedDisk implements Disk {
   private async copyOut(path: string): Promise<void> {
     const pack = this.packs.get(path)
     const key = pack?.segments.get(path)?.key
-    const blocks = await pack?.read(path)
+    const blocks = await pack?.read(path).catch((error: unknown) => {
+      throw readFailed(error)
+    })
     if (key === undefined || blocks === undefined) return
     await this.makeDurableDir(directoryOf(path))
     // An index could only be that of an earlier, torn file.
@@ -155,7 +176,7 @@ export class PackedDisk implements Disk {
   }
 
   /** Removes the packed segment at `path`, or all those below it. */
-  private async removePacked(path: string): Promise<void> {
+  async removePacked(path: string): Promise<void> {
     const names = this.children.get(path)
     if (names !== undefined) {
       await Promise.all(Array.from(names, (name) => this.removePacked(`${path}/${name}`)))
@@ -235,6 +256,12 @@ export class PackedDisk implements Disk {
   lock(path: string): Promise<DiskLock> {
     return this.disk.lock(path)
   }
+}
+
+async function repairDirectory(pack: Pack, log: Log): Promise<void> {
+  if (pack.badCopies.length === 0) return
+  log.warn('restoring a damaged or outdated copy of the directory of a pack', { file: pack.path })
+  await pack.repairDirectory()
 }
 
 function nameOf(path: string): string {

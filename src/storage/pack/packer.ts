@@ -34,6 +34,8 @@ export class Packer {
   accepts(segment: Segment): boolean {
     const { bytes, files, isPacked, writer, damage, key } = segment
     if (bytes > TINY_SEGMENT_BYTES_MAX || (files !== undefined && !isPacked)) return false
+    // A shared job must not wait for one segment's old files to be removed.
+    if (segment.pathFree !== undefined) return false
     // A pack records the topic's name, so that must be final.
     const isNamed = this.env.catalog.topicName(key.topicId) !== UNNAMED
     return isNamed && damage === undefined && writer.writtenEnd < segment.flushLimit
@@ -54,7 +56,6 @@ export class Packer {
   async pack(segments: readonly Segment[]): Promise<readonly Segment[]> {
     const packed = new Map<Segment, SegmentBlocks & { readonly block: BuiltBlock }>()
     await forEachConcurrently(segments, CONCURRENT_READS, async (segment) => {
-      await segment.pathFree
       const topicName = this.env.catalog.topicName(segment.key.topicId)
       if (topicName === undefined || segment.retired || !this.accepts(segment)) return
       const earlier = await packedBlocks(segment)

@@ -26,7 +26,8 @@ export class FileVerifier implements SegmentVerifier {
     const { segment, fileBytes } = this
     const { files, truncations } = segment
     if (files === undefined || fileBytes === 0 || this.changedSince(truncations)) return
-    const file = new LogFile(new OpenFiles(segment.context.env.disk), files.log.path, 'read')
+    const { disk, log } = segment.context.env
+    const file = new LogFile(new OpenFiles(disk), files.log.path, 'read')
     try {
       const fault =
         (await checkSize(file, fileBytes)) ??
@@ -34,6 +35,7 @@ export class FileVerifier implements SegmentVerifier {
       if (this.changedSince(truncations)) return
       // Only a full verification can clear an earlier fault.
       if (fault !== undefined || throttle !== undefined) this.fault = fault
+      if (fault === undefined && throttle !== undefined) await disk.scrubPack(file.path, log)
     } finally {
       await file.close()
     }

@@ -5,6 +5,8 @@ import { crc32c } from '../../../../src/base/checksum.ts'
 import { type SimDisk, simDisk } from '../../../../src/sim/ports/disk.ts'
 import { JOURNAL_DIR, readJournal } from '../../../../src/storage/journal/journal.ts'
 import { decodeDirectory, encodePack } from '../../../../src/storage/pack/format.ts'
+import { logPathOf } from '../../../../src/storage/pack/pack.ts'
+import { PackedDisk } from '../../../../src/storage/pack/packed-disk.ts'
 import type { LogStore, SegmentLog } from '../../../../src/storage/types.ts'
 import { SOAK } from '../../../support/seed-count.ts'
 import { until } from '../segment/harness.ts'
@@ -205,6 +207,77 @@ test('a scrub finds a pack that was corrupted or deleted while the broker ran', 
   assert.match((await faults()).join(), /^[^,]*range-5\/\d+\.log is damaged[^,]*$/)
   sim.replace(path, undefined)
   assert.equal((await faults()).filter((fault) => fault.endsWith('is missing')).length, 8)
+})
+
+test('a scrub restores the directory of a pack, and so does a start-up that finds one copy', async () => {
+  const sim = simDisk()
+  await writePacked(sim, 8)
+  const path = onlyPack(sim)
+  const intact = sim.bytesOf(path).slice()
+  sim.flipBit(path, intact.length - 10, 0)
+  const { store } = await open(sim, 8)
+  assert.deepEqual(sim.bytesOf(path), intact)
+  for (const byte of [10, intact.length - 10]) sim.flipBit(path, byte, 0)
+  for (const n of upTo(8)) await logOf(store, n).verifier.verify(async () => {})
+  assert.deepEqual(sim.bytesOf(path), intact)
+})
+
+test('a failed sync during a rewrite does not make the next removal corrupt the pack', async () => {
+  const sim = simDisk()
+  await writePacked(sim, 10)
+  const disk = await new PackedDisk(sim.mount()).load(false)
+  sim.fail({ operation: 'syncDir', fault: 'io', path: 'topics/packs' })
+  const removals = [0, 1].map((n) =>
+    disk.removePacked(logPathOf({ topicName: 't', key: keyOf(n) })),
+  )
+  for (const { status } of await Promise.allSettled(removals)) assert.equal(status, 'rejected')
+  sim.crash(KILL)
+  const { store } = await open(sim, 10)
+  for (const n of upTo(10).slice(2)) assert.equal(await readBack(store, n), 2)
+})
+
+test('a segment that left its pack before a kill does not return to it after a power cut', async () => {
+  for (const isFull of [false, true]) {
+    for (let at = 1, isOver = false; !isOver; at++) {
+      const sim = simDisk()
+      await writePacked(sim, 8)
+      const { store } = await open(sim, 8)
+      // With one segment left, the pack is removed. With more, it cannot be rewritten.
+      if (!isFull) await store.dropSegments(upTo(8).slice(1).map(keyOf))
+      const cancel = sim.fail({ operation: 'write', fault: 'full', path: `${onlyPack(sim)}.tmp` })
+      await logOf(store, 0).install([entryOf(0, 2)])
+      const flush = (): Promise<true> => store.flush().then(() => true)
+      isOver = (await untilCrash(sim, sim.operations + at, KILL, flush)) === true
+      cancel()
+      await (await open(sim, 1)).store.close()
+      sim.crash(POWER_CUT)
+      assert.equal(await readBack((await open(sim, 1)).store, 0), 3, `operation ${at}`)
+    }
+  }
+})
+
+test('entries for an unreadable packed segment stay in the WAL until it can be read', async () => {
+  const sim = simDisk()
+  await writePacked(sim, 8)
+  const { store } = await open(sim, 8)
+  await logOf(store, 0).install([entryOf(0, 2)])
+  sim.fail({ operation: 'read', fault: 'io', path: 'topics/packs' })
+  await assert.rejects(store.flush(), { code: 'DAMAGED' })
+  await store.flush()
+  assert.equal(await readBack(store, 0), 3)
+})
+
+test('segments still share a pack when its first write found the disk full', async () => {
+  const sim = simDisk()
+  const { store, clock } = await open(sim, 20)
+  await write(store, 20)
+  await Promise.all(upTo(20).map((n) => logOf(store, n).fence()))
+  sim.fail({ operation: 'write', fault: 'full', path: 'topics/packs' })
+  await assert.rejects(store.flush(), { code: 'STORAGE_FULL' })
+  clock.advance(60_000)
+  await until(() => filesOf(sim, '.pack').length === 1)
+  await store.close()
+  assert.deepEqual(filesOf(sim, '.log'), [])
 })
 
 test('a pack without an intact directory is set aside, and its open segments count as damaged', async () => {
