@@ -6,6 +6,7 @@ import type { BrokerOptions } from './common/options.ts'
 import { RangeLog } from './common/range-log.ts'
 import { timeoutCounter, type WaitingState } from './common/timeouts.ts'
 import { TrafficMeter } from './common/traffic.ts'
+import { clusterLevel } from './metadata/feature-level.ts'
 import { reachable } from './monitoring/describe-cluster.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
@@ -46,7 +47,12 @@ export function makeContext(
     hwStaleMs: options.hwStaleMs,
     produceBudget: new ProduceQueueBudget(options.queuedProduceBytesMax),
     blockedLeaders: new BlockedLeaders(),
-    ticker: new LeaderTicker(clock, detector, () => store.oldestSyncAgeMs()),
+    ticker: new LeaderTicker(
+      clock,
+      detector,
+      () => store.oldestSyncAgeMs(),
+      () => clusterLevel(metadata),
+    ),
     staged: new StagedSnapshots(),
     replicaIndex: new ReplicaIndex((topicId) => metadata.shardOf(topicId)),
     seals: new SegmentSealer(clock, log),

@@ -116,7 +116,7 @@ export class LeaseRenewer {
   onProducerBlocked(): void {
     const { ports, leaseSyncMs } = this.options
     this.ticker.wake()
-    // Rate-limit early rounds; each one reports all blocked segments.
+    // Rate-limit early rounds; each one reports many blocked segments.
     if (ports.clock.monotonic() - this.lastRequestMs < leaseSyncMs / URGENT_SPEEDUP) return
     this.urgent = true
     this.scheduleRound()

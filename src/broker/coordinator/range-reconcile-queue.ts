@@ -33,17 +33,15 @@ const ROLLS_MAX: Readonly<Record<Priority, number>> = {
   leader: 384,
   follower: 128,
   routine: 64,
-  'restore-written': 32,
-  restore: 32,
+  'restore-written': 16,
+  restore: 16,
 }
 /** Rolls that only add a replica are paced. They start in groups, which share frames and syncs. */
-const RESTORE_INTERVAL_MS = 500
-const RESTORES_PER_INTERVAL = 25
+const RESTORE_INTERVAL_MS = 300
+const RESTORES_PER_INTERVAL = 15
 /** Reconcilers stepped per tick for their time-outs, with a roll in progress and without. */
 const ROLL_CHECKS_MAX = 32
 const CHECKS_MAX = 8
-/** Alerts for ranges that are not rolling. More imply a broker outage, which is visible anyway. */
-const WATCHED_ALERTS_MAX = 32
 /** How long an idle reconciler is kept, to preserve its history of the leader. */
 const LINGER_MS = 15_000
 const IDLE_MAX = 256
@@ -370,6 +368,7 @@ export class RangeReconcileQueue {
       const { reconciler, led, open } = task
       // Before any decision, because a fence must count from the lease's latest confirmation.
       reconciler.onLeaseConfirmed(leaderOf(open), led.confirmedMs(leaderOf(open)))
+      reconciler.onLeaseRenewed(led.renewedMs(leaderOf(open)))
       this.isStageDenied = false
       const effects = reconciler.tick(this.now)
       this.index(task)
@@ -387,8 +386,7 @@ export class RangeReconcileQueue {
     include(this.staging, task, isStaging)
     include(this.awaitingStage, task, this.isStageDenied)
     include(this.fenced, task, isLeaseWithheld)
-    const isListed = isEnding || this.faulty.has(task) || this.faulty.size < WATCHED_ALERTS_MAX
-    include(this.faulty, task, fault !== undefined && isListed)
+    include(this.faulty, task, fault !== undefined)
     this.rolling.delete(task)
     this.watching.delete(task)
     if (isRolling) this.rolling.add(task)

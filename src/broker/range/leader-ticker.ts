@@ -4,6 +4,7 @@
 
 import { RoundRobin } from '../../base/round-robin.ts'
 import type { FollowerFailureDetector } from '../../core/segment/follower-failure-detector.ts'
+import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 
 const TICK_MS = 25
@@ -12,6 +13,8 @@ const LEADERS_PER_TICK = 250
 const TICK_MS_MAX = 100
 /** Frozen leaders take turns, because a fail-over may leave thousands waiting for their rolls. */
 const FROZEN_PER_TICK = 16
+/** A coordinator of release 0.1.0 needs a report about every 500 ms, even while the lease is renewed. */
+const LEVEL_1_ROUND_MS = 500
 
 export interface Tickable {
   /** `stalledMs` is how long the process stalled before this tick. Return false to unregister. */
@@ -22,12 +25,19 @@ export class LeaderTicker {
   readonly detector: FollowerFailureDetector
   private readonly clock: Clock
   private readonly syncAgeMs: () => number
+  private readonly featureLevel: () => number
   private readonly replicating = new Set<Tickable>()
   private readonly frozen = new RoundRobin<Tickable>()
   private timer: Timer | undefined
   private stopped = false
 
-  constructor(clock: Clock, detector: FollowerFailureDetector, syncAgeMs: () => number) {
+  constructor(
+    clock: Clock,
+    detector: FollowerFailureDetector,
+    syncAgeMs: () => number,
+    featureLevel: () => number,
+  ) {
+    this.featureLevel = featureLevel
     this.detector = detector
     this.syncAgeMs = syncAgeMs
     this.clock = clock
@@ -68,7 +78,11 @@ export class LeaderTicker {
       const lateMs = now - dueMs
       const stalledMs = lateMs >= TICK_MS ? lateMs : 0
       this.detector.onLocalSample(now, stalledMs, this.syncAgeMs())
-      for (const tickable of [...this.replicating, ...this.frozen.next(FROZEN_PER_TICK)])
+      const share = this.featureLevel() < FEATURE_LEVEL_2 ? (ms + lateMs) / LEVEL_1_ROUND_MS : 0
+      const frozen = this.frozen.next(
+        Math.max(FROZEN_PER_TICK, Math.ceil(share * this.frozen.size)),
+      )
+      for (const tickable of [...this.replicating, ...frozen])
         if (!tickable.tick(now, stalledMs)) this.delete(tickable)
       this.schedule()
     })

@@ -369,6 +369,8 @@ export class RangeLeader implements RangeRole {
       return
     }
     this.markBlocked()
+    // The coordinator responds with the roll or a refusal, so this request need not wait its turn.
+    this.pendingRoll.resendIfDue(this.context.clock.monotonic())
     this.wakeUp()
   }
 

@@ -15,7 +15,7 @@ import type { RangeReplica } from './range-replica.ts'
 import type { ReplicaHooks } from './types.ts'
 
 const CANCEL_RETRY_MS = 1000
-/** The interval doubles up to half the time for which a coordinator uses a reported end. */
+/** The interval doubles up to this. With many frozen leaders, the ticker makes it longer. */
 const RESEND_MS_MAX = 500
 
 export interface RollDeps {
@@ -94,9 +94,13 @@ export class PendingRoll implements Tickable {
     leader.onProgress()
     if (replica.pending.size > 0) leader.checkLease(nowMs)
     if (segment.proposedEnd === undefined) return replica.pending.size > 0
-    if (this.sentAtMs === undefined || nowMs - this.sentAtMs >= this.resendMs) this.sendEnd()
+    this.resendIfDue(nowMs)
     if (segment.needsCancel) this.cancel(segment.proposedEnd.attempt, nowMs)
     return true
+  }
+
+  resendIfDue(nowMs: number): void {
+    if (this.sentAtMs === undefined || nowMs - this.sentAtMs >= this.resendMs) this.sendEnd()
   }
 
   private get resendMs(): number {

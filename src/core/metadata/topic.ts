@@ -5,7 +5,7 @@ import type { NodeId } from '../../model/ids.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { Refusal } from './commands.ts'
 import { rangeByNumber } from './lookup.ts'
-import type { Placement, Range, Segment, Tail, Topic } from './types.ts'
+import type { Placement, Range, Segment, Topic } from './types.ts'
 
 export function refuse(
   code: ErrorCode,

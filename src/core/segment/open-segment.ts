@@ -56,7 +56,7 @@ export class OpenSegment {
   private readonly boots: Map<NodeId, number>
   private confirmedMs: number
   /** When the leader last renewed its lease. Unlike `confirmedMs`, an election does not count. */
-  private renewedMs = Number.NEGATIVE_INFINITY
+  renewedMs: number = Number.NEGATIVE_INFINITY
   /** The boot count under which the leader leads, once it has reported one. */
   private leaderBoot: number | undefined
   /** The leader has fenced the segment or restarted, so it accepts no more writes. */
@@ -121,9 +121,7 @@ export class OpenSegment {
 
   onLeaseConfirmed(boot: number | undefined, nowMs: number): void {
     this.confirmedMs = Math.max(this.confirmedMs, nowMs)
-    if (boot === undefined || !this.observeBoot(this.leader, boot)) return
-    this.leaderBoot ??= boot
-    this.renewedMs = nowMs
+    if (boot !== undefined && this.observeBoot(this.leader, boot)) this.leaderBoot ??= boot
   }
 
   onFenceAnswer(from: NodeId, answer: FenceAnswer, nowMs: number): void {
@@ -167,6 +165,17 @@ export class OpenSegment {
   /** A leader stays frozen until the metadata changes, so a lease renewal also renews its report. */
   private get heardMs(): number {
     return Math.max(this.reportedEnd?.receivedMs ?? 0, this.renewedMs)
+  }
+
+  /** Whether any replica has failed in a way that may have cost it entries. */
+  get hasDoubtfulReplica(): boolean {
+    const isUnsure = this.fencing
+      ?.reportedEnds(() => true)
+      .some(({ unsure }) => unsure !== undefined)
+    const hasFailedFollower = (this.reportedEnd?.end.failed.length ?? 0) > 0
+    return (
+      isUnsure === true || hasFailedFollower || [...this.unfitReplicas.values()].includes('damaged')
+    )
   }
 
   /** Whether the broker has failed as holder often enough to prefer another. */

@@ -180,6 +180,11 @@ export class RangeReconciler {
       this.open.onLeaseConfirmed(boot, nowMs)
   }
 
+  /** Records when the leader itself last renewed its lease. */
+  onLeaseRenewed(atMs: number): void {
+    if (!this.isLeaseWithheld) this.open.renewedMs = Math.max(this.open.renewedMs, atMs)
+  }
+
   onFenceAnswer(from: NodeId, answer: FenceAnswer, nowMs: number): void {
     this.open.onFenceAnswer(from, answer, nowMs)
   }
@@ -270,7 +275,7 @@ export class RangeReconciler {
   private watch(candidates: Candidates, nowMs: number, out: ReconcilerEffect[]): void {
     const { view, avoided, timing } = this
     const { unfitReplicas } = this.open
-    const without = avoidedBrokers({ avoided, candidates }, nowMs)
+    const without = avoidedBrokers({ avoided, open: this.open, candidates }, nowMs)
     const found = findRollReason({ view, candidates, unfitReplicas, without })
     this.report.fault = found.fault
     const { mayAsk = () => true } = this.options
@@ -385,7 +390,7 @@ export class RangeReconciler {
   private roll(staging: Staging, nowMs: number, out: ReconcilerEffect[]): void {
     // A replica may have reported a greater high watermark since the end was chosen.
     if (isDamaged(this.report, this.open, staging.plan)) this.staging = undefined
-    else this.propose(staging.rollEffect(), nowMs, out)
+    else this.propose(staging.rollEffect(this.open.hasDoubtfulReplica), nowMs, out)
   }
 
   private propose(effect: RollEffect | CancelEffect, nowMs: number, out: ReconcilerEffect[]): void {

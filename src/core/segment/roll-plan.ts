@@ -44,21 +44,26 @@ export function planEnd(known: PlanningInput, nowMs: number): SuccessorPlan | un
   })
 }
 
-/** Brokers that failed recently, and then those that are still recovering. */
+/** Brokers that failed recently, and then those that would join while they are still recovering. */
 export function avoidedBrokers(
-  { avoided, candidates }: Pick<PlanningInput, 'avoided' | 'candidates'>,
+  { avoided, open, candidates }: Pick<PlanningInput, 'avoided' | 'open' | 'candidates'>,
   nowMs: number,
 ): Set<NodeId> {
   const without = avoided.excludedAt(nowMs)
-  for (const node of candidates.recovering?.() ?? []) without.add(node)
+  for (const node of candidates.recovering?.() ?? []) {
+    if (!open.replicas.includes(node)) without.add(node)
+  }
   return without
 }
 
-/** Brokers to exclude: the avoided ones and those that have not answered the fence. */
+/** Brokers to exclude: the avoided and recovering ones, and those that have not answered the fence. */
 function unreliable(known: PlanningInput, fromLeader: boolean, nowMs: number): ReadonlySet<NodeId> {
   const { avoided, open } = known
   const without = avoidedBrokers(known, nowMs)
   const { fencing, replicas } = open
+  for (const node of known.candidates.recovering?.() ?? []) {
+    if (fencing?.has(node) !== true) without.add(node)
+  }
   if (fromLeader || fencing === undefined) return without
   for (const node of replicas) {
     if (fencing.has(node) || without.has(node)) continue

@@ -90,14 +90,15 @@ export class Staging {
   }
 
   /** The roll to propose once the snapshot is staged. */
-  rollEffect(): RollEffect {
+  rollEffect(hasDoubtfulReplica: boolean): RollEffect {
     assert(this.staged !== undefined, 'a roll is proposed only after its staging')
     const { attempt, end, tailFrom, why, replicas } = this.plan
     const { nextOffsets, stateDigest, contents } = this.staged
     const placement = { replicas, token: this.token, stateDigest }
     const roll = { kind: 'roll', attempt, end, tailFrom, nextOffsets, placement, why } as const
     // Without a tail, every replica has acknowledged every entry. After damage, they must prove it.
-    const isComplete = tailFrom === end && why !== 'forced' && why !== 'damaged'
+    const needsProof = hasDoubtfulReplica || why === 'forced' || why === 'damaged'
+    const isComplete = tailFrom === end && !needsProof
     return isComplete && contents !== undefined ? { contents, ...roll } : roll
   }
 

@@ -6,7 +6,12 @@ import { manualClock } from '../../storage/support/ports.ts'
 
 test('a late tick reports how long the broker stalled, and a slightly late tick reports no stall', () => {
   const clock = manualClock()
-  const ticking = new LeaderTicker(clock, new FollowerFailureDetector(750), () => 0)
+  const ticking = new LeaderTicker(
+    clock,
+    new FollowerFailureDetector(750),
+    () => 0,
+    () => 2,
+  )
   const told: [number, number][] = []
   ticking.add({
     tick: (nowMs, stalledMs) => {
@@ -26,7 +31,12 @@ test('a late tick reports how long the broker stalled, and a slightly late tick 
 
 test('a tick visits every replicating leader but only a few frozen ones, each in its turn', () => {
   const clock = manualClock()
-  const ticker = new LeaderTicker(clock, new FollowerFailureDetector(750), () => 0)
+  const ticker = new LeaderTicker(
+    clock,
+    new FollowerFailureDetector(750),
+    () => 0,
+    () => 2,
+  )
   const leaders = Array.from({ length: 1010 }, () => ({
     ticks: 0,
     tick(): boolean {
@@ -39,5 +49,20 @@ test('a tick visits every replicating leader but only a few frozen ones, each in
   for (let tick = 0; tick < 125; tick++) clock.advance(25)
   assert.deepEqual(new Set(leaders.slice(0, 10).map(({ ticks }) => ticks)), new Set([125]))
   assert.deepEqual(new Set(leaders.slice(10).map(({ ticks }) => ticks)), new Set([2]))
+  ticker.stop()
+})
+
+test('at feature level 1 every frozen leader gets a tick in each half second', () => {
+  const clock = manualClock()
+  const ticker = new LeaderTicker(
+    clock,
+    new FollowerFailureDetector(750),
+    () => 0,
+    () => 1,
+  )
+  const ticked = new Set<number>()
+  for (let n = 0; n < 3000; n++) ticker.addFrozen({ tick: () => ticked.add(n).has(n) })
+  for (let tick = 0; tick < 20; tick++) clock.advance(25)
+  assert.equal(ticked.size, 3000)
   ticker.stop()
 })

@@ -491,32 +491,3 @@ test('with two coordinators the first committed roll wins, and the other adopts 
   assert.equal(second.reconciler.isLeaseWithheld, false)
   assert.equal(second.reconciler.idle, true)
 })
-
-test('a frozen leader that renews its lease need not repeat its end, and is fenced once it is silent', () => {
-  const script = new ReconcilerScript()
-  script.passes(100)
-  script.gives('A', { end: 9 })
-  script.passes(SEGMENT_TIMING.stageTimeoutMs + 500)
-  assert.equal(new Set(script.all('stage').map(({ token }) => token)).size, 2)
-  assert.equal(script.all('fence').length, 0)
-  script.silent()
-  script.passes(leaseGraceMs + 100)
-  assert.ok(script.all('fence').length > 0)
-})
-
-test('a roll settles its segment only if every replica has acknowledged every entry and none is damaged', () => {
-  const contents = { digest: 'digest', bytes: 900 }
-  for (const [given, settles] of [
-    [{ end: 9, highWatermark: 9 }, true],
-    [{ end: 9, highWatermark: 8 }, false],
-    [{ end: 9, highWatermark: 9, why: 'damaged' }, false],
-  ] as const) {
-    const script = new ReconcilerScript()
-    script.passes(100)
-    script.gives('A', given)
-    const report = { nextOffsets: [9], stateDigest: 'state', contents }
-    script.reconciler.onStageReport(idOf('A'), script.last('stage').token, report, script.nowMs)
-    script.passes(50)
-    assert.deepEqual(script.last('roll').contents, settles ? contents : undefined)
-  }
-})

@@ -115,8 +115,10 @@ export class ReconcilerScript {
     const until = this.nowMs + ms
     while (this.nowMs < until) {
       this.nowMs += TICK_MS
-      if (this.confirmed)
+      if (this.confirmed) {
         this.reconciler.onLeaseConfirmed(this.leader, this.nowMs, this.boots.get(this.leader))
+        this.reconciler.onLeaseRenewed(this.nowMs)
+      }
       this.tick()
     }
   }
