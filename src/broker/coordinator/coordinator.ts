@@ -180,7 +180,7 @@ export class Coordinator {
       },
     )
     metrics.gauge('eastguard_ranges_in_trouble', 'Ranges with an unresolved fault', () => {
-      return this.alerts().length
+      return this.ranges.faultyCount + this.sealed.alerts().length
     })
     this.ticker.wake()
   }
@@ -431,7 +431,7 @@ export class Coordinator {
       return { shard, index }
     })
     this.send(from, { kind: 'lease-answer', seq, shards: answer, withheld })
-    this.ranges.onLeaseConfirmed(new Set(confirmed), from, boot)
+    this.ranges.onLeaseRequested(new Set(confirmed), from, boot)
     this.onStatusReport(from, request)
   }
 

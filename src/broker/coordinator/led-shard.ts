@@ -73,10 +73,6 @@ export class LedShard {
     return Math.max(sinceMs, this.grantor.lastConfirmedMs(this.shard, node))
   }
 
-  renewedMs(node: NodeId): number {
-    return this.grantor.lastRenewedMs(this.shard, node)
-  }
-
   /** Restarts all lease periods after a process pause, during which renewals were missed. */
   onResumed(nowMs: number): void {
     this.grantor.onElected(this.shard, nowMs)

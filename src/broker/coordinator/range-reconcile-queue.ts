@@ -103,6 +103,9 @@ export class RangeReconcileQueue {
   private readonly idle = new Set<RangeTask>()
   private readonly fenced = new Set<RangeTask>()
   private readonly faulty = new Set<RangeTask>()
+  /** The faulty ranges, without those that only lack a replica: the metadata shows that. */
+  private readonly alerting = new Set<RangeTask>()
+  private readonly leaseRequestedMs = new Map<NodeId, number>()
   private readonly staging = new Set<RangeTask>()
   /** Rolls that the staging limit holds back, oldest first. */
   private readonly awaitingStage = new Set<RangeTask>()
@@ -132,6 +135,10 @@ export class RangeReconcileQueue {
 
   get size(): number {
     return this.count
+  }
+
+  get faultyCount(): number {
+    return this.faulty.size
   }
 
   get waitingCount(): number {
@@ -173,9 +180,10 @@ export class RangeReconcileQueue {
     return withheld
   }
 
-  /** Tells the rolls in progress under which boot their leader holds its lease. */
-  onLeaseConfirmed(shards: ReadonlySet<number>, leader: NodeId, boot: number): void {
+  /** Tells the rolls in progress in the confirmed `shards` under which boot their leader leads. */
+  onLeaseRequested(shards: ReadonlySet<number>, leader: NodeId, boot: number): void {
     const { now } = this
+    this.leaseRequestedMs.set(leader, now)
     for (const { led, reconciler } of this.rolling) {
       if (shards.has(led.shard)) reconciler.onLeaseConfirmed(leader, now, boot)
     }
@@ -221,7 +229,7 @@ export class RangeReconcileQueue {
 
   alerts(): readonly RangeAlert[] {
     const alerts: RangeAlert[] = []
-    for (const { reconciler, key, open } of this.faulty) {
+    for (const { reconciler, key, open } of this.alerting) {
       const text = reconciler.fault
       if (text === undefined) continue
       const stuck = reconciler.forceable !== undefined
@@ -235,8 +243,8 @@ export class RangeReconcileQueue {
     const ranges = this.tasks.get(topicId)
     if (ranges?.delete(range) === true) this.count--
     if (ranges?.size === 0) this.tasks.delete(topicId)
-    const { rolling, watching, idle, fenced, faulty, staging, awaitingStage } = this
-    for (const set of [rolling, watching, idle, fenced, faulty, staging, awaitingStage])
+    const { rolling, watching, idle, fenced, faulty, alerting, staging, awaitingStage } = this
+    for (const set of [rolling, watching, idle, fenced, faulty, alerting, staging, awaitingStage])
       set.delete(task)
   }
 
@@ -368,7 +376,7 @@ export class RangeReconcileQueue {
       const { reconciler, led, open } = task
       // Before any decision, because a fence must count from the lease's latest confirmation.
       reconciler.onLeaseConfirmed(leaderOf(open), led.confirmedMs(leaderOf(open)))
-      reconciler.onLeaseRenewed(led.renewedMs(leaderOf(open)))
+      reconciler.onLeaseRequested(this.leaseRequestedMs.get(leaderOf(open)) ?? -Infinity)
       this.isStageDenied = false
       const effects = reconciler.tick(this.now)
       this.index(task)
@@ -376,6 +384,10 @@ export class RangeReconcileQueue {
     } finally {
       this.stepping = outer
     }
+  }
+
+  private lacksReplica({ key, open }: RangeTask): boolean {
+    return open.replicas.length < (this.options.topic(key.topicId)?.policy.replicationFactor ?? 0)
   }
 
   /** Files the task under the state that its reconciler has just reached. */
@@ -387,6 +399,7 @@ export class RangeReconcileQueue {
     include(this.awaitingStage, task, this.isStageDenied)
     include(this.fenced, task, isLeaseWithheld)
     include(this.faulty, task, fault !== undefined)
+    include(this.alerting, task, fault !== undefined && (isEnding || !this.lacksReplica(task)))
     this.rolling.delete(task)
     this.watching.delete(task)
     if (isRolling) this.rolling.add(task)

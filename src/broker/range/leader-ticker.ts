@@ -13,7 +13,7 @@ const LEADERS_PER_TICK = 250
 const TICK_MS_MAX = 100
 /** Frozen leaders take turns, because a fail-over may leave thousands waiting for their rolls. */
 const FROZEN_PER_TICK = 16
-/** A coordinator of release 0.1.0 needs a report about every 500 ms, even while the lease is renewed. */
+/** A coordinator of release 0.1.0 needs a report about every 500 ms, whatever else the leader sends. */
 const LEVEL_1_ROUND_MS = 500
 
 export interface Tickable {

@@ -53,11 +53,6 @@ export class LeaseGrantor {
     return { shards: confirmed, stuck }
   }
 
-  /** When this coordinator last confirmed the broker's lease, if it has in this term. */
-  lastRenewedMs(shard: number, node: NodeId): number {
-    return this.shards.get(shard)?.last.get(node) ?? Number.NEGATIVE_INFINITY
-  }
-
   /** The latest time at which any coordinator can have confirmed the broker's lease. */
   lastConfirmedMs(shard: number, node: NodeId): number {
     const led = this.shards.get(shard)

@@ -55,8 +55,8 @@ export class OpenSegment {
   private attempt: number
   private readonly boots: Map<NodeId, number>
   private confirmedMs: number
-  /** When the leader last renewed its lease. Unlike `confirmedMs`, an election does not count. */
-  renewedMs: number = Number.NEGATIVE_INFINITY
+  /** When the leader last asked for a lease, whether or not it got one. */
+  leaseRequestedMs: number = Number.NEGATIVE_INFINITY
   /** The boot count under which the leader leads, once it has reported one. */
   private leaderBoot: number | undefined
   /** The leader has fenced the segment or restarted, so it accepts no more writes. */
@@ -162,9 +162,9 @@ export class OpenSegment {
     return nowMs - this.heardMs < REPORT_FRESH_MS ? this.reportedEnd?.end : undefined
   }
 
-  /** A leader stays frozen until the metadata changes, so a lease renewal also renews its report. */
+  /** A leader stays frozen until the metadata changes, so a lease request also renews its report. */
   private get heardMs(): number {
-    return Math.max(this.reportedEnd?.receivedMs ?? 0, this.renewedMs)
+    return Math.max(this.reportedEnd?.receivedMs ?? 0, this.leaseRequestedMs)
   }
 
   /** Whether any replica has failed in a way that may have cost it entries. */

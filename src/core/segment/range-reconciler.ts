@@ -180,9 +180,9 @@ export class RangeReconciler {
       this.open.onLeaseConfirmed(boot, nowMs)
   }
 
-  /** Records when the leader itself last renewed its lease. */
-  onLeaseRenewed(atMs: number): void {
-    if (!this.isLeaseWithheld) this.open.renewedMs = Math.max(this.open.renewedMs, atMs)
+  /** Records when the leader last asked for a lease. */
+  onLeaseRequested(atMs: number): void {
+    if (!this.isLeaseWithheld) this.open.leaseRequestedMs = atMs
   }
 
   onFenceAnswer(from: NodeId, answer: FenceAnswer, nowMs: number): void {

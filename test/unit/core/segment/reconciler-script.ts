@@ -117,7 +117,7 @@ export class ReconcilerScript {
       this.nowMs += TICK_MS
       if (this.confirmed) {
         this.reconciler.onLeaseConfirmed(this.leader, this.nowMs, this.boots.get(this.leader))
-        this.reconciler.onLeaseRenewed(this.nowMs)
+        this.reconciler.onLeaseRequested(this.nowMs)
       }
       this.tick()
     }

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import { idOf, ReconcilerScript } from './reconciler-script.ts'
 
-test('a frozen leader that renews its lease need not repeat its end, and is fenced once it is silent', () => {
+test('a frozen leader that asks for its lease need not repeat its end, and is fenced once it is silent', () => {
   const script = new ReconcilerScript()
   script.passes(100)
   script.gives('A', { end: 9 })
