@@ -30,7 +30,10 @@ export async function runScenario({ clients, topicsEach, flags = [] }: Scenario)
   })
   const loads: Load[] = []
   const writeAll = async (): Promise<void> => {
+    const startMs = performance.now()
     await Promise.all(loads.map((load) => load.writeAll()))
+    const [at, took] = [startMs, performance.now() - startMs].map((ms) => (ms / 1000).toFixed(1))
+    console.log(`at ${at} s, a write to every topic took ${took} s`)
     for (const [i, { failures }] of loads.entries()) {
       assert.equal(failures.length, 0, `sends of ${clients[i]} failed: ${String(failures[0])}`)
     }
