@@ -15,6 +15,7 @@ import type {
   ReconcilerEffect,
   ReconcilerView,
 } from '../../core/segment/reconciler-types.ts'
+import { RollLimiter } from '../../core/segment/roll-limiter.ts'
 import type { RollReason } from '../../core/segment/roll-requester.ts'
 import { StagingLimiter } from '../../core/segment/staging-limiter.ts'
 import type { SegmentTiming } from '../../core/segment/types.ts'
@@ -26,16 +27,18 @@ import type { LedShard } from './led-shard.ts'
 import type { RangeAlert } from './types.ts'
 import { type Priority, WaitingRanges } from './waiting-ranges.ts'
 
-/** Work is admitted while fewer rolls than this are in progress. Stuck rolls do not count. */
-const ROLLS_MAX: Readonly<Record<Priority, number>> = {
-  blocked: 512,
-  written: 384,
-  leader: 384,
-  follower: 128,
-  routine: 64,
-  'restore-written': 16,
-  restore: 16,
+/** Work is admitted while the rolls in progress take less than this share of the limit. */
+const LIMIT_SHARES: Readonly<Record<Priority, number>> = {
+  blocked: 1,
+  written: 3 / 4,
+  leader: 3 / 4,
+  follower: 1 / 4,
+  routine: 1 / 8,
+  'restore-written': 0,
+  restore: 0,
 }
+/** Any work is admitted while fewer rolls are in progress. Stuck rolls do not count. */
+const ROLLS_MIN = 16
 /** Rolls that only add a replica are paced. They start in groups, which share frames and syncs. */
 const RESTORE_INTERVAL_MS = 300
 const RESTORES_PER_INTERVAL = 15
@@ -117,11 +120,13 @@ export class RangeReconcileQueue {
   private isStageDenied = false
   private filling = false
   private readonly stagingLimiter: StagingLimiter
+  private readonly rollLimiter: RollLimiter
   private stepping: RangeTask | undefined
 
   constructor(options: RangeReconcileQueueOptions) {
     this.options = options
     this.stagingLimiter = new StagingLimiter(options.timing)
+    this.rollLimiter = new RollLimiter(options.timing)
   }
 
   get isBusy(): boolean {
@@ -130,7 +135,7 @@ export class RangeReconcileQueue {
 
   /** Whether so many rolls are in progress that background work should yield to them. */
   get isSaturated(): boolean {
-    return this.rolling.size >= ROLLS_MAX.follower
+    return !this.admits('follower')
   }
 
   get size(): number {
@@ -293,7 +298,7 @@ export class RangeReconcileQueue {
   private admits(priority: Priority): boolean {
     if (isRestore(priority) && this.restoresLeft === 0 && this.now < this.restoreIntervalEndMs)
       return false
-    return this.rolling.size < ROLLS_MAX[priority]
+    return this.rolling.size < Math.max(ROLLS_MIN, this.rollLimiter.count * LIMIT_SHARES[priority])
   }
 
   private begin({ led, key, events }: QueuedTask, priority: Priority): void {
@@ -320,8 +325,7 @@ export class RangeReconcileQueue {
       token: () => toHex(random.bytes(TOKEN_BYTES)),
       mayAsk: (reason) => this.mayAsk(task, reason),
       mayStage: () => this.mayStage(),
-      onStagingEnd: (ms, bytes) =>
-        this.stagingLimiter.recordDuration(ms, this.options.sharesSyncs(bytes)),
+      onStagingEnd: (ms, bytes) => this.onStagingEnd(ms, bytes),
     })
     const task: RangeTask = {
       led,
@@ -356,6 +360,12 @@ export class RangeReconcileQueue {
     }
     this.restoresLeft--
     return true
+  }
+
+  private onStagingEnd(ms: number, bytes: number): void {
+    const isSmall = this.options.sharesSyncs(bytes)
+    this.stagingLimiter.recordDuration(ms, isSmall)
+    if (isSmall) this.rollLimiter.recordDuration(ms)
   }
 
   private get hasStagingSlot(): boolean {

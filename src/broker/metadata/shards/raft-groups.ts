@@ -12,7 +12,7 @@ import { type NodeId, nodeId } from '../../../model/ids.ts'
 import type { FeedRequest, Propose } from '../../../wire/peer/shards.ts'
 import { Checkpoints } from './checkpoints.ts'
 import { CoalescedHeartbeats } from './coalesced-heartbeats.ts'
-import { ElectionGrace } from './election-grace.ts'
+import { ElectionGrace, graceOf } from './election-grace.ts'
 import { FeedSource } from './feed-source.ts'
 import {
   commandFault,
@@ -207,10 +207,7 @@ export class RaftGroups {
       }
       if (replica.isWaitingForSpace || nextTick > now) continue
       if (!leadersToo && role === 'leader') continue
-      // A slow event loop does not explain the silence of a leader whose connection has closed.
-      const isLost =
-        role === 'follower' && leader !== undefined && this.options.isConnected?.(leader) === false
-      this.heartbeats.tick(replica, now, isLost ? 0 : graceMs)
+      this.heartbeats.tick(replica, now, graceOf(replica.raft, graceMs, this.options))
       if (replica.raft.hasWork) this.scheduler.mark(replica)
     }
     this.heartbeats.flush()
