@@ -8,7 +8,11 @@ import { join, resolve } from 'node:path'
 export type CommandLine = readonly [string, ...string[]]
 
 const SOURCES = resolve('test/system/clients')
-const CHEAP_JVM = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xmx512m']
+export const CHEAP_JVM: readonly string[] = [
+  '-XX:TieredStopAtLevel=1',
+  '-XX:+UseSerialGC',
+  '-Xmx512m',
+]
 
 function execute([program, ...args]: CommandLine, cwd?: string): void {
   const env = { MAVEN_OPTS: CHEAP_JVM.join(' '), CGO_ENABLED: '0', ...process.env }
