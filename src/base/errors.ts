@@ -204,6 +204,12 @@ const REQUEST_ERRORS = {
     meaning: 'a record for a compacted topic has no key',
     hint: 'give every record a key',
   },
+  INVALID_TIMESTAMP: {
+    number: 58,
+    retriable: false,
+    meaning: "a record's timestamp is outside the topic's bounds",
+    hint: "check the producer's clock, or alter the topic's timestamp_before_max_ms or timestamp_after_max_ms",
+  },
   NOT_ENOUGH_REPLICAS: {
     number: 43,
     retriable: true,
@@ -386,8 +392,9 @@ const REQUEST_ERRORS = {
   RECORD_TOO_LARGE: {
     number: 105,
     retriable: false,
-    meaning: 'the record exceeds the maximum batch size',
-    hint: 'make it smaller, or raise maxBatchBytes and max_message_bytes',
+    meaning:
+      "the record exceeds the maximum batch size, or the topic's limit for a decompressed record",
+    hint: 'make it smaller, or raise maxBatchBytes and max_message_bytes, or max_decompressed_record_bytes',
   },
   DECODE_FAILED: {
     number: 106,

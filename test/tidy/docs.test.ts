@@ -8,6 +8,7 @@ import { test } from 'node:test'
 import { CONFIG_KEYS, camelKey, keySpec } from '../../src/app/config/key.ts'
 import { configReference } from '../../src/app/config/reference.ts'
 import { ERRORS, type ErrorKind } from '../../src/base/errors.ts'
+import { effectiveConfigsTable, ineffectiveConfigsTable } from './kafka-configs-reference.ts'
 import { nativeProtocolTable, topicsTable } from './policy-reference.ts'
 
 const PAGES: readonly string[] = [
@@ -89,6 +90,15 @@ test('the tables of policy keys match the policy table', () => {
       page.replace(generated, () => table),
     )
   }
+})
+
+test("the tables of Kafka's topic configs match the listener's table", () => {
+  const path = 'docs/kafka-configs.md'
+  const tables = [effectiveConfigsTable(), ineffectiveConfigsTable()]
+  const generated = /(?<=<!-- Made from .*\n\n)(\|.*\n)+/g
+  const made = readFileSync(path, 'utf8').replace(generated, () => tables.shift() ?? '')
+  assert.deepEqual(tables, [])
+  sameAsMade(path, made)
 })
 
 test('every relative link in the docs points to an existing file and heading', () => {

@@ -3,6 +3,7 @@
 import type { CompactionStatus } from '../../model/topic/compaction.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
+import type { StoredChanges, StoredPolicy } from '../../model/topic/stored-policy.ts'
 import type { TopicRef } from '../metadata/types.ts'
 import type { RequestContext } from './request-context.ts'
 
@@ -15,7 +16,7 @@ export interface TopicPage {
 export interface CreateTopicRequest {
   readonly name: string
   /** Absent fields get defaults. Replication factor 0: the default, capped at the broker count. */
-  readonly policy: Partial<TopicPolicy>
+  readonly policy: Partial<StoredPolicy>
   /** Idempotency token in hexadecimal, or empty. A retry with it gets the original result. */
   readonly creationToken: string
   readonly ifNotExists: boolean
@@ -30,7 +31,9 @@ export interface TopicsApi {
   /** Resolves when the deletion is committed and this broker has freed the disk space. */
   delete(context: RequestContext, ref: TopicRef): Promise<void>
   /** Rejects with INVALID_POLICY if `changes` has `partitions`, `rangeMode` or `ranges`. */
-  alter(context: RequestContext, ref: TopicRef, changes: Partial<TopicPolicy>): Promise<TopicView>
+  alter(context: RequestContext, ref: TopicRef, changes: StoredChanges): Promise<TopicView>
+  /** Rejects as `alter` would, and changes nothing. */
+  checkAlter(context: RequestContext, ref: TopicRef, changes: StoredChanges): Promise<void>
   /** Raises the partition count to `total`, and optionally `retention_bytes` in proportion. */
   addPartitions(
     context: RequestContext,

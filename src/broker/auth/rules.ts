@@ -14,6 +14,7 @@ import {
   onTopic,
   type Rules,
   requires,
+  requiresCurrent,
   requiresSync,
   unrestricted,
 } from './rule.ts'
@@ -35,6 +36,7 @@ export const TOPIC_RULES: Rules<TopicsApi> = {
   deleteRecords: audited(([ref]) => [onTopic('delete', ref)]),
   // The current tier decides, so lowering it needs a grant that names the topic.
   alter: audited(([ref]) => [onTopic('reshape', ref)]),
+  checkAlter: requiresCurrent(([ref]) => [onTopic('reshape', ref)]),
   compact: inOrder(
     requires(([ref]) => [onTopic('reshape', ref)]),
     loggedOnce(

@@ -8,7 +8,6 @@ import { redirectError, redirectIn } from '../../model/topic/redirect.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
-import { KeyChecker } from '../compaction/key-check.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { reachable } from '../monitoring/describe-cluster.ts'
@@ -18,6 +17,7 @@ import { Cursor, type CursorDeps } from '../read/cursor.ts'
 import { FileReads, newReadAccount, type ReadAccount } from '../read/file-reads.ts'
 import { earliestOffset, latestOffset, offsetByTime } from '../read/offsets.ts'
 import { type FoundOffset, TimeSearch } from '../read/time-search.ts'
+import { RecordChecker } from './record-checker.ts'
 
 interface Dependencies {
   readonly options: BrokerOptions
@@ -32,14 +32,14 @@ interface Dependencies {
 
 export class LocalPartitions {
   private readonly deps: Dependencies
-  private readonly keys: KeyChecker
+  private readonly checker: RecordChecker
   /** Apart from other reads, because a seek by time keeps its batch while it waits to decompress it. */
   readonly seeks: FileReads
 
   constructor(deps: Dependencies) {
     this.deps = deps
     this.seeks = new FileReads(deps.memory.limits.fileReadBytes / 2)
-    this.keys = new KeyChecker(deps.ports, deps.memory.decompression, () => {
+    this.checker = new RecordChecker(deps.ports, deps.memory.decompression, () => {
       if (!deps.isStopped()) deps.context.store.commit()
     })
   }
@@ -65,13 +65,13 @@ export class LocalPartitions {
       sink.refused(slot, error.code, error.message, redirectIn(error))
       return
     }
-    if (this.keys.applies(runtime.topic, partition)) this.produceKeyed(runtime, request)
+    if (this.checker.applies(runtime.topic, partition)) this.produceChecked(runtime, request)
     else leader.produce(request)
   }
 
-  private produceKeyed(runtime: TopicRuntime, request: ProduceRequest): void {
+  private produceChecked(runtime: TopicRuntime, request: ProduceRequest): void {
     const { partition, batch, sink, slot } = request
-    this.keys.check(runtime.topic, partition, batch, (fault) => {
+    this.checker.check(runtime.topic, partition, batch, (fault) => {
       if (fault !== undefined) return sink.refused(slot, fault.code, fault.message)
       // Leadership may have moved during the check.
       const leader =

@@ -9,6 +9,11 @@ import type { NodeId, TopicId } from '../../model/ids.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import { minInsyncDefault, POLICY_ROWS, type TopicPolicy } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
+import {
+  type StoredChanges,
+  type StoredPolicy,
+  withoutKafkaConfigs,
+} from '../../model/topic/stored-policy.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { CreateTopicRequest } from '../api/topics.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
@@ -91,7 +96,7 @@ export class TopicCreator {
     return findFresh(this.parts.metadata, { name })
   }
 
-  policyOf(overrides: Partial<TopicPolicy>): TopicPolicy {
+  policyOf(overrides: Partial<StoredPolicy>): StoredPolicy {
     const requested = overrides.replicationFactor ?? 0
     const replicationFactor = requested > 0 ? requested : this.replicasByDefault()
     this.checkBrokers(replicationFactor)
@@ -108,7 +113,7 @@ export class TopicCreator {
       ...defaults,
       producerIdExpiryMs: this.options.producerIdExpiryMs,
       ...(isAdaptive && { segmentMsMode }),
-      ...withoutGatedDefaults(overrides, undefined),
+      ...this.storable(overrides, undefined),
       replicationFactor,
       minInsyncReplicas:
         overrides.minInsyncReplicas ?? Math.min(defaults.minInsyncReplicas, minInsyncMax),
@@ -117,6 +122,22 @@ export class TopicCreator {
     }
     checkPolicy(policy)
     return policy
+  }
+
+  /**
+   * Leaves out what has no effect and would need a feature level: the defaults that tools write
+   * back, and until level 2 the texts of Kafka configs.
+   */
+  storable(changes: StoredChanges, current: StoredPolicy | undefined): StoredChanges {
+    const storesTexts =
+      featureLevel(this.parts.metadata.state) >= FEATURE_LEVEL_2 ||
+      current?.kafkaConfigs !== undefined
+    const kept = { ...(storesTexts ? changes : withoutKafkaConfigs(changes)) }
+    for (const { property, level, default: value } of POLICY_ROWS) {
+      const isUnchanged = changes[property] === value && current?.[property] === undefined
+      if (level > BASE_FEATURE_LEVEL && isUnchanged) delete kept[property]
+    }
+    return kept
   }
 
   private replicasByDefault(): number {
@@ -171,17 +192,4 @@ export class TopicCreator {
     if (this.parts.store.capacity(0, mayUseReserve) !== 'full') return
     throw new EastGuardError('STORAGE_FULL', 'the disk of the broker is full')
   }
-}
-
-/** Tools write every default back, which must also work below the key's feature level. */
-export function withoutGatedDefaults(
-  changes: Partial<TopicPolicy>,
-  current: TopicPolicy | undefined,
-): Partial<TopicPolicy> {
-  const kept = { ...changes }
-  for (const { property, level, default: value } of POLICY_ROWS) {
-    const isUnchanged = changes[property] === value && current?.[property] === undefined
-    if (level > BASE_FEATURE_LEVEL && isUnchanged) delete kept[property]
-  }
-  return kept
 }

@@ -3,9 +3,9 @@
 
 import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { requirementOf } from '../../core/metadata/command-codec.ts'
 import type { CommandOf } from '../../core/metadata/commands.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
-import type { PolicyChanges } from '../../core/metadata/policy-codec.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import { storageNumber } from '../../model/segment/key.ts'
@@ -14,6 +14,7 @@ import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { isCompacted, scaledRetentionBytes } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
+import { alteredPolicy, type StoredChanges } from '../../model/topic/stored-policy.ts'
 import { checkSystemPolicy } from '../../model/topic/system-policy.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { RecordsApi } from '../api/records.ts'
@@ -23,9 +24,9 @@ import { toEastGuardError } from '../common/errors.ts'
 import { needsOperator } from '../compaction/compactor.ts'
 import { REQUEST, STATUS_MS } from '../compaction/methods.ts'
 import { openReplicasOf, totalBytes } from '../compaction/plan.ts'
+import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import type { MetadataLog, TopicRef } from '../metadata/types.ts'
 import type { ServiceDeps } from './dependencies.ts'
-import { withoutGatedDefaults } from './topic-creator.ts'
 import { findFresh, findLocal, findRoute, refused } from './topic-lookup.ts'
 
 export function topicsApi(deps: ServiceDeps): TopicsApi {
@@ -38,15 +39,9 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
       if (!result.ok) throw refused(result)
       await deps.dropping.get(topicId)
     },
-    async alter(_context, ref, { partitions, rangeMode, ranges, ...changes }) {
-      if (partitions !== undefined || rangeMode !== undefined || ranges !== undefined) {
-        throw new EastGuardError(
-          'INVALID_POLICY',
-          'partitions, range mode and ranges are fixed when a topic is created',
-          { hint: 'ADD_PARTITIONS raises the number of partitions' },
-        )
-      }
-      return await alter(deps, ref, changes)
+    alter: (_context, ref, changes) => alter(deps, ref, changes),
+    async checkAlter(_context, ref, changes) {
+      requireFeatureLevel(metadata, requirementOf(await alterCommand(deps, ref, changes)))
     },
     addPartitions: (_context, ref, total, scale) => addPartitions(deps, ref, total, scale),
     deleteRecords: (context, ref, before) => deleteRecords(deps, context, ref, before),
@@ -63,23 +58,31 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
   }
 }
 
-async function alter(
-  { metadata, creator }: ServiceDeps,
-  ref: TopicRef,
-  changes: PolicyChanges,
-): Promise<Topic> {
-  const topic = await findFresh(metadata, ref)
-  const { replicationFactor = 0 } = changes
-  if (replicationFactor > topic.policy.replicationFactor) creator.checkBrokers(replicationFactor)
-  checkPolicy({ ...topic.policy, ...changes })
-  checkSystemPolicy(topic.name, changes)
-  const result = await metadata.propose({
-    kind: 'AlterTopic',
-    topicId: topic.topicId,
-    changes: withoutGatedDefaults(changes, topic.policy),
-  })
+async function alter(deps: ServiceDeps, ref: TopicRef, changes: StoredChanges): Promise<Topic> {
+  const result = await deps.metadata.propose(await alterCommand(deps, ref, changes))
   if (!result.ok) throw refused(result)
   return result.answer.topic
+}
+
+/** Rejects if the changes are invalid. */
+async function alterCommand(
+  { metadata, creator }: ServiceDeps,
+  ref: TopicRef,
+  { partitions, rangeMode, ranges, ...changes }: StoredChanges,
+): Promise<CommandOf<'AlterTopic'>> {
+  if (partitions !== undefined || rangeMode !== undefined || ranges !== undefined) {
+    throw new EastGuardError(
+      'INVALID_POLICY',
+      'partitions, range mode and ranges are fixed when a topic is created',
+      { hint: 'ADD_PARTITIONS raises the number of partitions' },
+    )
+  }
+  const { topicId, name, policy } = await findFresh(metadata, ref)
+  const { replicationFactor = 0 } = changes
+  if (replicationFactor > policy.replicationFactor) creator.checkBrokers(replicationFactor)
+  checkPolicy(alteredPolicy(policy, changes))
+  checkSystemPolicy(name, changes)
+  return { kind: 'AlterTopic', topicId, changes: creator.storable(changes, policy) }
 }
 
 /** `scaleRetention` raises `retention_bytes` in proportion, in the same change. */

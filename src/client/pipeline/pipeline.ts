@@ -233,6 +233,11 @@ export class ExactlyOncePipeline implements Pipeline {
   }
 }
 
+const REMEDIES: Readonly<Record<string, string>> = {
+  KEY_REQUIRED: 'return a key from the transform',
+  INVALID_TIMESTAMP: "return a timestamp within the output topic's bounds",
+}
+
 /** Adds the input record to the error. */
 function outputRefused(
   { topic, partition, offset }: ConsumerRecord,
@@ -240,9 +245,7 @@ function outputRefused(
 ): EastGuardError {
   const message = `could not store the output of offset ${offset} of ${topic}/${partition}: ${cause.message}`
   const remedy =
-    cause.code === 'KEY_REQUIRED'
-      ? 'return a key from the transform'
-      : "return a smaller record or raise the output topic's max_message_bytes"
+    REMEDIES[cause.code] ?? "return a smaller record or raise the output topic's max_message_bytes"
   return new EastGuardError(cause.code, message, {
     cause,
     detail: { ...cause.detail, input: { topic, partition, offset } },

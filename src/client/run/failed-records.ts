@@ -100,7 +100,12 @@ export class FailedRecords {
   }
 }
 
-const REFUSALS = new Set(['RECORD_TOO_LARGE', 'BATCH_TOO_LARGE', 'KEY_REQUIRED'])
+const REFUSALS = new Set([
+  'RECORD_TOO_LARGE',
+  'BATCH_TOO_LARGE',
+  'KEY_REQUIRED',
+  'INVALID_TIMESTAMP',
+])
 
 /** Whether a topic refused a write because of the records in it. */
 export function isRefusal(error: unknown): error is EastGuardError {

@@ -7,7 +7,7 @@
 import { assert } from '../../base/assert.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import type { Requirement } from '../../model/cluster/versions.ts'
-import { policyRequirement } from '../../model/topic/policy-keys.ts'
+import { storedRequirement } from '../../model/topic/stored-policy.ts'
 import type { CommandSchema } from './command-schema.ts'
 import { COMMANDS, type Command, type CommandKind } from './commands.ts'
 
@@ -20,7 +20,7 @@ assert(BY_NUMBER.size === KINDS.length, 'each metadata command has its own numbe
 export function requirementOf(command: Command): Requirement {
   const schema = SCHEMAS[command.kind]
   const { level } = schema.versionFor(command)
-  const keys = policyRequirement(schema.policyOf(command))
+  const keys = storedRequirement(schema.policyOf(command))
   return keys.level > level ? keys : { feature: command.kind, level }
 }
 

@@ -3,6 +3,9 @@
 //
 //   policy, changes   u32 count, count x { text key, text value }
 //
+// From feature level 2, the keys are followed by the Kafka configs: the key `set NAME` holds the
+// text of one, and in changes the key `delete NAME` removes one.
+//
 // The positional encoding of snapshot versions up to 4 and of command version 1 is still read:
 //
 //   policy    the 13 POSITIONAL_FIELDS in order; a choice is one byte, a number is an i64
@@ -14,21 +17,42 @@ import { EastGuardError } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
 import { ACKS, RANGE_MODES, TIERS, type TopicPolicy } from '../../model/topic/policy.ts'
 import { isCompletePolicy, parsePolicy, policyTexts } from '../../model/topic/policy-keys.ts'
+import type { StoredChanges, StoredPolicy } from '../../model/topic/stored-policy.ts'
 
 /** The keys that AlterTopic may change. */
-export type PolicyChanges = Partial<Omit<TopicPolicy, 'partitions' | 'rangeMode' | 'ranges'>>
+export type PolicyChanges = Omit<StoredChanges, 'partitions' | 'rangeMode' | 'ranges'>
 
+const SET = 'set '
+const DELETE = 'delete '
 const TEXTS = s.list(s.pair(s.text))
 export const CHANGES = s.convert(TEXTS, {
   decode: (texts): PolicyChanges => parse(texts),
-  encode: policyTexts,
+  encode: format,
 })
-export const POLICY: s.Schema<TopicPolicy> = { ...CHANGES, read: readPolicy }
+export const POLICY: s.Schema<StoredPolicy> = { ...CHANGES, read: readPolicy }
+
+function format(changes: StoredChanges): s.ValueOf<typeof TEXTS> {
+  const { kafkaConfigs = {}, deletedKafkaConfigs = [] } = changes
+  return [
+    ...policyTexts(changes),
+    ...Object.entries(kafkaConfigs).map(([name, text]) => [SET + name, text] as const),
+    ...deletedKafkaConfigs.map((name) => [DELETE + name, ''] as const),
+  ]
+}
 
 /** An unknown key is an error: a broker must not apply half of what a newer broker wrote. */
-function parse(texts: s.ValueOf<typeof TEXTS>): Partial<TopicPolicy> {
+function parse(texts: s.ValueOf<typeof TEXTS>): StoredChanges {
+  const under = (prefix: string): (readonly [string, string])[] =>
+    texts.flatMap(([key, text]) =>
+      key.startsWith(prefix) ? [[key.slice(prefix.length), text] as const] : [],
+    )
+  const [set, deleted] = [under(SET), under(DELETE)]
   try {
-    return parsePolicy(texts)
+    return {
+      ...parsePolicy(texts.filter(([key]) => !key.startsWith(SET) && !key.startsWith(DELETE))),
+      ...(set.length > 0 && { kafkaConfigs: Object.fromEntries(set) }),
+      ...(deleted.length > 0 && { deletedKafkaConfigs: deleted.map(([name]) => name) }),
+    }
   } catch (error) {
     throw error instanceof EastGuardError ? new Truncated(error.message) : error
   }

@@ -18,9 +18,9 @@
 // invariants. Older versions are still read: 4 has a positional policy, 3 has no sizes, and 2 has
 // no digests or tails.
 //
-// Version 6 has the layout of version 5 and may hold policy keys of feature level 2. It is written
-// only for a state that needs it. Such a state comes only from commands of that level, so a
-// snapshot never outruns the cluster's level, which most shards do not know.
+// Version 6 has the layout of version 5 and may hold policy keys of feature level 2 and Kafka
+// configs. It is written only for a state that needs it. Such a state comes only from commands of
+// that level, so a snapshot never outruns the cluster's level, which most shards do not know.
 
 import { ByteReader, ByteWriter, readList, Truncated, writeList } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
@@ -29,7 +29,7 @@ import type { User } from '../../model/access/types.ts'
 import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
 import { CLUSTER_ID, NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
 import type { CompactionState } from '../../model/topic/compaction.ts'
-import { policyRequirement } from '../../model/topic/policy-keys.ts'
+import { storedRequirement } from '../../model/topic/stored-policy.ts'
 import { putUser } from './access.ts'
 import { CHECKPOINTS, COMPACTION_JOB, NODE_ROLE, OFFSETS } from './fields.ts'
 import { stateFault } from './invariants.ts'
@@ -81,7 +81,7 @@ export function encodeSnapshot(state: MetadataState): Uint8Array {
 
 function versionFor({ topics }: MetadataState): number {
   for (const { policy } of topics.values()) {
-    if (policyRequirement(policy).level > BASE_FEATURE_LEVEL) return VERSION
+    if (storedRequirement(policy).level > BASE_FEATURE_LEVEL) return VERSION
   }
   return VERSION_OF_BASE_LEVEL
 }

@@ -8,12 +8,18 @@ import { isSystemTopic, topicNameFault } from '../../model/topic/name.ts'
 import {
   PARTITIONS_MAX,
   POLICY_ROWS,
+  POLICY_TABLE,
   scaledRetentionBytes,
   type TopicPolicy,
-  withChanges,
 } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
 import { POLICY_KEYS, policyTexts } from '../../model/topic/policy-keys.ts'
+import {
+  alteredPolicy,
+  type StoredPolicy,
+  withKafkaConfigs,
+  withoutKafkaConfigs,
+} from '../../model/topic/stored-policy.ts'
 import type { CommandOf, Refusal, ResultOf } from './commands.ts'
 import { requireTiles } from './invariants.ts'
 import type { Step } from './machine.ts'
@@ -61,7 +67,8 @@ function createExisting(topic: Topic, command: CommandOf<'CreateTopic'>): Result
   if (command.ifNotExists && different === '') {
     return { ok: true, answer: { topic, outcome: 'existing' } }
   }
-  const { name, topicId, policy } = topic
+  const { name, topicId } = topic
+  const policy = withoutKafkaConfigs(topic.policy)
   const differ = command.ifNotExists ? ` with another policy: ${different}` : ''
   return refuse('TOPIC_EXISTS', `the topic '${name}' exists${differ}`, { name, topicId, policy })
 }
@@ -125,10 +132,10 @@ export function alterTopic(
 ): Step<ResultOf<'AlterTopic'>> {
   // AlterTopic cannot change the partition layout, even if the command contains those keys.
   const { partitions, rangeMode, ranges } = topic.policy
-  const policy = { ...withChanges(topic.policy, command.changes), partitions, rangeMode, ranges }
+  const policy = { ...alteredPolicy(topic.policy, command.changes), partitions, rangeMode, ranges }
   const fault = faultOf(policy) ?? fixedKeyFault(topic.policy, policy)
   if (fault !== undefined) return { result: fault }
-  if (difference(policy, topic.policy) === '') return { result: { ok: true, answer: { topic } } }
+  if (isSame(policy, topic.policy)) return { result: { ok: true, answer: { topic } } }
   const changed: Topic = { ...topic, version: topic.version + 1, policy }
   return { result: { ok: true, answer: { topic: changed } }, topic: changed }
 }
@@ -151,8 +158,10 @@ export function addPartitions(
   const added = requested - partitions
   const first = openSegment(1, zeros(added), command.placement, command.timeMs)
   const range = openRange(topic.nextRange, partitions, [], first)
-  const policy: TopicPolicy = {
-    ...topic.policy,
+  // Unless the limit grows too, each partition's share of it shrinks.
+  const keepsShare = command.scaleRetention || topic.policy.retentionBytes < 0
+  const policy: StoredPolicy = {
+    ...withKafkaConfigs(topic.policy, keepsShare ? [] : [POLICY_TABLE.retentionBytes.kafka]),
     partitions: requested,
     ranges: rangeMode === 'fixed' ? ranges + 1 : ranges,
     ...(command.scaleRetention && {
@@ -187,7 +196,7 @@ function fixedKeyFault(before: TopicPolicy, after: TopicPolicy): Refusal | undef
   )
 }
 
-function faultOf(policy: TopicPolicy): Refusal | undefined {
+function faultOf(policy: StoredPolicy): Refusal | undefined {
   try {
     checkPolicy(policy)
     return undefined
@@ -195,6 +204,15 @@ function faultOf(policy: TopicPolicy): Refusal | undefined {
     if (error instanceof EastGuardError) return refuse(error.code, error.message, error.detail)
     throw error
   }
+}
+
+function isSame(a: StoredPolicy, b: StoredPolicy): boolean {
+  const texts = Object.entries(a.kafkaConfigs ?? {})
+  return (
+    difference(a, b) === '' &&
+    texts.length === Object.keys(b.kafkaConfigs ?? {}).length &&
+    texts.every(([name, text]) => b.kafkaConfigs?.[name] === text)
+  )
 }
 
 /** Describes the keys that differ; empty if the policies are equal. */

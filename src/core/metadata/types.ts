@@ -12,6 +12,7 @@ import type { User } from '../../model/access/types.ts'
 import type { ClusterId, NodeId, TopicId } from '../../model/ids.ts'
 import type { CompactionState } from '../../model/topic/compaction.ts'
 import type { NodeRole, RangeView, SegmentView, TopicView } from '../../model/topic/metadata.ts'
+import type { StoredPolicy } from '../../model/topic/stored-policy.ts'
 
 export interface Segment extends SegmentView {
   /**
@@ -49,6 +50,7 @@ export interface Range extends RangeView {
 }
 
 export interface Topic extends TopicView {
+  readonly policy: StoredPolicy
   readonly ranges: readonly Range[]
   /** The active ranges, sorted by first partition. */
   readonly active: readonly Range[]

@@ -1,39 +1,82 @@
 // The part that AlterConfigs and IncrementalAlterConfigs have in common.
 
-import { checkSystemPolicy } from '../../model/topic/system-policy.ts'
-import { type Failure, failure, failureOf } from './errors.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import { checkTopicName } from '../../model/topic/name.ts'
+import { type ConfigEdit, changesOf } from './configs/edit.ts'
+import { type Failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
-import { type ConfigEntry, defaultsFor, parseConfigs, RESOURCE_TYPE } from './topic-configs.ts'
+import { distinct, mapInChunks } from './items.ts'
+import { defaultsFor, RESOURCE_TYPE } from './topic-configs.ts'
 
-interface Resource {
+interface ResourceId {
   readonly resourceType: number
   readonly resourceName: string
 }
 
-export async function alterResource(
+interface Resource<Config> extends ResourceId {
+  readonly configs: readonly Config[]
+}
+
+/** `editsOf` may throw the result of `invalidRequest`. */
+export function alterResources<Config extends { readonly name: string }>(
   session: KafkaClientSession,
-  resource: Resource,
-  entries: readonly ConfigEntry[],
-  validateOnly: boolean,
-): Promise<Resource & Partial<Failure>> {
-  if (resource.resourceType !== RESOURCE_TYPE.TOPIC) {
-    return {
-      ...resource,
-      ...failure(
-        'INVALID_REQUEST',
-        'only topic configs can be altered; configure brokers in eastguard.yaml',
-      ),
+  request: { readonly resources: readonly Resource<Config>[]; readonly validateOnly: boolean },
+  editsOf: (configs: readonly Config[]) => readonly ConfigEdit[],
+): Promise<(ResourceId & Partial<Failure>)[]> {
+  const keyOf = (each: ResourceId): string => `${each.resourceType} ${each.resourceName}`
+  const counts = new Map<string, number>()
+  for (const key of request.resources.map(keyOf)) counts.set(key, (counts.get(key) ?? 0) + 1)
+  return mapInChunks(session, request.resources, async ({ configs, ...resource }) => {
+    try {
+      if (counts.get(keyOf(resource)) !== 1)
+        throw invalidRequest('the request names this resource more than once')
+      if (distinct(configs, ({ name }) => name).length < configs.length)
+        throw invalidRequest('the request names a config more than once')
+      if (resource.resourceType !== RESOURCE_TYPE.TOPIC)
+        throw invalidRequest(
+          'only topic configs can be altered; configure brokers in eastguard.yaml',
+        )
+      await alterTopic(session, resource.resourceName, editsOf(configs), request.validateOnly)
+      return resource
+    } catch (error) {
+      return { ...resource, ...failureOf(error, 'REQUEST_TIMED_OUT') }
     }
-  }
+  })
+}
+
+async function alterTopic(
+  session: KafkaClientSession,
+  name: string,
+  edits: readonly ConfigEdit[],
+  validateOnly: boolean,
+): Promise<void> {
   const { broker, context } = session
-  const ref = { name: resource.resourceName }
-  try {
-    const { policy } = await broker.topics.route(context, ref)
-    const changes = parseConfigs(entries, policy, defaultsFor(session, policy))
-    if (validateOnly) checkSystemPolicy(ref.name, changes)
-    else await broker.topics.alter(context, ref, changes)
-    return resource
-  } catch (error) {
-    return { ...resource, ...failureOf(error, 'REQUEST_TIMED_OUT') }
-  }
+  if (name === '') throw invalidRequest('the topic name is empty')
+  checkTopicName(name)
+  const { policy } = await broker.topics.route(context, { name }).catch((error: unknown) => {
+    // Kafka reports an invalid config before an unknown topic.
+    if (error instanceof EastGuardError && error.code === 'UNKNOWN_TOPIC') {
+      const defaults = broker.topics.resolvePolicy(context, {})
+      changesOf(edits, defaults, defaults)
+    }
+    throw error
+  })
+  const changes = changesOf(edits, policy, defaultsFor(session, policy))
+  if (validateOnly) await broker.topics.checkAlter(context, { name }, changes)
+  else await broker.topics.alter(context, { name }, changes)
+}
+
+export function requireValue({
+  name,
+  value,
+}: {
+  readonly name: string
+  readonly value: string | null
+}): string {
+  if (value === null) throw invalidRequest(`${name} needs a value`)
+  return value
+}
+
+export function invalidRequest(message: string): EastGuardError {
+  return new EastGuardError('INVALID_ARGUMENT', message)
 }

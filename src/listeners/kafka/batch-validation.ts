@@ -18,6 +18,8 @@ import { type Failure, failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 
 const ZSTD_PRODUCE_VERSION = 7
+/** Kafka's error code. */
+const INVALID_TIMESTAMP = 32
 /** The bytes that a request may decompress, in multiples of the limit for one batch. */
 const REQUEST_DECOMPRESSIONS = 4
 /** Of zstd, which expands the most. */
@@ -37,6 +39,9 @@ export function batchFailure(batch: Uint8Array, { code, message }: BatchFault): 
   const isDamaged =
     code === 'CORRUPT_BATCH' && batchSize(batch) === batch.length && !batchCrcMatches(batch)
   if (isDamaged) return failure('CORRUPT_MESSAGE', message)
+  if (code === 'INVALID_TIMESTAMP') return { errorCode: INVALID_TIMESTAMP, errorMessage: message }
+  // After MESSAGE_TOO_LARGE a client would split the batch and send the same record again.
+  if (code === 'RECORD_TOO_LARGE') return failure('INVALID_RECORD', message)
   return failureOf(
     new EastGuardError(code, message),
     code === 'TIMEOUT' ? 'REQUEST_TIMED_OUT' : 'NOT_LEADER_OR_FOLLOWER',

@@ -34,7 +34,7 @@ const KAFKA_COSTS: Readonly<Record<string, RequestCost>> = {
   ListPartitionReassignments: SMALL,
   // The response lists every config of every topic.
   CreateTopics: { itemBytes: 8192 },
-  DescribeConfigs: { itemBytes: 16_384 },
+  DescribeConfigs: { itemBytes: 16_384, build: 'encode' },
   DeleteTopics: ITEMS,
   DeleteRecords: ITEMS,
   CreatePartitions: ITEMS,

@@ -89,6 +89,8 @@ export class RecordReader {
   left: number
   /** The headers of the last record that was read. */
   headerCount = 0
+  /** The size of the last record that was read, without its length field. */
+  recordBytes = 0
   private headersAt = 0
   private stepEnd: number
   private readonly input: VarintReader
@@ -182,6 +184,7 @@ export class RecordReader {
     if (headerCount === 0 && input.at !== recordEnd) {
       throw decodeFailed(`a record ends at byte ${input.at} instead of ${recordEnd}`)
     }
+    this.recordBytes = length
     this.headerCount = headerCount
     this.headersAt = input.at
     input.at = recordEnd

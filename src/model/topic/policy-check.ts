@@ -4,9 +4,10 @@ import { EastGuardError } from '../../base/errors.ts'
 import { compactionPolicy, POLICY_ROWS, type TopicPolicy } from './policy.ts'
 import { choicesText, policyKeyName } from './policy-keys.ts'
 import type { PolicyRow } from './policy-row.ts'
+import { kafkaConfigsFault, type StoredPolicy } from './stored-policy.ts'
 
 /** Throws INVALID_POLICY with the key, the value and what is allowed. */
-export function checkPolicy(policy: TopicPolicy): void {
+export function checkPolicy(policy: StoredPolicy): void {
   for (const row of POLICY_ROWS) {
     const value = policy[row.property]
     if (value === undefined && !row.required) continue
@@ -14,6 +15,8 @@ export function checkPolicy(policy: TopicPolicy): void {
     if (rule !== undefined) throw invalid(policy, row.property, rule)
   }
   checkCombination(policy)
+  const fault = kafkaConfigsFault(policy)
+  if (fault !== undefined) throw new EastGuardError('INVALID_POLICY', fault)
 }
 
 function brokenRule(row: PolicyRow, value: number | string | undefined): string | undefined {

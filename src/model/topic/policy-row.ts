@@ -21,7 +21,7 @@ export interface IntegerRow extends Columns {
   /** Allows -1 too, which the CLI shows as this text. */
   readonly unlimited?: 'no limit' | 'never'
   readonly default?: number
-  /** How Kafka's value differs: it is for one partition, or Long.MAX_VALUE stands for -1. */
+  /** How Kafka's value differs: it is for one partition, or its maximum stands for -1. */
   readonly kafkaValue?: 'per partition' | 'max is unlimited'
 }
 

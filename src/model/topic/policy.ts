@@ -234,6 +234,46 @@ const OPTIONAL_KEYS = {
     default: 'exact',
     level: FEATURE_LEVEL_2,
   },
+  /** `disabled` suspends `retention_ms` and `retention_bytes`, like Kafka's empty cleanup policy. */
+  retentionMode: {
+    type: 'choice',
+    choices: ['enabled', 'disabled'],
+    default: 'enabled',
+    level: FEATURE_LEVEL_2,
+  },
+  /**
+   * How far a record's timestamp may lie before the leader's clock
+   * (docs/reference/topics.md#timestamp-bounds).
+   */
+  timestampBeforeMaxMs: {
+    type: 'duration',
+    min: 0,
+    unlimited: 'no limit',
+    default: -1,
+    kafka: 'message.timestamp.before.max.ms',
+    kafkaValue: 'max is unlimited',
+    level: FEATURE_LEVEL_2,
+  },
+  /** How far a record's timestamp may lie after the leader's clock. */
+  timestampAfterMaxMs: {
+    type: 'duration',
+    min: 0,
+    unlimited: 'no limit',
+    default: -1,
+    kafka: 'message.timestamp.after.max.ms',
+    kafkaValue: 'max is unlimited',
+    level: FEATURE_LEVEL_2,
+  },
+  /** The largest record accepted in a compressed batch, after decompression. */
+  maxDecompressedRecordBytes: {
+    type: 'size',
+    min: 1,
+    unlimited: 'no limit',
+    default: -1,
+    kafka: 'max.decompressed.message.bytes',
+    kafkaValue: 'max is unlimited',
+    level: FEATURE_LEVEL_2,
+  },
 } as const satisfies Record<string, PolicyRow>
 
 /** Durations are in milliseconds and sizes in bytes. Where allowed, -1 means unlimited. */
@@ -343,7 +383,8 @@ const NO_LIMITS: RetentionLimits = { retentionMs: -1, retentionBytes: -1 }
 
 /** The limits that are in effect. A topic that is only compacted has none. */
 export function retentionLimits(policy: TopicPolicy): RetentionLimits {
-  return policy.cleanupPolicy === 'compact' ? NO_LIMITS : policy
+  const isOff = policy.cleanupPolicy === 'compact' || policy.retentionMode === 'disabled'
+  return isOff ? NO_LIMITS : policy
 }
 
 /** The topic-wide size limit that keeps each partition's share when there are `total` partitions. */

@@ -97,6 +97,17 @@ test('a pipeline dead-letters every kind of failed record and outputs the others
     assert.deepEqual(await rig.uncommitted(), [])
   }))
 
+test("a pipeline dead-letters only the outputs that are outside the topic's timestamp bounds", () =>
+  withGroups(async (rig) => {
+    await setUp(rig, ['1', '2', '3', '4', '5'])
+    await rig.client.admin().alterTopic('out', { timestampBeforeMaxMs: 600_000 })
+    await runPipeline(rig, {
+      deadLetterTopic: 'dead',
+      transform: ({ value }) => ({ value: String(value), ...(value === 3 && { timestamp: 1 }) }),
+    })
+    assert.deepEqual([await values(rig, 'out'), await values(rig, 'dead')], ['1,2,4,5', '3'])
+  }))
+
 test('a pipeline commits up to an oversized output, and continues once the limit is raised', () =>
   withGroups(async (rig) => {
     const admin = rig.client.admin()

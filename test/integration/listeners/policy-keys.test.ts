@@ -115,7 +115,7 @@ it('every Kafka topic config is set, described, refused and reset', () =>
       if (name === undefined) continue
       const sample = sampleOf(row)
       const word = 'choices' in row && row.kafkaChoices?.[row.choices.indexOf(String(sample))]
-      const value = word || String(sample)
+      const value = word || (row.type === 'ratio' ? Number(sample).toFixed(1) : String(sample))
       const resource = { resourceType: 2, resourceName: name }
       const described = async (): Promise<{ value: string | null; configSource: number }> => {
         const resources = [{ ...resource, configurationKeys: [name] }]
@@ -134,7 +134,7 @@ it('every Kafka topic config is set, described, refused and reset', () =>
       assert.equal((await native.admin().describeTopic(name)).policy[property], sample, name)
       assert.equal((await described()).value, value, name)
 
-      const refusal = await alter([{ name, value: String(refusedOf(row)) }])
+      const refusal = await alter([{ name, value: 'other' }])
       assert.equal(refusal.errorCode, KAFKA_ERROR.INVALID_CONFIG, name)
       assert.ok(refusal.errorMessage?.startsWith(`${name} `), name)
 

@@ -1,17 +1,16 @@
 import { ALTER_CONFIGS } from '../../../wire/kafka/messages/alter-configs.ts'
-import { alterResource } from '../alter-resource.ts'
+import { alterResources, requireValue } from '../alter-resource.ts'
+import type { ConfigEdit } from '../configs/edit.ts'
+import { TOPIC_CONFIGS } from '../configs/table.ts'
 import { type Handler, handler } from '../handler.ts'
-import { mapInChunks } from '../items.ts'
-import { TOPIC_CONFIG_NAMES } from '../topic-configs.ts'
 
-/** As in Kafka, this API replaces the whole configuration: omitted keys return to their defaults. */
-const RESET_ALL = TOPIC_CONFIG_NAMES.map((name) => ({ name, value: null }))
-
-export const alterConfigs: Handler = handler(
-  ALTER_CONFIGS,
-  async ({ resources, validateOnly }, session) => ({
-    responses: await mapInChunks(session, resources, (resource) =>
-      alterResource(session, resource, [...RESET_ALL, ...resource.configs], validateOnly),
-    ),
+/** This API replaces the whole configuration: omitted configs return to their defaults. */
+export const alterConfigs: Handler = handler(ALTER_CONFIGS, async (request, session) => ({
+  responses: await alterResources(session, request, (configs) => {
+    const edits = new Map<string, ConfigEdit>()
+    for (const name of TOPIC_CONFIGS.keys()) edits.set(name, { operation: 'delete', name })
+    for (const config of configs)
+      edits.set(config.name, { operation: 'set', name: config.name, value: requireValue(config) })
+    return [...edits.values()]
   }),
-)
+}))

@@ -1,80 +1,120 @@
 import { EastGuardError } from '../../../base/errors.ts'
+import { checkTopicName } from '../../../model/topic/name.ts'
 import { DESCRIBE_CONFIGS } from '../../../wire/kafka/messages/describe-configs.ts'
-import type { Item, RequestOf } from '../../../wire/kafka/schema.ts'
+import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
 import { Brokers } from '../brokers.ts'
-import { failureOf } from '../errors.ts'
-import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
-import { distinct, mapInChunks } from '../items.ts'
 import {
   CONFIG_SOURCE,
   type DescribedConfig,
-  defaultsFor,
-  formatConfigs,
-  RESOURCE_TYPE,
-} from '../topic-configs.ts'
+  describeDefaults,
+  describeTopic,
+} from '../configs/describe.ts'
+import { CONFIG_TYPE } from '../configs/values.ts'
+import { failureOf } from '../errors.ts'
+import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
+import { mapInChunks } from '../items.ts'
+import { defaultsFor, RESOURCE_TYPE } from '../topic-configs.ts'
 
-type Resource = Item<RequestOf<typeof DESCRIBE_CONFIGS>['resources']>
+type Request = RequestOf<typeof DESCRIBE_CONFIGS>
+type Resource = Item<Request['resources']>
+type Result = Item<ResponseOf<typeof DESCRIBE_CONFIGS>['results']>
 
 /** The Kafka release whose API versions are closest. Some web consoles choose features by it. */
 const PROTOCOL_VERSION = '3.7'
 
 export const describeConfigs: Handler = handler(DESCRIBE_CONFIGS, async (request, session) => {
-  const resources = distinct(
-    request.resources,
-    (each) => `${each.resourceType} ${each.resourceName}`,
-  )
-  const results = await mapInChunks(session, resources, async (resource) => {
-    const requested = new Set(resource.configurationKeys)
+  const builders = await mapInChunks(session, merged(request.resources), async (resource) => {
     try {
-      const configs = (await configsOf(session, resource))
-        .filter(({ name }) => requested.size === 0 || requested.has(name))
-        .map((config) => ({
-          ...config,
-          readOnly: resource.resourceType !== RESOURCE_TYPE.TOPIC,
-          isDefault: config.configSource === CONFIG_SOURCE.DEFAULT,
-          synonyms: request.includeSynonyms ? [{ ...config, source: config.configSource }] : [],
-        }))
-      return { ...resource, configs }
+      const describe = await lookUp(session, resource)
+      return (): Result => resultOf(request, resource, describe())
     } catch (error) {
-      return { ...resource, ...failureOf(error, 'REQUEST_TIMED_OUT') }
+      const failed = failureOf(error, 'REQUEST_TIMED_OUT')
+      return (): Result => ({ ...resource, ...failed })
     }
   })
-  return { results }
+  // Stored texts can make a response much larger than its request.
+  return async () => ({ results: await mapInChunks(session, builders, async (build) => build()) })
 })
 
-async function configsOf(
+/** Answers a repeated resource once, so that a small request cannot cause a huge response. */
+function merged(resources: readonly Resource[]): Resource[] {
+  const groups = new Map<string, [Resource, ...Resource[]]>()
+  for (const resource of resources) {
+    const id = `${resource.resourceType} ${resource.resourceName}`
+    if (groups.get(id)?.push(resource) === undefined) groups.set(id, [resource])
+  }
+  return Array.from(groups.values(), (group) => {
+    const lists = group.map(({ configurationKeys }) => configurationKeys ?? [])
+    const wantsAll = lists.some((keys) => keys.length === 0)
+    return { ...group[0], configurationKeys: wantsAll ? null : lists.flat() }
+  })
+}
+
+function resultOf(
+  { includeSynonyms, includeDocumentation }: Request,
+  resource: Resource,
+  all: readonly DescribedConfig[],
+): Result {
+  const requested = new Set(resource.configurationKeys)
+  const configs = all
+    .filter(({ name }) => requested.size === 0 || requested.has(name))
+    .map(({ name, value, configSource, configType, synonyms, documentation }) => ({
+      name,
+      value,
+      configSource,
+      configType,
+      readOnly: resource.resourceType !== RESOURCE_TYPE.TOPIC,
+      isDefault: configSource === CONFIG_SOURCE.DEFAULT,
+      synonyms: includeSynonyms ? synonyms : undefined,
+      documentation: includeDocumentation ? documentation : null,
+    }))
+  return { ...resource, configs }
+}
+
+async function lookUp(
   session: KafkaClientSession,
   { resourceType, resourceName: name }: Resource,
-): Promise<DescribedConfig[]> {
-  const { broker, context, settings } = session
+): Promise<() => DescribedConfig[]> {
   if (resourceType === RESOURCE_TYPE.TOPIC) {
-    const { policy } = await broker.topics.route(context, { name })
-    return formatConfigs(policy, defaultsFor(session, policy))
+    checkTopicName(name)
+    const { policy } = await session.broker.topics.route(session.context, { name })
+    const defaults = defaultsFor(session, policy)
+    return () => describeTopic(policy, defaults)
   }
   if (resourceType !== RESOURCE_TYPE.BROKER)
     throw new EastGuardError('INVALID_ARGUMENT', 'only topics and brokers have configs')
   // The empty name asks for cluster-wide dynamic configs, of which there are none.
-  if (name === '') return []
+  if (name === '') return () => []
   const id = new Brokers(session).controllerId
   if (name !== String(id))
     throw new EastGuardError('INVALID_ARGUMENT', `this is broker ${id}, not '${name}'`)
+  const configs = brokerConfigs(session, id)
+  return () => configs
+}
+
+function brokerConfigs(
+  { broker, context, settings }: KafkaClientSession,
+  id: number,
+): DescribedConfig[] {
   const defaults = broker.topics.resolvePolicy(context, {})
-  return Object.entries({
+  const own = Object.entries({
     'auto.create.topics.enable': settings.autoCreateTopics,
     'broker.id': id,
     'default.replication.factor': defaults.replicationFactor,
     'delete.topic.enable': true,
     'inter.broker.protocol.version': PROTOCOL_VERSION,
-    'log.retention.ms': defaults.retentionMs,
-    'log.roll.ms': defaults.segmentMs,
-    'log.segment.bytes': defaults.segmentBytes,
-    'message.max.bytes': defaults.maxMessageBytes,
-    'min.insync.replicas': defaults.minInsyncReplicas,
     'num.partitions': defaults.partitions,
     'socket.request.max.bytes': settings.requestBytesMax,
-  }).map(([key, value]) => ({
-    name: key,
-    value: String(value),
-    configSource: CONFIG_SOURCE.STATIC_BROKER,
-  }))
+  }).map(([name, typed]): DescribedConfig => {
+    const [value, source] = [String(typed), CONFIG_SOURCE.STATIC_BROKER]
+    const synonyms = [{ name, value, source }]
+    const configType = typeOf(typed)
+    return { name, value, configSource: source, configType, synonyms, documentation: null }
+  })
+  return [...own, ...describeDefaults(defaults)]
+}
+
+function typeOf(value: boolean | number | string): number {
+  if (typeof value === 'boolean') return CONFIG_TYPE.BOOLEAN
+  return typeof value === 'number' ? CONFIG_TYPE.INT : CONFIG_TYPE.STRING
 }

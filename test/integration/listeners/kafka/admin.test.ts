@@ -6,7 +6,6 @@ import { ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/alter-configs
 import { CREATE_PARTITIONS } from '../../../../src/wire/kafka/messages/create-partitions.ts'
 import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
 import { DELETE_TOPICS } from '../../../../src/wire/kafka/messages/delete-topics.ts'
-import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/incremental-alter-configs.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { withKafkaCluster } from './client.ts'
@@ -25,14 +24,9 @@ test('CreateTopics explains each invalid setting, and validateOnly creates nothi
         /places replicas/,
       ],
       [
-        { configs: [{ name: 'compression.type', value: 'gzip' }] },
+        { configs: [{ name: 'retention.ms', value: '-2' }] },
         KAFKA_ERROR.INVALID_CONFIG,
-        /only 'producer'/,
-      ],
-      [
-        { configs: [{ name: 'retention.ms', value: '5' }] },
-        KAFKA_ERROR.INVALID_CONFIG,
-        /^retention\.ms is 5/,
+        /^retention\.ms is '-2'/,
       ],
       [
         { configs: [{ name: 'x'.repeat(32_767), value: '1' }] },
@@ -110,37 +104,6 @@ for (const featureLevel of [1, 2]) {
       1,
       settings,
     ))
-
-  test(`max.compaction.lag.ms is stored or refused, and can be reset (level ${featureLevel})`, () =>
-    withKafkaCluster(
-      async ({ connect, native }) => {
-        const client = await connect()
-        await native.admin().createTopic('t')
-        const name = 'max.compaction.lag.ms'
-        const resource = { resourceType: 2, resourceName: 't' }
-        const set = async (value: string | null): Promise<unknown[]> => {
-          const { responses } = await client.call(ALTER_CONFIGS, {
-            resources: [{ ...resource, configs: [{ name, value }] }],
-          })
-          const { results } = await client.call(DESCRIBE_CONFIGS, {
-            resources: [{ ...resource, configurationKeys: [name] }],
-          })
-          return [first(responses).errorCode, first(first(results).configs).value]
-        }
-        const unlimited = '9223372036854775807'
-        const refused = [KAFKA_ERROR.INVALID_CONFIG, unlimited]
-        assert.deepEqual(await set('0'), refused)
-        for (const reset of [unlimited, null]) {
-          assert.deepEqual(
-            await set('2000'),
-            featureLevel === 1 ? refused : [KAFKA_ERROR.NONE, '2000'],
-          )
-          assert.deepEqual(await set(reset), [KAFKA_ERROR.NONE, unlimited])
-        }
-      },
-      1,
-      settings,
-    ))
 }
 
 test('Metadata auto-creates a topic only if allowed, and reports a deleted topic id as unknown', () =>
@@ -160,30 +123,4 @@ test('Metadata auto-creates a topic only if allowed, and reports a deleted topic
       first((await client.call(METADATA, byId)).topics).errorCode,
       KAFKA_ERROR.UNKNOWN_TOPIC_ID,
     )
-  }))
-
-test('IncrementalAlterConfigs appends to and subtracts from cleanup.policy', () =>
-  withKafkaCluster(async ({ connect, native }) => {
-    const client = await connect()
-    await native.admin().createTopic('t')
-    const [append, subtract] = [2, 3]
-    for (const [configOperation, name, value, expected, refusal] of [
-      [append, 'cleanup.policy', 'compact', 'compact,delete'],
-      [append, 'cleanup.policy', 'delete, compact', 'compact,delete'],
-      [subtract, 'cleanup.policy', ' Delete', 'compact'],
-      [subtract, 'cleanup.policy', 'delete', 'compact'],
-      [subtract, 'cleanup.policy', 'compact', 'compact', /empty/],
-      [append, 'cleanup.policy', 'shred', 'compact', /shred/],
-      [append, 'cleanup.policy', null, 'compact', /needs a value/],
-      [append, 'retention.ms', '5000', 'compact', /not a list/],
-      [4, 'cleanup.policy', 'delete', 'compact', /unknown operation/],
-    ] as const) {
-      const configs = [{ name, value, configOperation }]
-      const resources = [{ resourceType: 2, resourceName: 't', configs }]
-      const { responses } = await client.call(INCREMENTAL_ALTER_CONFIGS, { resources })
-      const { errorCode, errorMessage } = first(responses)
-      assert.match(errorMessage ?? '', refusal ?? /^$/)
-      assert.equal(errorCode, refusal ? KAFKA_ERROR.INVALID_CONFIG : KAFKA_ERROR.NONE)
-      assert.equal((await native.admin().describeTopic('t')).policy.cleanupPolicy, expected)
-    }
   }))

@@ -10,7 +10,7 @@ import { featureLevel } from '../../../../src/core/metadata/features.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
 import { clusterId, nodeId } from '../../../../src/model/ids.ts'
-import { placement, topic } from './support.ts'
+import { createTopic, placement, topic } from './support.ts'
 
 test('the feature level follows the oldest broker, never falls, and survives snapshots', () => {
   const id = (digit: string): ReturnType<typeof nodeId> => nodeId(digit.repeat(32))
@@ -48,4 +48,19 @@ test('a command needs the level of its extension only if an added field is set',
     (scaleRetention) => requirementOf({ ...growth, scaleRetention } as Command).level,
   )
   assert.deepEqual(levels, [1, 1, 2])
+})
+
+test('the texts of Kafka configs need level 2, in commands and in snapshots', () => {
+  const state = emptyState()
+  const levels = (command: Command): number[] => {
+    assert.ok(apply(state, decodeCommand(encodeCommand(command)), state.appliedIndex + 1).result.ok)
+    const snapshot = encodeSnapshot(state)
+    assert.deepEqual(decodeSnapshot(snapshot).topics, state.topics)
+    return [requirementOf(command).level, Buffer.from(snapshot).readUInt16BE()]
+  }
+  const alter = { kind: 'AlterTopic', topicId: topic(1) } as const
+  assert.deepEqual(levels(createTopic()), [1, 5])
+  assert.deepEqual(levels({ ...alter, changes: { kafkaConfigs: { 'flush.ms': ' 1' } } }), [2, 6])
+  assert.deepEqual(levels({ ...alter, changes: { retentionMs: 5000 } }), [1, 6])
+  assert.deepEqual(levels({ ...alter, changes: { deletedKafkaConfigs: ['flush.ms'] } }), [2, 5])
 })

@@ -198,6 +198,11 @@ function alter(topicId: TopicId, chance: Prng): Command {
   const changes: PolicyChanges[] = [
     { retentionMs: 1000 + chance.below(9) },
     { tier: 'critical' },
+    {
+      retentionMs: 1000,
+      kafkaConfigs: { 'retention.ms': String(chance.below(9)), 'flush.ms': '1' },
+    },
+    { deletedKafkaConfigs: ['flush.ms'] },
     { retentionBytes: 2 ** 20 + chance.below(9) },
     { maxCompactionLagMs: 1000 + chance.below(9) },
     { minInsyncReplicas: 1 + chance.below(3), replicationFactor: 2 },

@@ -1,4 +1,4 @@
-// Refuses records without a key on compacted topics. A compressed batch is checked asynchronously,
+// Applies a topic's record rules to produced batches. A compressed batch is checked asynchronously,
 // and later batches of its partition wait behind it to keep their order.
 
 import type { DecompressionBudget } from '../../base/compression/budget.ts'
@@ -17,7 +17,8 @@ import {
   batchFault,
 } from '../../model/batch/header.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
-import { isCompacted, MIB } from '../../model/topic/policy.ts'
+import { MIB } from '../../model/topic/policy.ts'
+import { hasRecordRules, recordRule } from '../../model/topic/record-rules.ts'
 import type { BrokerPorts } from '../common/options.ts'
 
 const QUEUED_BYTES_MAX = 64 * MIB
@@ -26,7 +27,7 @@ const OVERHEAD_BYTES = 512
 
 type Verdict = BatchFault | undefined
 
-export class KeyChecker {
+export class RecordChecker {
   private readonly ports: BrokerPorts
   private readonly budget: DecompressionBudget
   private readonly commit: () => void
@@ -42,7 +43,9 @@ export class KeyChecker {
 
   /** Also true while checks from before a policy change are queued. */
   applies({ policy, topicId }: TopicView, partition: number): boolean {
-    return isCompacted(policy) || (this.tails.size > 0 && this.tails.has(`${topicId}/${partition}`))
+    return (
+      hasRecordRules(policy) || (this.tails.size > 0 && this.tails.has(`${topicId}/${partition}`))
+    )
   }
 
   check(
@@ -56,7 +59,8 @@ export class KeyChecker {
     const isPlain = batch.length < BATCH_HEADER_BYTES || batchCodec(batch) === 'none'
     if (previous === undefined && isPlain) {
       return done(
-        batchFault(batch, topic.policy.maxMessageBytes) ?? runStepsSync(keyFault(topic, batch)),
+        batchFault(batch, topic.policy.maxMessageBytes) ??
+          runStepsSync(recordFault(topic, batch, this.ports.clock.wall())),
       )
     }
     if (this.queuedBytes >= QUEUED_BYTES_MAX) {
@@ -74,32 +78,35 @@ export class KeyChecker {
 
   private async examine(topic: TopicView, batch: Uint8Array): Promise<Verdict> {
     const fault = batchFault(batch, topic.policy.maxMessageBytes)
-    if (fault !== undefined || !isCompacted(topic.policy)) return fault
+    if (fault !== undefined || !hasRecordRules(topic.policy)) return fault
     const { compute, clock } = this.ports
     const codec = batchCodec(batch) ?? 'none'
+    const arrivedMs = clock.wall()
     return await this.budget
       .run(async (maxBytes) => {
         const records =
           codec === 'none'
             ? undefined
             : await compute.decompress(codec, recordsSection(batch), maxBytes)
-        return await runStepsYielding(keyFault(topic, batch, records), clock)
+        return await runStepsYielding(recordFault(topic, batch, arrivedMs, records), clock)
       })
       .catch(corrupt)
   }
 }
 
-function* keyFault({ name }: TopicView, batch: Uint8Array, records?: Uint8Array): Steps<Verdict> {
+function* recordFault(
+  topic: TopicView,
+  batch: Uint8Array,
+  arrivedMs: number,
+  records?: Uint8Array,
+): Steps<Verdict> {
+  const rule = recordRule(topic, records !== undefined, arrivedMs)
   try {
     const reader = new RecordReader(batch, records)
     for (let record = reader.skim(); record !== undefined; record = reader.skim()) {
       if (reader.headerCount > RECORD_HEADERS_MAX) throw tooManyHeaders(reader.headerCount)
-      if (record.key === null) {
-        return {
-          code: 'KEY_REQUIRED',
-          message: `the topic ${name} is compacted, and the batch has a record without a key`,
-        }
-      }
+      const fault = rule(record, reader.recordBytes)
+      if (fault !== undefined) return fault
       if (reader.shouldYield()) yield
     }
     return undefined

@@ -1,0 +1,53 @@
+// The rules that a topic's policy sets for each produced record.
+
+import type { StoredRecord } from '../batch/decode.ts'
+import type { BatchFault } from '../batch/header.ts'
+import type { TopicView } from './metadata.ts'
+import { isCompacted, type TopicPolicy } from './policy.ts'
+
+const NO_TIMESTAMP = -1
+
+/** `bytes` is the record's size without its length field. */
+export type RecordRule = (record: StoredRecord, bytes: number) => BatchFault | undefined
+
+export function hasRecordRules(policy: TopicPolicy): boolean {
+  const { timestampBeforeMaxMs = -1, timestampAfterMaxMs = -1 } = policy
+  return (
+    isCompacted(policy) ||
+    (policy.maxDecompressedRecordBytes ?? -1) >= 0 ||
+    (policy.timestampType !== 'log_append' &&
+      (timestampBeforeMaxMs >= 0 || timestampAfterMaxMs >= 0))
+  )
+}
+
+/** The rule for the records of a batch that arrived at `nowMs`. */
+export function recordRule(
+  { name, policy }: TopicView,
+  isCompressed: boolean,
+  nowMs: number,
+): RecordRule {
+  const needsKey = isCompacted(policy)
+  const keepsTimestamps = policy.timestampType !== 'log_append'
+  const beforeMs = limit(keepsTimestamps, policy.timestampBeforeMaxMs)
+  const afterMs = limit(keepsTimestamps, policy.timestampAfterMaxMs)
+  const bytesMax = limit(isCompressed, policy.maxDecompressedRecordBytes)
+  return ({ key, timestamp }, bytes) => {
+    if (bytes > bytesMax) {
+      const message = `a record decompresses to ${bytes} bytes, and the topic ${name} allows ${bytesMax}`
+      return { code: 'RECORD_TOO_LARGE', message }
+    }
+    if (needsKey && key === null) {
+      const message = `the topic ${name} is compacted, and the batch has a record without a key`
+      return { code: 'KEY_REQUIRED', message }
+    }
+    const aheadMs = timestamp - nowMs
+    if (timestamp === NO_TIMESTAMP || (aheadMs <= afterMs && -aheadMs <= beforeMs)) return undefined
+    const [side, maxMs] = aheadMs > 0 ? ['after', afterMs] : ['before', beforeMs]
+    const message = `the timestamp ${timestamp} is ${Math.abs(aheadMs)} ms ${side} the broker's time, and the topic ${name} allows ${maxMs} ms`
+    return { code: 'INVALID_TIMESTAMP', message }
+  }
+}
+
+function limit(applies: boolean, value: number = -1): number {
+  return applies && value >= 0 ? value : Infinity
+}

@@ -1,0 +1,357 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
+import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
+import { brokerHost } from '../../../../src/sim/cluster/step.ts'
+import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
+import { CREATE_PARTITIONS } from '../../../../src/wire/kafka/messages/create-partitions.ts'
+import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
+import { INCREMENTAL_ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/incremental-alter-configs.ts'
+import { connectKafka, scram, securedKafka } from '../../auth/kafka-support.ts'
+import { topicGrant } from '../../auth/support.ts'
+import { type KafkaCluster, withKafkaCluster } from './client.ts'
+import { DEFAULTS, EDITS, LONG_MAX, VALUES } from './config-answers.ts'
+import { APPEND, ConfigClient, DELETE, type Edit, explicitIn, SET } from './config-client.ts'
+import { batchAt, first, locate, poll, send } from './partition.ts'
+
+const { NONE, INVALID_CONFIG, INVALID_REQUEST } = KAFKA_ERROR
+const DAY = 86_400_000
+
+async function policyOf({ native }: KafkaCluster): Promise<TopicPolicy> {
+  return (await native.admin().describeTopic('t')).policy
+}
+
+async function newTopic(
+  { connect }: KafkaCluster,
+  ...creation: Parameters<ConfigClient['create']>
+): Promise<ConfigClient> {
+  const topic = new ConfigClient(await connect())
+  assert.equal((await topic.create(...creation)).errorCode, NONE)
+  return topic
+}
+
+test("a new topic has Kafka's configs, types and synonyms, and four defaults of its own", () =>
+  withKafkaCluster(
+    async (cluster) => {
+      const { maxMessageBytes, segmentMs } = POLICY_DEFAULTS
+      const own: Record<string, string> = {
+        'max.message.bytes': String(maxMessageBytes),
+        'message.timestamp.after.max.ms': LONG_MAX,
+        'min.insync.replicas': '2',
+        'segment.ms': String(segmentMs),
+      }
+      const topic = await newTopic(cluster)
+      const { configs } = await topic.describe({ includeSynonyms: true })
+      assert.deepEqual(
+        configs.map((each) => [
+          each.name,
+          each.configType,
+          each.value,
+          each.configSource,
+          each.synonyms,
+        ]),
+        DEFAULTS.map(([name, type, inKafka, synonym]) => {
+          const value = own[name] ?? inKafka
+          return [name, type, value, 5, synonym ? [{ name: synonym, value, source: 5 }] : []]
+        }),
+      )
+      assert.ok(configs.every(({ documentation }) => documentation === null))
+      const documented = await topic.describe({ includeDocumentation: true })
+      assert.ok(
+        documented.configs.every((each) => each.documentation && each.synonyms.length === 0),
+      )
+    },
+    1,
+    { defaultPolicy: builtIn },
+  ))
+
+function builtIn(replicationFactor: number): TopicPolicy {
+  return {
+    ...POLICY_DEFAULTS,
+    replicationFactor,
+    minInsyncReplicas: Math.max(1, replicationFactor - 1),
+  }
+}
+
+test("a broker's default is described as its static config, below the topic's value", () =>
+  withKafkaCluster(
+    async (cluster) => {
+      const topic = await newTopic(cluster, { 'segment.bytes': '2000000' })
+      const synonymsOf = async (resourceType: number, resourceName: string, key: string) => {
+        const resources = [{ resourceType, resourceName, configurationKeys: [key] }]
+        const { configs } = await topic.describe({ resources, includeSynonyms: true })
+        return first(configs).synonyms.map(
+          ({ name, value, source }) => `${name}=${value} ${source}`,
+        )
+      }
+      const ofBroker = ['log.segment.bytes=3000000 4', 'log.segment.bytes=1073741824 5']
+      assert.deepEqual(await synonymsOf(2, 't', 'segment.bytes'), [
+        'segment.bytes=2000000 1',
+        ...ofBroker,
+      ])
+      assert.deepEqual(await synonymsOf(4, '1', 'log.segment.bytes'), ofBroker)
+      await topic.edit([[DELETE, 'segment.bytes']])
+      assert.deepEqual(await synonymsOf(2, 't', 'segment.bytes'), ofBroker)
+    },
+    1,
+    { defaultPolicy: (factor) => ({ ...builtIn(factor), segmentBytes: 3_000_000 }) },
+  ))
+
+test('values are accepted, refused and printed as in Kafka', () =>
+  withKafkaCluster(async (cluster) => {
+    const topic = await newTopic(cluster)
+    const before = await policyOf(cluster)
+    for (const [name, texts] of Object.entries(VALUES)) {
+      for (const [text, value] of Object.entries(texts)) {
+        assert.deepEqual(
+          [await topic.replace({ [name]: text }), (await topic.explicit())[name]],
+          value === null ? [INVALID_CONFIG, undefined] : [NONE, value],
+          `${name}='${text}'`,
+        )
+        await topic.replace({})
+      }
+    }
+    assert.deepEqual(await topic.explicit(), {})
+    assert.deepEqual(await policyOf(cluster), {
+      ...before,
+      cleanupPolicy: 'delete',
+      retentionMode: 'enabled',
+      minCleanableRatio: 0.5,
+      timestampType: 'create',
+    })
+  }))
+
+test('DELETE, APPEND and SUBTRACT work as in Kafka, and validateOnly gives the same answers', () =>
+  withKafkaCluster(async (cluster) => {
+    const topic = await newTopic(cluster)
+    let expected = {}
+    for (const [edits, outcome] of EDITS) {
+      const code = typeof outcome === 'number' ? outcome : NONE
+      const title = JSON.stringify(edits)
+      assert.deepEqual(
+        [await topic.edit(edits, true), await topic.explicit()],
+        [code, expected],
+        title,
+      )
+      if (typeof outcome === 'string') expected = { 'cleanup.policy': outcome }
+      assert.deepEqual([await topic.edit(edits), await topic.explicit()], [code, expected], title)
+    }
+  }))
+
+test('malformed requests and unknown topics get the error codes of Kafka', () =>
+  withKafkaCluster(async (cluster) => {
+    const client = await cluster.connect()
+    for (const [name, valid, invalid, described] of [
+      ['', 42, 42, 17],
+      ['a b', 17, 17, 17],
+      ['missing', 3, 40, 3],
+    ] as const) {
+      const topic = new ConfigClient(client, name)
+      assert.equal(await topic.replace({ 'flush.ms': '1' }), valid)
+      assert.equal(await topic.edit([[SET, 'flush.ms', 'x']]), invalid)
+      assert.equal((await topic.describe()).errorCode, described)
+    }
+    assert.equal(
+      (await new ConfigClient(client).create({ 'flush.ms': null })).errorCode,
+      INVALID_CONFIG,
+    )
+    const topic = await newTopic(cluster)
+    assert.equal(await topic.replace({ 'flush.ms': null }), INVALID_REQUEST)
+    assert.equal(await topic.edit([[4, 'flush.ms', '1']]), INVALID_REQUEST)
+    const resource = { resourceType: 2, resourceName: 't' }
+    const twice = await client.call(INCREMENTAL_ALTER_CONFIGS, { resources: [resource, resource] })
+    assert.deepEqual(
+      twice.responses.map(({ errorCode }) => errorCode),
+      [INVALID_REQUEST, INVALID_REQUEST],
+    )
+    const keys = ['flush.ms', 'segment.ms']
+    const resources = keys.map((key) => ({ ...resource, configurationKeys: [key, 'nope'] }))
+    const { results } = await client.call(DESCRIBE_CONFIGS, { resources })
+    assert.deepEqual(
+      results.map(({ configs }) => configs.map(({ name }) => name)),
+      [keys],
+    )
+  }))
+
+test('a value that equals the default stays set, on every broker, until it is deleted', () =>
+  withKafkaCluster(async ({ connect }) => {
+    const values = Object.fromEntries(DEFAULTS.map(([name, , value]) => [name, value]))
+    const written = { ...values, 'retention.ms': ' +604800000' }
+    const created = await new ConfigClient(await connect()).create(written)
+    assert.deepEqual(explicitIn(created.configs), written)
+    const topic = new ConfigClient(await connect({ host: brokerHost(2), port: 9092 }))
+    assert.deepEqual(await topic.explicit(), values)
+    assert.equal(await topic.edit(DEFAULTS.map(([name]): Edit => [DELETE, name])), NONE)
+    assert.deepEqual(await topic.explicit(), {})
+  }))
+
+test('a value outside the bounds of its policy key takes the nearest one, and reads back as set', () =>
+  withKafkaCluster(async (cluster) => {
+    const topic = await newTopic(cluster)
+    for (const [name, value, property, effective] of [
+      ['retention.ms', '0', 'retentionMs', 1000],
+      ['retention.ms', LONG_MAX, 'retentionMs', Number.MAX_SAFE_INTEGER],
+      ['retention.bytes', '0', 'retentionBytes', MIB],
+      ['retention.bytes', '-7', 'retentionBytes', -1],
+      ['retention.bytes', LONG_MAX, 'retentionBytes', Number.MAX_SAFE_INTEGER],
+      ['segment.ms', '100', 'segmentMs', 1000],
+      ['segment.ms', LONG_MAX, 'segmentMs', 365 * DAY],
+      ['max.message.bytes', '100', 'maxMessageBytes', 1024],
+      ['max.message.bytes', '2147483647', 'maxMessageBytes', 64 * MIB],
+      ['min.insync.replicas', '9', 'minInsyncReplicas', 3],
+      ['min.cleanable.dirty.ratio', 'NaN', 'minCleanableRatio', 1],
+      ['cleanup.policy', '', 'retentionMode', 'disabled'],
+      ['max.decompressed.message.bytes', '1', 'maxDecompressedRecordBytes', 1],
+      ['max.decompressed.message.bytes', '2147483639', 'maxDecompressedRecordBytes', -1],
+    ] as const) {
+      assert.equal(await topic.replace({ [name]: value }), NONE)
+      assert.equal((await policyOf(cluster))[property], effective, `${name}=${value}`)
+      assert.deepEqual(await topic.explicit(), { [name]: value })
+    }
+  }))
+
+test('a native change replaces the stored value of its own key only', () =>
+  withKafkaCluster(async (cluster) => {
+    const admin = cluster.native.admin()
+    const values = {
+      'cleanup.policy': '',
+      'flush.ms': '1',
+      'retention.bytes': '100',
+      'retention.ms': '5',
+    }
+    const topic = await newTopic(cluster, values)
+    await admin.alterTopic('t', { retentionMs: 1000, tier: 'low' })
+    await (await cluster.connect()).call(CREATE_PARTITIONS, { topics: [{ name: 't', count: 4 }] })
+    assert.deepEqual(await topic.explicit(), values)
+    await admin.alterTopic('t', { retentionMs: 2000, retentionMode: 'enabled' })
+    await admin.alterTopic('t', { retentionMs: 1000 })
+    const { retentionBytes } = await policyOf(cluster)
+    await admin.addPartitions('t', 8)
+    assert.deepEqual(await topic.explicit(), {
+      'flush.ms': '1',
+      'retention.bytes': String(retentionBytes / 8),
+      'retention.ms': '1000',
+    })
+    await topic.replace({})
+    assert.deepEqual([await topic.explicit(), (await policyOf(cluster)).tier], [{}, 'low'])
+  }))
+
+test('min.insync.replicas above the replication factor takes effect when the factor rises', () =>
+  withKafkaCluster(async (cluster) => {
+    const admin = cluster.native.admin()
+    const topic = await newTopic(cluster, { 'min.insync.replicas': '2' }, 1)
+    const minimum = async (): Promise<unknown[]> => [
+      (await policyOf(cluster)).minInsyncReplicas,
+      (await topic.explicit())['min.insync.replicas'],
+    ]
+    assert.deepEqual(await minimum(), [1, '2'])
+    await admin.alterTopic('t', { replicationFactor: 3 })
+    assert.deepEqual(await minimum(), [2, '2'])
+    assert.equal((await cluster.native.producer().send({ topic: 't', value: 'v' })).offset, 0)
+    await admin.alterTopic('t', { replicationFactor: 1, minInsyncReplicas: 1 })
+    assert.deepEqual(await minimum(), [1, '2'])
+    await admin.alterTopic('t', { replicationFactor: 3, minInsyncReplicas: 1 })
+    await admin.alterTopic('t', { tier: 'low' })
+    assert.deepEqual(await minimum(), [1, '1'])
+  }))
+
+test('deleting segment.ms lets small segments stay open again', () =>
+  withKafkaCluster(
+    async (cluster) => {
+      const topic = await newTopic(cluster)
+      for (const [operation, mode] of [
+        [DELETE, 'adaptive'],
+        [SET, 'exact'],
+        [DELETE, 'adaptive'],
+      ] as const) {
+        await topic.edit([[operation, 'segment.ms', '3600000']])
+        assert.equal((await policyOf(cluster)).segmentMsMode, mode)
+      }
+    },
+    1,
+    { defaultPolicy: (factor) => ({ ...builtIn(factor), segmentMsMode: 'adaptive' }) },
+  ))
+
+test('concurrent edits through different brokers are all kept', () =>
+  withKafkaCluster(async (cluster) => {
+    const topic = await newTopic(cluster)
+    const names = ['flush.ms', 'retention.ms', 'segment.ms']
+    const edits = names.map(async (name, index) => {
+      const client = await cluster.connect({ host: brokerHost(index), port: 9092 })
+      return await new ConfigClient(client).edit([[SET, name, '7']])
+    })
+    assert.deepEqual(await Promise.all(edits), [NONE, NONE, NONE])
+    assert.deepEqual(Object.keys(await topic.explicit()), names)
+  }))
+
+test('the size of each value and of all values is limited', () =>
+  withKafkaCluster(async (cluster) => {
+    const [leader, follower] = ['leader', 'follower'].map(
+      (role) => `${role}.replication.throttled.replicas`,
+    ) as [string, string]
+    const longest = Array.from({ length: 8192 }, () => '1:1').join()
+    const values = { [follower]: longest, [leader]: longest }
+    const topic = await newTopic(cluster, values)
+    assert.equal(await topic.edit([[APPEND, leader, '2:2']]), INVALID_CONFIG)
+    assert.equal(await topic.edit([[SET, 'flush.ms', '1'.padStart(10_000)]]), INVALID_CONFIG)
+    assert.deepEqual(await topic.explicit(), values)
+    await assert.rejects(cluster.native.admin().createTopic('t'), (error: { detail: object }) => {
+      assert.doesNotMatch(JSON.stringify(error.detail), /throttled/)
+      return true
+    })
+  }))
+
+test('at feature level 1, values take effect without being stored, and new limits are refused', () =>
+  withKafkaCluster(
+    async (cluster) => {
+      const topic = await newTopic(cluster, { 'compression.type': 'lz4', 'retention.ms': '5' })
+      assert.deepEqual(await topic.explicit(), { 'retention.ms': '1000' })
+      for (const [name, limit, none] of [
+        ['max.compaction.lag.ms', '2000', LONG_MAX],
+        ['message.timestamp.before.max.ms', '2000', LONG_MAX],
+        ['message.timestamp.after.max.ms', '2000', LONG_MAX],
+        ['max.decompressed.message.bytes', '2000', '2147483639'],
+        ['cleanup.policy', '', 'delete'],
+      ] as const) {
+        for (const validateOnly of [true, false]) {
+          assert.equal(await topic.edit([[SET, name, limit]], validateOnly), INVALID_CONFIG, name)
+          assert.equal(await topic.edit([[SET, name, none]], validateOnly), NONE, name)
+        }
+        const other = new ConfigClient(await cluster.connect(), 'other')
+        assert.equal((await other.create({ [name]: limit })).errorCode, INVALID_CONFIG, name)
+      }
+      assert.equal(await topic.edit(DEFAULTS.map(([name]): Edit => [DELETE, name])), NONE)
+      assert.deepEqual(await topic.explicit(), {})
+    },
+    1,
+    { capabilities: { ...CAPABILITIES, featureLevel: 1 } },
+  ))
+
+test('an empty cleanup.policy keeps records beyond retention.ms, until it is deleted', () =>
+  withKafkaCluster(async (cluster) => {
+    const values = { 'cleanup.policy': '', 'retention.ms': '0', 'segment.ms': '1' }
+    const topic = await newTopic(cluster, values)
+    await cluster.sleep(500)
+    await send((await locate(cluster)).leader, batchAt([1]))
+    const firstRead = async (): Promise<number> => {
+      await cluster.sleep(10_000)
+      return (await poll((await locate(cluster)).leader, 0)).errorCode
+    }
+    assert.equal(await firstRead(), NONE)
+    await topic.edit([[DELETE, 'cleanup.policy']])
+    assert.equal(await firstRead(), KAFKA_ERROR.OFFSET_OUT_OF_RANGE)
+  }))
+
+test('validateOnly needs the permission to alter the topic', () =>
+  securedKafka(async (cluster) => {
+    await cluster.admin.admin().createTopic('t')
+    for (const [user, code] of [
+      ['describe', KAFKA_ERROR.TOPIC_AUTHORIZATION_FAILED],
+      ['reshape', NONE],
+    ] as const) {
+      await cluster.user(user, topicGrant(user, 't'))
+      const client = await connectKafka(cluster)
+      await scram(client, user)
+      assert.equal(await new ConfigClient(client).replace({ 'flush.ms': '1' }, true), code)
+    }
+  }))
