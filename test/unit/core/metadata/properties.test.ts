@@ -159,8 +159,11 @@ test('a delayed DropSegments command deletes only the offsets that its proposer 
   let caught = 0
   for (let seed = 0; seed < seedCount(400, 60); seed++) {
     const state = emptyState()
-    const proposed: { drop: CommandOf<'DropSegments'>; ends: readonly number[] }[] = []
+    let proposed: { drop: CommandOf<'DropSegments'>; ends: readonly number[] }[] = []
     randomRun(state, seed, 2 * STEPS, (command) => {
+      // A run may repeat a deleted topic's CreateTopic. A broker gives each new topic a new id.
+      if (command.kind === 'DeleteTopic')
+        proposed = proposed.filter(({ drop }) => drop.topicId !== command.topicId)
       const topic = 'topicId' in command ? state.topics.get(command.topicId) : undefined
       if (topic === undefined) return
       const exceeds = (drop: CommandOf<'DropSegments'>, ends: readonly number[]): boolean =>
