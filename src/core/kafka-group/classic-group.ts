@@ -247,13 +247,22 @@ export class ClassicGroup {
     if (!isJoinPhase && !needsRebalance) {
       member.seenAt = now
       reply(this.joinResult(member, this.leader))
-    } else if (!isJoinPhase && this.members.size > 1 && this.flaps.onRejoin(member.profile, now)) {
+    } else if (
+      !isJoinPhase &&
+      this.members.size > 1 &&
+      this.consumerFlaps?.onRejoin(member.profile, now) === true
+    ) {
       this.remove(member, 'flapping', now)
       reply({ status: 'UNKNOWN_MEMBER_ID' })
     } else {
       member.profile = { ...copyProfile(request, memberId), groupInstanceId }
       this.awaitJoin(member, now, reply)
     }
+  }
+
+  /** Other protocols rejoin in normal operation, as Connect does for each new connector. */
+  private get consumerFlaps(): FlapDetector | undefined {
+    return this.protocolType === 'consumer' ? this.flaps : undefined
   }
 
   private awaitJoin(member: Member, now: number, reply: Reply<JoinResult>): void {
@@ -268,7 +277,7 @@ export class ClassicGroup {
     this.flaps.onMembershipChange()
     const isBanned =
       this.phase !== 'PreparingRebalance' &&
-      this.flaps.onDeparture(member.profile, member.addedAt, now)
+      this.consumerFlaps?.onDeparture(member.profile, member.addedAt, now) === true
     this.onRemoved(member.profile, isBanned ? 'flapping' : reason)
     if (this.members.size > 0) {
       this.startRebalance(now)
@@ -282,7 +291,7 @@ export class ClassicGroup {
     if (this.phase === 'PreparingRebalance') return
     this.phase = 'PreparingRebalance'
     this.phaseDeadline = now + this.members.rebalanceTimeoutMs()
-    this.delayedUntil = now + this.flaps.onRebalance(now)
+    this.delayedUntil = now + (this.consumerFlaps?.onRebalance(now) ?? 0)
     for (const member of this.members.all()) this.answerSync(member, now)
   }
 

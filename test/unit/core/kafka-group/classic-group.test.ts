@@ -206,3 +206,20 @@ test('a client that keeps joining and leaving a group is refused, but other clie
   assert.equal(h.join('loop').status, 'COORDINATOR_LOAD_IN_PROGRESS')
   assert.equal(h.join('b', { requiresMemberId: true }).status, 'MEMBER_ID_REQUIRED')
 })
+
+test('a Connect worker may start any number of rebalances', () => {
+  const connect = { protocolType: 'connect' }
+  const h = new Harness()
+  h.join('a', connect)
+  h.join('b', connect)
+  h.rejoin('a', connect)
+  for (let connector = 0; connector < 30; connector++) {
+    h.sync('a')
+    const answers = [h.rejoin('a', connect), h.rejoin('b', connect)]
+    assert.deepEqual(
+      answers.map(({ status }) => status),
+      ['NONE', 'NONE'],
+    )
+  }
+  assert.deepEqual(h.removed, [])
+})
