@@ -20,6 +20,7 @@ export interface BrokerEndpoint {
   /** The broker id in the Kafka protocol. */
   readonly nodeNumber: number
   readonly isAlive: boolean
+  readonly isRemoved: boolean
   readonly rackLabel: string
   /** The advertised Kafka address. Undefined if the listener is off or the address is unknown. */
   readonly kafka: Address | undefined

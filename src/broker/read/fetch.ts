@@ -232,6 +232,8 @@ export class Fetch implements Watcher {
     try {
       highWatermark = await cursor.highWatermark()
       if (maxBytes <= 0) {
+        const outOfRange = cursor.offsetError()
+        if (outOfRange !== undefined) throw outOfRange
         return { error: undefined, highWatermark, logStart: cursor.logStart, entries: NO_ENTRIES }
       }
       const entries = await cursor.next(maxBytes)

@@ -29,13 +29,14 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
   const brokers: ClusterApi['brokers'] = () => {
     const self = { state: 'alive', rackLabel: options.rackLabel, kafka: options.advertisedKafka }
     const peers = new Map(options.others().map((peer) => [peer.nodeId, peer]))
-    return Array.from(metadata.state.nodes, ([nodeId, { number: nodeNumber }]) => {
+    return Array.from(metadata.state.nodes, ([nodeId, { number: nodeNumber, role }]) => {
       const known = nodeId === options.nodeId ? self : peers.get(nodeId)
       const isAlive = known?.state === 'alive' || known?.state === 'suspect'
       return {
         nodeId,
         nodeNumber,
         isAlive,
+        isRemoved: role === 'removed',
         rackLabel: known?.rackLabel ?? '',
         kafka: known?.kafka,
       }

@@ -2,6 +2,7 @@
 
 import type { BrokerEndpoint } from '../../broker/api.ts'
 import type { NodeId } from '../../model/ids.ts'
+import type { RangeView } from '../../model/topic/metadata.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 import { localTopic, openSegment, type TopicRef } from './topics.ts'
@@ -17,6 +18,14 @@ export interface CurrentLeader {
   readonly leaderId: number
   readonly leaderEpoch: number
 }
+
+interface Replicas {
+  readonly replicaNodes: number[]
+  readonly isrNodes: number[]
+  readonly offlineReplicas: number[]
+}
+
+const EARLIER_SEGMENTS_MAX = 8
 
 /** A snapshot for one request, taken on first use. */
 export class Brokers {
@@ -53,6 +62,32 @@ export class Brokers {
   /** Kafka broker ids, including those of brokers that are down. */
   ids(nodes: readonly NodeId[]): number[] {
     return nodes.flatMap((id) => this.all.get(id)?.nodeNumber ?? [])
+  }
+
+  /**
+   * A segment may have fewer replicas than the replication factor, but in Kafka only the in-sync set
+   * shrinks, and tools take a shorter list for another factor. So the missing replicas are listed:
+   * as the brokers that last held the range, or else as those that could.
+   */
+  replicasOf({ segments }: RangeView, replicationFactor: number): Replicas {
+    const open = (segments.at(-1)?.replicas ?? []).slice(0, replicationFactor)
+    const listed = new Set(open)
+    if (listed.size < replicationFactor) {
+      const earlier = segments
+        .slice(-EARLIER_SEGMENTS_MAX)
+        .reverse()
+        .flatMap(({ replicas }) => replicas)
+      const members = [...this.all.values()].filter(({ isRemoved }) => !isRemoved)
+      const down = members.filter(({ isAlive }) => !isAlive)
+      const others = [...down, ...members, ...this.all.values()].map(({ nodeId }) => nodeId)
+      for (const id of [...earlier, ...others]) if (listed.size < replicationFactor) listed.add(id)
+    }
+    const isAlive = (id: NodeId): boolean => this.all.get(id)?.isAlive === true
+    return {
+      replicaNodes: this.ids([...listed]),
+      isrNodes: this.ids(open.filter(isAlive)),
+      offlineReplicas: this.ids([...listed].filter((id) => !isAlive(id))),
+    }
   }
 
   /** The hint that lets a client change leader without a Metadata request. */

@@ -92,13 +92,15 @@ function describe(topic: TopicView, brokers: Brokers): TopicResponse {
   const partitions = Array.from<Item<TopicResponse['partitions']>>({
     length: topic.policy.partitions,
   })
-  for (const { state, segments, firstPartition, endPartition } of topic.ranges) {
+  for (const range of topic.ranges) {
+    const { state, segments, firstPartition, endPartition } = range
     const open = segments.at(-1)
     if (state !== 'active' || open === undefined) continue
     const leader = brokers.node(open.replicas[0])
-    const replicaNodes = brokers.ids(open.replicas)
-    const isrNodes = brokers.ids(open.replicas.filter((id) => brokers.node(id) !== undefined))
-    const offlineReplicas = replicaNodes.filter((id) => !isrNodes.includes(id))
+    const { replicaNodes, isrNodes, offlineReplicas } = brokers.replicasOf(
+      range,
+      topic.policy.replicationFactor,
+    )
     for (let index = firstPartition; index < endPartition; index++) {
       partitions[index] = {
         errorCode: leader === undefined ? KAFKA_ERROR.LEADER_NOT_AVAILABLE : KAFKA_ERROR.NONE,
