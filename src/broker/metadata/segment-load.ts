@@ -6,6 +6,7 @@ import type { MetadataView, Segment, Topic } from '../../core/metadata/types.ts'
 import { LoadTable } from '../../core/placement/load-table.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
+import { isSystemTopic } from '../../model/topic/name.ts'
 import { rangeChanges } from './changed-segments.ts'
 import type { MetadataLog } from './types.ts'
 
@@ -51,6 +52,16 @@ export class SegmentLoad {
     return this.open.get(id)
   }
 
+  /** How many ranges of this range's topic the broker leads, or is about to. */
+  ledOfTopic(id: string, node: NodeId): number {
+    const open = this.open.get(id)
+    const topic = open && this.topics.get(open.key.topicId)
+    if (topic === undefined) return 0
+    const leaderOf = (range: number): NodeId | undefined =>
+      this.table.get(rangeId({ topicId: topic.topicId, range }))?.replicas[0]
+    return topic.active.filter(({ range }) => leaderOf(range) === node).length
+  }
+
   /** Counts the range as if it had already rolled onto `replicas`. */
   reserve(id: string, replicas: readonly NodeId[], nowMs: number): void {
     this.reservedMs.set(id, nowMs)
@@ -83,17 +94,17 @@ export class SegmentLoad {
       this.table.delete(id)
     }
     if (topic === undefined) return
-    const rotates = topic.policy.leaderRotation === 'round-robin'
     const isAltered = topic.policy !== old?.policy
     for (const range of isAltered ? topic.active : changed.flatMap(({ after }) => after ?? [])) {
       const open = openOf(range)
       if (open === undefined) continue
       const { segment, attempt, replicas } = open
-      this.track({ key: { topicId, range: range.range, segment }, attempt, replicas }, rotates)
+      this.track({ key: { topicId, range: range.range, segment }, attempt, replicas }, topic)
     }
   }
 
-  private track(open: OpenReplicas, rotates: boolean): void {
+  private track(open: OpenReplicas, { name, policy }: Topic): void {
+    const rotates = policy.leaderRotation === 'round-robin'
     const id = rangeId(open.key)
     const before = this.open.get(id)
     const range = this.table.get(id)
@@ -101,6 +112,7 @@ export class SegmentLoad {
     if (same && range?.rotates === rotates) return
     this.open.set(id, open)
     this.reservedMs.delete(id)
-    this.table.set(id, { replicas: open.replicas, rate: range?.rate ?? 0, rotates })
+    const coordinates = isSystemTopic(name)
+    this.table.set(id, { replicas: open.replicas, rate: range?.rate ?? 0, rotates, coordinates })
   }
 }

@@ -23,6 +23,7 @@ import {
   eligibleLocations,
   PendingPlacements,
   placeRanges,
+  placeWithDistinctLeaders,
 } from '../coordinator/placement/new-ranges.ts'
 import type { NodeLoad } from '../metadata/segment-load.ts'
 import type { MetadataLog } from '../metadata/types.ts'
@@ -66,7 +67,9 @@ export class TopicCreator {
     const policy = this.policyOf(request.policy)
     const random = this.parts.ports.random.bytes(TOPIC_ID_RANDOM_BYTES)
     const topicId = newTopicId(request.name, random)
-    const placement = this.placements(topicId, policy.ranges, policy)
+    const placement = system
+      ? this.systemPlacements(topicId, policy)
+      : this.placements(topicId, policy.ranges, policy)
     const proposal = this.parts.metadata.propose({
       kind: 'CreateTopic',
       name: request.name,
@@ -184,6 +187,15 @@ export class TopicCreator {
     const load = (node: NodeId): NodeLoad =>
       this.pending.addTo(node, this.brokers.loadOf(node), locations.length)
     const nodes = placeRanges(ranges, policy.replicationFactor, locations, load, topicId)
+    return nodes.map((chosen) => ({ replicas: chosen, token: '', stateDigest: '' }))
+  }
+
+  /** The leaders of a system topic coordinate groups, so each broker leads a range, whatever its load. */
+  private systemPlacements(topicId: TopicId, policy: TopicPolicy): readonly Placement[] {
+    const locations = this.healthyLocations(policy.minInsyncReplicas)
+    const maySpread = featureLevel(this.parts.metadata.state) >= FEATURE_LEVEL_2
+    const ranges = maySpread ? Math.min(policy.partitions, Math.max(1, locations.length)) : 1
+    const nodes = placeWithDistinctLeaders(ranges, policy.replicationFactor, locations, topicId)
     return nodes.map((chosen) => ({ replicas: chosen, token: '', stateDigest: '' }))
   }
 

@@ -93,7 +93,8 @@ function createFault(state: MetadataView, command: CommandOf<'CreateTopic'>): Re
   }
   const policyFault = faultOf(policy)
   if (policyFault !== undefined) return policyFault
-  if (placement.length !== policy.ranges) {
+  const rangesMax = command.system ? policy.partitions : policy.ranges
+  if (placement.length < policy.ranges || placement.length > rangesMax) {
     return refuse('INTERNAL', `${placement.length} placements for ${policy.ranges} ranges`)
   }
   for (const one of placement) {
@@ -109,8 +110,8 @@ function firstRanges(
   placement: readonly Placement[],
   timeMs: number,
 ): readonly Range[] {
-  const width = Math.floor(policy.partitions / policy.ranges)
-  const wider = policy.partitions % policy.ranges
+  const width = Math.floor(policy.partitions / placement.length)
+  const wider = policy.partitions % placement.length
   let at = 0
   return placement.map((other, range) => {
     const partitions = width + (range < wider ? 1 : 0)

@@ -10,6 +10,8 @@ export interface RangeLoad {
   readonly rate: number
   /** Whether the topic has `leader_rotation: round-robin`. */
   readonly rotates: boolean
+  /** Whether its leader coordinates groups. The balancer does not move such a range. */
+  readonly coordinates?: boolean | undefined
 }
 
 export interface BrokerTotals {
@@ -55,7 +57,7 @@ export class LoadTable {
     const range = this.ranges.get(id)
     if (range === undefined) return
     const { replicas = range.replicas, rate = range.rate, rotates = range.rotates } = changes
-    this.set(id, { replicas, rate, rotates })
+    this.set(id, { replicas, rate, rotates, coordinates: range.coordinates })
   }
 
   delete(id: string): void {

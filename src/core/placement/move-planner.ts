@@ -1,5 +1,8 @@
 // Chooses the ranges to roll early. Each round examines and moves a bounded number of ranges, and
 // the next round continues where it stopped.
+//
+// After the brokers have changed, it evens the load out. From then on a range moves only for an
+// imbalance that is large and lasts, because clients notice every move.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { LoadTable } from './load-table.ts'
@@ -13,6 +16,8 @@ const MOVES_MAX = 32
 /** Minimum time between two moves of one range. */
 const COOLDOWN_MS = 20_000
 
+const LASTING_MS = 30_000
+
 export interface Move {
   readonly id: string
   readonly replicas: readonly NodeId[]
@@ -21,6 +26,10 @@ export interface Move {
 export class MovePlanner {
   private readonly table: LoadTable
   private readonly movedMs = new Map<string, number>()
+  /** Since when each examination has found that the range should move. */
+  private readonly wantedMs = new Map<string, number>()
+  private isEveningOut = true
+  private examinedSinceMove = 0
   private cursor: Iterator<string, undefined>
 
   constructor(table: LoadTable) {
@@ -28,20 +37,32 @@ export class MovePlanner {
     this.cursor = table.ids()
   }
 
+  onBrokersChanged(): void {
+    this.isEveningOut = true
+    this.examinedSinceMove = 0
+  }
+
   /** Plans one round. Each move is recorded in the table, so that later moves account for it. */
   plan(brokers: readonly StripeBroker[], nowMs: number): readonly Move[] {
     const { table, movedMs } = this
     for (const [id, atMs] of movedMs) if (nowMs - atMs >= COOLDOWN_MS) movedMs.delete(id)
     const striping = new Striping(table, brokers)
-    if (striping.isEven()) return []
+    if (striping.isEven()) {
+      this.isEveningOut = false
+      this.wantedMs.clear()
+      return []
+    }
+    if (this.examinedSinceMove >= table.size) this.isEveningOut = false
     const limit = Math.min(MOVES_MAX, Math.max(MOVES_MIN, table.size * MOVED_FRACTION))
     const moves: Move[] = []
     for (let left = Math.min(EXAMINED_MAX, table.size); left > 0 && moves.length < limit; left--) {
       const id = this.nextId()
-      const range = table.get(id)
-      if (range === undefined || movedMs.has(id)) continue
-      const replicas = striping.improve(range, id)
+      // A range in its cooldown may have to move again.
+      if (movedMs.size === 0) this.examinedSinceMove++
+      const replicas = movedMs.has(id) ? undefined : this.examine(id, striping, nowMs)
       if (replicas === undefined) continue
+      this.examinedSinceMove = 0
+      this.wantedMs.delete(id)
       table.update(id, { replicas })
       movedMs.set(id, nowMs)
       moves.push({ id, replicas })
@@ -49,10 +70,26 @@ export class MovePlanner {
     return moves
   }
 
+  private examine(id: string, striping: Striping, nowMs: number): readonly NodeId[] | undefined {
+    const range = this.table.get(id)
+    if (range === undefined || range.coordinates === true) return undefined
+    const replicas = striping.improve(range, id)
+    if (this.isEveningOut) return replicas
+    if (replicas === undefined || !striping.matters(range, replicas)) {
+      this.wantedMs.delete(id)
+      return undefined
+    }
+    const sinceMs = this.wantedMs.get(id) ?? nowMs
+    this.wantedMs.set(id, sinceMs)
+    return nowMs - sinceMs >= LASTING_MS ? replicas : undefined
+  }
+
   /** Requires a table that is not empty. */
   private nextId(): string {
     const { value } = this.cursor.next()
     if (value !== undefined) return value
+    for (const id of this.wantedMs.keys())
+      if (this.table.get(id) === undefined) this.wantedMs.delete(id)
     this.cursor = this.table.ids()
     return this.nextId()
   }

@@ -12,6 +12,10 @@ import { type PlacedBroker, placeSegment } from './segment-placement.ts'
 /** Differences below these fractions of the mean do not justify an early roll. */
 const COUNT_MARGIN = 0.05
 const RATE_MARGIN = 0.1
+/** The same while the brokers have not changed, with a lower bound for each. */
+const LARGE_GAP = 0.25
+const LARGE_COUNT_MIN = 4
+const LARGE_RATE_MIN = 256 * 1024
 /** Lower bound of the mean write rate, in bytes per second, so that light traffic moves nothing. */
 const MEAN_RATE_MIN = 256 * 1024
 /** A leader's writes are already counted once among those of its replicas. */
@@ -107,6 +111,39 @@ export class Striping {
     return best === current ? undefined : best.map(({ node }) => node)
   }
 
+  /** Whether moving the range to `replicas` spreads it better, or narrows a large gap between two brokers. */
+  matters(range: RangeLoad, replicas: readonly NodeId[]): boolean {
+    const { replicas: current, rate } = range
+    const on = (nodes: readonly NodeId[]): readonly SizedBroker[] =>
+      this.brokers.filter(({ node }) => nodes.includes(node))
+    if (spreadGain(on(replicas), on(current)) > 0) return true
+    const narrows = (
+      load: keyof Striping['mean'],
+      from: readonly NodeId[],
+      to: readonly NodeId[],
+      min: number,
+    ): boolean => {
+      const isHeld = load === 'held' || load === 'heldRate'
+      const loads = (nodes: readonly NodeId[], others: readonly NodeId[]): number[] =>
+        on(nodes.filter((node) => !others.includes(node))).map(
+          ({ node, capacity }) => this.table.of(node)[load] / (isHeld ? capacity : 1),
+        )
+      const gap = Math.max(...loads(from, to)) - Math.min(...loads(to, from))
+      return gap > Math.max(min, LARGE_GAP * this.mean[load])
+    }
+    const [leader, next] = [current.slice(0, 1), replicas.slice(0, 1)]
+    if (
+      narrows('held', current, replicas, LARGE_COUNT_MIN) ||
+      narrows('stickyLed', leader, next, LARGE_COUNT_MIN)
+    )
+      return true
+    if (rate === 0) return false
+    return (
+      narrows('heldRate', current, replicas, LARGE_RATE_MIN) ||
+      narrows('stickyLedRate', leader, next, LARGE_RATE_MIN)
+    )
+  }
+
   /** Whether all loads are within their margins, so that no range needs to be examined. */
   isEven(): boolean {
     const excess = (load: keyof Striping['mean'], margin: number, bySpace: boolean): number => {
@@ -164,12 +201,18 @@ function addedImbalance(
 
 /** Compares by distinct hosts, then distinct racks, then cost. */
 function isBetter(a: readonly PlacedBroker[], b: readonly PlacedBroker[]): boolean {
-  const spread = domains(a, 'host') - domains(b, 'host') || domains(a, 'rack') - domains(b, 'rack')
+  const spread = spreadGain(a, b)
   // The factor absorbs rounding, since the same replicas may be summed in a different order.
   return spread === 0 ? costOf(a) < costOf(b) * (1 - 1e-9) : spread > 0
 }
 
-function domains(replicas: readonly PlacedBroker[], label: 'host' | 'rack'): number {
+type Located = Pick<PlacedBroker, 'node' | 'host' | 'rack'>
+
+function spreadGain(a: readonly Located[], b: readonly Located[]): number {
+  return domains(a, 'host') - domains(b, 'host') || domains(a, 'rack') - domains(b, 'rack')
+}
+
+function domains(replicas: readonly Located[], label: 'host' | 'rack'): number {
   return new Set(replicas.map((broker) => broker[label] || broker.node)).size
 }
 

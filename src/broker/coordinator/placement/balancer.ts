@@ -48,6 +48,7 @@ export class Balancer {
     if (members !== this.members) {
       this.members = members
       this.moves = []
+      this.planner.onBrokersChanged()
       this.nextRoundMs = nowMs + STABLE_MS
     }
     if (this.moves.length > 0) this.checkMoves(nowMs)

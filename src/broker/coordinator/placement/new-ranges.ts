@@ -60,6 +60,25 @@ export function placeRanges(
   })
 }
 
+/** Like `placeRanges`, for at most one range per broker. */
+export function placeWithDistinctLeaders(
+  ranges: number,
+  replicas: number,
+  locations: readonly BrokerLocation[],
+  salt: string,
+): readonly (readonly NodeId[])[] {
+  const brokers = locations.map(({ node, hostLabel: host, rackLabel: rack }) => {
+    return { node, host, rack, held: 0, led: 0 }
+  })
+  return Array.from({ length: ranges }, (_, range) =>
+    placeSegment(brokers, {
+      count: replicas,
+      first: brokers[range]?.node,
+      salt: `${salt}/${range}`,
+    }),
+  )
+}
+
 /** Counts placements that are proposed but not committed, so that concurrent creations spread. */
 export class PendingPlacements {
   private readonly loads = new Map<NodeId, NodeLoad>()

@@ -93,7 +93,10 @@ export class Placer {
     const { load } = this
     const [leader = added] = replicas
     load.release(id)
-    if (!this.options.autoBalance || load.of(leader).led - load.of(added).led <= 1) return replicas
+    // A returning broker gets its share of the group coordinators back, whatever else it leads.
+    const led = (node: NodeId): number =>
+      load.table.get(id)?.coordinates === true ? load.ledOfTopic(id, node) : load.of(node).led
+    if (!this.options.autoBalance || led(leader) - led(added) <= 1) return replicas
     const balanced = [added, ...replicas.filter((node) => node !== added)]
     load.reserve(id, balanced, this.now)
     return balanced

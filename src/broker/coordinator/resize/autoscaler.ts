@@ -9,6 +9,7 @@ import { RateWindow } from '../../../core/placement/rate-window.ts'
 import { backoffDelayMs } from '../../../core/segment/broker-backoff.ts'
 import type { TopicId } from '../../../model/ids.ts'
 import type { SegmentKey } from '../../../model/segment/key.ts'
+import { isSystemTopic } from '../../../model/topic/name.ts'
 import { scalesByLoad, scalingPolicy } from '../../../model/topic/policy.ts'
 import type { PartitionBytes } from '../../../model/topic/resize.ts'
 import { REPORT_INTERVAL_MS } from '../../range/partition-meter.ts'
@@ -105,7 +106,10 @@ export class Autoscaler {
   }
 
   private evaluate(topic: Topic, tracked: TrackedTopic): void {
-    const policy = scalingPolicy(topic.policy)
+    // A merge would move group coordinators that are spread on purpose.
+    const policy = scalingPolicy(
+      isSystemTopic(topic.name) ? { ...topic.policy, mergeWindowMs: -1 } : topic.policy,
+    )
     const active = new Set(topic.active.map(({ range }) => range))
     for (const range of tracked.ranges.keys()) if (!active.has(range)) tracked.ranges.delete(range)
     const ranges = Array.from(active, (range) => {

@@ -134,3 +134,66 @@ test('the balancer skips ranges with a rotating leader or a lost replica', () =>
   const ranges = Array.from({ length: 6 }, () => [rangeOn([0, 1, 2], 0, true), rangeOn([0, 1, 9])])
   assert.equal(balance(tableOf(ranges.flat()), brokersOf(3), 60), 0)
 })
+
+/** A planner that has found three brokers even, and a function that runs it for some seconds. */
+function steady(table: LoadTable): { planner: MovePlanner; run: (seconds: number) => number } {
+  const planner = new MovePlanner(table)
+  let second = 0
+  const run = (seconds: number): number => {
+    let moves = 0
+    for (const end = second + seconds; second < end; second++)
+      moves += planner.plan(brokersOf(3), second * 1000).length
+    return moves
+  }
+  assert.equal(run(5), 0)
+  return { planner, run }
+}
+
+function addLedByFirst(table: LoadTable, count: number, rate = 0): string[] {
+  const ids = Array.from({ length: count }, (_, i) => `added ${i}`)
+  for (const id of ids) table.set(id, rangeOn([0, 1, 2], rate))
+  return ids
+}
+
+const evenTable = (): LoadTable =>
+  tableOf([0, 1, 2].map((first) => rangeOn([first, (first + 1) % 3, (first + 2) % 3])))
+
+test('a small imbalance moves nothing until the brokers change', () => {
+  const table = evenTable()
+  const { planner, run } = steady(table)
+  addLedByFirst(table, 4, 1000)
+  assert.equal(run(300), 0)
+  planner.onBrokersChanged()
+  assert.equal(run(60), 2)
+})
+
+test('a large imbalance moves ranges only once it has lasted', () => {
+  const table = evenTable()
+  const { run } = steady(table)
+  for (let time = 0; time < 5; time++) {
+    const ids = addLedByFirst(table, 30)
+    assert.equal(run(25), 0)
+    for (const id of ids) table.delete(id)
+    assert.equal(run(2), 0)
+  }
+  addLedByFirst(table, 30)
+  run(60)
+  const led = brokersOf(3).map(({ node }) => table.of(node).led)
+  assert.ok(Math.max(...led) - Math.min(...led) <= 4, led.join())
+})
+
+test('a few busy ranges on one leader are spread', () => {
+  const table = evenTable()
+  const { run } = steady(table)
+  addLedByFirst(table, 3, 5 * MIB)
+  assert.equal(run(60), 2)
+  assert.ok(brokersOf(3).every(({ node }) => table.of(node).stickyLedRate === 5 * MIB))
+})
+
+test('the balancer never moves group coordinators', () => {
+  const ranges = Array.from({ length: 12 }, () => ({
+    ...rangeOn([0, 1, 2], MIB),
+    coordinates: true,
+  }))
+  assert.equal(balance(tableOf(ranges), brokersOf(4), 120), 0)
+})
