@@ -138,20 +138,10 @@ export class Broker {
     this.maintenance = new MaintenanceScheduler(context, options, runtimes, parts.wallClocks)
     // Limits file reads across all clients.
     const reads = new FileReads(parts.memory.limits.fileReadBytes)
-    this.partitions = new LocalPartitions({
-      ...parts,
-      options,
-      runtimes,
-      context,
-      reads,
-      isStopped: () => this.stopped,
-    })
-    const records = recordsApi({
-      ...parts,
-      partitions: this.partitions,
-      router: new Router(calls, clock),
-      reads,
-    })
+    const local = { ...parts, options, runtimes, reads, isStopped: () => this.stopped }
+    this.partitions = new LocalPartitions({ ...local, context })
+    const router = new Router(calls, clock)
+    const records = recordsApi({ ...local, partitions: this.partitions, router })
     const totals = new TopicTotals(parts.metadata)
     const shared = { ...parts, options, context, control: this.control, records, totals }
     this.monitor = new Monitor({ ...shared, runtimes, offsets })

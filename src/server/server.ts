@@ -4,6 +4,7 @@
 // The admin listener opens first, so that a long recovery reports as alive but not ready.
 
 import { assert } from '../base/assert.ts'
+import { deadlineIn, remainingMs } from '../base/timing.ts'
 import type { Broker } from '../broker/broker.ts'
 import { WallClocks } from '../broker/common/wall-clocks.ts'
 import { finishDeletions } from '../broker/maintenance/recovery.ts'
@@ -34,6 +35,9 @@ import {
 } from './startup/metadata.ts'
 import type { Startup } from './startup/state.ts'
 import type { RunningBroker, ServerOptions } from './types.ts'
+
+/** The rest of `drain_timeout_ms` is for the requests in flight. */
+const AWAIT_CLIENTS_SHARE = 0.6
 
 /** If a phase fails, closes everything opened so far and rejects with that phase's error. */
 export async function startServer(options: ServerOptions): Promise<RunningBroker> {
@@ -199,11 +203,8 @@ async function serve(
   started: StartedBroker,
   listeners: Listeners,
 ): Promise<void> {
-  const { settings, shutdown, fatal } = startup
-  shutdown.add(async () => {
-    const withinMs = fatal.reason === undefined ? settings.drainTimeoutMs : 0
-    await Promise.all([listeners.stop(withinMs), startup.httpApi?.stop(withinMs)])
-  })
+  const { shutdown, fatal } = startup
+  shutdown.add(() => stopServing(startup, discovery, listeners))
   await started.listenForPeers()
   listeners.open(started.broker.api)
   startup.httpApi?.open(started.broker.api)
@@ -215,6 +216,19 @@ async function serve(
     if (fatal.reason === undefined) await started.drain()
   })
   startup.notReady = undefined
+}
+
+async function stopServing(
+  { ports, settings, fatal, httpApi }: Startup,
+  discovery: Discovery,
+  listeners: Listeners,
+): Promise<void> {
+  const withinMs = fatal.reason === undefined ? settings.drainTimeoutMs : 0
+  const deadline = deadlineIn(ports.clock, withinMs)
+  const hasSuccessors = discovery.known().some(({ state }) => state === 'alive')
+  if (hasSuccessors) await listeners.awaitClients(AWAIT_CLIENTS_SHARE * withinMs)
+  const leftMs = remainingMs(ports.clock, deadline)
+  await Promise.all([listeners.stop(leftMs), httpApi?.stop(leftMs)])
 }
 
 /** Announces the leave first; otherwise a peer's rebalancer would hand leadership back. */

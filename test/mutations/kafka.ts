@@ -3,6 +3,8 @@
 import type { JudgedMutation } from './storage.ts'
 
 const RECORD_TESTS = 'test/integration/listeners/kafka/records.test.js'
+const MOVE_TESTS = 'test/integration/listeners/kafka/moves.test.js'
+const ORDERED = 'src/broker/forwarding/ordered'
 
 export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
   {
@@ -25,5 +27,33 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
     find: "routing: 'remote-reads'",
     replace: 'routing: undefined',
     judge: { file: RECORD_TESTS, test: 'history, timestamps' },
+  },
+  {
+    name: 'a new leader does not wait for the previous one',
+    file: `${ORDERED}/partition-queue.js`,
+    find: 'term !== undefined && this.needsDrain(term)',
+    replace: 'false',
+    judge: { file: MOVE_TESTS, test: 'keeps its order' },
+  },
+  {
+    name: 'a drain ignores the requests that are still being read',
+    file: `${ORDERED}/drain-handler.js`,
+    find: 'checks.push(isRead(input))',
+    replace: 'isRead(input)',
+    judge: { file: MOVE_TESTS, test: 'has not read yet' },
+  },
+  {
+    name: 'a broker refuses a batch before it has applied the move to it',
+    file: `${ORDERED}/partition-queue.js`,
+    find: 'this.hasCurrentMetadata = this.leads',
+    replace: 'this.hasCurrentMetadata = true',
+    judge: { file: MOVE_TESTS, test: 'keeps its order' },
+  },
+  {
+    name: 'a stopping broker discards the requests of a producer with acks=0',
+    file: 'src/listeners/kafka/connection.js',
+    find: 'this.usesNoAcks !== true ||',
+    replace: 'true ||',
+    judge: { file: MOVE_TESTS, test: 'before it saw the close' },
   },
 ]

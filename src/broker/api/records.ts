@@ -23,6 +23,14 @@ export interface OffsetQuery {
   readonly fromSegment?: number
 }
 
+/** The requests of a connection that have not been passed to `produce` yet. */
+export interface ProducerInput {
+  /** The total since the connection was opened. */
+  receivedBytes(): number
+  /** Whether it holds such requests, or has stopped reading its socket. */
+  hasUnread(): boolean
+}
+
 export interface RecordsApi {
   /**
    * Appends one batch without a promise; `append` is the convenient form. The request's sink is
@@ -31,6 +39,16 @@ export interface RecordsApi {
   produce(context: RequestContext, request: ProduceRequest): void
   /** Why `produce` would deny the caller this topic. Ask before preparing batches. */
   produceDenial(context: RequestContext, topicId: TopicId): EastGuardError | undefined
+  /**
+   * Keeps the order of this caller's batches without a producer id when a leader moves, by
+   * forwarding them (docs/internals/routing.md). For `remote-reads`; `setReadState` ends it.
+   */
+  keepOrder(context: RequestContext, input: ProducerInput): void
+  /**
+   * Charges the caller's produce quota, and returns how long it must now pause. Only for a context
+   * with `appliesQuota`. A charge of 0 returns the remaining pause.
+   */
+  chargeQuota(context: RequestContext, bytes: number): number
   /** Starts a group commit of the produced batches, unless one is running. */
   commit(): void
   /** Returns an id for an idempotent producer. Ids are never reused. */

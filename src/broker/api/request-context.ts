@@ -24,6 +24,8 @@ export interface RequestContext {
    * to the leader and retries until their timeout, in order and without duplicates.
    */
   readonly routing?: 'remote-reads' | 'forward'
+  /** The listener calls `chargeQuota` and pauses the client, so `produce` delays and refuses nothing. */
+  readonly appliesQuota?: true
 }
 
 export function requestContext(remote?: Address): RequestContext {

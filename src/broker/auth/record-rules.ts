@@ -26,7 +26,7 @@ export const produceRule: Rule<RecordsApi['produce']> =
       return sink.refused(slot, code, message)
     }
     const rate = user.quota.produceBytesPerSecond
-    if (rate > 0) {
+    if (rate > 0 && context.appliesQuota !== true) {
       const { produced } = session.usage
       const now = guard.clock.monotonic()
       if (produced.delayMs(rate, now) > DELAY_MS_MAX) {
@@ -37,6 +37,16 @@ export const produceRule: Rule<RecordsApi['produce']> =
       request.sink = delayed(guard.clock, sink, Math.min(produced.delayMs(rate, now), DELAY_MS_MAX))
     }
     call(context, request)
+  }
+
+export const chargeQuotaRule: Rule<RecordsApi['chargeQuota']> =
+  (_call, guard) => (context, bytes) => {
+    const session = sessionOf(context)
+    const rate = session?.currentUser()?.quota.produceBytesPerSecond ?? 0
+    if (session === undefined || rate === 0) return 0
+    const now = guard.clock.monotonic()
+    if (bytes > 0) session.usage.produced.charge(bytes, rate, now)
+    return session.usage.produced.delayMs(rate, now)
   }
 
 export const produceDenialRule: Rule<RecordsApi['produceDenial']> =

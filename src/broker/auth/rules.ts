@@ -7,7 +7,13 @@ import type { ClusterApi } from '../api/cluster.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { TopicsApi } from '../api/topics.ts'
 import { audited, loggedOnce } from './change-rules.ts'
-import { findOffsetsRule, openReaderRule, produceDenialRule, produceRule } from './record-rules.ts'
+import {
+  chargeQuotaRule,
+  findOffsetsRule,
+  openReaderRule,
+  produceDenialRule,
+  produceRule,
+} from './record-rules.ts'
 import {
   inOrder,
   onGroup,
@@ -22,6 +28,8 @@ import {
 export const RECORD_RULES: Rules<RecordsApi> = {
   produce: produceRule,
   produceDenial: produceDenialRule,
+  keepOrder: unrestricted,
+  chargeQuota: chargeQuotaRule,
   commit: unrestricted,
   allocateProducerId: requires(() => []),
   openReader: openReaderRule,

@@ -3,6 +3,7 @@
 
 import { fromHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { maxTimestamp } from '../../model/batch/header.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { type AppendResult, collectResults } from '../api/append.ts'
@@ -11,7 +12,16 @@ import { type RequestContext, requestContext } from '../api/request-context.ts'
 import type { PartitionReader } from '../read/partition-reader.ts'
 import type { FoundOffset } from '../read/time-search.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
-import { FIND_OFFSET, PRODUCE, type ProduceReply, READ, WAIT } from './record-methods.ts'
+import {
+  FIND_OFFSET,
+  PRODUCE,
+  PRODUCE_EACH,
+  type ProduceCall,
+  type ProduceOutcome,
+  type ProduceReply,
+  READ,
+  WAIT,
+} from './record-methods.ts'
 
 export function serveRecords(calls: PeerCalls, records: RecordsApi, clock: Clock): void {
   const contexts = new Map<NodeId, RequestContext>()
@@ -42,28 +52,40 @@ export function serveRecords(calls: PeerCalls, records: RecordsApi, clock: Clock
     const [found] = await records.findOffsets(contextOf(from), [query])
     return orThrow(found) as FoundOffset
   })
-  calls.register(PRODUCE, ({ topicId, partition, acks, batches }, { from, timeoutMs }) => {
-    const { sink, done } = collectResults(batches.length)
-    const context = contextOf(from)
-    const topicIdBytes = fromHex(topicId)
-    for (const [slot, { batch, leastKeyHash, greatestKeyHash }] of batches.entries()) {
-      records.produce(context, {
-        topicIdBytes,
-        topicIdAt: 0,
-        partition,
-        batch,
-        leastKeyHash,
-        greatestKeyHash,
-        acks,
-        timeoutMs,
-        deadline: 0,
-        sink,
-        slot,
-      })
-    }
-    records.commit()
-    return done.then(produceReply)
+  calls.register(PRODUCE, (call, { from, timeoutMs }) =>
+    produce(records, contextOf(from), call, timeoutMs).then(produceReply),
+  )
+  calls.register(PRODUCE_EACH, async (call, { from, timeoutMs }) => {
+    const results = await produce(records, contextOf(from), call, timeoutMs)
+    return call.batches.map(({ batch }, i) => outcomeOf(results[i] as AppendResult, batch))
   })
+}
+
+function produce(
+  records: RecordsApi,
+  context: RequestContext,
+  { topicId, partition, acks, batches }: ProduceCall,
+  timeoutMs: number,
+): Promise<AppendResult[]> {
+  const { sink, done } = collectResults(batches.length)
+  const topicIdBytes = fromHex(topicId)
+  for (const [slot, { batch, leastKeyHash, greatestKeyHash }] of batches.entries()) {
+    records.produce(context, {
+      topicIdBytes,
+      topicIdAt: 0,
+      partition,
+      batch,
+      leastKeyHash,
+      greatestKeyHash,
+      acks,
+      timeoutMs,
+      deadline: 0,
+      sink,
+      slot,
+    })
+  }
+  records.commit()
+  return done
 }
 
 function orThrow<T>(result: T | EastGuardError): T {
@@ -92,4 +114,10 @@ function produceReply(results: readonly AppendResult[]): ProduceReply {
     stored.push(result)
   }
   return { stored, error: undefined }
+}
+
+function outcomeOf(result: AppendResult, batch: Uint8Array): ProduceOutcome {
+  return result instanceof EastGuardError
+    ? { error: result, baseOffset: -1, logTimeMs: -1, maxTimestamp: -1 }
+    : { error: undefined, ...result, maxTimestamp: maxTimestamp(batch) }
 }

@@ -71,4 +71,32 @@ export const PRODUCE = {
     error: s.optional(ERROR_CODEC),
   }),
 }
+export type ProduceCall = s.ValueOf<typeof PRODUCE.request>
 export type ProduceReply = s.ValueOf<typeof PRODUCE.response>
+
+/** Appends batches in order, like PRODUCE, and reports the outcome of each. */
+export const PRODUCE_EACH = {
+  name: 'records.produceEach',
+  request: PRODUCE.request,
+  response: s.list(
+    s.struct({
+      error: s.optional(ERROR_CODEC),
+      baseOffset: s.i64,
+      logTimeMs: s.i64,
+      /** The leader sets it on a topic with log-append time. */
+      maxTimestamp: s.i64,
+    }),
+  ),
+}
+export type ProduceOutcome = s.ValueOf<typeof PRODUCE_EACH.response>[number]
+
+/**
+ * Returns when the batches that Kafka clients have sent for these partitions are answered. `epoch`
+ * is that of the caller's leadership term.
+ */
+export const DRAIN = {
+  name: 'records.drain',
+  request: s.list(s.struct({ topicId: TOPIC_ID, partition: s.u32, epoch: s.u32 })),
+  response: s.struct({}),
+}
+export type DrainedPartition = s.ValueOf<typeof DRAIN.request>[number]

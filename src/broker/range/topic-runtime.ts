@@ -10,6 +10,7 @@ import type { ProduceSink } from '../common/sinks.ts'
 import { rangeChanges } from '../metadata/changed-segments.ts'
 import { type FollowerDeps, RangeFollower } from './follower.ts'
 import { type LeaderDeps, RangeLeader } from './leader.ts'
+import { LeadershipTerms } from './leadership-terms.ts'
 import { type Fault, RangeReplica, type ReplicaDeps } from './range-replica.ts'
 
 export type RuntimeDeps = ReplicaDeps &
@@ -22,6 +23,7 @@ export type RuntimeDeps = ReplicaDeps &
 export class TopicRuntime {
   topic: Topic
   readonly idBytes: Uint8Array
+  readonly terms: LeadershipTerms
   deleted = false
   private readonly replicas = new Map<number, RangeReplica>()
   private readonly context: RuntimeDeps
@@ -34,7 +36,8 @@ export class TopicRuntime {
     this.context = context
     this.topic = topic
     this.idBytes = fromHex(topic.topicId)
-    this.reconcileAll(restarted)
+    this.terms = new LeadershipTerms(context.nodeId)
+    this.reconcileAll(restarted, undefined)
   }
 
   leaderOf(partition: number): RangeLeader | undefined {
@@ -58,10 +61,10 @@ export class TopicRuntime {
     this.topic = topic
     // A leader's limits depend on the policy and the number of ranges.
     if (topic.policy !== before.policy || topic.nextRange !== before.nextRange)
-      return this.reconcileAll(false)
+      return this.reconcileAll(false, before)
     for (const replica of this.replicas.values()) replica.topic = topic
     for (const { after } of rangeChanges(topic, before)) {
-      if (after !== undefined && this.reconcile(after, false)) this.index(after)
+      if (after !== undefined && this.reconcile(after, false)) this.index(after, before)
     }
   }
 
@@ -74,7 +77,7 @@ export class TopicRuntime {
     return this.updateReplica(replica, range, open)
   }
 
-  private reconcileAll(restarted: boolean): void {
+  private reconcileAll(restarted: boolean, before: Topic | undefined): void {
     const { topic } = this
     for (const range of topic.active) this.reconcile(range, restarted)
     const parents: RangeReplica[] = []
@@ -86,7 +89,7 @@ export class TopicRuntime {
     // Index first, so that the parents' waiting readers and producers find the children.
     this.leaderBy = Array.from({ length: topic.policy.partitions })
     this.replicaByPartition = Array.from({ length: topic.policy.partitions })
-    for (const { range } of this.replicas.values()) this.index(range)
+    for (const { range } of this.replicas.values()) this.index(range, before)
     for (const replica of parents) this.closeParent(replica)
   }
 
@@ -178,11 +181,13 @@ export class TopicRuntime {
     replica.stop('gone', { code: 'NOT_LEADER', message })
   }
 
-  private index({ range, firstPartition, endPartition }: Range): void {
-    const replica = this.replicas.get(range)
+  private index(range: Range, before: Topic | undefined): void {
+    const { firstPartition, endPartition } = range
+    const replica = this.replicas.get(range.range)
     const leader = replica?.role instanceof RangeLeader ? replica.role : undefined
     this.replicaByPartition.fill(replica, firstPartition, endPartition)
     this.leaderBy.fill(leader, firstPartition, endPartition)
+    if (leader !== undefined) this.terms.onLeading(range, before, this.context.clock.monotonic())
   }
 
   /** The open segment that the partition is written to; undefined when there is no such partition. */

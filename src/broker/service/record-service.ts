@@ -12,7 +12,9 @@ import type { LogStore } from '../../storage/types.ts'
 import type { OffsetQuery, RecordsApi } from '../api/records.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import { toEastGuardError } from '../common/errors.ts'
+import type { BrokerOptions } from '../common/options.ts'
 import { Forwarder } from '../forwarding/forwarder.ts'
+import { OrderedWrites } from '../forwarding/ordered/ordered-writes.ts'
 import { ProducerPool } from '../forwarding/producer-pool.ts'
 import { serveRecords } from '../forwarding/record-handlers.ts'
 import { findRemoteOffset } from '../forwarding/remote-offsets.ts'
@@ -22,6 +24,7 @@ import type { Router } from '../forwarding/router.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
 import { disconnected } from '../memory/client-memory.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { FileReads, newReadAccount, type ReadAccount } from '../read/file-reads.ts'
 import type { FoundOffset } from '../read/time-search.ts'
 import type { LocalPartitions } from './local-partitions.ts'
@@ -31,45 +34,68 @@ import { refused } from './topic-lookup.ts'
 const PRODUCER_IDS_BLOCK = 1000
 
 interface Dependencies {
+  readonly options: BrokerOptions
+  readonly runtimes: TopicRuntimes
   readonly partitions: LocalPartitions
   readonly metadata: MetadataLog
   readonly store: LogStore
   readonly router: Router
   readonly reads: FileReads
   readonly memory: MemoryBudget
+  isStopped(): boolean
 }
 
 export function recordsApi(deps: Dependencies): RecordsApi {
   const { partitions, store, router } = deps
   const producerIds = new ProducerIds(deps.metadata)
   const forwarder = new Forwarder(router, new ProducerPool(() => producerIds.allocate()))
+  const ordered = orderedWrites(deps)
   const records: RecordsApi = {
     produce(context, request) {
-      if (context.routing !== 'forward') return partitions.produce(request)
+      if (context.routing === undefined) return partitions.produce(request)
+      // `reads` identifies the connection even if the context was copied.
+      if (context.routing !== 'forward') return ordered.produce(context.reads, request)
       const { topicIdBytes, topicIdAt, partition, sink, slot } = request
       const topicId = toHex(topicIdBytes.subarray(topicIdAt, topicIdAt + ID_BYTES)) as TopicId
       const ref = partitions.cursor(topicId, partition, 0, context.reads)
       if (ref instanceof EastGuardError) return sink.refused(slot, ref.code, ref.message)
-      // `reads` identifies the connection even if the context was copied.
       forwarder.produce(context.reads, ref, request)
     },
     produceDenial: () => undefined,
+    keepOrder: (context, input) => ordered.open(context.reads, input),
+    chargeQuota: () => 0,
     commit: () => store.commit(),
     allocateProducerId: () => producerIds.allocate(),
     // RequestMeter replaces this for clients; the broker's own reads are not measured.
     observeFetch: () => {},
-    ...readCalls(deps),
+    ...readCalls(deps, ordered),
   }
   serveRecords(router.calls, records, router.clock)
   return records
 }
 
-function readCalls({
-  partitions,
-  router,
-  reads,
-  memory,
-}: Dependencies): Pick<RecordsApi, 'openReader' | 'setReadState' | 'findOffsets'> {
+function orderedWrites(deps: Dependencies): OrderedWrites {
+  const { partitions, store, router, options } = deps
+  return new OrderedWrites({
+    clock: router.clock,
+    calls: router.calls,
+    runtimes: deps.runtimes,
+    metadata: deps.metadata,
+    kafkaPeers: () =>
+      options
+        .others()
+        .flatMap(({ nodeId, state, kafka }) => (state === 'alive' && kafka ? [nodeId] : [])),
+    produceLocally: (request) => partitions.produce(request),
+    commit: () => {
+      if (!deps.isStopped()) store.commit()
+    },
+  })
+}
+
+function readCalls(
+  { partitions, router, reads, memory }: Dependencies,
+  ordered: OrderedWrites,
+): Pick<RecordsApi, 'openReader' | 'setReadState' | 'findOffsets'> {
   const budget = new FileReads(memory.limits.fileReadBytes)
   const remote = { router, budget, tails: new RemoteTails(router) }
   const accountOf = separateAccounts()
@@ -84,6 +110,7 @@ function readCalls({
       reads.setState(context.reads, state)
       // A seek adds little to the unsent responses, so it goes on while they wait.
       if (state === 'closed') partitions.seeks.setState(seekAccountOf(context), state)
+      if (state === 'closed') ordered.close(context.reads)
       if (context.routing !== undefined) budget.setState(accountOf(context), state)
     },
     async findOffsets(context, queries) {

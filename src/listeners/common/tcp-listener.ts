@@ -84,6 +84,9 @@ export abstract class TcpListener<
     })
   }
 
+  /** Runs between the hand-over of this broker's ranges and `stop`. */
+  async awaitClients(_withinMs: number): Promise<void> {}
+
   /**
    * Answers the requests in flight, and destroys the connections that remain after `withinMs`.
    * Safe to call twice or before `listen`.

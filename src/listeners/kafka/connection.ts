@@ -18,6 +18,7 @@ import {
   type Transfer,
 } from '../../broker/api.ts'
 import { FrameReader } from '../../model/frame-reader.ts'
+import type { Timer } from '../../ports/clock.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
 import { totalBytes } from '../../wire/kafka/primitives.ts'
@@ -32,6 +33,8 @@ const BACKLOG_BYTES_MAX = 64 * 1024
 /** The default of Kafka's connections.max.idle.ms. Clients expect it and reconnect. */
 const IDLE_MS_MAX = 600_000
 const FRAME_BYTES_BEFORE_LOGIN = 8 * 1024
+/** A quota may be raised while a producer is throttled. */
+const THROTTLE_CHECK_MS = 1000
 
 interface InFlight {
   readonly isProduce: boolean
@@ -50,6 +53,8 @@ interface ConnectionEvents {
 }
 
 export class KafkaConnection extends ClientConnection {
+  /** When it last sent batches that a former leader would forward. */
+  nonIdempotentWriteAt: number = Number.NEGATIVE_INFINITY
   private readonly events: ConnectionEvents
   private readonly session: KafkaClientSession
   private readonly frames = new FrameReader(FRAME_BYTES_BEFORE_LOGIN)
@@ -66,6 +71,11 @@ export class KafkaConnection extends ClientConnection {
   private awaitsMemory = false
   /** A client's pipelined requests would otherwise all run in one event loop turn. */
   private startedSinceRead = 0
+  /** Whether all of its produce requests had acks=0. Undefined before the first. */
+  private usesNoAcks: boolean | undefined
+  /** Set once the broker has closed its end but still takes batches; see `drain`. */
+  private lingering: 'reading' | 'socket-closed' | undefined
+  private throttleTimer: Timer | undefined
   private readonly loginDeadline: number
 
   constructor(services: Services, socket: Connection, events: ConnectionEvents) {
@@ -79,7 +89,11 @@ export class KafkaConnection extends ClientConnection {
       },
       onGranted: () => this.onData(),
     })
-    const context: RequestContext = { ...requestContext(socket.remote), routing: 'remote-reads' }
+    const context: RequestContext = {
+      ...requestContext(socket.remote),
+      routing: 'remote-reads',
+      appliesQuota: true,
+    }
     const login = services.broker.login.open(context, {
       listener: 'kafka',
       encrypted: socket.tls !== undefined,
@@ -92,10 +106,18 @@ export class KafkaConnection extends ClientConnection {
       sasl: new SaslState(login),
       memory: this.memory,
       responseCharge: this.memory.charge('responses'),
+      input: {
+        receivedBytes: () => this.reader.transfer.doneBytes,
+        hasUnread: () => this.hasUnread,
+      },
       delay: (request) => {
         this.delayed = request
         if (this.phase === 'closed') request.cancel()
         else if (this.phase !== 'open') request.finish()
+      },
+      onProduce: (acks, isIdempotent) => {
+        if (!isIdempotent) this.nonIdempotentWriteAt = this.now()
+        this.usesNoAcks = acks === 0 && this.usesNoAcks !== false
       },
       close: (reason) => this.reject(reason),
     }
@@ -116,15 +138,39 @@ export class KafkaConnection extends ClientConnection {
         this.advance()
       },
       onClose: () => {
-        this.phase = 'closed'
-        this.delayed?.cancel()
-        this.discardInput()
-        this.memory.close()
-        services.broker.records.setReadState(context, 'closed')
-        login.close()
-        events.onClosed()
+        if (this.lingering === undefined || this.phase !== 'open') return this.onClosed()
+        this.lingering = 'socket-closed'
+        this.advance()
       },
     })
+  }
+
+  private onClosed(): void {
+    const { broker, context, sasl } = this.session
+    this.phase = 'closed'
+    this.lingering = undefined
+    this.delayed?.cancel()
+    this.throttleTimer?.cancel()
+    this.discardInput()
+    this.memory.close()
+    broker.records.setReadState(context, 'closed')
+    sasl.login.close()
+    this.events.onClosed()
+  }
+
+  /**
+   * A client with acks=0 never resends, so its requests are served until it has closed its end too.
+   * Closing this end makes it look for the new leaders.
+   */
+  override drain(): void {
+    if (this.usesNoAcks !== true || this.phase !== 'open') return super.drain()
+    this.lingering ??= 'reading'
+    this.socket.end()
+  }
+
+  override destroy(): void {
+    if (this.lingering === 'socket-closed') this.onClosed()
+    else super.destroy()
   }
 
   private onData(chunk?: Uint8Array): void {
@@ -160,6 +206,7 @@ export class KafkaConnection extends ClientConnection {
       if (frame === undefined || this.memory.isBackedUp) break
       const isProduce = isProduceFrame(frame)
       if (this.inFlight.size > 0 && !(isProduce && this.mayOverlap())) break
+      if (isProduce && this.lingering === undefined && this.isThrottled()) break
       this.backlog.shift()
       this.backlogBytes -= frameMemory(frame.length)
       this.start(frame, { isProduce, bytes: frame.length, frameBytes: frame.length })
@@ -167,6 +214,11 @@ export class KafkaConnection extends ClientConnection {
     }
     if (produced) this.session.broker.records.commit()
     if (this.phase === 'draining' && this.inFlight.size === 0) this.end()
+    if (this.lingering === 'socket-closed') {
+      if (this.inFlight.size === 0 && this.backlog.size === 0 && !this.reader.isHolding)
+        this.onClosed()
+      return
+    }
     if (this.hasHalfClosed && !this.mayBeProducing) this.socket.end()
     const pauses = this.phase === 'open' && this.reader.isHolding
     // Time spent paused does not count towards the frame timeout.
@@ -178,6 +230,23 @@ export class KafkaConnection extends ClientConnection {
   private get mayBeProducing(): boolean {
     const next = this.backlog.peek()
     return this.inFlight.peek()?.isProduce ?? (next ? isProduceFrame(next) : this.reader.isHolding)
+  }
+
+  private get hasUnread(): boolean {
+    if (this.phase !== 'open') return false
+    return this.backlog.size > 0 || this.awaitsMemory || this.paused || this.frames.midFrame
+  }
+
+  /** A producer over its quota is not read until it is within it again. */
+  private isThrottled(): boolean {
+    const { broker, context, ports } = this.session
+    const ms = broker.records.chargeQuota(context, 0)
+    if (ms === 0) return false
+    this.throttleTimer ??= ports.clock.after(Math.min(ms, THROTTLE_CHECK_MS), () => {
+      this.throttleTimer = undefined
+      this.advance()
+    })
+    return true
   }
 
   private mayOverlap(): boolean {
@@ -250,7 +319,8 @@ export class KafkaConnection extends ClientConnection {
     ) {
       this.inFlight.shift()
       this.inFlightBytes -= first.bytes
-      if (first.response.length > 0 && !this.socket.write(first.response)) this.blocked = true
+      if (first.response.length === 0 || this.lingering !== undefined) continue
+      if (!this.socket.write(first.response)) this.blocked = true
     }
     this.memory.setUnsent(this.socket.queuedBytes)
     this.session.responseCharge.release()
@@ -274,7 +344,7 @@ export class KafkaConnection extends ClientConnection {
 
   private reject(reason: string): void {
     if (this.phase === 'open') this.events.onRejected(reason)
-    this.drain()
+    super.drain()
   }
 
   checkTimeouts(now: number): void {

@@ -35,6 +35,15 @@ export function endOfEpoch(topic: TopicView, partition: number, epoch: number): 
   return bisect(topic, partition, ({ segment }) => segment.segment <= epoch).next?.startOffset
 }
 
+/** Undefined if retention has dropped it. */
+export function segmentOfEpoch(
+  topic: TopicView,
+  partition: number,
+  epoch: number,
+): SegmentView | undefined {
+  return bisect(topic, partition, ({ segment }) => segment.segment <= epoch).last?.segment
+}
+
 /** The partition's last segment that `isBefore`, and the one after it, across splits and merges. */
 function bisect(
   { ranges }: TopicView,

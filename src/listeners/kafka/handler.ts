@@ -4,6 +4,7 @@ import type {
   BrokerApi,
   Charge,
   ClientMemory,
+  ProducerInput,
   RequestContext,
   RequestCost,
 } from '../../broker/api.ts'
@@ -46,8 +47,12 @@ export interface KafkaClientSession extends Services {
   readonly memory: ClientMemory
   /** Covers the response of the current request. The connection releases it. */
   readonly responseCharge: Charge
+  /** The requests that have not started yet. */
+  readonly input: ProducerInput
   /** Registers the current request as waiting. The registration ends with its response. */
   delay(request: DelayedRequest): void
+  /** Tells the connection what kind of producer it has, which decides how it is closed. */
+  onProduce(acks: number, isIdempotent: boolean): void
   /** Stops reading requests and closes the connection after the responses in flight. */
   close(reason: string): void
 }

@@ -1,6 +1,7 @@
 // The Kafka protocol listener. It rejects clients until the broker is ready.
 
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import { sleep } from '../../base/timing.ts'
 import type { BrokerApi } from '../../broker/api.ts'
 import type { Address, Connection } from '../../ports/streams.ts'
 import { type ListenerPorts, TcpListener } from '../common/tcp-listener.ts'
@@ -9,6 +10,9 @@ import type { KafkaPorts, Services } from './handler.ts'
 
 const LOG_EVERY_MS = 10_000
 const LOGGED_HOSTS_MAX = 100
+/** @platformatic/kafka refreshes its metadata after 5 s, but never because a connection fails. */
+const REFRESH_MS = 5500
+const POLL_MS = 100
 
 type Ports = ListenerPorts & KafkaPorts
 
@@ -24,6 +28,17 @@ export class KafkaListener extends TcpListener<KafkaConnection, Ports, Services[
     const { ports, settings } = this
     this.services = { broker, ports, settings }
     this.scheduleTimeoutChecks()
+  }
+
+  /** Gives the producers that were not told of a hand-over time to find the new leaders. */
+  override async awaitClients(withinMs: number): Promise<void> {
+    const { clock } = this.ports
+    const startMs = clock.monotonic()
+    const untilMs = startMs + Math.min(REFRESH_MS, withinMs)
+    const isUnaware = (each: KafkaConnection): boolean =>
+      each.nonIdempotentWriteAt >= startMs - REFRESH_MS
+    while (clock.monotonic() < untilMs && [...this.connections].some(isUnaware))
+      await sleep(clock, POLL_MS)
   }
 
   protected connect(socket: Connection, onClosed: () => void): KafkaConnection | undefined {

@@ -66,6 +66,9 @@ export class ProducePipeline {
   constructor(session: KafkaClientSession) {
     this.session = session
     this.gapsCharge = session.memory.lastingCharge('streams')
+    const { broker, context, input } = session
+    const hasUnread = (): boolean => this.submitted !== undefined || input.hasUnread()
+    broker.records.keepOrder(context, { ...input, hasUnread })
   }
 
   async run(writes: readonly PartitionWrite[], options: WriteOptions): Promise<void> {

@@ -3,7 +3,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { TopicsApi } from '../../broker/api.ts'
 import type { RangeView, SegmentView, TopicView } from '../../model/topic/metadata.ts'
-import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
+import type { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import { type Failure, failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 
@@ -52,21 +52,4 @@ export function openSegment(topic: TopicView, partition: number): SegmentView | 
     (range) => contains(range, partition) && range.state === 'active',
   )
   return active?.segments.at(-1)
-}
-
-/** The error code for a read that needs this broker in `role`. An epoch of -1 is not checked. */
-export function checkRole(
-  { broker }: KafkaClientSession,
-  open: SegmentView | undefined,
-  currentLeaderEpoch: number,
-  role: 'leader' | 'replica',
-): number {
-  if (open === undefined) return KAFKA_ERROR.UNKNOWN_TOPIC_OR_PARTITION
-  if (currentLeaderEpoch > open.segment) return KAFKA_ERROR.UNKNOWN_LEADER_EPOCH
-  if (currentLeaderEpoch >= 0 && currentLeaderEpoch < open.segment)
-    return KAFKA_ERROR.FENCED_LEADER_EPOCH
-  const index = open.replicas.indexOf(broker.identity.nodeId)
-  return index === 0 || (index > 0 && role === 'replica')
-    ? KAFKA_ERROR.NONE
-    : KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER
 }

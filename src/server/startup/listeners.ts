@@ -12,7 +12,7 @@ import type { ShutdownStack } from '../lifecycle/shutdown-stack.ts'
 import type { ListenerAddresses } from '../types.ts'
 import type { Startup } from './state.ts'
 
-export interface Listeners extends Pick<TcpListener, 'open' | 'stop'> {
+export interface Listeners extends Pick<TcpListener, 'open' | 'awaitClients' | 'stop'> {
   readonly addresses: ListenerAddresses
 }
 
@@ -46,6 +46,9 @@ export async function bindListeners(
     },
     open(api) {
       for (const listener of listeners) listener.open(api)
+    },
+    async awaitClients(withinMs) {
+      await Promise.all(listeners.map((listener) => listener.awaitClients(withinMs)))
     },
     async stop(withinMs) {
       await Promise.all(listeners.map((listener) => listener.stop(withinMs)))

@@ -8,6 +8,7 @@ import { DRIVERS, KAFKA_GO } from './drivers.ts'
 import { failover } from './failover.ts'
 import { Harness } from './harness.ts'
 import { java } from './install.ts'
+import { order } from './order.ts'
 import { sasl } from './sasl.ts'
 import { streams } from './streams.ts'
 import { tools } from './tools.ts'
@@ -18,7 +19,7 @@ const JAVA_PARTS = [
   ['streams', 'Kafka Streams restores its state from a compacted changelog', streams],
   ['connect', 'Kafka Connect resumes after a restart', connect],
 ] as const
-const PARTS = [...DRIVERS.map(({ name }) => name), ...JAVA_PARTS.map(([name]) => name)]
+const PARTS = [...DRIVERS.map(({ name }) => name), 'order', ...JAVA_PARTS.map(([name]) => name)]
 
 const { args } = new Command('test-clients')
   .addArgument(new Argument('[part...]', 'the parts to run; default: all').choices(PARTS))
@@ -39,6 +40,8 @@ for (const driver of wanted.has('go') ? [...drivers, KAFKA_GO] : drivers) {
     return Harness.run((harness) => compacted(harness, driver))
   })
 }
+if (wanted.has('order'))
+  test('order: default producers keep key order through planned changes', () => Harness.run(order))
 for (const [name, title, body] of JAVA_PARTS) {
   if (!wanted.has(name)) continue
   test(`${name}: ${title}`, () => {

@@ -17,14 +17,8 @@ import { Brokers } from '../brokers.ts'
 import { withLeaderEpochs, withoutEmptyBatches } from '../fetched-batches.ts'
 import { type Handler, handler, type KafkaClientSession, perSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
-import {
-  checkRole,
-  findTopic,
-  localTopic,
-  openSegment,
-  type TopicRef,
-  topicFailure,
-} from '../topics.ts'
+import { checkRole, findTopicAt } from '../leader-check.ts'
+import { localTopic, openSegment, type TopicRef, topicFailure } from '../topics.ts'
 
 type Request = RequestOf<typeof FETCH>
 type PartitionResponse = Item<Item<ResponseOf<typeof FETCH>['responses']>['partitions']>
@@ -55,13 +49,13 @@ export const fetchRecords: Handler = handler(FETCH, async (request, session, { v
   const topics = await mapInChunks(session, request.topics, async (asked) => {
     const ref =
       version >= TOPIC_ID_VERSION ? { topicId: topicId(asked.topicId) } : { name: asked.topic }
-    const found = await findTopic(session, ref)
+    const found = await findTopicAt(session, ref, asked.partitions)
     const id = 'errorCode' in found ? topicId(ZERO_UUID) : found.topicId
     const reads = asked.partitions.map((requested): PartitionRead => {
-      const { partition, currentLeaderEpoch } = requested
+      const { partition } = requested
       const open = 'errorCode' in found ? undefined : openSegment(found, partition)
       const errorCode =
-        'errorCode' in found ? found.errorCode : checkRole(session, open, currentLeaderEpoch, role)
+        'errorCode' in found ? found.errorCode : checkRole(session, found, requested, role)
       const preferredReadReplica = open && replicaInRack(session, brokers, open, request.rackId)
       return {
         ref,

@@ -8,7 +8,8 @@ import { failureOf } from '../errors.ts'
 import { findOffset, type TimedOffset } from '../find-offset.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
-import { checkRole, findTopic, openSegment } from '../topics.ts'
+import { checkRole, findTopicAt } from '../leader-check.ts'
+import { findTopic } from '../topics.ts'
 
 type TopicRequest = Item<RequestOf<typeof LIST_OFFSETS>['topics']>
 type PartitionRequest = Item<TopicRequest['partitions']>
@@ -22,7 +23,10 @@ export const listOffsets: Handler = handler(LIST_OFFSETS, async (request, sessio
   const requested = groupByTopic(request.topics)
   return {
     topics: await mapInChunks(session, [...requested], async ([name, partitions]) => {
-      const topic = await findTopic(session, { name })
+      const epochs = [...partitions].flatMap(([partition, asked]) =>
+        asked === 'repeated' ? [] : { partition, currentLeaderEpoch: asked.currentLeaderEpoch },
+      )
+      const topic = await findTopicAt(session, { name }, epochs)
       return {
         name,
         partitions: await mapInChunks(session, [...partitions], async ([partitionIndex, asked]) => {
@@ -55,7 +59,7 @@ async function lookUp(
   topic: TopicView,
   { partitionIndex: partition, currentLeaderEpoch, timestamp }: PartitionRequest,
 ): Promise<PartitionResponse> {
-  const errorCode = checkRole(session, openSegment(topic, partition), currentLeaderEpoch, 'leader')
+  const errorCode = checkRole(session, topic, { partition, currentLeaderEpoch }, 'leader')
   if (errorCode !== KAFKA_ERROR.NONE) return { errorCode }
   if (timestamp < MAX_TIMESTAMP) return { errorCode: KAFKA_ERROR.UNSUPPORTED_VERSION }
   try {

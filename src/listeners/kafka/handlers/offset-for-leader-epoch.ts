@@ -10,7 +10,8 @@ import { failureOf } from '../errors.ts'
 import { findOffset } from '../find-offset.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
-import { checkRole, findTopic, openSegment } from '../topics.ts'
+import { checkRole, findTopicAt } from '../leader-check.ts'
+import { openSegment } from '../topics.ts'
 
 type PartitionRequest = Item<
   Item<RequestOf<typeof OFFSET_FOR_LEADER_EPOCH>['topics']>['partitions']
@@ -23,7 +24,7 @@ export const offsetForLeaderEpoch: Handler = handler(
   OFFSET_FOR_LEADER_EPOCH,
   async (request, session) => ({
     topics: await mapInChunks(session, request.topics, async ({ topic: name, partitions }) => {
-      const topic = await findTopic(session, { name })
+      const topic = await findTopicAt(session, { name }, partitions)
       return {
         topic: name,
         partitions: await mapInChunks(session, partitions, async (requested) => ({
@@ -41,7 +42,7 @@ async function lookUp(
   { partition, currentLeaderEpoch, leaderEpoch }: PartitionRequest,
 ): Promise<PartitionResponse> {
   const open = openSegment(topic, partition)
-  const errorCode = checkRole(session, open, currentLeaderEpoch, 'leader')
+  const errorCode = checkRole(session, topic, { partition, currentLeaderEpoch }, 'leader')
   if (errorCode !== KAFKA_ERROR.NONE || leaderEpoch < 0) return { errorCode }
   const endOffset = endOfEpoch(topic, partition, leaderEpoch)
   // Clients continue with the epoch in the answer, so it must not be lower than the one they saw.

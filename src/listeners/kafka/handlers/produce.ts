@@ -1,6 +1,11 @@
 import { EMPTY } from '../../../base/bytes.ts'
 import { ACKS_ALL } from '../../../broker/api.ts'
-import { BATCH_HEADER_BYTES, maxTimestamp } from '../../../model/batch/header.ts'
+import {
+  BATCH_HEADER_BYTES,
+  maxTimestamp,
+  NO_PRODUCER,
+  producerId,
+} from '../../../model/batch/header.ts'
 import { topicNameFault } from '../../../model/topic/name.ts'
 import { PRODUCE } from '../../../wire/kafka/messages/produce.ts'
 import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
@@ -40,6 +45,9 @@ export const produce: Handler = handler(PRODUCE, async (request, session, { vers
   })
   const all = topics.flatMap(({ writes }) => writes)
   const acks = request.acks === -1 ? ACKS_ALL : request.acks
+  const bytes = all.reduce((sum, { batch }) => sum + batch.length, 0)
+  const throttleTimeMs = session.broker.records.chargeQuota(session.context, bytes)
+  session.onProduce(request.acks, all.every(isIdempotent))
   await pipelineOf(session).run(all, { acks, timeoutMs: Math.max(0, request.timeoutMs), version })
   const firstFailure = all.find(({ failed }) => failed !== undefined)?.failed
   if (request.acks === 0) {
@@ -56,7 +64,7 @@ export const produce: Handler = handler(PRODUCE, async (request, session, { vers
   const hasMoved = responses.some((topic) =>
     topic.partitionResponses.some((each) => each.currentLeader),
   )
-  return { responses, nodeEndpoints: hasMoved ? brokers.nodes() : undefined }
+  return { responses, throttleTimeMs, nodeEndpoints: hasMoved ? brokers.nodes() : undefined }
 })
 
 function checkRequest({ acks, transactionalId }: Request, version: number): Failure | undefined {
@@ -68,6 +76,10 @@ function checkRequest({ acks, transactionalId }: Request, version: number): Fail
     : undefined
 }
 
+function isIdempotent({ batch }: PartitionWrite): boolean {
+  return batch.length >= BATCH_HEADER_BYTES && producerId(batch) !== NO_PRODUCER
+}
+
 function checkName(name: string): Failure | undefined {
   const fault = topicNameFault(name)
   return fault === undefined ? undefined : failure('INVALID_TOPIC_EXCEPTION', fault)
@@ -77,7 +89,10 @@ function respond(write: PartitionWrite, brokers: Brokers): PartitionResponse {
   const { partition: index, baseOffset, view, failed, batch } = write
   const logStartOffset = view?.logStartOffsets[index]
   if (failed !== undefined) {
-    const currentLeader = brokers.currentLeader({ name: write.topic }, index, failed.errorCode)
+    // Without sequence numbers, a client that switches at once overtakes its batches in flight.
+    const currentLeader = isIdempotent(write)
+      ? brokers.currentLeader({ name: write.topic }, index, failed.errorCode)
+      : undefined
     return { index, baseOffset, logStartOffset, currentLeader, ...failed }
   }
   const logAppendTimeMs = view?.policy.timestampType === 'log_append' ? maxTimestamp(batch) : -1

@@ -21,6 +21,8 @@ const KAFKA = { port: 9092, advertisePort: 0, requestBytesMax: 2 ** 22, autoCrea
 export class RawClient {
   readonly socket: Connection
   readonly closed: Promise<undefined>
+  /** Whether the broker has closed its end. */
+  isEnded = false
   private readonly waiting: ((frame: Uint8Array) => void)[] = []
   private nextId = 1
 
@@ -30,6 +32,10 @@ export class RawClient {
     this.closed = new Promise((resolve) => {
       socket.handle({
         onData: (chunk) => reader.push(chunk, (frame) => this.waiting.shift()?.(frame)),
+        onEnd: () => {
+          this.isEnded = true
+          socket.end()
+        },
         onClose: () => resolve(undefined),
       })
     })

@@ -59,7 +59,7 @@ test('invalid writes get their Kafka error and store nothing', () =>
     assert.equal(transactional.errorCode, KAFKA_ERROR.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
 
     const follower = await cluster.connect(other)
-    const moved = await send(follower, batchAt([1]))
+    const moved = await send(follower, batchAt([1], 0))
     assert.equal(moved.errorCode, KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER)
     assert.deepEqual(moved.currentLeader, { leaderId: node.nodeId, leaderEpoch: epoch })
     assert.equal(
@@ -191,10 +191,7 @@ test('history, timestamps and epochs survive a split, a merge and a change of br
     for (const [index, { epoch, timestamps }] of written.entries()) {
       assert.deepEqual(timestampsIn(await poll(leader, 2 * index)), timestamps)
       assert.deepEqual(await endOf(epoch), [epoch, 2 * index + 2])
-      assert.equal(
-        (await poll(leader, 0, { currentLeaderEpoch: epoch })).errorCode,
-        KAFKA_ERROR.FENCED_LEADER_EPOCH,
-      )
+      assert.equal((await poll(leader, 0, { currentLeaderEpoch: epoch })).errorCode, 0)
     }
     assert.deepEqual(await endOf(current), [current, 2 * written.length])
     for (const [timestamp, ...expected] of [

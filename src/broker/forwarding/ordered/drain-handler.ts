@@ -1,0 +1,108 @@
+// Serves a new leader's drain call. A client that has just written to the caller sends no more
+// batches for those partitions here, but its earlier ones may be anywhere between its socket and
+// this broker's queues. So the connections are first read to their end, and then the queues emptied.
+
+import { nextTurn, sleep } from '../../../base/timing.ts'
+import { MIB } from '../../../model/topic/policy.ts'
+import type { Clock } from '../../../ports/clock.ts'
+import type { ProducerInput } from '../../api/records.ts'
+import type { TopicRuntime } from '../../range/topic-runtime.ts'
+import { DRAIN, type DrainedPartition } from '../record-methods.ts'
+import type { OrderedWritesDeps, ProducerConnection } from './types.ts'
+
+const POLL_MS = 25
+/** A connection that has written to the topic this recently may have more batches on their way. */
+const RECENT_MS = 60_000
+/** One that keeps sending has been read to its end often enough after this many polls. */
+const CAUGHT_UP_POLLS = 8
+/** More than the socket buffers of both ends hold. It ends the wait for one that is always behind. */
+const BUFFERED_BYTES_MAX = 16 * MIB
+
+interface LedPartition extends DrainedPartition {
+  readonly runtime: TopicRuntime
+}
+
+export function serveDrains(
+  { calls, clock, runtimes }: OrderedWritesDeps,
+  connections: () => Iterable<ProducerConnection>,
+): void {
+  calls.register(DRAIN, async (partitions, { timeoutMs }) => {
+    const led = partitions.flatMap((asked): LedPartition[] => {
+      const runtime = runtimes.get(asked.topicId)
+      return runtime?.terms.of(asked.partition) === undefined ? [] : [{ ...asked, runtime }]
+    })
+    if (led.length === 0) return {}
+    const untilMs = clock.monotonic() + timeoutMs
+    await afterSocketReads(clock)
+    await waitForAll(clock, untilMs, inputChecks(connections(), led, clock.monotonic()))
+    await waitForAll(clock, untilMs, queueChecks(connections(), led))
+    return {}
+  })
+}
+
+/** Returns true once its condition holds, and is not called again. */
+type Check = () => boolean
+
+async function waitForAll(clock: Clock, untilMs: number, checks: readonly Check[]): Promise<void> {
+  let pending = checks.filter((isDone) => !isDone())
+  while (pending.length > 0 && clock.monotonic() < untilMs) {
+    await sleep(clock, POLL_MS)
+    await afterSocketReads(clock)
+    pending = pending.filter((isDone) => !isDone())
+  }
+}
+
+/** Every socket that is not paused is read between two turns. */
+async function afterSocketReads(clock: Clock): Promise<void> {
+  await nextTurn(clock)
+  await nextTurn(clock)
+}
+
+function inputChecks(
+  connections: Iterable<ProducerConnection>,
+  partitions: readonly LedPartition[],
+  nowMs: number,
+): Check[] {
+  const runtimes = new Set(partitions.map(({ runtime }) => runtime))
+  const checks: Check[] = []
+  for (const { input, topics, hasProduced } of connections) {
+    let lastWriteMs = Number.NEGATIVE_INFINITY
+    for (const runtime of runtimes)
+      lastWriteMs = Math.max(lastWriteMs, topics.get(runtime)?.lastWriteMs ?? lastWriteMs)
+    const mayWrite = !hasProduced || Number.isFinite(lastWriteMs)
+    if (mayWrite && (input.hasUnread() || nowMs - lastWriteMs < RECENT_MS))
+      checks.push(isRead(input))
+  }
+  return checks
+}
+
+function isRead(input: ProducerInput): Check {
+  const startBytes = input.receivedBytes()
+  let caughtUpAtBytes: number | undefined
+  let caughtUpPolls = 0
+  return () => {
+    const bytes = input.receivedBytes()
+    if (input.hasUnread()) return bytes - startBytes >= BUFFERED_BYTES_MAX
+    const isIdle = bytes === caughtUpAtBytes
+    caughtUpAtBytes = bytes
+    return isIdle || ++caughtUpPolls > CAUGHT_UP_POLLS
+  }
+}
+
+/** Batches of a later term are skipped. They were sent after the caller's, and may wait for them. */
+function queueChecks(
+  connections: Iterable<ProducerConnection>,
+  partitions: readonly LedPartition[],
+): Check[] {
+  const checks: Check[] = []
+  for (const { topics, queueCount } of connections) {
+    if (queueCount === 0) continue
+    for (const { runtime, partition, epoch } of partitions) {
+      const queue = topics.get(runtime)?.queues.get(partition)
+      if (queue === undefined) continue
+      const { nextNumber } = queue
+      checks.push(() => !queue.hasEarlier(nextNumber, epoch))
+    }
+  }
+  return checks
+}

@@ -1,0 +1,69 @@
+// Takes the batches of Kafka producers. Those without a producer id go through a queue per
+// connection and partition, because only their order of arrival says how they must be stored.
+
+import { BATCH_HEADER_BYTES, NO_PRODUCER, producerId } from '../../../model/batch/header.ts'
+import type { ProducerInput } from '../../api/records.ts'
+import type { ProduceRequest } from '../../common/sinks.ts'
+import type { TopicRuntime } from '../../range/topic-runtime.ts'
+import { DrainBarrier } from './drain-barrier.ts'
+import { serveDrains } from './drain-handler.ts'
+import { PartitionQueue } from './partition-queue.ts'
+import type { OrderedWritesDeps, ProducerConnection, TopicWrites } from './types.ts'
+
+type Connection = ProducerConnection<PartitionQueue>
+
+export class OrderedWrites {
+  private readonly deps: OrderedWritesDeps
+  private readonly barrier: DrainBarrier
+  /** By any object that identifies the connection. A closed one stays until its queues are empty. */
+  private readonly connections = new Map<object, Connection>()
+
+  constructor(deps: OrderedWritesDeps) {
+    this.deps = deps
+    this.barrier = new DrainBarrier(deps)
+    serveDrains(deps, () => this.connections.values())
+  }
+
+  open(id: object, input: ProducerInput): void {
+    const topics = new WeakMap()
+    this.connections.set(id, { input, topics, hasProduced: false, queueCount: 0, isClosed: false })
+  }
+
+  close(id: object): void {
+    const connection = this.connections.get(id)
+    if (connection === undefined) return
+    connection.isClosed = true
+    if (connection.queueCount === 0) this.connections.delete(id)
+  }
+
+  produce(id: object, request: ProduceRequest): void {
+    const { topicIdBytes, topicIdAt, partition, batch } = request
+    const connection = this.connections.get(id)
+    if (connection === undefined) return this.deps.produceLocally(request)
+    connection.hasProduced = true
+    const hasNoId = batch.length >= BATCH_HEADER_BYTES && producerId(batch) === NO_PRODUCER
+    const runtime = hasNoId ? this.deps.runtimes.find(topicIdBytes, topicIdAt) : undefined
+    if (runtime === undefined) return this.deps.produceLocally(request)
+    const writes = writesOf(connection, runtime)
+    writes.lastWriteMs = this.deps.clock.monotonic()
+    let queue = writes.queues.get(partition)
+    if (queue === undefined) {
+      queue = new PartitionQueue(this.deps, this.barrier, { runtime, partition }, writes, () => {
+        writes.queues.delete(partition)
+        if (--connection.queueCount === 0 && connection.isClosed) this.connections.delete(id)
+      })
+      writes.queues.set(partition, queue)
+      connection.queueCount++
+    }
+    queue.add(request)
+  }
+}
+
+function writesOf({ topics }: Connection, runtime: TopicRuntime): TopicWrites<PartitionQueue> {
+  let writes = topics.get(runtime)
+  if (writes === undefined) {
+    writes = { queues: new Map(), drainedEpochs: new Map(), lastWriteMs: 0 }
+    topics.set(runtime, writes)
+  }
+  return writes
+}

@@ -1,0 +1,46 @@
+import type { NodeId } from '../../../model/ids.ts'
+import type { Clock } from '../../../ports/clock.ts'
+import type { ProducerInput } from '../../api/records.ts'
+import type { ProduceRequest } from '../../common/sinks.ts'
+import type { MetadataLog } from '../../metadata/types.ts'
+import type { TopicRuntime } from '../../range/topic-runtime.ts'
+import type { TopicRuntimes } from '../../range/topic-runtimes.ts'
+import type { PeerCalls } from '../../rpc/peer-calls.ts'
+
+export interface OrderedWritesDeps {
+  readonly clock: Clock
+  readonly calls: PeerCalls
+  readonly runtimes: TopicRuntimes
+  readonly metadata: Pick<MetadataLog, 'readBarrier'>
+  /** The other brokers that are alive and have a Kafka listener. */
+  kafkaPeers(): readonly NodeId[]
+  /** Appends to a local leader, or refuses the batch with a redirect. */
+  produceLocally(request: ProduceRequest): void
+  commit(): void
+}
+
+/** A queue, as a drain sees it. */
+export interface Unanswered {
+  /** The number that its next batch gets. */
+  readonly nextNumber: number
+  /** Whether a batch below `number` is unanswered and arrived before the term of `epoch` began. */
+  hasEarlier(number: number, epoch: number): boolean
+}
+
+/** What one connection has written to one topic. */
+export interface TopicWrites<Queue = Unanswered> {
+  /** By partition. A queue exists only while it has batches. */
+  readonly queues: Map<number, Queue>
+  /** By partition, the epoch of the term for which earlier leaders have been drained. */
+  readonly drainedEpochs: Map<number, number>
+  lastWriteMs: number
+}
+
+export interface ProducerConnection<Queue = Unanswered> {
+  readonly input: ProducerInput
+  readonly topics: WeakMap<TopicRuntime, TopicWrites<Queue>>
+  /** Whether a batch has reached the broker, with a producer id or without. */
+  hasProduced: boolean
+  queueCount: number
+  isClosed: boolean
+}

@@ -1,0 +1,41 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { requestFrame } from '../../../src/sim/combined/kafka-client.ts'
+import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
+import { batchAt, first, poll, produceRequest, timestampsIn } from '../listeners/kafka/partition.ts'
+import { loggedIn, securedKafka } from './kafka-support.ts'
+import { topicGrant } from './support.ts'
+
+const BATCHES = 200
+const RATE = 1024
+
+for (const acks of [-1, 0]) {
+  test(`over its quota, a Kafka producer with acks=${acks} is paused and loses nothing`, () =>
+    securedKafka(async (cluster) => {
+      await cluster.admin.admin().createTopic('t', { policy: { partitions: 1, retentionMs: -1 } })
+      await cluster.user('app', topicGrant('produce', 't'))
+      await cluster.access.setQuota('app', { produceBytesPerSecond: RATE })
+      const [producer, consumer] = [
+        await loggedIn(cluster, 'app'),
+        await loggedIn(cluster, 'admin'),
+      ]
+      const times = Array.from({ length: BATCHES }, (_, i) => i + 1)
+      const requests = times.map((time) => produceRequest(batchAt([time]), acks))
+      const tookMs = await cluster.timed(async () => {
+        if (acks === 0)
+          producer.socket.write(requests.map((each) => requestFrame(PRODUCE, 9, each)))
+        else {
+          const answers = await Promise.all(requests.map((each) => producer.call(PRODUCE, each)))
+          assert.equal(first(answers).throttleTimeMs, 0)
+          assert.ok(answers.slice(20).every(({ throttleTimeMs: ms }) => ms > 0 && ms < 1000))
+        }
+        while ((await poll(consumer, 0)).highWatermark < BATCHES) await cluster.pause(100)
+      })
+      const expectedMs = (1000 * BATCHES * batchAt([1]).length) / RATE - 1000
+      assert.ok(Math.abs(tookMs - expectedMs) < 500, `${tookMs} ms instead of ${expectedMs}`)
+      const stored: number[] = []
+      while (stored.length < BATCHES)
+        stored.push(...timestampsIn(await poll(consumer, stored.length)))
+      assert.deepEqual(stored, times)
+    }))
+}

@@ -1,0 +1,200 @@
+// Planned leader moves cause no error, and keep the order of a producer without idempotence.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { prng } from '../../../../src/base/prng.ts'
+import type { Address } from '../../../../src/ports/streams.ts'
+import { brokerHost } from '../../../../src/sim/cluster/step.ts'
+import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
+import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
+import { seedCount } from '../../../support/seed-count.ts'
+import { type KafkaCluster, withKafkaCluster } from './client.ts'
+import { batchAt, first, locate, poll, send, timestampsIn, withTopic } from './partition.ts'
+import { PipeliningProducer } from './pipelining-producer.ts'
+
+const HOSTS = [0, 1, 2].map(brokerHost)
+const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
+const at = (host: string | undefined): Address => ({ host: host ?? '', port: 9092 })
+
+async function assertStored(
+  { native, sleep }: KafkaCluster,
+  producer: PipeliningProducer,
+): Promise<void> {
+  await producer.flush()
+  assert.deepEqual(producer.problems.slice(0, 3), [])
+  await sleep(3000)
+  const stored = producer.sent.map((): number[] => [])
+  for await (const { partition, value } of native.consumer({ topic: 't', stopAtEnd: true }))
+    stored[partition]?.push(Number(Buffer.from(value ?? []).toString()))
+  const expected = producer.sent.map((length) => Array.from({ length }, (_, i) => i))
+  assert.deepEqual(stored, expected)
+}
+
+async function splitOrMerge({ native }: KafkaCluster): Promise<void> {
+  const admin = native.admin()
+  const [left, right] = (await admin.describeTopic('t')).ranges.filter(
+    ({ state }) => state === 'active',
+  )
+  if (right === undefined) await admin.splitRange('t', left?.range ?? 0)
+  else await admin.mergeRanges('t', left?.range ?? 0, right.range)
+}
+
+/** Each roll moves the leader, and the links between brokers are slower than those of the client. */
+async function writeThroughMoves(cluster: KafkaCluster, seed: number): Promise<void> {
+  const { world, sleep, connect } = cluster
+  const chance = prng(seed)
+  const cleanupPolicy = seed % 2 === 0 ? 'compact' : 'delete'
+  await withTopic(cluster, { ...ROTATING, segmentEntries: 150, cleanupPolicy })
+  for (const from of HOSTS) {
+    for (const to of HOSTS.filter((host) => host !== from))
+      world.network.change(from, to, { latencyMs: [1, 2 + chance.below(40)] })
+  }
+  const producer = new PipeliningProducer({ acks: [-1, 0, 1][seed % 3] ?? -1, connect })
+  await producer.refresh(at(HOSTS[0]))
+  const untilMs = world.clock.monotonic() + 12_000
+  const repeat = async (pauseMs: number, step: () => unknown): Promise<void> => {
+    while (world.clock.monotonic() < untilMs) {
+      await sleep(1 + chance.below(pauseMs))
+      await step()
+    }
+  }
+  await Promise.all([
+    repeat(16, () => producer.send(chance.below(2), chance.below(10) === 0)),
+    repeat(seed % 4 === 0 ? 4000 : 150, () => producer.refresh(at(HOSTS[chance.below(3)]))),
+    repeat(4000, () => splitOrMerge(cluster)),
+  ])
+  assert.ok(producer.switches >= 2, `${producer.switches} switches`)
+  await assertStored(cluster, producer)
+}
+
+test('a pipelining producer keeps its order through moves, splits and merges', async () => {
+  for (let seed = 1; seed <= seedCount(120, 4); seed++) {
+    await withKafkaCluster((cluster) => writeThroughMoves(cluster, seed), seed).catch(
+      (cause: unknown) => {
+        throw new Error(`seed ${seed} failed`, { cause })
+      },
+    )
+  }
+})
+
+test('a new leader waits for the batches that the old one has not read yet', () =>
+  withKafkaCluster(async (cluster) => {
+    const { world, sleep, connect } = cluster
+    const { node } = await withTopic(cluster, { ...ROTATING, segmentEntries: 40 })
+    const producer = new PipeliningProducer({ acks: -1, connect })
+    await producer.refresh(node)
+    for (let i = 0; i < 40; i++) producer.send(0)
+    await sleep(1000)
+    world.network.change('client', node.host, { bytesPerMs: 100 })
+    for (let i = 0; i < 39; i++) producer.send(0)
+    await producer.refresh(at(HOSTS.find((host) => host !== node.host)))
+    assert.equal(producer.switches, 2)
+    producer.send(0)
+    await assertStored(cluster, producer)
+  }))
+
+test('a stopping broker stores what a producer with acks=0 sent before it saw the close', () =>
+  withKafkaCluster(async (cluster) => {
+    const { world, sleep, connect, brokers } = cluster
+    const { node, other } = await withTopic(cluster, { retentionMs: -1 })
+    const producer = new PipeliningProducer({ acks: 0, connect })
+    await producer.refresh(node)
+    world.network.change(node.host, 'client', { latencyMs: [100, 100] })
+    let isStopped = false
+    void sleep(200).then(async () => {
+      await brokers[HOSTS.indexOf(node.host)]?.stop()
+      isStopped = true
+    })
+    for (let ms = 0; ms < 30_000; ms += 5) {
+      if (isStopped) break
+      producer.send(0)
+      await sleep(5)
+    }
+    await producer.refresh(other)
+    assert.notEqual(producer.leaderOf(0), node.host)
+    producer.send(0)
+    await assertStored(cluster, producer)
+  }))
+
+test('only a former leader forwards, and only batches without a producer id', () =>
+  withKafkaCluster(async (cluster) => {
+    const policy = { ...ROTATING, segmentEntries: 2, timestampType: 'log_append' } as const
+    const { leader: former, other, node } = await withTopic(cluster, policy)
+    const refused = await send(await cluster.connect(other), batchAt([1]))
+    assert.deepEqual(
+      [refused.errorCode, refused.currentLeader.leaderId],
+      [KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER, -1],
+    )
+    for (const time of [1, 2]) await send(former, batchAt([time]))
+    await cluster.sleep(1000)
+    const { leader, node: moved } = await locate(cluster)
+    assert.notEqual(moved.nodeId, node.nodeId)
+    const redirected = await send(former, batchAt([3], 0))
+    assert.deepEqual(
+      [redirected.errorCode, redirected.currentLeader.leaderId],
+      [KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER, moved.nodeId],
+    )
+    const damaged = batchAt([3]).fill(9, 17, 21)
+    const [bad, good] = await Promise.all([send(former, damaged), send(former, batchAt([3]))])
+    assert.deepEqual(
+      [bad.errorCode, good.errorCode, good.baseOffset],
+      [KAFKA_ERROR.CORRUPT_MESSAGE, 0, 2],
+    )
+    assert.deepEqual(timestampsIn(await poll(leader, 2)), [good.logAppendTimeMs])
+  }))
+
+test('a former leader that cannot reach the new one tells the producer to look for it', () =>
+  withKafkaCluster(async (cluster) => {
+    const { leader: former, node } = await withTopic(cluster, { ...ROTATING, segmentEntries: 1 })
+    await send(former, batchAt([1]))
+    await cluster.sleep(1000)
+    for (const host of HOSTS.filter((other) => other !== node.host)) {
+      cluster.world.network.cut(node.host, host)
+      cluster.world.network.cut(host, node.host)
+    }
+    const startMs = cluster.world.clock.monotonic()
+    const answers = await Promise.all([2, 3].map((time) => send(former, batchAt([time]))))
+    assert.deepEqual(
+      answers.map(({ errorCode }) => errorCode),
+      [KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER, KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER],
+    )
+    assert.ok(cluster.world.clock.monotonic() - startMs < 10_000)
+  }))
+
+test('a roll that keeps its leader fences no reader, and a move does', () =>
+  withKafkaCluster(async (cluster) => {
+    const { leader, other, epoch } = await withTopic(cluster, {
+      segmentEntries: 1,
+      retentionMs: -1,
+    })
+    const follower = await cluster.connect(other)
+    for (const time of [1, 2]) await send(leader, batchAt([time]))
+    await cluster.sleep(1000)
+    assert.equal((await locate(cluster)).epoch, epoch + 2)
+    const old = { currentLeaderEpoch: epoch }
+    for (const client of [leader, follower])
+      assert.deepEqual(timestampsIn(await poll(client, 1, old)), [2])
+    const { topics } = await leader.call(LIST_OFFSETS, {
+      topics: [{ name: 't', partitions: [{ timestamp: -1, ...old }] }],
+    })
+    assert.equal(first(first(topics).partitions).offset, 2)
+
+    await cluster.native.admin().alterTopic('t', { leaderRotation: 'round-robin' })
+    await send(leader, batchAt([3]))
+    await cluster.sleep(1000)
+    assert.equal((await poll(leader, 1, old)).errorCode, KAFKA_ERROR.FENCED_LEADER_EPOCH)
+  }))
+
+test('a reader that knows of a roll before the leader has applied it gets no error', () =>
+  withKafkaCluster(async (cluster) => {
+    const { world, sleep } = cluster
+    const { leader, node, other } = await withTopic(cluster, { segmentEntries: 1, retentionMs: -1 })
+    for (const host of HOSTS.filter((each) => each !== node.host))
+      world.network.change(host, node.host, { latencyMs: [80, 80] })
+    const sent = send(await cluster.connect(node), batchAt([1]))
+    for (let epoch = 1; epoch === 1; await sleep(5)) {
+      epoch = (await locate(cluster, other)).epoch
+      assert.equal((await poll(leader, 0, { currentLeaderEpoch: epoch })).errorCode, 0)
+    }
+    await sent
+  }))

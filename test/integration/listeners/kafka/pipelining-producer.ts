@@ -1,0 +1,108 @@
+// A producer without idempotence that behaves as librdkafka's: it has many requests in flight, and
+// after a metadata refresh it writes to the new leader without waiting for them. It never resends.
+
+import { gzipSync } from 'node:zlib'
+import { concatBytes, putU16, putU32, utf8 } from '../../../../src/base/bytes.ts'
+import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
+import { BATCH_HEADER_BYTES, setBatchCrc } from '../../../../src/model/batch/header.ts'
+import type { Address } from '../../../../src/ports/streams.ts'
+import { decodeResponse, requestFrame } from '../../../../src/sim/combined/kafka-client.ts'
+import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
+import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
+import type { RawClient } from './client.ts'
+import { first } from './partition.ts'
+
+const VERSION = 10
+
+interface Options {
+  readonly acks: number
+  readonly connect: (address: Address) => Promise<RawClient>
+}
+
+export class PipeliningProducer {
+  /** By partition, the number of records sent. The value and key of each is its position. */
+  readonly sent: number[] = []
+  readonly problems: string[] = []
+  /** How often a partition's writes went to another broker than before. */
+  switches = 0
+  private readonly options: Options
+  private readonly connections = new Map<string, RawClient>()
+  private readonly leaders: { host: string; epoch: number }[] = []
+  private readonly inFlight: Promise<void>[] = []
+
+  constructor(options: Options) {
+    this.options = options
+  }
+
+  async refresh(via: Address): Promise<void> {
+    const asked = await this.options.connect(via)
+    const { brokers, topics } = await asked.call(METADATA, { topics: [{ name: 't' }] })
+    asked.socket.end()
+    const { partitions } = first(topics)
+    for (const broker of brokers) {
+      const leads = partitions.some(({ leaderId }) => leaderId === broker.nodeId)
+      if (leads && !this.connections.has(broker.host)) await this.open(broker)
+    }
+    for (const { partitionIndex, leaderId, leaderEpoch: epoch } of partitions) {
+      const known = this.leaders[partitionIndex]
+      const host = brokers.find(({ nodeId }) => nodeId === leaderId)?.host
+      if (host === undefined || epoch < (known?.epoch ?? 0)) continue
+      if (known !== undefined && known.host !== host) this.switches++
+      this.leaders[partitionIndex] = { host, epoch }
+    }
+  }
+
+  private async open(address: Address): Promise<void> {
+    const client = await this.options.connect(address)
+    this.connections.set(address.host, client)
+    void client.closed.then(() => this.connections.delete(address.host))
+  }
+
+  leaderOf(partition: number): string | undefined {
+    return this.leaders[partition]?.host
+  }
+
+  /** Sends nothing while the leader's connection is closed. */
+  send(partition: number, isCompressed: boolean = false): void {
+    const { acks } = this.options
+    const client = this.connections.get(this.leaderOf(partition) ?? '')
+    if (client === undefined || client.isEnded) return
+    const position = this.sent[partition] ?? 0
+    this.sent[partition] = position + 1
+    const partitionData = [{ index: partition, records: [batchOf(position, isCompressed)] }]
+    const topicData = [{ name: 't', partitionData }]
+    const frame = requestFrame(PRODUCE, VERSION, { acks, timeoutMs: 30_000, topicData })
+    if (acks === 0) client.socket.write([frame])
+    else this.inFlight.push(this.expect(client.exchange(frame), partition, position))
+  }
+
+  private async expect(
+    response: Promise<Uint8Array | undefined>,
+    partition: number,
+    position: number,
+  ): Promise<void> {
+    const frame = await response
+    const answer =
+      frame &&
+      first(first(decodeResponse(PRODUCE, VERSION, frame).response.responses).partitionResponses)
+    if (answer?.errorCode === 0 && answer.baseOffset === position) return
+    this.problems.push(`record ${position} of partition ${partition}: ${JSON.stringify(answer)}`)
+  }
+
+  async flush(): Promise<void> {
+    await Promise.all(this.inFlight.splice(0))
+  }
+}
+
+function batchOf(position: number, isCompressed: boolean): Uint8Array {
+  const builder = new BatchBuilder()
+  builder.append(utf8(String(position)), utf8(String(position)), [], 1)
+  const plain = builder.finish()
+  if (!isCompressed) return plain
+  const records = gzipSync(plain.subarray(BATCH_HEADER_BYTES))
+  const batch = concatBytes([plain.subarray(0, BATCH_HEADER_BYTES), records])
+  putU32(batch, 8, batch.length - 12)
+  putU16(batch, 21, 1)
+  setBatchCrc(batch)
+  return batch
+}
