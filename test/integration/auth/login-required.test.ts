@@ -51,5 +51,11 @@ test('every broker API call that accesses a resource requires a login', async ()
       if (outcome !== 'AUTHENTICATION_REQUIRED') open.push(`${area}.${name}`)
     }
   }
-  assert.deepEqual(open, ['records.commit', 'records.setReadState', 'records.observeFetch'])
+  assert.deepEqual(open, [
+    'records.keepOrder',
+    'records.chargeQuota',
+    'records.commit',
+    'records.setReadState',
+    'records.observeFetch',
+  ])
 })

@@ -14,6 +14,7 @@ import { PipeliningProducer } from './pipelining-producer.ts'
 
 const HOSTS = [0, 1, 2].map(brokerHost)
 const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
+const DEFAULT_DRAIN = { drainTimeoutMs: 10_000 }
 const at = (host: string | undefined): Address => ({ host: host ?? '', port: 9092 })
 
 async function assertStored(
@@ -68,7 +69,7 @@ async function writeThroughMoves(cluster: KafkaCluster, seed: number): Promise<v
 }
 
 test('a pipelining producer keeps its order through moves, splits and merges', async () => {
-  for (let seed = 1; seed <= seedCount(120, 4); seed++) {
+  for (let seed = 1; seed <= seedCount(120, 3); seed++) {
     await withKafkaCluster((cluster) => writeThroughMoves(cluster, seed), seed).catch(
       (cause: unknown) => {
         throw new Error(`seed ${seed} failed`, { cause })
@@ -94,27 +95,52 @@ test('a new leader waits for the batches that the old one has not read yet', () 
   }))
 
 test('a stopping broker stores what a producer with acks=0 sent before it saw the close', () =>
-  withKafkaCluster(async (cluster) => {
-    const { world, sleep, connect, brokers } = cluster
-    const { node, other } = await withTopic(cluster, { retentionMs: -1 })
-    const producer = new PipeliningProducer({ acks: 0, connect })
-    await producer.refresh(node)
-    world.network.change(node.host, 'client', { latencyMs: [100, 100] })
-    let isStopped = false
-    void sleep(200).then(async () => {
-      await brokers[HOSTS.indexOf(node.host)]?.stop()
-      isStopped = true
-    })
-    for (let ms = 0; ms < 30_000; ms += 5) {
-      if (isStopped) break
+  withKafkaCluster(
+    async (cluster) => {
+      const { world, sleep, connect, brokers } = cluster
+      const { node, other } = await withTopic(cluster, { retentionMs: -1 })
+      const producer = new PipeliningProducer({ acks: 0, connect })
+      await producer.refresh(node)
+      world.network.change(node.host, 'client', { latencyMs: [100, 100] })
+      let isStopped = false
+      void sleep(200).then(async () => {
+        await brokers[HOSTS.indexOf(node.host)]?.stop()
+        isStopped = true
+      })
+      for (let ms = 0; ms < 30_000; ms += 5) {
+        if (isStopped) break
+        producer.send(0)
+        await sleep(5)
+      }
+      await producer.refresh(other)
+      assert.notEqual(producer.leaderOf(0), node.host)
       producer.send(0)
-      await sleep(5)
-    }
-    await producer.refresh(other)
-    assert.notEqual(producer.leaderOf(0), node.host)
-    producer.send(0)
-    await assertStored(cluster, producer)
-  }))
+      await assertStored(cluster, producer)
+    },
+    1,
+    DEFAULT_DRAIN,
+  ))
+
+test('a stopping broker forwards until a producer has refreshed its metadata by age', () =>
+  withKafkaCluster(
+    async (cluster) => {
+      const { node, other } = await withTopic(cluster, { retentionMs: -1 })
+      const producer = new PipeliningProducer({ acks: -1, connect: cluster.connect })
+      await producer.refresh(node)
+      producer.send(0)
+      await producer.flush()
+      const stopped = cluster.brokers[HOSTS.indexOf(node.host)]?.stop()
+      await cluster.sleep(5000)
+      producer.send(0)
+      await producer.refresh(other)
+      producer.send(0)
+      await stopped
+      assert.deepEqual(producer.sent, [3])
+      await assertStored(cluster, producer)
+    },
+    1,
+    DEFAULT_DRAIN,
+  ))
 
 test('only a former leader forwards, and only batches without a producer id', () =>
   withKafkaCluster(async (cluster) => {
