@@ -13,6 +13,10 @@ export interface AccessApi {
   alter(context: RequestContext, change: AccessChange): Promise<boolean>
   /** Rejects, and audits the denial, unless the caller is a logged-in administrator. */
   requireAdmin(context: RequestContext): Promise<void>
+  /** Rejects, and audits the denial, unless the caller may perform the action. */
+  require(context: RequestContext, action: Action): Promise<void>
+  /** Whether the caller may perform the action, by the local metadata. Writes no audit record. */
+  allows(context: RequestContext, action: Action): boolean
   /** All users sorted by name for an administrator, otherwise only the caller. */
   listUsers(context: RequestContext): Promise<readonly UserInfo[]>
   whoami(context: RequestContext): Promise<Identity>

@@ -7,7 +7,7 @@ import type {
 } from '../../model/cluster/admin.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
 import type { Alert, BrokerSample } from '../../model/cluster/monitoring.ts'
-import type { QuorumStatus } from '../../model/cluster/raft-status.ts'
+import type { QuorumProgress, QuorumStatus } from '../../model/cluster/raft-status.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { ScrubStatus } from '../../model/segment/scrub.ts'
 import type { NodeRole } from '../../model/topic/metadata.ts'
@@ -31,6 +31,10 @@ export interface ClusterApi {
   brokers(context: RequestContext): readonly BrokerEndpoint[]
   /** This broker's view of the Raft group of metadata shard 0. */
   quorum(context: RequestContext): QuorumStatus
+  /** That group as its leader sees it. Rejects with a retriable error if no leader responds. */
+  quorumProgress(context: RequestContext): Promise<QuorumProgress>
+  /** The cluster's feature level by the local metadata, and the highest that this broker supports. */
+  featureLevels(context: RequestContext): { readonly current: number; readonly supported: number }
   /** Brokers and health. Visits every range, so it is too slow for routing. */
   describe(context: RequestContext): Promise<DescribeClusterResponse>
   /** Ranges led, replicas and bytes of each broker that has not been removed. */

@@ -6,6 +6,7 @@ import type {
   ClaimResult,
   CommitRequest,
   GroupOffsets,
+  KafkaGroupOffsets,
   ResetRequest,
   TopicPartition,
 } from '../../model/group/offsets.ts'
@@ -29,8 +30,8 @@ export interface OffsetsApi {
   advance(context: RequestContext, request: AdvanceRequest): Promise<boolean>
   /** Undefined for an unknown group. */
   fetch(context: RequestContext, group: string): Promise<GroupOffsets | undefined>
-  /** Like `fetch`, with the negative offsets that Kafka clients committed. */
-  fetchForKafka(context: RequestContext, group: string): Promise<GroupOffsets | undefined>
+  /** Like `fetch`, with the negative offsets and leader epochs that Kafka clients committed. */
+  fetchForKafka(context: RequestContext, group: string): Promise<KafkaGroupOffsets | undefined>
   /** Like `fetch`, with a native group's live members. Rejects with UNKNOWN_GROUP. */
   describe(context: RequestContext, group: string): Promise<GroupOffsets>
   /** The user that last wrote to the group. Recorded from feature level 2 on. */

@@ -1,6 +1,7 @@
 // The record calls of BrokerApi: produce, read and offset lookup.
 
 import type { EastGuardError } from '../../base/errors.ts'
+import type { ProducerStatus } from '../../core/producers/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
 import type { ReadState } from '../read/file-reads.ts'
@@ -53,6 +54,12 @@ export interface RecordsApi {
   commit(): void
   /** Returns an id for an idempotent producer. Ids are never reused. */
   allocateProducerId(context: RequestContext): Promise<number>
+  /** The idempotent producers of a partition that this broker leads. Rejects with NOT_LEADER. */
+  producers(
+    context: RequestContext,
+    topicId: TopicId,
+    partition: number,
+  ): Promise<readonly ProducerStatus[]>
   /** Returns the error instead of throwing it, because it affects only this partition. */
   openReader(context: RequestContext, position: ReadPosition): PartitionReader | EastGuardError
   /** While paused, no file read starts for this caller. Once closed, its reads fail. */

@@ -1,5 +1,6 @@
 // The topic administration calls of BrokerApi.
 
+import type { NodeId } from '../../model/ids.ts'
 import type { CompactionStatus } from '../../model/topic/compaction.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
@@ -20,6 +21,8 @@ export interface CreateTopicRequest {
   /** Idempotency token in hexadecimal, or empty. A retry with it gets the original result. */
   readonly creationToken: string
   readonly ifNotExists: boolean
+  /** The first replicas of each range, leader first. Default: the cluster chooses. */
+  readonly replicas?: readonly (readonly NodeId[])[] | undefined
 }
 
 /** Asynchronous calls may reject with METADATA_UNAVAILABLE or, given a `ref`, UNKNOWN_TOPIC. */
@@ -34,12 +37,16 @@ export interface TopicsApi {
   alter(context: RequestContext, ref: TopicRef, changes: StoredChanges): Promise<TopicView>
   /** Rejects as `alter` would, and changes nothing. */
   checkAlter(context: RequestContext, ref: TopicRef, changes: StoredChanges): Promise<void>
-  /** Raises the partition count to `total`, and optionally `retention_bytes` in proportion. */
+  /**
+   * Raises the partition count to `total`, and optionally `retention_bytes` in proportion. The new
+   * partitions form one range, which starts on `replicas` if they are given.
+   */
   addPartitions(
     context: RequestContext,
     ref: TopicRef,
     total: number,
     scaleRetention?: boolean,
+    replicas?: readonly NodeId[],
   ): Promise<TopicView>
   /**
    * Raises the log start offsets of all the given partitions, or of none, and returns them. Rejects

@@ -28,8 +28,10 @@ export function accessApi(deps: AuthDependencies, wallClocks: WallClocks): Acces
       if (result.ok) return result.answer.changed
       throw new EastGuardError(result.code, result.message)
     },
-    // The rule does the check.
+    // Their rules do the checks.
     requireAdmin: () => Promise.resolve(),
+    require: () => Promise.resolve(),
+    allows: () => true,
     async listUsers() {
       await metadata.readBarrier(ACCESS_SHARD)
       const users = Array.from(metadata.state.access.users.values(), userInfo)
@@ -66,6 +68,8 @@ export const ACCESS_RULES: Rules<AccessApi> = {
     guard.checkLogin(context, name)
     await requires<[], void>(() => [ADMINISTER])(call, guard, name)(context)
   },
+  require: requires(([action]) => [action]),
+  allows: (_call, guard) => (context, action) => guard.allows(context, action),
   listUsers: (call, guard, name) => async (context) => {
     guard.checkLogin(context, name)
     const users = await call(context)

@@ -35,6 +35,8 @@ export const DISABLED_LOGIN: LoginApi = {
 export const DISABLED_ACCESS: AccessApi = {
   alter: refuse,
   requireAdmin: refuse,
+  require: () => Promise.resolve(),
+  allows: () => true,
   listUsers: refuse,
   whoami: async () => ({ auth: 'off', user: '', method: 'none' }),
   check: async () => ({ allowed: true, reason: REASON }),

@@ -36,6 +36,7 @@ export const RECORD_RULES: Rules<RecordsApi> = {
   setReadState: unrestricted,
   observeFetch: unrestricted,
   findOffsets: findOffsetsRule,
+  producers: requires(([topicId]) => [onTopic('consume', { topicId })]),
 }
 
 export const TOPIC_RULES: Rules<TopicsApi> = {
@@ -85,6 +86,9 @@ export const CLUSTER_RULES: Rules<ClusterApi> = {
   },
   brokers: requiresSync(() => []),
   quorum: requiresSync(() => []),
+  quorumProgress: requires(() => []),
+  // Kafka clients get them before they log in.
+  featureLevels: unrestricted,
   resizeRanges: audited(([topic]) => [onTopic('reshape', topic)]),
   alerts: (call, guard, name) => async (context) => {
     guard.check(context, name, [])

@@ -2,7 +2,12 @@
 
 import * as z from 'zod'
 import * as s from '../../base/schema.ts'
-import { GROUP_OFFSETS } from '../../model/group/offsets.ts'
+import {
+  GROUP_OFFSETS,
+  type KafkaGroupOffsets,
+  NO_LEADER_EPOCH,
+  withLeaderEpoch,
+} from '../../model/group/offsets.ts'
 import { GROUP_KINDS } from '../../model/group/summary.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 
@@ -50,6 +55,26 @@ export const FETCH = {
   /** A query does not keep a producer name from expiring. */
   request: json(WRITE.extend({ isQuery: z.boolean().optional() })),
   response: s.optional(GROUP_OFFSETS),
+}
+
+/** FETCH with the leader epoch of each offset. Needs feature level 2. */
+export const FETCH_WITH_EPOCHS = {
+  name: 'offsets.fetchWithEpochs',
+  request: json(GROUP),
+  response: s.optional(
+    s.convert(s.struct({ found: GROUP_OFFSETS, leaderEpochs: s.list(s.i64) }), {
+      encode: (found: KafkaGroupOffsets) => ({
+        found,
+        leaderEpochs: found.offsets.map(({ leaderEpoch }) => leaderEpoch ?? NO_LEADER_EPOCH),
+      }),
+      decode: ({ found, leaderEpochs }): KafkaGroupOffsets => ({
+        ...found,
+        offsets: found.offsets.map((each, at) =>
+          withLeaderEpoch(each, leaderEpochs[at] ?? NO_LEADER_EPOCH),
+        ),
+      }),
+    }),
+  ),
 }
 
 /** Needs feature level 2. */

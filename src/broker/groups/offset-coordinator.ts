@@ -5,6 +5,7 @@
 
 import { utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { featureLevel } from '../../core/metadata/features.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { encodeCommand, type OffsetCommand } from '../../core/offsets/commands.ts'
 import { checkSize, GROUP_BYTES_MAX, OFFSETS_SECTION } from '../../core/offsets/offset-store.ts'
@@ -15,6 +16,7 @@ import {
   positionOf,
   unknownGroup,
 } from '../../core/offsets/rules.ts'
+import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import { GROUP_PARTITIONS_MAX } from '../../model/group/membership.ts'
 import { checkGroupName, isProducerGroup } from '../../model/group/name.ts'
 import {
@@ -24,6 +26,8 @@ import {
   COMMIT_METADATA_BYTES_MAX,
   type CommitRequest,
   type GroupOffsets,
+  type KafkaGroupOffsets,
+  NO_LEADER_EPOCH,
   NO_OFFSET,
   NOT_STARTED,
   type OffsetCommit,
@@ -31,6 +35,7 @@ import {
   type SaveGroupRequest,
   type StoredGroup,
   type TopicPartition,
+  withLeaderEpoch,
 } from '../../model/group/offsets.ts'
 import type { GroupMember } from '../../model/group/summary.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -38,6 +43,7 @@ import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import { groupPartition, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+import { subscribedTopics } from './kafka/record.ts'
 import { forNative, fromKafka } from './negative-offsets.ts'
 import type { SystemTopics } from './system-topics.ts'
 
@@ -175,7 +181,7 @@ export class OffsetCoordinator {
   async fetch(
     group: string,
     checker?: { readonly user?: string | undefined },
-  ): Promise<GroupOffsets | undefined> {
+  ): Promise<KafkaGroupOffsets | undefined> {
     const isCheck = checker !== undefined && isProducerGroup(group)
     const owner = isCheck && checker.user !== undefined ? await this.lastWriter(group) : undefined
     const renews = isCheck && (owner === undefined || owner === checker.user)
@@ -188,7 +194,10 @@ export class OffsetCoordinator {
     const offsets = positions.flatMap((position) => {
       const topic = topics.get(position.topicId)?.name
       if (topic === undefined || position.offset === NO_OFFSET) return []
-      return { ...withoutEpoch(position), topic }
+      return withLeaderEpoch(
+        { topic, ...withoutEpoch(position) },
+        position.leaderEpoch ?? NO_LEADER_EPOCH,
+      )
     })
     return { ...header, offsets }
   }
@@ -196,9 +205,10 @@ export class OffsetCoordinator {
   /** The result of `fetch` for anyone but a Kafka client. Works on any broker. */
   async nativeView(found: GroupOffsets): Promise<GroupOffsets> {
     const negative = found.offsets.filter(({ offset }) => offset < NO_OFFSET)
-    if (negative.length === 0) return found
     await this.topicsOf(negative)
-    const offsets = found.offsets.map((each) => forNative(each, this.deps.metadata.state))
+    const offsets = found.offsets.map((each) =>
+      forNative(withoutLeaderEpoch(each), this.deps.metadata.state),
+    )
     return { ...found, offsets: offsets.filter(({ offset }) => offset !== NO_OFFSET) }
   }
 
@@ -211,6 +221,7 @@ export class OffsetCoordinator {
     if (header === undefined) throw unknownGroup(group)
     const topics = await this.topicsOf(partitions)
     const names = new Set(partitions.map(({ topicId }) => topics.get(topicId)?.name))
+    if (subscribedTopics(header).some((topic) => names.has(topic))) throw groupActive(group)
     for (const { assignment } of await this.membersOf(header)) {
       if (assignment.some(({ topic }) => names.has(topic))) throw groupActive(group)
     }
@@ -292,7 +303,11 @@ export class OffsetCoordinator {
   ): Promise<readonly T[]> {
     await this.checkOffsets(offsets, sender === 'kafka' ? -Infinity : NO_OFFSET)
     if (sender === 'native') return offsets
-    return offsets.map((commit) => fromKafka(commit, this.deps.metadata.state))
+    const { state } = this.deps.metadata
+    const storesEpochs = featureLevel(state) >= FEATURE_LEVEL_2
+    return offsets.map((commit) =>
+      fromKafka(storesEpochs ? commit : withoutLeaderEpoch(commit), state),
+    )
   }
 
   private async checkOffsets(
@@ -347,4 +362,10 @@ function notStarted({ topicId, partition }: TopicPartition): OffsetCommit {
 
 function withoutEpoch({ topicId, partition, offset, metadata }: OffsetCommit): OffsetCommit {
   return { topicId, partition, offset, metadata }
+}
+
+function withoutLeaderEpoch<T extends OffsetCommit>(commit: T): T {
+  if (commit.leaderEpoch === undefined) return commit
+  const { leaderEpoch: _leaderEpoch, ...others } = commit
+  return others as T
 }

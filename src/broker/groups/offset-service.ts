@@ -20,6 +20,7 @@ import {
   DELETE,
   DELETE_OFFSETS,
   FETCH,
+  FETCH_WITH_EPOCHS,
   LAST_WRITER,
   LIST,
   NATIVE_MEMBERS,
@@ -38,13 +39,13 @@ export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): Offs
     local.fetch(group, isQuery ? undefined : { user }),
   )
   const lastWriter = forwarded(deps, LAST_WRITER, ({ group }) => local.lastWriter(group))
-  const stored = async (context: RequestContext, group: string, isQuery: boolean) => {
+  const readWithEpochs = forwarded(deps, FETCH_WITH_EPOCHS, ({ group }) => local.fetch(group))
+  const mayExist = async (group: string): Promise<boolean> => {
     checkGroupName(group)
-    if ((await systemTopics.find(OFFSETS_TOPIC)) === undefined) return undefined
-    return read(context, { group, isQuery })
+    return (await systemTopics.find(OFFSETS_TOPIC)) !== undefined
   }
   const fetch = async (context: RequestContext, group: string, isQuery: boolean) => {
-    const found = await stored(context, group, isQuery)
+    const found = (await mayExist(group)) ? await read(context, { group, isQuery }) : undefined
     return found && local.nativeView(found)
   }
   return {
@@ -58,7 +59,10 @@ export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): Offs
     advance: forwarded(deps, ADVANCE, (request) => local.advance(request)),
     fetch: (context, group) => fetch(context, group, false),
     async fetchForKafka(context, group) {
-      const found = await stored(context, group, true)
+      if (!(await mayExist(group))) return undefined
+      const found = systemTopics.hasLevel2
+        ? await readWithEpochs(context, { group })
+        : await read(context, { group, isQuery: true })
       return found && { ...found, offsets: found.offsets.map(forKafka) }
     },
     async describe(context, group) {
@@ -67,7 +71,7 @@ export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): Offs
       return { ...found, members: await local.membersOf(found) }
     },
     lastWriter: async (context, group) =>
-      systemTopics.recordsUsers ? await lastWriter(context, { group }) : undefined,
+      systemTopics.hasLevel2 ? await lastWriter(context, { group }) : undefined,
     delete: (context, group) => remove(context, { group }),
     deleteOffsets: (context, group, partitions) => removeOffsets(context, { group, partitions }),
     list: groupLister(deps, local),

@@ -55,7 +55,7 @@ export class SystemTopics {
     this.topics = topics
   }
 
-  get recordsUsers(): boolean {
+  get hasLevel2(): boolean {
     return featureLevel(this.context.metadata.state) >= FEATURE_LEVEL_2
   }
 
@@ -115,7 +115,7 @@ export class SystemTopics {
   ): Promise<number> {
     const leader = this.localLeader(await this.ensure(name), partition)
     const headers =
-      user !== undefined && this.recordsUsers ? [{ key: USER_KEY, value: utf8(user) }] : []
+      user !== undefined && this.hasLevel2 ? [{ key: USER_KEY, value: utf8(user) }] : []
     const builder = new BatchBuilder(BATCH_HEADER_BYTES + recordBytesMax(key, value, headers))
     builder.append(key, value, headers, timeMs)
     const batch = builder.finish()

@@ -1,6 +1,7 @@
 // Implements ClusterApi.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { featureLevel, supportedLevel } from '../../core/metadata/features.ts'
 import { openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import {
@@ -9,12 +10,15 @@ import {
   type ForceEndRequest,
   type ForceEndResponse,
 } from '../../model/cluster/admin.ts'
+import type { QuorumStatus } from '../../model/cluster/raft-status.ts'
+import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type RedirectBroker, redirectError, SEGMENT_UNKNOWN } from '../../model/topic/redirect.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import { resultOf, validateResize } from '../coordinator/resize/resize-request.ts'
 import { describeCluster, localDamageAlerts, reachable } from '../monitoring/describe-cluster.ts'
+import { quorumProgress } from '../monitoring/quorum-progress.ts'
 import { clusterReports } from '../monitoring/reports.ts'
 import type { CoordinatorClient, CoordinatorRedirect } from '../range/types.ts'
 import type { ServiceDeps } from './dependencies.ts'
@@ -42,12 +46,25 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
       }
     })
   }
+  const quorum = (): QuorumStatus => {
+    if (options.quorum !== undefined) return options.quorum()
+    throw new EastGuardError('METADATA_UNAVAILABLE', 'this broker has no metadata quorum')
+  }
   return {
     brokers,
     ...clusterReports(deps.calls, deps.monitor, brokers),
-    quorum() {
-      if (options.quorum !== undefined) return options.quorum()
-      throw new EastGuardError('METADATA_UNAVAILABLE', 'this broker has no metadata quorum')
+    quorum,
+    quorumProgress: quorumProgress(
+      deps.calls,
+      () => quorum().raft,
+      () => featureLevel(metadata.state) >= FEATURE_LEVEL_2,
+    ),
+    featureLevels() {
+      const current = featureLevel(metadata.state)
+      return {
+        current,
+        supported: Math.max(current, supportedLevel(metadata.state.nodes.get(options.nodeId))),
+      }
     },
     describe: sharedDescription(deps),
     async usage() {

@@ -2,6 +2,7 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import type { ProducerStatus } from '../../core/producers/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { redirectError, redirectIn } from '../../model/topic/redirect.ts'
@@ -80,6 +81,20 @@ export class LocalPartitions {
       const error = this.routingError(runtime, partition)
       sink.refused(slot, error.code, error.message, redirectIn(error))
     })
+  }
+
+  /** See RecordsApi.producers. */
+  async producers(topicId: TopicId, partition: number): Promise<readonly ProducerStatus[]> {
+    const runtime = this.deps.runtimes.get(topicId)
+    if (runtime === undefined) throw this.unknownTopic(topicId)
+    try {
+      await runtime.leaderOf(partition)?.replica.ensureLoaded()
+    } catch (error) {
+      throw toEastGuardError(error)
+    }
+    const state = runtime.leaderOf(partition)?.replica.state
+    if (state === undefined) throw this.routingError(runtime, partition)
+    return state.producersOf(partition)
   }
 
   /** Opens a reader whose file reads are charged to `client`. */

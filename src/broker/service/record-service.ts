@@ -66,6 +66,7 @@ export function recordsApi(deps: Dependencies): RecordsApi {
     chargeQuota: () => 0,
     commit: () => store.commit(),
     allocateProducerId: () => producerIds.allocate(),
+    producers: (_context, topicId, partition) => partitions.producers(topicId, partition),
     // RequestMeter replaces this for clients; the broker's own reads are not measured.
     observeFetch: () => {},
     ...readCalls(deps, ordered),

@@ -69,7 +69,7 @@ export class TopicCreator {
     const topicId = newTopicId(request.name, random)
     const placement = system
       ? this.systemPlacements(topicId, policy)
-      : this.placements(topicId, policy.ranges, policy)
+      : this.placements(topicId, policy.ranges, policy, request.replicas)
     const proposal = this.parts.metadata.propose({
       kind: 'CreateTopic',
       name: request.name,
@@ -180,8 +180,18 @@ export class TopicCreator {
     throw new EastGuardError('NOT_ENOUGH_BROKERS', message, { detail: { asked, brokers } })
   }
 
-  placements(topicId: TopicId, ranges: number, policy: TopicPolicy): readonly Placement[] {
+  /** Brokers in `requested` that cannot take a replica now are left out, and replaced later. */
+  placements(
+    topicId: TopicId,
+    ranges: number,
+    policy: TopicPolicy,
+    requested?: CreateTopicRequest['replicas'],
+  ): readonly Placement[] {
     const locations = this.healthyLocations(policy.minInsyncReplicas)
+    if (requested !== undefined) {
+      const usable = new Set(locations.map(({ node }) => node))
+      return requested.map((nodes) => placeOn(nodes, usable, policy))
+    }
     // Every broker sees the same loads and may be making the same choice, so a pending range counts
     // once per broker.
     const load = (node: NodeId): NodeLoad =>
@@ -204,4 +214,15 @@ export class TopicCreator {
     if (this.parts.store.capacity(0, mayUseReserve) !== 'full') return
     throw new EastGuardError('STORAGE_FULL', 'the disk of the broker is full')
   }
+}
+
+function placeOn(
+  nodes: readonly NodeId[],
+  usable: ReadonlySet<NodeId>,
+  { minInsyncReplicas }: TopicPolicy,
+): Placement {
+  const replicas = nodes.filter((node) => usable.has(node))
+  if (replicas.length >= minInsyncReplicas) return { replicas, token: '', stateDigest: '' }
+  const message = `only ${replicas.length} of the ${nodes.length} assigned brokers can take a replica, and the topic needs ${minInsyncReplicas}; the others are down, draining or full`
+  throw new EastGuardError('NOT_ENOUGH_REPLICAS', message)
 }

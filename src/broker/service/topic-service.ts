@@ -8,6 +8,7 @@ import type { CommandOf } from '../../core/metadata/commands.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
+import type { NodeId } from '../../model/ids.ts'
 import { storageNumber } from '../../model/segment/key.ts'
 import { COMPACTION_PHASES } from '../../model/topic/compaction.ts'
 import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
@@ -43,7 +44,7 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
     async checkAlter(_context, ref, changes) {
       requireFeatureLevel(metadata, requirementOf(await alterCommand(deps, ref, changes)))
     },
-    addPartitions: (_context, ref, total, scale) => addPartitions(deps, ref, total, scale),
+    addPartitions: (_context, ...request) => addPartitions(deps, ...request),
     deleteRecords: (context, ref, before) => deleteRecords(deps, context, ref, before),
     compact: (context, ref, endOffsets) => compact(deps, context, ref, endOffsets),
     async describe(_context, ref) {
@@ -91,12 +92,13 @@ async function addPartitions(
   ref: TopicRef,
   partitions: number,
   scaleRetention: boolean = false,
+  replicas?: readonly NodeId[],
 ): Promise<Topic> {
   const { metadata, creator, wallClocks } = deps
   const topic = await findFresh(metadata, ref)
   const { topicId, policy } = topic
   creator.checkSpace()
-  const [placement] = creator.placements(topicId, 1, policy)
+  const [placement] = creator.placements(topicId, 1, policy, replicas && [replicas])
   assert(placement !== undefined, 'there is a placement for each range')
   const timeMs = wallClocks.latest()
   const command = { kind: 'AddPartitions', topicId, partitions, placement, timeMs } as const

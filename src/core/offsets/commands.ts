@@ -1,6 +1,9 @@
 // The records of the offsets log. The key is the group name. The value is:
 //
 //   u8 format (1), u8 command type, i64 wall time in ms, the command's fields
+//
+// Format 2 needs feature level 2. It is a commit or reset, followed by an i32 leader epoch for each
+// of its offsets, -1 for none.
 
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
@@ -9,12 +12,16 @@ import {
   CLAIM_REQUEST,
   COMMIT_REQUEST,
   groupPartitionList,
+  NO_LEADER_EPOCH,
+  type OffsetCommit,
   RESET_REQUEST,
   SAVE_GROUP_REQUEST,
   TOPIC_PARTITION,
+  withLeaderEpoch,
 } from '../../model/group/offsets.ts'
 
 const FORMAT = 1
+const FORMAT_WITH_EPOCHS = 2
 
 /** A command with a `version` is rejected if a claim or save has changed the group's version. */
 const COMMANDS = {
@@ -37,17 +44,37 @@ export type OffsetCommand = s.Union<'type', typeof COMMANDS>
 
 export function encodeCommand(command: OffsetCommand, timeMs: number): Uint8Array {
   const { tag } = COMMANDS[command.type]
-  const w = new ByteWriter().u8(FORMAT).u8(tag).i64(timeMs)
+  const offsets: readonly OffsetCommit[] = 'offsets' in command ? command.offsets : []
+  const hasEpochs = offsets.some(({ leaderEpoch }) => leaderEpoch !== undefined)
+  const w = new ByteWriter()
+    .u8(hasEpochs ? FORMAT_WITH_EPOCHS : FORMAT)
+    .u8(tag)
+    .i64(timeMs)
   variantOf(tag).write(w, command)
+  if (hasEpochs) for (const { leaderEpoch } of offsets) w.i32(leaderEpoch ?? NO_LEADER_EPOCH)
   return w.finish()
+}
+
+export function hasLeaderEpochs(encodedCommand: Uint8Array): boolean {
+  return encodedCommand[0] === FORMAT_WITH_EPOCHS
 }
 
 /** Throws Truncated. */
 export function decodeCommand(bytes: Uint8Array): { command: OffsetCommand; timeMs: number } {
   const r = new ByteReader(bytes)
-  if (r.u8() !== FORMAT) throw new Truncated('unknown format')
+  const format = r.u8()
+  if (format !== FORMAT && format !== FORMAT_WITH_EPOCHS) throw new Truncated('unknown format')
   const schema = variantOf(r.u8())
-  const decoded = { timeMs: r.i64(), command: schema.read(r) }
+  const timeMs = r.i64()
+  const fields = schema.read(r)
+  const command = format === FORMAT ? fields : readLeaderEpochs(r, fields)
   r.done()
-  return decoded
+  return { timeMs, command }
+}
+
+function readLeaderEpochs(r: ByteReader, command: OffsetCommand): OffsetCommand {
+  const read = <T extends OffsetCommit>(commit: T): T => withLeaderEpoch(commit, r.i32())
+  if (command.type === 'commit') return { ...command, offsets: command.offsets.map(read) }
+  if (command.type === 'reset') return { ...command, offsets: command.offsets.map(read) }
+  throw new Truncated(`a ${command.type} command has no leader epochs`)
 }

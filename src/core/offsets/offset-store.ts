@@ -2,7 +2,8 @@
 //
 //   u32 groups, then each: group header, i64 last active time, list { offset, i64 epoch }
 //
-// Version 2 adds each group's user: see model/group/shares.ts.
+// Version 2 adds each group's user: see model/group/shares.ts. It may also set the top bit of a
+// position's partition, and then follows the position with an i32 leader epoch.
 
 import { EMPTY } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
@@ -11,6 +12,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
 import type { Steps } from '../../base/steps.ts'
 import { RecordReader } from '../../model/batch/decode.ts'
+import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import { OFFSET_COMMIT, STORED_GROUP } from '../../model/group/offsets.ts'
 import { SHARE_LEVELS, Shares, userOf } from '../../model/group/shares.ts'
 import type { Entry } from '../../model/segment/entry.ts'
@@ -20,7 +22,7 @@ import {
   type StateSection,
 } from '../../model/segment/state-section.ts'
 import { MIB } from '../../model/topic/policy.ts'
-import { decodeCommand } from './commands.ts'
+import { decodeCommand, hasLeaderEpochs } from './commands.ts'
 import { type Change, decide, type GroupState, type Position, positionKey } from './rules.ts'
 
 /** Keeps one group from filling a partition that it shares with others. */
@@ -28,7 +30,22 @@ export const GROUP_BYTES_MAX: number = 2 * MIB
 /** The last active time and the position count. */
 const GROUP_FIXED_BYTES = 12
 const HEADER = s.struct(STORED_GROUP)
-const POSITION = s.struct({ ...OFFSET_COMMIT, epoch: s.i64 })
+const PLAIN_POSITION = s.struct({ ...OFFSET_COMMIT, epoch: s.i64 })
+const HAS_LEADER_EPOCH = 2 ** 31
+const POSITION: s.Schema<Position> = {
+  ...PLAIN_POSITION,
+  write(w, position) {
+    const { partition, leaderEpoch } = position
+    if (leaderEpoch === undefined) return PLAIN_POSITION.write(w, position)
+    PLAIN_POSITION.write(w, { ...position, partition: partition + HAS_LEADER_EPOCH })
+    w.i32(leaderEpoch)
+  },
+  read(r) {
+    const position = PLAIN_POSITION.read(r)
+    const partition = position.partition - HAS_LEADER_EPOCH
+    return partition < 0 ? position : { leaderEpoch: r.i32(), ...position, partition }
+  },
+}
 const POSITIONS_PER_STEP = 1000
 
 /** The encoded size and hash of a group, as sums over its header and positions. */
@@ -42,17 +59,20 @@ interface Group extends GroupState, Totals {
 }
 
 export class OffsetStore implements StateSection {
-  /** The size in version 1, to which the limits apply. */
+  /** The size without the groups' users, to which the limits apply. */
   private bytes = 4
+  /** How many positions have a leader epoch. */
+  private leaderEpochs = 0
   private readonly byName = new Map<string, Group>()
   private readonly shares = new Shares()
 
   get encodedBytes(): number {
-    return this.bytes + this.shares.encodedBytes(this.byName.size)
+    const users = this.shares.encodedBytes(this.byName.size)
+    return this.bytes + (this.leaderEpochs === 0 ? users : Math.max(users, 4 * this.byName.size))
   }
 
   get level(): number {
-    return this.shares.level
+    return this.leaderEpochs === 0 ? this.shares.level : FEATURE_LEVEL_2
   }
 
   /** The user that last wrote to the group, if that was recorded. */
@@ -72,6 +92,7 @@ export class OffsetStore implements StateSection {
       const change = decide(group, command, baseOffset + 1)
       if (change === 'delete') {
         this.bytes -= group?.bytes ?? 0
+        for (const position of group?.positions.values() ?? []) this.countEpoch(position, -1)
         this.byName.delete(command.group)
         this.shares.delete(command.group)
       } else this.update(change, timeMs, userOf(record))
@@ -114,12 +135,18 @@ export class OffsetStore implements StateSection {
     })
     if (refusal !== undefined) throw new EastGuardError('OFFSETS_TOO_LARGE', refusal)
     for (const [key, next] of changes) {
+      this.countEpoch(positions.get(key), -1)
+      this.countEpoch(next, 1)
       if (next === undefined) positions.delete(key)
       else positions.set(key, next)
     }
     this.bytes = total
     this.shares.set(header.group, user, group.bytes)
     this.byName.set(header.group, group)
+  }
+
+  private countEpoch(position: Position | undefined, change: number): void {
+    if (position?.leaderEpoch !== undefined) this.leaderEpochs += change
   }
 
   digest(): number {
@@ -158,6 +185,7 @@ export class OffsetStore implements StateSection {
         const position = POSITION.read(r)
         positions.set(positionKey(position), position)
         recount(group, POSITION, undefined, position)
+        store.countEpoch(position, 1)
         if (++read % POSITIONS_PER_STEP === 0) yield
       }
       store.byName.set(header.group, group)
@@ -170,7 +198,11 @@ export class OffsetStore implements StateSection {
 
 export const OFFSETS_SECTION: SectionType<OffsetStore> = {
   id: 1,
-  ...SHARE_LEVELS,
+  levels: SHARE_LEVELS.levels,
+  levelOf: (batch) =>
+    hasLeaderEpochs(new RecordReader(batch).next()?.value ?? EMPTY)
+      ? FEATURE_LEVEL_2
+      : SHARE_LEVELS.levelOf(batch),
   create: () => new OffsetStore(),
   decode: (r, version) => OffsetStore.decode(r, version),
 }

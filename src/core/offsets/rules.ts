@@ -74,7 +74,8 @@ export function decide(
   if (command.type === 'save') return save(state, command, serial)
   if (command.type === 'reset') {
     const header = state?.header ?? newHeader(group, command.kind, serial)
-    const put = command.offsets.map((next) => ({ ...positionOf(state, next), ...next }))
+    // The old leader epoch must go: with the new offset, it could look like a truncated log.
+    const put = command.offsets.map((next) => ({ epoch: positionOf(state, next).epoch, ...next }))
     return { header: { ...header, incarnation: serial }, put }
   }
   if (state === undefined) throw unknownGroup(group)

@@ -15,7 +15,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { PRODUCER_WINDOW, RANGE_PRODUCERS_MAX } from '../../model/limits.ts'
-import type { Duplicate, Verdict } from './types.ts'
+import type { Duplicate, ProducerStatus, Verdict } from './types.ts'
 
 const SEQUENCE_MASK = 0x7fffffff
 /** Half the sequence space. After a wrap, sequences up to this far back are duplicates. */
@@ -172,6 +172,21 @@ export class ProducerTable {
   /** The committed producers, the one idle for longest first. */
   *[Symbol.iterator](): IterableIterator<Producer> {
     for (let p = this.oldest; p !== undefined; p = p.newer) yield p
+  }
+
+  /** The committed producers of one partition. */
+  describe(partition: number): ProducerStatus[] {
+    return [...(this.byId[partition]?.values() ?? [])]
+      .filter(({ epoch }) => epoch !== NO_EPOCH)
+      .map((producer) => {
+        const { id, epoch, lastTimeMs } = producer
+        return {
+          id,
+          epoch,
+          lastSequence: (committedNext(producer) - 1) & SEQUENCE_MASK,
+          lastTimeMs,
+        }
+      })
   }
 
   has(partition: number, id: number): boolean {

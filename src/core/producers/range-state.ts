@@ -37,7 +37,7 @@ import { PARTITIONS_MAX } from '../../model/topic/policy.ts'
 import { mix, type Producer, ProducerTable, WINDOW_STRIDE } from './producer-table.ts'
 import { Sections } from './sections.ts'
 import { SourceChecker } from './source-positions.ts'
-import type { Verdict } from './types.ts'
+import type { ProducerStatus, Verdict } from './types.ts'
 
 const VERSION = 1
 const VERSION_WITH_SECTIONS = 2
@@ -136,6 +136,10 @@ export class RangeState {
   /** The committed offset of each partition, in order. */
   committedOffsets(): readonly number[] {
     return Array.from(this.committed)
+  }
+
+  producersOf(partition: number): ProducerStatus[] {
+    return this.producers.describe(this.at(partition))
   }
 
   /** Checks a batch. Allocates only for a duplicate. */

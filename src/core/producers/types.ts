@@ -26,3 +26,12 @@ export type Verdict =
       | 'PARTIAL_DUPLICATE'
       | 'TOO_MANY_SOURCES'
     >
+
+/** The last committed batch of an idempotent producer in one partition. */
+export interface ProducerStatus {
+  readonly id: number
+  readonly epoch: number
+  readonly lastSequence: number
+  /** Log time. */
+  readonly lastTimeMs: number
+}

@@ -1,7 +1,9 @@
-// Helpers shared by the ACL and SCRAM credential handlers.
+// Helpers shared by the ACL, quota and SCRAM credential handlers.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
-import type { ScramMechanism, UserInfo } from '../../model/access/types.ts'
+import type { AccessChange } from '../../model/access/codec.ts'
+import type { ScramCredential, ScramMechanism, UserInfo } from '../../model/access/types.ts'
+import { changeFault } from '../../model/access/validate.ts'
 import type { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import { type Failure, failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
@@ -18,7 +20,6 @@ const CODES: Codes = {
   AUTHENTICATION_REQUIRED: 'CLUSTER_AUTHORIZATION_FAILED',
   NOT_AUTHORIZED: 'CLUSTER_AUTHORIZATION_FAILED',
   UNKNOWN_USER: 'RESOURCE_NOT_FOUND',
-  USER_EXISTS: 'DUPLICATE_RESOURCE',
 }
 
 export function accessFailure(error: unknown, overrides: Codes = {}): Failure {
@@ -34,4 +35,47 @@ export async function allUsers({
 }: KafkaClientSession): Promise<readonly UserInfo[]> {
   await broker.access.requireAdmin(context)
   return await broker.access.listUsers(context)
+}
+
+/** The keys of Kafka's client quotas that a user's quota has. */
+export const QUOTA_KEYS: ReadonlyMap<string, 'produceBytesPerSecond' | 'consumeBytesPerSecond'> =
+  new Map([
+    ['producer_byte_rate', 'produceBytesPerSecond'],
+    ['consumer_byte_rate', 'consumeBytesPerSecond'],
+  ])
+
+/** Throws INVALID_ARGUMENT. */
+export function checkChange({ ports }: KafkaClientSession, change: AccessChange): void {
+  const fault = changeFault(change, ports.clock.wall())
+  if (fault !== undefined) throw new EastGuardError('INVALID_ARGUMENT', fault)
+}
+
+/**
+ * In Kafka a principal has ACLs and quotas whether or not it has a credential. A missing user is
+ * therefore created, without a password, but not for a change that is invalid.
+ */
+export async function alterOrCreateUser(
+  session: KafkaClientSession,
+  change: AccessChange,
+  exists: boolean,
+): Promise<void> {
+  const { broker, context } = session
+  checkChange(session, change)
+  if (!exists) await tryCreateUser(session, change.user, [])
+  await broker.access.alter(context, change)
+}
+
+/** False if another request has created it: tools send a user's ACLs and credential in parallel. */
+export async function tryCreateUser(
+  { broker, context }: KafkaClientSession,
+  user: string,
+  credentials: readonly ScramCredential[],
+): Promise<boolean> {
+  try {
+    await broker.access.alter(context, { kind: 'createUser', user, credentials })
+    return true
+  } catch (error) {
+    if (error instanceof EastGuardError && error.code === 'USER_EXISTS') return false
+    throw error
+  }
 }

@@ -21,7 +21,7 @@ const ANY = 1
 const ALLOW = 3
 const PATTERN = { MATCH: 2, LITERAL: 3, PREFIXED: 4 } as const
 const RESOURCE: Readonly<Record<ResourceType, number>> = { topic: 2, group: 3, cluster: 4 }
-const OPERATION = {
+export const OPERATION = {
   ALL: 2,
   READ: 3,
   WRITE: 4,
@@ -29,6 +29,7 @@ const OPERATION = {
   DELETE: 6,
   ALTER: 7,
   DESCRIBE: 8,
+  CLUSTER_ACTION: 9,
   DESCRIBE_CONFIGS: 10,
   ALTER_CONFIGS: 11,
   IDEMPOTENT_WRITE: 12,

@@ -31,6 +31,10 @@ const KAFKA_COSTS: Readonly<Record<string, RequestCost>> = {
   Metadata: { ...ITEMS, build: 'encode' },
   DescribeCluster: SMALL,
   DescribeLogDirs: QUERY,
+  DescribeQuorum: SMALL,
+  DescribeProducers: QUERY,
+  ElectLeaders: QUERY,
+  AlterPartitionReassignments: ITEMS,
   ListPartitionReassignments: SMALL,
   // The response lists every config of every topic.
   CreateTopics: { itemBytes: 8192 },
@@ -47,6 +51,7 @@ const KAFKA_COSTS: Readonly<Record<string, RequestCost>> = {
   CreateAcls: ITEMS,
   DeleteAcls: { ...ITEMS, build: 'encode' },
   DescribeClientQuotas: QUERY,
+  AlterClientQuotas: ITEMS,
   DescribeUserScramCredentials: QUERY,
   AlterUserScramCredentials: ITEMS,
 }

@@ -36,9 +36,16 @@ const CODES: Partial<Record<ErrorCode, number>> = {
 /** Messages quote client input, and must still fit a protocol string. */
 const MESSAGE_CHARS_MAX = 1000
 
+export interface RecordError {
+  readonly batchIndex: number
+  readonly batchIndexErrorMessage: string
+}
+
 export interface Failure {
   readonly errorCode: number
   readonly errorMessage: string
+  /** For a produced batch: the records that caused the failure. */
+  readonly recordErrors?: readonly RecordError[]
 }
 
 export function failure(name: keyof typeof KAFKA_ERROR, message: string): Failure {

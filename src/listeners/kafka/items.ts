@@ -44,3 +44,22 @@ function tryStart(session: KafkaClientSession, items: number): boolean {
 export function distinct<T>(items: readonly T[], keyOf: (item: T) => string): T[] {
   return [...new Map(items.map((item) => [keyOf(item), item])).values()]
 }
+
+/** The values that occur more than once. */
+export function repeated<T>(values: readonly T[]): Set<T> {
+  const seen = new Set<T>()
+  return new Set(values.filter((value) => seen.has(value) || !seen.add(value)))
+}
+
+/** The partitions of each topic, without repeats, which could multiply the response. */
+export function partitionsByTopic(
+  topics: readonly { readonly name: string; readonly partitionIndexes: readonly number[] }[],
+): Map<string, Set<number>> {
+  const merged = new Map<string, Set<number>>()
+  for (const { name, partitionIndexes } of topics) {
+    const partitions = merged.get(name) ?? new Set<number>()
+    for (const partition of partitionIndexes) partitions.add(partition)
+    merged.set(name, partitions)
+  }
+  return merged
+}

@@ -5,7 +5,9 @@ import { checkDecodedBytes, decodedBytes, type RequestCost } from '../../broker/
 import { decodeHeader, measureRequest } from '../../wire/kafka/frame.ts'
 import { API_VERSIONS } from '../../wire/kafka/messages/api-versions.ts'
 import type { Handler, KafkaClientSession } from './handler.ts'
+import { alterClientQuotas } from './handlers/alter-client-quotas.ts'
 import { alterConfigs } from './handlers/alter-configs.ts'
+import { alterPartitionReassignments } from './handlers/alter-partition-reassignments.ts'
 import { alterUserScramCredentials } from './handlers/alter-user-scram-credentials.ts'
 import { apiVersions, unsupportedApiVersions } from './handlers/api-versions.ts'
 import { createAcls } from './handlers/create-acls.ts'
@@ -21,7 +23,10 @@ import { describeCluster } from './handlers/describe-cluster.ts'
 import { describeConfigs } from './handlers/describe-configs.ts'
 import { describeGroups } from './handlers/describe-groups.ts'
 import { describeLogDirs } from './handlers/describe-log-dirs.ts'
+import { describeProducers } from './handlers/describe-producers.ts'
+import { describeQuorum } from './handlers/describe-quorum.ts'
 import { describeUserScramCredentials } from './handlers/describe-user-scram-credentials.ts'
+import { electLeaders } from './handlers/elect-leaders.ts'
 import { fetchRecords } from './handlers/fetch.ts'
 import { findCoordinator } from './handlers/find-coordinator.ts'
 import { heartbeat } from './handlers/heartbeat.ts'
@@ -62,6 +67,10 @@ const SERVED: readonly Handler[] = [
   metadata,
   describeCluster,
   describeLogDirs,
+  describeQuorum,
+  describeProducers,
+  electLeaders,
+  alterPartitionReassignments,
   listPartitionReassignments,
   createTopics,
   deleteTopics,
@@ -76,6 +85,7 @@ const SERVED: readonly Handler[] = [
   createAcls,
   deleteAcls,
   describeClientQuotas,
+  alterClientQuotas,
   describeUserScramCredentials,
   alterUserScramCredentials,
 ]

@@ -39,3 +39,20 @@ export interface QuorumStatus {
   readonly raft: RaftStatus
   readonly addresses: ReadonlyMap<NodeId, Address>
 }
+
+export interface ReplicaProgress {
+  readonly nodeId: NodeId
+  readonly isVoter: boolean
+  /** The last entry that the replica is known to have. */
+  readonly matchIndex?: number | undefined
+  readonly ackAgoMs?: number | undefined
+}
+
+/** A Raft group as its leader sees it. */
+export interface QuorumProgress {
+  readonly leader: NodeId
+  readonly term: number
+  readonly lastIndex: number
+  readonly appliedIndex: number
+  readonly replicas: readonly ReplicaProgress[]
+}

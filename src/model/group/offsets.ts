@@ -30,7 +30,16 @@ export const OFFSET_COMMIT = {
   /** At most 4,096 bytes. */
   metadata: s.text,
 }
-export type OffsetCommit = s.Struct<typeof OFFSET_COMMIT>
+export interface OffsetCommit extends s.Struct<typeof OFFSET_COMMIT> {
+  /** Of the last record that a Kafka consumer read. Only Kafka clients get it back. */
+  readonly leaderEpoch?: number
+}
+
+export const NO_LEADER_EPOCH = -1
+
+export function withLeaderEpoch<T extends OffsetCommit>(commit: T, leaderEpoch: number): T {
+  return leaderEpoch === NO_LEADER_EPOCH ? commit : { leaderEpoch, ...commit }
+}
 
 const MEMBERS: s.Schema<readonly GroupMember[]> = s.list(
   s.struct({
@@ -61,7 +70,11 @@ export const GROUP_OFFSETS = s.struct({
   offsets: groupPartitionList({ ...OFFSET_COMMIT, topic: s.text }),
 })
 export type GroupOffsets = s.ValueOf<typeof GROUP_OFFSETS>
-export type CommittedOffset = GroupOffsets['offsets'][number]
+export type CommittedOffset = GroupOffsets['offsets'][number] & OffsetCommit
+
+export interface KafkaGroupOffsets extends GroupOffsets {
+  readonly offsets: readonly CommittedOffset[]
+}
 
 export const CLAIM_REQUEST = {
   group: s.text,

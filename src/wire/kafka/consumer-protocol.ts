@@ -8,7 +8,8 @@ import { KafkaReader, KafkaWriter } from './primitives.ts'
 
 export const CONSUMER_PROTOCOL_TYPE = 'consumer'
 
-const SUBSCRIPTION = { version: 'int16', topics: 'string[]', userData: 'bytes' } as const
+const SUBSCRIBED_TOPICS = { version: 'int16', topics: 'string[]' } as const
+const SUBSCRIPTION = { ...SUBSCRIBED_TOPICS, userData: 'bytes' } as const
 const ASSIGNMENT = {
   version: 'int16',
   topics: ['[]', { topic: 'string', partitions: 'int32[]' }],
@@ -20,6 +21,16 @@ export function decodeAssignment(bytes: Uint8Array): GroupMember['assignment'] {
   try {
     const { topics } = decode(new KafkaReader(bytes), ASSIGNMENT, 0)
     return topics.filter(({ partitions }) => partitions.every((partition) => partition >= 0))
+  } catch (error) {
+    if (error instanceof Truncated) return []
+    throw error
+  }
+}
+
+/** The subscribed topics. Empty if unreadable. */
+export function decodeSubscription(bytes: Uint8Array): readonly string[] {
+  try {
+    return decode(new KafkaReader(bytes), SUBSCRIBED_TOPICS, 0).topics
   } catch (error) {
     if (error instanceof Truncated) return []
     throw error

@@ -5,7 +5,9 @@ import { test } from 'node:test'
 import type { Credentials } from '../../../src/client/admin/access-api.ts'
 import { HANDLERS } from '../../../src/listeners/kafka/requests.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
+import { ALTER_CLIENT_QUOTAS } from '../../../src/wire/kafka/messages/alter-client-quotas.ts'
 import { ALTER_CONFIGS } from '../../../src/wire/kafka/messages/alter-configs.ts'
+import { ALTER_PARTITION_REASSIGNMENTS } from '../../../src/wire/kafka/messages/alter-partition-reassignments.ts'
 import { ALTER_USER_SCRAM_CREDENTIALS } from '../../../src/wire/kafka/messages/alter-user-scram-credentials.ts'
 import { CREATE_ACLS } from '../../../src/wire/kafka/messages/create-acls.ts'
 import { CREATE_PARTITIONS } from '../../../src/wire/kafka/messages/create-partitions.ts'
@@ -20,7 +22,10 @@ import { DESCRIBE_CLUSTER } from '../../../src/wire/kafka/messages/describe-clus
 import { DESCRIBE_CONFIGS } from '../../../src/wire/kafka/messages/describe-configs.ts'
 import { DESCRIBE_GROUPS } from '../../../src/wire/kafka/messages/describe-groups.ts'
 import { DESCRIBE_LOG_DIRS } from '../../../src/wire/kafka/messages/describe-log-dirs.ts'
+import { DESCRIBE_PRODUCERS } from '../../../src/wire/kafka/messages/describe-producers.ts'
+import { DESCRIBE_QUORUM } from '../../../src/wire/kafka/messages/describe-quorum.ts'
 import { DESCRIBE_USER_SCRAM_CREDENTIALS } from '../../../src/wire/kafka/messages/describe-user-scram-credentials.ts'
+import { ELECT_LEADERS } from '../../../src/wire/kafka/messages/elect-leaders.ts'
 import { FETCH } from '../../../src/wire/kafka/messages/fetch.ts'
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { HEARTBEAT } from '../../../src/wire/kafka/messages/heartbeat.ts'
@@ -107,7 +112,12 @@ const CASES: readonly Case[] = [
     { groupId, sessionTimeoutMs: 10_000, protocolType: 'consumer', protocols: [{ name: 'range' }] },
     { allowed: 'MEMBER_ID_REQUIRED' },
   ),
-  needing(['consume group'], SYNC_GROUP, member, NOT_A_MEMBER),
+  needing(
+    ['consume group'],
+    SYNC_GROUP,
+    { ...member, protocolType: 'consumer', protocolName: 'range' },
+    NOT_A_MEMBER,
+  ),
   needing(['consume group'], HEARTBEAT, member, NOT_A_MEMBER),
   needing(['consume group'], LEAVE_GROUP, { groupId, members: [member] }, NOT_A_MEMBER),
   needing(['describe group'], DESCRIBE_GROUPS, { groups: [groupId] }),
@@ -123,6 +133,18 @@ const CASES: readonly Case[] = [
   needing(['describe topic'], METADATA, { topics: null }, { isList: true }),
   needing([], DESCRIBE_CLUSTER, {}),
   needing(['describe topic'], DESCRIBE_LOG_DIRS, {}, { isList: true }),
+  needing([], DESCRIBE_QUORUM, { topics: [{ topicName: '__cluster_metadata', partitions: [{}] }] }),
+  needing(['consume topic'], DESCRIBE_PRODUCERS, { topics: [{ name, partitionIndexes: [0] }] }),
+  needing(
+    ['describe topic'],
+    ELECT_LEADERS,
+    { topicPartitions: [{ topic: name, partitions: [0] }] },
+    { allowed: 'ELECTION_NOT_NEEDED' },
+  ),
+  needing(['describe topic'], ELECT_LEADERS, {}, { isList: true }),
+  needing(['reshape topic'], ALTER_PARTITION_REASSIGNMENTS, {
+    topics: [{ name, partitions: [{ replicas: [1] }] }],
+  }),
   needing([], LIST_PARTITION_REASSIGNMENTS, {}),
   needing(
     ['create topic'],
@@ -139,6 +161,9 @@ const CASES: readonly Case[] = [
 
   needing(['admin cluster'], DESCRIBE_ACLS, ANY_ACL),
   needing(['admin cluster'], DESCRIBE_CLIENT_QUOTAS, {}),
+  needing(['admin cluster'], ALTER_CLIENT_QUOTAS, {
+    entries: [{ entity: [{ entityType: 'user', entityName: 'admin' }] }],
+  }),
   needing(['admin cluster'], CREATE_ACLS, { creations: [ACL] }),
   needing(['admin cluster'], DELETE_ACLS, { filters: [{ ...ANY_ACL, resourceNameFilter: 't' }] }),
   needing(['admin cluster'], DESCRIBE_USER_SCRAM_CREDENTIALS, {}),

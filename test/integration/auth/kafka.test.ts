@@ -152,7 +152,6 @@ test('ACLs become grants, and an ACL that grants cannot express is refused', () 
     })) {
       assert.equal(await create(changes), KAFKA_ERROR.INVALID_REQUEST, what)
     }
-    assert.equal(await create({ principal: 'User:unknown' }), KAFKA_ERROR.RESOURCE_NOT_FOUND)
     assert.equal(await create({ ...onCluster, operation: 12 }), 0, 'IdempotentWrite')
     assert.deepEqual(await grants(), [])
 

@@ -176,7 +176,11 @@ export class KafkaGroupCoordinator {
   ): Promise<GroupStatus> {
     const { group, generationId: epoch } = request
     try {
-      if (epoch < 0) {
+      const isFromMember = request.memberId !== '' || request.groupInstanceId !== null
+      if (epoch < 0 && !(isFromMember && (await this.hasMembers(group)))) {
+        // A request without a valid offset is only checked, so that it creates no group.
+        if (commits.length === 0)
+          return (await this.hasMembers(group)) ? 'UNKNOWN_MEMBER_ID' : 'NONE'
         await this.store.reset({ group, kind: 'kafka', offsets: commits, user }, 'kafka')
         return 'NONE'
       }
@@ -199,6 +203,10 @@ export class KafkaGroupCoordinator {
       if (code === 'STALE_EPOCH') return 'REBALANCE_IN_PROGRESS'
       throw error
     }
+  }
+
+  private async hasMembers(group: string): Promise<boolean> {
+    return ((await this.read(group))?.members.length ?? 0) > 0
   }
 
   private async describe(

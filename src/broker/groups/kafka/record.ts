@@ -8,6 +8,7 @@ import { decode, encode } from '../../../wire/kafka/codec.ts'
 import {
   CONSUMER_PROTOCOL_TYPE,
   decodeAssignment,
+  decodeSubscription,
   encodeAssignment,
   encodeSubscription,
 } from '../../../wire/kafka/consumer-protocol.ts'
@@ -55,6 +56,15 @@ export function fromStored(stored: StoredGroup | undefined): GroupSnapshot {
   const phase = record.members.length === 0 ? 'Empty' : GROUP_PHASES[record.phase]
   assert(phase !== undefined, 'a stored Kafka group has a known phase')
   return { ...record, phase, generationId: stored.generation }
+}
+
+/** The topics that the members subscribe to, whether or not they have partitions of them. */
+export function subscribedTopics(stored: StoredGroup): string[] {
+  const { protocolType, members } = stored.kind === 'kafka' ? fromStored(stored) : NEW_GROUP
+  if (protocolType !== CONSUMER_PROTOCOL_TYPE) return []
+  return members.flatMap(({ protocols: [first] }) =>
+    first ? decodeSubscription(first.metadata) : [],
+  )
 }
 
 /** Presents a native group to Kafka's admin tools. */

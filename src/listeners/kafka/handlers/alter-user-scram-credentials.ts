@@ -8,7 +8,7 @@ import {
 } from '../../../model/access/types.ts'
 import { ALTER_USER_SCRAM_CREDENTIALS } from '../../../wire/kafka/messages/alter-user-scram-credentials.ts'
 import type { Item, RequestOf } from '../../../wire/kafka/schema.ts'
-import { accessFailure, allUsers, MECHANISM_CODE } from '../access.ts'
+import { accessFailure, allUsers, MECHANISM_CODE, tryCreateUser } from '../access.ts'
 import { type Failure, failure } from '../errors.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
@@ -41,11 +41,12 @@ export const alterUserScramCredentials: Handler = handler(
 
 /** Applies all of a user's alterations or none. */
 async function alter(
-  { broker, context }: KafkaClientSession,
+  session: KafkaClientSession,
   user: string,
   current: UserInfo | undefined,
   alterations: readonly Alteration[],
 ): Promise<Failure | undefined> {
+  const { broker, context } = session
   if (new Set(alterations.map(({ mechanism }) => mechanism)).size < alterations.length) {
     return failure('DUPLICATE_RESOURCE', 'the request alters a credential twice')
   }
@@ -71,11 +72,7 @@ async function alter(
       return failure('RESOURCE_NOT_FOUND', `the user has no ${mechanism} credential`)
     }
   }
-  await broker.access.alter(
-    context,
-    current === undefined
-      ? { kind: 'createUser', user, credentials }
-      : { kind: 'setCredentials', user, credentials, remove },
-  )
+  if (current === undefined && (await tryCreateUser(session, user, credentials))) return undefined
+  await broker.access.alter(context, { kind: 'setCredentials', user, credentials, remove })
   return undefined
 }

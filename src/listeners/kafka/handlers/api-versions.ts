@@ -1,8 +1,12 @@
+import { BASE_FEATURE_LEVEL } from '../../../model/cluster/versions.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { encodeResponse, type RequestHeader } from '../../../wire/kafka/frame.ts'
 import { API_VERSIONS } from '../../../wire/kafka/messages/api-versions.ts'
 import type { ApiSchema, Item, ResponseOf } from '../../../wire/kafka/schema.ts'
 import { type Handler, handler } from '../handler.ts'
+
+/** The cluster's feature level. Kafka's own features, such as metadata.version, do not apply. */
+const FEATURE = 'eastguard.version'
 
 function versionRange({
   key,
@@ -13,7 +17,16 @@ function versionRange({
 
 export function apiVersions(others: readonly Handler[]): Handler {
   const apis = [API_VERSIONS, ...others.map(({ api }) => api)].sort((a, b) => a.key - b.key)
-  return handler(API_VERSIONS, () => ({ apiKeys: apis.map(versionRange) }))
+  return handler(API_VERSIONS, (_request, { broker, context }) => {
+    const { current, supported } = broker.cluster.featureLevels(context)
+    return {
+      apiKeys: apis.map(versionRange),
+      supportedFeatures: [{ name: FEATURE, minVersion: BASE_FEATURE_LEVEL, maxVersion: supported }],
+      // The level never falls, so it orders the responses of different brokers.
+      finalizedFeaturesEpoch: current,
+      finalizedFeatures: [{ name: FEATURE, minVersionLevel: current, maxVersionLevel: current }],
+    }
+  })
 }
 
 /** Tells a newer client, in the version 0 format, which version to retry with. */

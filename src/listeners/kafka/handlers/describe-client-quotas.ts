@@ -1,10 +1,13 @@
 // Only named users have quotas, so filters for client ids, addresses or defaults match nothing.
 
 import { DESCRIBE_CLIENT_QUOTAS } from '../../../wire/kafka/messages/describe-client-quotas.ts'
-import { accessFailure, allUsers } from '../access.ts'
+import type { RequestOf } from '../../../wire/kafka/schema.ts'
+import { accessFailure, allUsers, QUOTA_KEYS } from '../access.ts'
+import { type Failure, failure } from '../errors.ts'
 import { type Handler, handler } from '../handler.ts'
 
-const MATCH = { EXACT: 0, ANY: 2 } as const
+const MATCH = { EXACT: 0, DEFAULT: 1, ANY: 2 } as const
+const ENTITY_TYPES = ['user', 'client-id', 'ip']
 
 export const describeClientQuotas: Handler = handler(
   DESCRIBE_CLIENT_QUOTAS,
@@ -12,6 +15,8 @@ export const describeClientQuotas: Handler = handler(
     const users =
       session.broker.login.mode === 'off' ? [] : await allUsers(session).catch(accessFailure)
     if ('errorCode' in users) return users
+    const fault = filterFault(components)
+    if (fault !== undefined) return fault
     const [filter] = components
     const matches = (name: string): boolean => {
       if (filter === undefined) return !strict
@@ -22,13 +27,33 @@ export const describeClientQuotas: Handler = handler(
       )
     }
     const entries = users.flatMap(({ name, quota }) => {
-      const values = [
-        { key: 'producer_byte_rate', value: quota.produceBytesPerSecond },
-        { key: 'consumer_byte_rate', value: quota.consumeBytesPerSecond },
-      ].filter(({ value }) => value > 0)
+      const values = Array.from(QUOTA_KEYS, ([key, limit]) => ({
+        key,
+        value: quota[limit],
+      })).filter(({ value }) => value > 0)
       const entity = [{ entityType: 'user', entityName: name }]
       return values.length > 0 && matches(name) ? [{ entity, values }] : []
     })
     return { entries }
   },
 )
+
+function filterFault(
+  components: RequestOf<typeof DESCRIBE_CLIENT_QUOTAS>['components'],
+): Failure | undefined {
+  const seen = new Set<string>()
+  for (const { entityType, matchType, match } of components) {
+    if (entityType === '' || seen.has(entityType))
+      return failure('INVALID_REQUEST', 'an entity type is empty or is given twice')
+    if (!ENTITY_TYPES.includes(entityType))
+      return failure('UNSUPPORTED_VERSION', `there is no entity type ${entityType}`)
+    if (matchType < MATCH.EXACT || matchType > MATCH.ANY)
+      return failure('INVALID_REQUEST', `there is no match type ${matchType}`)
+    if ((matchType === MATCH.EXACT) !== (match !== null))
+      return failure('INVALID_REQUEST', 'an exact match needs a name, and other matches have none')
+    seen.add(entityType)
+  }
+  return seen.has('ip') && seen.size > 1
+    ? failure('INVALID_REQUEST', 'an address cannot be combined with a user or client id')
+    : undefined
+}

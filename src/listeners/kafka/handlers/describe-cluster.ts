@@ -1,17 +1,24 @@
 import { DESCRIBE_CLUSTER } from '../../../wire/kafka/messages/describe-cluster.ts'
+import { authorizedOperations } from '../authorized-operations.ts'
 import { Brokers } from '../brokers.ts'
 import { failure } from '../errors.ts'
 import { type Handler, handler } from '../handler.ts'
 
 const BROKER_ENDPOINTS = 1
+const CONTROLLER_ENDPOINTS = 2
 
-export const describeCluster: Handler = handler(DESCRIBE_CLUSTER, ({ endpointType }, session) => {
-  if (endpointType !== BROKER_ENDPOINTS)
+export const describeCluster: Handler = handler(DESCRIBE_CLUSTER, (request, session) => {
+  if (request.endpointType === CONTROLLER_ENDPOINTS)
     return failure('MISMATCHED_ENDPOINT_TYPE', 'there are no controllers; use bootstrap.servers')
+  if (request.endpointType !== BROKER_ENDPOINTS)
+    return failure('UNSUPPORTED_ENDPOINT_TYPE', `there is no endpoint type ${request.endpointType}`)
   const brokers = new Brokers(session)
   return {
     clusterId: session.broker.identity.clusterId,
     controllerId: brokers.controllerId,
     brokers: brokers.nodes().map((node) => ({ ...node, brokerId: node.nodeId })),
+    clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
+      ? authorizedOperations(session, 'cluster')
+      : undefined,
   }
 })

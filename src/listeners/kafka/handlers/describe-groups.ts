@@ -1,5 +1,6 @@
 import { metadataFor } from '../../../model/group/kafka-group.ts'
 import { DESCRIBE_GROUPS } from '../../../wire/kafka/messages/describe-groups.ts'
+import { authorizedOperations } from '../authorized-operations.ts'
 import { groupFailure } from '../groups.ts'
 import { type Handler, handler } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
@@ -8,16 +9,25 @@ export const describeGroups: Handler = handler(DESCRIBE_GROUPS, async (request, 
   groups: await mapInChunks(session, [...new Set(request.groups)], async (groupId) => {
     try {
       const found = await session.broker.kafkaGroups.describe(session.context, groupId)
-      if (found === undefined) return { groupId, groupState: 'Dead' }
+      const group = {
+        groupId,
+        authorizedOperations: request.includeAuthorizedOperations
+          ? authorizedOperations(session, 'group', groupId)
+          : undefined,
+      }
+      if (found === undefined) return { ...group, groupState: 'Dead' }
       const { phase, protocolType, protocolName, members } = found
-      const summary = { groupId, groupState: phase, protocolType, members }
-      if (phase !== 'Stable') return summary
+      const isStable = phase === 'Stable'
       return {
-        ...summary,
-        protocolData: protocolName,
+        ...group,
+        groupState: phase,
+        protocolType,
+        protocolData: isStable ? protocolName : '',
         members: members.map((member) => ({
           ...member,
-          memberMetadata: metadataFor(member, protocolName),
+          // As Java prints an address. Tools strip the slash.
+          clientHost: member.clientHost && `/${member.clientHost}`,
+          memberMetadata: isStable ? metadataFor(member, protocolName) : undefined,
           memberAssignment: member.assignment,
         })),
       }

@@ -31,7 +31,12 @@ export const describeLogDirs: Handler = handler(DESCRIBE_LOG_DIRS, async (reques
     const self = brokers.find((each) => each.nodeId === broker.identity.nodeId)
     return {
       results: [
-        { logDir, topics, totalBytes: self?.diskTotalBytes, usableBytes: self?.diskFreeBytes },
+        {
+          logDir,
+          topics: topics.filter(({ partitions }) => partitions.length > 0),
+          totalBytes: self?.diskTotalBytes,
+          usableBytes: self?.diskFreeBytes,
+        },
       ],
     }
   } catch (error) {

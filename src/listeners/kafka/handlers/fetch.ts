@@ -23,6 +23,7 @@ import { localTopic, openSegment, type TopicRef, topicFailure } from '../topics.
 type Request = RequestOf<typeof FETCH>
 type PartitionResponse = Item<Item<ResponseOf<typeof FETCH>['responses']>['partitions']>
 
+const READ_COMMITTED = 1
 const ZSTD_VERSION = 10
 const FOLLOWER_VERSION = 11
 const TOPIC_ID_VERSION = 13
@@ -82,7 +83,8 @@ export const fetchRecords: Handler = handler(FETCH, async (request, session, { v
       partitionIndex: partition,
       highWatermark: -1,
       lastStableOffset: response?.highWatermark,
-      abortedTransactions: [],
+      abortedTransactions:
+        request.isolationLevel === READ_COMMITTED && !response?.errorCode ? [] : null,
       records: [],
       currentLeader: brokers.currentLeader(ref, partition, response?.errorCode ?? KAFKA_ERROR.NONE),
       ...response,
@@ -155,8 +157,7 @@ function responseTo(
   { error, entries, highWatermark, logStart: logStartOffset }: FetchedPartition,
   version: number,
 ): PartitionResponse {
-  if (error !== undefined)
-    return { ...topicFailure(ref, error, 'NOT_LEADER_OR_FOLLOWER'), highWatermark, logStartOffset }
+  if (error !== undefined) return topicFailure(ref, error, 'NOT_LEADER_OR_FOLLOWER')
   if (entries.length === 0) return { highWatermark, logStartOffset, preferredReadReplica }
   const batches = withoutEmptyBatches(entries.map(({ batch }) => batch))
   if (version < ZSTD_VERSION && batches.some((batch) => batchCodec(batch) === 'zstd')) {

@@ -18,8 +18,10 @@ type PartitionResponse = Item<Item<ResponseOf<typeof LIST_OFFSETS>['topics']>['p
 const LATEST = -1
 const EARLIEST = -2
 const MAX_TIMESTAMP = -3
+const MAX_TIMESTAMP_VERSION = 7
 
-export const listOffsets: Handler = handler(LIST_OFFSETS, async (request, session) => {
+export const listOffsets: Handler = handler(LIST_OFFSETS, async (request, session, { version }) => {
+  const leastTimestamp = version >= MAX_TIMESTAMP_VERSION ? MAX_TIMESTAMP : EARLIEST
   const requested = groupByTopic(request.topics)
   return {
     topics: await mapInChunks(session, [...requested], async ([name, partitions]) => {
@@ -30,9 +32,11 @@ export const listOffsets: Handler = handler(LIST_OFFSETS, async (request, sessio
       return {
         name,
         partitions: await mapInChunks(session, [...partitions], async ([partitionIndex, asked]) => {
-          if ('errorCode' in topic) return { partitionIndex, ...topic }
           if (asked === 'repeated')
             return { partitionIndex, errorCode: KAFKA_ERROR.INVALID_REQUEST }
+          if (asked.timestamp < leastTimestamp)
+            return { partitionIndex, errorCode: KAFKA_ERROR.UNSUPPORTED_VERSION }
+          if ('errorCode' in topic) return { partitionIndex, ...topic }
           return { partitionIndex, ...(await lookUp(session, topic, asked)) }
         }),
       }
@@ -61,7 +65,6 @@ async function lookUp(
 ): Promise<PartitionResponse> {
   const errorCode = checkRole(session, topic, { partition, currentLeaderEpoch }, 'leader')
   if (errorCode !== KAFKA_ERROR.NONE) return { errorCode }
-  if (timestamp < MAX_TIMESTAMP) return { errorCode: KAFKA_ERROR.UNSUPPORTED_VERSION }
   try {
     const found = await search(
       (at) => findOffset(session, { topicId: topic.topicId, partition, at }),

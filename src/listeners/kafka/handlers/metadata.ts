@@ -7,6 +7,7 @@ import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { isFlexible } from '../../../wire/kafka/frame.ts'
 import { METADATA } from '../../../wire/kafka/messages/metadata.ts'
 import { type Item, type ResponseOf, ZERO_UUID } from '../../../wire/kafka/schema.ts'
+import { authorizedOperations } from '../authorized-operations.ts'
 import { Brokers } from '../brokers.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { distinct, mapInChunks } from '../items.ts'
@@ -23,6 +24,14 @@ const FRESH_MS_MAX = 1000
 /** Further topics get LEADER_NOT_AVAILABLE, on which a client that needs them asks again. */
 const CREATIONS_MAX = 1000
 
+/** An empty topic of such a name would make a monitor report that all is well. */
+const KAFKA_INTERNAL_TOPICS: ReadonlySet<string> = new Set([
+  '__consumer_offsets',
+  '__transaction_state',
+  '__share_group_state',
+  '__cluster_metadata',
+])
+
 export const metadata: Handler = handler(METADATA, async (request, session, { version }) => {
   const { broker, context, settings } = session
   const brokers = new Brokers(session)
@@ -30,8 +39,15 @@ export const metadata: Handler = handler(METADATA, async (request, session, { ve
   const wantsAll = request.topics === null || (version === 0 && request.topics.length === 0)
   const named = distinct(request.topics ?? [], (requested) => requested.name || requested.topicId)
   const [, topicSchema] = METADATA.response.topics
+  const operationsOn = (name: string | null | undefined): number | undefined =>
+    request.includeTopicAuthorizedOperations && name
+      ? authorizedOperations(session, 'topic', name)
+      : undefined
   const encoded = (topic: TopicView): TopicResponse =>
-    encodeElement(topicSchema, version, isFlexible(METADATA, version), describe(topic, brokers))
+    encodeElement(topicSchema, version, isFlexible(METADATA, version), {
+      topicAuthorizedOperations: operationsOn(topic.name),
+      ...describe(topic, brokers),
+    })
   const { clock } = session.ports
   const freshUntilMs = clock.monotonic() + FRESH_MS_MAX
   const creations = { left: CREATIONS_MAX }
@@ -44,13 +60,17 @@ export const metadata: Handler = handler(METADATA, async (request, session, { ve
       const local = clock.monotonic() < freshUntilMs ? undefined : broker.topics.local(context, ref)
       return local ?? (await findOrCreate(session, ref, mayCreate, creations))
     } catch (error) {
-      return { ...requested, ...topicFailure(ref, error, 'LEADER_NOT_AVAILABLE') }
+      const failed = topicFailure(ref, error, 'LEADER_NOT_AVAILABLE')
+      return { topicAuthorizedOperations: operationsOn(requested.name), ...requested, ...failed }
     }
   })
   return async () => ({
     brokers: brokers.nodes(),
     clusterId: broker.identity.clusterId,
     controllerId: brokers.controllerId,
+    clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
+      ? authorizedOperations(session, 'cluster')
+      : undefined,
     topics: await mapInChunks(
       session,
       wantsAll ? broker.topics.list(context) : found,
@@ -71,6 +91,7 @@ async function findOrCreate(
     return await topics.route(context, ref)
   } catch (error) {
     if (!mayCreate || name === undefined || !hasCode(error, 'UNKNOWN_TOPIC')) throw error
+    if (KAFKA_INTERNAL_TOPICS.has(name)) throw error
   }
   if (--creations.left < 0)
     throw new EastGuardError('TOO_MANY_REQUESTS', 'the request has created too many topics')

@@ -1,5 +1,5 @@
 import { utf8 } from '../../../base/bytes.ts'
-import { COMMIT_METADATA_BYTES_MAX } from '../../../model/group/offsets.ts'
+import { COMMIT_METADATA_BYTES_MAX, withLeaderEpoch } from '../../../model/group/offsets.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { OFFSET_COMMIT } from '../../../wire/kafka/messages/offset-commit.ts'
 import { groupFailure, partitionError } from '../groups.ts'
@@ -12,14 +12,19 @@ export const offsetCommit: Handler = handler(OFFSET_COMMIT, async (request, sess
   const topics = await mapInChunks(session, request.topics, async ({ name, partitions }) => {
     const topic = await findTopic(session, { name })
     const checked = partitions.map(
-      ({ partitionIndex: partition, committedOffset: offset, committedMetadata }) => {
+      ({
+        partitionIndex: partition,
+        committedOffset: offset,
+        committedMetadata,
+        committedLeaderEpoch,
+      }) => {
         const metadata = committedMetadata ?? ''
-        const isTooLarge = metadata !== '' && utf8(metadata).length > COMMIT_METADATA_BYTES_MAX
-        const errorCode = isTooLarge
-          ? KAFKA_ERROR.OFFSET_METADATA_TOO_LARGE
-          : partitionError(topic, partition)
+        const errorCode = partitionError(topic, partition)
         if (errorCode !== undefined || 'errorCode' in topic) return { partition, errorCode }
-        return { partition, commit: { topicId: topic.topicId, partition, offset, metadata } }
+        if (metadata !== '' && utf8(metadata).length > COMMIT_METADATA_BYTES_MAX)
+          return { partition, isTooLarge: true }
+        const commit = { topicId: topic.topicId, partition, offset, metadata }
+        return { partition, commit: withLeaderEpoch(commit, committedLeaderEpoch) }
       },
     )
     return { name, checked }
@@ -31,22 +36,27 @@ export const offsetCommit: Handler = handler(OFFSET_COMMIT, async (request, sess
     memberId,
     groupInstanceId,
   } = request
-  const outcome =
-    offsets.length === 0
-      ? KAFKA_ERROR.NONE
-      : await session.broker.kafkaGroups
-          .commit(session.context, { group, generationId, memberId, groupInstanceId, offsets })
-          .then(
-            (status) => KAFKA_ERROR[status],
-            (error: unknown) =>
-              groupFailure(error, { OFFSETS_TOO_LARGE: 'INVALID_COMMIT_OFFSET_SIZE' }).errorCode,
-          )
+  const outcome = topics.every(({ checked }) =>
+    checked.every(({ errorCode }) => errorCode !== undefined),
+  )
+    ? KAFKA_ERROR.NONE
+    : await session.broker.kafkaGroups
+        .commit(session.context, { group, generationId, memberId, groupInstanceId, offsets })
+        .then(
+          (status) => KAFKA_ERROR[status],
+          (error: unknown) =>
+            groupFailure(error, { OFFSETS_TOO_LARGE: 'INVALID_COMMIT_OFFSET_SIZE' }).errorCode,
+        )
   return {
     topics: topics.map(({ name, checked }) => ({
       name,
-      partitions: checked.map(({ partition, errorCode }) => ({
+      partitions: checked.map(({ partition, errorCode, isTooLarge }) => ({
         partitionIndex: partition,
-        errorCode: errorCode ?? outcome,
+        errorCode:
+          errorCode ??
+          (isTooLarge && outcome === KAFKA_ERROR.NONE
+            ? KAFKA_ERROR.OFFSET_METADATA_TOO_LARGE
+            : outcome),
       })),
     })),
   }

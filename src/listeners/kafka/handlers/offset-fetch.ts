@@ -4,7 +4,7 @@ import { OFFSET_FETCH } from '../../../wire/kafka/messages/offset-fetch.ts'
 import type { RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
 import { groupFailure } from '../groups.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
-import { distinct, mapInChunks } from '../items.ts'
+import { distinct, mapInChunks, partitionsByTopic } from '../items.ts'
 import { localTopic } from '../topics.ts'
 
 type GroupRequest = Pick<RequestOf<typeof OFFSET_FETCH>, 'groupId' | 'topics'>
@@ -37,7 +37,7 @@ async function fetchGroup(
   } catch (error) {
     errorCode = groupFailure(error).errorCode
   }
-  const requested = topics === null ? commits : mergeRepeats(topics)
+  const requested = topics === null ? commits : partitionsByTopic(topics)
   return {
     errorCode,
     topics: [...requested].map(([name, partitions]) => {
@@ -45,8 +45,18 @@ async function fetchGroup(
       return {
         name,
         partitions: Array.from(partitions.keys(), (partitionIndex) => {
-          const { offset = NO_OFFSET, metadata = '' } = commits.get(name)?.get(partitionIndex) ?? {}
-          return { partitionIndex, committedOffset: offset, metadata, errorCode: topicError }
+          const {
+            offset = NO_OFFSET,
+            metadata = '',
+            leaderEpoch,
+          } = commits.get(name)?.get(partitionIndex) ?? {}
+          return {
+            partitionIndex,
+            committedOffset: offset,
+            committedLeaderEpoch: leaderEpoch,
+            metadata,
+            errorCode: topicError,
+          }
         }),
       }
     }),
@@ -58,15 +68,4 @@ function denialCode(session: KafkaClientSession, name: string): number {
   const topic = localTopic(session, { name })
   const denied = KAFKA_ERROR.TOPIC_AUTHORIZATION_FAILED
   return topic && 'errorCode' in topic && topic.errorCode === denied ? denied : KAFKA_ERROR.NONE
-}
-
-/** Keeps a request that repeats a partition from multiplying its metadata in the response. */
-function mergeRepeats(topics: NonNullable<GroupRequest['topics']>): Map<string, Set<number>> {
-  const merged = new Map<string, Set<number>>()
-  for (const { name, partitionIndexes } of topics) {
-    const partitions = merged.get(name) ?? new Set<number>()
-    for (const partition of partitionIndexes) partitions.add(partition)
-    merged.set(name, partitions)
-  }
-  return merged
 }

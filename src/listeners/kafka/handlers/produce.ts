@@ -2,10 +2,13 @@ import { EMPTY } from '../../../base/bytes.ts'
 import { ACKS_ALL } from '../../../broker/api.ts'
 import {
   BATCH_HEADER_BYTES,
+  baseOffset as baseOffsetOf,
+  baseSequence,
   maxTimestamp,
   NO_PRODUCER,
   producerId,
 } from '../../../model/batch/header.ts'
+import type { TopicView } from '../../../model/topic/metadata.ts'
 import { topicNameFault } from '../../../model/topic/name.ts'
 import { PRODUCE } from '../../../wire/kafka/messages/produce.ts'
 import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
@@ -13,6 +16,7 @@ import { Brokers } from '../brokers.ts'
 import { type Failure, failure } from '../errors.ts'
 import { type Handler, handler, perSession } from '../handler.ts'
 import { type PartitionWrite, ProducePipeline } from '../produce-pipeline.ts'
+import { addRecordErrors } from '../record-errors.ts'
 import { localTopic } from '../topics.ts'
 
 type Request = RequestOf<typeof PRODUCE>
@@ -20,14 +24,20 @@ type PartitionResponse = Item<Item<ResponseOf<typeof PRODUCE>['responses']>['par
 
 /** Older versions are advertised only because librdkafka otherwise disables compression. */
 const VERSION_MIN = 3
+const RECORD_ERRORS_VERSION = 8
 const NO_BATCH = failure('INVALID_RECORD', 'a partition needs exactly one record batch v2')
+const NO_PARTITION = failure('UNKNOWN_TOPIC_OR_PARTITION', 'there is no such partition')
+const NO_TRANSACTIONS = failure(
+  'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
+  'transactions are not supported',
+)
 
 const pipelineOf = perSession((session) => new ProducePipeline(session))
 
 export const produce: Handler = handler(PRODUCE, async (request, session, { version }) => {
   const rejected = checkRequest(request, version)
   const topics = request.topicData.map(({ name, partitionData }) => {
-    const found = rejected ?? localTopic(session, { name }) ?? checkName(name)
+    const found = localTopic(session, { name }) ?? checkName(name)
     const [view, failed] =
       found !== undefined && 'errorCode' in found ? [undefined, found] : [found, undefined]
     const writes = partitionData.map(({ index: partition, records }): PartitionWrite => {
@@ -38,7 +48,7 @@ export const produce: Handler = handler(PRODUCE, async (request, session, { vers
         batch,
         view,
         baseOffset: -1,
-        failed: failed ?? (batch.length < BATCH_HEADER_BYTES ? NO_BATCH : undefined),
+        failed: failed ?? checkWrite(rejected, view, partition, batch),
       }
     })
     return { name, writes }
@@ -56,6 +66,8 @@ export const produce: Handler = handler(PRODUCE, async (request, session, { vers
       session.close(`a write with acks=0 failed: ${firstFailure.errorMessage}`)
     return undefined
   }
+  if (firstFailure !== undefined && version >= RECORD_ERRORS_VERSION)
+    await addRecordErrors(session, all)
   const brokers = new Brokers(session)
   const responses = topics.map(({ name, writes }) => ({
     name,
@@ -71,9 +83,7 @@ function checkRequest({ acks, transactionalId }: Request, version: number): Fail
   if (version < VERSION_MIN)
     return failure('UNSUPPORTED_VERSION', 'Produce needs version 3 or later')
   if (Math.abs(acks) > 1) return failure('INVALID_REQUIRED_ACKS', `acks is ${acks}, not -1, 0 or 1`)
-  return transactionalId
-    ? failure('TRANSACTIONAL_ID_AUTHORIZATION_FAILED', 'transactions are not supported')
-    : undefined
+  return transactionalId ? NO_TRANSACTIONS : undefined
 }
 
 function isIdempotent({ batch }: PartitionWrite): boolean {
@@ -82,7 +92,28 @@ function isIdempotent({ batch }: PartitionWrite): boolean {
 
 function checkName(name: string): Failure | undefined {
   const fault = topicNameFault(name)
-  return fault === undefined ? undefined : failure('INVALID_TOPIC_EXCEPTION', fault)
+  return fault === undefined ? undefined : failure('UNKNOWN_TOPIC_OR_PARTITION', fault)
+}
+
+/** As in Kafka, an unknown partition is reported first. The pipeline looks for a new one. */
+function checkWrite(
+  rejected: Failure | undefined,
+  view: TopicView | undefined,
+  partition: number,
+  batch: Uint8Array,
+): Failure | undefined {
+  const failed = rejected ?? checkHeader(batch)
+  if (failed === undefined || failed === NO_TRANSACTIONS) return failed
+  return partition >= 0 && partition < (view?.policy.partitions ?? 0) ? failed : NO_PARTITION
+}
+
+function checkHeader(batch: Uint8Array): Failure | undefined {
+  if (batch.length < BATCH_HEADER_BYTES) return NO_BATCH
+  if (baseOffsetOf(batch) !== 0)
+    return failure('INVALID_RECORD', 'the base offset of a batch must be 0')
+  if (producerId(batch) >= 0 && baseSequence(batch) < 0)
+    return failure('INVALID_RECORD', 'a batch with a producer id needs a sequence')
+  return undefined
 }
 
 function respond(write: PartitionWrite, brokers: Brokers): PartitionResponse {

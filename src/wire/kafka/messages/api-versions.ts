@@ -18,5 +18,14 @@ export const API_VERSIONS = {
       },
     ],
     throttleTimeMs: 'int32 1+',
+    supportedFeatures: [
+      '[] 3+ tag=0',
+      { name: 'string', minVersion: 'int16', maxVersion: 'int16' },
+    ],
+    finalizedFeaturesEpoch: 'int64 3+ tag=1 default=-1',
+    finalizedFeatures: [
+      '[] 3+ tag=2',
+      { name: 'string', maxVersionLevel: 'int16', minVersionLevel: 'int16' },
+    ],
   },
 } as const

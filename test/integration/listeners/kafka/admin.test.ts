@@ -19,9 +19,9 @@ test('CreateTopics explains each invalid setting, and validateOnly creates nothi
       [{ numPartitions: 0 }, KAFKA_ERROR.INVALID_PARTITIONS, /partition count/],
       [{ replicationFactor: 4 }, KAFKA_ERROR.INVALID_REPLICATION_FACTOR, /3 brokers/],
       [
-        { assignments: [{ brokerIds: [1] }] },
+        { assignments: [{ brokerIds: [4] }] },
         KAFKA_ERROR.INVALID_REPLICA_ASSIGNMENT,
-        /places replicas/,
+        /no broker 4/,
       ],
       [
         { configs: [{ name: 'retention.ms', value: '-2' }] },

@@ -49,7 +49,12 @@ async function join(client: RawClient, version: number = 9): Promise<Member> {
   const member = { groupId, memberId, generationId }
   const synced = await client.call(
     SYNC_GROUP,
-    { ...member, assignments: [{ memberId, assignment }] },
+    {
+      ...member,
+      protocolType: 'consumer',
+      protocolName: 'range',
+      assignments: [{ memberId, assignment }],
+    },
     atMost(version, SYNC_GROUP),
   )
   assert.deepEqual([...synced.assignment], [...assignment])

@@ -1,0 +1,59 @@
+// What the caller may do with a resource, as the bit field of Kafka's ACL operations.
+
+import { ADMINISTER } from '../../model/access/grants.ts'
+import type { AccessOperation, Action, ResourceType } from '../../model/access/types.ts'
+import { OPERATION } from './acls.ts'
+import type { KafkaClientSession } from './handler.ts'
+
+/** `login` needs no grant. No grant allows `unrestricted`, so only a caller without a user has it. */
+type Need = AccessOperation | Action | 'login' | 'unrestricted'
+
+/** Only a wildcard grant matches the empty name. */
+const CREATE_ANY_TOPIC: Action = { operation: 'create', resource: 'topic', name: '' }
+
+/** The operations that Kafka has for each kind of resource. */
+const NEEDS: Readonly<Record<ResourceType, readonly (readonly [number, Need])[]>> = {
+  topic: [
+    [OPERATION.READ, 'consume'],
+    [OPERATION.WRITE, 'produce'],
+    [OPERATION.CREATE, 'create'],
+    [OPERATION.DELETE, 'delete'],
+    [OPERATION.ALTER, 'reshape'],
+    [OPERATION.DESCRIBE, 'describe'],
+    [OPERATION.DESCRIBE_CONFIGS, 'describe'],
+    [OPERATION.ALTER_CONFIGS, 'reshape'],
+  ],
+  group: [
+    [OPERATION.READ, 'consume'],
+    [OPERATION.DELETE, 'delete'],
+    [OPERATION.DESCRIBE, 'describe'],
+    [OPERATION.DESCRIBE_CONFIGS, 'describe'],
+    [OPERATION.ALTER_CONFIGS, 'unrestricted'],
+  ],
+  cluster: [
+    [OPERATION.CREATE, CREATE_ANY_TOPIC],
+    [OPERATION.ALTER, ADMINISTER],
+    [OPERATION.DESCRIBE, 'login'],
+    [OPERATION.CLUSTER_ACTION, 'unrestricted'],
+    [OPERATION.DESCRIBE_CONFIGS, 'login'],
+    [OPERATION.ALTER_CONFIGS, ADMINISTER],
+    [OPERATION.IDEMPOTENT_WRITE, 'login'],
+  ],
+}
+
+export function authorizedOperations(
+  { broker, context }: KafkaClientSession,
+  resource: ResourceType,
+  name: string = '',
+): number {
+  const isAllowed = (need: Need): boolean => {
+    if (need === 'login') return true
+    if (need === 'unrestricted') return context.principal === undefined
+    const action = typeof need === 'string' ? { operation: need, resource, name } : need
+    return broker.access.allows(context, action)
+  }
+  return NEEDS[resource].reduce(
+    (bits, [bit, need]) => (isAllowed(need) ? bits | (1 << bit) : bits),
+    0,
+  )
+}

@@ -1,0 +1,189 @@
+// What admin tools and clients are told about the cluster, producers, records and commits.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { gzipSync } from 'node:zlib'
+import { utf8 } from '../../../../src/base/bytes.ts'
+import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
+import { BatchBuilder, NOT_IDEMPOTENT } from '../../../../src/model/batch/encode.ts'
+import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
+import { API_VERSIONS } from '../../../../src/wire/kafka/messages/api-versions.ts'
+import { DESCRIBE_PRODUCERS } from '../../../../src/wire/kafka/messages/describe-producers.ts'
+import { DESCRIBE_QUORUM } from '../../../../src/wire/kafka/messages/describe-quorum.ts'
+import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
+import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
+import { OFFSET_COMMIT } from '../../../../src/wire/kafka/messages/offset-commit.ts'
+import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
+import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
+import { type KafkaCluster, type RawClient, withKafkaCluster } from './client.ts'
+import { batchAt, first, locate, send, withTopic } from './partition.ts'
+
+const groupId = 'g'
+
+async function connectAll({ connect }: KafkaCluster): Promise<RawClient[]> {
+  const { brokers } = await (await connect()).call(METADATA, { topics: [] })
+  return await Promise.all(brokers.map((broker) => connect(broker)))
+}
+
+async function commit(
+  cluster: KafkaCluster,
+  committedOffset: number,
+  committedLeaderEpoch: number,
+): Promise<void> {
+  const coordinator = await (await cluster.connect()).call(FIND_COORDINATOR, { key: groupId }, 0)
+  await cluster.sleep(1000)
+  const topics = [{ name: 't', partitions: [{ committedOffset, committedLeaderEpoch }] }]
+  const response = await (await cluster.connect(coordinator)).call(OFFSET_COMMIT, {
+    groupId,
+    topics,
+  })
+  assert.equal(first(first(response.topics).partitions).errorCode, 0)
+}
+
+async function committed(client: RawClient): Promise<number[]> {
+  const { topics } = await client.call(OFFSET_FETCH, { groupId }, 7)
+  const { committedOffset, committedLeaderEpoch } = first(first(topics).partitions)
+  return [committedOffset, committedLeaderEpoch]
+}
+
+for (const featureLevel of [1, 2]) {
+  const atLevel = (body: (cluster: KafkaCluster) => Promise<void>): Promise<void> =>
+    withKafkaCluster(body, 1, { capabilities: { ...CAPABILITIES, featureLevel } })
+
+  test(`ApiVersions and DescribeQuorum describe the cluster from every broker (level ${featureLevel})`, () =>
+    atLevel(async (cluster) => {
+      const topics = [{ topicName: '__cluster_metadata', partitions: [{}] }]
+      const leaders = new Set<number>()
+      let complete = 0
+      for (const client of await connectAll(cluster)) {
+        const { supportedFeatures, finalizedFeatures } = await client.call(API_VERSIONS, {})
+        const name = 'eastguard.version'
+        assert.deepEqual(supportedFeatures, [{ name, minVersion: 1, maxVersion: featureLevel }])
+        assert.deepEqual(finalizedFeatures, [
+          { name, maxVersionLevel: featureLevel, minVersionLevel: featureLevel },
+        ])
+        const response = await client.call(DESCRIBE_QUORUM, { topics })
+        const { leaderId, currentVoters, highWatermark } = first(first(response.topics).partitions)
+        leaders.add(leaderId)
+        assert.deepEqual(
+          new Set(currentVoters.map(({ replicaId }) => replicaId)),
+          new Set([1, 2, 3]),
+        )
+        assert.equal(response.nodes.length, 3)
+        assert.ok(highWatermark > 0)
+        if (currentVoters.every(({ logEndOffset }) => logEndOffset === highWatermark)) complete++
+      }
+      assert.deepEqual([leaders.size, complete], [1, featureLevel === 1 ? 1 : 3])
+    }))
+
+  test(`a commit's leader epoch is returned by every broker from level 2 on (level ${featureLevel})`, () =>
+    atLevel(async (cluster) => {
+      await withTopic(cluster)
+      await commit(cluster, 5, 3)
+      for (const client of await connectAll(cluster))
+        assert.deepEqual(await committed(client), [5, featureLevel === 1 ? -1 : 3])
+    }))
+}
+
+test("a commit's leader epoch survives the loss of each broker, and still validates its offset", async () => {
+  for (const stopped of [0, 1, 2]) {
+    await withKafkaCluster(async (cluster) => {
+      const { leader, epoch } = await withTopic(cluster)
+      const clients = await connectAll(cluster)
+      await send(leader, batchAt([1, 2]))
+      await commit(cluster, 2, epoch)
+      await cluster.native.admin().splitRange('t', 0)
+      await cluster.brokers[stopped]?.stop()
+      await cluster.sleep(5000)
+      const survivor = await Promise.any(
+        clients.map(async (client) => ({ client, found: await committed(client) })),
+      )
+      assert.deepEqual(survivor.found, [2, epoch])
+      const { brokers } = await survivor.client.call(METADATA, { topics: [] })
+      const now = await locate(cluster, first(brokers))
+      const partitions = [{ leaderEpoch: epoch, currentLeaderEpoch: now.epoch }]
+      const { topics } = await now.leader.call(OFFSET_FOR_LEADER_EPOCH, {
+        topics: [{ topic: 't', partitions }],
+      })
+      assert.equal(first(first(topics).partitions).endOffset, 2)
+    })
+  }
+})
+
+test('an offset that a native client sets has no leader epoch', () =>
+  withKafkaCluster(async (cluster) => {
+    const { leader } = await withTopic(cluster)
+    await send(leader, batchAt([1, 2]))
+    await commit(cluster, 1, 1)
+    assert.doesNotMatch(
+      JSON.stringify(await cluster.native.admin().describeGroup(groupId)),
+      /leaderEpoch/,
+    )
+    await cluster.native.admin().resetOffsets(groupId, 'latest', { topic: 't' })
+    assert.deepEqual(await committed(leader), [2, -1])
+  }))
+
+test("DescribeProducers lists a partition's producers on its leader, also after a split", () =>
+  withKafkaCluster(async (cluster) => {
+    await send((await withTopic(cluster)).leader, batchAt([1, 2, 3], 0))
+    await cluster.native.admin().splitRange('t', 0)
+    await cluster.sleep(1000)
+    const producersOf = async (client: RawClient, partition: number): Promise<string> => {
+      const { topics } = await client.call(DESCRIBE_PRODUCERS, {
+        topics: [{ name: 't', partitionIndexes: [partition] }],
+      })
+      const { errorCode, activeProducers } = first(first(topics).partitions)
+      const listed = activeProducers.map(
+        (each) => `${each.producerId}/${each.producerEpoch}/${each.lastSequence}`,
+      )
+      return errorCode === 0 ? listed.join() : `error ${errorCode}`
+    }
+    const clients = await connectAll(cluster)
+    const fromAll = async (partition: number): Promise<string[]> =>
+      (await Promise.all(clients.map((client) => producersOf(client, partition)))).sort()
+    assert.deepEqual(await fromAll(0), ['7/0/2', 'error 6', 'error 6'])
+    assert.deepEqual(await fromAll(1), ['', 'error 6', 'error 6'])
+    assert.deepEqual(await fromAll(2), ['error 3', 'error 3', 'error 3'])
+  }))
+
+test('a refused batch names its records without a key, up to a limit', () =>
+  withKafkaCluster(async (cluster) => {
+    const { leader } = await withTopic(cluster, { cleanupPolicy: 'compact' })
+    for (const isCompressed of [false, true]) {
+      const refused = async (keys: readonly (string | null)[]): Promise<number[]> => {
+        const builder = new BatchBuilder()
+        for (const key of keys) builder.append(key === null ? null : utf8(key), utf8('v'), [], 1)
+        const compressed = {
+          codec: 'gzip',
+          compressedRecords: gzipSync(builder.records()),
+        } as const
+        const { errorCode, recordErrors } = await send(
+          leader,
+          builder.finish({ ...NOT_IDEMPOTENT, ...(isCompressed && compressed) }),
+        )
+        assert.equal(errorCode, KAFKA_ERROR.INVALID_RECORD)
+        return recordErrors.map(({ batchIndex }) => batchIndex)
+      }
+      assert.deepEqual(await refused(['a', null, '', null]), [1, 3])
+      assert.equal((await refused(Array.from({ length: 5000 }, () => null))).length, 1000)
+    }
+  }))
+
+test("Metadata does not create a topic with the name of one of Kafka's internal ones", () =>
+  withKafkaCluster(async ({ connect, native }) => {
+    const names = [
+      '__consumer_offsets',
+      '__transaction_state',
+      '__share_group_state',
+      '__cluster_metadata',
+      '__own',
+    ]
+    const { topics } = await (await connect()).call(METADATA, {
+      topics: names.map((name) => ({ name })),
+    })
+    assert.deepEqual(
+      topics.map(({ errorCode }) => errorCode),
+      [3, 3, 3, 3, 0],
+    )
+    assert.equal((await native.admin().listTopics()).length, 1)
+  }))
