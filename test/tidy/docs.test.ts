@@ -9,6 +9,7 @@ import { CONFIG_KEYS, camelKey, keySpec } from '../../src/app/config/key.ts'
 import { configReference } from '../../src/app/config/reference.ts'
 import { ERRORS, type ErrorKind } from '../../src/base/errors.ts'
 import { effectiveConfigsTable, ineffectiveConfigsTable } from './kafka-configs-reference.ts'
+import { ALLOWED } from '../system/clients/differential/allowed.ts'
 import { nativeProtocolTable, topicsTable } from './policy-reference.ts'
 
 const PAGES: readonly string[] = [
@@ -69,6 +70,23 @@ numbers from 120 end a broker's start or its life.
 |---|---|---|---|---|
 ${rows.join('\n')}
 `,
+  )
+})
+
+test('the table of differences from Kafka is the list that the differential test allows', () => {
+  const path = 'docs/coming-from-kafka.md'
+  const page = readFileSync(path, 'utf8')
+  const generated = /(?<=<!-- Made from test\/system\/clients\/differential\/.*\n\n)(\|.*\n)+/
+  assert.match(page, generated)
+  const rows = ALLOWED.map(
+    ({ subject, kafka, eastguard }) => `| ${subject} | ${kafka} | ${eastguard} |\n`,
+  )
+  sameAsMade(
+    path,
+    page.replace(
+      generated,
+      () => `| subject | Kafka | EastGuard |\n|---|---|---|\n${rows.join('')}`,
+    ),
   )
 })
 

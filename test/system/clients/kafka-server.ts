@@ -25,6 +25,9 @@ export async function startKafkaServer(
   install('kafka')
   const ports = { client: await harness.ports.take(), controller: await harness.ports.take() }
   const args = await prepareKafkaNode(mkdtempSync(join(harness.dir, 'kafka-')), 0, [ports], {
+    // As EastGuard's first broker.
+    'node.id': 1,
+    'controller.quorum.voters': `1@${HOST}:${ports.controller}`,
     'transaction.state.log.replication.factor': 1,
     'transaction.state.log.min.isr': 1,
     'log.cleaner.dedupe.buffer.size': 2 ** 23,

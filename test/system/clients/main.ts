@@ -4,6 +4,7 @@ import { test } from 'node:test'
 import { Argument, Command } from 'commander'
 import { compacted } from './compacted.ts'
 import { connect } from './connect.ts'
+import { differential } from './differential/differential.ts'
 import { DRIVERS, KAFKA_GO } from './drivers.ts'
 import { failover } from './failover.ts'
 import { Harness } from './harness.ts'
@@ -19,7 +20,12 @@ const JAVA_PARTS = [
   ['streams', 'Kafka Streams restores its state from a compacted changelog', streams],
   ['connect', 'Kafka Connect resumes after a restart', connect],
 ] as const
-const PARTS = [...DRIVERS.map(({ name }) => name), 'order', ...JAVA_PARTS.map(([name]) => name)]
+const PARTS = [
+  ...DRIVERS.map(({ name }) => name),
+  'order',
+  ...JAVA_PARTS.map(([name]) => name),
+  'differential',
+]
 
 const { args } = new Command('test-clients')
   .addArgument(new Argument('[part...]', 'the parts to run; default: all').choices(PARTS))
@@ -49,3 +55,5 @@ for (const [name, title, body] of JAVA_PARTS) {
     return Harness.run(body)
   })
 }
+if (wanted.has('differential'))
+  test('differential: EastGuard answers as Apache Kafka does', () => Harness.run(differential))

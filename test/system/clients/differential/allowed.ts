@@ -1,0 +1,188 @@
+// The differences from Kafka that follow from EastGuard's design. The table in
+// docs/coming-from-kafka.md is generated from this list, and the differential test fails if a row
+// no longer occurs.
+
+import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
+import { isClockReading, type Mismatch, type Struct } from './compare.ts'
+
+export interface Difference extends Mismatch {
+  readonly api: string
+  readonly version: number
+  readonly request: Struct
+}
+
+interface Allowed {
+  readonly subject: string
+  readonly kafka: string
+  readonly eastguard: string
+  readonly matches: (difference: Difference) => boolean
+}
+
+/** `fields` matches the API's name and the path, joined by a space. */
+function at({ api, path }: Difference, fields: RegExp): boolean {
+  return fields.test(`${api} ${path}`)
+}
+
+function refusedWith(difference: Difference, code: keyof typeof KAFKA_ERROR): boolean {
+  return difference.path.endsWith('errorCode') && difference.eastguard === KAFKA_ERROR[code]
+}
+
+/** The name of a list's item that only one of the brokers has. */
+function onlyItem({ kafka, eastguard }: Difference): string {
+  const item = (kafka === undefined ? eastguard : eastguard === undefined && kafka) as Struct
+  return String(item['name'] ?? item['topic'])
+}
+
+export const ALLOWED: readonly Allowed[] = [
+  {
+    subject: 'API versions',
+    kafka: 'has newer versions and further APIs, and has dropped the oldest versions',
+    eastguard:
+      'serves the versions that [tested clients](#tested-clients) need; see [Not supported](#not-supported)',
+    matches: (d) => at(d, /^ApiVersions apiKeys/),
+  },
+  {
+    subject: 'an invalid client software name',
+    kafka: '`INVALID_REQUEST`',
+    eastguard: 'accepted, because the name is not used',
+    matches: (d) => at(d, /^ApiVersions errorCode$/) && d.request['clientSoftwareName'] !== 'test',
+  },
+  {
+    subject: 'features',
+    kafka: '`metadata.version` and others',
+    eastguard: 'only `eastguard.version`, the [feature level](operate/upgrade.md)',
+    matches: (d) => at(d, /^ApiVersions (supported|finalized)Features/),
+  },
+  {
+    subject: 'internal topics',
+    kafka: '`__consumer_offsets` and others',
+    eastguard: '`__eastguard_*`, in a format of their own',
+    matches: (d) =>
+      at(d, /^(Metadata topics|ElectLeaders replicaElectionResults)$/) &&
+      onlyItem(d).startsWith('__'),
+  },
+  {
+    subject: 'leader epochs',
+    kafka: 'start at 0 and rise with each election',
+    eastguard: 'start at 1 and rise with each segment',
+    matches: (d) => d.path.endsWith('.leaderEpoch') && d.kafka === 0 && d.eastguard === 1,
+  },
+  {
+    subject: 'transactions',
+    kafka: 'supported',
+    eastguard: '`TRANSACTIONAL_ID_AUTHORIZATION_FAILED`',
+    matches: (d) => refusedWith(d, 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED'),
+  },
+  {
+    subject: 'fetch sessions',
+    kafka: 'opens one on request',
+    eastguard: 'opens none, so clients send full requests',
+    matches: (d) => at(d, /^Fetch sessionId$/) && d.eastguard === 0,
+  },
+  {
+    subject: 'a leader epoch that has not begun',
+    kafka: 'has the end offset -1',
+    eastguard: 'ends with the log, so that a consumer keeps its position',
+    matches: (d) =>
+      at(d, /^OffsetForLeaderEpoch .*(leaderEpoch|endOffset)$/) &&
+      d.kafka === -1 &&
+      /"leaderEpoch":[1-9]/.test(JSON.stringify(d.request)),
+  },
+  {
+    subject: 'automatic topic creation',
+    kafka: 'the first Metadata response has `UNKNOWN_TOPIC_OR_PARTITION`',
+    eastguard: 'it has the topic',
+    matches: (d) =>
+      at(d, /^Metadata topics.errorCode$/) &&
+      d.request['allowAutoTopicCreation'] === true &&
+      d.kafka === KAFKA_ERROR.UNKNOWN_TOPIC_OR_PARTITION &&
+      d.eastguard === 0,
+  },
+  {
+    subject: 'CreateTopics with `validateOnly`',
+    kafka: 'returns a random topic id',
+    eastguard: 'returns none',
+    matches: (d) => at(d, /^CreateTopics topics.topicId$/) && d.request['validateOnly'] === true,
+  },
+  {
+    subject: 'a malformed batch',
+    kafka: '`CORRUPT_MESSAGE`, `INVALID_RECORD` or `UNKNOWN_SERVER_ERROR`',
+    eastguard:
+      '`INVALID_RECORD`; only a wrong checksum gets `CORRUPT_MESSAGE`, which clients retry',
+    matches: (d) =>
+      d.request['damage'] !== undefined &&
+      d.within[0]?.['errorCode'] !== 0 &&
+      (refusedWith(d, 'INVALID_RECORD') || d.path.endsWith('.recordErrors')),
+  },
+  {
+    subject: 'a failed partition in Produce or Fetch',
+    kafka: 'has a log start offset or a list of aborted transactions after some errors',
+    eastguard: 'has the offset whenever the partition exists, and never the list',
+    matches: (d) =>
+      at(d, /^(Produce .*logStartOffset|Fetch .*abortedTransactions)$/) &&
+      d.within[0]?.['errorCode'] !== 0,
+  },
+  {
+    subject: 'the append time of a duplicate batch',
+    kafka: "the batch's timestamp, even with `CreateTime`",
+    eastguard: '-1 with `CreateTime`',
+    matches: (d) =>
+      at(d, /^Produce .*logAppendTimeMs$/) && !isClockReading(d.kafka) && d.eastguard === -1,
+  },
+  {
+    subject: 'a JoinGroup without protocols',
+    kafka: 'fails, and leaves an empty group',
+    eastguard: 'fails, and leaves nothing',
+    matches: (d) =>
+      at(d, /^DescribeGroups groups.groupState$/) && d.within[0]?.['groupId'] === 'never-joined',
+  },
+  {
+    subject: 'an empty group id',
+    kafka: 'may have offsets',
+    eastguard: '`INVALID_GROUP_ID`',
+    matches: (d) =>
+      refusedWith(d, 'INVALID_GROUP_ID') &&
+      (d.within[0]?.['groupId'] ??
+        d.within[0]?.['key'] ??
+        d.request['key'] ??
+        d.request['groupId']) === '',
+  },
+  {
+    subject: 'commit metadata',
+    kafka: 'up to 4,096 characters',
+    eastguard: 'up to 4,096 bytes',
+    matches: (d) =>
+      refusedWith(d, 'OFFSET_METADATA_TOO_LARGE') && JSON.stringify(d.request).includes('é'),
+  },
+  {
+    subject: 'quotas without authentication',
+    kafka: 'can be set',
+    eastguard: '`SECURITY_DISABLED`; only [users](kafka-security.md#quotas) have quotas',
+    matches: (d) => d.api === 'AlterClientQuotas' && refusedWith(d, 'SECURITY_DISABLED'),
+  },
+  {
+    subject: 'DescribeLogDirs',
+    kafka: 'each path, and the size of each partition',
+    eastguard: "one directory, `data_dir`; a range's size is divided equally among its partitions",
+    matches: (d) => at(d, /^DescribeLogDirs .*(logDir|partitionSize|usableBytes)$/),
+  },
+  {
+    subject: 'DescribeProducers',
+    kafka: "the timestamp of a producer's last record",
+    eastguard: 'the time of its last write',
+    matches: (d) => at(d, /^DescribeProducers .*lastTimestamp$/),
+  },
+  {
+    subject: 'DescribeQuorum',
+    kafka: 'the controllers and their log',
+    eastguard: 'the brokers and the log of metadata shard 0',
+    matches: (d) =>
+      at(d, /^DescribeQuorum .*(highWatermark|leaderEpoch|logEndOffset|Timestamp|listeners)$/),
+  },
+  {
+    subject: 'the configs in a CreateTopics response',
+    kafka: "all of Kafka's",
+    eastguard: 'those that it stores, with its own defaults',
+    matches: (d) => at(d, /^CreateTopics topics.configs/),
+  },
+]
