@@ -8,8 +8,8 @@ import { test } from 'node:test'
 import { CONFIG_KEYS, camelKey, keySpec } from '../../src/app/config/key.ts'
 import { configReference } from '../../src/app/config/reference.ts'
 import { ERRORS, type ErrorKind } from '../../src/base/errors.ts'
-import { effectiveConfigsTable, ineffectiveConfigsTable } from './kafka-configs-reference.ts'
 import { ALLOWED } from '../system/clients/differential/allowed.ts'
+import { effectiveConfigsTable, ineffectiveConfigsTable } from './kafka-configs-reference.ts'
 import { nativeProtocolTable, topicsTable } from './policy-reference.ts'
 
 const PAGES: readonly string[] = [

@@ -2,20 +2,28 @@
 
 import { runStepsYielding, type Steps } from '../../base/steps.ts'
 import { RecordReader, recordsSection } from '../../model/batch/decode.ts'
-import { batchCodec, batchFault } from '../../model/batch/header.ts'
+import { type BatchFault, batchCodec, batchFault } from '../../model/batch/header.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
-import { isCompacted } from '../../model/topic/policy.ts'
+import type { TopicView } from '../../model/topic/metadata.ts'
+import { hasRecordRules, type RecordRule, recordRule } from '../../model/topic/record-rules.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
-import type { RecordError } from './errors.ts'
+import { failure } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 import type { PartitionWrite } from './produce-pipeline.ts'
 
 /** Per request. A client fails the unlisted records of a batch too, with a general error. */
 const RECORD_ERRORS_MAX = 1000
-const RECORD_ERROR_BYTES = 160
-const NO_KEY = 'the topic is compacted, so a record needs a key'
+const RECORD_ERROR_BYTES = 1024
+const ABOUT_RECORDS: ReadonlySet<number> = new Set([
+  KAFKA_ERROR.INVALID_RECORD,
+  KAFKA_ERROR.INVALID_TIMESTAMP,
+])
 
-/** Adds the records without a key to the failures of writes to compacted topics. */
+interface RecordFault extends BatchFault {
+  readonly index: number
+}
+
+/** Adds the records that break a rule of their topic to the failures of their writes. */
 export async function addRecordErrors(
   session: KafkaClientSession,
   writes: readonly PartitionWrite[],
@@ -24,42 +32,56 @@ export async function addRecordErrors(
   let left = RECORD_ERRORS_MAX
   for (const write of writes) {
     const { failed, view, batch } = write
-    if (failed?.errorCode !== KAFKA_ERROR.INVALID_RECORD || view === undefined) continue
-    if (!isCompacted(view.policy) || batchFault(batch, BATCH_BYTES_MAX) !== undefined) continue
+    if (failed === undefined || view === undefined || !ABOUT_RECORDS.has(failed.errorCode)) continue
+    if (!hasRecordRules(view.policy) || batchFault(batch, BATCH_BYTES_MAX) !== undefined) continue
     // Records that cannot be decoded are the reason for the failure, which its message gives.
-    const recordErrors = await findKeyless(session, batch, left).catch(() => [])
-    if (!charge.tryCover(charge.bytes + recordErrors.length * RECORD_ERROR_BYTES)) return
-    write.failed = { recordErrors, ...failed }
-    left -= recordErrors.length
+    const faults = await findFaults(session, view, batch, left).catch(() => undefined)
+    if (faults === undefined || !charge.tryCover(charge.bytes + faults.length * RECORD_ERROR_BYTES))
+      return
+    // As in Kafka, a wrong timestamp in any record decides the code.
+    const untimely = faults.find(({ code }) => code === 'INVALID_TIMESTAMP')
+    write.failed = {
+      recordErrors: faults.map(({ index, message }) => ({
+        batchIndex: index,
+        batchIndexErrorMessage: message,
+      })),
+      ...(untimely === undefined ? failed : failure('INVALID_TIMESTAMP', untimely.message)),
+    }
+    left -= faults.length
     if (left === 0) return
   }
 }
 
-async function findKeyless(
+async function findFaults(
   { broker, ports }: KafkaClientSession,
+  topic: TopicView,
   batch: Uint8Array,
   limit: number,
-): Promise<RecordError[]> {
+): Promise<RecordFault[]> {
   const codec = batchCodec(batch) ?? 'none'
-  if (codec === 'none')
-    return await runStepsYielding(keyless(new RecordReader(batch), limit), ports.clock)
-  return await broker.memory.decompression.run(async (bytesMax) => {
-    const records = await ports.compute.decompress(
-      codec,
-      recordsSection(batch),
-      Math.min(bytesMax, BATCH_BYTES_MAX),
-    )
-    return await runStepsYielding(keyless(new RecordReader(batch, records), limit), ports.clock)
-  })
+  const rule = recordRule(topic, codec !== 'none', ports.clock.wall())
+  const examine = (records?: Uint8Array): Promise<RecordFault[]> =>
+    runStepsYielding(faultsIn(new RecordReader(batch, records), rule, limit), ports.clock)
+  if (codec === 'none') return await examine()
+  return await broker.memory.decompression.run(async (bytesMax) =>
+    examine(
+      await ports.compute.decompress(
+        codec,
+        recordsSection(batch),
+        Math.min(bytesMax, BATCH_BYTES_MAX),
+      ),
+    ),
+  )
 }
 
-function* keyless(reader: RecordReader, limit: number): Steps<RecordError[]> {
-  const errors: RecordError[] = []
-  for (let batchIndex = 0; errors.length < limit; batchIndex++) {
+function* faultsIn(reader: RecordReader, rule: RecordRule, limit: number): Steps<RecordFault[]> {
+  const faults: RecordFault[] = []
+  for (let index = 0; faults.length < limit; index++) {
     const record = reader.skim()
     if (record === undefined) break
-    if (record.key === null) errors.push({ batchIndex, batchIndexErrorMessage: NO_KEY })
+    const fault = rule(record, reader.recordBytes)
+    if (fault !== undefined) faults.push({ index, ...fault })
     if (reader.shouldYield()) yield
   }
-  return errors
+  return faults
 }

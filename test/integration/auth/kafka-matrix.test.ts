@@ -152,6 +152,16 @@ const CASES: readonly Case[] = [
     { topics: [{ name, numPartitions: 1, replicationFactor: 1 }] },
     { allowed: 'TOPIC_ALREADY_EXISTS' },
   ),
+  needing(
+    ['create topic'],
+    CREATE_TOPICS,
+    { validateOnly: true, topics: [{ name, numPartitions: 1, replicationFactor: 1 }] },
+    { allowed: 'TOPIC_ALREADY_EXISTS' },
+  ),
+  needing(['reshape topic'], CREATE_PARTITIONS, {
+    validateOnly: true,
+    topics: [{ name, count: 3 }],
+  }),
   needing(['delete topic'], DELETE_TOPICS, { topics }),
   needing(['delete topic'], DELETE_RECORDS, { topics }),
   needing(['reshape topic'], CREATE_PARTITIONS, { topics: [{ name, count: 3 }] }),

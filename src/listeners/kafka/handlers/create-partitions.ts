@@ -34,6 +34,8 @@ async function grow(
   validateOnly: boolean,
 ): Promise<Failure | undefined> {
   const { broker, context } = session
+  if (validateOnly)
+    await broker.access.require(context, { operation: 'reshape', resource: 'topic', name })
   const { policy } = await broker.topics.route(context, { name })
   if (count <= policy.partitions || count > PARTITIONS_MAX) {
     return failure(

@@ -134,6 +134,7 @@ async function create(
     configs: formatConfigs(policy, defaults),
   }
   if (validateOnly) {
+    await broker.access.require(context, { operation: 'create', resource: 'topic', name })
     const found = await findTopic(session, { name })
     if (!('errorCode' in found)) return alreadyExists(name)
     return found.errorCode === KAFKA_ERROR.UNKNOWN_TOPIC_OR_PARTITION ? described : found

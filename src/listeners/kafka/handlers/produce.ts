@@ -24,7 +24,6 @@ type PartitionResponse = Item<Item<ResponseOf<typeof PRODUCE>['responses']>['par
 
 /** Older versions are advertised only because librdkafka otherwise disables compression. */
 const VERSION_MIN = 3
-const RECORD_ERRORS_VERSION = 8
 const NO_BATCH = failure('INVALID_RECORD', 'a partition needs exactly one record batch v2')
 const NO_PARTITION = failure('UNKNOWN_TOPIC_OR_PARTITION', 'there is no such partition')
 const NO_TRANSACTIONS = failure(
@@ -66,8 +65,7 @@ export const produce: Handler = handler(PRODUCE, async (request, session, { vers
       session.close(`a write with acks=0 failed: ${firstFailure.errorMessage}`)
     return undefined
   }
-  if (firstFailure !== undefined && version >= RECORD_ERRORS_VERSION)
-    await addRecordErrors(session, all)
+  if (firstFailure !== undefined) await addRecordErrors(session, all)
   const brokers = new Brokers(session)
   const responses = topics.map(({ name, writes }) => ({
     name,

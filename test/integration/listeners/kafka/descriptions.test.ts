@@ -169,6 +169,22 @@ test('a refused batch names its records without a key, up to a limit', () =>
     }
   }))
 
+test('a timestamp out of bounds in any record decides the error of its batch', () =>
+  withKafkaCluster(async (cluster) => {
+    const { leader } = await withTopic(cluster, {
+      cleanupPolicy: 'compact',
+      timestampAfterMaxMs: 1000,
+    })
+    const builder = new BatchBuilder()
+    builder.append(null, null, [], 1)
+    for (const timestamp of [1, 2 ** 50]) builder.append(utf8('key'), null, [], timestamp)
+    const { errorCode, recordErrors } = await send(leader, builder.finish())
+    assert.deepEqual(
+      [errorCode, ...recordErrors.map(({ batchIndex }) => batchIndex)],
+      [KAFKA_ERROR.INVALID_TIMESTAMP, 0, 2],
+    )
+  }))
+
 test("Metadata does not create a topic with the name of one of Kafka's internal ones", () =>
   withKafkaCluster(async ({ connect, native }) => {
     const names = [

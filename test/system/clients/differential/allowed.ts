@@ -18,6 +18,14 @@ interface Allowed {
   readonly matches: (difference: Difference) => boolean
 }
 
+const OWN_DEFAULTS = [
+  'max.message.bytes',
+  'message.timestamp.after.max.ms',
+  'min.insync.replicas',
+  'segment.ms',
+]
+const TOPIC_SOURCE = 1
+
 /** `fields` matches the API's name and the path, joined by a space. */
 function at({ api, path }: Difference, fields: RegExp): boolean {
   return fields.test(`${api} ${path}`)
@@ -180,9 +188,12 @@ export const ALLOWED: readonly Allowed[] = [
       at(d, /^DescribeQuorum .*(highWatermark|leaderEpoch|logEndOffset|Timestamp|listeners)$/),
   },
   {
-    subject: 'the configs in a CreateTopics response',
-    kafka: "all of Kafka's",
-    eastguard: 'those that it stores, with its own defaults',
-    matches: (d) => at(d, /^CreateTopics topics.configs/),
+    subject: 'the defaults of four topic configs',
+    kafka: "Kafka's",
+    eastguard: '[its own](kafka-configs.md#differences-from-kafka-44)',
+    matches: (d) =>
+      /configs(\.synonyms)?\.value$/.test(d.path) &&
+      d.within.some(({ name }) => OWN_DEFAULTS.includes(String(name))) &&
+      (d.within[0]?.['source'] ?? d.within[0]?.['configSource']) !== TOPIC_SOURCE,
   },
 ]

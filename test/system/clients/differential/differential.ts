@@ -17,6 +17,7 @@ import type { Harness } from '../harness.ts'
 import { startKafkaServer } from '../kafka-server.ts'
 import { ALLOWED } from './allowed.ts'
 import { Ids } from './compare.ts'
+import { configs } from './config-steps.ts'
 import { Connections } from './connection.ts'
 import { GROUP_STEPS, groupsOf, lastGroupStep } from './group-steps.ts'
 import { RECORD_STEPS } from './record-steps.ts'
@@ -27,7 +28,7 @@ const FIRST_SEED = Number(process.env['DIFFERENTIAL_SEED'] ?? 1)
 const SEEDS_DEFAULT = 40
 const SEEDS = Number(process.env['DIFFERENTIAL_COUNT'] ?? SEEDS_DEFAULT)
 const STEPS_PER_SEED = 100
-const STEPS = [...TOPIC_STEPS, ...RECORD_STEPS, ...GROUP_STEPS]
+const STEPS = [...TOPIC_STEPS, ...RECORD_STEPS, ...GROUP_STEPS, configs]
 /** These need a login, which neither broker has here. The `sasl` part covers them. */
 const NOT_COMPARED = /^Sasl|UserScram/
 
@@ -146,7 +147,7 @@ async function cleanUp({ kafka, eastguard }: Comparison, run: Sequence): Promise
     const listed = (await broker.call(LIST_GROUPS, 0, {}))?.groups ?? []
     await broker.call(DELETE_GROUPS, 2, { groupsNames: listed.map(({ groupId }) => groupId) })
     await broker.call(DELETE_TOPICS, 5, {
-      topicNames: [...run.ownTopics, '__cluster_metadata'],
+      topicNames: [...run.ownTopics, run.configTopic],
       timeoutMs: 30_000,
     })
   }

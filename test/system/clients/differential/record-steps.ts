@@ -20,6 +20,7 @@ import { type Step, topicPartitions, UNKNOWN_TOPIC_ID } from './topic-steps.ts'
 
 /** Recent enough for retention, and the same for every seed of a run. */
 const START_MS = Date.now() - 60_000
+const TWO_DAYS_MS = 2 * 86_400_000
 
 function resealed(change: (batch: Uint8Array) => void): (batch: Uint8Array) => Uint8Array {
   return (batch) => {
@@ -52,7 +53,12 @@ function newBatch(run: Sequence, producer: BatchFinish, isLarge: boolean = false
       ? run.random.bytes(3000).map((byte) => byte & 0x7f)
       : run.mostly(utf8('value'), null)
     const headers = run.mostly([], [{ key: 'h', value: utf8('v') }], [{ key: '', value: null }])
-    builder.append(key, value, headers, START_MS + run.random.below(20))
+    builder.append(
+      key,
+      value,
+      headers,
+      START_MS + run.random.below(20) - (run.chance(0.05) ? TWO_DAYS_MS : 0),
+    )
   }
   if (run.chance(0.75)) return builder.finish(producer)
   return builder.finish({

@@ -12,7 +12,7 @@ import type { Connections } from './connection.ts'
 
 /** Both brokers have this id. */
 export const BROKER = 1
-const TOPIC_RESOURCE = 2
+export const TOPIC_RESOURCE = 2
 /** Its retention.ms counts the waits for Kafka's metadata. */
 export const MARKER_TOPIC = 'marker'
 
@@ -78,6 +78,10 @@ export class Sequence {
   /** The names that this sequence may create. */
   get ownTopics(): string[] {
     return ['a', 'b', 'c', 'd'].map((name) => `s${this.seed}-${name}`)
+  }
+
+  get configTopic(): string {
+    return `s${this.seed}-configs`
   }
 
   ownTopic(): string {

@@ -29,6 +29,10 @@ const TOPIC_KINDS = [
   [{ name: 'cleanup.policy', value: 'compact' }],
   [{ name: 'message.timestamp.type', value: 'LogAppendTime' }],
   [{ name: 'max.message.bytes', value: '2048' }],
+  [
+    { name: 'cleanup.policy', value: 'compact,delete' },
+    { name: 'message.timestamp.before.max.ms', value: '86400000' },
+  ],
 ] as const
 
 /** Waits for a change to be applied, and compares the sequence's topics. */

@@ -1,0 +1,96 @@
+// Requests about topic configs. They use a topic without records, so no value has a side effect.
+
+import { ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/alter-configs.ts'
+import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
+import { DELETE_TOPICS } from '../../../../src/wire/kafka/messages/delete-topics.ts'
+import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
+import { INCREMENTAL_ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/incremental-alter-configs.ts'
+import { DEFAULTS, VALUES } from '../../../integration/listeners/kafka/config-answers.ts'
+import { type Sequence, TOPIC_RESOURCE } from './sequence.ts'
+
+const NAMES = DEFAULTS.map(([name]) => name)
+const TEXTS = [
+  '0',
+  '1',
+  '2',
+  '-1',
+  '-2',
+  '60000',
+  '2097152',
+  '9223372036854775807',
+  '0.5',
+  'true',
+  'false',
+  ' 5 ',
+  '',
+  'nonsense',
+]
+/** Kafka checks these against one another in ways that only tiered storage needs. */
+const TIERED = /^(remote|local)\./
+
+interface Config {
+  readonly name: string
+  readonly value: string | null
+}
+
+function anyConfig(run: Sequence): Config {
+  const name = run.mostly(
+    run.pick(NAMES.filter((each) => !TIERED.test(each))),
+    'no.such.config',
+    'cleanup.policy',
+    'retention.ms',
+  )
+  const accepted = Object.entries(VALUES[name] ?? {}).flatMap(([text, described]) =>
+    described === null ? [] : text,
+  )
+  const usual = DEFAULTS.find(([each]) => each === name)?.[2] ?? ''
+  return {
+    name,
+    value: run.mostly(run.pick([usual, run.pick([usual, ...accepted]), run.pick(TEXTS)]), null),
+  }
+}
+
+export async function configs(run: Sequence): Promise<void> {
+  const name = run.configTopic
+  const resource = (): { resourceType: number; resourceName: string } => ({
+    resourceType: run.mostly(TOPIC_RESOURCE, TOPIC_RESOURCE, 0, 99),
+    resourceName: run.mostly(name, name, 'absent', 'a b', ''),
+  })
+  const topic = { name, numPartitions: 1, replicationFactor: 1 }
+  await run.ask(CREATE_TOPICS, {
+    topics: [{ ...topic, configs: run.some(2, () => anyConfig(run)) }],
+  })
+  await run.ask(CREATE_TOPICS, { topics: [topic] })
+  for (let round = 0; round < 4; round++) {
+    const edits = run.some(2, () => ({
+      ...anyConfig(run),
+      configOperation: run.mostly(run.pick([0, 0, 1]), 2, 3),
+    }))
+    const resources = [{ ...resource(), configs: edits }]
+    const request = {
+      resources: run.mostly(resources, resources, [...resources, ...resources]),
+      validateOnly: run.chance(0.15),
+    }
+    await run.settle()
+    await (run.chance(0.3)
+      ? run.ask(ALTER_CONFIGS, request)
+      : run.ask(INCREMENTAL_ALTER_CONFIGS, request))
+    await run.settle()
+    await run.ask(DESCRIBE_CONFIGS, {
+      resources: [
+        {
+          ...resource(),
+          configurationKeys: run.mostly(
+            null,
+            [],
+            edits.map((edit) => edit.name),
+          ),
+        },
+      ],
+      includeSynonyms: run.chance(0.5),
+      includeDocumentation: run.chance(0.2),
+    })
+  }
+  await run.ask(DELETE_TOPICS, { topicNames: [name], timeoutMs: 30_000 }, 5)
+  await run.settle()
+}
