@@ -18,10 +18,13 @@ export function invalidAssignment(message: string): Failure {
   return failure('INVALID_REPLICA_ASSIGNMENT', message)
 }
 
-/** The registered brokers by their Kafka ids, including those that are down. */
+/** The cluster's brokers by their Kafka ids, including those that are down. */
 export function nodesById({ broker, context }: KafkaClientSession): ReadonlyMap<number, NodeId> {
   return new Map(
-    broker.cluster.brokers(context).map(({ nodeNumber, nodeId }) => [nodeNumber, nodeId]),
+    broker.cluster
+      .brokers(context)
+      .filter(({ isRemoved }) => !isRemoved)
+      .map(({ nodeNumber, nodeId }) => [nodeNumber, nodeId]),
   )
 }
 

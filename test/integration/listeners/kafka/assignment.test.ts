@@ -147,6 +147,11 @@ test('a reassignment of all partitions changes the replication factor and keeps 
       ],
     ]) {
       assert.deepEqual(await reassign(leader, lists), ['ok', 'ok'])
+      // Terraform waits for this.
+      assert.deepEqual(
+        (await placement(leader)).map((listed) => listed?.length),
+        lists.map(({ length }) => length),
+      )
       await cluster.sleep(60_000)
       const { ranges } = await cluster.native.admin().describeTopic('t')
       const sealed = ranges.flatMap(({ segments }) => segments.slice(0, -1))

@@ -30,7 +30,11 @@ export class Connections {
       socket.on('data', (chunk) => reader.push(chunk, (whole) => resolve(whole.slice())))
       socket.on('end', () => resolve(undefined))
       socket.setTimeout(SILENCE_MS_MAX, () =>
-        reject(new Error(`${this.address} did not answer ${api.name}`)),
+        reject(
+          new Error(
+            `${this.address} did not answer ${api.name} ${version} ${JSON.stringify(body)}`,
+          ),
+        ),
       )
       socket.write(requestFrame(api, version, body))
     })
