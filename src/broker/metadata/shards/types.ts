@@ -38,7 +38,7 @@ export interface ShardsOptions extends ShardTiming {
   /** Sends to a peer, in order but best effort. */
   send(to: NodeId, messages: readonly PeerMessage[]): void
   /** Whether the connection to the peer is open. Default: true. */
-  isConnected?(node: NodeId): boolean
+  readonly isConnected?: (node: NodeId) => boolean
   /** Whether a command only adds data. These are refused first, to keep space for deletions. */
   isGrowing(command: Uint8Array): boolean
   /** This broker has begun to lead a shard. */
