@@ -36,7 +36,7 @@ const CODES: Partial<Record<ErrorCode, number>> = {
 /** Messages quote client input, and must still fit a protocol string. */
 const MESSAGE_CHARS_MAX = 1000
 
-export interface RecordError {
+interface RecordError {
   readonly batchIndex: number
   readonly batchIndexErrorMessage: string
 }
