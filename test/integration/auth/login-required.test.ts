@@ -51,7 +51,14 @@ test('every broker API call that accesses a resource requires a login', async ()
       if (outcome !== 'AUTHENTICATION_REQUIRED') open.push(`${area}.${name}`)
     }
   }
+  assert.equal(
+    api.access.allows(context, { operation: 'consume', resource: 'topic', name: 't' }),
+    false,
+  )
   assert.deepEqual(open, [
+    'access.allows',
+    // Kafka's ApiVersions reports them before the login.
+    'cluster.featureLevels',
     'records.keepOrder',
     'records.chargeQuota',
     'records.commit',
