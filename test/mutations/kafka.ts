@@ -4,6 +4,7 @@ import type { JudgedMutation } from './storage.ts'
 
 const RECORD_TESTS = 'test/integration/listeners/kafka/records.test.js'
 const MOVE_TESTS = 'test/integration/listeners/kafka/moves.test.js'
+const DRAIN_TESTS = 'test/integration/listeners/kafka/drains.test.js'
 const ORDERED = 'src/broker/forwarding/ordered'
 
 export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
@@ -38,9 +39,23 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'a drain ignores the requests that are still being read',
     file: `${ORDERED}/drain-handler.js`,
-    find: 'checks.push(isRead(input))',
-    replace: 'isRead(input)',
+    find: 'isRead(clock, writer, movedAtMs)',
+    replace: '() => true',
     judge: { file: MOVE_TESTS, test: 'has not read yet' },
+  },
+  {
+    name: 'two drains wait for each other',
+    file: `${ORDERED}/drain-handler.js`,
+    find: ' || givesWay()',
+    replace: '',
+    judge: { file: DRAIN_TESTS, test: 'only briefly' },
+  },
+  {
+    name: 'a redirect counts towards the time-out of a much later one',
+    file: `${ORDERED}/partition-queue.js`,
+    find: 'this.retries = 0;\n        this.onAppendEnded()',
+    replace: 'this.onAppendEnded()',
+    judge: { file: MOVE_TESTS, test: 'leaves again' },
   },
   {
     name: 'a broker refuses a batch before it has applied the move to it',

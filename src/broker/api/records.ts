@@ -24,11 +24,16 @@ export interface OffsetQuery {
   readonly fromSegment?: number
 }
 
-/** The requests of a connection that have not been passed to `produce` yet. */
+/** Stands for a client that is not known yet, or for several that share a connection. */
+export const ANY_CLIENT = 0
+
+/** The batches of a connection that have not been passed to `produce` yet. */
 export interface ProducerInput {
+  /** A 32-bit hash that is equal for a client's connections to all brokers, or ANY_CLIENT. */
+  client(): number
   /** The total since the connection was opened. */
   receivedBytes(): number
-  /** Whether it holds such requests, or has stopped reading its socket. */
+  /** Whether it holds such batches, or has stopped reading its socket. */
   hasUnread(): boolean
 }
 

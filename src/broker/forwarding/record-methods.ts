@@ -91,12 +91,16 @@ export const PRODUCE_EACH = {
 export type ProduceOutcome = s.ValueOf<typeof PRODUCE_EACH.response>[number]
 
 /**
- * Returns when the batches that Kafka clients have sent for these partitions are answered. `epoch`
- * is that of the caller's leadership term.
+ * Returns when the batches that a Kafka client has sent for these partitions are answered. `epoch`
+ * is that of the caller's leadership term, and `movedAtMs` the start of the latest of those terms.
  */
 export const DRAIN = {
   name: 'records.drain',
-  request: s.list(s.struct({ topicId: TOPIC_ID, partition: s.u32, epoch: s.u32 })),
+  request: s.struct({
+    client: s.u32,
+    movedAtMs: s.i64,
+    partitions: s.list(s.struct({ topicId: TOPIC_ID, partition: s.u32, epoch: s.u32 })),
+  }),
   response: s.struct({}),
 }
-export type DrainedPartition = s.ValueOf<typeof DRAIN.request>[number]
+export type DrainedPartition = s.ValueOf<typeof DRAIN.request>['partitions'][number]

@@ -8,6 +8,8 @@ import type { NodeId } from '../../model/ids.ts'
 export interface LeadershipTerm {
   /** The number of the term's first segment. */
   readonly epoch: number
+  /** When that segment was opened, by the metadata's wall clock. */
+  readonly openedAtMs: number
   /** When it began, on the monotonic clock. Undefined if the partition had no earlier leader. */
   readonly movedAtMs: number | undefined
 }
@@ -30,7 +32,11 @@ export class LeadershipTerms {
     const open = openOf(range)
     if (open === undefined) return
     // Only the first segment of a partition starts without staged state.
-    const term = { epoch: open.segment, movedAtMs: open.token === '' ? undefined : nowMs }
+    const term = {
+      epoch: open.segment,
+      openedAtMs: open.openedAtMs,
+      movedAtMs: open.token === '' ? undefined : nowMs,
+    }
     for (let partition = range.firstPartition; partition < range.endPartition; partition++) {
       const previous = before && activeRange(before, partition)
       const continues = previous !== undefined && openOf(previous)?.replicas[0] === this.nodeId

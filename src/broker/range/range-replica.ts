@@ -297,7 +297,11 @@ export class RangeReplica implements SegmentListener {
         ? `${this.name} was sealed and dropped before this broker knew whether this batch had been stored`
         : `${this.name} was sealed before this batch had been replicated`
     const { segment, replicas } = openSegmentOf(this.range)
-    const redirect = { segment, brokers: this.context.reachable(replicas.slice(0, 1)) }
+    // A redirect says that the batch is not stored, and makes a forwarding broker resend it.
+    const redirect =
+      end === undefined
+        ? undefined
+        : { segment, brokers: this.context.reachable(replicas.slice(0, 1)) }
     this.pending.clear((sink, slot) => sink.refused(slot, 'NOT_LEADER', message, redirect))
   }
 

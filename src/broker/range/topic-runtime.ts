@@ -168,7 +168,10 @@ export class TopicRuntime {
       )
     }
     if (end !== undefined) replica.sealAt(end)
-    replica.pending.clear(redirect)
+    // Without the end, nobody knows whether these batches are stored, so they get no redirect.
+    replica.pending.clear(
+      end === undefined ? (sink, slot) => sink.refused(slot, 'NOT_LEADER', message) : redirect,
+    )
     if (role instanceof RangeLeader) {
       role.onSealed(end)
       for (const queued of role.takeQueued()) {

@@ -85,7 +85,9 @@ function orderedWrites(deps: Dependencies): OrderedWrites {
     kafkaPeers: () =>
       options
         .others()
-        .flatMap(({ nodeId, state, kafka }) => (state === 'alive' && kafka ? [nodeId] : [])),
+        .flatMap(({ nodeId, state, kafka }) =>
+          (state === 'alive' || state === 'suspect') && kafka ? [nodeId] : [],
+        ),
     produceLocally: (request) => partitions.produce(request),
     commit: () => {
       if (!deps.isStopped()) store.commit()

@@ -24,6 +24,7 @@ import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
 import { totalBytes } from '../../wire/kafka/primitives.ts'
 import { ClientConnection } from '../common/client-connection.ts'
 import { frameMemory, RequestReader } from '../common/request-reader.ts'
+import { ClientHash } from './client-hash.ts'
 import type { KafkaClientSession, Services } from './handler.ts'
 import { measure } from './requests.ts'
 import { SaslState } from './sasl.ts'
@@ -63,6 +64,7 @@ export class KafkaConnection extends ClientConnection {
   private readonly backlog = new Deque<Uint8Array>(Infinity)
   private readonly inFlight = new Deque<InFlight>(Infinity)
   private backlogBytes = 0
+  private producesInBacklog = 0
   private inFlightBytes = 0
   private delayed: Parameters<KafkaClientSession['delay']>[0] | undefined
   /** The socket's send buffer is full. */
@@ -76,6 +78,9 @@ export class KafkaConnection extends ClientConnection {
   /** Set once the broker has closed its end but still takes batches; see `drain`. */
   private lingering: 'reading' | 'socket-closed' | undefined
   private throttleTimer: Timer | undefined
+  /** Infinity unless the next Produce request is waiting for the quota. */
+  private throttledUntil = Number.POSITIVE_INFINITY
+  private readonly clientHash = new ClientHash()
   private readonly loginDeadline: number
 
   constructor(services: Services, socket: Connection, events: ConnectionEvents) {
@@ -86,6 +91,7 @@ export class KafkaConnection extends ClientConnection {
       onFrame: (frame) => {
         this.backlog.push(frame)
         this.backlogBytes += frameMemory(frame.length)
+        if (isProduceFrame(frame)) this.producesInBacklog++
       },
       onGranted: () => this.onData(),
     })
@@ -106,10 +112,7 @@ export class KafkaConnection extends ClientConnection {
       sasl: new SaslState(login),
       memory: this.memory,
       responseCharge: this.memory.charge('responses'),
-      input: {
-        receivedBytes: () => this.reader.transfer.doneBytes,
-        hasUnread: () => this.hasUnread,
-      },
+      isPreparingBatches: false,
       delay: (request) => {
         this.delayed = request
         if (this.phase === 'closed') request.cancel()
@@ -121,6 +124,11 @@ export class KafkaConnection extends ClientConnection {
       },
       close: (reason) => this.reject(reason),
     }
+    services.broker.records.keepOrder(context, {
+      client: () => this.clientHash.value,
+      receivedBytes: () => this.reader.transfer.doneBytes,
+      hasUnread: () => this.hasUnreadBatches,
+    })
     this.loginDeadline = this.activeAt + services.settings.helloTimeoutMs
     socket.handle({
       onData: (chunk) => this.onData(chunk),
@@ -209,6 +217,7 @@ export class KafkaConnection extends ClientConnection {
       if (isProduce && this.lingering === undefined && this.isThrottled()) break
       this.backlog.shift()
       this.backlogBytes -= frameMemory(frame.length)
+      if (isProduce) this.producesInBacklog--
       this.start(frame, { isProduce, bytes: frame.length, frameBytes: frame.length })
       produced ||= isProduce
     }
@@ -232,17 +241,28 @@ export class KafkaConnection extends ClientConnection {
     return this.inFlight.peek()?.isProduce ?? (next ? isProduceFrame(next) : this.reader.isHolding)
   }
 
-  private get hasUnread(): boolean {
+  private get hasUnreadBatches(): boolean {
+    if (this.session.isPreparingBatches) return true
     if (this.phase !== 'open') return false
-    return this.backlog.size > 0 || this.awaitsMemory || this.paused || this.frames.midFrame
+    if (this.producesInBacklog > 0 || this.paused || this.frames.midFrame) return true
+    return this.awaitsMemory && this.inFlight.peek()?.isProduce === true
   }
 
-  /** A producer over its quota is not read until it is within it again. */
+  /**
+   * The next Produce request waits for the excess that its user has now. Later charges through
+   * other connections do not extend the wait, or they could starve this one.
+   */
   private isThrottled(): boolean {
     const { broker, context, ports } = this.session
-    const ms = broker.records.chargeQuota(context, 0)
-    if (ms === 0) return false
-    this.throttleTimer ??= ports.clock.after(Math.min(ms, THROTTLE_CHECK_MS), () => {
+    const excessMs = broker.records.chargeQuota(context, 0)
+    const now = this.now()
+    this.throttledUntil = Math.min(this.throttledUntil, now + excessMs)
+    if (this.throttledUntil <= now) {
+      this.throttledUntil = Number.POSITIVE_INFINITY
+      return false
+    }
+    const waitMs = Math.min(this.throttledUntil - now, THROTTLE_CHECK_MS)
+    this.throttleTimer ??= ports.clock.after(Math.ceil(waitMs), () => {
       this.throttleTimer = undefined
       this.advance()
     })
@@ -276,6 +296,8 @@ export class KafkaConnection extends ClientConnection {
 
   private run(frame: Uint8Array, request: InFlight): Promise<readonly Uint8Array[]> {
     const measured = measure(this.session, frame)
+    if (measured.clientId !== undefined)
+      this.clientHash.update(this.session.context.principal?.name ?? '', measured.clientId)
     const charge = this.memory.charge(this.memory.poolFor(measured.bytes, measured.cost?.isPoll))
     request.charge = charge
     const mayStart = request.isProduce || this.startedSinceRead++ === 0 || this.memory.hasTimeLeft
@@ -303,6 +325,7 @@ export class KafkaConnection extends ClientConnection {
     while (this.backlog.size > 0) this.backlog.pop()
     this.reader.release(this.backlogBytes)
     this.backlogBytes = 0
+    this.producesInBacklog = 0
   }
 
   private complete(request: InFlight, response: readonly Uint8Array[]): void {

@@ -4,7 +4,6 @@ import type {
   BrokerApi,
   Charge,
   ClientMemory,
-  ProducerInput,
   RequestContext,
   RequestCost,
 } from '../../broker/api.ts'
@@ -47,8 +46,8 @@ export interface KafkaClientSession extends Services {
   readonly memory: ClientMemory
   /** Covers the response of the current request. The connection releases it. */
   readonly responseCharge: Charge
-  /** The requests that have not started yet. */
-  readonly input: ProducerInput
+  /** Whether the batches of a Produce request that has started have not all reached the broker. */
+  isPreparingBatches: boolean
   /** Registers the current request as waiting. The registration ends with its response. */
   delay(request: DelayedRequest): void
   /** Tells the connection what kind of producer it has, which decides how it is closed. */

@@ -66,9 +66,6 @@ export class ProducePipeline {
   constructor(session: KafkaClientSession) {
     this.session = session
     this.gapsCharge = session.memory.lastingCharge('streams')
-    const { broker, context, input } = session
-    const hasUnread = (): boolean => this.submitted !== undefined || input.hasUnread()
-    broker.records.keepOrder(context, { ...input, hasUnread })
   }
 
   async run(writes: readonly PartitionWrite[], options: WriteOptions): Promise<void> {
@@ -98,9 +95,11 @@ export class ProducePipeline {
         this.session.broker.records.commit()
       }
       if (this.submitted === submitted) this.submitted = undefined
+      this.session.isPreparingBatches = this.submitted !== undefined
       return stored
     })
     this.submitted = submitted
+    this.session.isPreparingBatches = true
     await Promise.all(await submitted)
   }
 

@@ -101,6 +101,7 @@ export interface MeasuredRequest {
   readonly cost: RequestCost | undefined
   /** The memory that the request needs besides its frame. */
   readonly bytes: number
+  readonly clientId?: string
   /** Throws Truncated. */
   run(): Promise<readonly Uint8Array[]>
 }
@@ -122,7 +123,7 @@ export function measure(session: KafkaClientSession, frame: Uint8Array): Measure
     const { elements, textBytes } = measureRequest(api, header)
     const bytes = decodedBytes(cost, elements, BYTES_PER_TEXT_BYTE * textBytes)
     checkDecodedBytes(session.broker.memory.limits, api.name, bytes)
-    return { cost, bytes, run: () => served.run(session, header) }
+    return { cost, bytes, clientId: header.clientId ?? '', run: () => served.run(session, header) }
   }
   if (key === API_VERSIONS.key)
     return { cost, bytes: 0, run: () => Promise.resolve(unsupportedApiVersions(header)) }

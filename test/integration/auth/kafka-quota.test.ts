@@ -2,7 +2,14 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { requestFrame } from '../../../src/sim/combined/kafka-client.ts'
 import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
-import { batchAt, first, poll, produceRequest, timestampsIn } from '../listeners/kafka/partition.ts'
+import {
+  batchAt,
+  first,
+  poll,
+  produceRequest,
+  send,
+  timestampsIn,
+} from '../listeners/kafka/partition.ts'
 import { loggedIn, securedKafka } from './kafka-support.ts'
 import { topicGrant } from './support.ts'
 
@@ -39,3 +46,20 @@ for (const acks of [-1, 0]) {
       assert.deepEqual(stored, times)
     }))
 }
+
+test('a native producer of the same user does not starve a Kafka producer', () =>
+  securedKafka(async (cluster) => {
+    await cluster.admin.admin().createTopic('t', { policy: { partitions: 1, retentionMs: -1 } })
+    const app = await cluster.user('app', topicGrant('produce', 't'))
+    await cluster.access.setQuota('app', { produceBytesPerSecond: RATE })
+    const client = await loggedIn(cluster, 'app')
+    const flood = async (): Promise<void> => {
+      const producer = app.producer()
+      for (let i = 0; i < 50; i++) await producer.send({ topic: 't', value: 'x'.repeat(200) })
+    }
+    const floods = [flood(), flood()]
+    await cluster.pause(5000)
+    const tookMs = await cluster.timed(() => send(client, batchAt([1])))
+    assert.ok(tookMs > 0 && tookMs < 3000, `${tookMs} ms`)
+    await Promise.all(floods)
+  }))

@@ -5,7 +5,7 @@
 import { nextTurn, sleep } from '../../../base/timing.ts'
 import { MIB } from '../../../model/topic/policy.ts'
 import type { Clock } from '../../../ports/clock.ts'
-import type { ProducerInput } from '../../api/records.ts'
+import { ANY_CLIENT } from '../../api/records.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
 import { DRAIN, type DrainedPartition } from '../record-methods.ts'
 import type { OrderedWritesDeps, ProducerConnection } from './types.ts'
@@ -17,6 +17,8 @@ const RECENT_MS = 60_000
 const CAUGHT_UP_POLLS = 8
 /** More than the socket buffers of both ends hold. It ends the wait for one that is always behind. */
 const BUFFERED_BYTES_MAX = 16 * MIB
+/** A drain that takes longer than this may be waiting for the caller's own connection. */
+const CYCLE_MS = 500
 
 interface LedPartition extends DrainedPartition {
   readonly runtime: TopicRuntime
@@ -26,7 +28,7 @@ export function serveDrains(
   { calls, clock, runtimes }: OrderedWritesDeps,
   connections: () => Iterable<ProducerConnection>,
 ): void {
-  calls.register(DRAIN, async (partitions, { timeoutMs }) => {
+  calls.register(DRAIN, async ({ client, movedAtMs, partitions }, { timeoutMs }) => {
     const led = partitions.flatMap((asked): LedPartition[] => {
       const runtime = runtimes.get(asked.topicId)
       return runtime?.terms.of(asked.partition) === undefined ? [] : [{ ...asked, runtime }]
@@ -34,8 +36,13 @@ export function serveDrains(
     if (led.length === 0) return {}
     const untilMs = clock.monotonic() + timeoutMs
     await afterSocketReads(clock)
-    await waitForAll(clock, untilMs, inputChecks(connections(), led, clock.monotonic()))
-    await waitForAll(clock, untilMs, queueChecks(connections(), led))
+    const writers = mayStillWrite(ofClient(connections(), client), led, clock.monotonic())
+    await waitForAll(
+      clock,
+      untilMs,
+      writers.map((writer) => isRead(clock, writer, movedAtMs)),
+    )
+    await waitForAll(clock, untilMs, queueChecks(ofClient(connections(), client), led))
     return {}
   })
 }
@@ -58,31 +65,43 @@ async function afterSocketReads(clock: Clock): Promise<void> {
   await nextTurn(clock)
 }
 
-function inputChecks(
-  connections: Iterable<ProducerConnection>,
+function ofClient(connections: Iterable<ProducerConnection>, client: number): ProducerConnection[] {
+  const found: ProducerConnection[] = []
+  for (const connection of connections) {
+    const own = connection.input.client()
+    if (own === client || own === ANY_CLIENT || client === ANY_CLIENT) found.push(connection)
+  }
+  return found
+}
+
+function mayStillWrite(
+  connections: readonly ProducerConnection[],
   partitions: readonly LedPartition[],
   nowMs: number,
-): Check[] {
+): ProducerConnection[] {
   const runtimes = new Set(partitions.map(({ runtime }) => runtime))
-  const checks: Check[] = []
-  for (const { input, topics, hasProduced } of connections) {
+  return connections.filter(({ input, topics, hasProduced }) => {
+    if (!hasProduced) return input.hasUnread()
     let lastWriteMs = Number.NEGATIVE_INFINITY
     for (const runtime of runtimes)
       lastWriteMs = Math.max(lastWriteMs, topics.get(runtime)?.lastWriteMs ?? lastWriteMs)
-    const mayWrite = !hasProduced || Number.isFinite(lastWriteMs)
-    if (mayWrite && (input.hasUnread() || nowMs - lastWriteMs < RECENT_MS))
-      checks.push(isRead(input))
-  }
-  return checks
+    return Number.isFinite(lastWriteMs) && (input.hasUnread() || nowMs - lastWriteMs < RECENT_MS)
+  })
 }
 
-function isRead(input: ProducerInput): Check {
+function isRead(clock: Clock, { input, awaited }: ProducerConnection, movedAtMs: number): Check {
   const startBytes = input.receivedBytes()
   let caughtUpAtBytes: number | undefined
   let caughtUpPolls = 0
+  // Two brokers may each wait for a connection that the other's drain holds up. The drain for the
+  // earlier move gives way: a client that knew of the later one had already stopped writing here.
+  const givesWay = (): boolean =>
+    Array.from(awaited).some(
+      (round) => round.movedAtMs >= movedAtMs && clock.monotonic() - round.startedMs >= CYCLE_MS,
+    )
   return () => {
     const bytes = input.receivedBytes()
-    if (input.hasUnread()) return bytes - startBytes >= BUFFERED_BYTES_MAX
+    if (input.hasUnread()) return bytes - startBytes >= BUFFERED_BYTES_MAX || givesWay()
     const isIdle = bytes === caughtUpAtBytes
     caughtUpAtBytes = bytes
     return isIdle || ++caughtUpPolls > CAUGHT_UP_POLLS
@@ -91,7 +110,7 @@ function isRead(input: ProducerInput): Check {
 
 /** Batches of a later term are skipped. They were sent after the caller's, and may wait for them. */
 function queueChecks(
-  connections: Iterable<ProducerConnection>,
+  connections: readonly ProducerConnection[],
   partitions: readonly LedPartition[],
 ): Check[] {
   const checks: Check[] = []

@@ -25,8 +25,14 @@ export class OrderedWrites {
   }
 
   open(id: object, input: ProducerInput): void {
-    const topics = new WeakMap()
-    this.connections.set(id, { input, topics, hasProduced: false, queueCount: 0, isClosed: false })
+    this.connections.set(id, {
+      input,
+      topics: new WeakMap(),
+      awaited: new Set(),
+      hasProduced: false,
+      queueCount: 0,
+      isClosed: false,
+    })
   }
 
   close(id: object): void {
@@ -48,10 +54,16 @@ export class OrderedWrites {
     writes.lastWriteMs = this.deps.clock.monotonic()
     let queue = writes.queues.get(partition)
     if (queue === undefined) {
-      queue = new PartitionQueue(this.deps, this.barrier, { runtime, partition }, writes, () => {
-        writes.queues.delete(partition)
-        if (--connection.queueCount === 0 && connection.isClosed) this.connections.delete(id)
-      })
+      queue = new PartitionQueue(
+        this.deps,
+        this.barrier,
+        { runtime, partition },
+        { connection, writes },
+        () => {
+          writes.queues.delete(partition)
+          if (--connection.queueCount === 0 && connection.isClosed) this.connections.delete(id)
+        },
+      )
       writes.queues.set(partition, queue)
       connection.queueCount++
     }

@@ -17,10 +17,12 @@ import type { LeadershipTerm } from '../../range/leadership-terms.ts'
 import { type PartitionRef, partitionName } from '../locations.ts'
 import { PRODUCE_EACH, type ProduceOutcome } from '../record-methods.ts'
 import type { DrainBarrier } from './drain-barrier.ts'
-import type { OrderedWritesDeps, TopicWrites, Unanswered } from './types.ts'
+import type { OrderedWritesDeps, ProducerConnection, TopicWrites, Unanswered } from './types.ts'
 
 /** Longer than the interval at which common clients refresh their metadata, 5 to 10 minutes. */
 const DRAIN_WINDOW_MS = 900_000
+/** A drain ends before the client would send its request again. */
+const DRAIN_TIMEOUT_SHARE = 2 / 3
 const CATCH_UP_MS_MAX = 2000
 /** After this long without a stored batch, the client is told to look for the leader itself. */
 const RETRY_FOR_MS = 5000
@@ -45,6 +47,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
   private readonly deps: OrderedWritesDeps
   private readonly barrier: DrainBarrier
   private readonly ref: PartitionRef
+  private readonly connection: ProducerConnection
   private readonly writes: TopicWrites
   private readonly onEmpty: () => void
   /** In the order of arrival. */
@@ -64,12 +67,13 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     deps: OrderedWritesDeps,
     barrier: DrainBarrier,
     ref: PartitionRef,
-    writes: TopicWrites,
+    { connection, writes }: { connection: ProducerConnection; writes: TopicWrites },
     onEmpty: () => void,
   ) {
     this.deps = deps
     this.barrier = barrier
     this.ref = ref
+    this.connection = connection
     this.writes = writes
     this.onEmpty = onEmpty
     // The client may know of a move to this broker that this broker has not applied yet.
@@ -106,7 +110,8 @@ export class PartitionQueue implements ProduceSink, Unanswered {
       if (entry === undefined) return
       const { term } = entry
       if (term === 'pending') return this.waitFor(this.catchUp())
-      if (term !== undefined && this.needsDrain(term)) return this.waitFor(this.drain(term))
+      if (term !== undefined && this.needsDrain(term))
+        return this.waitFor(this.drain(term, entry.request))
       const leader = term === undefined ? undefined : this.otherLeader()
       if (leader === undefined) this.append(entry)
       else if (this.appending > 0) return
@@ -153,9 +158,21 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     return !isDrained && this.deps.clock.monotonic() - movedAtMs < DRAIN_WINDOW_MS
   }
 
-  private async drain({ epoch }: LeadershipTerm): Promise<void> {
+  private async drain(
+    { epoch, openedAtMs }: LeadershipTerm,
+    { timeoutMs }: ProduceRequest,
+  ): Promise<void> {
     const { runtime, partition } = this.ref
-    await this.barrier.wait({ topicId: runtime.topic.topicId, partition, epoch })
+    const { input, awaited } = this.connection
+    const drained = { topicId: runtime.topic.topicId, partition, epoch }
+    const round = this.barrier.join(input.client(), drained, openedAtMs)
+    awaited.add(round)
+    await waitAtMost(
+      this.deps.clock,
+      Math.max(CALL_MS_MIN, timeoutMs * DRAIN_TIMEOUT_SHARE),
+      round.done,
+    )
+    awaited.delete(round)
     this.writes.drainedEpochs.set(partition, epoch)
   }
 
@@ -180,6 +197,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
   }
 
   produced(number: number, baseOffset: number, logTimeMs: number): void {
+    this.retries = 0
     this.onAppendEnded()
     const { sink, slot } = this.remove(number)
     sink.produced(slot, baseOffset, logTimeMs)
@@ -251,8 +269,8 @@ export class PartitionQueue implements ProduceSink, Unanswered {
       return
     }
     const { sink, slot, batch } = this.remove(number)
-    if (error !== undefined) return sink.refused(slot, error.code, error.message)
     this.retries = 0
+    if (error !== undefined) return sink.refused(slot, error.code, error.message)
     // The listener reads the time from the batch.
     if (this.ref.runtime.topic.policy.timestampType === 'log_append')
       setLogAppendTime(batch, maxTimestamp)

@@ -12,11 +12,20 @@ export interface OrderedWritesDeps {
   readonly calls: PeerCalls
   readonly runtimes: TopicRuntimes
   readonly metadata: Pick<MetadataLog, 'readBarrier'>
-  /** The other brokers that are alive and have a Kafka listener. */
+  /** The other brokers that have a Kafka listener and may be alive. */
   kafkaPeers(): readonly NodeId[]
   /** Appends to a local leader, or refuses the batch with a redirect. */
   produceLocally(request: ProduceRequest): void
   commit(): void
+}
+
+/** One call to every other broker. */
+export interface DrainRound {
+  /** On the monotonic clock. */
+  readonly startedMs: number
+  /** The latest move of its partitions, by the metadata's wall clock. */
+  readonly movedAtMs: number
+  readonly done: Promise<void>
 }
 
 /** A queue, as a drain sees it. */
@@ -39,6 +48,8 @@ export interface TopicWrites<Queue = Unanswered> {
 export interface ProducerConnection<Queue = Unanswered> {
   readonly input: ProducerInput
   readonly topics: WeakMap<TopicRuntime, TopicWrites<Queue>>
+  /** The drains that its batches wait for. */
+  readonly awaited: Set<DrainRound>
   /** Whether a batch has reached the broker, with a producer id or without. */
   hasProduced: boolean
   queueCount: number

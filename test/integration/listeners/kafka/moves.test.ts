@@ -78,6 +78,26 @@ test('a pipelining producer keeps its order through moves, splits and merges', a
   }
 })
 
+test('a busy producer that stays with one broker gets no error when the leader returns and leaves again', async () => {
+  for (const seed of [1, 2]) {
+    await withKafkaCluster(async (cluster) => {
+      const { world, sleep, connect } = cluster
+      const { node } = await withTopic(cluster, { ...ROTATING, segmentEntries: 600 })
+      for (const from of HOSTS) {
+        for (const to of HOSTS.filter((host) => host !== from))
+          world.network.change(from, to, { latencyMs: [8, 25] })
+      }
+      const producer = new PipeliningProducer({ acks: -1, connect })
+      await producer.refresh(node)
+      for (let i = 0; i < 2600; i++) {
+        producer.send(0)
+        await sleep(10)
+      }
+      await assertStored(cluster, producer)
+    }, seed)
+  }
+})
+
 test('a new leader waits for the batches that the old one has not read yet', () =>
   withKafkaCluster(async (cluster) => {
     const { world, sleep, connect } = cluster
