@@ -221,10 +221,10 @@ export class OffsetCoordinator {
     if (header === undefined) throw unknownGroup(group)
     const topics = await this.topicsOf(partitions)
     const names = new Set(partitions.map(({ topicId }) => topics.get(topicId)?.name))
-    if (subscribedTopics(header).some((topic) => names.has(topic))) throw groupActive(group)
     for (const { assignment } of await this.membersOf(header)) {
       if (assignment.some(({ topic }) => names.has(topic))) throw groupActive(group)
     }
+    if (subscribedTopics(header).some((topic) => names.has(topic))) throw groupActive(group)
     await this.append({ type: 'remove', group, version: header.version, partitions })
   }
 
