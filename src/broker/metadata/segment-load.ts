@@ -112,7 +112,7 @@ export class SegmentLoad {
     if (same && range?.rotates === rotates) return
     this.open.set(id, open)
     this.reservedMs.delete(id)
-    const coordinates = isSystemTopic(name)
+    const coordinates = isSystemTopic(name) ? name : undefined
     this.table.set(id, { replicas: open.replicas, rate: range?.rate ?? 0, rotates, coordinates })
   }
 }

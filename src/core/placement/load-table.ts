@@ -10,8 +10,8 @@ export interface RangeLoad {
   readonly rate: number
   /** Whether the topic has `leader_rotation: round-robin`. */
   readonly rotates: boolean
-  /** Whether its leader coordinates groups. The balancer does not move such a range. */
-  readonly coordinates?: boolean | undefined
+  /** The name of its topic, if its leader coordinates groups. Load does not move such a range. */
+  readonly coordinates?: string | undefined
 }
 
 export interface BrokerTotals {
@@ -28,6 +28,7 @@ const NO_LOAD: BrokerTotals = { held: 0, heldRate: 0, led: 0, stickyLed: 0, stic
 
 export class LoadTable {
   private readonly ranges = new Map<string, RangeLoad>()
+  private readonly coordinating = new Set<string>()
   private readonly totals = new Map<NodeId, BrokerTotals>()
 
   get size(): number {
@@ -36,6 +37,10 @@ export class LoadTable {
 
   ids(): IterableIterator<string> {
     return this.ranges.keys()
+  }
+
+  coordinatingIds(): Iterable<string> {
+    return this.coordinating
   }
 
   get(id: string): RangeLoad | undefined {
@@ -49,6 +54,7 @@ export class LoadTable {
   set(id: string, range: RangeLoad): void {
     this.count(this.ranges.get(id), -1)
     this.ranges.set(id, range)
+    if (range.coordinates !== undefined) this.coordinating.add(id)
     this.count(range, 1)
   }
 
@@ -63,6 +69,7 @@ export class LoadTable {
   delete(id: string): void {
     this.count(this.ranges.get(id), -1)
     this.ranges.delete(id)
+    this.coordinating.delete(id)
   }
 
   private count(range: RangeLoad | undefined, sign: 1 | -1): void {

@@ -5,6 +5,7 @@
 // imbalance that is large and lasts, because clients notice every move.
 
 import type { NodeId } from '../../model/ids.ts'
+import { coordinatorMoves, type Move } from './coordinator-moves.ts'
 import type { LoadTable } from './load-table.ts'
 import { type StripeBroker, Striping } from './striping.ts'
 
@@ -18,17 +19,13 @@ const COOLDOWN_MS = 20_000
 
 const LASTING_MS = 30_000
 
-export interface Move {
-  readonly id: string
-  readonly replicas: readonly NodeId[]
-}
-
 export class MovePlanner {
   private readonly table: LoadTable
   private readonly movedMs = new Map<string, number>()
   /** Since when each examination has found that the range should move. */
   private readonly wantedMs = new Map<string, number>()
   private isEveningOut = true
+  private isSpreadingCoordinators = true
   private examinedSinceMove = 0
   private cursor: Iterator<string, undefined>
 
@@ -39,6 +36,7 @@ export class MovePlanner {
 
   onBrokersChanged(): void {
     this.isEveningOut = true
+    this.isSpreadingCoordinators = true
     this.examinedSinceMove = 0
   }
 
@@ -46,6 +44,12 @@ export class MovePlanner {
   plan(brokers: readonly StripeBroker[], nowMs: number): readonly Move[] {
     const { table, movedMs } = this
     for (const [id, atMs] of movedMs) if (nowMs - atMs >= COOLDOWN_MS) movedMs.delete(id)
+    if (this.isSpreadingCoordinators) {
+      const spread = coordinatorMoves(table, brokers)
+      for (const { id, replicas } of spread) table.update(id, { replicas })
+      if (spread.length > 0) return spread
+      this.isSpreadingCoordinators = false
+    }
     const striping = new Striping(table, brokers)
     if (striping.isEven()) {
       this.isEveningOut = false
@@ -72,7 +76,7 @@ export class MovePlanner {
 
   private examine(id: string, striping: Striping, nowMs: number): readonly NodeId[] | undefined {
     const range = this.table.get(id)
-    if (range === undefined || range.coordinates === true) return undefined
+    if (range === undefined || range.coordinates !== undefined) return undefined
     const replicas = striping.improve(range, id)
     if (this.isEveningOut) return replicas
     if (replicas === undefined || !striping.matters(range, replicas)) {

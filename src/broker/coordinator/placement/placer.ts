@@ -95,7 +95,7 @@ export class Placer {
     load.release(id)
     // A returning broker gets its share of the group coordinators back, whatever else it leads.
     const led = (node: NodeId): number =>
-      load.table.get(id)?.coordinates === true ? load.ledOfTopic(id, node) : load.of(node).led
+      load.table.get(id)?.coordinates === undefined ? load.of(node).led : load.ledOfTopic(id, node)
     if (!this.options.autoBalance || led(leader) - led(added) <= 1) return replicas
     const balanced = [added, ...replicas.filter((node) => node !== added)]
     load.reserve(id, balanced, this.now)

@@ -190,10 +190,26 @@ test('a few busy ranges on one leader are spread', () => {
   assert.ok(brokersOf(3).every(({ node }) => table.of(node).stickyLedRate === 5 * MIB))
 })
 
-test('the balancer never moves group coordinators', () => {
+test('group coordinators move only to spread them after the brokers have changed', () => {
   const ranges = Array.from({ length: 12 }, () => ({
-    ...rangeOn([0, 1, 2], MIB),
-    coordinates: true,
+    ...rangeOn([0, 1, 2]),
+    coordinates: 'offsets',
   }))
-  assert.equal(balance(tableOf(ranges), brokersOf(4), 120), 0)
+  const table = tableOf(ranges)
+  const brokers = brokersOf(4)
+  assert.equal(balance(table, brokers, 120), 9)
+  assert.deepEqual(
+    brokers.map(({ node }) => table.of(node).led),
+    [3, 3, 3, 3],
+  )
+  assert.equal(balance(table, brokers, 120), 0)
+})
+
+test('load does not move group coordinators', () => {
+  const table = evenTable()
+  const { run } = steady(table)
+  for (const id of addLedByFirst(table, 12))
+    table.set(id, { ...rangeOn([0, 1, 2]), coordinates: 'offsets' })
+  run(120)
+  for (const id of table.coordinatingIds()) assert.equal(table.get(id)?.replicas[0], idOf(0))
 })
