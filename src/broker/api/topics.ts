@@ -33,8 +33,16 @@ export interface TopicsApi {
   ): Promise<{ readonly topic: TopicView; readonly existing: boolean }>
   /** Resolves when the deletion is committed and this broker has freed the disk space. */
   delete(context: RequestContext, ref: TopicRef): Promise<void>
-  /** Rejects with INVALID_POLICY if `changes` has `partitions`, `rangeMode` or `ranges`. */
-  alter(context: RequestContext, ref: TopicRef, changes: StoredChanges): Promise<TopicView>
+  /**
+   * Rejects with INVALID_POLICY if `changes` has `partitions`, `rangeMode` or `ranges`, and with
+   * METADATA_CONFLICT if `seen` is given and is no longer the topic's policy.
+   */
+  alter(
+    context: RequestContext,
+    ref: TopicRef,
+    changes: StoredChanges,
+    seen?: StoredPolicy,
+  ): Promise<TopicView>
   /** Rejects as `alter` would, and changes nothing. */
   checkAlter(context: RequestContext, ref: TopicRef, changes: StoredChanges): Promise<void>
   /**

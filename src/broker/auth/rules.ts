@@ -44,7 +44,10 @@ export const TOPIC_RULES: Rules<TopicsApi> = {
   delete: audited(([ref]) => [onTopic('delete', ref)]),
   deleteRecords: audited(([ref]) => [onTopic('delete', ref)]),
   // The current tier decides, so lowering it needs a grant that names the topic.
-  alter: audited(([ref]) => [onTopic('reshape', ref)]),
+  alter: audited(
+    ([ref]) => [onTopic('reshape', ref)],
+    ([ref, changes]) => [ref, changes],
+  ),
   checkAlter: requiresCurrent(([ref]) => [onTopic('reshape', ref)]),
   compact: inOrder(
     requires(([ref]) => [onTopic('reshape', ref)]),

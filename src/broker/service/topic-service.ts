@@ -6,6 +6,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { requirementOf } from '../../core/metadata/command-codec.ts'
 import type { CommandOf } from '../../core/metadata/commands.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
+import { policyConflict } from '../../core/metadata/topics.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -15,7 +16,12 @@ import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { isCompacted, scaledRetentionBytes } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
-import { alteredPolicy, type StoredChanges } from '../../model/topic/stored-policy.ts'
+import {
+  alteredPolicy,
+  isSamePolicy,
+  type StoredChanges,
+  type StoredPolicy,
+} from '../../model/topic/stored-policy.ts'
 import { checkSystemPolicy } from '../../model/topic/system-policy.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { RecordsApi } from '../api/records.ts'
@@ -40,9 +46,10 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
       if (!result.ok) throw refused(result)
       await deps.dropping.get(topicId)
     },
-    alter: (_context, ref, changes) => alter(deps, ref, changes),
+    alter: (_context, ref, changes, seen) => alter(deps, ref, changes, seen),
     async checkAlter(_context, ref, changes) {
-      requireFeatureLevel(metadata, requirementOf(await alterCommand(deps, ref, changes)))
+      const command = alterCommand(deps, await findFresh(metadata, ref), changes)
+      requireFeatureLevel(metadata, requirementOf(command))
     },
     addPartitions: (_context, ...request) => addPartitions(deps, ...request),
     deleteRecords: (context, ref, before) => deleteRecords(deps, context, ref, before),
@@ -59,18 +66,31 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
   }
 }
 
-async function alter(deps: ServiceDeps, ref: TopicRef, changes: StoredChanges): Promise<Topic> {
-  const result = await deps.metadata.propose(await alterCommand(deps, ref, changes))
+async function alter(
+  deps: ServiceDeps,
+  ref: TopicRef,
+  changes: StoredChanges,
+  seen?: StoredPolicy,
+): Promise<Topic> {
+  const { metadata } = deps
+  const topic = await findFresh(metadata, ref)
+  const conflict = policyConflict(topic, seen)
+  if (conflict !== undefined) throw refused(conflict)
+  const command = alterCommand(deps, topic, changes)
+  // MirrorMaker sets the same configs on every topic again and again.
+  if (isSamePolicy(alteredPolicy(topic.policy, command.changes), topic.policy)) return topic
+  const isGuarded = seen !== undefined && featureLevel(metadata.state) >= FEATURE_LEVEL_2
+  const result = await metadata.propose(isGuarded ? { ...command, seen } : command)
   if (!result.ok) throw refused(result)
   return result.answer.topic
 }
 
-/** Rejects if the changes are invalid. */
-async function alterCommand(
-  { metadata, creator }: ServiceDeps,
-  ref: TopicRef,
+/** Throws if the changes are invalid. */
+function alterCommand(
+  { creator }: ServiceDeps,
+  { topicId, name, policy }: Topic,
   { partitions, rangeMode, ranges, ...changes }: StoredChanges,
-): Promise<CommandOf<'AlterTopic'>> {
+): CommandOf<'AlterTopic'> {
   if (partitions !== undefined || rangeMode !== undefined || ranges !== undefined) {
     throw new EastGuardError(
       'INVALID_POLICY',
@@ -78,7 +98,6 @@ async function alterCommand(
       { hint: 'ADD_PARTITIONS raises the number of partitions' },
     )
   }
-  const { topicId, name, policy } = await findFresh(metadata, ref)
   const { replicationFactor = 0 } = changes
   if (replicationFactor > policy.replicationFactor) creator.checkBrokers(replicationFactor)
   checkPolicy(alteredPolicy(policy, changes))

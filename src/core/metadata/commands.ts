@@ -103,6 +103,8 @@ export const COMMANDS = {
     fields: { ...TOPIC, changes: CHANGES },
     older: [(r) => ({ topicId: TOPIC_ID.read(r), changes: readPositionalChanges(r) })],
     policyOf: ({ changes }) => changes,
+    // The policy from which the changes were computed. They apply only if it is unchanged.
+    extension: { level: FEATURE_LEVEL_2, fields: { seen: POLICY } },
   }),
   /** `partitions` is the new total. The new partitions form a range; the others are unchanged. */
   AddPartitions: command({

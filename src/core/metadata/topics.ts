@@ -16,6 +16,7 @@ import { checkPolicy } from '../../model/topic/policy-check.ts'
 import { POLICY_KEYS, policyTexts } from '../../model/topic/policy-keys.ts'
 import {
   alteredPolicy,
+  isSamePolicy,
   type StoredPolicy,
   withKafkaConfigs,
   withoutKafkaConfigs,
@@ -131,14 +132,22 @@ export function alterTopic(
   topic: Topic,
   command: CommandOf<'AlterTopic'>,
 ): Step<ResultOf<'AlterTopic'>> {
+  const conflict = policyConflict(topic, command.seen)
+  if (conflict !== undefined) return { result: conflict }
   // AlterTopic cannot change the partition layout, even if the command contains those keys.
   const { partitions, rangeMode, ranges } = topic.policy
   const policy = { ...alteredPolicy(topic.policy, command.changes), partitions, rangeMode, ranges }
   const fault = faultOf(policy) ?? fixedKeyFault(topic.policy, policy)
   if (fault !== undefined) return { result: fault }
-  if (isSame(policy, topic.policy)) return { result: { ok: true, answer: { topic } } }
+  if (isSamePolicy(policy, topic.policy)) return { result: { ok: true, answer: { topic } } }
   const changed: Topic = { ...topic, version: topic.version + 1, policy }
   return { result: { ok: true, answer: { topic: changed } }, topic: changed }
+}
+
+/** Refuses changes that were computed from a policy that is no longer the topic's. */
+export function policyConflict(topic: Topic, seen: StoredPolicy | undefined): Refusal | undefined {
+  if (seen === undefined || isSamePolicy(seen, topic.policy)) return undefined
+  return refuse('METADATA_CONFLICT', `the policy of '${topic.name}' was changed concurrently`)
 }
 
 export function addPartitions(
@@ -205,15 +214,6 @@ function faultOf(policy: StoredPolicy): Refusal | undefined {
     if (error instanceof EastGuardError) return refuse(error.code, error.message, error.detail)
     throw error
   }
-}
-
-function isSame(a: StoredPolicy, b: StoredPolicy): boolean {
-  const texts = Object.entries(a.kafkaConfigs ?? {})
-  return (
-    difference(a, b) === '' &&
-    texts.length === Object.keys(b.kafkaConfigs ?? {}).length &&
-    texts.every(([name, text]) => b.kafkaConfigs?.[name] === text)
-  )
 }
 
 /** Describes the keys that differ; empty if the policies are equal. */

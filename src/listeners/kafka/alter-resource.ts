@@ -1,12 +1,16 @@
 // The part that AlterConfigs and IncrementalAlterConfigs have in common.
 
-import { EastGuardError } from '../../base/errors.ts'
+import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
+import type { StoredPolicy } from '../../model/topic/stored-policy.ts'
 import { type ConfigEdit, changesOf } from './configs/edit.ts'
 import { type Failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 import { distinct, mapInChunks } from './items.ts'
 import { defaultsFor, RESOURCE_TYPE } from './topic-configs.ts'
+
+/** Of the concurrent edits of a topic, one succeeds and the others are computed again. */
+const ATTEMPTS_MAX = 20
 
 interface ResourceId {
   readonly resourceType: number
@@ -53,17 +57,38 @@ async function alterTopic(
   const { broker, context } = session
   if (name === '') throw invalidRequest('the topic name is empty')
   checkTopicName(name)
-  const { policy } = await broker.topics.route(context, { name }).catch((error: unknown) => {
+  for (let attempt = 1; ; attempt++) {
+    const policy = await policyOf(session, name, edits)
+    const changes = changesOf(edits, policy, defaultsFor(session, policy))
+    try {
+      if (validateOnly) await broker.topics.checkAlter(context, { name }, changes)
+      else await broker.topics.alter(context, { name }, changes, policy)
+      return
+    } catch (error) {
+      if (!hasCode(error, 'METADATA_CONFLICT') || attempt === ATTEMPTS_MAX) throw error
+    }
+  }
+}
+
+async function policyOf(
+  { broker, context }: KafkaClientSession,
+  name: string,
+  edits: readonly ConfigEdit[],
+): Promise<StoredPolicy> {
+  try {
+    return (await broker.topics.route(context, { name })).policy
+  } catch (error) {
     // Kafka reports an invalid config before an unknown topic.
-    if (error instanceof EastGuardError && error.code === 'UNKNOWN_TOPIC') {
+    if (hasCode(error, 'UNKNOWN_TOPIC')) {
       const defaults = broker.topics.resolvePolicy(context, {})
       changesOf(edits, defaults, defaults)
     }
     throw error
-  })
-  const changes = changesOf(edits, policy, defaultsFor(session, policy))
-  if (validateOnly) await broker.topics.checkAlter(context, { name }, changes)
-  else await broker.topics.alter(context, { name }, changes)
+  }
+}
+
+function hasCode(error: unknown, code: ErrorCode): boolean {
+  return error instanceof EastGuardError && error.code === code
 }
 
 export function requireValue({

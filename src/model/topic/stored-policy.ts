@@ -60,6 +60,15 @@ export function withKafkaConfigs(
   return Object.keys(kafkaConfigs).length === 0 ? keys : { ...keys, kafkaConfigs }
 }
 
+export function isSamePolicy(a: StoredPolicy, b: StoredPolicy): boolean {
+  const texts = Object.entries(a.kafkaConfigs ?? {})
+  return (
+    POLICY_ROWS.every(({ property }) => a[property] === b[property]) &&
+    texts.length === Object.keys(b.kafkaConfigs ?? {}).length &&
+    texts.every(([name, text]) => b.kafkaConfigs?.[name] === text)
+  )
+}
+
 export function kafkaConfigsFault({ kafkaConfigs = {} }: StoredPolicy): string | undefined {
   const bytes = utf8(Object.entries(kafkaConfigs).flat().join('')).length
   return bytes > KAFKA_CONFIG_BYTES_MAX

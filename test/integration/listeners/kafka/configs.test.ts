@@ -272,17 +272,46 @@ test('deleting segment.ms lets small segments stay open again', () =>
     { defaultPolicy: (factor) => ({ ...builtIn(factor), segmentMsMode: 'adaptive' }) },
   ))
 
-test('concurrent edits through different brokers are all kept', () =>
+test('concurrent edits of one list through different brokers are all kept', () =>
   withKafkaCluster(async (cluster) => {
     const topic = await newTopic(cluster)
-    const names = ['flush.ms', 'retention.ms', 'segment.ms']
-    const edits = names.map(async (name, index) => {
-      const client = await cluster.connect({ host: brokerHost(index), port: 9092 })
-      return await new ConfigClient(client).edit([[SET, name, '7']])
+    const name = 'leader.replication.throttled.replicas'
+    const items = Array.from({ length: 9 }, (_, i) => `${i}:1`)
+    const edits = items.map(async (item, i) => {
+      const client = await cluster.connect({ host: brokerHost(i % 3), port: 9092 })
+      assert.equal(await new ConfigClient(client).edit([[APPEND, name, item]]), NONE)
     })
-    assert.deepEqual(await Promise.all(edits), [NONE, NONE, NONE])
-    assert.deepEqual(Object.keys(await topic.explicit()), names)
+    await Promise.all(edits)
+    assert.deepEqual((await topic.explicit())[name]?.split(',').sort(), items)
   }))
+
+test('retention.bytes counts the partitions that are added at the same time', () =>
+  withKafkaCluster(async (cluster) => {
+    const topic = await newTopic(cluster)
+    const other = await cluster.connect()
+    await Promise.all([
+      other.call(CREATE_PARTITIONS, { topics: [{ name: 't', count: 10 }] }),
+      topic.edit([[SET, 'retention.bytes', String(MIB)]]),
+    ])
+    assert.equal((await policyOf(cluster)).retentionBytes, 10 * MIB)
+  }))
+
+test('an edit that changes nothing adds nothing to the metadata log', () =>
+  withKafkaCluster(
+    async (cluster) => {
+      const topic = await newTopic(cluster, { 'cleanup.policy': 'compact' })
+      await cluster.sleep(5000)
+      const applied = (): number =>
+        first(cluster.brokers).shards.stateMachineOf(0).state.appliedIndex
+      const before = applied()
+      assert.equal(await topic.replace({ 'cleanup.policy': 'compact' }), NONE)
+      assert.equal(applied(), before)
+      assert.equal(await topic.replace({}), NONE)
+      assert.equal(applied(), before + 1)
+    },
+    1,
+    { metadataShards: 1 },
+  ))
 
 test('the size of each value and of all values is limited', () =>
   withKafkaCluster(async (cluster) => {

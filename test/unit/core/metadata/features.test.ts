@@ -8,8 +8,10 @@ import {
 import type { Command } from '../../../../src/core/metadata/commands.ts'
 import { featureLevel } from '../../../../src/core/metadata/features.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
+import type { PolicyChanges } from '../../../../src/core/metadata/policy-codec.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
 import { clusterId, nodeId } from '../../../../src/model/ids.ts'
+import type { StoredPolicy } from '../../../../src/model/topic/stored-policy.ts'
 import { createTopic, placement, topic } from './support.ts'
 
 test('the feature level follows the oldest broker, never falls, and survives snapshots', () => {
@@ -63,4 +65,30 @@ test('the texts of Kafka configs need level 2, in commands and in snapshots', ()
   assert.deepEqual(levels({ ...alter, changes: { kafkaConfigs: { 'flush.ms': ' 1' } } }), [2, 6])
   assert.deepEqual(levels({ ...alter, changes: { retentionMs: 5000 } }), [1, 6])
   assert.deepEqual(levels({ ...alter, changes: { deletedKafkaConfigs: ['flush.ms'] } }), [2, 5])
+})
+
+test('an AlterTopic with the policy that its proposer saw needs level 2, and that policy', () => {
+  let state = emptyState()
+  const run = (command: Command): string => {
+    const { result } = apply(state, decodeCommand(encodeCommand(command)), state.appliedIndex + 1)
+    state = decodeSnapshot(encodeSnapshot(state))
+    return result.ok ? 'ok' : result.code
+  }
+  const current = (): StoredPolicy => state.topics.get(topic(1))?.policy ?? assert.fail()
+  const alter = { kind: 'AlterTopic', topicId: topic(1), changes: { retentionMs: 5000 } } as const
+  run(createTopic())
+  assert.equal(requirementOf(alter).level, 1)
+  assert.equal(requirementOf({ ...alter, seen: current() }).level, 2)
+  const concurrent: PolicyChanges[] = [
+    { segmentMs: 7000 },
+    { kafkaConfigs: { 'flush.ms': '1' } },
+    { kafkaConfigs: { 'flush.ms': '2' } },
+    { deletedKafkaConfigs: ['flush.ms'] },
+  ]
+  for (const changes of concurrent) {
+    const seen = current()
+    assert.equal(run({ ...alter, changes, seen }), 'ok')
+    assert.equal(run({ ...alter, seen }), 'METADATA_CONFLICT')
+    assert.notEqual(current().retentionMs, 5000)
+  }
 })
