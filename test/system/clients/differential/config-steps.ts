@@ -73,7 +73,8 @@ export async function configs(run: Sequence): Promise<void> {
     }
     await run.settle()
     await (run.chance(0.3)
-      ? run.ask(ALTER_CONFIGS, request)
+      ? // Kafka 4.4 may never answer an AlterConfigs that repeats a resource.
+        run.ask(ALTER_CONFIGS, { ...request, resources })
       : run.ask(INCREMENTAL_ALTER_CONFIGS, request))
     await run.settle()
     await run.ask(DESCRIBE_CONFIGS, {
