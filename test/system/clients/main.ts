@@ -9,6 +9,7 @@ import { DRIVERS, KAFKA_GO } from './drivers.ts'
 import { failover } from './failover.ts'
 import { Harness } from './harness.ts'
 import { java } from './install.ts'
+import { mirror } from './mirror.ts'
 import { order } from './order.ts'
 import { sasl } from './sasl.ts'
 import { streams } from './streams.ts'
@@ -19,6 +20,7 @@ const JAVA_PARTS = [
   ['sasl', 'kcat and Java work over SASL_SSL', sasl],
   ['streams', 'Kafka Streams restores its state from a compacted changelog', streams],
   ['connect', 'Kafka Connect resumes after a restart', connect],
+  ['mirror', 'MirrorMaker migrates from Apache Kafka and back, as the manual says', mirror],
 ] as const
 const PARTS = [
   ...DRIVERS.map(({ name }) => name),
