@@ -3,7 +3,7 @@
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import type { StoredPolicy } from '../../model/topic/stored-policy.ts'
-import { type ConfigEdit, changesOf } from './configs/edit.ts'
+import { type ConfigEdit, changesOf, checkOperations } from './configs/edit.ts'
 import { type Failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 import { distinct, mapInChunks } from './items.ts'
@@ -55,6 +55,8 @@ async function alterTopic(
   validateOnly: boolean,
 ): Promise<void> {
   const { broker, context } = session
+  // Kafka checks the operations, then the name, then the values.
+  checkOperations(edits)
   if (name === '') throw invalidRequest('the topic name is empty')
   checkTopicName(name)
   for (let attempt = 1; ; attempt++) {

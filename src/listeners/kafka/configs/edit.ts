@@ -34,6 +34,7 @@ export function changesOf(
   current: StoredPolicy,
   defaults: TopicPolicy,
 ): StoredChanges {
+  checkOperations(edits)
   const keys: Partial<TopicPolicy> = {}
   const texts: Record<string, string> = {}
   const deleted: string[] = []
@@ -69,6 +70,15 @@ export function changesOf(
   return changes
 }
 
+/** Throws INVALID_POLICY if an edit appends to or subtracts from anything but a list. */
+export function checkOperations(edits: readonly ConfigEdit[]): void {
+  for (const { operation, name } of edits) {
+    const isList = TOPIC_CONFIGS.get(name)?.type.configType === CONFIG_TYPE.LIST
+    if (!isList && (operation === 'append' || operation === 'subtract'))
+      throw invalid(`${quoted(name)} is not a list, so it can only be set or deleted`)
+  }
+}
+
 function restoreDefault(
   { name, effect }: TopicConfig,
   defaults: TopicPolicy,
@@ -81,8 +91,6 @@ function restoreDefault(
 }
 
 function listOf(config: TopicConfig, current: StoredPolicy, defaults: TopicPolicy): string {
-  if (config.type.configType !== CONFIG_TYPE.LIST)
-    throw invalid(`${config.name} is not a list, so it can only be set or deleted`)
   return topicText(config, current, defaults) ?? impliedValue(config, defaults) ?? ''
 }
 

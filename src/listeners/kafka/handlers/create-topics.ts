@@ -42,15 +42,23 @@ export const createTopics: Handler = handler(CREATE_TOPICS, async (request, sess
     topics: await mapInChunks(session, named, async (requested) => {
       const { name } = requested
       if (twice.has(name))
-        return { name, ...failure('INVALID_REQUEST', 'the request names the topic twice') }
+        return {
+          name,
+          configs: [],
+          ...failure('INVALID_REQUEST', 'the request names the topic twice'),
+        }
       if (name === '__cluster_metadata')
-        return { name, ...failure('INVALID_REQUEST', "the name is that of Kafka's metadata log") }
+        return {
+          name,
+          configs: [],
+          ...failure('INVALID_REQUEST', "the name is that of Kafka's metadata log"),
+        }
       const result = await tryCreate(session, requested, request.validateOnly)
       // Programs that create their topics at each start expect this error before any other.
       const exists =
         ABOUT_SETTINGS.has(result.errorCode) &&
         !('errorCode' in (await findTopic(session, { name })))
-      return { name, ...(exists ? alreadyExists(name) : result) }
+      return { name, configs: [], ...(exists ? alreadyExists(name) : result) }
     }),
   }
 })

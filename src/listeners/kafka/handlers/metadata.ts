@@ -39,8 +39,8 @@ export const metadata: Handler = handler(METADATA, async (request, session, { ve
   const wantsAll = request.topics === null || (version === 0 && request.topics.length === 0)
   const named = distinct(request.topics ?? [], (requested) => requested.name || requested.topicId)
   const [, topicSchema] = METADATA.response.topics
-  const operationsOn = (name: string | null | undefined): number | undefined =>
-    request.includeTopicAuthorizedOperations && name
+  const operationsOn = (name: string | undefined): number | undefined =>
+    request.includeTopicAuthorizedOperations && name !== undefined
       ? authorizedOperations(session, 'topic', name)
       : undefined
   const encoded = (topic: TopicView): TopicResponse =>
@@ -61,7 +61,7 @@ export const metadata: Handler = handler(METADATA, async (request, session, { ve
       return local ?? (await findOrCreate(session, ref, mayCreate, creations))
     } catch (error) {
       const failed = topicFailure(ref, error, 'LEADER_NOT_AVAILABLE')
-      return { topicAuthorizedOperations: operationsOn(requested.name), ...requested, ...failed }
+      return { topicAuthorizedOperations: operationsOn(ref.name), ...requested, ...failed }
     }
   })
   return async () => ({

@@ -65,7 +65,10 @@ export const produce: Handler = handler(PRODUCE, async (request, session, { vers
       session.close(`a write with acks=0 failed: ${firstFailure.errorMessage}`)
     return undefined
   }
-  if (firstFailure !== undefined) await addRecordErrors(session, all)
+  if (firstFailure !== undefined) {
+    const wellFormed = all.filter(({ batch }) => checkHeader(batch) === undefined)
+    await addRecordErrors(session, wellFormed)
+  }
   const brokers = new Brokers(session)
   const responses = topics.map(({ name, writes }) => ({
     name,
@@ -100,7 +103,7 @@ function checkWrite(
   partition: number,
   batch: Uint8Array,
 ): Failure | undefined {
-  const failed = rejected ?? checkHeader(batch)
+  const failed = rejected ?? (partition < 0 ? NO_PARTITION : checkHeader(batch))
   if (failed === undefined || failed === NO_TRANSACTIONS) return failed
   return partition >= 0 && partition < (view?.policy.partitions ?? 0) ? failed : NO_PARTITION
 }
