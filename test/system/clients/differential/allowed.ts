@@ -25,6 +25,8 @@ const OWN_DEFAULTS = [
   'segment.ms',
 ]
 const TOPIC_SOURCE = 1
+const CLUSTER_SOURCE = 3
+const DEFAULT_SOURCE = 5
 
 /** `fields` matches the API's name and the path, joined by a space. */
 function at({ api, path }: Difference, fields: RegExp): boolean {
@@ -195,5 +197,16 @@ export const ALLOWED: readonly Allowed[] = [
       /configs(\.synonyms)?\.value$/.test(d.path) &&
       d.within.some(({ name }) => OWN_DEFAULTS.includes(String(name))) &&
       (d.within[0]?.['source'] ?? d.within[0]?.['configSource']) !== TOPIC_SOURCE,
+  },
+  {
+    subject: 'the source of the default `min.insync.replicas`',
+    kafka: '`DYNAMIC_DEFAULT_BROKER_CONFIG`',
+    eastguard: '`DEFAULT_CONFIG`, because broker configs cannot be altered',
+    matches: (d) =>
+      /configs\.(configSource|synonyms(\.source)?)$/.test(d.path) &&
+      d.within.some(({ name }) => name === 'min.insync.replicas') &&
+      (d.path.endsWith('synonyms')
+        ? d.eastguard === undefined && (d.kafka as Struct)['source'] !== TOPIC_SOURCE
+        : d.kafka === CLUSTER_SOURCE && d.eastguard === DEFAULT_SOURCE),
   },
 ]

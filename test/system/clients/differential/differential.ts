@@ -37,6 +37,8 @@ const KAFKA_SETTINGS = {
   // Neither may change a log while it is compared.
   'log.cleaner.backoff.ms': 86_400_000,
   'log.retention.check.interval.ms': 86_400_000,
+  // Kafka removes empty groups at each check.
+  'offsets.retention.check.interval.ms': 86_400_000,
   'transaction.state.log.num.partitions': 1,
   'group.coordinator.append.linger.ms': 0,
 }
@@ -60,7 +62,7 @@ async function compareWith(
     sent: new Map(),
     allowedSeen: new Set(),
     unexplained: new Map(),
-    showsHistory: SEEDS === 1,
+    showsHistory: SEEDS < SEEDS_DEFAULT,
     marker: Date.now(),
   }
   harness.cleanups.push(
