@@ -122,6 +122,7 @@ export class Broker {
       nativeMembers: nativeMembers({ systemTopics, calls }, (group) =>
         this.groups.liveMembers(group),
       ),
+      kafkaGroupSaved: (group) => this.kafkaGroups.whenSaved(group),
     })
     const { offsets } = this
     this.kafkaGroups = new KafkaGroupCoordinator(parts.ports, offsets, systemTopics)

@@ -53,6 +53,8 @@ interface Dependencies {
   readonly wallClocks: Pick<WallClocks, 'latest'>
   /** The native members whose sessions have not expired. */
   nativeMembers(group: string): Promise<readonly GroupMember[]>
+  /** Until then, a Kafka member whose session has expired is still stored. */
+  kafkaGroupSaved(group: string): Promise<void>
 }
 
 /** Only a Kafka client may commit an offset below NO_OFFSET. */
@@ -95,6 +97,7 @@ export class OffsetCoordinator {
     const offsets = await this.toStored(request.offsets, sender)
     const { group } = request
     const run = async (): Promise<void> => {
+      await this.deps.kafkaGroupSaved(group)
       const version = await this.inactiveVersion(group)
       const others = sender === 'native' ? await this.leftOut(group, offsets) : []
       await this.append({ ...request, offsets: [...offsets, ...others], type: 'reset', version })
@@ -213,10 +216,12 @@ export class OffsetCoordinator {
   }
 
   async delete(group: string): Promise<void> {
+    await this.deps.kafkaGroupSaved(group)
     await this.append({ type: 'delete', group, version: await this.inactiveVersion(group) })
   }
 
   async deleteOffsets(group: string, partitions: readonly TopicPartition[]): Promise<void> {
+    await this.deps.kafkaGroupSaved(group)
     const header = await this.load(group)
     if (header === undefined) throw unknownGroup(group)
     const topics = await this.topicsOf(partitions)

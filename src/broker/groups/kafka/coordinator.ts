@@ -79,6 +79,12 @@ export class KafkaGroupCoordinator {
     for (const loaded of this.loaded.values()) loaded.unload()
   }
 
+  /** Resolves once the group's changes so far are stored, or have failed to be. */
+  async whenSaved(group: string): Promise<void> {
+    const saved = this.loaded.get(group)?.run<void>((_core, _now, reply) => reply(), false)
+    await Promise.allSettled([saved])
+  }
+
   private async run<Result>(
     group: string,
     operation: Operation<Result>,

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { brokerHost } from '../../../../src/sim/cluster/step.ts'
 import { encodeAssignment } from '../../../../src/wire/kafka/consumer-protocol.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { DELETE_GROUPS } from '../../../../src/wire/kafka/messages/delete-groups.ts'
@@ -259,3 +260,34 @@ test('negative committed offsets are returned unchanged, and the SDK reads -2 as
     assert.deepEqual(seen, ['0:1', '0:2'])
     assert.deepEqual(await committed(client), [3, 3])
   }))
+
+for (const [action, attempt] of Object.entries({
+  'be deleted': async (client: RawClient) =>
+    (await client.call(DELETE_GROUPS, { groupsNames: [groupId] })).results[0]?.errorCode,
+  'have its offsets set': (client: RawClient) => commit(client, OUTSIDER, 1),
+  'have its offsets deleted': async (client: RawClient) => {
+    const topics = [{ name: 't', partitions: [{ partitionIndex: 0 }] }]
+    const response = await client.call(OFFSET_DELETE, { groupId, topics })
+    return response.topics[0]?.partitions[0]?.errorCode
+  },
+})) {
+  test(`a group can ${action} as soon as its last session has expired`, () =>
+    withKafkaCluster(
+      async (cluster) => {
+        const client = await setUp(cluster)
+        await commit(client, await join(client), 0)
+        await cluster.sleep(JOIN.sessionTimeoutMs - 1000)
+        const hosts = [0, 1, 2].map(brokerHost)
+        for (const from of hosts) {
+          for (const to of hosts.filter((host) => host !== from))
+            cluster.world.network.change(from, to, { latencyMs: [50, 50] })
+        }
+        const state = async (): Promise<string | undefined> =>
+          (await client.call(DESCRIBE_GROUPS, { groups: [groupId] })).groups[0]?.groupState
+        while ((await state()) !== 'Empty') await cluster.sleep(5)
+        assert.equal(await attempt(client), KAFKA_ERROR.NONE)
+      },
+      1,
+      { defaultReplicationFactor: 3 },
+    ))
+}
