@@ -142,7 +142,8 @@ export class Broker {
     const local = { ...parts, options, runtimes, reads, isStopped: () => this.stopped }
     this.partitions = new LocalPartitions({ ...local, context })
     const router = new Router(calls, clock)
-    const records = recordsApi({ ...local, partitions: this.partitions, router })
+    const { produceBudget } = context
+    const records = recordsApi({ ...local, partitions: this.partitions, produceBudget, router })
     const totals = new TopicTotals(parts.metadata)
     const shared = { ...parts, options, context, control: this.control, records, totals }
     this.monitor = new Monitor({ ...shared, runtimes, offsets })

@@ -51,6 +51,11 @@ export interface RecordsApi {
    */
   keepOrder(context: RequestContext, input: ProducerInput): void
   /**
+   * Whether many batches are waiting to be appended. A full queue does not refuse those of
+   * `keepOrder`, so such a caller must then send one request at a time.
+   */
+  isCongested(): boolean
+  /**
    * Charges the caller's produce quota, and returns how long it must now pause. Only for a context
    * with `appliesQuota`. A charge of 0 returns the remaining pause.
    */

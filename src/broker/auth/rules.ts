@@ -29,6 +29,7 @@ export const RECORD_RULES: Rules<RecordsApi> = {
   produce: produceRule,
   produceDenial: produceDenialRule,
   keepOrder: unrestricted,
+  isCongested: unrestricted,
   chargeQuota: chargeQuotaRule,
   commit: unrestricted,
   allocateProducerId: requires(() => []),

@@ -42,6 +42,11 @@ export interface ProduceSink {
   refused(slot: number, code: ErrorCode, message: string, redirect?: Redirect): void
   /** Asked at append time: whether an unknown producer may start at a sequence other than 0. */
   allowsAnyFirstSequence?(slot: number): boolean
+  /**
+   * A retry would reorder its batches, so a full queue takes them all the same. The caller must
+   * bound their memory.
+   */
+  readonly isOrderedByArrival?: boolean
 }
 
 /** Acknowledgement levels, as encoded in a native produce request. */

@@ -53,10 +53,13 @@ export function serveRecords(calls: PeerCalls, records: RecordsApi, clock: Clock
     return orThrow(found) as FoundOffset
   })
   calls.register(PRODUCE, (call, { from, timeoutMs }) =>
-    produce(records, contextOf(from), call, timeoutMs).then(produceReply),
+    produce(records, contextOf(from), call, { timeoutMs, isOrderedByArrival: false }).then(
+      produceReply,
+    ),
   )
   calls.register(PRODUCE_EACH, async (call, { from, timeoutMs }) => {
-    const results = await produce(records, contextOf(from), call, timeoutMs)
+    const options = { timeoutMs, isOrderedByArrival: true }
+    const results = await produce(records, contextOf(from), call, options)
     return call.batches.map(({ batch }, i) => outcomeOf(results[i] as AppendResult, batch))
   })
 }
@@ -65,9 +68,10 @@ function produce(
   records: RecordsApi,
   context: RequestContext,
   { topicId, partition, acks, batches }: ProduceCall,
-  timeoutMs: number,
+  { timeoutMs, isOrderedByArrival }: { timeoutMs: number; isOrderedByArrival: boolean },
 ): Promise<AppendResult[]> {
-  const { sink, done } = collectResults(batches.length)
+  const { sink: collector, done } = collectResults(batches.length)
+  const sink = { isOrderedByArrival, ...collector }
   const topicIdBytes = fromHex(topicId)
   for (const [slot, { batch, leastKeyHash, greatestKeyHash }] of batches.entries()) {
     records.produce(context, {

@@ -160,6 +160,10 @@ class TimedSink implements Required<ProduceSink> {
     this.meter = meter
   }
 
+  get isOrderedByArrival(): boolean {
+    return this.target?.isOrderedByArrival ?? false
+  }
+
   produced(slot: number, baseOffset: number, logTimeMs: number): void {
     this.meter.finish(this, true)?.produced(slot, baseOffset, logTimeMs)
   }

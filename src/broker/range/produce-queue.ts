@@ -1,6 +1,7 @@
 // FIFO queue of produce requests that cannot be appended yet, because the range is loading or
 // rolling or the store has no capacity. Request deadlines and a broker-wide byte budget bound it,
-// so that a stalled disk cannot exhaust memory.
+// so that a stalled disk cannot exhaust memory. Batches that are ordered by arrival may exceed the
+// budget; their connections slow down instead.
 
 import { Deque } from '../../base/deque.ts'
 import { RoundRobin } from '../../base/round-robin.ts'
@@ -15,6 +16,11 @@ export class ProduceQueueBudget {
 
   constructor(bytesMax: number) {
     this.bytesMax = bytesMax
+  }
+
+  /** Producers that can slow down should, to leave the other half for those that would be refused. */
+  get isCongested(): boolean {
+    return this.bytes >= this.bytesMax / 2
   }
 }
 
@@ -75,7 +81,8 @@ export class ProduceQueue {
   push(request: ProduceRequest): boolean {
     const { bytes, bytesMax } = this.budget
     // An unused budget admits a batch of any size, which could otherwise never be queued.
-    if (bytes > 0 && bytes + request.batch.length > bytesMax) return false
+    const fits = bytes === 0 || bytes + request.batch.length <= bytesMax
+    if (!fits && request.sink.isOrderedByArrival !== true) return false
     this.budget.bytes += request.batch.length
     this.queue.push(request)
     return true

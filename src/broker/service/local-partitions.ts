@@ -71,8 +71,8 @@ export class LocalPartitions {
   }
 
   private produceChecked(runtime: TopicRuntime, request: ProduceRequest): void {
-    const { partition, batch, sink, slot } = request
-    this.checker.check(runtime.topic, partition, batch, (fault) => {
+    const { partition, sink, slot } = request
+    this.checker.check(runtime.topic, request, (fault) => {
       if (fault !== undefined) return sink.refused(slot, fault.code, fault.message)
       // Leadership may have moved during the check.
       const leader =

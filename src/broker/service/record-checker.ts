@@ -20,6 +20,7 @@ import type { TopicView } from '../../model/topic/metadata.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import { hasRecordRules, recordRule } from '../../model/topic/record-rules.ts'
 import type { BrokerPorts } from '../common/options.ts'
+import type { ProduceRequest } from '../common/sinks.ts'
 
 const QUEUED_BYTES_MAX = 64 * MIB
 /** The memory of a queued check, apart from its batch. */
@@ -50,8 +51,7 @@ export class RecordChecker {
 
   check(
     topic: TopicView,
-    partition: number,
-    batch: Uint8Array,
+    { partition, batch, sink }: ProduceRequest,
     done: (fault: Verdict) => void,
   ): void {
     const id = `${topic.topicId}/${partition}`
@@ -63,7 +63,7 @@ export class RecordChecker {
           runStepsSync(recordFault(topic, batch, this.ports.clock.wall())),
       )
     }
-    if (this.queuedBytes >= QUEUED_BYTES_MAX) {
+    if (this.queuedBytes >= QUEUED_BYTES_MAX && sink.isOrderedByArrival !== true) {
       return done({ code: 'TOO_MANY_REQUESTS', message: "the broker's produce queue is full" })
     }
     this.queuedBytes += batch.length + OVERHEAD_BYTES

@@ -24,6 +24,7 @@ import type { Router } from '../forwarding/router.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
 import { disconnected } from '../memory/client-memory.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+import type { ProduceQueueBudget } from '../range/produce-queue.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { FileReads, newReadAccount, type ReadAccount } from '../read/file-reads.ts'
 import type { FoundOffset } from '../read/time-search.ts'
@@ -39,6 +40,7 @@ interface Dependencies {
   readonly partitions: LocalPartitions
   readonly metadata: MetadataLog
   readonly store: LogStore
+  readonly produceBudget: ProduceQueueBudget
   readonly router: Router
   readonly reads: FileReads
   readonly memory: MemoryBudget
@@ -63,6 +65,7 @@ export function recordsApi(deps: Dependencies): RecordsApi {
     },
     produceDenial: () => undefined,
     keepOrder: (context, input) => ordered.open(context.reads, input),
+    isCongested: () => deps.produceBudget.isCongested,
     chargeQuota: () => 0,
     commit: () => store.commit(),
     allocateProducerId: () => producerIds.allocate(),

@@ -2,7 +2,8 @@
 //
 // Responses leave in request order. As in Kafka, a request starts only when the previous one has
 // been answered. The exception is consecutive Produce requests, which overlap so that they can
-// share a group commit. A malformed, oversized or unsupported request closes the connection.
+// share a group commit, unless the broker is congested. A malformed, oversized or unsupported
+// request closes the connection.
 
 import { AssertionFailed } from '../../base/assert.ts'
 import { getI16 } from '../../base/bytes.ts'
@@ -274,7 +275,8 @@ export class KafkaConnection extends ClientConnection {
     return (
       this.inFlight.peek()?.isProduce === true &&
       this.inFlight.size < requestsInFlightMax &&
-      this.inFlightBytes < connectionBytesMax
+      this.inFlightBytes < connectionBytesMax &&
+      !this.session.broker.records.isCongested()
     )
   }
 

@@ -60,6 +60,7 @@ test('every broker API call that accesses a resource requires a login', async ()
     // Kafka's ApiVersions reports them before the login.
     'cluster.featureLevels',
     'records.keepOrder',
+    'records.isCongested',
     'records.chargeQuota',
     'records.commit',
     'records.setReadState',

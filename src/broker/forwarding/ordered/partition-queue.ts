@@ -43,6 +43,7 @@ interface Entry {
 }
 
 export class PartitionQueue implements ProduceSink, Unanswered {
+  readonly isOrderedByArrival = true
   nextNumber = 0
   private readonly deps: OrderedWritesDeps
   private readonly barrier: DrainBarrier

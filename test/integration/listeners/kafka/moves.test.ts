@@ -10,26 +10,12 @@ import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.t
 import { seedCount } from '../../../support/seed-count.ts'
 import { type KafkaCluster, withKafkaCluster } from './client.ts'
 import { batchAt, first, locate, poll, send, timestampsIn, withTopic } from './partition.ts'
-import { PipeliningProducer } from './pipelining-producer.ts'
+import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
 
 const HOSTS = [0, 1, 2].map(brokerHost)
 const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
 const DEFAULT_DRAIN = { drainTimeoutMs: 10_000 }
 const at = (host: string | undefined): Address => ({ host: host ?? '', port: 9092 })
-
-async function assertStored(
-  { native, sleep }: KafkaCluster,
-  producer: PipeliningProducer,
-): Promise<void> {
-  await producer.flush()
-  assert.deepEqual(producer.problems.slice(0, 3), [])
-  await sleep(3000)
-  const stored = producer.sent.map((): number[] => [])
-  for await (const { partition, value } of native.consumer({ topic: 't', stopAtEnd: true }))
-    stored[partition]?.push(Number(Buffer.from(value ?? []).toString()))
-  const expected = producer.sent.map((length) => Array.from({ length }, (_, i) => i))
-  assert.deepEqual(stored, expected)
-}
 
 async function splitOrMerge({ native }: KafkaCluster): Promise<void> {
   const admin = native.admin()

@@ -1,6 +1,7 @@
 // A producer without idempotence that behaves as librdkafka's: it has many requests in flight, and
 // after a metadata refresh it writes to the new leader without waiting for them. It never resends.
 
+import assert from 'node:assert/strict'
 import { gzipSync } from 'node:zlib'
 import { concatBytes, putU16, putU32, utf8 } from '../../../../src/base/bytes.ts'
 import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
@@ -9,13 +10,15 @@ import type { Address } from '../../../../src/ports/streams.ts'
 import { decodeResponse, requestFrame } from '../../../../src/sim/combined/kafka-client.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
-import type { RawClient } from './client.ts'
+import type { KafkaCluster, RawClient } from './client.ts'
 import { first } from './partition.ts'
 
 const VERSION = 10
 
 interface Options {
   readonly acks: number
+  /** Values are padded with spaces to this length. */
+  readonly valueBytes?: number
   readonly connect: (address: Address) => Promise<RawClient>
 }
 
@@ -64,12 +67,13 @@ export class PipeliningProducer {
 
   /** Sends nothing while the leader's connection is closed. */
   send(partition: number, isCompressed: boolean = false): void {
-    const { acks } = this.options
+    const { acks, valueBytes = 0 } = this.options
     const client = this.connections.get(this.leaderOf(partition) ?? '')
     if (client === undefined || client.isEnded) return
     const position = this.sent[partition] ?? 0
     this.sent[partition] = position + 1
-    const partitionData = [{ index: partition, records: [batchOf(position, isCompressed)] }]
+    const batch = batchOf(position, valueBytes, isCompressed)
+    const partitionData = [{ index: partition, records: [batch] }]
     const topicData = [{ name: 't', partitionData }]
     const frame = requestFrame(PRODUCE, VERSION, { acks, timeoutMs: 30_000, topicData })
     if (acks === 0) client.socket.write([frame])
@@ -94,9 +98,23 @@ export class PipeliningProducer {
   }
 }
 
-function batchOf(position: number, isCompressed: boolean): Uint8Array {
+export async function assertStored(
+  { native, sleep }: KafkaCluster,
+  producer: PipeliningProducer,
+): Promise<void> {
+  await producer.flush()
+  assert.deepEqual(producer.problems.slice(0, 3), [])
+  await sleep(3000)
+  const stored = producer.sent.map((): number[] => [])
+  for await (const { partition, value } of native.consumer({ topic: 't', stopAtEnd: true }))
+    stored[partition]?.push(Number(Buffer.from(value ?? []).toString()))
+  const expected = producer.sent.map((length) => Array.from({ length }, (_, i) => i))
+  assert.deepEqual(stored, expected)
+}
+
+function batchOf(position: number, valueBytes: number, isCompressed: boolean): Uint8Array {
   const builder = new BatchBuilder()
-  builder.append(utf8(String(position)), utf8(String(position)), [], 1)
+  builder.append(utf8(String(position)), utf8(String(position).padEnd(valueBytes)), [], 1)
   const plain = builder.finish()
   if (!isCompressed) return plain
   const records = gzipSync(plain.subarray(BATCH_HEADER_BYTES))

@@ -1,0 +1,75 @@
+// A producer without idempotence that outruns the broker is slowed down. A refusal would make it
+// send the batch again after later ones, or lose it with acks=0.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { MIB } from '../../../../src/model/topic/policy.ts'
+import { brokerHost } from '../../../../src/sim/cluster/step.ts'
+import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
+import { type KafkaCluster, withKafkaCluster } from './client.ts'
+import { batchAt, first, withTopic } from './partition.ts'
+import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
+
+const HOSTS = [0, 1, 2].map(brokerHost)
+/** This setting also limits the produce queue. */
+const SMALL_QUEUE = { unflushedBytesMax: MIB }
+const VALUE_BYTES = 64 * 1024
+const BATCHES = 128
+/** Batches are queued during each roll. */
+const ROLLING = { segmentEntries: 40, retentionMs: -1 }
+
+function delayBrokerLinks({ world }: KafkaCluster): void {
+  for (const from of HOSTS) {
+    for (const to of HOSTS.filter((host) => host !== from))
+      world.network.change(from, to, { latencyMs: [40, 40] })
+  }
+}
+
+for (const [title, acks, policy] of [
+  ['with acks=all', -1, {}],
+  ['with acks=0', 0, {}],
+  ['to a compacted topic', 1, { cleanupPolicy: 'compact' }],
+  ['through a former leader', -1, { leaderRotation: 'round-robin' }],
+] as const) {
+  test(`a burst ${title} that exceeds the produce queue is stored in order`, () =>
+    withKafkaCluster(
+      async (cluster) => {
+        const { node } = await withTopic(cluster, { ...ROLLING, ...policy })
+        delayBrokerLinks(cluster)
+        const { connect } = cluster
+        const producer = new PipeliningProducer({ acks, connect, valueBytes: VALUE_BYTES })
+        await producer.refresh(node)
+        for (let i = 0; i < BATCHES; i++) producer.send(0, i % 16 === 15)
+        await cluster.sleep(5000)
+        await assertStored(cluster, producer)
+      },
+      1,
+      SMALL_QUEUE,
+    ))
+}
+
+test('such a burst leaves room in the produce queue for other producers', () =>
+  withKafkaCluster(
+    async (cluster) => {
+      const { connect, sleep } = cluster
+      const { node } = await withTopic(cluster, ROLLING)
+      delayBrokerLinks(cluster)
+      const producer = new PipeliningProducer({ acks: -1, connect, valueBytes: VALUE_BYTES })
+      await producer.refresh(node)
+      const other = await connect(node)
+      for (let i = 0; i < BATCHES; i++) producer.send(0)
+      const answers = []
+      for (let sequence = 0; sequence < 50; sequence++) {
+        const records = [batchAt([1], sequence)]
+        const topicData = [{ name: 't', partitionData: [{ index: 1, records }] }]
+        answers.push(other.call(PRODUCE, { acks: -1, timeoutMs: 10_000, topicData }))
+        await sleep(10)
+      }
+      const errors = (await Promise.all(answers)).map(
+        ({ responses }) => first(first(responses).partitionResponses).errorMessage,
+      )
+      assert.deepEqual(errors.filter(Boolean), [])
+    },
+    1,
+    SMALL_QUEUE,
+  ))
