@@ -85,21 +85,24 @@ async function lookUp(
     throw new EastGuardError('INVALID_ARGUMENT', 'only topics and brokers have configs')
   // The empty name asks for cluster-wide dynamic configs, of which there are none.
   if (name === '') return () => []
-  const id = new Brokers(session).controllerId
+  const brokers = new Brokers(session)
+  const id = brokers.controllerId
   if (name !== String(id))
     throw new EastGuardError('INVALID_ARGUMENT', `this is broker ${id}, not '${name}'`)
-  const configs = brokerConfigs(session, id)
+  const configs = brokerConfigs(session, id, brokers.node(session.broker.identity.nodeId)?.rack)
   return () => configs
 }
 
 function brokerConfigs(
   { broker, context, settings }: KafkaClientSession,
   id: number,
+  rack: string | null | undefined,
 ): DescribedConfig[] {
   const defaults = broker.topics.resolvePolicy(context, {})
   const own = Object.entries({
     'auto.create.topics.enable': settings.autoCreateTopics,
     'broker.id': id,
+    ...(rack && { 'broker.rack': rack }),
     'default.replication.factor': defaults.replicationFactor,
     'delete.topic.enable': true,
     'inter.broker.protocol.version': PROTOCOL_VERSION,

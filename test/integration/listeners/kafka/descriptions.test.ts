@@ -8,6 +8,7 @@ import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../../../src/model/batch/encode.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { API_VERSIONS } from '../../../../src/wire/kafka/messages/api-versions.ts'
+import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
 import { DESCRIBE_PRODUCERS } from '../../../../src/wire/kafka/messages/describe-producers.ts'
 import { DESCRIBE_QUORUM } from '../../../../src/wire/kafka/messages/describe-quorum.ts'
 import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
@@ -202,4 +203,19 @@ test("Metadata does not create a topic with the name of one of Kafka's internal 
       [3, 3, 3, 3, 0],
     )
     assert.equal((await native.admin().listTopics()).length, 1)
+  }))
+
+test("a broker's configs include its rack", () =>
+  withKafkaCluster(async ({ connect }) => {
+    const { brokers } = await (await connect()).call(METADATA, { topics: [] })
+    assert.equal(brokers.length, 3)
+    for (const broker of brokers) {
+      const resourceName = String(broker.nodeId)
+      const resources = [{ resourceType: 4, resourceName, configurationKeys: ['broker.rack'] }]
+      const { results } = await (await connect(broker)).call(DESCRIBE_CONFIGS, { resources })
+      assert.deepEqual(
+        first(results).configs.map(({ value }) => value),
+        [broker.host],
+      )
+    }
   }))
