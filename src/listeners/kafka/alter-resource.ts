@@ -93,17 +93,6 @@ function hasCode(error: unknown, code: ErrorCode): boolean {
   return error instanceof EastGuardError && error.code === code
 }
 
-export function requireValue({
-  name,
-  value,
-}: {
-  readonly name: string
-  readonly value: string | null
-}): string {
-  if (value === null) throw invalidRequest(`${name} needs a value`)
-  return value
-}
-
 export function invalidRequest(message: string): EastGuardError {
   return new EastGuardError('INVALID_ARGUMENT', message)
 }

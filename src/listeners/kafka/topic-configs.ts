@@ -4,7 +4,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { StoredPolicy } from '../../model/topic/stored-policy.ts'
 import { describeTopic } from './configs/describe.ts'
-import { changesOf, invalid } from './configs/edit.ts'
+import { changesOf } from './configs/edit.ts'
 import type { KafkaClientSession } from './handler.ts'
 
 export const RESOURCE_TYPE = { TOPIC: 2, BROKER: 4 } as const
@@ -23,17 +23,18 @@ export function defaultsFor(
   }
 }
 
-/** The configs of a new topic. The last value of a repeated name counts. Throws INVALID_POLICY. */
+/** The configs of a new topic. The last value of a repeated name counts, and null is the default. Throws INVALID_POLICY. */
 export function parseConfigs(
   configs: readonly { readonly name: string; readonly value: string | null }[],
   current: TopicPolicy,
   defaults: TopicPolicy,
 ): Partial<StoredPolicy> {
   const values = new Map(configs.map(({ name, value }) => [name, value]))
-  const edits = Array.from(values, ([name, value]) => {
-    if (value === null) throw invalid(`${name} needs a value`)
-    return { operation: 'set', name, value } as const
-  })
+  const edits = Array.from(values, ([name, value]) =>
+    value === null
+      ? ({ operation: 'delete', name } as const)
+      : ({ operation: 'set', name, value } as const),
+  )
   return changesOf(edits, current, defaults)
 }
 

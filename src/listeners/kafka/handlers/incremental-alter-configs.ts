@@ -1,5 +1,5 @@
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../wire/kafka/messages/incremental-alter-configs.ts'
-import { alterResources, invalidRequest, requireValue } from '../alter-resource.ts'
+import { alterResources, invalidRequest } from '../alter-resource.ts'
 import { type Handler, handler } from '../handler.ts'
 
 /** By their number in the protocol. */
@@ -21,3 +21,14 @@ export const incrementalAlterConfigs: Handler = handler(
     ),
   }),
 )
+
+function requireValue({
+  name,
+  value,
+}: {
+  readonly name: string
+  readonly value: string | null
+}): string {
+  if (value === null) throw invalidRequest(`${name} needs a value`)
+  return value
+}

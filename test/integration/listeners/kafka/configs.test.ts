@@ -151,12 +151,7 @@ test('malformed requests and unknown topics get the error codes of Kafka', () =>
       assert.equal(await topic.edit([[SET, 'flush.ms', 'x']]), invalid)
       assert.equal((await topic.describe()).errorCode, described)
     }
-    assert.equal(
-      (await new ConfigClient(client).create({ 'flush.ms': null })).errorCode,
-      INVALID_CONFIG,
-    )
     const topic = await newTopic(cluster)
-    assert.equal(await topic.replace({ 'flush.ms': null }), INVALID_REQUEST)
     assert.equal(await topic.edit([[4, 'flush.ms', '1']]), INVALID_REQUEST)
     const resource = { resourceType: 2, resourceName: 't' }
     const twice = await client.call(INCREMENTAL_ALTER_CONFIGS, { resources: [resource, resource] })
@@ -383,4 +378,12 @@ test('validateOnly needs the permission to alter the topic', () =>
       await scram(client, user)
       assert.equal(await new ConfigClient(client).replace({ 'flush.ms': '1' }, true), code)
     }
+  }))
+
+test('a null value in CreateTopics or AlterConfigs means the default, as in 0.1.0', () =>
+  withKafkaCluster(async (cluster) => {
+    const topic = await newTopic(cluster, { 'retention.ms': null, 'segment.ms': '5000' })
+    assert.deepEqual(await topic.explicit(), { 'segment.ms': '5000' })
+    assert.equal(await topic.replace({ 'segment.ms': null }), NONE)
+    assert.deepEqual(await topic.explicit(), {})
   }))

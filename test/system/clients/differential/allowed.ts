@@ -147,6 +147,23 @@ export const ALLOWED: readonly Allowed[] = [
       at(d, /^DescribeGroups groups.groupState$/) && d.within[0]?.['groupId'] === 'never-joined',
   },
   {
+    subject: "a group's first commit, if its metadata is too large",
+    kafka: 'fails, and leaves an empty group',
+    eastguard: 'fails, and leaves nothing',
+    matches: (d) =>
+      at(d, /^DescribeGroups groups.groupState$/) && d.within[0]?.['groupId'] === 'never-committed',
+  },
+  {
+    subject: 'a null config value in CreateTopics or AlterConfigs',
+    kafka: 'refused',
+    eastguard: 'means the default',
+    matches: (d) =>
+      at(d, /^(CreateTopics topics|AlterConfigs responses).errorCode$/) &&
+      d.eastguard === 0 &&
+      d.request['validateOnly'] === true &&
+      JSON.stringify(d.request).includes('"value":null'),
+  },
+  {
     subject: 'an empty group id',
     kafka: 'may have offsets',
     eastguard: '`INVALID_GROUP_ID`',

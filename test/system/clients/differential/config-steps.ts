@@ -30,7 +30,7 @@ const TIERED = /^(remote|local)\./
 
 interface Config {
   readonly name: string
-  readonly value: string | null
+  readonly value: string
 }
 
 function anyConfig(run: Sequence): Config {
@@ -46,7 +46,7 @@ function anyConfig(run: Sequence): Config {
   const usual = DEFAULTS.find(([each]) => each === name)?.[2] ?? ''
   return {
     name,
-    value: run.mostly(run.pick([usual, run.pick([usual, ...accepted]), run.pick(TEXTS)]), null),
+    value: run.pick([usual, run.pick([usual, ...accepted]), run.pick(TEXTS)]),
   }
 }
 
@@ -61,6 +61,13 @@ export async function configs(run: Sequence): Promise<void> {
     topics: [{ ...topic, configs: run.some(2, () => anyConfig(run)) }],
   })
   await run.ask(CREATE_TOPICS, { topics: [topic] })
+  await run.settle()
+  const unset = { configs: [{ name: 'retention.ms', value: null }] }
+  const own = { resourceType: TOPIC_RESOURCE, resourceName: name }
+  const validateOnly = true
+  await run.ask(CREATE_TOPICS, { topics: [{ ...topic, ...unset, name: 'unset' }], validateOnly })
+  await run.ask(ALTER_CONFIGS, { resources: [{ ...own, ...unset }], validateOnly })
+  await run.ask(INCREMENTAL_ALTER_CONFIGS, { resources: [{ ...own, ...unset }], validateOnly })
   for (let round = 0; round < 4; round++) {
     const edits = run.some(2, () => ({
       ...anyConfig(run),

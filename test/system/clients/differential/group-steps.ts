@@ -67,7 +67,7 @@ function consumerBytes(topic: string, isAssignment: boolean): Uint8Array {
   return (isAssignment ? w.i32(1).i32(0) : w).i32(-1).finish()
 }
 
-function commit(run: Sequence, member: Member): Promise<unknown> {
+async function commit(run: Sequence, member: Member): Promise<void> {
   const topics = topicPartitions(run).map(({ name, partitionIndexes }) => ({
     name,
     partitions: partitionIndexes.map((partitionIndex) => ({
@@ -81,11 +81,15 @@ function commit(run: Sequence, member: Member): Promise<unknown> {
       ),
     })),
   }))
-  return run.ask(OFFSET_COMMIT, {
-    ...member,
-    generationIdOrMemberEpoch: member.generationId,
-    topics,
-  })
+  const sender = { ...member, generationIdOrMemberEpoch: member.generationId }
+  const response = await run.ask(OFFSET_COMMIT, { ...sender, topics })
+  const codes = response?.topics.flatMap(({ partitions }) =>
+    partitions.map(({ errorCode }) => errorCode),
+  )
+  if (codes?.includes(KAFKA_ERROR.OFFSET_METADATA_TOO_LARGE) !== true) return
+  // Only Kafka has created the group if nothing was stored; see `lastGroupStep`.
+  const [name = ''] = run.topics.keys()
+  await run.ask(OFFSET_COMMIT, { ...sender, topics: [{ name, partitions: [{}] }] })
 }
 
 function fetchOffsets(run: Sequence, groupId: string = anyGroup(run)): Promise<unknown> {
@@ -267,6 +271,8 @@ export async function lastGroupStep(run: Sequence): Promise<void> {
   await run.ask(DESCRIBE_GROUPS, { groups: [groupId] })
   const [name = ''] = run.topics.keys()
   const topics = (committedMetadata: string) => [{ name, partitions: [{ committedMetadata }] }]
+  await run.ask(OFFSET_COMMIT, { groupId: 'never-committed', topics: topics('x'.repeat(4097)) })
+  await run.ask(DESCRIBE_GROUPS, { groups: ['never-committed'] })
   await run.ask(OFFSET_COMMIT, { groupId: '', topics: topics('') })
   await run.ask(OFFSET_COMMIT, {
     groupId: run.pick(groupsOf(run)),
