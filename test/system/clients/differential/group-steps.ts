@@ -272,8 +272,9 @@ export async function lastGroupStep(run: Sequence): Promise<void> {
   const [name = ''] = run.topics.keys()
   const topics = (committedMetadata: string) => [{ name, partitions: [{ committedMetadata }] }]
   await run.ask(OFFSET_COMMIT, { groupId: 'never-committed', topics: topics('x'.repeat(4097)) })
-  await run.ask(DESCRIBE_GROUPS, { groups: ['never-committed'] })
   await run.ask(OFFSET_COMMIT, { groupId: '', topics: topics('') })
+  // Kafka shows the group only after its coordinator's next write.
+  await run.ask(DESCRIBE_GROUPS, { groups: ['never-committed'] })
   await run.ask(OFFSET_COMMIT, {
     groupId: run.pick(groupsOf(run)),
     topics: topics('é'.repeat(3000)),
