@@ -17,11 +17,14 @@ const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
 const DEFAULT_DRAIN = { drainTimeoutMs: 10_000 }
 const at = (host: string | undefined): Address => ({ host: host ?? '', port: 9092 })
 
-async function splitOrMerge({ native }: KafkaCluster): Promise<void> {
+/** Keeps its distance from rolls: the order is not promised if a leader returns at once. */
+async function splitOrMerge({ native, world }: KafkaCluster): Promise<void> {
   const admin = native.admin()
-  const [left, right] = (await admin.describeTopic('t')).ranges.filter(
-    ({ state }) => state === 'active',
-  )
+  const active = (await admin.describeTopic('t')).ranges.filter(({ state }) => state === 'active')
+  const ages = active.map(({ segments }) => world.clock.wall() - (segments.at(-1)?.openedAtMs ?? 0))
+  // A range of both partitions rolls after about 1.2 s, and a range of one after 2.5 s.
+  if (ages.some((ms) => ms < 500 || ms > 800 * active.length)) return
+  const [left, right] = active
   if (right === undefined) await admin.splitRange('t', left?.range ?? 0)
   else await admin.mergeRanges('t', left?.range ?? 0, right.range)
 }
@@ -48,8 +51,10 @@ async function writeThroughMoves(cluster: KafkaCluster, seed: number): Promise<v
   await Promise.all([
     repeat(16, () => producer.send(chance.below(2), chance.below(10) === 0)),
     repeat(seed % 4 === 0 ? 4000 : 150, () => producer.refresh(at(HOSTS[chance.below(3)]))),
-    repeat(4000, () => splitOrMerge(cluster)),
+    repeat(600, () => splitOrMerge(cluster)),
   ])
+  const { ranges } = await cluster.native.admin().describeTopic('t')
+  assert.ok(ranges.length >= 4, 'the topic was split and merged')
   assert.ok(producer.switches >= 2, `${producer.switches} switches`)
   await assertStored(cluster, producer)
 }
