@@ -11,6 +11,12 @@ import { defaultsFor, RESOURCE_TYPE } from './topic-configs.ts'
 
 /** Of the concurrent edits of a topic, one succeeds and the others are computed again. */
 const ATTEMPTS_MAX = 20
+const ONLY_TOPICS = 'only topic configs can be altered; configure brokers in eastguard.yaml'
+const BROKER_THROTTLES: ReadonlySet<string> = new Set([
+  'leader.replication.throttled.rate',
+  'follower.replication.throttled.rate',
+  'replica.alter.log.dirs.io.max.bytes.per.second',
+])
 
 interface ResourceId {
   readonly resourceType: number
@@ -36,16 +42,23 @@ export function alterResources<Config extends { readonly name: string }>(
         throw invalidRequest('the request names this resource more than once')
       if (distinct(configs, ({ name }) => name).length < configs.length)
         throw invalidRequest('the request names a config more than once')
-      if (resource.resourceType !== RESOURCE_TYPE.TOPIC)
-        throw invalidRequest(
-          'only topic configs can be altered; configure brokers in eastguard.yaml',
-        )
-      await alterTopic(session, resource.resourceName, editsOf(configs), request.validateOnly)
+      if (resource.resourceType === RESOURCE_TYPE.TOPIC)
+        await alterTopic(session, resource.resourceName, editsOf(configs), request.validateOnly)
+      else if (resource.resourceType === RESOURCE_TYPE.BROKER) checkBrokerEdits(editsOf(configs))
+      else throw invalidRequest(ONLY_TOPICS)
       return resource
     } catch (error) {
       return { ...resource, ...failureOf(error, 'REQUEST_TIMED_OUT') }
     }
   })
+}
+
+/** kafka-reassign-partitions.sh deletes the throttles after every reassignment. None is ever set. */
+function checkBrokerEdits(edits: readonly ConfigEdit[]): void {
+  if (edits.length === 0 || edits.some(({ name }) => !BROKER_THROTTLES.has(name)))
+    throw invalidRequest(ONLY_TOPICS)
+  if (edits.some(({ operation }) => operation !== 'delete'))
+    throw invalidRequest('the brokers limit the rate of their own copying; leave out --throttle')
 }
 
 async function alterTopic(

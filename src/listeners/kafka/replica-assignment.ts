@@ -36,7 +36,10 @@ export function resolveReplicas(
   const replicas: NodeId[] = []
   for (const id of brokerIds) {
     const node = nodes.get(id)
-    if (node === undefined) return invalidAssignment(`there is no broker ${id}`)
+    if (node === undefined)
+      return invalidAssignment(
+        `there is no broker ${id}; eg-cli describe-cluster lists their numbers`,
+      )
     if (replicas.includes(node)) return invalidAssignment(`a replica list has broker ${id} twice`)
     replicas.push(node)
   }

@@ -44,7 +44,7 @@ const SEGMENT_BYTES = int(
 )
 const ONLY_FALSE: ValueType = {
   ...BOOLEAN,
-  allowed: 'only false',
+  allowed: 'without tiered storage, only false',
   normalize: (text) => (BOOLEAN.normalize(text) === 'false' ? 'false' : undefined),
 }
 

@@ -24,7 +24,7 @@ function trim(text: string): string {
 function integer(configType: number, min: bigint, max: bigint): ValueType {
   return {
     configType,
-    allowed: `${min} to ${max}`,
+    allowed: `a whole number from ${min} to ${max}`,
     normalize(text) {
       const digits = trim(text)
       if (!/^[+-]?0*\d{1,19}$/.test(digits)) return undefined
@@ -95,7 +95,7 @@ function listItems(text: string): string[] {
 
 export const CLEANUP_POLICIES: ValueType = {
   configType: CONFIG_TYPE.LIST,
-  allowed: 'delete, compact, both or neither',
+  allowed: "'delete', 'compact', 'compact,delete' or an empty list",
   normalize(text) {
     const items = [...new Set(listItems(text))]
     return items.every((item) => item === 'delete' || item === 'compact') ? items.join() : undefined

@@ -175,7 +175,7 @@ test('any other reassignment is refused with its reason', () =>
       [[all], /^39 a topic has one replication factor/],
       [[all, current], /^39 a topic has one replication factor.*,ok$/],
       [[all, [1]], /^39 a topic has one.*,39 a topic has one/],
-      [[all, [1, 2, 4]], /,39 there is no broker 4$/],
+      [[all, [1, 2, 4]], /,39 there is no broker 4;/],
       [[all, all, all], /,3 the topic has no such partition$/],
       [[[1], [1]], /^38 min.insync.replicas is 2/],
       [[null], /^85 /],

@@ -387,3 +387,17 @@ test('a null value in CreateTopics or AlterConfigs means the default, as in 0.1.
     assert.equal(await topic.replace({ 'segment.ms': null }), NONE)
     assert.deepEqual(await topic.explicit(), {})
   }))
+
+test("a broker's replication throttle can be deleted, but not set", () =>
+  withKafkaCluster(async ({ connect }) => {
+    const client = await connect()
+    const edit = async (configOperation: number, name: string): Promise<number> => {
+      const configs = [{ name, configOperation, value: '1' }]
+      const resources = [{ resourceType: 4, resourceName: '1', configs }]
+      return first((await client.call(INCREMENTAL_ALTER_CONFIGS, { resources })).responses)
+        .errorCode
+    }
+    assert.equal(await edit(DELETE, 'leader.replication.throttled.rate'), NONE)
+    assert.equal(await edit(SET, 'leader.replication.throttled.rate'), INVALID_REQUEST)
+    assert.equal(await edit(DELETE, 'log.retention.ms'), INVALID_REQUEST)
+  }))
