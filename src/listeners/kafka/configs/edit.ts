@@ -113,6 +113,6 @@ function withKafkaNames(message: string): string {
   )
 }
 
-export function invalid(message: string): EastGuardError {
+function invalid(message: string): EastGuardError {
   return new EastGuardError('INVALID_POLICY', message)
 }

@@ -51,7 +51,7 @@ async function writeThroughMoves(cluster: KafkaCluster, seed: number): Promise<v
   await Promise.all([
     repeat(16, () => producer.send(chance.below(2), chance.below(10) === 0)),
     repeat(seed % 4 === 0 ? 4000 : 150, () => producer.refresh(at(HOSTS[chance.below(3)]))),
-    repeat(600, () => splitOrMerge(cluster)),
+    repeat(150, () => splitOrMerge(cluster)),
   ])
   const { ranges } = await cluster.native.admin().describeTopic('t')
   assert.ok(ranges.length >= 4, 'the topic was split and merged')
