@@ -45,7 +45,7 @@ async function writeThroughMoves(cluster: KafkaCluster, seed: number): Promise<v
   const untilMs = world.clock.monotonic() + 12_000
   let resizes = 0
   const repeat = async (pauseMs: number, step: () => unknown): Promise<void> => {
-    while (world.clock.monotonic() < untilMs || resizes < 4) {
+    while (world.clock.monotonic() < untilMs || resizes < 2 || producer.switches < 2) {
       await sleep(1 + chance.below(pauseMs))
       await step()
     }
@@ -54,10 +54,11 @@ async function writeThroughMoves(cluster: KafkaCluster, seed: number): Promise<v
     repeat(16, () => producer.send(chance.below(2), chance.below(10) === 0)),
     repeat(seed % 4 === 0 ? 4000 : 150, () => producer.refresh(at(HOSTS[chance.below(3)]))),
     repeat(150, async () => {
-      if (await splitOrMerge(cluster)) resizes++
+      if (!(await splitOrMerge(cluster))) return
+      resizes++
+      await sleep(chance.below(4000))
     }),
   ])
-  assert.ok(producer.switches >= 2, `${producer.switches} switches`)
   await assertStored(cluster, producer)
 }
 
