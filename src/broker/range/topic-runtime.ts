@@ -168,7 +168,7 @@ export class TopicRuntime {
       )
     }
     if (end !== undefined) replica.sealAt(end)
-    // Without the end, nobody knows whether these batches are stored, so they get no redirect.
+    // If the segment was dropped, pending batches may be stored. A redirect would resend them.
     replica.pending.clear(
       end === undefined ? (sink, slot) => sink.refused(slot, 'NOT_LEADER', message) : redirect,
     )

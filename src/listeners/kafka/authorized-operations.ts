@@ -1,4 +1,4 @@
-// What the caller may do with a resource, as the bit field of Kafka's ACL operations.
+// The caller's authorised operations on a resource, as Kafka's ACL bit field.
 
 import { ADMINISTER } from '../../model/access/grants.ts'
 import type { AccessOperation, Action, ResourceType } from '../../model/access/types.ts'

@@ -24,7 +24,7 @@ const DRAIN_WINDOW_MS = 900_000
 /** A drain ends before the client would send its request again. */
 const DRAIN_TIMEOUT_SHARE = 2 / 3
 const CATCH_UP_MS_MAX = 2000
-/** After this long without a stored batch, the client is told to look for the leader itself. */
+/** Time-out for retries without progress. The queued batches then fail with NOT_LEADER. */
 const RETRY_FOR_MS = 5000
 const BACKOFF_MS_MIN = 5
 const BACKOFF_MS_MAX = 200

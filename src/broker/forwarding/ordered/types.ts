@@ -36,7 +36,7 @@ export interface Unanswered {
   hasEarlier(number: number, epoch: number): boolean
 }
 
-/** What one connection has written to one topic. */
+/** One connection's produce state for one topic. */
 export interface TopicWrites<Queue = Unanswered> {
   /** By partition. A queue exists only while it has batches. */
   readonly queues: Map<number, Queue>

@@ -7,7 +7,7 @@ export const LONG_MAX: bigint = 2n ** 63n - 1n
 
 export interface ValueType {
   readonly configType: number
-  /** What is allowed, for error messages and the manual. */
+  /** Describes the allowed values in error messages. */
   readonly allowed: string
   /** The value as DescribeConfigs prints it, or undefined if the text is not allowed. */
   normalize(text: string): string | undefined

@@ -29,7 +29,7 @@ const ABOUT_SETTINGS: ReadonlySet<number | undefined> = new Set([
   KAFKA_ERROR.INVALID_REQUEST,
 ])
 
-/** What a request says about partitions and replicas. */
+/** The partition and replica layout in a CreateTopics request. */
 interface Layout {
   readonly policy: Partial<TopicPolicy>
   readonly replicas?: readonly (readonly NodeId[])[]
