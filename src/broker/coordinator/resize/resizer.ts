@@ -1,8 +1,8 @@
 // Runs splits and merges for the topics that this broker coordinates. A topic has one at a time,
 // because the children are staged under its next range numbers.
 //
-//   request ──> wait until no parent is rolling ──> Resize ──> SplitRange or MergeRange
-//                                                     └── abort ──> CancelEnd for each parent
+//   request ──> wait for rolls and new leaders ──> Resize ──> SplitRange or MergeRange
+//                                                    └── abort ──> CancelEnd for each parent
 //
 // Nothing is persisted. If the coordinator changes, the frozen leaders report their ends to the new
 // one, which rolls their segments.
@@ -10,7 +10,7 @@
 import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError, messageOf } from '../../../base/errors.ts'
 import { openOf, rangeByNumber } from '../../../core/metadata/lookup.ts'
-import type { Topic } from '../../../core/metadata/types.ts'
+import type { Range, Topic } from '../../../core/metadata/types.ts'
 import { childToken } from '../../../core/segment/child-token.ts'
 import type { Candidates } from '../../../core/segment/reconciler-types.ts'
 import { Resize, type ResizeCommit, type ResizeEffect } from '../../../core/segment/resize.ts'
@@ -26,6 +26,13 @@ import { validateResize } from './resize-request.ts'
 /** Limit on concurrent resizes of different topics. */
 const RUNNING_MAX = 16
 const TOKEN_BYTES = 16
+/**
+ * A resize may return a partition to its previous leader. That broker can order the batches of a
+ * Kafka producer without idempotence only if the producer has not left it just before.
+ */
+const LEADERSHIP_MS_MIN = 750
+/** Ends the wait on a topic whose leadership rotates faster than that. */
+const LEADERSHIP_WAIT_MS_MAX = 2000
 
 /** The resizer's dependencies, supplied by the coordinator. */
 export interface ResizerHost {
@@ -43,7 +50,7 @@ interface Job {
   readonly term: number | undefined
   readonly request: ResizeRequest
   readonly sinceMs: number
-  /** Undefined while waiting for a roll. */
+  /** Undefined while waiting for a roll or a new leader. */
   resize?: Resize
   resolve(children: readonly number[]): void
   reject(error: EastGuardError): void
@@ -143,7 +150,7 @@ export class Resizer {
   }
 
   private begin(job: Job, topic: Topic): void {
-    const { timing, ports } = this.options
+    const { timing, ports, wallClocks } = this.options
     const { topicId, policy } = topic
     const valid = validateResize(topic, job.request)
     const busy = valid.parents.find(({ range }) => this.host.isRolling(topicId, range))
@@ -151,6 +158,9 @@ export class Resizer {
       if (this.now - job.sinceMs < timing.frozenTimeoutMs) return
       throw retryLater(`range ${busy.range} of topic ${topic.name} is rolling or unavailable`)
     }
+    const sinceMs = wallClocks.latest() - LEADERSHIP_MS_MIN
+    const hasNewLeader = valid.parents.some((parent) => hasMovedSince(parent, sinceMs))
+    if (hasNewLeader && this.now - job.sinceMs < LEADERSHIP_WAIT_MS_MAX) return
     const candidates = this.host.candidatesOf(`${topicId}/${topic.nextRange}`)
     const plan = planResize(topic, valid, candidates)
     if (plan.children.some(({ replicas }) => replicas.length < policy.minInsyncReplicas)) {
@@ -247,6 +257,14 @@ export class Resizer {
   private forget(job: Job): void {
     if (this.jobs.get(job.topicId) === job) this.jobs.delete(job.topicId)
   }
+}
+
+/** Whether the range's leader may have changed after this wall time. */
+function hasMovedSince({ segments }: Range, wallMs: number): boolean {
+  const open = segments.at(-1)
+  // Only the first segment of a partition has no token.
+  if (open === undefined || open.token === '' || open.openedAtMs <= wallMs) return false
+  return open.replicas[0] !== segments.at(-2)?.replicas[0]
 }
 
 function retryLater(message: string): EastGuardError {

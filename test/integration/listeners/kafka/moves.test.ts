@@ -17,17 +17,13 @@ const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
 const DEFAULT_DRAIN = { drainTimeoutMs: 10_000 }
 const at = (host: string | undefined): Address => ({ host: host ?? '', port: 9092 })
 
-/** Keeps its distance from rolls: the order is not promised if a leader returns at once. */
-async function splitOrMerge({ native, world }: KafkaCluster): Promise<boolean> {
+async function splitOrMerge({ native }: KafkaCluster): Promise<void> {
   const admin = native.admin()
-  const active = (await admin.describeTopic('t')).ranges.filter(({ state }) => state === 'active')
-  const ages = active.map(({ segments }) => world.clock.wall() - (segments.at(-1)?.openedAtMs ?? 0))
-  // A range of both partitions rolls after about 1.2 s, and a range of one after 2.5 s.
-  if (ages.some((ms) => ms < 500 || ms > 800 * active.length)) return false
-  const [left, right] = active
+  const [left, right] = (await admin.describeTopic('t')).ranges.filter(
+    ({ state }) => state === 'active',
+  )
   if (right === undefined) await admin.splitRange('t', left?.range ?? 0)
   else await admin.mergeRanges('t', left?.range ?? 0, right.range)
-  return true
 }
 
 /** Each roll moves the leader, and the links between brokers are slower than those of the client. */
@@ -43,9 +39,8 @@ async function writeThroughMoves(cluster: KafkaCluster, seed: number): Promise<v
   const producer = new PipeliningProducer({ acks: [-1, 0, 1][seed % 3] ?? -1, connect })
   await producer.refresh(at(HOSTS[0]))
   const untilMs = world.clock.monotonic() + 12_000
-  let resizes = 0
   const repeat = async (pauseMs: number, step: () => unknown): Promise<void> => {
-    while (world.clock.monotonic() < untilMs || resizes < 2 || producer.switches < 2) {
+    while (world.clock.monotonic() < untilMs) {
       await sleep(1 + chance.below(pauseMs))
       await step()
     }
@@ -53,12 +48,9 @@ async function writeThroughMoves(cluster: KafkaCluster, seed: number): Promise<v
   await Promise.all([
     repeat(16, () => producer.send(chance.below(2), chance.below(10) === 0)),
     repeat(seed % 4 === 0 ? 4000 : 150, () => producer.refresh(at(HOSTS[chance.below(3)]))),
-    repeat(150, async () => {
-      if (!(await splitOrMerge(cluster))) return
-      resizes++
-      await sleep(chance.below(4000))
-    }),
+    repeat(4000, () => splitOrMerge(cluster)),
   ])
+  assert.ok(producer.switches >= 2, `${producer.switches} switches`)
   await assertStored(cluster, producer)
 }
 
