@@ -46,6 +46,11 @@ const IDLE_TICKS = 4
 const PAUSE_TICKS = 9
 /** Shards scanned for unhealthy ranges per tick. */
 const SCANS_MAX = 16
+/** A check starts no further shard once it has scanned this many topics. */
+const SCANNED_TOPICS_MAX = 200
+/** After a tick this many intervals late, background work yields for OVERLOAD_MS. */
+const OVERLOAD_TICKS = 5
+const OVERLOAD_MS = 2000
 /** A broker that leads more fenced segments than this is granted no leases. */
 const WITHHELD_MAX = 4096
 
@@ -83,6 +88,7 @@ export class Coordinator {
   private readonly unlisten: () => void
   private readonly ticker: AdaptiveTicker
   private checkedPeriod = -1
+  private overloadEndMs = Number.NEGATIVE_INFINITY
   private hasOverdueLease = false
   /** Brokers whose replicas others should hold. */
   private lostBrokers: ReadonlySet<NodeId> = new Set()
@@ -135,6 +141,7 @@ export class Coordinator {
       // A snapshot counts once when it is built and once for each copy that is sent.
       sharesSyncs: (bytes) =>
         featureLevel(metadata.state) >= FEATURE_LEVEL_2 && bytes <= 2 * SMALL_SNAPSHOT_BYTES_MAX,
+      isOverloaded: () => this.isOverloaded,
       random: ports.random,
       perform: (task, effect) => effects.range(task, effect),
     })
@@ -218,11 +225,16 @@ export class Coordinator {
     return this.options.leaseSyncMs / TICKS_PER_LEASE_SYNC
   }
 
+  private get isOverloaded(): boolean {
+    return this.now < this.overloadEndMs
+  }
+
   /** Returns whether there is work in progress, or a fail-over may be imminent. */
   private tick(lateMs: number): boolean {
     // After a process pause, missed lease requests are not leader failures.
     if (lateMs >= PAUSE_TICKS * this.tickMs)
       for (const led of this.led.values()) led.onResumed(this.now)
+    if (lateMs >= OVERLOAD_TICKS * this.tickMs) this.overloadEndMs = this.now + OVERLOAD_MS
     const period = Math.floor(Math.round(this.now / this.tickMs) / TICKS_PER_LEASE_SYNC)
     if (period !== this.checkedPeriod) this.check()
     this.checkedPeriod = period
@@ -250,7 +262,7 @@ export class Coordinator {
       timeoutCounter(this.options.ports.metrics)('lease')
     }
     this.scanShards()
-    this.sealed.tick(this.ranges.isSaturated)
+    this.sealed.tick(this.ranges.isSaturated || this.isOverloaded)
     this.placer.tick()
   }
 
@@ -326,11 +338,13 @@ export class Coordinator {
 
   private scanShards(): void {
     let left = SCANS_MAX
+    let scanned = 0
     for (const led of this.unscanned) {
-      if (left-- === 0) return
+      if (left-- === 0 || scanned >= SCANNED_TOPICS_MAX) return
       this.unscanned.delete(led)
       const { topics } = this.options.shards.stateMachineOf(led.shard).state
       const status = this.statusOf(led)
+      scanned += topics.size
       for (const topic of topics.values()) this.scanTopic(led, topic, status)
     }
   }

@@ -40,8 +40,10 @@ const LIMIT_SHARES: Readonly<Record<Priority, number>> = {
 /** Any work is admitted while fewer rolls are in progress. Stuck rolls do not count. */
 const ROLLS_MIN = 16
 /** Rolls that only add a replica are paced. They start in groups, which share frames and syncs. */
-const RESTORE_INTERVAL_MS = 300
-const RESTORES_PER_INTERVAL = 15
+const RESTORE_INTERVAL_MS = 250
+const RESTORES_PER_INTERVAL = 12
+/** The interval is this many times longer while the broker is overloaded. */
+const OVERLOAD_SLOWDOWN = 8
 /** Reconcilers stepped per tick for their time-outs, with a roll in progress and without. */
 const ROLL_CHECKS_MAX = 32
 const CHECKS_MAX = 8
@@ -90,6 +92,8 @@ export interface RangeReconcileQueueOptions {
   isWritten(key: RangeKey): boolean
   /** Whether a staging that moves this many bytes goes to the replicas' staging logs. */
   sharesSyncs(bytes: number): boolean
+  /** Whether this broker's event loop has stalled recently. */
+  isOverloaded(): boolean
   perform(task: RangeTask, effect: ReconcilerEffect): void
 }
 
@@ -355,7 +359,8 @@ export class RangeReconcileQueue {
       return false
     }
     if (this.now >= this.restoreIntervalEndMs) {
-      this.restoreIntervalEndMs = this.now + RESTORE_INTERVAL_MS
+      const slowdown = this.options.isOverloaded() ? OVERLOAD_SLOWDOWN : 1
+      this.restoreIntervalEndMs = this.now + slowdown * RESTORE_INTERVAL_MS
       this.restoresLeft = RESTORES_PER_INTERVAL
     }
     this.restoresLeft--

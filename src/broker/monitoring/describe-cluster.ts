@@ -16,6 +16,13 @@ import type { TopicTotals } from './topic-totals.ts'
 type Described = DescribeClusterResponse['brokers'][number]
 type Known = Pick<PeerInfo, 'displayName' | 'client' | 'state' | 'hostLabel' | 'rackLabel'>
 
+interface ShardCounts {
+  readonly total: number
+  readonly led: number
+  readonly heldBy: ReadonlyMap<NodeId, number>
+  readonly ledBy: ReadonlyMap<NodeId, number>
+}
+
 /** A registered broker that no running broker has seen: its name and address are unknown. */
 const UNSEEN: Known = {
   displayName: '',
@@ -32,13 +39,13 @@ export function describeCluster(
   space: DiskSpace,
   alerts: readonly RangeAlert[] = [],
   diskFull: (node: NodeId) => boolean = () => false,
+  shards: ShardCounts = countShards(options),
 ): DescribeClusterResponse {
-  const shards = leaderships(options)
   return {
     clusterId: options.clusterId,
     topics: userTopicCount(state.topicsByName),
-    shards: shards.length,
-    shardsLed: shards.filter(({ leader }) => leader !== undefined).length,
+    shards: shards.total,
+    shardsLed: shards.led,
     ...totals.read(livenessOf(options, state), alerts),
     brokers: describeBrokers(options, state, shards, space, diskFull),
   }
@@ -61,7 +68,7 @@ function livenessOf(options: BrokerOptions, { nodes }: MetadataView): Liveness {
 function describeBrokers(
   options: BrokerOptions,
   { nodes }: MetadataView,
-  shards: ReturnType<BrokerOptions['shards']>,
+  shards: ShardCounts,
   space: DiskSpace,
   diskFull: (node: NodeId) => boolean,
 ): readonly Described[] {
@@ -71,8 +78,8 @@ function describeBrokers(
     brokers.set(nodeId, {
       nodeNumber: nodes.get(nodeId)?.number ?? 0,
       role: nodes.get(nodeId)?.role ?? 'member',
-      shards: 0,
-      leads: 0,
+      shards: shards.heldBy.get(nodeId) ?? 0,
+      leads: shards.ledBy.get(nodeId) ?? 0,
       version: isSelf ? options.version : '',
       diskTotalBytes: isSelf ? space.totalBytes : 0,
       diskFreeBytes: isSelf ? space.freeBytes : 0,
@@ -86,22 +93,24 @@ function describeBrokers(
       state: known.state,
     })
   }
-  countShards(shards, brokers)
   return [...brokers.values()].sort((a, b) => a.nodeNumber - b.nodeNumber)
 }
 
-function countShards(
-  shards: ReturnType<BrokerOptions['shards']>,
-  brokers: ReadonlyMap<NodeId, { shards: number; leads: number }>,
-): void {
+/** A last known leader that is dead or has left counts as no leader. */
+export function countShards(options: BrokerOptions): ShardCounts {
+  const gone = options.others().filter(({ state }) => state === 'dead' || state === 'left')
+  const silent = new Set(gone.map(({ nodeId }) => nodeId))
+  const shards = options.shards()
+  const heldBy = new Map<NodeId, number>()
+  const ledBy = new Map<NodeId, number>()
+  let led = 0
   for (const { members, leader } of shards) {
-    for (const node of members) {
-      const member = brokers.get(node)
-      if (member !== undefined) member.shards++
-    }
-    const leading = leader === undefined ? undefined : brokers.get(leader)
-    if (leading !== undefined) leading.leads++
+    for (const node of members) heldBy.set(node, (heldBy.get(node) ?? 0) + 1)
+    if (leader === undefined || silent.has(leader)) continue
+    ledBy.set(leader, (ledBy.get(leader) ?? 0) + 1)
+    led++
   }
+  return { total: shards.length, led, heldBy, ledBy }
 }
 
 function knownBrokers(
@@ -130,20 +139,6 @@ export function reachable(
     const address = addresses.get(nodeId)
     return address === undefined ? [] : [{ nodeId, address }]
   })
-}
-
-/** Shard members and leaders. A last known leader that is dead or has left counts as no leader. */
-function leaderships(options: BrokerOptions): ReturnType<BrokerOptions['shards']> {
-  const others = options.others().filter(({ state }) => state === 'dead' || state === 'left')
-  if (others.length === 0) return options.shards()
-  const silent = new Set(others.map(({ nodeId }) => nodeId))
-  return options
-    .shards()
-    .map(({ members, leader }) =>
-      leader !== undefined && silent.has(leader)
-        ? { members, leader: undefined }
-        : { members, leader },
-    )
 }
 
 /** A stopped broker is still listed until an operator removes it, because it still holds shards. */

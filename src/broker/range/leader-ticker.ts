@@ -77,7 +77,7 @@ export class LeaderTicker {
       const now = this.clock.monotonic()
       const lateMs = now - dueMs
       const stalledMs = lateMs >= TICK_MS ? lateMs : 0
-      this.detector.onLocalSample(now, stalledMs, this.syncAgeMs())
+      this.detector.onLocalSample(now, stalledMs, this.syncAgeMs(), this.replicating.size)
       const share = this.featureLevel() < FEATURE_LEVEL_2 ? (ms + lateMs) / LEVEL_1_ROUND_MS : 0
       const frozen = this.frozen.next(
         Math.max(FROZEN_PER_TICK, Math.ceil(share * this.frozen.size)),

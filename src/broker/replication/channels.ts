@@ -18,6 +18,8 @@ import {
 const WATERMARK_DELAY_MS = 9
 /** Heartbeats sent per `hwStaleMs`. */
 const HEARTBEATS_PER_STALE_PERIOD = 4
+/** A scan of this many streams costs too little to be worth skipping. */
+const SCAN_FREE_STREAMS = 500
 /** Maximum number of high watermarks in one message. */
 const WATERMARKS_PER_MESSAGE_MAX = 4096
 
@@ -35,6 +37,7 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
   private watermarkTimer: Timer | undefined
   private heartbeatTimer: Timer | undefined
   private lastChannel = 0
+  private hasSkippedHeartbeat = false
 
   constructor(links: DataLinks, clock: Clock, hwStaleMs: number, hasAllLeases: () => boolean) {
     this.hasAllLeases = hasAllLeases
@@ -136,14 +139,20 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
     }
   }
 
-  /** Sends heartbeats. Streams without a lease are left out, as another broker may lead them. */
+  /**
+   * Sends heartbeats. Streams without a lease are left out, as another broker may lead them. That
+   * takes a scan, and under load a lease is often missing for a moment, so every other one is skipped.
+   */
   private sendHeartbeats(): void {
     this.heartbeatTimer = undefined
     const allLeased = this.hasAllLeases()
     if (allLeased) this.allLeasedAtMs = this.clock.monotonic()
+    const skips = !allLeased && !this.hasSkippedHeartbeat && this.streams.size > SCAN_FREE_STREAMS
+    this.hasSkippedHeartbeat = skips
     for (const [node, streams] of this.byNode) {
       if (streams.size === 0) this.byNode.delete(node)
-      else if (this.boots.has(node)) this.sendHeartbeat(node, allLeased ? [] : Array.from(streams))
+      else if (this.boots.has(node) && !skips)
+        this.sendHeartbeat(node, allLeased ? [] : Array.from(streams))
     }
     if (this.byNode.size > 0) this.scheduleHeartbeats()
   }

@@ -17,7 +17,12 @@ import { type RedirectBroker, redirectError, SEGMENT_UNKNOWN } from '../../model
 import type { Clock } from '../../ports/clock.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import { resultOf, validateResize } from '../coordinator/resize/resize-request.ts'
-import { describeCluster, localDamageAlerts, reachable } from '../monitoring/describe-cluster.ts'
+import {
+  countShards,
+  describeCluster,
+  localDamageAlerts,
+  reachable,
+} from '../monitoring/describe-cluster.ts'
 import { quorumProgress } from '../monitoring/quorum-progress.ts'
 import { clusterReports } from '../monitoring/reports.ts'
 import type { CoordinatorClient, CoordinatorRedirect } from '../range/types.ts'
@@ -25,7 +30,7 @@ import type { ServiceDeps } from './dependencies.ts'
 import { findFresh, refused } from './topic-lookup.ts'
 
 const SPACE_AGE_MS_MAX = 1000
-const ALERTS_AGE_MS_MAX = 100
+const STATUS_AGE_MS_MAX = 100
 
 export function clusterApi(deps: ServiceDeps): ClusterApi {
   const { options, metadata, control, scrubber } = deps
@@ -102,10 +107,11 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
 function sharedDescription(deps: ServiceDeps): () => Promise<DescribeClusterResponse> {
   const { options, metadata, store, control, ports, totals } = deps
   const space = cachedFor(ports.clock, SPACE_AGE_MS_MAX, () => deps.space())
-  const alerts = cachedFor(ports.clock, ALERTS_AGE_MS_MAX, () => [
+  const alerts = cachedFor(ports.clock, STATUS_AGE_MS_MAX, () => [
     ...control.alerts(),
     ...localDamageAlerts(deps.context.replicaIndex),
   ])
+  const shards = cachedFor(ports.clock, STATUS_AGE_MS_MAX, () => countShards(options))
   const isFull = (node: NodeId): boolean =>
     node === options.nodeId ? store.isFull : control.diskFull(node)
   // Built after all its callers have asked, so it includes every change that they have seen.
@@ -114,7 +120,7 @@ function sharedDescription(deps: ServiceDeps): () => Promise<DescribeClusterResp
     const disk = await space().finally(() => {
       next = undefined
     })
-    return describeCluster(options, metadata.state, totals, disk, alerts(), isFull)
+    return describeCluster(options, metadata.state, totals, disk, alerts(), isFull, shards())
   }
   return () => (next ??= build())
 }

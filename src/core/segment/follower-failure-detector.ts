@@ -11,6 +11,8 @@ const DELAY_FACTOR = 4
 const DELAY_WINDOW_MS = 2000
 /** Limit of the stretched time-out, as a multiple of the configured one. */
 const STRETCH_MAX = 8
+/** Each waiting segment needs a roll if a peer fails. The time-out is at least as long as those take. */
+const ROLL_MS = 2
 /** The share of the time-out allowed for reopening a closed connection. */
 const RECONNECT_SHARE = 1 / 3
 /** Time-out multiplier when several peers are late, which suggests a common cause. */
@@ -34,6 +36,7 @@ export class FollowerFailureDetector {
   /** Silences that ended with an acknowledgement, if long enough to stretch a time-out. */
   private readonly peerDelays = new Map<NodeId, RecentPeak>()
   private localDelayMs = 0
+  private waitingSegments = 0
 
   constructor(timeoutMs: number) {
     this.baseTimeoutMs = timeoutMs
@@ -55,9 +58,13 @@ export class FollowerFailureDetector {
     else this.closedAtMs.set(node, nowMs - this.stalledMs)
   }
 
-  /** Records the event loop stall since the last sample and the age of the running disk sync. */
-  onLocalSample(nowMs: number, stalledMs: number, syncAgeMs: number): void {
+  /**
+   * Records the event loop stall since the last sample, the age of the running disk sync and the
+   * number of segments that wait for acknowledgements.
+   */
+  onLocalSample(nowMs: number, stalledMs: number, syncAgeMs: number, waiting: number): void {
     this.stalledMs += stalledMs
+    this.waitingSegments = waiting
     this.localDelayMs = this.localDelays.record(Math.max(stalledMs, syncAgeMs), nowMs)
   }
 
@@ -69,7 +76,7 @@ export class FollowerFailureDetector {
     const { lastTimeout } = this
     const atMs = nowMs - this.stalledMs
     const closedMs = atMs - (this.closedAtMs.get(node) ?? atMs)
-    if (Math.min(waitedMs, closedMs) >= this.baseTimeoutMs * RECONNECT_SHARE) {
+    if (Math.min(waitedMs, closedMs) >= this.stretched(0) * RECONNECT_SHARE) {
       return 'its connection is closed'
     }
     if (waitedMs < this.baseTimeoutMs) return undefined
@@ -101,7 +108,11 @@ export class FollowerFailureDetector {
     for (const [other, delays] of this.peerDelays) {
       if (other !== node) delayMs = Math.max(delayMs, delays.record(0, nowMs))
     }
-    const stretchedMs = DELAY_FACTOR * delayMs
-    return Math.min(STRETCH_MAX * this.baseTimeoutMs, Math.max(this.baseTimeoutMs, stretchedMs))
+    return this.stretched(DELAY_FACTOR * delayMs)
+  }
+
+  private stretched(toMs: number): number {
+    const ms = Math.max(this.baseTimeoutMs, ROLL_MS * this.waitingSegments, toMs)
+    return Math.min(STRETCH_MAX * this.baseTimeoutMs, ms)
   }
 }

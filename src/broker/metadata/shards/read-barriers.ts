@@ -38,6 +38,8 @@ export class ReadBarriers {
   private readonly reads = new Map<number, Read>()
   /** Reads not yet sent, by shard. */
   private readonly gathering = new Map<number, Read>()
+  /** By shard, the ids of the reads that wait for their index to be applied. */
+  private readonly applying = new Map<number, Set<number>>()
   private last: number
 
   constructor(host: ReadBarriersHost) {
@@ -98,7 +100,7 @@ export class ReadBarriers {
     const now = this.host.clock.monotonic()
     for (const [id, read] of this.reads) {
       if (now >= read.deadlineMs) {
-        this.reads.delete(id)
+        this.forget(id, read)
         this.host.countTimeout('metadata_read')
         const reason = read.index === undefined ? 'no leader responded' : 'this broker lags behind'
         const error = unavailable(read.shard, reason)
@@ -125,19 +127,26 @@ export class ReadBarriers {
       return
     }
     read.index = index
+    this.applying.set(read.shard, (this.applying.get(read.shard) ?? new Set<number>()).add(id))
     this.settle(id, read)
   }
 
   onAdvanced(stateMachine: ShardStateMachine): void {
-    for (const [id, read] of this.reads)
-      if (read.shard === stateMachine.shard) this.settle(id, read)
+    for (const id of this.applying.get(stateMachine.shard) ?? [])
+      this.settle(id, this.reads.get(id) as Read)
   }
 
   private settle(id: number, read: Read): void {
     if (read.index === undefined || this.host.stateMachineOf(read.shard).appliedIndex < read.index)
       return
-    this.reads.delete(id)
+    this.forget(id, read)
     for (const waiter of read.waiting) waiter.resolve()
+  }
+
+  private forget(id: number, { shard }: Read): void {
+    this.reads.delete(id)
+    const ids = this.applying.get(shard)
+    if (ids?.delete(id) === true && ids.size === 0) this.applying.delete(shard)
   }
 
   close(error: EastGuardError): void {
@@ -145,5 +154,6 @@ export class ReadBarriers {
       for (const { waiting } of reads.values()) for (const waiter of waiting) waiter.reject(error)
       reads.clear()
     }
+    this.applying.clear()
   }
 }

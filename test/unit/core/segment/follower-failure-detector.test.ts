@@ -13,6 +13,7 @@ class Leaders {
   readonly detector = new FollowerFailureDetector(timing.replicaAckTimeoutMs)
   now = 0
   syncAgeMs = 0
+  waiting = 1
 
   /** A segment with one unacknowledged entry. */
   waitingFor(followers: readonly NodeId[], durableEnd = 1): SegmentLeader {
@@ -27,7 +28,7 @@ class Leaders {
     for (let ms = 25; ms <= 20_000; ms += 25) {
       this.now += 25
       if (busy !== undefined) this.waitingFor([busy]).onAck(busy, 1, this.now)
-      this.detector.onLocalSample(this.now, 0, this.syncAgeMs)
+      this.detector.onLocalSample(this.now, 0, this.syncAgeMs, this.waiting)
       segment.tick(this.now)
       if (segment.mode !== 'open') return ms
     }
@@ -64,6 +65,22 @@ test("a follower's late acknowledgement extends the timeouts of other followers,
     segment.onAck(late, 1, leaders.now)
     assert.equal(leaders.failsAfter(leaders.waitingFor([B])), expectedMs)
   }
+})
+
+test('the follower timeouts grow with the number of waiting segments, up to a limit', () => {
+  const times = [300, 1500, 100_000].map((waiting) =>
+    [true, false].map((isConnected) => {
+      const leaders = new Leaders()
+      leaders.waiting = waiting
+      leaders.detector.onLinkChanged(B, isConnected, leaders.now)
+      return leaders.failsAfter(leaders.waitingFor([B]))
+    }),
+  )
+  assert.deepEqual(times, [
+    [750, 250],
+    [3000, 1000],
+    [6000, 2000],
+  ])
 })
 
 test('the follower timeout doubles when all followers are late', () => {
