@@ -33,6 +33,15 @@ export async function replaceFile(
   path: string,
   content: readonly Uint8Array[],
 ): Promise<void> {
+  await (await prepareReplacement(disk, path, content))()
+}
+
+/** Leaves the file as it is, also on failure. Resolves with the step that replaces it. */
+export async function prepareReplacement(
+  disk: Disk,
+  path: string,
+  content: readonly Uint8Array[],
+): Promise<() => Promise<void>> {
   const temporary = path + TEMPORARY
   const file = await openNew(disk, temporary)
   try {
@@ -44,8 +53,10 @@ export async function replaceFile(
     await disk.remove(temporary).catch(() => undefined)
     throw error
   }
-  await Promise.all([file.close(), disk.rename(temporary, path)])
-  await disk.syncDir(directoryOf(path))
+  return async () => {
+    await Promise.all([file.close(), disk.rename(temporary, path)])
+    await disk.syncDir(directoryOf(path))
+  }
 }
 
 async function openNew(disk: Disk, path: string): Promise<DiskFile> {

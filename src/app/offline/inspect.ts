@@ -75,12 +75,17 @@ async function findPacked(path: string): Promise<readonly [Disk, string] | undef
   const dataDir = resolve(path, '../../../..')
   const file = relative(dataDir, path)
   if (!file.startsWith(`${TOPICS_DIR}/`)) return undefined
-  const disk = await new PackedDisk(fileDisk(dataDir)).load(true)
-  return disk.isPacked(file) ? [disk, file] : undefined
+  const disk = fileDisk(dataDir)
+  const packPath = (await new PackedDisk(disk).load(true)).packPathOf(file)
+  const pack = packPath === undefined ? undefined : await Pack.open(disk, packPath, 'snapshot')
+  if (pack?.segments.has(file) !== true) return undefined
+  const view = new PackedDisk(disk)
+  view.register(pack)
+  return [view, file]
 }
 
 async function inspectPack(disk: Disk, name: string): Promise<Inspected> {
-  const pack = await Pack.open(disk, name)
+  const pack = await Pack.open(disk, name, 'snapshot')
   if (pack === undefined) {
     return { kind: 'unreadable', fault: 'neither copy of its directory is valid' }
   }

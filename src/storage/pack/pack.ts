@@ -4,7 +4,7 @@
 import { getU32 } from '../../base/bytes.ts'
 import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
 import { type Disk, DiskError, type DiskFile, isDiskFullError } from '../../ports/disk.ts'
-import { readWhole, replaceFile } from '../checked-file.ts'
+import { prepareReplacement, readWhole, replaceFile } from '../checked-file.ts'
 import { segmentBase } from '../segment/paths.ts'
 import {
   decodeDirectory,
@@ -29,14 +29,14 @@ export class Pack {
   readonly path: string
   /** The copies of the directory that were last found to be damaged or outdated. */
   badCopies: readonly Copy[] = []
-  /** The whole file, while start-up opens its segments. */
+  /** The whole file, while start-up opens its segments, or as a snapshot. */
   cached: Uint8Array | undefined
   private readonly disk: Disk
   /** The directory on disk, by log path. */
   private entries: ReadonlyMap<string, PackEntry>
   private readonly removals = new Set<string>()
   private readonly turns = new PrioritySemaphore(1)
-  /** After a failed change, `entries` may not describe the file, so it is not used again. */
+  /** After a failed replacement, `entries` may not describe the file, so it is not used again. */
   private failure: Error | undefined
 
   private constructor(disk: Disk, path: string, entries: readonly PackEntry[]) {
@@ -52,16 +52,24 @@ export class Pack {
     return new Pack(disk, path, entries)
   }
 
-  /** Undefined if both copies of the directory are damaged. Rejects if one cannot be read. */
-  static async open(disk: Disk, path: string): Promise<Pack | undefined> {
-    const found = await readDirectories(disk, path)
-    const entries = found.find((copy) => Array.isArray(copy)) as readonly PackEntry[] | undefined
-    const error = found.find((copy) => copy instanceof DiskError)
-    if (entries === undefined && error !== undefined) throw error
-    if (entries === undefined) return undefined
-    const pack = new Pack(disk, path, entries)
-    pack.badCopies = differing(found, entries)
-    return pack
+  /**
+   * Undefined if both copies of the directory are damaged. Rejects if one cannot be read. A
+   * `snapshot` keeps the file in memory, because a running broker may replace it.
+   */
+  static open(disk: Disk, path: string, use?: 'snapshot'): Promise<Pack | undefined> {
+    return withFile(disk, path, 'read', async (file) => {
+      const found = await readDirectories(file)
+      const entries = found.find((copy) => Array.isArray(copy)) as readonly PackEntry[] | undefined
+      const error = found.find((copy) => copy instanceof DiskError)
+      if (entries === undefined && error !== undefined) throw error
+      if (entries === undefined) return undefined
+      const pack = new Pack(disk, path, entries)
+      pack.badCopies = differing(found, entries)
+      // After an error, each segment is read by itself.
+      if (use === 'snapshot')
+        pack.cached = await readAt(file, 0, await file.size()).catch(() => undefined)
+      return pack
+    })
   }
 
   get segments(): ReadonlyMap<string, PackEntry> {
@@ -108,7 +116,7 @@ export class Pack {
   checkDirectory(): Promise<void> {
     return this.inTurn(async () => {
       if (this.entries.size === 0) return
-      const found = await readDirectories(this.disk, this.path)
+      const found = await withFile(this.disk, this.path, 'read', readDirectories)
       this.badCopies = differing(found, [...this.entries.values()])
     })
   }
@@ -128,9 +136,13 @@ export class Pack {
 
   private async change(kept: readonly PackEntry[]): Promise<void> {
     this.cached = undefined
+    this.entries = byLogPath(await this.keepOnly(kept))
+    this.badCopies = []
+  }
+
+  private async replacing(step: () => Promise<void>): Promise<void> {
     try {
-      this.entries = byLogPath(await this.keepOnly(kept))
-      this.badCopies = []
+      await step()
     } catch (error) {
       if (!isDiskFullError(error)) this.failure = error as Error
       throw error
@@ -140,8 +152,7 @@ export class Pack {
   private async keepOnly(kept: readonly PackEntry[]): Promise<readonly PackEntry[]> {
     const { disk, path } = this
     if (kept.length === 0) {
-      await disk.remove(path)
-      await disk.syncDir(PACKS_DIR)
+      await this.replacing(() => disk.remove(path).then(() => disk.syncDir(PACKS_DIR)))
       return kept
     }
     const file = await readWhole(disk, path).catch((error: unknown) => {
@@ -158,7 +169,7 @@ export class Pack {
       }),
     )
     try {
-      await replaceFile(disk, path, buffers)
+      await this.replacing(await prepareReplacement(disk, path, buffers))
       return entries
     } catch (error) {
       if (!isDiskFullError(error)) throw error
@@ -175,6 +186,8 @@ export class Pack {
       for (const copy of new Set([...this.badCopies, ...COPIES])) {
         // A truncated pack has no second copy, and must not lose blocks to a new one.
         if (copy === 'tail' && tailAt < blocksEnd) continue
+        // If this write is torn, the next attempt must start with it.
+        this.badCopies = [...new Set([copy, ...this.badCopies])]
         await file.write([ends[copy]], copy === 'head' ? 0 : tailAt)
         await file.sync()
       }
@@ -186,19 +199,17 @@ export class Pack {
 type FoundCopy = readonly PackEntry[] | DiskError | undefined
 
 /** In the order of COPIES. Undefined stands for an invalid copy. */
-function readDirectories(disk: Disk, path: string): Promise<readonly FoundCopy[]> {
-  return withFile(disk, path, 'read', async (file) => {
-    const found: FoundCopy[] = []
-    for (const copy of COPIES) {
-      try {
-        found.push(await readDirectory(file, copy))
-      } catch (error) {
-        if (!(error instanceof DiskError)) throw error
-        found.push(error)
-      }
+async function readDirectories(file: DiskFile): Promise<readonly FoundCopy[]> {
+  const found: FoundCopy[] = []
+  for (const copy of COPIES) {
+    try {
+      found.push(await readDirectory(file, copy))
+    } catch (error) {
+      if (!(error instanceof DiskError)) throw error
+      found.push(error)
     }
-    return found
-  })
+  }
+  return found
 }
 
 /** A directory only ever loses entries, so an outdated copy has more of them. */

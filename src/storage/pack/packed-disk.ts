@@ -107,6 +107,11 @@ export class PackedDisk implements Disk {
     return this.packs.has(path)
   }
 
+  /** The file of the pack that has the segment. */
+  packPathOf(path: string): string | undefined {
+    return this.packs.get(path)?.path
+  }
+
   /** Checks and repairs the directory of the pack whose first segment this is, so once per scrub. */
   async scrubPack(path: string, log: Log): Promise<void> {
     const pack = this.packs.get(path)

@@ -5,7 +5,7 @@ import { crc32c } from '../../../../src/base/checksum.ts'
 import { type SimDisk, simDisk } from '../../../../src/sim/ports/disk.ts'
 import { JOURNAL_DIR, readJournal } from '../../../../src/storage/journal/journal.ts'
 import { decodeDirectory, encodePack } from '../../../../src/storage/pack/format.ts'
-import { logPathOf } from '../../../../src/storage/pack/pack.ts'
+import { logPathOf, Pack } from '../../../../src/storage/pack/pack.ts'
 import { PackedDisk } from '../../../../src/storage/pack/packed-disk.ts'
 import type { LogStore, SegmentLog } from '../../../../src/storage/types.ts'
 import { SOAK } from '../../../support/seed-count.ts'
@@ -220,6 +220,31 @@ test('a scrub restores the directory of a pack, and so does a start-up that find
   for (const byte of [10, intact.length - 10]) sim.flipBit(path, byte, 0)
   for (const n of upTo(8)) await logOf(store, n).verifier.verify(async () => {})
   assert.deepEqual(sim.bytesOf(path), intact)
+})
+
+test('a pack stays usable after a scrub has failed to restore its directory', async () => {
+  const sim = simDisk()
+  await writePacked(sim, 8)
+  const { store } = await open(sim, 8)
+  sim.flipBit(onlyPack(sim), 10, 0)
+  sim.fail({ operation: 'write', fault: 'io', path: 'topics/packs' })
+  const scrubs = upTo(8).map((n) => logOf(store, n).verifier.verify(async () => {}))
+  await assert.rejects(Promise.all(scrubs), { fault: 'io' })
+  for (const n of upTo(8)) assert.equal(await readBack(store, n), 2)
+  await store.dropSegments([keyOf(3)])
+  assert.equal(isOnDisk(sim, 3), false)
+})
+
+test('a snapshot of a pack keeps its segments while the broker replaces the file', async () => {
+  const sim = simDisk()
+  await writePacked(sim, 8)
+  const { store } = await open(sim, 8)
+  const snapshot = (await Pack.open(sim.mount(), onlyPack(sim), 'snapshot')) ?? assert.fail()
+  await store.dropSegments([keyOf(0), keyOf(1)])
+  for (const n of upTo(8)) {
+    const blocks = await snapshot.read(logPathOf({ topicName: 't', key: keyOf(n) }))
+    assert.ok(Buffer.from(blocks ?? []).includes(Buffer.from(entryOf(n, 0).batch)), `segment ${n}`)
+  }
 })
 
 test('a failed sync during a rewrite does not make the next removal corrupt the pack', async () => {
