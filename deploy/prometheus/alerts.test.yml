@@ -134,6 +134,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: eastguard_repair_stalled_seconds{job="eastguard",instance="a"}
+        values: '240 300 0'
+    alert_rule_test:
+      - { alertname: EastGuardRepairStalled, eval_time: 30s }
+      - { alertname: EastGuardRepairStalled, eval_time: 2m }
+      - alertname: EastGuardRepairStalled
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: A broker cannot copy the segments that it lacks.
+              runbook: docs/operate/alerts.md#repairstalled
+
+  - interval: 1m
+    input_series:
       - series: eastguard_compactions_failing{job="eastguard",instance="a"}
         values: '0 1 0'
     alert_rule_test:

@@ -70,6 +70,13 @@ groups:
           summary: A broker holds damaged segments.
           runbook: docs/operate/alerts.md#damagefound
 
+      - alert: EastGuardRepairStalled
+        expr: eastguard_repair_stalled_seconds >= 300
+        labels: { severity: warning }
+        annotations:
+          summary: A broker cannot copy the segments that it lacks.
+          runbook: docs/operate/alerts.md#repairstalled
+
       - alert: EastGuardCompactionFailing
         expr: eastguard_compactions_failing > 0
         labels: { severity: warning }

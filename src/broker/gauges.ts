@@ -25,6 +25,11 @@ export function registerGauges(
     () => repairs.pendingCount,
   )
   metrics.gauge(
+    'eastguard_repair_stalled_seconds',
+    'How long local replicas have waited for repair without progress',
+    () => Math.floor(repairs.stalledMs / 1000),
+  )
+  metrics.gauge(
     'eastguard_segments_unfit',
     'Open segments whose local replica cannot accept appends',
     () => context.replicaIndex.unfit.size,

@@ -11,6 +11,7 @@ const LAG_MIN = 1000
 /** Consecutive rising windows. */
 const QUEUE_RISES = 3
 const LAG_RISES = 5
+const REPAIR_STALLED_SECONDS = 300
 
 export type AlertName =
   | 'RangesUnavailable'
@@ -21,6 +22,7 @@ export type AlertName =
   | 'MetadataQueueRising'
   | 'DiskFilling'
   | 'DamageFound'
+  | 'RepairStalled'
   | 'CompactionFailing'
   | 'CompactionOverdue'
   | 'LagGrowing'
@@ -79,6 +81,12 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     forMs: 0,
     hint: 'run scrub to list and repair the segments, and check the disk',
   },
+  RepairStalled: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: "free this broker's disk, start any broker that is down, or run scrub to list the segments",
+  },
   CompactionFailing: {
     severity: 'warning',
     scope: 'broker',
@@ -112,6 +120,7 @@ export interface BrokerState {
   readonly queue: { readonly depth: number; readonly rises: number }
   readonly disk: { readonly freeShare: number; readonly isFull: boolean }
   readonly damaged: number
+  readonly repairStalledSeconds: number
   readonly failingCompactions: number
   /** How far a segment is past its `max_compaction_lag_ms`. */
   readonly compactionDelaySeconds: number
@@ -162,6 +171,10 @@ export function* brokerConditions(broker: BrokerState): Generator<Condition> {
   if (damaged > 0) {
     const message = `damaged segments on broker ${subject}: ${damaged}`
     yield { name: 'DamageFound', subject, message }
+  }
+  if (broker.repairStalledSeconds >= REPAIR_STALLED_SECONDS) {
+    const message = `broker ${subject} lacks segments and has copied none for ${broker.repairStalledSeconds} s`
+    yield { name: 'RepairStalled', subject, message }
   }
   if (failingCompactions > 0) {
     const message = `failing compaction jobs on broker ${subject}: ${failingCompactions}`

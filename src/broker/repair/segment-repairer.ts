@@ -68,6 +68,7 @@ export class SegmentRepairer {
   private copied = 0
   /** Entries received from other replicas, whether to verify or to copy them. */
   fetched = 0
+  private progressMs = 0
   private stopped = false
 
   constructor(context: RepairerDeps, repairClient: RepairClient) {
@@ -77,6 +78,11 @@ export class SegmentRepairer {
 
   get pendingCount(): number {
     return this.jobs.size
+  }
+
+  /** How long copies have been pending without any of them advancing. */
+  get stalledMs(): number {
+    return this.jobs.size === 0 ? 0 : this.context.clock.monotonic() - this.progressMs
   }
 
   onTopicChanged(topic: Topic, before: Topic | undefined): void {
@@ -131,6 +137,7 @@ export class SegmentRepairer {
       retryMs: RETRY_MS_MIN,
       timer: undefined,
     }
+    if (this.jobs.size === 0) this.progressMs = this.context.clock.monotonic()
     this.jobs.set(text, job)
     this.enqueue(job)
   }
@@ -214,6 +221,7 @@ export class SegmentRepairer {
       if (store.find(key) !== log) continue
       await this.waitForCapacity(entries)
       await log.install(entries)
+      this.progressMs = this.context.clock.monotonic()
       this.copied += entries.length
       job.copied += entries.length
       job.sources.add(source)

@@ -84,3 +84,23 @@ onCluster(
     assert.equal(await cluster.contents(), '')
   },
 )
+
+onCluster(
+  'an alert fires while a full disk keeps a replica from copying its segment',
+  { brokers: 3, settings },
+  async (cluster) => {
+    const { admin, machines } = cluster
+    const isFiring = async (): Promise<boolean> =>
+      (await admin.listAlerts()).some(({ name }) => name === 'RepairStalled')
+    await cluster.put('a=1')
+    const last = machines[2] ?? assert.fail()
+    last.kill({ keepUnsynced: false }, 10_000, 'crashes')
+    await cluster.put('b=2')
+    last.fill(100 * MIB)
+    await cluster.pause(280_000)
+    assert.equal(await isFiring(), false)
+    await cluster.waitFor('the alert', isFiring, 60_000)
+    last.clearFaults()
+    await cluster.waitFor('the repair', async () => !(await isFiring()))
+  },
+)
