@@ -47,9 +47,10 @@ export function contains({ firstPartition, endPartition }: RangeView, partition:
   return partition >= firstPartition && partition < endPartition
 }
 
+export function activeRange(topic: TopicView, partition: number): RangeView | undefined {
+  return topic.ranges.findLast((range) => contains(range, partition) && range.state === 'active')
+}
+
 export function openSegment(topic: TopicView, partition: number): SegmentView | undefined {
-  const active = topic.ranges.findLast(
-    (range) => contains(range, partition) && range.state === 'active',
-  )
-  return active?.segments.at(-1)
+  return activeRange(topic, partition)?.segments.at(-1)
 }

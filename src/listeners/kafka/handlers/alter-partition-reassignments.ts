@@ -6,11 +6,12 @@ import type { NodeId } from '../../../model/ids.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { ALTER_PARTITION_REASSIGNMENTS } from '../../../wire/kafka/messages/alter-partition-reassignments.ts'
 import type { Item, RequestOf } from '../../../wire/kafka/schema.ts'
+import { Brokers } from '../brokers.ts'
 import { type Failure, failure, failureOf } from '../errors.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks, repeated } from '../items.ts'
 import { invalidAssignment, nodesById, resolveReplicas } from '../replica-assignment.ts'
-import { openSegment } from '../topics.ts'
+import { activeRange } from '../topics.ts'
 
 type TopicRequest = Item<RequestOf<typeof ALTER_PARTITION_REASSIGNMENTS>['topics']>
 /** `resize` asks for another number of replicas. */
@@ -69,7 +70,10 @@ async function reassign(
   const { broker, context } = session
   await broker.access.require(context, { operation: 'reshape', resource: 'topic', name })
   const topic = await broker.topics.route(context, { name })
-  const verdicts = await mapInChunks(session, partitions, async (each) => judge(topic, nodes, each))
+  const brokers = new Brokers(session)
+  const verdicts = await mapInChunks(session, partitions, async (each) =>
+    judge(topic, nodes, brokers, each),
+  )
   const factor = partitions[0]?.replicas?.length ?? 0
   const isWhole =
     partitions.length === topic.policy.partitions &&
@@ -85,17 +89,17 @@ async function reassign(
 function judge(
   topic: TopicView,
   nodes: ReadonlyMap<number, NodeId>,
+  brokers: Brokers,
   { partitionIndex, replicas: brokerIds }: Item<TopicRequest['partitions']>,
 ): Verdict {
-  const open = openSegment(topic, partitionIndex)
-  if (open === undefined) return NO_PARTITION
+  const range = activeRange(topic, partitionIndex)
+  if (range === undefined) return NO_PARTITION
   if (brokerIds === null) return NOT_IN_PROGRESS
   const replicas = resolveReplicas(nodes, brokerIds)
   if ('errorCode' in replicas) return replicas
   if (replicas.length !== topic.policy.replicationFactor) return 'resize'
-  // After the factor is lowered, the open segment keeps its other replicas until it rolls.
-  const kept = open.replicas.slice(0, replicas.length)
-  return kept.every((node) => replicas.includes(node)) ? 'unchanged' : NO_MOVES
+  const { replicaNodes } = brokers.replicasOf(range, replicas.length)
+  return replicaNodes.every((id) => brokerIds.includes(id)) ? 'unchanged' : NO_MOVES
 }
 
 async function setFactor(

@@ -9,7 +9,7 @@ import { CREATE_PARTITIONS } from '../../../../src/wire/kafka/messages/create-pa
 import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
 import { ELECT_LEADERS } from '../../../../src/wire/kafka/messages/elect-leaders.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
-import { type RawClient, withKafkaCluster } from './client.ts'
+import { type RawClient, WITH_RESERVE, withKafkaCluster } from './client.ts'
 import { batchAt, first, locate, poll, send, timestampsIn, withTopic } from './partition.ts'
 
 type Lists = readonly (readonly number[] | null)[]
@@ -185,6 +185,27 @@ test('any other reassignment is refused with its reason', () =>
     await cluster.native.admin().alterTopic('t', { replicationMode: 'auto' })
     assert.match((await reassign(leader, [[1], [1]])).join(), /^38 .*replication_mode is auto/)
   }))
+
+test('a reassignment cannot choose the broker for a missing replica', () =>
+  withKafkaCluster(
+    async (cluster) => {
+      const policy = { partitions: 1, replicationFactor: 2, minInsyncReplicas: 1 }
+      const { leader, node } = await withTopic(cluster, policy)
+      for (const host of [0, 1, 2].map(brokerHost)) cluster.setDiskFull(host, host !== node.host)
+      for (const time of [1, 2, 3]) {
+        await cluster.sleep(2000)
+        await send(leader, batchAt([time]))
+      }
+      const { ranges } = await cluster.native.admin().describeTopic('t')
+      assert.equal(first(ranges).segments.at(-1)?.replicas.length, 1)
+      const listed = first(await placement(leader)) ?? []
+      const moved = [node.nodeId, 6 - listed.reduce((sum, id) => sum + id)]
+      assert.deepEqual(await reassign(leader, [listed]), ['ok'])
+      assert.match(first(await reassign(leader, [moved])), /^39 the cluster places replicas itself/)
+    },
+    1,
+    WITH_RESERVE,
+  ))
 
 test('ElectLeaders reports the partitions that have no leader', () =>
   withKafkaCluster(async ({ connect, world, sleep }) => {

@@ -9,6 +9,7 @@ import type { RunningBroker, ServerSettings } from '../../../../src/server/types
 import { brokerHost } from '../../../../src/sim/cluster/step.ts'
 import { decodeResponse, requestFrame } from '../../../../src/sim/combined/kafka-client.ts'
 import { membershipOf } from '../../../../src/sim/membership/brokers.ts'
+import type { SimDisk } from '../../../../src/sim/ports/disk.ts'
 import { brokerSettings } from '../../../../src/sim/storage/machine.ts'
 import { simWorld, type World } from '../../../../src/sim/world.ts'
 import type { ApiSchema, Decoded, Encodable } from '../../../../src/wire/kafka/schema.ts'
@@ -16,6 +17,9 @@ import { driven } from '../../../unit/ports/support.ts'
 import { SIZES } from '../../server/brokers.ts'
 
 const DEADLINE_MS = 300_000
+const FULL_FREE_BYTES = 100 * 2 ** 20
+/** Settings under which `setDiskFull` has an effect. */
+export const WITH_RESERVE: Partial<ServerSettings> = { reserveBytes: 2 * FULL_FREE_BYTES }
 const KAFKA = { port: 9092, advertisePort: 0, requestBytesMax: 2 ** 22, autoCreateTopics: true }
 
 export class RawClient {
@@ -68,6 +72,8 @@ export interface KafkaCluster {
   readonly world: World
   readonly brokers: readonly RunningBroker[]
   readonly native: EastGuardClient
+  /** Leaves the broker less free space than its reserve, or all that it needs. */
+  readonly setDiskFull: (host: string, isFull: boolean) => void
   /** Connects to the first broker by default. */
   readonly connect: (address?: Address) => Promise<RawClient>
   readonly sleep: (ms: number) => Promise<void>
@@ -83,8 +89,15 @@ export function withKafkaCluster(
   const sleep = (ms: number): Promise<void> =>
     new Promise((resolve) => world.clock.after(ms, resolve))
   const problems: string[] = []
+  const disks = new Map<string, SimDisk>()
+  const setDiskFull = (host: string, isFull: boolean): void => {
+    const disk = disks.get(host) ?? assert.fail(`there is no broker ${host}`)
+    disk.capacityBytes = isFull ? disk.usedBytes() + FULL_FREE_BYTES : Number.POSITIVE_INFINITY
+  }
   const start = (host: string): Promise<RunningBroker> => {
-    const { ports, disk } = world.process(host, world.disk(), ({ message }) => {
+    const ownDisk = world.disk()
+    disks.set(host, ownDisk)
+    const { ports, disk } = world.process(host, ownDisk, ({ message }) => {
       if (message.startsWith('a Kafka request failed')) problems.push(message)
     })
     return startServer({
@@ -109,7 +122,8 @@ export function withKafkaCluster(
       { host, port }: Address = { host: brokerHost(0), port: KAFKA.port },
     ): Promise<RawClient> =>
       new RawClient(await ports.streams.connect({ host, port }, { timeoutMs: 1000 }))
-    await body({ world, brokers, native: new EastGuardClient({ seeds }, ports), connect, sleep })
+    const native = new EastGuardClient({ seeds }, ports)
+    await body({ world, brokers, native, setDiskFull, connect, sleep })
     assert.deepEqual(problems, [])
   }
   return driven(world.clock, () =>
