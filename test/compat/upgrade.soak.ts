@@ -9,6 +9,7 @@ import { EastGuard } from '../../src/index.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { pause, within } from '../support/time.ts'
 import { buildCommit, load as loadModule, type Sdk } from './checkout.ts'
+import { MovingWriter } from './moving-writer.ts'
 import { COMPACTED, LIMIT_BYTES, LIMITED, Load } from './upgrade-load.ts'
 
 /** Release 0.1.0. */
@@ -34,10 +35,11 @@ test('a rolling upgrade with a rollback loses and skips no record', async (t) =>
   })
   const [a, b, c] = cluster.brokers as [LocalBroker, LocalBroker, LocalBroker]
   const load = new Load()
+  const moving = new MovingWriter()
   const oldClient = new old.EastGuard({ seeds: cluster.seeds })
   const client = new EastGuard({ seeds: cluster.seeds })
   t.after(async () => {
-    await Promise.allSettled([load.close()])
+    await Promise.allSettled([load.close(), moving.stop()])
     await Promise.allSettled([client.close(), oldClient.close()])
     await cluster.close()
   })
@@ -52,7 +54,7 @@ test('a rolling upgrade with a rollback loses and skips no record', async (t) =>
     await load.progress(4000)
     for (const one of cluster.brokers) assert.equal(await featureLevelAt(one), level, one.name)
     t.diagnostic(
-      `${broker.name} runs ${program === undefined ? 'this build' : PREVIOUS}; ${load.written.length} records`,
+      `${broker.name} runs ${program === undefined ? 'this build' : PREVIOUS}; ${load.written.length} records; ${moving.report()}`,
     )
   }
   const limitLag = () => admin.alterTopic(COMPACTED, { maxCompactionLagMs: 4000 })
@@ -66,9 +68,10 @@ test('a rolling upgrade with a rollback loses and skips no record', async (t) =>
     policy: { ...shape, cleanupPolicy: 'compact', segmentMs: 2000, minCleanableRatio: 0.05 },
   })
   const brokers = cluster.brokers.map(({ kafkaPort }) => `127.0.0.1:${kafkaPort}`)
-  await load.joinKafka(
-    new Kafka({ brokers, logLevel: logLevel.NOTHING, retry: { retries: 60, maxRetryTime: 1000 } }),
-  )
+  const retry = { retries: 60, maxRetryTime: 1000 }
+  const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry })
+  await load.joinKafka(kafka)
+  await moving.start(kafka, oldClient)
   for (const [name, one] of Object.entries({ old: oldClient, new: client })) {
     load.joinNative(one)
     load.produce(name, one)
@@ -104,4 +107,5 @@ test('a rolling upgrade with a rollback loses and skips no record', async (t) =>
   await load.stopProducing()
   await pause(4000)
   await load.verify(client)
+  await moving.verify(client)
 })

@@ -47,7 +47,8 @@ export interface RecordsApi {
   produceDenial(context: RequestContext, topicId: TopicId): EastGuardError | undefined
   /**
    * Keeps the order of this caller's batches without a producer id when a leader moves, by
-   * forwarding them (docs/internals/routing.md). For `remote-reads`; `setReadState` ends it.
+   * forwarding them (docs/internals/routing.md). For `remote-reads`; `setReadState` ends it. Call it
+   * again when the input's client changes.
    */
   keepOrder(context: RequestContext, input: ProducerInput): void
   /**

@@ -114,7 +114,7 @@ function sharedDescription(deps: ServiceDeps): () => Promise<DescribeClusterResp
   const shards = cachedFor(ports.clock, STATUS_AGE_MS_MAX, () => countShards(options))
   const isFull = (node: NodeId): boolean =>
     node === options.nodeId ? store.isFull : control.diskFull(node)
-  // Built after all its callers have asked, so it includes every change that they have seen.
+  // Built after all its callers have asked, so it includes every topic and role that they have seen.
   let next: Promise<DescribeClusterResponse> | undefined
   const build = async (): Promise<DescribeClusterResponse> => {
     const disk = await space().finally(() => {

@@ -10,12 +10,13 @@ export class ClientHash {
   private clientId: string | undefined
   private isShared = false
 
-  /** Takes the sender of a request. The user changes with the login. */
-  update(user: string, clientId: string): void {
-    if (this.isShared || (user === this.user && clientId === this.clientId)) return
+  /** Takes the sender of a request. The user changes with the login. Returns whether it is new. */
+  update(user: string, clientId: string): boolean {
+    if (this.isShared || (user === this.user && clientId === this.clientId)) return false
     this.isShared = this.clientId !== undefined && clientId !== this.clientId
     this.user = user
     this.clientId = clientId
     this.value = this.isShared ? ANY_CLIENT : xxh32(utf8(`${user}\n${clientId}`))
+    return true
   }
 }

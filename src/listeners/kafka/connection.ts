@@ -125,11 +125,7 @@ export class KafkaConnection extends ClientConnection {
       },
       close: (reason) => this.reject(reason),
     }
-    services.broker.records.keepOrder(context, {
-      client: () => this.clientHash.value,
-      receivedBytes: () => this.reader.transfer.doneBytes,
-      hasUnread: () => this.hasUnreadBatches,
-    })
+    this.keepOrder()
     this.loginDeadline = this.activeAt + services.settings.helloTimeoutMs
     socket.handle({
       onData: (chunk) => this.onData(chunk),
@@ -296,10 +292,20 @@ export class KafkaConnection extends ClientConnection {
       .finally(() => this.release(request))
   }
 
+  private keepOrder(): void {
+    if (this.phase === 'closed') return
+    this.session.broker.records.keepOrder(this.session.context, {
+      client: () => this.clientHash.value,
+      receivedBytes: () => this.reader.transfer.doneBytes,
+      hasUnread: () => this.hasUnreadBatches,
+    })
+  }
+
   private run(frame: Uint8Array, request: InFlight): Promise<readonly Uint8Array[]> {
     const measured = measure(this.session, frame)
-    if (measured.clientId !== undefined)
-      this.clientHash.update(this.session.context.principal?.name ?? '', measured.clientId)
+    const user = this.session.context.principal?.name ?? ''
+    if (measured.clientId !== undefined && this.clientHash.update(user, measured.clientId))
+      this.keepOrder()
     const charge = this.memory.charge(this.memory.poolFor(measured.bytes, measured.cost?.isPoll))
     request.charge = charge
     const mayStart = request.isProduce || this.startedSinceRead++ === 0 || this.memory.hasTimeLeft

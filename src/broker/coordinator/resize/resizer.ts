@@ -10,7 +10,7 @@
 import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError, messageOf } from '../../../base/errors.ts'
 import { openOf, rangeByNumber } from '../../../core/metadata/lookup.ts'
-import type { Range, Topic } from '../../../core/metadata/types.ts'
+import type { Range, Segment, Topic } from '../../../core/metadata/types.ts'
 import { childToken } from '../../../core/segment/child-token.ts'
 import type { Candidates } from '../../../core/segment/reconciler-types.ts'
 import { Resize, type ResizeCommit, type ResizeEffect } from '../../../core/segment/resize.ts'
@@ -50,6 +50,7 @@ interface Job {
   readonly term: number | undefined
   readonly request: ResizeRequest
   readonly sinceMs: number
+  leaderWaitEndMs?: number
   /** Undefined while waiting for a roll or a new leader. */
   resize?: Resize
   resolve(children: readonly number[]): void
@@ -155,12 +156,14 @@ export class Resizer {
     const valid = validateResize(topic, job.request)
     const busy = valid.parents.find(({ range }) => this.host.isRolling(topicId, range))
     if (busy !== undefined) {
-      if (this.now - job.sinceMs < timing.frozenTimeoutMs) return
+      if (this.now < Math.max(job.sinceMs, job.leaderWaitEndMs ?? 0) + timing.frozenTimeoutMs)
+        return
       throw retryLater(`range ${busy.range} of topic ${topic.name} is rolling or unavailable`)
     }
     const sinceMs = wallClocks.latest() - LEADERSHIP_MS_MIN
     const hasNewLeader = valid.parents.some((parent) => hasMovedSince(parent, sinceMs))
-    if (hasNewLeader && this.now - job.sinceMs < LEADERSHIP_WAIT_MS_MAX) return
+    if (hasNewLeader && this.now < (job.leaderWaitEndMs ??= this.now + LEADERSHIP_WAIT_MS_MAX))
+      return
     const candidates = this.host.candidatesOf(`${topicId}/${topic.nextRange}`)
     const plan = planResize(topic, valid, candidates)
     if (plan.children.some(({ replicas }) => replicas.length < policy.minInsyncReplicas)) {
@@ -261,10 +264,13 @@ export class Resizer {
 
 /** Whether the range's leader may have changed after this wall time. */
 function hasMovedSince({ segments }: Range, wallMs: number): boolean {
-  const open = segments.at(-1)
-  // Only the first segment of a partition has no token.
-  if (open === undefined || open.token === '' || open.openedAtMs <= wallMs) return false
-  return open.replicas[0] !== segments.at(-2)?.replicas[0]
+  for (let at = segments.length - 1; at >= 0; at--) {
+    const { token, openedAtMs, replicas } = segments[at] as Segment
+    // Only the first segment of a partition has no token.
+    if (token === '' || openedAtMs <= wallMs) return false
+    if (replicas[0] !== segments[at - 1]?.replicas[0]) return true
+  }
+  return false
 }
 
 function retryLater(message: string): EastGuardError {

@@ -5,7 +5,6 @@
 import { nextTurn, sleep } from '../../../base/timing.ts'
 import { MIB } from '../../../model/topic/policy.ts'
 import type { Clock } from '../../../ports/clock.ts'
-import { ANY_CLIENT } from '../../api/records.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
 import { DRAIN, type DrainedPartition } from '../record-methods.ts'
 import type { OrderedWritesDeps, ProducerConnection } from './types.ts'
@@ -26,7 +25,7 @@ interface LedPartition extends DrainedPartition {
 
 export function serveDrains(
   { calls, clock, runtimes }: OrderedWritesDeps,
-  connections: () => Iterable<ProducerConnection>,
+  connectionsOf: (client: number) => readonly ProducerConnection[],
 ): void {
   calls.register(DRAIN, async ({ client, movedAtMs, partitions }, { timeoutMs }) => {
     const led = partitions.flatMap((asked): LedPartition[] => {
@@ -36,13 +35,13 @@ export function serveDrains(
     if (led.length === 0) return {}
     const untilMs = clock.monotonic() + timeoutMs
     await afterSocketReads(clock)
-    const writers = mayStillWrite(ofClient(connections(), client), led, clock.monotonic())
+    const writers = mayStillWrite(connectionsOf(client), led, clock.monotonic())
     await waitForAll(
       clock,
       untilMs,
       writers.map((writer) => isRead(clock, writer, movedAtMs)),
     )
-    await waitForAll(clock, untilMs, queueChecks(ofClient(connections(), client), led))
+    await waitForAll(clock, untilMs, queueChecks(connectionsOf(client), led))
     return {}
   })
 }
@@ -63,15 +62,6 @@ async function waitForAll(clock: Clock, untilMs: number, checks: readonly Check[
 async function afterSocketReads(clock: Clock): Promise<void> {
   await nextTurn(clock)
   await nextTurn(clock)
-}
-
-function ofClient(connections: Iterable<ProducerConnection>, client: number): ProducerConnection[] {
-  const found: ProducerConnection[] = []
-  for (const connection of connections) {
-    const own = connection.input.client()
-    if (own === client || own === ANY_CLIENT || client === ANY_CLIENT) found.push(connection)
-  }
-  return found
 }
 
 function mayStillWrite(

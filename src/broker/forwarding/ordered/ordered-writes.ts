@@ -2,7 +2,7 @@
 // connection and partition, because only their order of arrival says how they must be stored.
 
 import { BATCH_HEADER_BYTES, NO_PRODUCER, producerId } from '../../../model/batch/header.ts'
-import type { ProducerInput } from '../../api/records.ts'
+import { ANY_CLIENT, type ProducerInput } from '../../api/records.ts'
 import type { ProduceRequest } from '../../common/sinks.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
 import { DrainBarrier } from './drain-barrier.ts'
@@ -10,36 +10,60 @@ import { serveDrains } from './drain-handler.ts'
 import { PartitionQueue } from './partition-queue.ts'
 import type { OrderedWritesDeps, ProducerConnection, TopicWrites } from './types.ts'
 
-type Connection = ProducerConnection<PartitionQueue>
+interface Connection extends ProducerConnection<PartitionQueue> {
+  /** Its key in `byClient`. */
+  client: number
+}
 
 export class OrderedWrites {
   private readonly deps: OrderedWritesDeps
   private readonly barrier: DrainBarrier
   /** By any object that identifies the connection. A closed one stays until its queues are empty. */
   private readonly connections = new Map<object, Connection>()
+  private readonly byClient = new Map<number, Set<Connection>>()
 
   constructor(deps: OrderedWritesDeps) {
     this.deps = deps
     this.barrier = new DrainBarrier(deps)
-    serveDrains(deps, () => this.connections.values())
+    serveDrains(deps, (client) => this.ofClient(client))
   }
 
+  /** Call it again when the connection's client has changed. */
   open(id: object, input: ProducerInput): void {
-    this.connections.set(id, {
+    const connection = this.connections.get(id) ?? {
       input,
+      client: ANY_CLIENT,
       topics: new WeakMap(),
       awaited: new Set(),
       hasProduced: false,
       queueCount: 0,
       isClosed: false,
-    })
+    }
+    this.forget(id, connection)
+    const client = input.client()
+    connection.client = client
+    this.connections.set(id, connection)
+    this.byClient.set(client, (this.byClient.get(client) ?? new Set<Connection>()).add(connection))
   }
 
   close(id: object): void {
     const connection = this.connections.get(id)
     if (connection === undefined) return
     connection.isClosed = true
-    if (connection.queueCount === 0) this.connections.delete(id)
+    if (connection.queueCount === 0) this.forget(id, connection)
+  }
+
+  private forget(id: object, connection: Connection): void {
+    this.connections.delete(id)
+    const same = this.byClient.get(connection.client)
+    if (same?.delete(connection) === true && same.size === 0)
+      this.byClient.delete(connection.client)
+  }
+
+  /** The connections that may belong to the client. */
+  private ofClient(client: number): Connection[] {
+    if (client === ANY_CLIENT) return Array.from(this.connections.values())
+    return [client, ANY_CLIENT].flatMap((key) => Array.from(this.byClient.get(key) ?? []))
   }
 
   produce(id: object, request: ProduceRequest): void {
@@ -61,7 +85,7 @@ export class OrderedWrites {
         { connection, writes },
         () => {
           writes.queues.delete(partition)
-          if (--connection.queueCount === 0 && connection.isClosed) this.connections.delete(id)
+          if (--connection.queueCount === 0 && connection.isClosed) this.forget(id, connection)
         },
       )
       writes.queues.set(partition, queue)
