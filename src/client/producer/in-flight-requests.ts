@@ -8,6 +8,7 @@
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { BrokerConnection } from '../network/connection.ts'
 import type { ProducerBatch } from './batch.ts'
+import { ProgressPoller } from './progress-poller.ts'
 import type { Lane, ProducerTopic } from './sender.ts'
 import { hasMoved, targetOf } from './target.ts'
 
@@ -20,8 +21,8 @@ export class SentBatch {
   readonly batch: ProducerBatch
   /** The segment to whose leader the batch was sent. */
   readonly segment: number
-  /** The batch was rerouted, so this request's outcome is ignored for it. */
-  moved = false
+  /** The batch was rerouted or reported as stored, so this request's outcome is ignored for it. */
+  isDetached = false
 
   constructor(lane: Lane, batch: ProducerBatch, segment: number) {
     this.lane = lane
@@ -42,6 +43,7 @@ interface InFlightHooks {
   onInFlight(requests: number): void
   /** Reloads the topic's route, which leads to a call of `reroute`. */
   refresh(topic: ProducerTopic): void
+  onStored(part: SentBatch, baseOffset: number): void
   /** Requeues the batch. `maybeArrived` is true if the broker may have received it. */
   requeue(part: SentBatch, maybeArrived: boolean): void
 }
@@ -50,6 +52,8 @@ interface InFlightHooks {
 const STALLED_MS = 1000
 /** Like STALLED_MS while not connected. Shorter, because a fail-over is likely. */
 const UNCONNECTED_MS = 250
+const TICKS_PER_CHECK = 2
+const TICK_MS = UNCONNECTED_MS / TICKS_PER_CHECK
 
 export class InFlightRequests {
   private readonly clock: Clock
@@ -57,17 +61,22 @@ export class InFlightRequests {
   /** Replaced whenever it empties, for the reason given in PendingCalls. */
   private requests = new Set<InFlightRequest>()
   private refreshed = new Set<ProducerTopic>()
+  private readonly poller: ProgressPoller
   private timer: Timer | undefined
 
   constructor(clock: Clock, hooks: InFlightHooks) {
     this.clock = clock
     this.hooks = hooks
+    this.poller = new ProgressPoller((part, baseOffset) => {
+      hooks.onStored(part, baseOffset)
+      part.isDetached = true
+    })
   }
 
   add(flight: InFlightRequest): void {
     this.requests.add(flight)
     this.hooks.onInFlight(this.requests.size)
-    this.timer ??= this.clock.after(UNCONNECTED_MS, () => this.checkStalled())
+    this.timer ??= this.clock.after(TICK_MS, () => this.tick(1))
   }
 
   /** Stops tracking a completed request. */
@@ -80,13 +89,18 @@ export class InFlightRequests {
     this.timer = undefined
   }
 
-  private checkStalled(): void {
-    this.timer = this.clock.after(UNCONNECTED_MS, () => this.checkStalled())
+  private tick(count: number): void {
+    this.timer = this.clock.after(TICK_MS, () => this.tick(count + 1))
     const nowMs = this.clock.monotonic()
+    this.poller.tick(this.requests, nowMs)
+    if (count % TICKS_PER_CHECK === 0) this.checkStalled(nowMs)
+  }
+
+  private checkStalled(nowMs: number): void {
     const topics = new Set<ProducerTopic>()
     for (const { connection, sentAtMs, parts } of this.requests) {
       if (nowMs - sentAtMs < (connection.ready ? STALLED_MS : UNCONNECTED_MS)) continue
-      for (const { lane, moved } of parts) if (!moved) topics.add(lane.topic)
+      for (const { lane, isDetached } of parts) if (!isDetached) topics.add(lane.topic)
     }
     for (const topic of topics) this.hooks.refresh(topic)
   }
@@ -112,15 +126,15 @@ export class InFlightRequests {
     const { connection, requestId, parts } = flight
     if (connection.withdraw(requestId)) {
       this.end(flight)
-      for (const part of parts) if (!part.moved) this.hooks.requeue(part, false)
+      for (const part of parts) if (!part.isDetached) this.hooks.requeue(part, false)
       return
     }
     for (const part of parts) {
       if (!part.lane.queue.idempotent || !hasLeaderChanged(flight, part)) continue
-      part.moved = true
+      part.isDetached = true
       this.hooks.requeue(part, true)
     }
-    if (!parts.every(({ moved }) => moved)) return
+    if (!parts.every(({ isDetached }) => isDetached)) return
     connection.forget(requestId)
     this.end(flight)
   }
@@ -128,7 +142,7 @@ export class InFlightRequests {
 
 function hasLeaderChanged(
   { connection }: InFlightRequest,
-  { lane, segment, moved }: SentBatch,
+  { lane, segment, isDetached }: SentBatch,
 ): boolean {
-  return !moved && hasMoved(targetOf(lane), { address: connection.address, segment })
+  return !isDetached && hasMoved(targetOf(lane), { address: connection.address, segment })
 }

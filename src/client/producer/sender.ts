@@ -100,6 +100,7 @@ export class Sender {
     this.flights = new InFlightRequests(cluster.ports.clock, {
       onInFlight: (requests) => hooks.onInFlight?.(requests),
       refresh: (topic) => void this.refresh(topic),
+      onStored: (part, baseOffset) => this.onStored(part, baseOffset),
       requeue: ({ lane, batch }, maybeArrived) => {
         const error = new EastGuardError('CONNECTION_LOST', 'the partition leader has changed')
         lane.queue.onNoResponse(batch, error, maybeArrived)
@@ -234,7 +235,7 @@ export class Sender {
         cause instanceof EastGuardError
           ? cause
           : new EastGuardError('DECODE_FAILED', 'a produce response is malformed', { cause })
-      for (const part of draft.parts) this.onRejected(draft, part, error)
+      for (const part of draft.parts.splice(0)) this.onRejected(draft, part, error)
       return
     }
     // Only a response proves that the socket has finished with the request.
@@ -248,8 +249,8 @@ export class Sender {
     draft.parts.length = 0
   }
 
-  private onStored({ lane, batch, moved }: SentBatch, baseOffset: number): void {
-    if (moved) return
+  private onStored({ lane, batch, isDetached }: SentBatch, baseOffset: number): void {
+    if (isDetached) return
     lane.backoff.reset()
     lane.topic.stallReporter.onSuccess(lane.queue.partition)
     lane.hops = 0
@@ -259,10 +260,10 @@ export class Sender {
 
   private onRejected(
     { connection }: RequestDraft,
-    { lane, batch, moved }: SentBatch,
+    { lane, batch, isDetached }: SentBatch,
     error: EastGuardError,
   ): void {
-    if (moved || lane.topic.deleted) return
+    if (isDetached || lane.topic.deleted) return
     const notLeader = error.code === 'NOT_LEADER'
     const atOnce = notLeader && follow(lane, error, connection.address)
     if (notLeader) this.cluster.onNotLeader(lane.topic.route)
@@ -273,8 +274,9 @@ export class Sender {
 
   private onFailure(draft: RequestDraft, error: EastGuardError, maybeArrived: boolean): void {
     this.flights.end(draft)
-    for (const { lane, batch, moved } of draft.parts) {
-      if (moved || lane.topic.deleted) continue
+    // Emptied, so that a late report of progress finds none of them.
+    for (const { lane, batch, isDetached } of draft.parts.splice(0)) {
+      if (isDetached || lane.topic.deleted) continue
       lane.redirect = undefined
       void this.refresh(lane.topic)
       if (lane.queue.onNoResponse(batch, error, maybeArrived)) this.backOff(lane, error)

@@ -15,8 +15,15 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import { consume, consumeCredit } from '../../wire/native/consume.ts'
 import { fetch } from '../../wire/native/fetch.ts'
-import { errorFrame, operationOf, readRequest, requestIdOf } from '../../wire/native/header.ts'
+import {
+  errorFrame,
+  operationOf,
+  readRequest,
+  requestIdOf,
+  responseFrame,
+} from '../../wire/native/header.ts'
 import { OPERATION, operationName } from '../../wire/native/operations.ts'
+import { produceProgress } from '../../wire/native/records.ts'
 import { frameMemory } from '../common/request-reader.ts'
 import { costOf, requestMemory } from './costs.ts'
 import { FetchHandler } from './fetch-handler.ts'
@@ -72,7 +79,10 @@ export class Dispatcher {
     if (operation === OPERATION.CONSUME_CREDIT)
       this.streams.grant(requestId, readRequest(consumeCredit, frame).bytes)
     else if (operation === OPERATION.CONSUME_CLOSE) this.streams.close(requestId)
-    else this.admit(detachedFrame(frame))
+    else if (operation === OPERATION.PRODUCE_PROGRESS) {
+      const stored = this.produces.storedOf(readRequest(produceProgress, frame).requestId)
+      this.host.writer.push(responseFrame(produceProgress, requestId, { stored }))
+    } else this.admit(detachedFrame(frame))
   }
 
   /** Tracks an asynchronous request as in flight. `work` writes the response. */

@@ -51,6 +51,8 @@ export class ProduceHandler implements ProduceSink {
   private indexes: number[] = []
   private several: (MultiBatchRequest | undefined)[] = []
   private free: number[] = []
+  /** The unanswered requests with several batches, by id. */
+  private readonly unanswered = new Map<number, MultiBatchRequest>()
 
   constructor(
     writer: ResponseWriter,
@@ -76,6 +78,7 @@ export class ProduceHandler implements ProduceSink {
     const requestId = acks === ACKS_NONE ? NO_RESPONSE : requestIdOf(frame)
     const bytes = frame.length + count * frameMemory(0)
     const several = count === 1 ? undefined : { results: [], left: count, bytes }
+    if (several !== undefined && requestId !== NO_RESPONSE) this.unanswered.set(requestId, several)
     this.onTaken(count, bytes)
     let at = PRODUCE_SLOTS_AT
     for (let i = 0; i < count; i++) {
@@ -97,6 +100,14 @@ export class ProduceHandler implements ProduceSink {
       })
       at = end
     }
+  }
+
+  /** The batches that an unanswered request has stored so far. */
+  storedOf(requestId: number): { slot: number; baseOffset: number }[] {
+    // `flatMap` skips the holes of the batches that still wait.
+    return (this.unanswered.get(requestId)?.results ?? []).flatMap(({ error, baseOffset }, slot) =>
+      error === undefined ? { slot, baseOffset } : [],
+    )
   }
 
   private open(
@@ -157,6 +168,7 @@ export class ProduceHandler implements ProduceSink {
     several.left--
     const requestId = this.requestIds[slot] as number
     if (several.left === 0 && requestId !== NO_RESPONSE) {
+      this.unanswered.delete(requestId)
       this.writer.push(producedFrame(requestId, several.results))
     }
   }

@@ -37,6 +37,13 @@ export const resumeSearch = {
   response: listOffsets.response,
 }
 
+/** The stored batches of an unanswered PRODUCE on the same connection. */
+export const produceProgress = {
+  operation: OPERATION.PRODUCE_PROGRESS,
+  request: s.struct({ requestId: s.u32 }),
+  response: s.struct({ stored: partitionList({ slot: s.u16, baseOffset: s.i64 }) }),
+}
+
 /** Returns a new unique id with epoch 0 (docs/internals/protocols.md §8). */
 export const allocateProducerId = {
   operation: OPERATION.ALLOCATE_PRODUCER_ID,

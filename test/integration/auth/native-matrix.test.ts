@@ -256,10 +256,11 @@ const CASES: Partial<Record<OperationName, Case>> = {
   WHOAMI: needing([], whoami, () => ({})),
 }
 
-/** The handshake, and frames of a stream that CONSUME has opened on the same connection. */
+/** The handshake, and frames about a CONSUME or PRODUCE that the same connection has sent. */
 const WITHOUT_RESOURCE: readonly OperationName[] = [
   'HELLO',
   'AUTHENTICATE',
+  'PRODUCE_PROGRESS',
   'CONSUME_CREDIT',
   'CONSUME_CLOSE',
   'CONSUME_DATA',

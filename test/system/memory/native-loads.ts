@@ -101,6 +101,7 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
     RESUME_SEARCH: one(records.resumeSearch, () => ({
       partitions: unread.map((position) => ({ ...position, at: 0, fromSegment: 2 ** 40 })),
     })),
+    PRODUCE_PROGRESS: one(records.produceProgress, () => ({ requestId: 1 })),
     ALLOCATE_PRODUCER_ID: one(records.allocateProducerId, () => ({})),
     DELETE_RECORDS: one(records.deleteRecords, () => ({ topicId: wide, partitions: idle })),
     COMPACT_TOPIC: one(records.compactTopic, () => ({

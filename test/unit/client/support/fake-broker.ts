@@ -299,6 +299,12 @@ export class FakeBroker {
       case OPERATION.CONSUME:
         this.streams.open(connection, frame)
         return
+      case OPERATION.PRODUCE_PROGRESS:
+        // As a broker of release 0.1.0 does.
+        answer(
+          errorFrame(operation, id, new EastGuardError('UNKNOWN_OPERATION', 'no such request')),
+        )
+        return
       case OPERATION.CONSUME_CREDIT:
         this.streams.grant(connection, id, readRequest(consumeCredit, frame).bytes)
         return

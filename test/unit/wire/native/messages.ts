@@ -35,6 +35,7 @@ import {
   compactTopic,
   deleteRecords,
   listOffsets,
+  produceProgress,
   resumeSearch,
 } from '../../../../src/wire/native/records.ts'
 import type { Redirecting } from '../../../../src/wire/native/redirect.ts'
@@ -337,6 +338,14 @@ export const MESSAGES = [
           maxLength: 3,
         },
       ),
+    }),
+  ),
+  messageCase(
+    'PRODUCE_PROGRESS',
+    produceProgress,
+    fc.record({ requestId: u32 }),
+    fc.record({
+      stored: fc.array(fc.record({ slot: fc.nat(999), baseOffset: i64 }), { maxLength: 4 }),
     }),
   ),
   messageCase('CONSUME_CREDIT', consumeCredit, fc.record({ bytes: u32 }), undefined),
