@@ -4,8 +4,8 @@
 //
 //   settled ── kill -9 ── gaps, per range ── start again ── settled ── the next
 //
-// If the killed broker was also the range's coordinator, the gap includes an election. The median
-// shows the gap without an election, and the maximum the gap with one.
+// If the killed broker was also the range's coordinator, the gap includes an election. That is a
+// third of the ranges, so the median usually has no election, and the maximum has one.
 
 import { EastGuard } from '../../src/index.ts'
 import { type LocalBroker, LocalCluster } from '../../test/support/local-cluster.ts'

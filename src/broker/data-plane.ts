@@ -38,6 +38,9 @@ export class DataPlane {
       context.ticker.detector.onLinkChanged(node, up, context.clock.monotonic())
       this.dialled(node, up, boot)
     })
+    links.onDialFailed?.((node) =>
+      context.ticker.detector.onDialFailed(node, context.clock.monotonic()),
+    )
   }
 
   private dialled(node: NodeId, up: boolean, boot: number): void {

@@ -41,6 +41,7 @@ export class DataLane implements Lane {
   private readonly links: LaneLinks
   private readonly peers = new Map<NodeId, Peer>()
   private readonly listeners: DataLinkListener[] = []
+  private readonly dialListeners: ((node: NodeId) => void)[] = []
 
   constructor(links: LaneLinks) {
     this.links = links
@@ -54,6 +55,9 @@ export class DataLane implements Lane {
       },
       onLinkChanged: (node, direction, up, boot) => {
         for (const listener of this.listeners) listener(node, direction, up, boot)
+      },
+      onDialFailed: (node) => {
+        for (const listener of this.dialListeners) listener(node)
       },
     }
   }
@@ -83,6 +87,10 @@ export class DataLane implements Lane {
 
   onLink(listener: DataLinkListener): void {
     this.listeners.push(listener)
+  }
+
+  onDialFailed(listener: (node: NodeId) => void): void {
+    this.dialListeners.push(listener)
   }
 
   private peerOf(node: NodeId): Peer {

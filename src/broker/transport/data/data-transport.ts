@@ -105,6 +105,10 @@ export class DataTransport implements DataLinks {
     this.main.onLink(listener)
   }
 
+  onDialFailed(listener: (node: NodeId) => void): void {
+    this.main.onDialFailed(listener)
+  }
+
   /** Stops receiving and polling flows; allows a short time to flush control messages. */
   stop(): Promise<void> {
     return this.links.stop()

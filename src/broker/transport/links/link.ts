@@ -225,6 +225,7 @@ export class Link<M> {
     ports.log[level]('a broker cannot be reached', { node: this.to, port, why })
     this.disconnect()
     this.pause()
+    this.options.onDialFailed?.(this.to)
   }
 
   private disconnect(): void {

@@ -72,6 +72,7 @@ export interface LinksOptions<M> {
   onWallClock?(node: NodeId, wallMs: number): void
   /** Reports a link going up or down, except on `stop`. Messages arrive only while it is up. */
   onLinkChanged(node: NodeId, direction: Direction, up: boolean, boot: number): void
+  onDialFailed?(node: NodeId): void
   /**
    * Peer `by` has seen a boot missing from this node's history, so the data directory is stale.
    * Called at most once; all traffic then stops.
@@ -79,7 +80,10 @@ export interface LinksOptions<M> {
   onRefusedAsOld(by: NodeId): void
 }
 
-export type LaneHandlers<M> = Pick<LinksOptions<M>, 'writerFor' | 'receive' | 'onLinkChanged'>
+export type LaneHandlers<M> = Pick<
+  LinksOptions<M>,
+  'writerFor' | 'receive' | 'onLinkChanged' | 'onDialFailed'
+>
 
 /** Services that `Links` provides to inbound and outbound connections. */
 export interface LinkContext<M> {
