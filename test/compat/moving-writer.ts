@@ -64,6 +64,6 @@ export class MovingWriter {
       stored[partition] = position + 1
     }
     assert.deepEqual(stored, this.acknowledged)
-    assert.ok(Math.min(...stored) > 1000, `only ${stored} records were sent`)
+    assert.ok(Math.min(...stored) > 1000, `only ${stored.join()} records were sent`)
   }
 }

@@ -44,6 +44,13 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
     judge: { file: MOVE_TESTS, test: 'has not read yet' },
   },
   {
+    name: 'a resize does not wait for a new leader',
+    file: 'src/broker/coordinator/resize/resizer.js',
+    find: 'hasMovedSince(parent, sinceMs))',
+    replace: 'false)',
+    judge: { file: MOVE_TESTS, test: 'has just left' },
+  },
+  {
     name: 'two drains wait for each other',
     file: `${ORDERED}/drain-handler.js`,
     find: ' || givesWay()',

@@ -82,7 +82,7 @@ test('forwarding keeps the order while retention removes the segments of earlier
       assert.deepEqual(producer.problems, [])
       assert.ok(producer.switches >= 2)
       const { logStartOffsets } = await cluster.native.admin().describeTopic('t')
-      assert.ok(first(logStartOffsets) >= 1000, `the log starts at ${logStartOffsets}`)
+      assert.ok(first(logStartOffsets) >= 1000, `the log starts at ${first(logStartOffsets)}`)
     },
     1,
     { retentionCheckMs: 200 },

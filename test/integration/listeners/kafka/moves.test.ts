@@ -64,6 +64,20 @@ test('a pipelining producer keeps its order through moves, splits and merges', a
   }
 })
 
+test('a merge does not return a partition to the leader that it has just left', () =>
+  withKafkaCluster(async (cluster) => {
+    await withTopic(cluster)
+    const admin = cluster.native.admin()
+    await admin.splitRange('t', 0)
+    await admin.mergeRanges('t', 1, 2)
+    const { ranges } = await admin.describeTopic('t')
+    const [created = 0, split = 0, , merged = 0] = ranges.map(
+      ({ segments }) => first(segments).openedAtMs,
+    )
+    assert.ok(split - created < 750, 'a new topic splits at once')
+    assert.ok(merged - split >= 750, `the merge followed after ${merged - split} ms`)
+  }))
+
 test('a busy producer that stays with one broker gets no error when the leader returns and leaves again', async () => {
   for (const seed of [1, 2]) {
     await withKafkaCluster(async (cluster) => {
