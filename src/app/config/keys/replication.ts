@@ -7,7 +7,7 @@ export const REPLICATION_KEYS = {
     least: 10,
     most: 600_000,
     section: 'Replication',
-    what: 'If a follower acknowledges nothing for this long, the segment is sealed and the next one opens without it. The wait is shorter after a closed connection, and longer while the leader or other followers are slow too. A leader whose disk stalls this long is also replaced. Must be less than lease_ttl_ms.',
+    what: 'If a follower acknowledges nothing for this long, the segment is sealed and the next one opens without it. The wait is shorter after a closed connection, and longer while the leader or other followers are slow too, or hundreds of segments wait. A leader whose disk stalls this long is also replaced. Must be less than lease_ttl_ms.',
     raising: 'tolerates slower disks and networks; writers wait longer when a broker fails',
     lowering: 'producers wait less when a broker fails; a brief disk stall can evict a replica',
   },
