@@ -171,7 +171,8 @@ export class Cluster {
         const skip = error.code === 'CLUSTER_MISMATCH' && ++mismatches < brokers
         if (!error.retriable && !skip) throw error
         if (error.code === 'NOT_LEADER') to = redirectIn(error).brokers[0]?.address ?? to
-        if (TRY_NEXT_BROKER.has(error.code)) {
+        const isSeedFull = to === undefined && error.code === 'STORAGE_FULL'
+        if (isSeedFull || TRY_NEXT_BROKER.has(error.code)) {
           if (to === undefined) this.nextSeed(seedIndex)
           to = undefined
         }

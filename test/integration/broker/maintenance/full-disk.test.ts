@@ -104,3 +104,18 @@ onCluster(
     await cluster.waitFor('the repair', async () => !(await isFiring()))
   },
 )
+
+onCluster(
+  'a topic can be created while the disk of one seed is full',
+  { brokers: 3, settings },
+  async (cluster) => {
+    for (const [i, machine] of cluster.machines.entries()) {
+      machine.fill(100 * MIB)
+      await cluster.pause(2000)
+      await cluster.admin.createTopic(`new-${i}`)
+      assert.equal((await cluster.admin.describeTopic(`new-${i}`)).name, `new-${i}`)
+      machine.clearFaults()
+      await cluster.pause(5000)
+    }
+  },
+)
