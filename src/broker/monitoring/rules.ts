@@ -85,7 +85,7 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     severity: 'warning',
     scope: 'broker',
     forMs: 0,
-    hint: "free this broker's disk, start any broker that is down, or run scrub to list the segments",
+    hint: "free space on this broker's disk, and start any broker that is down",
   },
   CompactionFailing: {
     severity: 'warning',
