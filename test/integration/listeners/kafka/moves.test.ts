@@ -78,6 +78,24 @@ test('a merge does not return a partition to the leader that it has just left', 
     assert.ok(merged - split >= 750, `the merge followed after ${merged - split} ms`)
   }))
 
+test('a producer that knows of a move before the new leader has applied it gets no error', () =>
+  withKafkaCluster(async (cluster) => {
+    const { world, sleep, connect } = cluster
+    await withTopic(cluster, { ...ROTATING, segmentEntries: 1 })
+    for (const from of HOSTS) {
+      for (const to of HOSTS.filter((host) => host !== from))
+        world.network.change(from, to, { latencyMs: [80, 80] })
+    }
+    const producer = new PipeliningProducer({ acks: -1, connect })
+    for (let moves = 0; moves < 3; moves++) {
+      const before = producer.leaderOf(0)
+      for (; producer.leaderOf(0) === before && producer.problems.length === 0; await sleep(5))
+        await Promise.race(HOSTS.map((host) => producer.refresh(at(host))))
+      producer.send(0)
+    }
+    await assertStored(cluster, producer)
+  }))
+
 test('a busy producer that stays with one broker gets no error when the leader returns and leaves again', async () => {
   for (const seed of [1, 2]) {
     await withKafkaCluster(async (cluster) => {
