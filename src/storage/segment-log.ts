@@ -274,7 +274,7 @@ export class Segment implements StoredSegment {
     return this.tail.sliceBytes(fromEntry, maxBytes)
   }
 
-  async digest(moved?: () => void): Promise<string> {
+  async digest(moved?: () => void, turn: () => Promise<void> = this.context.turn): Promise<string> {
     await this.sealing?.catch(() => undefined)
     if (this.end !== this.endEntry) {
       const what = `segment ${this.key.segment} is unsealed or incomplete`
@@ -286,12 +286,12 @@ export class Segment implements StoredSegment {
       // Read flushed entries from the file, not the cache: the digest must verify the file.
       const inFile = next < this.writer.writtenEnd
       const entries = inFile
-        ? await this.reads.blockOf(next)
+        ? await this.reads.blockOf(next, turn)
         : this.tail.slice(next, Math.min(this.end, next + SCAN_ENTRIES))
-      await digest.addFrom(next, entries, this.context.turn)
+      await digest.addFrom(next, entries, turn)
       next = (entries.at(-1) as Entry).entryNumber + 1
       moved?.()
-      await this.context.turn()
+      await turn()
     }
     return digest.hex()
   }

@@ -96,9 +96,9 @@ export interface SegmentLog {
   /**
    * The digest that replicas of a sealed segment compare. Verifies the whole file and calls `moved`
    * after each block. Corruption marks the segment and rejects with DAMAGED. Rejects with NOT_READY
-   * if the segment is incomplete.
+   * if the segment is incomplete. `turn` is awaited between steps.
    */
-  digest(moved?: () => void): Promise<string>
+  digest(moved?: () => void, turn?: () => Promise<void>): Promise<string>
 
   /**
    * Cached entries from `fromEntry`, durable or not, within `maxBytes` including envelopes. The

@@ -17,12 +17,16 @@ import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { Replicas } from '../range/types.ts'
 import type { SegmentRepairer } from '../repair/segment-repairer.ts'
 import type { Stager } from '../staging/stager.ts'
+import { digestPacer } from './digest-pacer.ts'
 
 /** Limit on concurrent digests. Each reads a whole segment and competes with log writes. */
 const DIGESTS_MAX = 2
 
 export interface LocalReplicasOptions {
-  readonly context: Pick<RangeContext, 'blockedLeaders' | 'replicaIndex' | 'nodeId' | 'store'>
+  readonly context: Pick<
+    RangeContext,
+    'blockedLeaders' | 'clock' | 'replicaIndex' | 'nodeId' | 'store'
+  >
   readonly runtimes: TopicRuntimes
   readonly stager: Stager
   readonly repairs: SegmentRepairer
@@ -115,7 +119,8 @@ export class LocalReplicas implements Replicas {
     const found = this.inspectWithoutReading(key)
     if ('kind' in found) return found
     try {
-      const digest = await found.digest(() => this.blocksDigested++)
+      const turn = digestPacer(this.options.context.clock, () => this.digesting.hasWaiting)
+      const digest = await found.digest(() => this.blocksDigested++, turn)
       return { kind: 'whole', digest, bytes: found.bytes }
     } catch (error) {
       if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error

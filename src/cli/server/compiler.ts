@@ -1,6 +1,7 @@
 // Compiler tuning. A fail-over runs hundreds of functions a few thousand times each, and Node 20
 // would optimise them all: that takes as much CPU as the fail-over itself. With four times the
-// threshold, only code that stays hot is optimised. Later versions of V8 do not have this flag.
+// threshold, only code that stays hot is optimised, at the cost of a slower first few seconds under
+// load. Later versions of V8 do not have this flag.
 
 import { setFlagsFromString } from 'node:v8'
 

@@ -11,6 +11,8 @@ import {
 } from '../../model/segment/entry.ts'
 import type { BlockHeader } from './format.ts'
 
+const TURN_BYTES = 256 * 1024
+
 /** The partition and first offset that a piece must have. */
 export interface Expected {
   readonly partition: number
@@ -104,6 +106,31 @@ export function readBlock(
     const bad = readPiece(ref, piece, bytes, piece.at, piece.at + piece.bytes, entries)
     if (bad !== undefined) return bad
   }
+  return inEntryOrder(block, entries)
+}
+
+/** Like `readBlock`, but calls `turn` between steps. */
+export async function readBlockYielding(
+  ref: SegmentRef,
+  block: BlockHeader,
+  bytes: Uint8Array,
+  turn: () => Promise<void>,
+): Promise<readonly Entry[] | BadEntry> {
+  const entries: Entry[] = []
+  let sinceTurn = 0
+  for (const piece of block.pieces) {
+    if (sinceTurn >= TURN_BYTES) {
+      sinceTurn = 0
+      await turn()
+    }
+    const bad = readPiece(ref, piece, bytes, piece.at, piece.at + piece.bytes, entries)
+    if (bad !== undefined) return bad
+    sinceTurn += piece.bytes
+  }
+  return inEntryOrder(block, entries)
+}
+
+function inEntryOrder(block: BlockHeader, entries: Entry[]): readonly Entry[] | BadEntry {
   entries.sort((a, b) => a.entryNumber - b.entryNumber)
   const dense = entries.every((entry, i) => entry.entryNumber === block.firstEntry + i)
   if (!dense || entries.length !== block.entryCount) {

@@ -9,7 +9,7 @@ import { maxTimestamp } from '../../model/batch/header.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import type { SegmentIndex } from '../index/segment-index.ts'
 import type { Segment } from '../segment-log.ts'
-import { isBad, readBlock } from './check.ts'
+import { isBad, readBlockYielding } from './check.ts'
 import type { LogFile } from './file.ts'
 import { checksumSeed, getBlockHeader } from './format.ts'
 import {
@@ -129,12 +129,18 @@ export class SegmentReads {
   }
 
   /** All entries of the block that holds the entry, in entry order. */
-  async blockOf(entryNumber: number): Promise<readonly Entry[]> {
+  async blockOf(
+    entryNumber: number,
+    turn: () => Promise<void> = this.segment.context.turn,
+  ): Promise<readonly Entry[]> {
     return this.guarded(async (index, log) => {
       const at = index.blockOf(entryNumber)
       const bytes = await log.read(at.position, at.bytes)
       const header = getBlockHeader(bytes, 0, checksumSeed(this.segment.ref))
-      const read = header === undefined ? undefined : readBlock(this.segment.ref, header, bytes)
+      const read =
+        header === undefined
+          ? undefined
+          : await readBlockYielding(this.segment.ref, header, bytes, turn)
       if (read === undefined || isBad(read)) {
         const reason = read === undefined ? 'no valid block header' : read.reason
         throw new BadFile(`${log.path} is damaged in the block at byte ${at.position}: ${reason}`)
