@@ -23,6 +23,8 @@ export class SentBatch {
   readonly segment: number
   /** The batch was rerouted or reported as stored, so this request's outcome is ignored for it. */
   isDetached = false
+  /** The broker of this request has reported the batch as stored. */
+  isStored = false
 
   constructor(lane: Lane, batch: ProducerBatch, segment: number) {
     this.lane = lane
@@ -34,6 +36,8 @@ export class SentBatch {
 export interface InFlightRequest {
   readonly connection: BrokerConnection
   readonly parts: readonly SentBatch[]
+  /** The size of its batches. */
+  bytes: number
   requestId: number
   sentAtMs: number
 }
@@ -70,6 +74,7 @@ export class InFlightRequests {
     this.poller = new ProgressPoller((part, baseOffset) => {
       hooks.onStored(part, baseOffset)
       part.isDetached = true
+      part.isStored = true
     })
   }
 

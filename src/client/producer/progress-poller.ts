@@ -3,21 +3,28 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { produceProgress } from '../../wire/native/records.ts'
+import type { BrokerConnection } from '../network/connection.ts'
 import type { InFlightRequest, SentBatch } from './in-flight-requests.ts'
 
 const SLOW_MS = 100
 /** The pause between two polls of a request, as a share of its age. */
 const PAUSE_SHARE = 0.25
-/** Keeps polling cheap when all requests are slow. */
+/** Per connection. Keeps polling cheap when all requests are slow. */
 const POLLS_MAX = 32
+/**
+ * Limits the total size of polled requests. Their stored batches no longer count towards the
+ * producer's buffer, but both sides hold the whole request until it is answered.
+ */
+const POLLED_BYTES_MAX = 32 * 1024 * 1024
 const TIMEOUT_MS = 5000
 
 export class ProgressPoller {
   private readonly onStored: (part: SentBatch, baseOffset: number) => void
+  /** Infinite while a poll is unanswered. */
   private readonly nextPollMs = new WeakMap<InFlightRequest, number>()
   /** The hello responses of brokers that lack the operation, as those of release 0.1.0 do. */
   private readonly unsupported = new WeakSet<object>()
-  private polls = 0
+  private readonly polls = new WeakMap<BrokerConnection, number>()
 
   constructor(onStored: (part: SentBatch, baseOffset: number) => void) {
     this.onStored = onStored
@@ -25,24 +32,29 @@ export class ProgressPoller {
 
   /** `requests` are in the order of sending. */
   tick(requests: Iterable<InFlightRequest>, nowMs: number): void {
+    const slow: InFlightRequest[] = []
+    let polledBytes = 0
     for (const request of requests) {
-      const { connection, parts, sentAtMs } = request
-      const ageMs = nowMs - sentAtMs
-      if (ageMs < SLOW_MS || this.polls >= POLLS_MAX) return
+      if (nowMs - request.sentAtMs < SLOW_MS) break
+      slow.push(request)
+      if (this.nextPollMs.has(request)) polledBytes += request.bytes
+    }
+    for (const request of slow) {
+      const { connection, bytes } = request
       const { hello, ready } = connection
       if (hello === undefined || !ready || this.unsupported.has(hello)) continue
-      if (nowMs < (this.nextPollMs.get(request) ?? 0)) continue
-      if (parts.filter(({ isDetached }) => !isDetached).length < 2) continue
-      this.nextPollMs.set(request, nowMs + ageMs * PAUSE_SHARE)
-      void this.poll(request, hello)
+      const dueMs = this.nextPollMs.get(request)
+      if (dueMs === undefined ? polledBytes + bytes > POLLED_BYTES_MAX : nowMs < dueMs) continue
+      if ((this.polls.get(connection) ?? 0) >= POLLS_MAX || !mayBeHeldUp(request)) continue
+      if (dueMs === undefined) polledBytes += bytes
+      void this.poll(request, hello, nowMs + (nowMs - request.sentAtMs) * PAUSE_SHARE)
     }
   }
 
-  private async poll(
-    { connection, requestId, parts }: InFlightRequest,
-    hello: object,
-  ): Promise<void> {
-    this.polls++
+  private async poll(request: InFlightRequest, hello: object, nextPollMs: number): Promise<void> {
+    const { connection, requestId, parts } = request
+    this.countPolls(connection, 1)
+    this.nextPollMs.set(request, Number.POSITIVE_INFINITY)
     try {
       const { stored } = await connection.request(produceProgress, { requestId }, TIMEOUT_MS)
       for (const { slot, baseOffset } of stored) {
@@ -54,7 +66,18 @@ export class ProgressPoller {
       if (!(error instanceof EastGuardError)) throw error
       if (error.code === 'UNKNOWN_OPERATION') this.unsupported.add(hello)
     } finally {
-      this.polls--
+      this.countPolls(connection, -1)
+      this.nextPollMs.set(request, nextPollMs)
     }
   }
+
+  private countPolls(connection: BrokerConnection, change: number): void {
+    this.polls.set(connection, (this.polls.get(connection) ?? 0) + change)
+  }
+}
+
+/** Whether a batch that the producer still waits for may itself be waiting for another. */
+function mayBeHeldUp({ parts }: InFlightRequest): boolean {
+  const unstored = parts.filter(({ isStored }) => !isStored)
+  return unstored.length > 1 && unstored.some(({ isDetached }) => !isDetached)
 }

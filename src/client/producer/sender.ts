@@ -77,7 +77,6 @@ interface RequestDraft extends InFlightRequest {
   readonly connection: BrokerConnection
   readonly acks: Acks
   readonly parts: SentBatch[]
-  bytes: number
   buffer: Uint8Array | undefined
 }
 
