@@ -154,8 +154,11 @@ export function pendingRemoval(topic: TopicHistory, read: readonly Write[]): str
 }
 
 /** The oldest segment straddles the limit. With several ranges, so may one more of each. */
-function excessBytesMax({ policy, policies, partitions }: TopicHistory): number {
-  const ranges = Math.min(partitions.length, policy.maxRanges ?? Infinity)
+function excessBytesMax(topic: TopicHistory): number {
+  const { policy, policies, partitions, partitionsRequestedMs } = topic
+  // `max_ranges` limits splits. Each request for more partitions opens a range regardless.
+  const added = new Set(partitionsRequestedMs).size - 1
+  const ranges = Math.min(partitions.length, (policy.maxRanges ?? Infinity) + added)
   const rollsEarly = policies.every((version) => limitsSize(version.policy))
   const segmentBytes = Math.min(policy.segmentBytes, rollsEarly ? EARLY_ROLL_BYTES : Infinity)
   return (ranges === 1 ? 1 : ranges + 1) * (segmentBytes + BATCH_BYTES_MAX)
