@@ -60,6 +60,25 @@ describe('a coordinator with many ranges', () => {
     for (const [i, atMs] of times.slice(60).entries()) assert.ok(atMs - (times[i] ?? 0) > 950)
   })
 
+  it('adds replicas more slowly while its timers run late, and then catches up', async () => {
+    const world = new World(3)
+    for (let i = 0; i < TOPICS; i++) {
+      const topicId = world.create(`t${i}`, [2, 1], 2)
+      world.command({ kind: 'AlterTopic', topicId, changes: { replicationFactor: 3 } })
+    }
+    while (world.rolls.length === 0) await world.run(50)
+    const machine = world.machine(1)
+    for (let second = 0; second < 6; second++) {
+      machine.paused = true
+      await world.run(350)
+      world.resume(machine)
+      await world.run(650)
+    }
+    assert.ok(world.rolls.length <= 60, `${world.rolls.length} rolls under overload`)
+    await world.run(9000)
+    assert.equal(world.rolls.length, TOPICS)
+  })
+
   it('rolls a range with waiting producers before the idle ones that were queued earlier', async () => {
     const { world, topics } = await withQueuedRolls(500)
     const topicId = topics.findLast((id) => !askedTopics(world).has(id)) ?? assert.fail()
