@@ -38,8 +38,8 @@ export class DataPlane {
       context.ticker.detector.onLinkChanged(node, up, context.clock.monotonic())
       this.dialled(node, up, boot)
     })
-    links.onDialFailed?.((node) =>
-      context.ticker.detector.onDialFailed(node, context.clock.monotonic()),
+    links.onDialRefused?.((node) =>
+      context.ticker.detector.onDialRefused(node, context.clock.monotonic()),
     )
   }
 

@@ -84,6 +84,9 @@ export class TlsHandshakeError extends Error {
   }
 }
 
+/** The host answered, and no process listens on the port. */
+export class ConnectionRefusedError extends Error {}
+
 /** Makes a listener accept only TLS 1.3 connections that prove one of `keys`. */
 export interface PskListenOptions {
   readonly keys: readonly PreSharedKey[]

@@ -30,7 +30,7 @@ export class FollowerFailureDetector {
   private stalledMs = 0
   private readonly ackedAtMs = new Map<NodeId, number>()
   private readonly closedAtMs = new Map<NodeId, number>()
-  private readonly dialFailedAtMs = new Map<NodeId, number>()
+  private readonly refusedAtMs = new Map<NodeId, number>()
   private lastTimeout: { readonly node: NodeId; readonly atMs: number } | undefined
   private nextBusyRollMs = Number.NEGATIVE_INFINITY
   private readonly localDelays = new RecentPeak(DELAY_WINDOW_MS)
@@ -55,14 +55,14 @@ export class FollowerFailureDetector {
   }
 
   onLinkChanged(node: NodeId, up: boolean, nowMs: number): void {
-    this.dialFailedAtMs.delete(node)
+    this.refusedAtMs.delete(node)
     if (up) this.closedAtMs.delete(node)
     else this.closedAtMs.set(node, nowMs - this.stalledMs)
   }
 
   /** Counts only after a connection was lost: a starting peer may not be listening yet. */
-  onDialFailed(node: NodeId, nowMs: number): void {
-    if (this.closedAtMs.has(node)) this.dialFailedAtMs.set(node, nowMs - this.stalledMs)
+  onDialRefused(node: NodeId, nowMs: number): void {
+    if (this.closedAtMs.has(node)) this.refusedAtMs.set(node, nowMs - this.stalledMs)
   }
 
   /**
@@ -86,7 +86,7 @@ export class FollowerFailureDetector {
     if (Math.min(waitedMs, closedMs) >= this.stretched(0) * RECONNECT_SHARE) {
       return 'its connection is closed'
     }
-    const sinceDialMs = atMs - (this.dialFailedAtMs.get(node) ?? Number.NEGATIVE_INFINITY)
+    const sinceDialMs = atMs - (this.refusedAtMs.get(node) ?? Number.NEGATIVE_INFINITY)
     if (sinceDialMs < waitedMs && this.stretched(0) === this.baseTimeoutMs) {
       return 'its connection is closed and could not be reopened'
     }

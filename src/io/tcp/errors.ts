@@ -1,6 +1,6 @@
 // Readable messages for network errors.
 
-import type { Address } from '../../ports/streams.ts'
+import { type Address, ConnectionRefusedError } from '../../ports/streams.ts'
 
 const MEANINGS: Readonly<Record<string, string>> = {
   ECONNREFUSED: 'connection refused: nothing listens there',
@@ -22,7 +22,8 @@ export function networkError(action: string, cause: Error): Error {
   const code = (cause as NodeJS.ErrnoException).code
   const meaning = code === undefined ? cause.message : MEANINGS[code]
   const what = meaning === undefined ? String(code) : code ? `${meaning} (${code})` : meaning
-  return new Error(`${action}: ${what}`, { cause })
+  const type = code === 'ECONNREFUSED' ? ConnectionRefusedError : Error
+  return new type(`${action}: ${what}`, { cause })
 }
 
 export function showAddress(address: Address): string {

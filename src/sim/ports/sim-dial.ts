@@ -1,7 +1,13 @@
 // Simulated TCP handshake. A lost SYN is retried with exponential back-off, so an unreachable host
 // causes a timeout, never a refusal.
 
-import type { Address, Connection, ConnectOptions, PskListenOptions } from '../../ports/streams.ts'
+import {
+  type Address,
+  type Connection,
+  ConnectionRefusedError,
+  type ConnectOptions,
+  type PskListenOptions,
+} from '../../ports/streams.ts'
 import type { SimClock } from './clock.ts'
 import type { Gate } from './gate.ts'
 import type { Link } from './links.ts'
@@ -49,8 +55,8 @@ export function dial(caller: Caller, to: Address, options: ConnectOptions): Prom
       signal?.removeEventListener('abort', abort)
       return true
     }
-    const fail = (reason: string): void => {
-      if (settle()) reject(new Error(`${action}: ${reason}`))
+    const fail = (reason: string, type: new (message: string) => Error = Error): void => {
+      if (settle()) reject(new type(`${action}: ${reason}`))
     }
     const abort = (): void => fail('aborted')
     const timer = clock.after(timeoutMs, () =>
@@ -65,7 +71,9 @@ export function dial(caller: Caller, to: Address, options: ConnectOptions): Prom
           else near.destroy()
         }),
       refused: () =>
-        gate.pass(() => fail('connection refused: nothing listens there (ECONNREFUSED)')),
+        gate.pass(() =>
+          fail('connection refused: nothing listens there (ECONNREFUSED)', ConnectionRefusedError),
+        ),
     })
   })
 }

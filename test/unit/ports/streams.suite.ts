@@ -1,7 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { prng } from '../../../src/base/prng.ts'
-import type { Address, Connection, Listener, Streams } from '../../../src/ports/streams.ts'
+import {
+  type Address,
+  type Connection,
+  ConnectionRefusedError,
+  type Listener,
+  type Streams,
+} from '../../../src/ports/streams.ts'
 
 interface StreamsHarness {
   readonly streams: Streams
@@ -127,7 +133,7 @@ export function streamsSuite(name: string, withStreams: WithStreams): void {
   check('a refused connection reports the address and the cause', async ({ streams, nobody }) => {
     await assert.rejects(streams.connect(nobody, { timeoutMs: 5000 }), (error: Error) => {
       assert.match(error.message, new RegExp(`${nobody.host}:${nobody.port}.*refused`))
-      return true
+      return error instanceof ConnectionRefusedError
     })
   })
 

@@ -56,7 +56,7 @@ export class DataLane implements Lane {
       onLinkChanged: (node, direction, up, boot) => {
         for (const listener of this.listeners) listener(node, direction, up, boot)
       },
-      onDialFailed: (node) => {
+      onDialRefused: (node) => {
         for (const listener of this.dialListeners) listener(node)
       },
     }
@@ -89,7 +89,7 @@ export class DataLane implements Lane {
     this.listeners.push(listener)
   }
 
-  onDialFailed(listener: (node: NodeId) => void): void {
+  onDialRefused(listener: (node: NodeId) => void): void {
     this.dialListeners.push(listener)
   }
 

@@ -105,8 +105,8 @@ export class DataTransport implements DataLinks {
     this.main.onLink(listener)
   }
 
-  onDialFailed(listener: (node: NodeId) => void): void {
-    this.main.onDialFailed(listener)
+  onDialRefused(listener: (node: NodeId) => void): void {
+    this.main.onDialRefused(listener)
   }
 
   /** Stops receiving and polling flows; allows a short time to flush control messages. */

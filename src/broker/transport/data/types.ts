@@ -53,7 +53,7 @@ export interface Lane {
    */
   send(to: NodeId, message: DataControlMessage): boolean
   onLink(listener: DataLinkListener): void
-  onDialFailed?(listener: (node: NodeId) => void): void
+  onDialRefused?(listener: (node: NodeId) => void): void
 }
 
 /** Handles a received message. It may retain the entries. */

@@ -20,7 +20,7 @@ import { Backoff } from '../../../base/timing.ts'
 import { newestStart } from '../../../model/cluster/boot-history.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Timer } from '../../../ports/clock.ts'
-import type { Connection } from '../../../ports/streams.ts'
+import { type Connection, ConnectionRefusedError } from '../../../ports/streams.ts'
 import { pingFrame } from '../../../wire/peer/frame.ts'
 import { helloFrame, type Welcome } from '../../../wire/peer/hello.ts'
 import { type AnyFrame, FrameDecoder } from './frames.ts'
@@ -105,7 +105,9 @@ export class Link<M> {
         else closeUnused(connection)
       },
       (error: unknown) => {
-        if (this.dial === dial) this.fail(messageOf(error))
+        if (this.dial !== dial) return
+        this.fail(messageOf(error))
+        if (error instanceof ConnectionRefusedError) this.options.onDialRefused?.(this.to)
       },
     )
   }
@@ -225,7 +227,6 @@ export class Link<M> {
     ports.log[level]('a broker cannot be reached', { node: this.to, port, why })
     this.disconnect()
     this.pause()
-    this.options.onDialFailed?.(this.to)
   }
 
   private disconnect(): void {

@@ -72,7 +72,7 @@ export interface LinksOptions<M> {
   onWallClock?(node: NodeId, wallMs: number): void
   /** Reports a link going up or down, except on `stop`. Messages arrive only while it is up. */
   onLinkChanged(node: NodeId, direction: Direction, up: boolean, boot: number): void
-  onDialFailed?(node: NodeId): void
+  onDialRefused?(node: NodeId): void
   /**
    * Peer `by` has seen a boot missing from this node's history, so the data directory is stale.
    * Called at most once; all traffic then stops.
@@ -82,7 +82,7 @@ export interface LinksOptions<M> {
 
 export type LaneHandlers<M> = Pick<
   LinksOptions<M>,
-  'writerFor' | 'receive' | 'onLinkChanged' | 'onDialFailed'
+  'writerFor' | 'receive' | 'onLinkChanged' | 'onDialRefused'
 >
 
 /** Services that `Links` provides to inbound and outbound connections. */

@@ -67,12 +67,12 @@ test("a follower's late acknowledgement extends the timeouts of other followers,
   }
 })
 
-test('a failed attempt to reconnect fails a follower at once, unless it preceded the wait or many segments wait', () => {
+test('a refused attempt to reconnect fails a follower at once, unless it preceded the wait or many segments wait', () => {
   const failsAfter = (waiting: number, dialAfterMs: number): number | undefined => {
     const leaders = new Leaders()
     leaders.waiting = waiting
     leaders.detector.onLinkChanged(B, false, leaders.now - 100)
-    leaders.detector.onDialFailed(B, leaders.now + dialAfterMs)
+    leaders.detector.onDialRefused(B, leaders.now + dialAfterMs)
     return leaders.failsAfter(leaders.waitingFor([B]))
   }
   assert.deepEqual([failsAfter(1, 10), failsAfter(1, -10), failsAfter(1500, 10)], [25, 250, 1000])
