@@ -111,7 +111,7 @@ const REQUEST_ERRORS = {
     number: 20,
     retriable: false,
     meaning: 'a topic with this name already exists',
-    hint: 'use another name, or --if-not-exists if the policy is the same',
+    hint: 'use another name, or --if-not-exists to accept the existing topic',
   },
   UNKNOWN_TOPIC: {
     number: 21,

@@ -9,6 +9,7 @@ import type { NodeId, TopicId } from '../../model/ids.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import { minInsyncDefault, POLICY_ROWS, type TopicPolicy } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
+import { policyDifferences } from '../../model/topic/policy-keys.ts'
 import {
   type StoredChanges,
   type StoredPolicy,
@@ -28,7 +29,7 @@ import {
 import type { NodeLoad } from '../metadata/segment-load.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
-import { findFresh, refused } from './topic-lookup.ts'
+import { findFresh, findLocal, refused } from './topic-lookup.ts'
 
 export interface TopicCreatorDeps {
   readonly metadata: MetadataLog
@@ -44,10 +45,6 @@ interface CreatedTopic {
   readonly existing: boolean
 }
 
-/** The hint for TOPIC_EXISTS when `ifNotExists` was set but the policies differ. */
-const OTHER_POLICY_HINT =
-  'use another name, request the existing policy, or change it with alter-topic'
-
 export class TopicCreator {
   private readonly options: BrokerOptions
   private readonly parts: TopicCreatorDeps
@@ -62,8 +59,11 @@ export class TopicCreator {
 
   async create(request: CreateTopicRequest, system: boolean = false): Promise<CreatedTopic> {
     checkTopicName(request.name)
+    const isKnown = this.parts.metadata.state.topicsByName.has(request.name)
+    const existing = isKnown && request.ifNotExists ? await this.findExisting(request) : undefined
+    if (existing !== undefined) return existing
     // An existing topic needs no space, so a retry gets its usual result on a full disk.
-    if (!this.parts.metadata.state.topicsByName.has(request.name)) this.checkSpace(system)
+    if (!isKnown) this.checkSpace(system)
     const policy = this.policyOf(request.policy)
     const random = this.parts.ports.random.bytes(TOPIC_ID_RANDOM_BYTES)
     const topicId = newTopicId(request.name, random)
@@ -82,11 +82,32 @@ export class TopicCreator {
       timeMs: this.parts.wallClocks.latest(),
     })
     const result = await this.pending.track(placement, proposal)
-    if (!result.ok) {
-      const hasOtherPolicy = request.ifNotExists && result.code === 'TOPIC_EXISTS'
-      throw refused(result, hasOtherPolicy ? OTHER_POLICY_HINT : undefined)
-    }
-    return { topic: result.answer.topic, existing: result.answer.outcome === 'existing' }
+    if (result.ok)
+      return { topic: result.answer.topic, existing: result.answer.outcome === 'existing' }
+    if (!request.ifNotExists || result.code !== 'TOPIC_EXISTS') throw refused(result)
+    // The state machine compares whole policies, including the defaults that were filled in.
+    return (await this.findExisting(request)) ?? (await this.create(request, system))
+  }
+
+  /** The result of `ifNotExists` for an existing topic, or undefined if there is none. */
+  private async findExisting(request: CreateTopicRequest): Promise<CreatedTopic | undefined> {
+    const { metadata } = this.parts
+    const { name, creationToken } = request
+    await metadata.readBarrier({ name })
+    const topic = findLocal(metadata, { name })
+    if (topic === undefined) return undefined
+    if (creationToken !== '' && creationToken === topic.creationToken)
+      return { topic, existing: false }
+    // A replication factor of 0 asks for the default. The producer id expiry cannot be altered.
+    const { replicationFactor = 0, producerIdExpiryMs: _expiry, ...given } = request.policy
+    const requested = { ...given, ...(replicationFactor > 0 && { replicationFactor }) }
+    const differences = policyDifferences(topic.policy, requested).join(', ')
+    if (differences === '') return { topic, existing: true }
+    const message = `the topic '${name}' exists with another policy: ${differences}`
+    throw new EastGuardError('TOPIC_EXISTS', message, {
+      detail: { name, topicId: topic.topicId, policy: withoutKafkaConfigs(topic.policy) },
+      hint: 'leave these keys out to use the topic as it is, or change them with alter-topic',
+    })
   }
 
   /** Creates a system topic, or returns the one that another broker created first. */

@@ -81,6 +81,15 @@ export function policyTexts(policy: Partial<TopicPolicy>): readonly (readonly [s
   return texts
 }
 
+/** Describes each key that is set in `requested` and has another value in `present`. */
+export function policyDifferences(present: TopicPolicy, requested: Partial<TopicPolicy>): string[] {
+  return POLICY_ROWS.flatMap(({ name, property, default: fallback }) => {
+    const value = present[property] ?? fallback
+    const wanted = requested[property] ?? value
+    return wanted === value ? [] : `${name} is ${value ?? 'unset'}, not ${wanted}`
+  })
+}
+
 /** The key with the highest feature level among those that are set. */
 export function policyRequirement(policy: Partial<TopicPolicy>): Requirement {
   let highest: Requirement = { feature: 'the policy', level: BASE_FEATURE_LEVEL }

@@ -20,7 +20,7 @@ export const createTopic = {
   }),
   response: s.struct({
     topicId: TOPIC_ID,
-    /** False when the topic existed, with an equal policy, and `ifNotExists` was set. */
+    /** False when the topic existed, with the values that were given, and `ifNotExists` was set. */
     created: s.bool,
     policy: POLICY,
   }),

@@ -155,6 +155,28 @@ test('topic creation fails with too few brokers for writes, but an existing topi
   assert.equal((await topics.create(context, request)).topic.topicId, topic.topicId)
 })
 
+test('ifNotExists compares only the keys that were given', async () => {
+  const { topics } = cluster({ others: THREE })
+  const ensure = (policy: Partial<TopicPolicy>) =>
+    topics.create(context, { name: 'o', policy, creationToken: '', ifNotExists: true })
+  const [first, second] = await Promise.all([ensure({ partitions: 4 }), ensure({})])
+  assert.deepEqual([first.existing, second.existing], [false, true])
+  const { topicId } = first.topic
+  await topics.alter(context, { topicId }, { retentionMs: 123_456, replicationFactor: 2 })
+  for (const policy of [
+    {},
+    { partitions: 4, replicationFactor: 0 },
+    { cleanupPolicy: 'delete' },
+  ] as const) {
+    const { topic, existing } = await ensure(policy)
+    assert.deepEqual([topic.topicId, topic.policy.retentionMs, existing], [topicId, 123_456, true])
+  }
+  await assert.rejects(ensure({ partitions: 4, retentionMs: 1000, cleanupPolicy: 'compact' }), {
+    code: 'TOPIC_EXISTS',
+    message: /policy: retention_ms is 123456, not 1000, cleanup_policy is delete, not compact$/,
+  })
+})
+
 test('stopping or full brokers get no new replicas unless too few others remain', async () => {
   const few = cluster({ others: THREE, unfit: [OWN] })
   const { policy, ranges } = await create(few.topics)
