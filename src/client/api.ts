@@ -308,7 +308,7 @@ export interface Client extends AsyncDisposable {
     options: PipelineOptions<K, V, OutK, OutV>,
   ): Pipeline
   /** A live view of the newest value of each key. */
-  table(topic: string, options?: TableOptions): Table
+  table<K = Uint8Array, V = Uint8Array>(topic: string, options?: TableOptions<K, V>): Table<K, V>
   admin(): Admin
   /** Manages users, grants and tokens. The options apply to each of its calls. */
   access(options?: CallOptions): Access
@@ -360,7 +360,7 @@ export interface Consumer<K = Uint8Array, V = Uint8Array>
 }
 
 export interface CreatedTopic extends TopicView {
-  /** False if `ifNotExists` was set and the topic already existed with the same policy. */
+  /** False if `ifNotExists` was set and the topic already existed. */
   readonly created: boolean
 }
 

@@ -37,6 +37,7 @@ import type { Deserializers, Serializers } from './serialization.ts'
 import type { Table, TableOptions } from './table/api.ts'
 import { TopicTable } from './table/table.ts'
 import { hasFields, TEXT_LENGTH_MAX } from './validation/arguments.ts'
+import { GROUP_METHODS } from './validation/equivalents.ts'
 import { checkOptions, milliseconds, text } from './validation/options.ts'
 
 const CLIENT_PORT_DEFAULT = 2921
@@ -67,9 +68,13 @@ const OPTIONS = z.object({
     .optional(),
 })
 
+interface Closeable {
+  close(): Promise<void>
+}
+
 export class EastGuardClient implements Client {
   private readonly cluster: Cluster
-  private readonly open = new Set<Producer | Table | Consumer | GroupConsumer | Pipeline>()
+  private readonly open = new Set<Closeable>()
   private closing: Promise<void> | undefined
 
   /** Throws INVALID_ARGUMENT. */
@@ -94,9 +99,10 @@ export class EastGuardClient implements Client {
   producer(options: ProducerOptions = {}): Producer {
     this.checkOpen()
     const settings = producerSettings(options)
-    const producer = new BatchingProducer(this.cluster, settings, () => this.open.delete(producer))
-    this.open.add(producer)
-    return producer
+    const producer: Producer = new BatchingProducer(this.cluster, settings, () =>
+      this.untrack(producer),
+    )
+    return this.track(producer)
   }
 
   consumer<K = Uint8Array, V = Uint8Array>(
@@ -108,15 +114,15 @@ export class EastGuardClient implements Client {
   consumer(options: ConsumerOptions): Consumer
   consumer(options: ConsumerOptions | GroupConsumerOptions): Consumer | GroupConsumer {
     this.checkOpen()
-    const onClosed = (): void => void this.open.delete(consumer)
+    const onClosed = (): void => this.untrack(consumer)
     const settings = namesGroup(options) ? groupSettings(options) : consumerSettings(options)
     const isGroup = 'group' in settings
     const consumer = isGroup
       ? new RunningConsumer(this.cluster, settings, onClosed)
       : new (settings.stopAtEnd ? ReadToEnd : LogConsumer)(this.cluster, settings, onClosed)
+    if (!isGroup) Object.assign(consumer, GROUP_METHODS)
     Object.assign(consumer, deserializing(consumer, isGroup ? settings.reading : settings))
-    this.open.add(consumer)
-    return consumer
+    return this.track(consumer)
   }
 
   pipeline<K = Uint8Array, V = Uint8Array, OutK = Data, OutV = Data>(
@@ -124,17 +130,20 @@ export class EastGuardClient implements Client {
   ): Pipeline {
     this.checkOpen()
     const pipeline: Pipeline = new ExactlyOncePipeline(this.cluster, options, () =>
-      this.open.delete(pipeline),
+      this.untrack(pipeline),
     )
-    this.open.add(pipeline)
-    return pipeline
+    return this.track(pipeline)
   }
 
-  table(topic: string, options: TableOptions = {}): Table {
+  table<K = Uint8Array, V = Uint8Array>(
+    topic: string,
+    options: TableOptions<K, V> = {},
+  ): Table<K, V> {
     this.checkOpen()
-    const table: Table = new TopicTable(this.cluster, topic, options, () => this.open.delete(table))
-    this.open.add(table)
-    return table
+    const table: Table<K, V> = new TopicTable(this.cluster, topic, options, () =>
+      this.untrack(table),
+    )
+    return this.track(table)
   }
 
   admin(): Admin {
@@ -156,6 +165,18 @@ export class EastGuardClient implements Client {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  /** The process may exit once every producer, consumer, pipeline and table is closed. */
+  private track<T extends Closeable>(opened: T): T {
+    this.open.add(opened)
+    this.cluster.keepProcessAlive(true)
+    return opened
+  }
+
+  private untrack(closed: Closeable): void {
+    this.open.delete(closed)
+    this.cluster.keepProcessAlive(this.open.size > 0)
   }
 
   private checkOpen(): void {

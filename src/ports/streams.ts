@@ -35,6 +35,8 @@ export interface Connection {
   write(buffers: readonly Uint8Array[]): boolean
   /** Backpressure threshold, 1 MiB by default. Lower values trade throughput for latency. */
   highWaterBytes: number
+  /** Default true. Writes in progress keep the process alive regardless. */
+  keepProcessAlive?(keeps: boolean): void
   /** Under overload, this connection is read in every event loop turn while others wait. */
   hasReadPriority?: boolean
   /** Bytes of the writes that the operating system has not taken completely. */

@@ -103,6 +103,7 @@ export class Cluster {
   /** Discovered brokers, tried when the seeds do not respond. */
   private discovered: readonly Address[] = []
   private seed = 0
+  private keepsProcessAlive = false
   private closed = false
 
   constructor(ports: ClientPorts, settings: ClusterSettings) {
@@ -137,10 +138,17 @@ export class Cluster {
     let connection = this.connections.get(name)
     if (connection === undefined) {
       connection = new BrokerConnection(known, this.ports, this.settings, this.identity)
+      connection.keepProcessAlive(this.keepsProcessAlive)
       if (this.closed) connection.close()
       this.connections.set(name, connection)
     }
     return connection
+  }
+
+  keepProcessAlive(keeps: boolean): void {
+    if (keeps === this.keepsProcessAlive) return
+    this.keepsProcessAlive = keeps
+    for (const connection of this.connections.values()) connection.keepProcessAlive(keeps)
   }
 
   /** Sends a request to any broker. Retries retriable errors until the deadline, or `onRetry` throws. */

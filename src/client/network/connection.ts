@@ -70,6 +70,7 @@ export class BrokerConnection {
   private written = 0
   private inFlightMax = REQUESTS_IN_FLIGHT_MAX
   private backPressured = false
+  private keepsProcessAlive = false
   private notBeforeMs = 0
   /** The last connection failure; undefined while connected. */
   private lastError: EastGuardError | undefined
@@ -102,6 +103,12 @@ export class BrokerConnection {
 
   get ready(): boolean {
     return this.state === 'ready'
+  }
+
+  /** Whether an idle connection keeps the process alive. Pending requests do, by their timer. */
+  keepProcessAlive(keeps: boolean): void {
+    this.keepsProcessAlive = keeps
+    this.stream?.keepProcessAlive?.(keeps)
   }
 
   /**
@@ -311,6 +318,7 @@ export class BrokerConnection {
       return
     }
     this.stream = stream
+    stream.keepProcessAlive?.(this.keepsProcessAlive)
     const frames = new FrameReader(FRAME_BYTES_MAX)
     stream.handle({
       onData: (chunk) => {

@@ -119,5 +119,13 @@ export function dataBytes(name: string, data: unknown): Uint8Array | null {
   if (data === null || types.isUint8Array(data)) return data
   if (types.isAnyArrayBuffer(data)) return new Uint8Array(data)
   if (types.isDataView(data)) return new Uint8Array(data.buffer, data.byteOffset, data.byteLength)
-  throw invalidType(name, data, 'text, bytes or null are allowed')
+  throw invalidType(name, data, `text, bytes or null are allowed${conversionFor(name, data)}`)
+}
+
+function conversionFor(name: string, data: unknown): string {
+  if (data === undefined) return name === 'value' ? '. For a tombstone, give null' : ''
+  if (types.isPromise(data)) return '. Await it first'
+  if (typeof data !== 'object') return '. Convert it with String()'
+  const hasSerializer = name === 'key' || name === 'value'
+  return `. Use JSON.stringify()${hasSerializer ? `, or the option ${name}Serializer: jsonSerde()` : ''}`
 }

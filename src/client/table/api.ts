@@ -1,21 +1,28 @@
 // The public types of `client.table`.
 
-export interface TableOptions {
+import type { Deserializers, Serializer } from '../serialization.ts'
+
+export interface TableOptions<K = Uint8Array, V = Uint8Array> extends Deserializers<K, V> {
+  /** Converts the key that is given to `get` and `has`. */
+  readonly keySerializer?: Serializer<K> | undefined
   /** Called after each change, including those of the initial load. Null means deleted. */
-  readonly onChange?: (key: Uint8Array, value: Uint8Array | null) => unknown
+  readonly onChange?: (key: K, value: V | null) => unknown
   /** Stops the table with ABORTED. */
   readonly signal?: AbortSignal
 }
 
 /**
- * The newest value of each key of a topic, kept up to date in memory. String keys are UTF-8. Once
- * the table has failed or been closed, reading it throws.
+ * The newest value of each key of a topic, kept up to date in memory. Without deserializers, keys
+ * and values are Buffers. Reading it throws before `ready`, and once it has failed or been closed.
  */
-export interface Table extends Iterable<[key: Uint8Array, value: Uint8Array]>, AsyncDisposable {
+export interface Table<K = Uint8Array, V = Uint8Array>
+  extends Iterable<[key: K, value: V]>,
+    AsyncDisposable {
   /** Resolves when the table has caught up with the topic. */
   readonly ready: Promise<void>
   readonly size: number
-  get(key: string | Uint8Array): Uint8Array | undefined
-  has(key: string | Uint8Array): boolean
+  /** Without a `keySerializer`, the key must be bytes or a string, which is taken as UTF-8. */
+  get(key: K | string | Uint8Array): V | undefined
+  has(key: K | string | Uint8Array): boolean
   close(): Promise<void>
 }

@@ -2,6 +2,7 @@
 
 import { Buffer } from 'node:buffer'
 import { types } from 'node:util'
+import * as z from 'zod'
 import { EastGuardError } from '../../base/errors.ts'
 import { deadlineIn } from '../../base/timing.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -11,60 +12,70 @@ import { LogConsumer } from '../consumer/consumer.ts'
 import { ReadToEnd, wasTooSlow } from '../consumer/read-to-end.ts'
 import { type ConsumerSettings, consumerSettings } from '../consumer/settings.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { invalidArgument, optionalObject } from '../validation/arguments.ts'
-import { checkNames } from '../validation/names.ts'
+import { DESERIALIZER_OPTIONS, SERIALIZER_OPTIONS } from '../record-conversion.ts'
+import { callback, checkOptions } from '../validation/options.ts'
 import type { Table, TableOptions } from './api.ts'
+import { TableConversion } from './conversion.ts'
 
 const LOAD_ATTEMPTS = 3
 
-export class TopicTable implements Table {
+const OPTIONS = z.object({
+  ...DESERIALIZER_OPTIONS,
+  keySerializer: SERIALIZER_OPTIONS.keySerializer,
+  onChange: callback().optional(),
+  // Validated by `consumerSettings`.
+  signal: z.unknown().optional(),
+})
+
+export class TopicTable<K, V> implements Table<K, V> {
   readonly ready: Promise<void>
   private readonly cluster: Cluster
   private readonly settings: ConsumerSettings
-  private readonly onChange: TableOptions['onChange']
+  private readonly conversion: TableConversion<K, V>
+  private readonly onChange: TableOptions<K, V>['onChange']
   private readonly onClosed: () => void
   /** Keyed by the key's bytes as Latin-1. */
-  private readonly values = new Map<string, Uint8Array>()
+  private readonly values = new Map<string, Buffer>()
   /** By partition, the next offset to apply. */
   private readonly offsets: Record<number, number> = {}
   private topicId: TopicId | undefined
   private consumer: Consumer | undefined
   /** When the last complete read of the topic began. */
   private loadedAtMs = 0
+  private isReady = false
+  /** Calls of `onChange` in progress. They may read the table during the initial load. */
+  private callbacks = 0
   private failure: { readonly error: unknown } | undefined
 
-  constructor(cluster: Cluster, topic: string, options: TableOptions, onClosed: () => void) {
-    const input = optionalObject('the options argument of table', options)
-    checkNames('table', input, ['onChange', 'signal'])
-    const { onChange, ...rest }: TableOptions = input
-    if (onChange !== undefined && typeof onChange !== 'function') {
-      throw invalidArgument('onChange', onChange, 'a function is needed')
-    }
+  constructor(cluster: Cluster, topic: string, input: TableOptions<K, V>, onClosed: () => void) {
+    const options = checkOptions('table', OPTIONS, input) as TableOptions<K, V>
+    const { signal } = options
     this.cluster = cluster
-    this.settings = consumerSettings({ ...rest, topic })
-    this.onChange = onChange
+    this.settings = consumerSettings({ topic, ...(signal !== undefined && { signal }) })
+    this.conversion = new TableConversion(topic, options)
+    this.onChange = options.onChange
     this.onClosed = onClosed
     this.ready = this.load()
     this.ready.then(() => this.follow()).catch((error: unknown) => this.stop(error))
   }
 
   get size(): number {
-    return this.current().size
+    return this.loaded().size
   }
 
-  get(key: string | Uint8Array): Uint8Array | undefined {
-    if (typeof key !== 'string' && !types.isUint8Array(key)) {
-      throw invalidArgument('key', key, 'a string or a Uint8Array is needed')
-    }
-    return this.current().get(Buffer.from(key).toString('latin1'))
+  get(key: unknown): V | undefined {
+    const value = this.find(key)
+    return value === undefined ? undefined : this.conversion.value(value)
   }
 
-  has(key: string | Uint8Array): boolean {
-    return this.get(key) !== undefined
+  has(key: unknown): boolean {
+    return this.find(key) !== undefined
   }
 
-  *[Symbol.iterator](): Iterator<[Uint8Array, Uint8Array]> {
-    for (const [key, value] of this.current()) yield [Buffer.from(key, 'latin1'), value]
+  *[Symbol.iterator](): Iterator<[K, V]> {
+    const { conversion } = this
+    for (const [key, value] of this.loaded())
+      yield [conversion.key(Buffer.from(key, 'latin1')), conversion.value(value)]
   }
 
   close(): Promise<void> {
@@ -82,7 +93,19 @@ export class TopicTable implements Table {
     await this.consumer?.close()
   }
 
-  private current(): Map<string, Uint8Array> {
+  private find(key: unknown): Buffer | undefined {
+    const text = this.conversion.keyBytes(key).toString('latin1')
+    return this.loaded().get(text)
+  }
+
+  private loaded(): Map<string, Buffer> {
+    const values = this.current()
+    if (this.isReady || this.callbacks > 0) return values
+    const message = `the table '${this.settings.topic}' is still loading: await table.ready first`
+    throw new EastGuardError('NOT_READY', message, { hint: 'await table.ready before reading' })
+  }
+
+  private current(): Map<string, Buffer> {
     if (this.failure !== undefined) throw this.failure.error
     return this.values
   }
@@ -90,7 +113,9 @@ export class TopicTable implements Table {
   private async load(): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {
-        return await this.scan()
+        await this.scan()
+        this.isReady = true
+        return
       } catch (error) {
         if (attempt === LOAD_ATTEMPTS || !wasTooSlow(error)) throw error
       }
@@ -152,12 +177,21 @@ export class TopicTable implements Table {
     return this.topicId === undefined ? settings : { ...settings, topicId: this.topicId }
   }
 
-  private apply(key: Uint8Array, value: Uint8Array | null): void {
-    const text = Buffer.from(key).toString('latin1')
-    if (value === null) this.current().delete(text)
-    // A copy, because the value is a view of a whole response.
-    else this.current().set(text, new Uint8Array(value))
-    const result = this.onChange?.(key, value)
-    if (types.isPromise(result)) result.catch((error: unknown) => this.stop(error))
+  private apply(keyView: Uint8Array, valueView: Uint8Array | null): void {
+    const key = Buffer.from(keyView)
+    // A copy outside Node's pool, because a view would keep a response or a pool slab alive.
+    const value = valueView === null ? null : Buffer.from(new Uint8Array(valueView).buffer)
+    if (value === null) this.current().delete(key.toString('latin1'))
+    else this.current().set(key.toString('latin1'), value)
+    const { onChange, conversion } = this
+    if (onChange === undefined) return
+    this.callbacks++
+    const result = onChange(conversion.key(key), value === null ? null : conversion.value(value))
+    if (types.isPromise(result)) {
+      result.then(
+        () => this.callbacks--,
+        (error: unknown) => this.stop(error),
+      )
+    } else this.callbacks--
   }
 }

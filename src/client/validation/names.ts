@@ -2,6 +2,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { nearestName } from '../../base/nearest-name.ts'
+import { adviceFor } from './equivalents.ts'
 
 /** Throws INVALID_ARGUMENT, naming `owner`, for an option that is not in `names`. */
 export function checkNames(owner: string, options: object, names: readonly string[]): void {
@@ -12,6 +13,8 @@ export function checkNames(owner: string, options: object, names: readonly strin
 
 export function unknownName(owner: string, name: string, names: readonly string[]): EastGuardError {
   const near = nearestName(name, names)
-  const hint = near === undefined ? `use ${names.join(', ')}` : `did you mean ${near}?`
+  const hint =
+    adviceFor(owner, name) ??
+    (near === undefined ? `use ${names.join(', ')}` : `did you mean ${near}?`)
   return new EastGuardError('INVALID_ARGUMENT', `${owner} has no '${name}'; ${hint}`)
 }

@@ -163,6 +163,11 @@ export class TcpConnection implements Connection, ScheduledReader {
     this.schedule()
   }
 
+  keepProcessAlive(keeps: boolean): void {
+    if (keeps) this.socket.ref()
+    else this.socket.unref()
+  }
+
   destroy(): void {
     if (this.state === 'closed') return
     this.state = 'closed'

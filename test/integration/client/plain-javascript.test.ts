@@ -152,3 +152,30 @@ test('startBroker refuses wrong types and warns once about an unknown option', a
   assert.equal(warn.mock.callCount(), 1)
   assert.match(String(warn.mock.calls[0]?.arguments[0]), /did you mean dataDir/)
 })
+
+test('a habit from kafkajs or a missing conversion is refused with its fix', async () => {
+  const consumerWith = (options: object) => () => call(client, 'consumer', options)
+  const send = (fields: object) => () => call(producer, 'send', { ...RECORD, ...fields })
+  await using alone = client.consumer({ topic: 'o' })
+  await using member = client.consumer({ topic: 'o', group: 'habits' })
+  const cases: [() => unknown, RegExp][] = [
+    [
+      () => Reflect.construct(EastGuard, [{ brokers: ['k:9092'] }]),
+      /use seeds, with .* native port/,
+    ],
+    [consumerWith({ groupId: 'g', topic: 'o' }), /no 'groupId'; use group$/],
+    [consumerWith({ group: 'g', topic: 'o', fromBeginning: true }), /use from: 'earliest'/],
+    [consumerWith({ topics: ['o'] }), /needs a consumer group: add group/],
+    [consumerWith({ topic: 'o', toString: 1 }), /no 'toString'; use \w+, /],
+    [() => call(alone, 'run', { eachRecord: () => {} }), /add group: 'name'.*for await/],
+    [() => call(alone, 'commit'), /add group: 'name'/],
+    [() => call(member, 'run', { eachMessage: () => {} }), /use eachRecord/],
+    [send({ value: { id: 1 } }), /JSON\.stringify\(\), or the option valueSerializer: jsonSerde/],
+    [send({ value: undefined }), /For a tombstone, give null/],
+    [send({ key: 7 }), /Convert it with String/],
+    [send({ messages: [] }), /sendBatch a list/],
+    [() => call(admin, 'createTopic', 'n', { numPartitions: 2 }), /use policy: { partitions }/],
+  ]
+  for (const [mistake, message] of cases)
+    await assert.rejects(async () => await mistake(), { ...INVALID, message })
+})

@@ -1,0 +1,48 @@
+// Converts a table's keys and values. The table keeps bytes and deserializes on each read, so a
+// value that cannot be deserialized affects only its own key.
+
+import { Buffer } from 'node:buffer'
+import { types } from 'node:util'
+import { EastGuardError } from '../../base/errors.ts'
+import type { Deserializer } from '../serialization.ts'
+import { invalidType } from '../validation/arguments.ts'
+import type { TableOptions } from './api.ts'
+
+export class TableConversion<K, V> {
+  private readonly topic: string
+  private readonly options: TableOptions<K, V>
+
+  constructor(topic: string, options: TableOptions<K, V>) {
+    this.topic = topic
+    this.options = options
+  }
+
+  keyBytes(key: unknown): Buffer {
+    const { keySerializer } = this.options
+    const data = keySerializer === undefined ? key : keySerializer.serialize(key as K)
+    if (typeof data === 'string' || types.isUint8Array(data)) return Buffer.from(data)
+    throw invalidType('the key', data, 'a string or bytes are needed, or a keySerializer')
+  }
+
+  key(bytes: Buffer): K {
+    return this.deserialize('key', this.options.keyDeserializer, bytes)
+  }
+
+  value(bytes: Buffer): V {
+    return this.deserialize('value', this.options.valueDeserializer, bytes)
+  }
+
+  private deserialize<T>(what: string, from: Deserializer<T> | undefined, bytes: Buffer): T {
+    try {
+      return from === undefined ? (bytes as T) : from.deserialize(bytes)
+    } catch (cause) {
+      const { topic } = this
+      const message = `could not deserialize a ${what} of the table '${topic}': ${String(cause)}`
+      throw new EastGuardError('DECODE_FAILED', message, {
+        cause,
+        detail: { topic },
+        hint: 'fix the deserializer, or catch the error in it and return a substitute',
+      })
+    }
+  }
+}
