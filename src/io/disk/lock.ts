@@ -34,6 +34,9 @@ const SOCKET_PATH_BYTES_MAX = 100
 /** How long to wait for the owner's pid, which is used only in the error message. */
 const PID_TIMEOUT_MS = 500
 
+/** How file systems refuse to create a socket or a hard link. */
+const UNSUPPORTED = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'EINVAL', 'EXDEV', 'EMLINK']
+
 /** `dir` on the file system; `path` is its name in messages. */
 export async function takeLock(dir: string, path: string): Promise<DiskLock> {
   try {
@@ -156,7 +159,9 @@ async function claim(
     const code = errorCode(error)
     // EEXIST: the number is taken. ENOENT: the new owner removed our temporary socket.
     if (code === 'EEXIST' || code === 'ENOENT') return undefined
-    throw error
+    if (code === undefined || !UNSUPPORTED.includes(code)) throw error
+    const message = `its file system cannot hold the lock, a Unix socket with a hard link (${code}). Use a local file system such as ext4 or XFS, or a Docker volume, instead of a network share or a folder shared with Windows or macOS`
+    throw new DiskError('io', dir, message, error)
   } finally {
     await fs.rm(join(dir, temporary), { force: true })
   }
