@@ -1,12 +1,12 @@
 # From the repository root: docker build -f deploy/Dockerfile -t eastguard:local .
-FROM node:20-bookworm-slim AS build
+FROM node:26-slim AS build
 WORKDIR /opt/eastguard
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts
 COPY . .
 RUN npm run build && npm prune --omit=dev --ignore-scripts && rm -rf build/test build/bench
 
-FROM node:20-bookworm-slim
+FROM node:26-slim
 WORKDIR /opt/eastguard
 COPY --from=build /opt/eastguard/package.json /opt/eastguard/LICENSE ./
 COPY --from=build /opt/eastguard/node_modules node_modules

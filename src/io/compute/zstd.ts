@@ -2,7 +2,6 @@
 
 import { promisify } from 'node:util'
 import zlib from 'node:zlib'
-import { Decoder, Encoder } from '@toondepauw/node-zstd'
 import { openZstd } from '../../base/compression/zstd.ts'
 
 /** The zstd functions, which Node 20's type declarations lack. */
@@ -17,19 +16,42 @@ interface Bound {
   readonly maxOutputLength: number
 }
 
+interface Zstd {
+  encode(input: Buffer, sync: boolean): Buffer | Promise<Buffer>
+  decode(chunk: Buffer, maxBytes: number, sync: boolean): Buffer | Promise<Buffer>
+}
+
 /** zstd's default compression level. */
 const LEVEL = 3
 
-const builtIn = 'zstdCompress' in zlib ? (zlib as unknown as ZstdZlib) : undefined
-const builtInCompress = builtIn && promisify(builtIn.zstdCompress)
-const builtInDecompress = builtIn && promisify(builtIn.zstdDecompress)
+const zstd: Promise<Zstd> =
+  'zstdCompress' in zlib ? Promise.resolve(builtIn(zlib as unknown as ZstdZlib)) : addon()
 
-export function compressZstd(input: Buffer, sync: boolean): Buffer | Promise<Buffer> {
-  if (builtIn !== undefined && builtInCompress !== undefined) {
-    return sync ? builtIn.zstdCompressSync(input) : builtInCompress(input)
+function builtIn(functions: ZstdZlib): Zstd {
+  const compress = promisify(functions.zstdCompress)
+  const decompress = promisify(functions.zstdDecompress)
+  return {
+    encode: (input, sync) => (sync ? functions.zstdCompressSync(input) : compress(input)),
+    decode(chunk, maxBytes, sync) {
+      const options = { maxOutputLength: Math.max(1, maxBytes) }
+      return sync ? functions.zstdDecompressSync(chunk, options) : decompress(chunk, options)
+    },
   }
-  const encoder = new Encoder(LEVEL)
-  return sync ? encoder.encodeSync(input) : encoder.encode(input)
+}
+
+async function addon(): Promise<Zstd> {
+  const { Decoder, Encoder } = await import('@toondepauw/node-zstd')
+  return {
+    encode: (input, sync) => new Encoder(LEVEL)[sync ? 'encodeSync' : 'encode'](input),
+    decode(chunk, _maxBytes, sync) {
+      const buffer = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
+      return new Decoder()[sync ? 'decodeSync' : 'decode'](buffer)
+    },
+  }
+}
+
+export async function compressZstd(input: Buffer, sync: boolean): Promise<Buffer> {
+  return (await zstd).encode(input, sync)
 }
 
 export async function decompressZstd(
@@ -42,17 +64,7 @@ export async function decompressZstd(
   let step = chunks.next()
   while (step.done !== true) {
     const chunk = step.value as Buffer
-    step = chunks.next(await decode(chunk, maxBytes, sync))
+    step = chunks.next(await (await zstd).decode(chunk, maxBytes, sync))
   }
   return step.value
-}
-
-function decode(chunk: Buffer, maxBytes: number, sync: boolean): Buffer | Promise<Buffer> {
-  if (builtIn !== undefined && builtInDecompress !== undefined) {
-    const options = { maxOutputLength: Math.max(1, maxBytes) }
-    return sync ? builtIn.zstdDecompressSync(chunk, options) : builtInDecompress(chunk, options)
-  }
-  const decoder = new Decoder()
-  const buffer = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
-  return sync ? decoder.decodeSync(buffer) : decoder.decode(buffer)
 }
