@@ -3,6 +3,7 @@
 import * as z from 'zod'
 import { ADDRESS_FORM, parseAddress } from '../base/address.ts'
 import { EastGuardError } from '../base/errors.ts'
+import { shortLabel } from '../model/cluster/label.ts'
 import type { Address } from '../ports/streams.ts'
 import { clusterAccess } from './admin/access.ts'
 import type { Access } from './admin/access-api.ts'
@@ -88,9 +89,10 @@ export class EastGuardClient implements Client {
       ...settings
     } = checkOptions('a client', OPTIONS, options)
     const seeds = settings.seeds.map(seedAddress)
+    const near = { hostLabel: shortLabel(hostLabel), rackLabel: shortLabel(rackLabel) }
     this.cluster = new Cluster(
       { ...ports, log },
-      { ...settings, seeds, logIn: loginOf(ports, credentials), near: { hostLabel, rackLabel } },
+      { ...settings, seeds, logIn: loginOf(ports, credentials), near },
     )
   }
 

@@ -46,6 +46,8 @@ function isServiceUrl(name: string, value: string): boolean {
 function isSet(env: Environment, name: string): boolean {
   // Many tools write an empty value to mean "not set".
   const value = env[name] ?? ''
+  // A directory that is named with only a carriage return may hold data.
+  if (value === '\r' && !name.endsWith('DATA_DIR')) return false
   return value !== '' && !isServiceUrl(name, value)
 }
 

@@ -2,11 +2,12 @@
 
 import { readFileSync } from 'node:fs'
 import { parseDocument, type YAMLError } from 'yaml'
+import { expandPath, type PathInputs } from './paths.ts'
 
 /** In order of preference. */
 const DEFAULT_PATHS = ['eastguard.yaml', 'eastguard.yml']
 
-export interface FileInputs {
+export interface FileInputs extends PathInputs {
   /** Given by -c/--config: the file must exist. Otherwise the default paths are tried. */
   readonly configPath?: string
   /** The text of a file; undefined when there is none. */
@@ -34,10 +35,13 @@ export function readTextFile(path: string): string | undefined {
 
 /** Undefined if there is no file. Problems are appended to `faults` and `warnings`. */
 export function readConfigFile(
-  { configPath, readFile }: FileInputs,
+  inputs: FileInputs,
   faults: string[],
   warnings: string[],
 ): ConfigFile | undefined {
+  const { configPath: written, readFile } = inputs
+  const configPath =
+    written === undefined ? undefined : (expandPath(written, inputs).path ?? written)
   let found: ConfigFile | undefined
   for (const path of configPath === undefined ? DEFAULT_PATHS : [configPath]) {
     let text: string | undefined

@@ -9,6 +9,7 @@ import { ADDRESS_FORM, parseAddress } from '../../base/address.ts'
 import { utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { nearestName } from '../../base/nearest-name.ts'
+import { shortLabel } from '../../model/cluster/label.ts'
 import { isShardCount } from '../../model/cluster/shards.ts'
 import { HOST_BYTES_MAX, NAME_BYTES_MAX } from '../../model/cluster/swim.ts'
 import { minInsyncDefault, POLICY_DEFAULTS, type TopicPolicy } from '../../model/topic/policy.ts'
@@ -28,6 +29,7 @@ import {
 } from './key.ts'
 import { KEYS } from './keys.ts'
 import { availableMemory, deriveMemory, memoryWarnings } from './memory.ts'
+import { expandPath } from './paths.ts'
 import { tlsFaults } from './tls.ts'
 import { parseValue } from './values.ts'
 
@@ -42,7 +44,6 @@ export interface ConfigInputs extends FileInputs {
   readonly given?: Readonly<Record<string, unknown>>
   /** Command-line values by key. */
   readonly flags?: Readonly<Record<string, string>>
-  readonly env?: Environment
   /** The name of the machine, for derived defaults. */
   readonly machineName?: string
   /** The memory of the container or machine, for the default of memory_bytes. */
@@ -88,8 +89,19 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
     const parsed = parseValue(spec, given === undefined ? spec.default : given.raw)
     if (isFileContent(key, given?.raw))
       faults.push(badValue(key, given?.raw, source, 'the path of a file, not its content'))
-    else if (parsed.ok) values[camelKey(key)] = parsed.value
-    else faults.push(badValue(key, given?.raw, source, parsed.expected))
+    else if (!parsed.ok) faults.push(badValue(key, given?.raw, source, parsed.expected))
+    else if (typeof parsed.value !== 'string') values[camelKey(key)] = parsed.value
+    else if (key === 'data_dir' || key.endsWith('_file')) {
+      const found = expandPath(parsed.value, inputs)
+      if (found.path === undefined) faults.push(badValue(key, given?.raw, source, found.expected))
+      else if (found.warning !== undefined) warnings.push(`${key}: ${found.warning}`)
+      values[camelKey(key)] = found.path ?? ''
+    } else if (spec.secret === true) {
+      // Removing it would change the key, and a restarted broker could not reach the others.
+      if (/[\r\n]$/.test(parsed.value))
+        warnings.push(`${key} ends with a line break, which counts as part of it`)
+      values[camelKey(key)] = parsed.value
+    } else values[camelKey(key)] = parsed.value.replace(/[\r\n]+$/, '')
   }
   if (faults.length > 0) throw invalidConfig(faults)
   values['defaultSegmentMsMode'] ??=
@@ -208,18 +220,20 @@ function socketHost(host: string): string {
 function derive(values: Record<string, ConfigValue>, machineName: string): ResolvedConfig {
   const host = socketHost(values['host'] as string)
   const advertiseHost = values['advertiseHost'] as string | undefined
+  const label = (key: string, fallback: string): string =>
+    shortLabel((values[key] as string | undefined) ?? fallback)
   return {
     ...values,
     host,
     advertiseHost: socketHost(advertiseHost ?? (WILDCARDS.has(host) ? machineName : host)),
     // Truncate long host names at the end, where the domain is.
-    displayName: values['displayName'] ?? machineName.slice(0, NAME_BYTES_MAX),
-    hostLabel: values['hostLabel'] ?? machineName.slice(0, NAME_BYTES_MAX),
+    displayName: label('displayName', machineName.slice(0, NAME_BYTES_MAX)),
+    hostLabel: label('hostLabel', machineName.slice(0, NAME_BYTES_MAX)),
     advertiseKafkaHost: socketHost((values['advertiseKafkaHost'] as string | undefined) ?? ''),
     walrusHost: socketHost((values['walrusHost'] as string | undefined) ?? host),
     walrusUser: values['walrusUser'] ?? '',
     walrusInitialTopic: values['walrusInitialTopic'] ?? '',
-    rackLabel: values['rackLabel'] ?? '',
+    rackLabel: label('rackLabel', ''),
     adminPasswordFile: values['adminPasswordFile'] ?? '',
     clusterKey: values['clusterKey'] ?? '',
     tlsCertFile: values['tlsCertFile'] ?? '',
@@ -272,15 +286,13 @@ function relationFaults(config: ResolvedConfig): string[] {
   if (!isShardCount(config.metadataShards)) {
     faults.push(`metadata_shards is ${config.metadataShards}: it must be a power of two`)
   }
-  for (const [key, text, max] of [
-    ['display_name', config.displayName, NAME_BYTES_MAX],
-    ['host_label', config.hostLabel, NAME_BYTES_MAX],
-    ['rack_label', config.rackLabel, NAME_BYTES_MAX],
-    ['advertise_host', config.advertiseHost, HOST_BYTES_MAX],
-    ['advertise_kafka_host', config.advertiseKafkaHost, HOST_BYTES_MAX],
+  for (const [key, text] of [
+    ['advertise_host', config.advertiseHost],
+    ['advertise_kafka_host', config.advertiseKafkaHost],
   ] as const) {
     const bytes = utf8(text).length
-    if (bytes > max) faults.push(`${key} has ${bytes} bytes: at most ${max} are allowed`)
+    if (bytes > HOST_BYTES_MAX)
+      faults.push(`${key} has ${bytes} bytes: at most ${HOST_BYTES_MAX} are allowed`)
   }
   const ports = [
     ['client_port', config.clientPort],

@@ -18,6 +18,9 @@ also combined as in \`1h30m\` ([all forms](cli.md#durations-and-sizes)). Lists a
 comma-separated on the command line and in the environment. An empty variable counts as not set. Choices ignore case.
 The file is UTF-8, or UTF-16 with a byte order mark, with any line endings.
 
+In a path, \`~/\`, \`$NAME\` and \`\${NAME}\` are expanded, and surrounding quotes and white space are removed. A variable that is not set is an error. A path that
+exists exactly as written is used as it is, with a warning. A name or label over 64 bytes is shortened to its beginning and a hash.
+
 An unknown key or a bad value stops the start with a message that names key, value and source. An unknown \`EASTGUARD_*\`
 variable gives a warning. The variables that Kubernetes sets for a Service (\`EASTGUARD_SERVICE_HOST\`,
 \`EASTGUARD_CLIENT_PORT=tcp://...\`) are ignored.

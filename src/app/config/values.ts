@@ -73,7 +73,7 @@ export type Parsed =
   | { readonly ok: false; readonly expected: string }
 
 export function parseValue(spec: KeySpec, raw: unknown): Parsed {
-  if (spec.optional === true && /^(off|false|-1)$/i.test(String(raw)))
+  if (spec.optional === true && /^(off|false|-1)$/i.test(String(raw).trim()))
     return { ok: true, value: -1 }
   const result = schemaOf(spec).safeParse(raw)
   if (result.success) return { ok: true, value: result.data as ConfigValue }

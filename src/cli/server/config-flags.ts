@@ -1,5 +1,6 @@
 // Defines a flag for every configuration key and loads the configuration from parsed flags.
 
+import { existsSync } from 'node:fs'
 import { type Command, Option } from 'commander'
 import { readTextFile } from '../../app/config/file.ts'
 import { CONFIG_KEYS, camelKey, flagOf, keySpec } from '../../app/config/key.ts'
@@ -33,6 +34,7 @@ export function configFromFlags(
     flags,
     env,
     readFile: readTextFile,
+    exists: existsSync,
     ...(typeof path === 'string' ? { configPath: path } : {}),
   })
 }

@@ -1,5 +1,6 @@
 // Translates the flags and variables of `walrus-node` into a broker configuration.
 
+import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { type Command, InvalidArgumentError } from 'commander'
 import type { Environment } from '../../app/config/environment.ts'
@@ -58,6 +59,7 @@ export function walrusConfig(flags: WalrusFlags, env: Environment): LoadedConfig
   }
   const loaded = loadConfig({
     readFile: readTextFile,
+    exists: existsSync,
     env: {
       // Free ports let several nodes run on one machine.
       EASTGUARD_CLIENT_PORT: '0',

@@ -132,10 +132,15 @@ test('metadata_shards accepts the maximum shard count and refuses more', () => {
 })
 
 test('broker names and labels are limited to the length that the inter-broker protocol carries', () => {
-  const long = 'ä'.repeat(33)
-  for (const key of ['display_name', 'host_label'] as const) {
-    assert.match(faultOf({ flags: { [key]: long } }), new RegExp(`${key} has 66 bytes: at most 64`))
+  for (const name of ['ä'.repeat(33), `pool-${'n'.repeat(240)}`]) {
+    const flags = { display_name: `${name}1`, host_label: `${name}1`, rack_label: `${name}2` }
+    const { displayName, hostLabel, rackLabel } = loadConfig({ flags }).config
+    assert.ok(Buffer.byteLength(hostLabel) <= 64 && name.startsWith(hostLabel.slice(0, -9)))
+    assert.equal(displayName, hostLabel)
+    assert.notEqual(rackLabel, hostLabel)
   }
+  const longest = 'h'.repeat(64)
+  assert.equal(loadConfig({ flags: { host_label: longest } }).config.hostLabel, longest)
   assert.match(faultOf({ flags: { advertise_host: 'h'.repeat(254) } }), /advertise_host has 254/)
   const { config } = loadConfig({ machineName: 'm'.repeat(100) })
   assert.equal(config.displayName, 'm'.repeat(64))

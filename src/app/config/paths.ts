@@ -1,0 +1,44 @@
+// Expands paths as a shell would have. A configuration file, systemd and `--flag=~/x` do not.
+
+import { homedir } from 'node:os'
+import type { Environment } from './environment.ts'
+
+export interface PathInputs {
+  readonly env?: Environment
+  /** Whether a file or directory exists. Without it, paths are taken literally. */
+  readonly exists?: (path: string) => boolean
+}
+
+export type ExpandedPath =
+  | { readonly path: string; readonly warning?: string }
+  | { readonly path?: undefined; readonly expected: string }
+
+const VARIABLE = /\$\{(\w+)\}|\$([A-Za-z_]\w*)/g
+
+/** A path that exists as it is written is kept, because a broker may have stored data there. */
+export function expandPath(written: string, { env = {}, exists }: PathInputs): ExpandedPath {
+  if (exists === undefined) return { path: written }
+  const expanded = expand(written, env)
+  if (expanded.path === written || !exists(written)) return expanded
+  const instead = expanded.path === undefined ? '' : ` instead of ${JSON.stringify(expanded.path)}`
+  return {
+    path: written,
+    warning: `using ${JSON.stringify(written)}${instead}, because it exists under that literal name. To change that, stop the broker and move it`,
+  }
+}
+
+function expand(written: string, env: Environment): ExpandedPath {
+  // Docker's --env-file keeps quotes and carriage returns.
+  const path = written.trim().replace(/^(["'])(.*)\1$/, '$2')
+  if (path === '') return { expected: 'a path' }
+  if (/^~[^/]/.test(path)) return { expected: "a full path, because only '~/' is expanded" }
+  if (/\$[{(]|%\w+%/.test(path.replace(VARIABLE, '')))
+    return { expected: 'a path in which variables are written as ${NAME}' }
+  const valueOf = (name: string): string => (env[name] ?? (name === 'HOME' ? homedir() : '')).trim()
+  const home = path.replace(/^~/, () => '${HOME}')
+  const unset = Array.from(home.matchAll(VARIABLE), (match) => match[1] ?? match[2] ?? '').find(
+    (name) => valueOf(name) === '',
+  )
+  if (unset !== undefined) return { expected: `a path, but the variable ${unset} is not set` }
+  return { path: home.replace(VARIABLE, (_, a?: string, b?: string) => valueOf(a ?? b ?? '')) }
+}

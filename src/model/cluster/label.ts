@@ -1,0 +1,16 @@
+// Names and labels must fit into a membership message, but a Kubernetes node name has up to 253 bytes.
+
+import { fromUtf8, utf8 } from '../../base/bytes.ts'
+import { xxh32 } from '../../base/checksum.ts'
+import { NAME_BYTES_MAX } from './swim.ts'
+
+/** Replaces the end of a long label with a hash, so that different labels stay different. */
+export function shortLabel(label: string): string {
+  const bytes = utf8(label)
+  if (bytes.length <= NAME_BYTES_MAX) return label
+  const suffix = `-${xxh32(bytes).toString(16).padStart(8, '0')}`
+  let end = NAME_BYTES_MAX - suffix.length
+  // Do not cut a character in two.
+  while (((bytes[end] as number) & 0xc0) === 0x80) end--
+  return fromUtf8(bytes.subarray(0, end)) + suffix
+}
