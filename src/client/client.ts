@@ -38,7 +38,7 @@ import type { Deserializers, Serializers } from './serialization.ts'
 import type { Table, TableOptions } from './table/api.ts'
 import { TopicTable } from './table/table.ts'
 import { hasFields, TEXT_LENGTH_MAX } from './validation/arguments.ts'
-import { GROUP_METHODS } from './validation/equivalents.ts'
+import { explainMissingRun } from './validation/equivalents.ts'
 import { checkOptions, milliseconds, text } from './validation/options.ts'
 
 const CLIENT_PORT_DEFAULT = 2921
@@ -68,6 +68,9 @@ const OPTIONS = z.object({
     .custom<ClientLog>(isLog, `an object with the methods ${LOG_METHODS.join(', ')} is needed`)
     .optional(),
 })
+
+explainMissingRun(LogConsumer)
+explainMissingRun(ReadToEnd)
 
 interface Closeable {
   close(): Promise<void>
@@ -122,7 +125,6 @@ export class EastGuardClient implements Client {
     const consumer = isGroup
       ? new RunningConsumer(this.cluster, settings, onClosed)
       : new (settings.stopAtEnd ? ReadToEnd : LogConsumer)(this.cluster, settings, onClosed)
-    if (!isGroup) Object.assign(consumer, GROUP_METHODS)
     Object.assign(consumer, deserializing(consumer, isGroup ? settings.reading : settings))
     return this.track(consumer)
   }

@@ -73,12 +73,17 @@ export function adviceFor(owner: string, name: string): string | undefined {
   return Object.hasOwn(advice, name) ? advice[name] : undefined
 }
 
-function refuse(message: string): () => Promise<never> {
-  return () => Promise.reject(new EastGuardError('INVALID_ARGUMENT', message))
+function refuseRun(): Promise<never> {
+  const message = `cannot call run(): ${NEEDS_GROUP}, or read with for await`
+  return Promise.reject(new EastGuardError('INVALID_ARGUMENT', message))
 }
 
-/** For a consumer without a group, whose type leaves them out. */
-export const GROUP_METHODS: Readonly<Record<string, () => Promise<never>>> = {
-  run: refuse(`cannot call run(): ${NEEDS_GROUP}, or read with for await`),
-  commit: refuse(`cannot call commit(): ${NEEDS_GROUP}`),
+/**
+ * Makes `run()` on a consumer without a group name the fix. It is not a property, because programs
+ * tell the two kinds of consumer apart with `'run' in consumer`.
+ */
+export function explainMissingRun(consumerClass: { readonly prototype: object }): void {
+  const get = (target: object, name: string | symbol, receiver: unknown): unknown =>
+    name === 'run' ? refuseRun : Reflect.get(target, name, receiver)
+  Object.setPrototypeOf(consumerClass.prototype, new Proxy({}, { get }))
 }

@@ -158,6 +158,7 @@ test('a habit from kafkajs or a missing conversion is refused with its fix', asy
   const send = (fields: object) => () => call(producer, 'send', { ...RECORD, ...fields })
   await using alone = client.consumer({ topic: 'o' })
   await using member = client.consumer({ topic: 'o', group: 'habits' })
+  assert.deepEqual(['run' in alone, 'run' in member, alone instanceof Object], [false, true, true])
   const cases: [() => unknown, RegExp][] = [
     [
       () => Reflect.construct(EastGuard, [{ brokers: ['k:9092'] }]),
@@ -168,7 +169,6 @@ test('a habit from kafkajs or a missing conversion is refused with its fix', asy
     [consumerWith({ topics: ['o'] }), /needs a consumer group: add group/],
     [consumerWith({ topic: 'o', toString: 1 }), /no 'toString'; use \w+, /],
     [() => call(alone, 'run', { eachRecord: () => {} }), /add group: 'name'.*for await/],
-    [() => call(alone, 'commit'), /add group: 'name'/],
     [() => call(member, 'run', { eachMessage: () => {} }), /use eachRecord/],
     [send({ value: { id: 1 } }), /JSON\.stringify\(\), or the option valueSerializer: jsonSerde/],
     [send({ value: undefined }), /For a tombstone, give null/],

@@ -71,6 +71,8 @@ export class ScrubCluster {
 
   async cli(...words: string[]): Promise<{ text: string; error: unknown }> {
     const stdout = new PassThrough()
+    const chunks: Buffer[] = []
+    stdout.on('data', (chunk: Buffer) => chunks.push(chunk))
     const json = words.includes('--json')
     const out = new Output({
       stdout,
@@ -95,7 +97,7 @@ export class ScrubCluster {
         () => undefined,
         (thrown: unknown) => thrown,
       )
-    return { text: String(stdout.read()), error }
+    return { text: Buffer.concat(chunks).toString(), error }
   }
 }
 
