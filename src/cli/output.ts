@@ -5,9 +5,9 @@
 import { once } from 'node:events'
 import type { Writable } from 'node:stream'
 import { Presets, SingleBar } from 'cli-progress'
-import Table from 'cli-table3'
 import { fromUtf8 } from '../base/bytes.ts'
 import { printable, printableJson } from '../base/printable.ts'
+import { type Cell, drawTable } from './table.ts'
 
 export type Json =
   | string
@@ -31,12 +31,7 @@ export interface Progress {
   stop(): void
 }
 
-/** An array is a cell of several lines. */
-export type Cell = string | number | readonly string[]
-
-function showCell(cell: Cell): string {
-  return typeof cell === 'object' ? cell.map(printable).join('\n') : printable(String(cell))
-}
+export type { Cell }
 
 const CLEAR_LINE = '\r\u001b[K'
 const SILENT: Progress = { update: () => {}, stop: () => {} }
@@ -64,8 +59,8 @@ export class Output {
     if (!this.options.stdout.write(bytes)) await once(this.options.stdout, 'drain')
   }
 
-  /** Writes to standard output and resolves when the buffer may be reused. */
-  written(bytes: Uint8Array): Promise<void> {
+  /** Writes to standard output and resolves when the operating system has taken the bytes. */
+  written(bytes: Uint8Array | string): Promise<void> {
     return new Promise((resolve, reject) => {
       this.options.stdout.write(bytes, (error) => (error ? reject(error) : resolve()))
     })
@@ -85,18 +80,7 @@ export class Output {
   }
 
   async table(head: readonly string[], rows: readonly (readonly Cell[])[]): Promise<void> {
-    const style = this.options.stdoutIsTerminal ? { head: ['cyan'] } : { head: [], border: [] }
-    const table = new Table({
-      head: [...head],
-      style,
-      // No line between rows.
-      chars: { mid: '', 'left-mid': '', 'mid-mid': '', 'right-mid': '' },
-      colAligns: head.map((_, i) =>
-        rows.length > 0 && rows.every((row) => typeof row[i] === 'number') ? 'right' : 'left',
-      ),
-    })
-    for (const row of rows) table.push(row.map(showCell))
-    await this.write(`${table.toString()}\n`)
+    await this.write(drawTable(head, rows, this.options.stdoutIsTerminal))
   }
 
   /** Writes a message to standard error, except with --json. */
@@ -104,9 +88,11 @@ export class Output {
     if (!this.json) this.error(text)
   }
 
-  /** A note with a highlighted label. */
+  /** Writes a labelled message to standard error; with --json, as a JSON document. */
   warn(text: string, label: string = 'warning'): void {
-    if (!this.json) this.error(text, label)
+    if (!this.json) return this.error(text, label)
+    const message = label === 'warning' ? text : `${label}: ${text}`
+    this.error(printableJson({ warning: { message } }))
   }
 
   error(text: string, label?: string): void {
