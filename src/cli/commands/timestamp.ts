@@ -11,6 +11,8 @@ interface Timestamp {
 
 const FORMS = 'write @2026-01-31, @2026-01-31T12:00:00Z, @-1h or milliseconds since 1970'
 const ISO_DATE = /^\d{4}-\d\d(-\d\d([T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)?)?)?$/i
+const TIME_OF_DAY = /\d+:\d\d(:\d\d(\.\d+)?)?(\s*(UTC|GMT)?[+-]\d\d:?\d\d)?/i
+const MONTH_NAME = /(?<![a-z])(jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec)/i
 /** 29, 30 or 31 outside a time of day. */
 const LATE_DAY = /(?<![\d:]|:\d\d\.)(29|30|31)(?![\d:])/
 /** Epoch milliseconds outside this span, 1973 to 5138, are probably in another unit. */
@@ -58,7 +60,27 @@ function likelySpelling(digits: string): string {
   return `if it is in ${unit} write @${ms} (${showTime(ms)})`
 }
 
+/** Refuses a date in numbers, with the year last, that countries read in different ways. */
+function checkOrder(text: string): void {
+  const date = text.replace(TIME_OF_DAY, ' ')
+  if (MONTH_NAME.test(date)) return
+  const [first = '', second, year] = date.match(/\d+/g) ?? []
+  if (first.length === 4 && /^\s*\d/.test(date)) return
+  if (second === undefined || year === undefined) throw invalid(text, FORMS)
+  if (first.length === 4) return
+  const iso = (month: string, day: string): string =>
+    `@${year.padStart(4, '20')}-${month.padStart(2, '0')}-${day.padStart(2, '0')}`
+  const [a, b] = [Number(first), Number(second)]
+  if (b > 12 || a > 31 || (a === b && year.length === 4)) return
+  if (a > 12) throw invalid(text, year.length === 4 ? `write ${iso(second, first)}` : FORMS)
+  const choices = a === b ? FORMS : `write ${iso(second, first)} or ${iso(first, second)}`
+  throw new UsageError(
+    `'@${text}' is ambiguous, as the day or the month may come first: ${choices}`,
+  )
+}
+
 function fromDate(text: string): Timestamp {
+  checkOrder(text)
   // Date.parse assumes the year 2001 when there is none.
   const parsed = /\d{4}|^\d+\/\d+\/\d\d/.test(text) ? Date.parse(text) : Number.NaN
   if (Number.isNaN(parsed)) throw invalid(text, FORMS)
