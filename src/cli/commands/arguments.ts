@@ -1,7 +1,8 @@
 // Argument parsers shared by commands. Invalid input causes a usage error.
 
-import { InvalidArgumentError } from 'commander'
+import { InvalidArgumentError, Option } from 'commander'
 import { durationAmbiguity, parseDuration, parseSize } from '../../app/config/units.ts'
+import type { Header } from '../input/types.ts'
 
 export function wholeNumber(least: number): (text: string) => number {
   return (text) => {
@@ -31,7 +32,28 @@ export function size(text: string): number {
   return value
 }
 
+/** Kafka's tools write the largest 64-bit integer for no limit, which is stored as about 2^53. */
+export function isUnlimited(value: number): boolean {
+  return value >= 2 ** 52
+}
+
+export function meansUnlimited(text: string): boolean {
+  if (/^\d+$/.test(text)) return Number(text) > Number.MAX_SAFE_INTEGER
+  return /^(never|no[ _-]?limit|unlimited|forever|infinite)$/i.test(text)
+}
+
 /** Collects a repeatable option. */
 export function collect(text: string, earlier: readonly string[] = []): readonly string[] {
   return [...earlier, text]
+}
+
+export function headerOption(): Option {
+  return new Option('-H, --header <name=value>', 'add a header (repeatable)').argParser(
+    (text, earlier: readonly Header[] | undefined) => {
+      // kcat writes name=value, and rpk writes name:value.
+      const at = text.search(/[=:]/)
+      if (at < 1) throw new InvalidArgumentError('write name=value')
+      return [...(earlier ?? []), { key: text.slice(0, at), value: text.slice(at + 1) }]
+    },
+  )
 }

@@ -1,4 +1,4 @@
-// The produce command: writes one record per input line. Lines are sent in chunks, with a bounded
+// The produce command: writes the records that input/ reads. They are sent in chunks, with a bounded
 // number in flight, so memory use does not depend on the input size.
 
 import { createReadStream, fstatSync, openSync, statSync } from 'node:fs'
@@ -8,19 +8,15 @@ import { CODECS, type Codec } from '../../base/compression/codecs.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Producer, ProducerRecord } from '../../client/api.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
-import { ACKS, type Acks, MIB } from '../../model/topic/policy.ts'
+import { ACKS, type Acks } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { throwIfInterrupted, UsageError } from '../failure.ts'
-import { linesOf, utf16Encoding } from '../lines.ts'
-import { type Output, plural } from '../output.ts'
-import { normalizedText } from '../shell/script-lines.ts'
-import { wholeNumber } from './arguments.ts'
-import type { Header, InputRecord } from './json-record.ts'
-import { headerOption, type InputOptions, lineParser } from './record-input.ts'
+import { recordReader } from '../input/record-reader.ts'
+import type { Header, InputOptions } from '../input/types.ts'
+import { plural } from '../output.ts'
+import { headerOption, wholeNumber } from './arguments.ts'
 
 const CHUNKS_WAITING_MAX = 8
-const FORMAT_SAMPLE_BYTES = 65_536
-const LINE_BYTES_MAX: number = 64 * MIB
 
 interface ProduceOptions extends InputOptions {
   readonly header?: readonly Header[]
@@ -34,10 +30,13 @@ interface ProduceOptions extends InputOptions {
 export function addProduceCommand(program: Command, context: () => CommandContext): void {
   program
     .command('produce')
-    .description('write standard input, one record per line')
+    .description('write lines, JSON or CSV from standard input or a file')
     .argument('<topic>')
-    .option('--key-field <N>', 'the key is the N-th field of the line, from 1', wholeNumber(1))
-    .option('--delimiter <C>', 'field separator', '\t')
+    .option(
+      '--key-field <N>',
+      'the key is the N-th field, from 1; with --csv or --values, also a name',
+    )
+    .option('--delimiter <C>', "field separator (default: a tab; with --csv, the header's)")
     .option('--tombstone', 'write null values; the key is the whole line, or its --key-field')
     .addOption(
       new Option('-K, --key-separator <S>', 'lines are key, separator, value').conflicts(
@@ -45,10 +44,16 @@ export function addProduceCommand(program: Command, context: () => CommandContex
       ),
     )
     .addOption(
-      new Option('--jsonl', 'lines are records as printed by consume --json').conflicts([
-        'keyField',
+      new Option(
+        '--jsonl',
+        'records as consume --json prints them, by line or in an array',
+      ).conflicts(['keySeparator', 'tombstone']),
+    )
+    .option('--values', 'with --jsonl: each line or element is a value, not a record')
+    .addOption(
+      new Option('--csv', 'CSV with a header; each row is stored as a JSON object').conflicts([
         'keySeparator',
-        'tombstone',
+        'jsonl',
       ]),
     )
     .option('--repartition', "with --jsonl: ignore the records' partitions")
@@ -60,8 +65,9 @@ export function addProduceCommand(program: Command, context: () => CommandContex
     .addHelpText(
       'after',
       `
-By default the value is the line without its newline, any bytes; the last line needs no newline. With --key-field a line that
-has no such field stops the command. When it fails it says how many records were stored.`,
+By default the value is the line without its newline, byte for byte. With --key-field,
+blank lines are skipped, and any other line without that field stops the command.
+When it fails, it says how many records were stored.`,
     )
     .action(async (topic: string, options: ProduceOptions) => {
       await produce(context(), topic, options)
@@ -74,40 +80,33 @@ async function produce(
   options: ProduceOptions,
 ): Promise<void> {
   const { out, client, signal, call } = context
-  const parser = lineParser(options, out)
-  const input = inputOf(context, options.file)
+  const read = recordReader(options, out)
+  const file = options.file === '-' ? undefined : options.file
+  using source = openInput(context, file)
   // Fail fast on an unreachable cluster or unknown topic; the producer would keep retrying.
   const { policy } = await client.admin().describeTopic(topic, call)
+  const keepsPartitions = options.partition === undefined && options.repartition !== true
   const producer = client.producer({
     codec: options.codec,
     maxBatchBytes: BATCH_BYTES_MAX,
     ...(options.acks === undefined ? {} : { acks: options.acks }),
   })
-  const totalBytes = inputBytes(options.file)
+  const totalBytes = inputBytes(file)
   const progress = out.progress(totalBytes, totalBytes > 0 ? 'bytes' : 'records')
   const feeder = new Feeder(producer, signal)
   let bytes = 0
-  let lineNumber = 0
   const started = performance.now()
-  // Ends the wait for further input.
-  signal.addEventListener('abort', () => input.destroy(), { once: true })
   try {
-    for await (const lines of linesOf(
-      options.jsonl ? normalizedText(input) : input,
-      LINE_BYTES_MAX,
-    )) {
-      const records: ProducerRecord[] = []
-      for (const line of lines) {
-        if (++lineNumber === 1) warnAboutFormat(out, line)
-        const record = parser.parse(line, lineNumber)
-        if (record === undefined) continue
-        const { key, timestamp } = record
-        const value = options.tombstone ? null : record.value
-        const partition = partitionOf(record, options, policy.partitions, lineNumber)
-        const headers = record.headers?.concat(options.header ?? []) ?? options.header
-        records.push({ topic, key, value, headers, timestamp, partition })
-        bytes += line.length + 1
-      }
+    for await (const chunk of read(source.input, keepsPartitions ? policy.partitions : Infinity)) {
+      const records = chunk.records.map((record) => ({
+        topic,
+        key: record.key,
+        value: options.tombstone ? null : record.value,
+        headers: record.headers?.concat(options.header ?? []) ?? options.header,
+        timestamp: record.timestamp,
+        partition: keepsPartitions ? record.partition : options.partition,
+      }))
+      bytes += chunk.bytes
       if (records.length > 0) await feeder.send(records)
       progress.update(
         totalBytes > 0 ? bytes : feeder.stored,
@@ -117,62 +116,44 @@ async function produce(
     await feeder.settled()
   } catch (error) {
     await Promise.allSettled([producer.close()])
-    out.note(`${plural(feeder.stored, 'record')} stored before the failure`)
+    const stored = `${plural(feeder.stored, 'record')} stored before the failure`
+    if (out.json && feeder.stored > 0) out.warn(stored)
+    else out.note(stored)
     // Report the interrupt rather than the stream error that it caused.
     throwIfInterrupted(signal)
     throw error
   } finally {
     progress.stop()
-    input.destroy()
     await producer.close()
   }
-  parser.finish?.()
   const seconds = (performance.now() - started) / 1000
   if (out.json) await out.document({ topic, records: feeder.stored, bytes, seconds })
   else out.note(`${plural(feeder.stored, 'record')} stored in ${seconds.toFixed(1)} s`)
 }
 
-function partitionOf(
-  { partition }: InputRecord,
-  options: ProduceOptions,
-  partitions: number,
-  line: number,
-): number | undefined {
-  if (options.partition !== undefined || options.repartition) return options.partition
-  if (partition === undefined || partition < partitions) return partition
-  throw new UsageError(
-    `line ${line}: the topic has no partition ${partition}; add --repartition to partition by key`,
-  )
-}
-
-function inputOf({ stdin }: CommandContext, file: string | undefined): Readable {
-  if (file !== undefined) return createReadStream('', { fd: openSync(file, 'r') })
-  if (stdin === undefined) {
+/** An interrupt ends the wait for further input. */
+function openInput(
+  { stdin, signal }: CommandContext,
+  file: string | undefined,
+): { readonly input: Readable } & Disposable {
+  const input = file === undefined ? stdin : createReadStream('', { fd: openSync(file, 'r') })
+  if (input === undefined) {
     throw new UsageError(
       "standard input holds the commands here: use 'produce <topic> --file <path>', or run eg-cli produce on its own",
     )
   }
-  return stdin
+  const close = (): void => {
+    signal.removeEventListener('abort', close)
+    input.destroy()
+  }
+  signal.addEventListener('abort', close)
+  return { input, [Symbol.dispose]: close }
 }
 
 /** The input size for the progress bar; 0 for a pipe or a terminal. */
 function inputBytes(file: string | undefined): number {
   const stat = file === undefined ? fstatSync(0) : statSync(file)
   return stat.isFile() ? stat.size : 0
-}
-
-/** Any bytes are valid input, so text that will not split as intended only gets a warning. */
-function warnAboutFormat(out: Output, firstLine: Uint8Array): void {
-  const start = Buffer.from(firstLine.subarray(0, FORMAT_SAMPLE_BYTES)).toString('latin1')
-  if (utf16Encoding(firstLine) !== undefined) {
-    out.warn(
-      'the input looks like UTF-16 but is split as bytes; convert it with iconv -f UTF-16 -t UTF-8',
-    )
-  } else if (/\r[^\r]/.test(start)) {
-    out.warn(
-      "line 1 contains CR, which does not end a record; convert CR line ends with tr '\\r' '\\n'",
-    )
-  }
 }
 
 /** Sends chunks with a bounded number in flight. The next call throws the first failure. */

@@ -5,9 +5,8 @@ import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { ACKS, type Acks } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
-import { wholeNumber } from './arguments.ts'
-import type { Header } from './json-record.ts'
-import { headerOption } from './record-input.ts'
+import type { Header } from '../input/types.ts'
+import { headerOption, wholeNumber } from './arguments.ts'
 
 interface PublishOptions {
   readonly partition?: number

@@ -20,7 +20,8 @@ export function normalizedText(input: Chunks): AsyncGenerator<Buffer> {
   return withLineFeeds(asUtf8(input))
 }
 
-async function* asUtf8(input: Chunks): AsyncGenerator<Buffer> {
+/** Converts UTF-16 with a byte order mark. Other input passes unchanged. */
+export async function* asUtf8(input: Chunks): AsyncGenerator<Buffer> {
   let head: Buffer | undefined = Buffer.alloc(0)
   let decoder: TextDecoder | undefined
   for await (const chunk of input) {

@@ -143,7 +143,7 @@ test('publish advises checking before a retry only when the record may have been
     return (await rig.run(['publish', 't', 'k', 'one', ...more])).err
   }
   const advice = 'the record may have been stored: consume the topic before you send it again'
-  const warning = 'the client tries again\n'
+  const warning = 'still retrying\n'
   assert.equal(await told('TIMEOUT', true), `${warning}TIMEOUT: no answer\n  ${advice}\n`)
   assert.equal(await told('ABORTED', true), `${warning}interrupted\n  ${advice}\n`)
   assert.match(await told('TIMEOUT', true, '--json'), new RegExp(`"hint":"${advice}"`))
@@ -211,7 +211,7 @@ test('consume starts at an offset, a time or latest, and refuses any other start
 test('produce --key-field takes keys from a field, and names the line that lacks it', async () => {
   const rig = new Rig()
   await rig.run(['create-topic', 't'])
-  const input = Readable.from([Buffer.from('a,b,c\n'), Buffer.from('d,e\n\nlast,x')])
+  const input = Readable.from(['a,b,c\n', 'd,e\n', 'f\nlast,x'].map((text) => Buffer.from(text)))
   const failed = await rig.run(['produce', 't', '--key-field', '2', '--delimiter', ','], input)
   assert.equal(failed.code, 1)
   assert.match(failed.err, /line 3 has 1 field: /)
@@ -244,7 +244,7 @@ test('CLI errors give the cause, subject and remedy, also as JSON, with distinct
   assert.match(typo.err, /Did you mean list-topics/)
 })
 
-test('with --json a failure prints one JSON document and no client warnings', async () => {
+test('with --json a failure prints one JSON document and no notices of retries', async () => {
   const rig = new Rig()
   await rig.run(['create-topic', 't'])
   rig.client.refusal = new EastGuardError('TIMEOUT', 'no answer')
@@ -254,7 +254,7 @@ test('with --json a failure prints one JSON document and no client warnings', as
   assert.equal(codeIn((await rig.run(['--json', 'publish', 't', 'k', 'one'])).err), 'TIMEOUT')
   const { err } = await rig.script('publish t k one\npublish t k one --json\npublish t k two\n')
   const lines = err.split('\n').filter((line) => !line.startsWith('  '))
-  assert.match(lines.join('|'), /^the client tries again\|TIMEOUT: .*\|\{.*\}\|TIMEOUT: /)
+  assert.match(lines.join('|'), /^still retrying\|TIMEOUT: .*\|\{.*\}\|TIMEOUT: /)
 })
 
 test('a missing or unknown command is a usage error that lists the available commands', async () => {

@@ -59,7 +59,7 @@ export class FakeClient implements Client {
     this.producers.push(options)
     const store = (record: ProducerRecord): RecordPlace => {
       if (this.refusal !== undefined) {
-        this.log?.warn('the client tries again')
+        this.log?.warn('still retrying')
         throw this.refusal
       }
       const list = this.records.get(record.topic)

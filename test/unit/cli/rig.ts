@@ -16,12 +16,14 @@ interface Ran {
 export class Rig {
   readonly client: FakeClient = new FakeClient()
   readonly seeds: (readonly string[])[] = []
+  readonly signal: AbortSignal = new AbortController().signal
+  terminal = false
   /** Set it to use a real cluster. */
   connect: Shell['connect'] = () => this.client
 
   async run(words: readonly string[], stdin?: Readable): Promise<Ran> {
     return this.with(false, (session, clients) =>
-      runCommand(session, clients, words, { signal: new AbortController().signal, stdin }),
+      runCommand(session, clients, words, { signal: this.signal, stdin }),
     )
   }
 
@@ -46,7 +48,13 @@ export class Rig {
     const stderr = new Sink()
     const session: Shell = {
       version: '1.2.3',
-      out: new Output({ stdout, stderr, stdoutIsTerminal: false, stderrIsTerminal: false, json }),
+      out: new Output({
+        stdout,
+        stderr,
+        stdoutIsTerminal: this.terminal,
+        stderrIsTerminal: false,
+        json,
+      }),
       env: {},
       seeds: undefined,
       connect: (list, log) => {

@@ -1,11 +1,11 @@
 // Takes record keys from delimited lines for `produce --key-field`. The line is never modified.
 
-import { UsageError } from '../failure.ts'
 import { type Output, plural } from '../output.ts'
 
 const CR = 0x0d
 const QUOTE = 0x22
 const SPACE = 0x20
+const TAB = 0x09
 const COMMON_DELIMITERS = ['\t', ',', ';', '|', ' ']
 
 export class KeyField {
@@ -13,28 +13,23 @@ export class KeyField {
   private readonly delimiter: Buffer
   private readonly out: Output
   private readonly warned = new Set<string>()
-  private firstEmptyLine: number | undefined
+  private blankLines = 0
   private delimiterSeen = false
   private advice: string | undefined
 
   /** `field` counts from 1. */
   constructor(field: number, delimiter: string, out: Output) {
-    if (delimiter === '') throw new UsageError('--delimiter is empty')
     this.field = field
-    // `\t` typed in a shell is two characters.
-    this.delimiter = Buffer.from(delimiter === '\\t' ? '\t' : delimiter)
+    this.delimiter = Buffer.from(delimiter)
     this.out = out
   }
 
-  /** Throws when the line has too few fields. Undefined: skip it, as a trailing empty line. */
+  /** Throws when the line has too few fields. Undefined for a blank line. */
   keyOf(line: Uint8Array, number: number): Uint8Array | undefined {
     const text = contentOf(line)
-    if (text.length === 0 && this.field > 1) {
-      this.firstEmptyLine ??= number
+    if (this.isEmptyRow(text)) {
+      this.blankLines++
       return undefined
-    }
-    if (this.firstEmptyLine !== undefined) {
-      throw this.missingField(Buffer.alloc(0), this.firstEmptyLine, 1)
     }
     let from = 0
     for (let field = 1; ; field++) {
@@ -52,6 +47,7 @@ export class KeyField {
         if (key[0] === SPACE || key[key.length - 1] === SPACE) {
           this.warnOnce(number, 'has spaces around its key: they stay in the key')
         }
+        if (key.length === 0) this.warnOnce(number, 'has an empty key')
         return key
       }
       if (end < 0) throw this.missingField(text, number, field)
@@ -61,17 +57,25 @@ export class KeyField {
 
   /** Call at the end of the input. */
   finish(): void {
-    if (this.firstEmptyLine !== undefined) this.out.note('skipped trailing empty lines')
+    if (this.blankLines > 0) this.out.note(`skipped ${plural(this.blankLines, 'blank line')}`)
     if (this.delimiterSeen || this.advice === undefined) return
     this.out.warn(
       `the delimiter '${this.delimiter.toString()}' never occurs, so each key is the whole line${this.advice}`,
     )
   }
 
+  /** Spreadsheets save an empty row as a line of delimiters. */
+  private isEmptyRow(text: Buffer): boolean {
+    return (
+      isBlank(text) ||
+      (text[0] === this.delimiter[0] &&
+        text.toString().replaceAll(this.delimiter.toString(), '').trim() === '')
+    )
+  }
+
   private missingField(text: Buffer, number: number, fields: number): Error {
     let cause = ''
-    if (text.length === 0) cause = '; the line is empty'
-    else if (fields === 1) {
+    if (fields === 1) {
       cause = `; the delimiter '${this.delimiter.toString()}' does not occur in it${delimiterAdvice(text)}`
     }
     return new Error(
@@ -92,6 +96,10 @@ export function contentOf(line: Uint8Array): Buffer {
   let end = line.length
   while (end > start && line[end - 1] === CR) end--
   return Buffer.from(line.buffer, line.byteOffset + start, end - start)
+}
+
+export function isBlank(text: Buffer): boolean {
+  return text.every((byte) => byte === SPACE || byte === TAB)
 }
 
 function delimiterAdvice(text: Buffer): string {

@@ -1,0 +1,113 @@
+// The input of `produce --csv`. Each row becomes a JSON object with the header's names. Cells stay
+// strings, because a guess at their types would change identifiers such as 007 or 1E5.
+
+import { UsageError } from '../failure.ts'
+import { type Output, plural } from '../output.ts'
+import { csvRows, type Row } from './csv-rows.ts'
+import type { InputOptions, InputRecord, RecordReader } from './types.ts'
+
+const HEADER_ADVICE = 'the first line must name the columns, with no title above it'
+
+export function csvReader(options: InputOptions, out: Output): RecordReader {
+  return async function* (input) {
+    let table: CsvTable | undefined
+    for await (const { rows, bytes } of csvRows(input, options.delimiter)) {
+      const records: InputRecord[] = []
+      for (const row of rows) {
+        if (row.cells.every(isEmpty)) continue
+        if (table === undefined) table = new CsvTable(row, options, out)
+        else if (!table.repeatsHeader(row)) records.push(table.recordOf(row))
+      }
+      yield { records, bytes }
+    }
+  }
+}
+
+function isEmpty(cell: string): boolean {
+  return cell.trim() === ''
+}
+
+class CsvTable {
+  /** Empty for a column without a name, which must hold nothing. */
+  private readonly names: readonly string[]
+  /** The start of each column's JSON member. */
+  private readonly prefixes: readonly string[]
+  private readonly keyColumn: number | undefined
+  private readonly needsKey: boolean
+  private readonly out: Output
+  private readonly warned = new Set<string>()
+
+  constructor({ cells, line }: Row, { keyField, tombstone }: InputOptions, out: Output) {
+    const all = cells.map((cell) => cell.trim())
+    const names = all.slice(0, all.findLastIndex((name) => name !== '') + 1)
+    const seen = new Set<string>()
+    for (const name of names) {
+      if (seen.has(name) && name !== '')
+        throw new UsageError(`line ${line}: two columns are named '${name}'; ${HEADER_ADVICE}`)
+      seen.add(name)
+    }
+    this.names = names
+    this.prefixes = names.map((name) => `${JSON.stringify(name)}:`)
+    this.keyColumn = keyField === undefined ? undefined : columnOf(keyField, names)
+    this.needsKey = tombstone === true
+    this.out = out
+    const number = names.find((name) => /^-?\d[\d.,:/ -]*$/.test(name))
+    if (number !== undefined)
+      this.warnOnce(line, `is read as the header, so '${number}' is the name of a column`)
+  }
+
+  /** As in files that were joined with cat. */
+  repeatsHeader({ cells, line }: Row): boolean {
+    const { names } = this
+    const repeats = names.length > 1 && names.every((name, i) => name === cells[i]?.trim())
+    if (repeats) this.warnOnce(line, 'repeats the header and is skipped')
+    return repeats
+  }
+
+  recordOf({ cells, line }: Row): InputRecord {
+    const { names } = this
+    if (cells.length < names.length) {
+      throw new UsageError(
+        `line ${line} has ${plural(cells.length, 'field')}, but the header has ${names.length}`,
+      )
+    }
+    // Written as text, because an object would move names that are numbers to the front.
+    const members: string[] = []
+    for (const [i, cell] of cells.entries()) {
+      if (names[i]) members.push(`${this.prefixes[i]}${JSON.stringify(cell)}`)
+      else if (!isEmpty(cell)) {
+        throw new UsageError(
+          `line ${line} has a value in column ${i + 1}, which has no name; ${HEADER_ADVICE}, and a field that contains the delimiter needs quotes`,
+        )
+      }
+    }
+    return { key: this.keyOf(cells, line), value: `{${members.join(',')}}` }
+  }
+
+  private keyOf(cells: readonly string[], line: number): string | null {
+    if (this.keyColumn === undefined) return null
+    const key = cells[this.keyColumn] ?? ''
+    if (isEmpty(key)) {
+      if (this.needsKey) throw new UsageError(`line ${line} has no key for its tombstone`)
+      this.warnOnce(line, 'has an empty key field, so its record has no key')
+      return null
+    }
+    if (key !== key.trim()) this.warnOnce(line, 'has spaces around its key: they stay in the key')
+    return key
+  }
+
+  private warnOnce(line: number, problem: string): void {
+    if (!this.warned.has(problem)) this.out.warn(`line ${line} ${problem}`)
+    this.warned.add(problem)
+  }
+}
+
+/** A name wins over a position. */
+function columnOf(keyField: string, names: readonly string[]): number {
+  const named = names.indexOf(keyField)
+  const column = named < 0 && /^\d+$/.test(keyField) ? Number(keyField) - 1 : named
+  if (names[column]) return column
+  throw new UsageError(
+    `--key-field: there is no column '${keyField}'; the first line names ${names.join(', ')}`,
+  )
+}

@@ -1,0 +1,113 @@
+// Parses a JSON document into a record: one that `consume --json` printed, or a bare value.
+
+import type { Data } from '../../client/api.ts'
+import { UsageError } from '../failure.ts'
+import { compact, memberSource } from './json-source.ts'
+import type { Header, InputRecord } from './types.ts'
+
+type Fields = Readonly<Record<string, unknown>>
+
+const HEADER_FIELDS = ['key', 'value', 'value_base64']
+const FIELDS = [
+  ...HEADER_FIELDS,
+  'key_base64',
+  'headers',
+  'timestamp_ms',
+  'partition',
+  'topic',
+  'offset',
+]
+const AS_VALUES = 'to store each one whole as a value, add --values'
+
+/** The value is the document itself, and the key is its member `keyField`. */
+export function parseJsonValue(text: string, keyField: string | undefined): InputRecord {
+  const json: unknown = JSON.parse(text)
+  if (keyField === undefined) return { key: null, value: compact(text) }
+  if (!isObject(json) || !Object.hasOwn(json, keyField))
+    throw new UsageError(`there is no field '${keyField}' for the key`)
+  return { key: textOrSource(json, keyField, text), value: compact(text) }
+}
+
+export function parseJsonRecord(text: string): InputRecord {
+  const fields = fieldsOf(JSON.parse(text), 'a record', FIELDS, `; ${AS_VALUES}`)
+  // A forgotten value must not become a tombstone.
+  if (!('value' in fields || 'value_base64' in fields)) {
+    throw new UsageError('value is missing; write "value": null for a null value')
+  }
+  return {
+    key: dataOf(fields, 'key', text),
+    value: dataOf(fields, 'value', text),
+    headers: headersOf(fields['headers'] ?? [], text),
+    timestamp: integerOf(fields, 'timestamp_ms'),
+    partition: integerOf(fields, 'partition'),
+  }
+}
+
+function isObject(json: unknown): json is Fields {
+  return typeof json === 'object' && json !== null && !Array.isArray(json)
+}
+
+function fieldsOf(json: unknown, what: string, known: readonly string[], hint = ''): Fields {
+  if (!isObject(json))
+    throw new UsageError(`${what} must be an object such as {"key": "k", "value": "v"}${hint}`)
+  const unknown = Object.keys(json).find((name) => !known.includes(name))
+  if (unknown === undefined) return json
+  throw new UsageError(
+    `${what} has no field '${unknown.slice(0, 100)}', only ${known.join(', ')}${hint}`,
+  )
+}
+
+/** A string as its content, and other JSON as it is written in `source`, the text of `fields`. */
+function textOrSource(fields: Fields, name: string, source: string): string | null {
+  const value = fields[name] ?? null
+  if (value === null || typeof value === 'string') return textOf(fields, name)
+  return memberSource(source, name) ?? null
+}
+
+/** Without `source`, only strings are accepted. */
+function dataOf(fields: Fields, name: string, source?: string): Data | null {
+  const text = source === undefined ? textOf(fields, name) : textOrSource(fields, name, source)
+  const base64 = textOf(fields, `${name}_base64`)
+  if (base64 === null) return text
+  if (text !== null) throw new UsageError(`give ${name} or ${name}_base64, not both`)
+  // Buffer ignores invalid characters, so compare with the encoded result.
+  const bytes = Buffer.from(base64, 'base64')
+  if (bytes.toString('base64').replace(/={1,2}$/, '') === base64.replace(/={1,2}$/, ''))
+    return bytes
+  throw new UsageError(`${name}_base64 is not valid base64`)
+}
+
+function textOf(fields: Fields, name: string): string | null {
+  const value = fields[name] ?? null
+  if (value === null) return null
+  if (typeof value !== 'string') {
+    throw new UsageError(`${name} must be a string or null`)
+  }
+  if (/\p{Surrogate}/u.test(value)) throw new UsageError(`${name} has an unpaired surrogate`)
+  return value
+}
+
+function integerOf(fields: Fields, name: string): number | undefined {
+  const value = fields[name] ?? -1
+  // Kafka clients write -1 for no timestamp or partition.
+  if (value === -1) return undefined
+  if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value
+  throw new UsageError(`${name} must be a whole number from 0, without quotes`)
+}
+
+function headersOf(json: unknown, record: string): Header[] {
+  if (isObject(json)) {
+    const source = memberSource(record, 'headers') ?? ''
+    return Object.keys(json).map((key) => ({
+      key: textOf({ key }, 'key') ?? '',
+      value: textOrSource(json, key, source),
+    }))
+  }
+  if (!Array.isArray(json)) throw new UsageError('headers must be a list or an object')
+  return json.map((item: unknown) => {
+    const fields = fieldsOf(item, 'a header', HEADER_FIELDS)
+    const key = textOf(fields, 'key')
+    if (key === null) throw new UsageError('a header needs a key')
+    return { key, value: dataOf(fields, 'value') }
+  })
+}

@@ -1,0 +1,59 @@
+// The input of `produce --jsonl`: JSON lines or one JSON array, of records or of values.
+
+import { messageOf } from '../../base/errors.ts'
+import { UsageError } from '../failure.ts'
+import type { Output } from '../output.ts'
+import { type JsonItem, jsonItems } from './json-items.ts'
+import { parseJsonRecord, parseJsonValue } from './json-record.ts'
+import type { InputOptions, InputRecord, RecordReader } from './types.ts'
+
+const EPOCH_SECONDS_DIGITS = 10
+/** Also drops a byte order mark. */
+const UTF8 = new TextDecoder('utf-8', { fatal: true })
+
+export function jsonReader({ values, keyField }: InputOptions, out: Output): RecordReader {
+  let warned = false
+  const parse = (item: JsonItem, partitions: number): InputRecord | undefined => {
+    const text = UTF8.decode(item.bytes)
+    if (text.trim() === '') return undefined
+    if (values) return parseJsonValue(text, keyField)
+    const record = parseJsonRecord(text)
+    if ((record.partition ?? 0) >= partitions) {
+      throw new UsageError(
+        `the topic has no partition ${record.partition}; add --repartition to partition by key`,
+      )
+    }
+    if (!warned && String(record.timestamp).length === EPOCH_SECONDS_DIGITS) {
+      warned = true
+      out.warn(`${placeOf(item)}: timestamp_ms is in 1970; multiply seconds by 1000`)
+    }
+    return record
+  }
+  return async function* (input, partitions) {
+    for await (const items of jsonItems(input)) {
+      const records: InputRecord[] = []
+      let bytes = 0
+      for (const item of items) {
+        try {
+          const record = parse(item, partitions)
+          if (record === undefined) continue
+          records.push(record)
+          bytes += item.bytes.length + 1
+        } catch (error) {
+          throw new UsageError(`${placeOf(item)}: ${messageOf(error)}${hintFor(error, item)}`)
+        }
+      }
+      yield { records, bytes }
+    }
+  }
+}
+
+function placeOf({ line, element }: JsonItem): string {
+  return element === undefined ? `line ${line}` : `line ${line}, element ${element}`
+}
+
+function hintFor(error: unknown, { element }: JsonItem): string {
+  if (error instanceof TypeError) return '; save the file as UTF-8'
+  if (!(error instanceof SyntaxError) || element !== undefined) return ''
+  return '; write one complete JSON object per line, or one JSON array'
+}

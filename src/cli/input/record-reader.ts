@@ -1,0 +1,34 @@
+// Chooses the reader for the input format of `produce`, and checks that its options fit together.
+
+import { UsageError } from '../failure.ts'
+import type { Output } from '../output.ts'
+import { csvReader } from './csv-records.ts'
+import { jsonReader } from './json-records.ts'
+import { lineReader } from './line-records.ts'
+import type { InputOptions, RecordReader } from './types.ts'
+
+export function recordReader(typed: InputOptions, out: Output): RecordReader {
+  const { delimiter, keySeparator, keyField } = typed
+  const options = {
+    ...typed,
+    ...(delimiter !== undefined && { delimiter: separatorOf('--delimiter', delimiter) }),
+    ...(keySeparator !== undefined && {
+      keySeparator: separatorOf('--key-separator', keySeparator),
+    }),
+  }
+  if (options.jsonl) {
+    if (keyField === undefined || options.values) return jsonReader(options, out)
+    throw new UsageError('--key-field needs --values with --jsonl: a record has its own "key"')
+  }
+  if (options.values) throw new UsageError('--values needs --jsonl')
+  if (!options.csv) return lineReader(options, out)
+  if (options.tombstone && keyField === undefined)
+    throw new UsageError('--tombstone needs --key-field with --csv')
+  return csvReader(options, out)
+}
+
+function separatorOf(flag: string, typed: string): string {
+  if (typed === '') throw new UsageError(`${flag} is empty`)
+  // `\t` typed in a shell is two characters.
+  return typed === '\\t' ? '\t' : typed
+}

@@ -1,0 +1,209 @@
+// The input formats of produce.
+
+import assert from 'node:assert/strict'
+import { getEventListeners } from 'node:events'
+import { Readable } from 'node:stream'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { Rig } from './rig.ts'
+
+type Stored = (string | null)[]
+
+function chunksOf(input: string | Buffer, size: number): Buffer[] {
+  const bytes = Buffer.from(input)
+  const count = Math.ceil(bytes.length / size)
+  return Array.from({ length: count }, (_, i) => bytes.subarray(i * size, (i + 1) * size))
+}
+
+async function produce(input: string | Buffer, options: string, chunkBytes = 65_536) {
+  const rig = new Rig()
+  await rig.run(['create-topic', 't'])
+  const words = `produce t ${options}`.trim().split(' ')
+  const { code, err } = await rig.run(words, Readable.from(chunksOf(input, chunkBytes)))
+  const records = (rig.client.records.get('t') ?? []).map(
+    ({ key, value }): Stored => [key?.toString() ?? null, value?.toString() ?? null],
+  )
+  return { code, err, records }
+}
+
+function encodingsOf(text: string): Buffer[] {
+  const marked = `\ufeff${text}`
+  const utf16 = (): Buffer => Buffer.from(marked, 'utf16le')
+  return [Buffer.from(text), Buffer.from(marked), utf16(), utf16().swap16()]
+}
+
+const BIG = '12345678901234567890'
+
+test('--jsonl reads an array like lines, and keeps numbers as they are written', async () => {
+  const items = [
+    String.raw`{"key": "a,]\\", "value": "é\"}"}`,
+    `{"value": {"id": ${BIG}, "x": [1.10, "a  b"], "key": 0}, "key": ${BIG}}`,
+    '{"key": true, "value": null}',
+  ]
+  const expected = [
+    ['a,]\\', 'é"}'],
+    [BIG, `{"id":${BIG},"x":[1.10,"a  b"],"key":0}`],
+    ['true', null],
+  ]
+  for (const text of [
+    items.join('\n'),
+    `[${items.join()}]`,
+    `\r\n[\r\n${items.join(',\r\n')}\r\n]\r\n`,
+  ]) {
+    for (const input of encodingsOf(text)) {
+      for (const size of [1, 1000])
+        assert.deepEqual((await produce(input, '--jsonl', size)).records, expected)
+    }
+  }
+  assert.equal((await produce(' [ ] ', '--jsonl')).code, 0)
+})
+
+test('--values stores any elements whole, wherever the input is cut', () =>
+  fc.assert(
+    fc.asyncProperty(
+      fc.array(fc.jsonValue()),
+      fc.integer({ min: 1, max: 50 }),
+      async (all, size) => {
+        const items = all.map((value, id) => ({ value, id }))
+        const input = JSON.stringify(items, null, 2)
+        assert.deepEqual(
+          (await produce(input, '--jsonl --values --key-field id', size)).records,
+          items.map((item) => [`${item.id}`, JSON.stringify(item)]),
+        )
+      },
+    ),
+    { seed: 1, numRuns: 40 },
+  ))
+
+test('the elements of an array are stored before its end has been read', async () => {
+  const { code, err, records } = await produce(
+    '[{"value":"a"},{"value":"b"},{"val',
+    '--jsonl --json',
+  )
+  assert.deepEqual([code, records.length], [2, 2])
+  assert.match(
+    err,
+    /^\{"warning".*2 records stored.*\n\{"error".*ends before the JSON array is closed/,
+  )
+})
+
+test('an invalid JSON array is refused with the place and the cause', async () => {
+  for (const [input, cause] of [
+    ['[{"value":"a"},\n{"id":1}]', /line 2, element 2: .*no field 'id'.*add --values/],
+    ['[{"value":"a"} {"value":"b"}]', /line 1, element 1: /],
+    ['[{"value":"a"},]', /extra comma/],
+    ['[{"value":"a"}]\n[]', /line 2: text follows the end/],
+    ['[{"value":"a}\n]', /line 1: a JSON string is not closed/],
+    ['[{"value":"a"}}]', /a \} has no \{/],
+    [Buffer.from('[{"value":"é"}]', 'latin1'), /save the file as UTF-8/],
+  ] as const) {
+    const { code, err } = await produce(input, '--jsonl')
+    assert.equal(code, 2)
+    assert.match(err, cause)
+  }
+})
+
+test('--csv reads the same rows whatever the delimiter, line ends and encoding', async () => {
+  const expected = [
+    ['007', String.raw`{"id":"007","name":"Müller,; \"A\"\r\nB","2":"1"}`],
+    [BIG, `{"id":"${BIG}","name":"","2":"x"}`],
+  ]
+  for (const [delimiter, end, first] of [
+    [',', '\n', ''],
+    [';', '\r\n', ''],
+    ['\t', '\r', '\r'],
+    [', ', '\n', ''],
+    [':', '\r\n', 'sep=:\r\n'],
+  ] as const) {
+    const header = ['"id"', 'name', '2']
+    const rows = [
+      header,
+      ['007', '"Müller,; ""A""\r\nB"', '1'],
+      [],
+      ['', '', ''],
+      header,
+      [BIG, '', 'x', ''],
+    ]
+    for (const input of encodingsOf(first + rows.map((row) => row.join(delimiter)).join(end))) {
+      for (const size of [1, 1000]) {
+        const { err, records } = await produce(input, '--csv --key-field id', size)
+        assert.deepEqual(records, expected, err)
+      }
+    }
+  }
+})
+
+test('--csv takes its key by position, writes tombstones, and leaves an empty key out', async () => {
+  const input = 'a,b\n1,x\n2,\n'
+  const { records, err } = await produce(input, '--csv --key-field 2')
+  assert.deepEqual(
+    records.map(([key]) => key),
+    ['x', null],
+  )
+  assert.match(err, /warning: line 3 has an empty key/)
+  assert.deepEqual((await produce(input, '--csv --key-field a --tombstone')).records, [
+    ['1', null],
+    ['2', null],
+  ])
+  assert.match((await produce(input, '--csv --key-field b --tombstone')).err, /line 3 has no key/)
+})
+
+test('--csv refuses a file that it could misread, and names the line', async () => {
+  for (const [input, cause] of [
+    ['id;price, net\n1;2', /both ',' and ';'; choose one with --delimiter/],
+    ['id\n1;2', /line 2 has a value in column 2.*no title/],
+    ['id,a\n"x\r\ny",1\n\n2', /line 5 has 1 field, but the header has 2/],
+    ['id,a,a\n1,2,3', /two columns are named 'a'/],
+    ['id,a\n1,2\n3,"4\n5,6', /line 3: a quote is not closed/],
+    ['id,a\n1,5" pipe\n', /line 2: a field with a quote/],
+    ['ID,a\n1,2', /no column 'id'; the first line names ID, a/],
+    [Buffer.from('id,a\n1,2\n3,é\n', 'latin1'), /line 3 is not UTF-8.*iconv/],
+    [Buffer.from('id,a\n1,2', 'utf16le'), /not text in UTF-8/],
+  ] as const) {
+    const { code, err } = await produce(input, '--csv --key-field id')
+    assert.equal(code, 2, err)
+    assert.match(err, cause)
+  }
+  assert.deepEqual((await produce('id;a, b\n1;\ufffd', '--csv --delimiter ;')).records, [
+    [null, '{"id":"1","a, b":"\ufffd"}'],
+  ])
+})
+
+test('blank lines make no records where lines have keys', async () => {
+  for (const options of ['--key-field 1', '--key-field 2', '-K \\t', '--tombstone']) {
+    const { code, records } = await produce('\ufeff\na\tb\n\r\n  \n\t\nc\td\n\n', options)
+    assert.deepEqual([code, records.length], [0, 2], options)
+  }
+  assert.equal((await produce('a;b\n;;\n', '--key-field 1 --delimiter ;')).records.length, 1)
+})
+
+test('plain input is stored byte for byte, with a warning if it looks like another format', async () => {
+  for (const [input, warning] of [
+    ['[{"a":1},{"a":2}]', /JSON array.*--jsonl/],
+    ['[\n {"a":1}\n]', /JSON array/],
+    ['["a","b"]', /JSON array/],
+    ['id;name\r\n1;Anna', /CSV.*--csv/],
+    ['name,city\nAnna,Bonn', /CSV/],
+    ['{"topic":"t","partition":0,"offset":0}', /consume --json.*--jsonl/],
+    ['Hello, world\nBye, world\n\n[1]', undefined],
+    ['[2026-01-31, 12:00] started [ok]', undefined],
+    ['[1,2]\n[3,4]', undefined],
+    ['{"a":1,"b":2}\n{"a":1,"b":2}', undefined],
+  ] as const) {
+    const { err, records } = await produce(input, '')
+    assert.equal(records.map(([, value]) => value).join('\n'), input)
+    if (warning === undefined) assert.doesNotMatch(err, /warning/)
+    else assert.match(err, warning)
+  }
+})
+
+test('produce leaves no listener on the signal that the commands of a script share', async () => {
+  const rig = new Rig()
+  await rig.run(['create-topic', 't'])
+  for (const topic of ['t', 'missing']) {
+    const input = Readable.from([Buffer.from('a\n')])
+    await rig.run(['produce', topic], input)
+    assert.equal(input.destroyed, true)
+  }
+  assert.deepEqual(getEventListeners(rig.signal, 'abort'), [])
+})
