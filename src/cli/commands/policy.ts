@@ -6,6 +6,7 @@ import { POLICY_ROWS, type PolicyKey, type TopicPolicy } from '../../model/topic
 import { choicesText, parseValue, policyKeyName } from '../../model/topic/policy-keys.ts'
 import { UsageError } from '../failure.ts'
 import { showBytesCount, showDuration } from '../output.ts'
+import { isUnlimited, meansUnlimited } from './arguments.ts'
 
 interface NumberFormat {
   /** Returns undefined for invalid text. */
@@ -34,7 +35,11 @@ const FORMATS = {
   },
   duration: { read: parseDuration, show: showDuration, form: 'a duration such as 7d, 12h or 30s' },
   size: SIZE,
-  rate: { ...SIZE, show: (value) => `${showBytesCount(value)}/s` },
+  rate: {
+    ...SIZE,
+    read: (text) => parseSize(text.replace(/\/s$/, '')),
+    show: (value) => `${showBytesCount(value)}/s`,
+  },
 } satisfies Record<string, NumberFormat>
 
 /** The names that `--config` accepts. */
@@ -67,8 +72,7 @@ export function policyOf(settings: readonly string[]): PolicyChanges {
     if (row.option !== undefined)
       throw invalid(`this is set with ${row.option} ${setting.slice(at + 1)}`)
     const text = setting.slice(at + 1).trim()
-    const value =
-      'choices' in row ? parseValue(row, text.toLowerCase()) : FORMATS[row.type].read(text)
+    const value = valueOf(row, text)
     if (value === undefined)
       throw invalid(`'${text}' is not a value of ${name}; ${advice(row, text)}`)
     policy[row.property] = value
@@ -76,9 +80,25 @@ export function policyOf(settings: readonly string[]): PolicyChanges {
   return policy as PolicyChanges
 }
 
+/** Reads every form that `showPolicyValue` prints. */
+function valueOf(row: PolicyKey, text: string): unknown {
+  const word = text.toLowerCase()
+  // The default of a required key is a setting of the broker.
+  if (word === 'default' && !row.required && 'default' in row) return row.default
+  if ('choices' in row) return parseValue(row, word)
+  if (!meansUnlimited(word)) return FORMATS[row.type].read(text)
+  if ('unlimited' in row) return -1
+  // For a lag or a delay, 'never' could mean none as well as an endless one.
+  const isLimit = word !== 'never' && row.type !== 'ratio' && row.max === undefined
+  return isLimit ? Number.MAX_SAFE_INTEGER : undefined
+}
+
 function advice(row: PolicyKey, text: string): string {
+  if ('choices' in row) return `write ${choicesText(row)}`
   const ambiguity = row.type === 'duration' ? durationAmbiguity(text) : undefined
-  return ambiguity ?? `write ${'choices' in row ? choicesText(row) : FORMATS[row.type].form}`
+  const { form, show } = FORMATS[row.type]
+  if ('unlimited' in row) return ambiguity ?? `write ${form}, or '${row.unlimited}'`
+  return ambiguity ?? `write ${form}${'max' in row ? `, at most ${show(row.max)}` : ''}`
 }
 
 /** A policy value with its unit. */
@@ -86,7 +106,8 @@ export function showPolicyValue(property: string, value: number | string | undef
   const row = POLICY_ROWS.find((each) => each.property === property)
   if (typeof value !== 'number' || row === undefined || 'choices' in row)
     return String(value ?? 'default')
-  return value === -1 && 'unlimited' in row ? row.unlimited : FORMATS[row.type].show(value)
+  if (value !== -1 && !isUnlimited(value)) return FORMATS[row.type].show(value)
+  return 'unlimited' in row ? row.unlimited : 'no limit'
 }
 
 /** The policy with the names that `--config` takes. */
