@@ -3,9 +3,9 @@
 
 import { type Command, Option } from 'commander'
 import { readSecretFile } from '../app/config/auth.ts'
-import { messageOf } from '../base/errors.ts'
 import type { Credentials } from '../client/admin/access-api.ts'
 import { UsageError } from './failure.ts'
+import { unreadableFile } from './secret-file.ts'
 import { addSessionFlags, type TakenFlags, takeSessionFlags } from './session-flags.ts'
 import { askSecret } from './shell/ask-secret.ts'
 
@@ -42,18 +42,25 @@ export async function readCredentials(
   env: Readonly<Record<string, string | undefined>>,
   mayPrompt: boolean,
 ): Promise<Credentials | undefined> {
-  const secret = (path: string | undefined, variable: string): string | undefined => {
-    const file = path ?? (env[`${variable}_FILE`] || undefined)
-    return file === undefined ? env[variable] || undefined : secretFromFile(file)
+  const secret = (flag: Flag, variable: string): string | undefined => {
+    const file = flags[flag] ?? (env[`${variable}_FILE`] || undefined)
+    if (file === undefined) return env[variable] || undefined
+    return secretFromFile(flag in flags ? flag : `${variable}_FILE`, file)
   }
   const tokenFile = flags['--token-file']
   const user = flags['--user'] ?? (tokenFile === undefined ? env['EASTGUARD_USER'] : undefined)
-  const token = flags['--user'] && !tokenFile ? undefined : secret(tokenFile, 'EASTGUARD_TOKEN')
+  const token =
+    flags['--user'] && !tokenFile ? undefined : secret('--token-file', 'EASTGUARD_TOKEN')
   if (token !== undefined) {
     if (user) throw new UsageError('both a user and a token are set: use only one of them')
     return { token }
   }
-  const password = secret(flags['--password-file'], 'EASTGUARD_PASSWORD')
+  if (user?.includes(':') || (user?.startsWith('egt_') && /_[0-9a-f]{64}$/.test(user))) {
+    throw new UsageError(
+      'the user is only a name: use --password-file or --token-file for a secret',
+    )
+  }
+  const password = secret('--password-file', 'EASTGUARD_PASSWORD')
   if (!user) {
     if (password === undefined) return undefined
     throw new UsageError('a password is set, but no user: add --user or EASTGUARD_USER')
@@ -63,12 +70,12 @@ export async function readCredentials(
   throw new UsageError('a user is set, but no password: add --password-file or EASTGUARD_PASSWORD')
 }
 
-export function secretFromFile(path: string): string {
-  if (path.startsWith('egt_')) throw new UsageError('expected the name of a file, not a token')
+/** `source` is the flag or variable that named the file. */
+export function secretFromFile(source: string, path: string): string {
   try {
     return readSecretFile(path)
   } catch (error) {
-    throw new UsageError(`cannot read '${path}': ${messageOf(error)}`)
+    throw unreadableFile(source, path, error)
   }
 }
 

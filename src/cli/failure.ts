@@ -28,6 +28,11 @@ export class UsageError extends Error {
   override readonly name: string = 'UsageError'
 }
 
+/** The reason of the abort signal when the output cannot be written. Commands end silently. */
+export class OutputFailure extends Error {
+  override readonly name: string = 'OutputFailure'
+}
+
 /** Throws ABORTED when the user has interrupted the command. */
 export function throwIfInterrupted(signal: AbortSignal): void {
   if (signal.aborted) throw new EastGuardError('ABORTED', 'the command was interrupted')
@@ -54,7 +59,7 @@ export function printFailure(out: Output, error: unknown, where: string = ''): v
   if (isPipeClosed(error)) return
   const { code, message: what, hint, retriable, detail } = explain(error)
   // After Ctrl-C it does not matter which operation was aborted.
-  const message = code === 'ABORTED' ? 'interrupted' : shortened(what)
+  const message = code === 'ABORTED' ? 'interrupted' : shortened(withoutTokens(what))
   if (out.json) {
     out.error(
       printableJson({ error: { code, message: `${where}${message}`, hint, retriable, detail } }),
@@ -67,6 +72,11 @@ export function printFailure(out: Output, error: unknown, where: string = ''): v
   out.error(`${where}${first}`, code === 'ABORTED' ? undefined : code)
   for (const line of rest) out.error(line)
   if (hint !== '') out.error(`  ${hint}`)
+}
+
+/** Messages quote their input, which may be a misplaced token. Its id is public. */
+function withoutTokens(message: string): string {
+  return message.replace(/(egt_[0-9a-f]{16}_)[0-9a-f]+/g, '$1...')
 }
 
 const MESSAGE_LENGTH_MAX = 8000

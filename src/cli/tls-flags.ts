@@ -4,9 +4,9 @@
 import type { Command } from 'commander'
 import { checkClientCredentials } from '../app/client-tls.ts'
 import { readTextFile } from '../app/config/file.ts'
-import { messageOf } from '../base/errors.ts'
 import type { TlsOptions } from '../client/tls-options.ts'
 import { UsageError } from './failure.ts'
+import { unreadableFile } from './secret-file.ts'
 import { addSessionFlags, type TakenFlags, takeSessionFlags } from './session-flags.ts'
 
 const FLAGS = [
@@ -80,8 +80,8 @@ function readPem(name: string, path: string | undefined): string | undefined {
   try {
     text = readTextFile(path)
   } catch (error) {
-    throw new UsageError(`${name}: cannot read '${path}': ${messageOf(error)}`)
+    throw unreadableFile(name, path, error)
   }
-  if (text === undefined) throw new UsageError(`${name}: the file '${path}' does not exist`)
+  if (text === undefined) throw unreadableFile(name, path)
   return text
 }

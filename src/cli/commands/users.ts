@@ -9,7 +9,7 @@ import { secretFromFile } from '../credentials.ts'
 import { UsageError } from '../failure.ts'
 import { type Json, type Output, showBytesCount } from '../output.ts'
 import { askSecret } from '../shell/ask-secret.ts'
-import { duration, size, wholeNumber } from './arguments.ts'
+import { duration, isUnlimited, meansUnlimited, size, wholeNumber } from './arguments.ts'
 
 interface PasswordOptions {
   readonly newPasswordFile?: string
@@ -43,7 +43,8 @@ export async function usersNamed(
 }
 
 async function newPassword({ stdin }: CommandContext, options: PasswordOptions): Promise<string> {
-  if (options.newPasswordFile !== undefined) return secretFromFile(options.newPasswordFile)
+  if (options.newPasswordFile !== undefined)
+    return secretFromFile('--new-password-file', options.newPasswordFile)
   if (process.stdin.isTTY) {
     const password = await askSecret('New password: ')
     if (password === (await askSecret('Repeat it: '))) return password
@@ -108,7 +109,7 @@ export function addUserCommands(program: Command, context: () => CommandContext)
 }
 
 function showRate(rate: number): string {
-  return rate === 0 ? '-' : `${showBytesCount(rate)}/s`
+  return rate === 0 || isUnlimited(rate) ? '-' : `${showBytesCount(rate)}/s`
 }
 
 async function listUsers(context: CommandContext): Promise<void> {
@@ -133,20 +134,25 @@ async function listUsers(context: CommandContext): Promise<void> {
       each.tokens,
       showRate(each.produce_bytes_per_second),
       showRate(each.consume_bytes_per_second),
-      each.connections || '-',
+      each.connections === 0 || isUnlimited(each.connections) ? '-' : each.connections,
     ]),
   )
 }
 
+function meansNone(text: string): boolean {
+  return text === '0' || text === '-' || text === '-1' || meansUnlimited(text)
+}
+
 function addQuotaCommand(program: Command, context: () => CommandContext): void {
-  const rate = (text: string): number => (text === '0' ? 0 : size(text.replace(/\/s$/, '')))
+  const rate = (text: string): number => (meansNone(text) ? 0 : size(text.replace(/\/s$/, '')))
+  const count = (text: string): number => (meansNone(text) ? 0 : wholeNumber(0)(text))
   program
     .command('set-quota')
     .description("limit a user's traffic on each broker; 0 removes a limit")
     .argument('<user>')
     .option('--produce <size>', 'bytes per second, such as 10MiB', rate)
     .option('--consume <size>', 'bytes per second', rate)
-    .option('--connections <count>', 'open connections', wholeNumber(0))
+    .option('--connections <count>', 'open connections', count)
     .action(
       async (user: string, { produce, consume, connections }: Partial<Record<string, number>>) => {
         if ((produce ?? consume ?? connections) === undefined)
