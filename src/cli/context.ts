@@ -7,6 +7,8 @@ import type { Output } from './output.ts'
 export interface CommandContext {
   readonly out: Output
   readonly client: Client
+  /** A client whose seed is the broker at this `host:port`. The session closes it. */
+  readonly clientAt: (address: string) => Client
   /** Options for admin calls: the interrupt signal and a short timeout. */
   readonly call: CallOptions
   /** Fires when the user interrupts the command. */

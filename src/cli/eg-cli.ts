@@ -7,11 +7,13 @@ import { EastGuard } from '../app/client.ts'
 import type { Environment } from '../app/config/environment.ts'
 import { packageVersion } from '../app/version.ts'
 import { readCredentials, takeCredentialFlags } from './credentials.ts'
-import { EXIT_PIPE_CLOSED, exitCodeOf, printFailure } from './failure.ts'
+import { exitCodeOf, printFailure } from './failure.ts'
 import { localityFromEnv } from './locality.ts'
 import { terminalOutput } from './output.ts'
 import { takeProfileFlag, withProfile } from './profiles.ts'
 import { ask } from './shell/ask.ts'
+import { handleEarlyExits } from './shell/early-exit.ts'
+import { SEED_FLAGS } from './shell/habit-tables.ts'
 import { runRepl } from './shell/repl.ts'
 import { Clients, runCommand, type Shell } from './shell/run.ts'
 import { runScript } from './shell/script.ts'
@@ -30,9 +32,11 @@ function leadingOptions(words: readonly string[]): Leading {
   let at = 0
   for (; at < words.length; at++) {
     const word = words[at] as string
+    const [flag = '', inline] = word.split(/=(.*)/s)
+    const namesSeeds = flag === '--seeds' || SEED_FLAGS.includes(flag)
     if (word === '--json') json = true
-    else if (word === '--seeds' && at + 1 < words.length) seeds = words[++at]
-    else if (word.startsWith('--seeds=')) seeds = word.slice('--seeds='.length)
+    else if (namesSeeds && (inline !== undefined || at + 1 < words.length))
+      seeds = inline ?? words[++at]
     else break
   }
   return { seeds, json, words: words.slice(at) }
@@ -95,6 +99,7 @@ async function main(): Promise<number> {
     confirm: interactive ? (question) => askOnce(question, interrupt) : undefined,
   }
   const clients = new Clients(shell.connect)
+  handleEarlyExits(clients, interrupt, out)
   try {
     if (words.length === 0 && interactive) return await runRepl(shell, clients)
     process.once('SIGINT', () => interrupt.abort())
@@ -107,11 +112,6 @@ async function main(): Promise<number> {
   }
 }
 
-// Exit silently when the pipe is closed, as in `consume | head`.
-process.stdout.on('error', (error: NodeJS.ErrnoException) => {
-  if (error.code === 'EPIPE') process.exit(EXIT_PIPE_CLOSED)
-  throw error
-})
 process.exitCode = await main()
 // Open standard input would keep the process alive.
 process.stdin.destroy()

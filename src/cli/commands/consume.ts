@@ -1,7 +1,7 @@
 // The consume command. Bounded prefetch and back-pressure from standard output keep its memory use
 // constant.
 
-import { type Command, Option } from 'commander'
+import { type Command, InvalidArgumentError, Option } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
 import { printableJson } from '../../base/printable.ts'
 import type {
@@ -29,12 +29,16 @@ interface ConsumeOptions extends WindowOptions {
   readonly group?: string
   readonly format?: string
   readonly headers?: true
-  readonly offset?: number
+  readonly offset?: number | string
+  readonly count?: number
+  readonly exit?: true
   readonly follow?: true
   readonly raw?: true
   readonly skipUnreadable?: true
   readonly timeoutMs?: number
 }
+
+const OFFSETS = 'an offset (with --partition), start, end, -N for --last N, or @TIMESTAMP'
 
 export function addConsumeCommand(program: Command, context: () => CommandContext): void {
   program
@@ -49,7 +53,9 @@ export function addConsumeCommand(program: Command, context: () => CommandContex
     .argument('[count]', 'stop after this many records, waiting if necessary', wholeNumber(1))
     .option('-g, --group <G>', 'join this consumer group, resume at its offsets and commit')
     .option('-p, --partition <P>', 'read this partition only', wholeNumber(0))
-    .option('-o, --offset <N>', 'begin at this offset (with --partition)', wholeNumber(0))
+    .option('-o, --offset <N>', `begin at ${OFFSETS}`, offsetArgument)
+    .option('-n, --count <N>', 'the same as [count]', wholeNumber(1))
+    .addOption(new Option('-e, --exit', 'stop at the end, even with a count').conflicts('follow'))
     .addOption(
       new Option('--last <N>', 'begin N records before the end of each partition')
         .argParser(wholeNumber(1))
@@ -79,7 +85,11 @@ At the interactive prompt a count does not wait, unless latest, --follow or --ti
     )
     .action(
       async (topic: string, from: string, count: number | undefined, options: ConsumeOptions) => {
-        await consume(context(), topic, from, count, options)
+        if (count !== undefined && (options.count ?? count) !== count) {
+          throw new UsageError(`the count is given as both ${count} and ${options.count}`)
+        }
+        const counted = count === undefined ? options : { ...options, count }
+        await consume(context(), topic, withOffsetWord(from, counted))
       },
     )
 }
@@ -92,10 +102,9 @@ const PREFETCH_BYTES: number = 4 * MIB
 async function consume(
   context: CommandContext,
   topic: string,
-  from: string,
-  count: number | undefined,
-  options: ConsumeOptions,
+  { from, options }: Start,
 ): Promise<void> {
+  const { count } = options
   const { out, client, signal, call } = context
   const start = startOf(out, from, options)
   const write = recordWriter(out, options)
@@ -107,8 +116,8 @@ async function consume(
   })
   const window = await resolveWindow(context, view, start, options)
   const countWaits = !context.atPrompt || start === 'latest' || options.timeoutMs !== undefined
-  const endless =
-    options.follow === true || (count !== undefined && countWaits && options.until === undefined)
+  const stops = options.until !== undefined || options.exit === true
+  const endless = options.follow === true || (count !== undefined && countWaits && !stops)
   const consumer = openConsumer(client, options, {
     topic,
     stopAtEnd: !endless,
@@ -175,6 +184,40 @@ async function commitLast(
     await consumer.commit([{ ...last, offset: last.offset + 1 }])
 }
 
+interface Start {
+  readonly from: string
+  readonly options: ConsumeOptions
+}
+
+/** An offset, or another start position as kcat and rpk write it. */
+function offsetArgument(text: string): number | string {
+  if (/^\d+$/.test(text)) return wholeNumber(0)(text)
+  if (/^(beginning|start|earliest|oldest)$/i.test(text)) return 'earliest'
+  if (/^(end|latest|newest)$/i.test(text)) return 'latest'
+  if (/^(-[1-9]\d{0,14}$|s?@)/.test(text)) return text.replace(/^s/, '')
+  if (text === 'stored') throw new InvalidArgumentError('--group resumes at the stored offsets.')
+  if (text.startsWith('e@')) throw new InvalidArgumentError('--until @TIME stops at a time.')
+  throw new InvalidArgumentError(`write ${OFFSETS}.`)
+}
+
+/** Replaces an --offset that is not a number with the [from] or --last that it stands for. */
+function withOffsetWord(from: string, given: ConsumeOptions): Start {
+  const { offset, ...options } = given
+  if (typeof offset !== 'string') return { from, options: given }
+  if (from !== 'earliest' && from !== offset) {
+    throw new UsageError(`the start is given as both '${from}' and '${offset}'`)
+  }
+  if (offset.startsWith('-')) {
+    if (options.group !== undefined)
+      throw new UsageError(`--offset ${offset} cannot be combined with --group`)
+    return { from, options: { ...options, last: -Number(offset) } }
+  }
+  // Starting at the end is of use only to wait there.
+  const follows =
+    offset === 'latest' && (options.count ?? options.until ?? options.exit) === undefined
+  return { from: offset, options: follows ? { ...options, follow: true } : options }
+}
+
 function startOf(out: Output, from: string, options: ConsumeOptions): ConsumeFrom {
   if (options.group !== undefined && (options.partition ?? options.offset) !== undefined) {
     throw new UsageError(
@@ -184,7 +227,7 @@ function startOf(out: Output, from: string, options: ConsumeOptions): ConsumeFro
   if (options.last !== undefined && from !== 'earliest') {
     throw new UsageError(`--last cannot be combined with the start position '${from}'`)
   }
-  if (options.offset !== undefined) {
+  if (typeof options.offset === 'number') {
     if (options.partition === undefined) throw new UsageError('--offset needs --partition')
     return { offset: options.offset }
   }
@@ -194,9 +237,13 @@ function startOf(out: Output, from: string, options: ConsumeOptions): ConsumeFro
     if (warning !== undefined) out.warn(warning)
     return { timestampMs }
   }
-  throw new UsageError(`'${from}' is not earliest, latest or @TIMESTAMP`)
+  const advice = /^\d+$/.test(from)
+    ? `; use -n ${from} for a count, or -p P -o ${from} for an offset`
+    : ''
+  throw new UsageError(`'${from}' is not earliest, latest or @TIMESTAMP${advice}`)
 }
 
+/** The writer resolves only when the records are written, because a group then commits them. */
 function recordWriter(
   out: Output,
   options: ConsumeOptions,
@@ -204,7 +251,7 @@ function recordWriter(
   if (options.format !== undefined) {
     if (out.json) throw new UsageError('--format cannot be combined with --json')
     const format = compileFormat(options.format, out.terminal)
-    return (records) => out.write(format(records))
+    return (records) => out.written(format(records))
   }
   if (options.raw === true) {
     const raw = new RawLines(out)
@@ -218,7 +265,7 @@ function recordWriter(
   }
   const line = (record: ConsumerRecord): string =>
     `${out.json ? printableJson(recordJson(record)) : recordLine(record, options)}\n`
-  return (records) => out.write(records.map(line).join(''))
+  return (records) => out.written(records.map(line).join(''))
 }
 
 function recordLine(record: ConsumerRecord, { headers }: ConsumeOptions): string {

@@ -23,6 +23,7 @@ import { addCredentialFlags } from '../credentials.ts'
 import { rootCommand, throwErrors } from '../grammar.ts'
 import { addProfileFlag } from '../profiles.ts'
 import { addTlsFlags } from '../tls-flags.ts'
+import { formatMainHelp } from './help-page.ts'
 
 export interface GlobalOptions {
   readonly seeds?: string
@@ -38,7 +39,6 @@ export function buildProgram(
   print: (text: string) => void,
 ): Command {
   const program = rootCommand('eg-cli')
-    .description('talk to an EastGuard cluster')
     .version(version, '-V, --version', 'print the version')
     .option(
       '--seeds <list>',
@@ -67,6 +67,8 @@ export function buildProgram(
   addUserCommands(program, makeContext)
   addGrantCommands(program, makeContext)
   addCompletionCommand(program, print)
+  // Set last, so that the commands do not inherit it.
+  program.configureHelp({ formatHelp: formatMainHelp })
   throwErrors(program, print)
   return program
 }

@@ -3,8 +3,16 @@
 import type { Readable } from 'node:stream'
 import { CommanderError } from 'commander'
 import type { Client, ClientLog } from '../../client/api.ts'
-import { EXIT_OK, exitCodeOf, printFailure } from '../failure.ts'
+import {
+  EXIT_OK,
+  EXIT_PIPE_CLOSED,
+  exitCodeOf,
+  OutputFailure,
+  printFailure,
+  UsageError,
+} from '../failure.ts'
 import type { Output } from '../output.ts'
+import { translateHabits } from './habits.ts'
 import { buildProgram, DEFAULT_SEEDS } from './program.ts'
 
 /** Long enough for a broker restart, but a mistyped address still fails quickly. */
@@ -27,6 +35,7 @@ export class Clients {
   private readonly open = new Map<string, Client>()
   private readonly connect: Connect
   private readonly notes = new NotesLog()
+  private closing: Promise<unknown> | undefined
 
   constructor(connect: Connect) {
     this.connect = connect
@@ -37,6 +46,9 @@ export class Clients {
     if (out !== undefined) this.notes.out = out
     let client = this.open.get(seeds)
     if (client === undefined) {
+      if (seeds.includes('@')) {
+        throw new UsageError('a seed is host:port, without a user or password; log in with --user')
+      }
       client = this.connect(
         seeds
           .split(',')
@@ -52,7 +64,8 @@ export class Clients {
   async close(): Promise<void> {
     const clients = [...this.open.values()]
     this.open.clear()
-    await Promise.allSettled(clients.map((client) => client.close()))
+    this.closing = Promise.allSettled([this.closing, ...clients.map((client) => client.close())])
+    await this.closing
   }
 }
 
@@ -80,6 +93,7 @@ export async function runCommand(
       return {
         out,
         client: clients.get(seeds, out),
+        clientAt: (address) => clients.get(address),
         signal: options.signal,
         call: { signal: options.signal, timeoutMs: CALL_TIMEOUT_MS },
         stdin: options.stdin,
@@ -90,18 +104,20 @@ export async function runCommand(
     (text) => shell.out.print(text),
   )
   try {
-    await program.parseAsync([...words], { from: 'user' })
+    await program.parseAsync(translateHabits(program, words), { from: 'user' })
     return EXIT_OK
   } catch (error) {
     if (error instanceof CommanderError && error.exitCode === 0) return EXIT_OK
+    if (options.signal.reason instanceof OutputFailure) return EXIT_PIPE_CLOSED
     printFailure(out, error, options.where)
     return exitCodeOf(error)
   }
 }
 
 /**
- * Prints SDK warnings and errors as CLI notes, dropping consecutive duplicates. Clients outlive
- * commands, so `out` is set to the output of the running command. Silent with --json.
+ * Prints SDK warnings and errors, dropping consecutive duplicates. Clients outlive commands, so
+ * `out` is set to the output of the running command. --json leaves out the notices of retries,
+ * which end in a result or an error anyway.
  */
 class NotesLog {
   out: Output | undefined
@@ -110,8 +126,10 @@ class NotesLog {
   debug(): void {}
   info(): void {}
   warn(message: string): void {
-    if (message !== this.last) this.out?.note(message)
+    if (message === this.last) return
     this.last = message
+    if (this.out?.json === true && !message.includes('retrying')) this.out.warn(message)
+    else this.out?.note(message)
   }
   error(message: string): void {
     this.warn(message)

@@ -26,6 +26,7 @@ async function cli(client: EastGuard, line: string, maxWrites: number = Infinity
   const context = {
     out,
     client,
+    clientAt: () => client,
     call: { signal },
     signal,
     stdin: undefined,

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
+import { once } from 'node:events'
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -259,3 +260,27 @@ test('SIGTERM stops a broker with exit code 0, and stored records survive the re
   await second.exited
   assert.equal(out.toString(), 'kept\n')
 })
+
+for (const [cause, ending] of [
+  ['its output is closed', [141, null]],
+  ['it is terminated', [null, 'SIGTERM']],
+] as const) {
+  test(`consume --group leaves the group and commits no unwritten record when ${cause}`, async () => {
+    const name = `left-${ending.join('')}`
+    await eg(['create-topic', name, '--partitions', '1'])
+    // One record is more than a pipe holds, so the reader stops in the middle of the first.
+    await eg(['produce', name], `${'x'.repeat(900_000)}\n`.repeat(2))
+    const path = fileURLToPath(new URL('eg-cli.js', PROGRAMS))
+    const words = ['consume', name, '--group', name, '--seeds', `127.0.0.1:${broker.port}`]
+    const child = spawn(process.execPath, [path, ...words])
+    const errors = child.stderr.toArray()
+    await once(child.stdout, 'readable')
+    if (ending[1] === null) child.stdout.destroy()
+    else child.kill(ending[1])
+    assert.deepEqual(await once(child, 'exit'), ending)
+    child.stdout.destroy()
+    assert.equal((await errors).join(''), '')
+    const { out } = await eg(['describe-group', name])
+    assert.match(out.toString(), /empty, 0 members, lag 2\n/)
+  })
+}

@@ -1,4 +1,4 @@
-// The options in docs/reference/cli-recipes.md, against an embedded broker.
+// Options of produce and consume, profiles and completion, against an embedded broker.
 
 import assert from 'node:assert/strict'
 import { execFile, execFileSync } from 'node:child_process'
@@ -88,10 +88,10 @@ test('an invalid JSON line is refused with its number and cause', async () => {
   await cli('create-topic bad -p 1')
   for (const [line, cause] of [
     ['{', 'one complete JSON object'],
-    ['[]', 'must be an object'],
+    ['7', 'must be an object'],
     ['{"key":"k"}', 'value is missing'],
     ['{"id":1}', "no field 'id'"],
-    ['{"value":12345678901234567890}', 'must be a string'],
+    ['{"value_base64":1}', 'must be a string'],
     ['{"value":"\\ud800"}', 'unpaired surrogate'],
     ['{"value_base64":"a!b"}', 'not valid base64'],
     ['{"value":"","timestamp_ms":"1"}', 'whole number'],
@@ -119,6 +119,7 @@ test('consume --last and --until limit the records read from each partition', as
   const read = async (options: string): Promise<string> =>
     (await cli(`consume window ${options} -f %s`)).split('').sort().join('')
   assert.equal(await read('--last 2'), '6789')
+  assert.equal(await read('-o -2'), '6789')
   assert.equal(await read('--last 99 -p 1'), '13579')
   assert.equal(await read(`--until @${start}`), '')
   assert.equal(await read(`@${start + 1} 99 --until @${start + 5}`), '1234')

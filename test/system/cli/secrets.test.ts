@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
+import { tmpdir } from 'node:os'
 import { test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { inspect } from 'node:util'
@@ -71,3 +72,27 @@ for (const [program, ...words] of [
     }
   })
 }
+
+test('eg-cli does not print a secret that is given in place of a file, a user or an address', async () => {
+  const script = fileURLToPath(new URL('../../../bin/eg-cli.js', import.meta.url))
+  const hex = '5e'.repeat(32)
+  for (const [line, expected, env] of [
+    [`--user a --password-file ${SECRET} whoami`, /--password-file: the file does not exist;/],
+    [`--token-file ${SECRET.repeat(20)} whoami`, /--token-file: the file does not exist/],
+    [`create-user a --new-password-file /${SECRET}/x`, /--new-password-file: the file/],
+    [`--tls-key-file ${tmpdir()}/${SECRET} whoami`, /--tls-key-file: the file does not exist in /],
+    ['whoami', /EASTGUARD_TOKEN_FILE: the file/, { EASTGUARD_TOKEN_FILE: SECRET }],
+    [`--user a:${SECRET} whoami`, /the user is only a name/],
+    [`--seeds a:${SECRET}@127.0.0.1:1 whoami`, /a seed is host:port/],
+    [`egt_0123456789abcdef_${hex}`, /egt_0123456789abcdef_\.\.\./],
+  ] as const) {
+    const output = await new Promise<string>((resolve) => {
+      const args = [script, ...line.split(' ')]
+      execFile(process.execPath, args, { env: { ...env } }, (_error, out, err) =>
+        resolve(out + err),
+      )
+    })
+    assert.match(output, expected)
+    assert.ok(!output.includes(SECRET) && !output.includes(hex), output)
+  }
+})

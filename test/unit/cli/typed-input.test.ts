@@ -4,8 +4,10 @@ import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import fc from 'fast-check'
 import { EastGuardError } from '../../../src/base/errors.ts'
+import { policyOf, showPolicyValue } from '../../../src/cli/commands/policy.ts'
 import { parseTimestamp } from '../../../src/cli/commands/timestamp.ts'
 import { quoteWord, splitPromptWords } from '../../../src/cli/shell/words.ts'
+import { POLICY_ROWS } from '../../../src/model/topic/policy.ts'
 import { Rig } from './rig.ts'
 
 const NOW = Date.UTC(2026, 5, 1)
@@ -68,7 +70,75 @@ test('a timestamp that looks like a year, date or seconds is read as millisecond
     assert.match((await rig.run(['consume', 't', `@${timestampMs}`])).err, warning)
     assert.deepEqual(rig.client.consumed.at(-1)?.from, { timestampMs })
   }
-  assert.match(parseTimestamp('01/02/2026 UTC', NOW).warning ?? '', /read as 2026-01-02/)
+  for (const text of ['01/31/2026', '31 Jan 2026', 'Jan 31 2026', '2026/01/31', '1/31/26'])
+    assert.match(parseTimestamp(`${text} UTC`, NOW).warning ?? '', /read as 2026-01-31T00/, text)
+  assert.match(parseTimestamp('03.03.2026 UTC', NOW).warning ?? '', /read as 2026-03-03/)
+})
+
+test('every command refuses a date whose day and month could be swapped', async () => {
+  const rig = await rigWithTopic()
+  for (const date of [
+    '12.01.2026',
+    '12/1/2026',
+    '12-01-2026',
+    '12/01/26',
+    '12 01 2026',
+    '10:30 12.01.2026',
+    'Mon 12.01.2026 10:30:15 +0100',
+  ]) {
+    for (const command of [
+      'consume t',
+      'consume t -o',
+      'consume t --until',
+      'reset-offsets g',
+      'delete-records t --yes',
+    ]) {
+      const { code, out, err } = await rig.run(['--json', ...command.split(' '), `@${date}`])
+      assert.deepEqual([code, out], [2, ''], `${command} ${date}`)
+      assert.match(err, /ambiguous.*write @2026-01-12 or @2026-12-01/)
+    }
+  }
+  assert.throws(() => parseTimestamp('31.01.2026', NOW), /write @2026-01-31$/)
+})
+
+test('with --json a warning is a JSON document on standard error', async () => {
+  const rig = await rigWithTopic()
+  const { code, out, err } = await rig.run(['--json', 'consume', 't', '@2027'])
+  assert.deepEqual([code, out], [0, ''])
+  const { warning } = JSON.parse(err) as { warning: { message: string } }
+  assert.match(warning.message, /^@2027 is read as milliseconds/)
+  rig.connect = (_seeds, log) => {
+    log.warn('could not commit offsets')
+    return rig.client
+  }
+  assert.equal(
+    (await rig.run(['--json', 'consume', 't'])).err,
+    '{"warning":{"message":"could not commit offsets"}}\n',
+  )
+})
+
+test('--config accepts each policy value as it is printed', () => {
+  for (const row of POLICY_ROWS) {
+    if (row.option !== undefined || 'choices' in row || row.type === 'ratio') continue
+    for (const value of [row.min, ...('unlimited' in row ? [-1] : [])]) {
+      const setting: string = `${row.name}=${showPolicyValue(row.property, value)}`
+      assert.deepEqual(policyOf([setting]), { [row.property]: value }, setting)
+    }
+  }
+  assert.deepEqual(policyOf(['merge_window_ms=default']), { mergeWindowMs: 600_000 })
+  assert.throws(() => policyOf(['segment_ms=never']), /at most 365 d/)
+})
+
+test("Kafka's largest value is read and printed as no limit", () => {
+  const most = Number.MAX_SAFE_INTEGER
+  for (const text of ['9223372036854775807', 'no limit']) {
+    assert.deepEqual(policyOf([`retention.ms=${text}`, `delete.retention.ms=${text}`]), {
+      retentionMs: -1,
+      deleteRetentionMs: most,
+    })
+  }
+  for (const key of ['retentionMs', 'retentionBytes', 'deleteRetentionMs', 'segmentRecords'])
+    assert.equal(showPolicyValue(key, most), 'no limit')
 })
 
 test('impossible and incomplete CLI timestamps are refused', () => {
@@ -80,6 +150,7 @@ test('impossible and incomplete CLI timestamps are refused', () => {
     '2/30/2026',
     '2026-13-01',
     'May 5',
+    'week 2026',
     '-1',
     '-6M',
     '--1h',
@@ -92,8 +163,8 @@ test('impossible and incomplete CLI timestamps are refused', () => {
 
 test('produce strips CRLF and a byte order mark from keys, and keeps values byte-exact', async () => {
   const rig = await rigWithTopic()
-  assert.doesNotMatch((await produce(rig, 'a\tu\r\nb\tu', '--key-field', '2')).err, /warning/)
-  assert.doesNotMatch((await produce(rig, '\ufeffu\ta\nu\n', '--key-field', '1')).err, /warning/)
+  assert.match((await produce(rig, 'a\tu\r\nb\tu', '--key-field', '2')).err, /values keep the CR/)
+  assert.match((await produce(rig, '\ufeffu\ta\nu\n', '--key-field', '1')).err, /order mark stays/)
   assert.deepEqual(stored(rig, 'key'), ['u', 'u', 'u', 'u'])
   assert.deepEqual(stored(rig, 'value'), ['a\tu\r', 'b\tu', '\ufeffu\ta', 'u'])
 })
@@ -103,8 +174,8 @@ test('produce names the cause when input does not split as intended', async () =
   for (const [input, field, message] of [
     ['a,b\nc,d\n', '1', /warning: the delimiter '\\t' never occurs.*--delimiter ','/],
     ['a;b\n', '2', /FAILED: line 1 .*--delimiter ';'/],
-    ['a\tb\r\n\r\n\n', '2', /^skipped trailing empty lines\n1 record stored in/],
-    ['a\tb\r\n\r\nc\td', '2', /FAILED: line 2 .*the line is empty/],
+    ['a\tb\r\n\r\n\n', '2', /^skipped 2 blank lines\n1 record stored in/m],
+    ['a\t\tc\n', '2', /warning: line 1 has an empty key/],
     ['"a\tb"\tc\n', '2', /warning: line 1 has a quoted field/],
     ['a\t b\n', '2', /warning: line 1 has spaces/],
     ['a\tb\rc\td\r', '1', /warning: line 1 contains CR/],

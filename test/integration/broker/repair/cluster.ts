@@ -85,6 +85,7 @@ export class ScrubCluster {
     const context = {
       out,
       client: this.client,
+      clientAt: () => assert.fail('a scrub needs no other client'),
       call: { timeoutMs: 2000 },
       signal,
       stdin: undefined,
