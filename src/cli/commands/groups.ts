@@ -2,15 +2,24 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
+import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import type { GroupDescription, ResetTarget } from '../../client/admin/groups-api.ts'
+import type {
+  GroupDescription,
+  GroupPartition,
+  ResetTarget,
+} from '../../client/admin/groups-api.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
-import { type Json, type Output, plural } from '../output.ts'
+import { type Cell, type Json, type Output, plural } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
+import { ifAvailable } from './broker-survey.ts'
 import { parseTimestamp } from './timestamp.ts'
 
 const WATCH_INTERVAL_MS = 1000
+/** The figures of list-groups that take longer are left out. */
+const FIGURES_WITHIN_MS = 20_000
+const GROUPS_IN_FLIGHT = 64
 const CLEAR_SCREEN = '\u001b[H\u001b[2J'
 const POSITIONS = 'earliest, latest, an offset, or a time such as @2026-01-31T12:00:00Z or @-1h'
 
@@ -23,17 +32,19 @@ interface ResetOptions {
 export function addGroupCommands(program: Command, context: () => CommandContext): void {
   program
     .command('list-groups')
-    .description('list the consumer groups')
+    .description('list the groups; on a terminal, with state and lag')
     .action(() => listGroups(context()))
   program
     .command('describe-group')
     .description("show a group's members, partitions and lag")
     .argument('<group>')
     .option('--watch', 'refresh every second until interrupted')
-    .action(async (group: string, options: { readonly watch?: true }) => {
+    .option('--all', 'list empty partitions too')
+    .action(async (group: string, options: { readonly watch?: true; readonly all?: true }) => {
+      const all = options.all === true
       const { out, client, call } = context()
-      if (options.watch === true) await watchGroup(context(), group)
-      else await printGroup(out, await client.admin().describeGroup(group, call))
+      if (options.watch === true) await watchGroup(context(), group, all)
+      else await printGroup(out, await client.admin().describeGroup(group, call), all)
     })
   program
     .command('reset-offsets')
@@ -58,22 +69,44 @@ export function addGroupCommands(program: Command, context: () => CommandContext
 
 async function listGroups({ out, client, call }: CommandContext): Promise<void> {
   const groups = await client.admin().listGroups(call)
-  const rows = groups.map(({ group, kind }) => [group, kind])
-  if (out.json) await out.document({ groups: groups.map(({ group, kind }) => ({ group, kind })) })
-  else if (groups.length === 0) out.note('there are no consumer groups')
-  else await out.table(['group', 'kind'], rows)
+  if (out.json) return out.document({ groups: groups.map(({ group, kind }) => ({ group, kind })) })
+  if (groups.length === 0) return out.note('there are no consumer groups')
+  const rows: Cell[][] = groups.map(({ group, kind }) => [group, kind])
+  if (!out.terminal) return out.table(['group', 'kind'], rows)
+  const deadline = performance.now() + FIGURES_WITHIN_MS
+  await forEachConcurrently(groups, GROUPS_IN_FLIGHT, async ({ group }, i) => {
+    const isLate = performance.now() >= deadline
+    const found = isLate ? undefined : await ifAvailable(client.admin().describeGroup(group, call))
+    rows[i]?.push(found?.state ?? '-', found?.members.length ?? '-', found ? lagCell(found) : '-')
+  })
+  await out.table(['group', 'kind', 'state', 'members', 'lag'], rows)
+  if (rows.some((row) => String(row.at(-1)).endsWith('+')))
+    out.note('+: the lag of some partitions is unknown; describe-group lists them')
+}
+
+/** Nothing was ever written to the partition. */
+function isEmpty({ end, committed }: GroupPartition): boolean {
+  return end === 0 && (committed ?? 0) === 0
+}
+
+function lagCell({ partitions, lag }: GroupDescription): Cell {
+  const used = partitions.filter((each) => !isEmpty(each))
+  const unknown = used.filter((each) => each.lag === null).length
+  if (partitions.length === 0 || (unknown > 0 && unknown === used.length)) return '-'
+  return unknown === 0 ? lag : `${lag}+`
 }
 
 async function watchGroup(
   { out, client, call, signal }: CommandContext,
   group: string,
+  all: boolean,
 ): Promise<void> {
   for (let first = true; !signal.aborted; first = false) {
     try {
       if (!first) await sleep(WATCH_INTERVAL_MS, undefined, { signal })
       const description = await client.admin().describeGroup(group, call)
       if (out.terminal && !out.json) await out.write(CLEAR_SCREEN)
-      await printGroup(out, description)
+      await printGroup(out, description, all)
     } catch (error) {
       if (signal.aborted) return
       if (first || !(error instanceof EastGuardError) || !error.retriable) throw error
@@ -82,10 +115,10 @@ async function watchGroup(
   }
 }
 
-async function printGroup(out: Output, description: GroupDescription): Promise<void> {
+async function printGroup(out: Output, description: GroupDescription, all: boolean): Promise<void> {
   if (out.json) return out.document(groupJson(description))
   const { group, kind, state, members, partitions, lag } = description
-  const unknown = partitions.filter((each) => each.lag === null).length
+  const unknown = partitions.filter((each) => each.lag === null && !isEmpty(each)).length
   const note = unknown === 0 ? '' : ` (unknown for ${plural(unknown, 'partition')})`
   await out.line(
     `${group}: ${kind} group, ${state}, ${plural(members.length, 'member')}, lag ${lag}${note}`,
@@ -100,13 +133,20 @@ async function printGroup(out: Output, description: GroupDescription): Promise<v
       ]),
     )
   }
-  if (partitions.length === 0) return
-  await out.table(
-    ['topic', 'partition', 'committed', 'end', 'lag', 'member'],
-    partitions.map((p) =>
-      [p.topic, p.partition, p.committed, p.end, p.lag, p.memberId].map((cell) => cell ?? '-'),
-    ),
-  )
+  const shown = partitions.filter((each) => all || !isEmpty(each))
+  if (shown.length > 0) {
+    await out.table(
+      ['topic', 'partition', 'committed', 'end', 'lag', 'member'],
+      shown.map((p) =>
+        [p.topic, p.partition, p.committed, p.end, p.lag, p.memberId].map((cell) => cell ?? '-'),
+      ),
+    )
+  }
+  if (shown.length === partitions.length) return
+  const topics = [...new Set(partitions.filter(isEmpty).map(({ topic }) => topic))]
+  const of = topics.length > 3 ? plural(topics.length, 'topic') : topics.join(', ')
+  const folded = plural(partitions.length - shown.length, 'empty partition')
+  await out.line(`${folded} of ${of} not shown; --all lists them`)
 }
 
 function groupJson({ members, partitions, ...summary }: GroupDescription): Json {

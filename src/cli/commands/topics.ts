@@ -10,6 +10,7 @@ import { UsageError } from '../failure.ts'
 import { plural } from '../output.ts'
 import { collect, wholeNumber } from './arguments.ts'
 import { describeTopic, topicJson } from './describe-topic.ts'
+import { listTopics } from './list-topics.ts'
 import { POLICY_NAMES, policyJson, policyOf, showPolicyValue } from './policy.ts'
 
 const CONFIG_HELP = `set a policy value (repeatable): ${POLICY_NAMES}`
@@ -20,7 +21,7 @@ export function addTopicCommands(program: Command, context: () => CommandContext
   addAlter(program, context)
   program
     .command('list-topics')
-    .description('list the names of all topics')
+    .description('list the topics; on a terminal, with size and state')
     .option('--internal', 'include the system topics')
     .action(async (options: { readonly internal?: true }) => listTopics(context(), options))
   program
@@ -179,7 +180,7 @@ function addAlter(program: Command, context: () => CommandContext): void {
       }
       if (options.partitions !== undefined) {
         topic = await client.admin().addPartitions(name, options.partitions, call)
-        out.note('some keys go to other partitions from now on')
+        out.warn('some keys go to other partitions from now on')
       }
       if (topic === undefined) return
       if (out.json) {
@@ -203,14 +204,4 @@ function changeLines(
     if (before[key] !== after[key]) return `${old} -> ${showPolicyValue(key, after[key])}`
     return requested.includes(key) ? `${old} (unchanged)` : []
   })
-}
-
-async function listTopics(
-  { out, client, call }: CommandContext,
-  options: { readonly internal?: true },
-): Promise<void> {
-  const names = await client.admin().listTopics({ ...call, ...options })
-  if (out.json) await out.document({ topics: [...names] })
-  else if (names.length === 0) out.note("there are no topics; 'create-topic <topic>' makes one")
-  else for (const name of names) await out.line(name)
 }
