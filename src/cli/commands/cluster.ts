@@ -9,7 +9,8 @@ import type { CommandContext } from '../context.ts'
 import { sleepUnlessInterrupted, UsageError } from '../failure.ts'
 import { plural, showBytesCount } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
-import { leaderless, unsettled } from './settled.ts'
+import { SegmentCopies } from './segment-copies.ts'
+import { issueWarnings, leaderless, unsettled } from './settled.ts'
 
 /**
  * How long the cluster must stay settled. It can look settled between rebalancing steps (500 ms
@@ -142,13 +143,20 @@ function brokerNamed<T extends BrokerView>(named: string, brokers: readonly T[])
   return first
 }
 
+interface Status {
+  readonly info: ClusterInfo
+  /** Why the cluster is not settled. */
+  readonly reasons: readonly string[]
+}
+
+async function currentStatus(context: CommandContext): Promise<Status> {
+  const info = await context.client.admin().describeCluster(context.call)
+  return { info, reasons: await problemsOf(context, info) }
+}
+
 async function describeCluster(context: CommandContext, waitS: number = 0): Promise<void> {
-  const { client, call } = context
-  const info =
-    waitS === 0
-      ? await client.admin().describeCluster(call)
-      : await settledWithin(context, waitS * 1000)
-  const reasons = await problemsOf(context, info)
+  const { info, reasons } =
+    waitS === 0 ? await currentStatus(context) : await settledWithin(context, waitS * 1000)
   await show(context, info, reasons)
   if (waitS > 0 && reasons.length > 0) {
     throw new EastGuardError(
@@ -184,20 +192,27 @@ async function ifSupported<T>(list: Promise<readonly T[]>): Promise<readonly T[]
 }
 
 /** Polls until the cluster stays settled or the timeout expires, and returns its last state. */
-async function settledWithin(context: CommandContext, withinMs: number): Promise<ClusterInfo> {
+async function settledWithin(context: CommandContext, withinMs: number): Promise<Status> {
   const { signal, out } = context
   const deadline = performance.now() + withinMs
   let stillSince = performance.now()
   let reportAt = stillSince
   let shares = ''
+  const copies = new SegmentCopies(context)
   for (;;) {
     const info = await describeWhenReachable(context, deadline)
-    const reasons = await problemsOf(context, info)
+    let reasons = await problemsOf(context, info)
     const now = performance.now()
     const [before, held] = [shares, info.brokers.map((broker) => [broker.shards, broker.leads])]
     shares = held.join()
-    if (shares !== before || reasons.length > 0) stillSince = now
-    if (now >= deadline || now - stillSince >= STABLE_MS) return info
+    if (shares !== before || reasons.length > 0) {
+      stillSince = now
+      copies.reset()
+    }
+    if (now >= deadline || now - stillSince >= STABLE_MS) {
+      if (reasons.length === 0) reasons = await copies.check(info)
+      if (now >= deadline || reasons.length === 0) return { info, reasons }
+    }
     if (reasons.length > 0 && now >= reportAt) {
       reportAt = now + PROGRESS_MS
       out.note(`waiting: ${reasons.join('; ')}`)
@@ -321,11 +336,7 @@ async function show(
       `${which}: requests for their topics fail with METADATA_UNAVAILABLE until a majority of their replicas is up`,
     )
   }
-  for (const { topic, range, segment, kind, why } of info.issues) {
-    const what = kind === 'unavailable' ? 'is unavailable' : 'has too few replicas'
-    const reason = why.replace(/^unavailable: /, '')
-    out.warn(`${topic}, range ${range} ${what}: segment ${segment}: ${reason}`)
-  }
+  for (const warning of issueWarnings(info.issues)) out.warn(warning)
   const more = info.unavailable + info.underReplicated - info.issues.length
   if (more > 0) out.note(`and ${plural(more, 'range')} more`)
   await out.line(reasons.length === 0 ? 'settled' : `not settled: ${reasons.join('; ')}`)

@@ -3,6 +3,7 @@
 // then reports the first lost offset of each partition.
 
 import type { Command } from 'commander'
+import { EastGuardError } from '../../base/errors.ts'
 import type { ForceableEnd } from '../../client/api.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { BrokerView, RangeView } from '../../model/topic/metadata.ts'
@@ -10,10 +11,15 @@ import type { CommandContext } from '../context.ts'
 import { sleepUnlessInterrupted, UsageError } from '../failure.ts'
 import { plural } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
+import { ifAvailable } from './broker-survey.ts'
 
 /** How long to wait for the next segment to open. */
 const OPENS_WITHIN_MS = 10_000
 const POLL_MS = 100
+/** How long a new coordinator may take to find that a range is stuck. */
+const STUCK_WITHIN_MS = 15_000
+const STUCK_POLL_MS = 250
+const LEADER_ANSWER_MS = 1000
 /** Maximum partitions listed in a message; a range may have thousands. */
 const PARTITIONS_SHOWN = 8
 
@@ -51,7 +57,7 @@ async function forceEnd(
 ): Promise<void> {
   const { client, call, confirm, signal, out } = context
   const admin = client.admin()
-  const known = await admin.describeForcedEnd(topic, number, call)
+  const known = await describeWhenStuck(context, topic, number)
   const { segment } = known
   const range = await rangeOf(context, topic, number)
   const { brokers } = await admin.describeCluster(call)
@@ -68,7 +74,7 @@ async function forceEnd(
     )
   }
   const losses = lossesOf(known, end, brokers)
-  if (known.silent.length > 0) out.note(adviceOf(known.silent, brokers))
+  if (known.silent.length > 0) out.warn(adviceOf(known.silent, brokers))
   if (!out.json) {
     const { firstPartition, endPartition } = range
     await out.line(`${what}: partitions ${firstPartition} to ${endPartition - 1}`)
@@ -87,8 +93,64 @@ async function forceEnd(
   ) {
     throw new Error(`${what} was not ended`)
   }
-  await admin.forceEnd(topic, number, { segment, end }, call)
+  const force = (): Promise<unknown> => admin.forceEnd(topic, number, { segment, end }, call)
+  await force().catch(async (error: unknown) => {
+    if (!isNotForced(error)) throw error
+    // The coordinator may have changed during the question. The consent covers only the same loss.
+    const again = await describeWhenStuck(context, topic, number)
+    if (again.segment !== segment || !sameLosses(lossesOf(again, end, brokers), losses)) {
+      throw new EastGuardError('END_NOT_FORCED', `the replicas of ${what} have changed`, {
+        hint: 'run force-end again to see what would be lost now',
+      })
+    }
+    await force()
+  })
   await report(context, { topic, number, segment, end, known, losses })
+}
+
+function isNotForced(error: unknown): error is EastGuardError {
+  return error instanceof EastGuardError && error.code === 'END_NOT_FORCED'
+}
+
+function sameLosses(a: readonly string[], b: readonly string[]): boolean {
+  return a.toSorted().join() === b.toSorted().join()
+}
+
+/** A new coordinator has to ask the replicas before it knows that the range is stuck. */
+async function describeWhenStuck(
+  context: CommandContext,
+  topic: string,
+  number: number,
+): Promise<ForceableEnd> {
+  const { client, call, out, signal } = context
+  const deadline = performance.now() + STUCK_WITHIN_MS
+  for (let first = true; ; first = false) {
+    try {
+      return await client.admin().describeForcedEnd(topic, number, call)
+    } catch (error) {
+      if (!isNotForced(error) || performance.now() >= deadline) throw error
+      if (!(await mayBeStuck(context, topic, number))) throw error
+      if (first) out.note(`waiting for the coordinator to examine range ${number}`)
+      await sleepUnlessInterrupted(STUCK_POLL_MS, signal)
+    }
+  }
+}
+
+/** Whether the open segment lacks a live replica, or has no leader that answers. */
+async function mayBeStuck(
+  { client, call }: CommandContext,
+  topic: string,
+  number: number,
+): Promise<boolean> {
+  const admin = client.admin()
+  const { ranges } = await admin.describeTopic(topic, call)
+  const range = ranges.find((other) => other.range === number && other.state === 'active')
+  if (range === undefined) return false
+  const { brokers } = await admin.describeCluster(call)
+  const alive = brokers.filter(({ state }) => state === 'alive').map(({ nodeId }) => nodeId)
+  if (range.segments.at(-1)?.replicas.some((node) => !alive.includes(node))) return true
+  const probe = { ...call, timeoutMs: LEADER_ANSWER_MS, partitions: [range.firstPartition] }
+  return (await ifAvailable(admin.listOffsets(topic, 'latest', probe))) === undefined
 }
 
 function adviceOf(silent: readonly NodeId[], brokers: readonly BrokerView[]): string {

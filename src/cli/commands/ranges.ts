@@ -14,6 +14,7 @@ export function addRangeCommands(program: Command, context: () => CommandContext
     .option('--at <partition>', 'first partition of the second range (the middle)', wholeNumber(1))
     .action(async (topic: string, range: number, options: { readonly at?: number }) => {
       const { out, client, call } = context()
+      await warnIfReplaced(context(), topic, range)
       const children = await client.admin().splitRange(topic, range, { ...call, ...options })
       await print(out, topic, [range], children)
     })
@@ -25,9 +26,21 @@ export function addRangeCommands(program: Command, context: () => CommandContext
     .argument('<neighbour>', 'the range before or after it', wholeNumber(0))
     .action(async (topic: string, left: number, right: number) => {
       const { out, client, call } = context()
+      await warnIfReplaced(context(), topic, left)
       const child = await client.admin().mergeRanges(topic, left, right, call)
       await print(out, topic, [left, right], [child])
     })
+}
+
+/** The broker answers a repeated request with its earlier result, which would look like a new one. */
+async function warnIfReplaced(
+  { out, client, call }: CommandContext,
+  topic: string,
+  number: number,
+): Promise<void> {
+  const view = await client.admin().describeTopic(topic, call)
+  if (view.ranges.some(({ range, state }) => range === number && state === 'sealed'))
+    out.warn(`range ${number} was split or merged earlier, so nothing changes now`)
 }
 
 async function print(

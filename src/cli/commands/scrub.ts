@@ -6,6 +6,7 @@ import type { ScrubReport } from '../../client/api.ts'
 import type { ScrubCounts } from '../../model/segment/scrub.ts'
 import type { CommandContext } from '../context.ts'
 import { type Json, type Output, type Progress, plural, showBytesCount } from '../output.ts'
+import { ifAvailable } from './broker-survey.ts'
 
 export function addScrubCommand(program: Command, context: () => CommandContext): void {
   program
@@ -33,7 +34,16 @@ async function scrub({ out, client, call }: CommandContext, topic?: string): Pro
     .finally(() => bar?.stop())
   if (out.json) await out.document(reportJson(topic, report))
   else await showReport(out, report)
-  if (!report.healthy) throw failureOf(report)
+  if (report.healthy) return
+  // Unlike describeCluster, the alerts come from each broker itself.
+  const alerts = (await ifAvailable(client.admin().listAlerts(call))) ?? []
+  const full = alerts.filter(
+    ({ name, message }) => name === 'DiskFilling' && message.endsWith('is full'),
+  )
+  throw failureOf(
+    report,
+    full.map(({ subject }) => Number(subject)),
+  )
 }
 
 async function showReport(out: Output, report: ScrubReport): Promise<void> {
@@ -68,10 +78,27 @@ function copies(count: number): string {
   return plural(count, 'segment copy', 'segment copies')
 }
 
-function failureOf({ brokers, damaged, repaired, unchecked }: ScrubReport): EastGuardError {
+/** A broker with a full disk cannot store the healthy copy, however many there are. */
+function repairHint({ brokers }: ScrubReport, full: readonly number[]): string {
+  const affected = brokers.filter(({ damaged, repaired }) => damaged > repaired)
+  const waiting = affected.filter(({ nodeNumber }) => full.includes(nodeNumber))
+  const hints = waiting.map(
+    ({ nodeNumber }) =>
+      `the disk of broker ${nodeNumber} is full: free space on it, then scrub again`,
+  )
+  if (waiting.length < affected.length) {
+    hints.push(
+      "start any replica that is down; if there is no healthy one, stop the broker and run 'eastguard repair <data_dir>'",
+    )
+  }
+  return hints.join('; ')
+}
+
+function failureOf(report: ScrubReport, full: readonly number[]): EastGuardError {
+  const { brokers, damaged, repaired, unchecked } = report
   if (damaged > repaired) {
     return new EastGuardError('DAMAGED', `${copies(damaged - repaired)} could not be repaired`, {
-      hint: "start any replica that is down; if there is no healthy one, stop the broker and run 'eastguard repair <data_dir>'",
+      hint: repairHint(report, full),
     })
   }
   if (unchecked > 0) {

@@ -2,6 +2,7 @@
 // fully replicated, and metadata shards and their leaders are roughly balanced.
 
 import type { ClusterInfo } from '../../client/api.ts'
+import type { RangeIssue } from '../../model/topic/metadata.ts'
 import { plural } from '../output.ts'
 
 /** Allowed deviation as a fraction of the mean. Generous, because few shards hash unevenly. */
@@ -50,6 +51,30 @@ export function unsettled(info: ClusterInfo): readonly string[] {
 
 export function leaderless(count: number, shards: number): string {
   return `${count} of ${plural(shards, 'shard')} ${count === 1 ? 'has' : 'have'} no leader`
+}
+
+/** One warning for each kind and cause. */
+export function issueWarnings(issues: readonly RangeIssue[]): readonly string[] {
+  const alike = new Map<string, [RangeIssue, ...RangeIssue[]]>()
+  for (const issue of issues) {
+    const key = `${issue.kind} ${issue.why}`
+    const others = alike.get(key)
+    alike.set(key, others === undefined ? [issue] : [...others, issue])
+  }
+  return [...alike.values()].map((group) => {
+    const [{ topic, range, segment, kind, why }] = group
+    const reason = why.replace(/^unavailable: /, '')
+    if (group.length === 1) {
+      const what = kind === 'unavailable' ? 'is unavailable' : 'has too few replicas'
+      return `${topic}, range ${range} ${what}: segment ${segment}: ${reason}`
+    }
+    const what = kind === 'unavailable' ? 'are unavailable' : 'have too few replicas'
+    const topics = [...new Set(group.map((issue) => issue.topic))].map((name) => {
+      const ranges = group.filter((issue) => issue.topic === name).map((issue) => issue.range)
+      return `${name} (${ranges.length === 1 ? 'range' : 'ranges'} ${ranges.join(', ')})`
+    })
+    return `${group.length} ranges ${what}: ${reason}: ${topics.join(', ')}`
+  })
 }
 
 function isBalanced(shares: readonly number[], shards: number): boolean {

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
+import { SegmentCopies } from '../../../src/cli/commands/segment-copies.ts'
 import { Rig } from './rig.ts'
 
 test('describe-cluster --wait waits for brokers that do not accept clients yet', async (t) => {
@@ -60,4 +61,24 @@ test('a cluster is not settled while a draining broker holds segments but no sha
   assert.match((await rig.run(['describe-cluster'])).out, /^not settled: segments left$/m)
   alerts.pop()
   assert.match((await rig.run(['describe-cluster'])).out, /^settled$/m)
+})
+
+test('describe-cluster prints one warning for the ranges that share a cause', async () => {
+  const rig = new Rig()
+  const issues = ['a', 'a', 'b'].map(
+    (topic, range) =>
+      ({ topic, range, segment: range, kind: 'under-replicated', why: '2 of 3' }) as const,
+  )
+  rig.client.health = { unavailable: 0, underReplicated: 3, issues }
+  assert.equal(
+    (await rig.run(['describe-cluster'])).err,
+    'warning: 3 ranges have too few replicas: 2 of 3: a (ranges 0, 1), b (range 2)\n',
+  )
+})
+
+test('describe-cluster --wait fails while a broker is copying segments', async (t) => {
+  t.mock.method(SegmentCopies.prototype, 'check', async () => ['broker 3 is copying'])
+  const { code, out } = await new Rig().run(['describe-cluster', '--wait', '1'])
+  assert.equal(code, 1)
+  assert.match(out, /^not settled: broker 3 is copying$/m)
 })

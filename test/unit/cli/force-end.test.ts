@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { EastGuardError } from '../../../src/base/errors.ts'
 import { nodeId } from '../../../src/model/ids.ts'
 import { Rig } from './rig.ts'
 
@@ -68,7 +69,7 @@ test('force-end shows the expected loss, and changes nothing without confirmatio
   assert.match(err, /lost: whatever else broker 3 \(b3\), .* had from entry 12 on/)
   assert.match(
     err,
-    /^first start broker 3 \(b3\): if a complete replica returns, .* without data loss\n/,
+    /^warning: first start broker 3 \(b3\): if a complete replica returns, .* without data loss\n/,
   )
   assert.match(
     err,
@@ -122,4 +123,37 @@ test('force-end reports when no forced end is needed or no source replica is ava
   assert.equal(nobody.code, 1)
   assert.match(nobody.err, /start one of its replicas: broker 1 \(b1\), broker 2/)
   assert.deepEqual(rig.client.forced, [])
+})
+
+function notStuck(): Promise<never> {
+  return Promise.reject(new EastGuardError('END_NOT_FORCED', 'not known to be stuck'))
+}
+
+test('force-end waits for a new coordinator if the range does not answer', async (t) => {
+  const rig = await stuck()
+  rig.client.recordsAway = true
+  const admin = rig.client.admin()
+  const describeForcedEnd = t.mock.fn(() => admin.describeForcedEnd('t', 2), notStuck, { times: 2 })
+  t.mock.method(rig.client, 'admin', () => ({ ...admin, describeForcedEnd }))
+  const { code, err } = await rig.run(['force-end', 't', '2', '--yes'])
+  assert.deepEqual([code, rig.client.forced], [0, ['t/2/4 at 14']])
+  assert.match(err, /^waiting for the coordinator/)
+})
+
+test('after a change of coordinator, force-end goes on only if the loss is the same', async (t) => {
+  for (const [highWatermark, forced] of [
+    [12, ['t/2/4 at 10']],
+    [13, []],
+  ] as const) {
+    const rig = await stuck()
+    const admin = rig.client.admin()
+    const change = (): Promise<never> => {
+      rig.client.forceable = { ...(rig.client.forceable ?? assert.fail()), highWatermark }
+      return notStuck()
+    }
+    const forceEnd = t.mock.fn(admin.forceEnd.bind(admin), change, { times: 1 })
+    t.mock.method(rig.client, 'admin', () => ({ ...admin, forceEnd }))
+    await rig.run(['force-end', 't', '2', '--yes', '--end', '10'])
+    assert.deepEqual(rig.client.forced, forced)
+  }
 })

@@ -6,6 +6,8 @@ import type { Range, Topic } from '../../../core/metadata/types.ts'
 import { scalingPolicy } from '../../../model/topic/policy.ts'
 import type { ResizeRequest } from '../../../model/topic/resize.ts'
 
+const RANGES_SHOWN = 16
+
 export type ValidResize =
   | { readonly kind: 'split'; readonly parents: readonly [Range]; readonly at: number }
   | { readonly kind: 'merge'; readonly parents: readonly [Range, Range] }
@@ -62,9 +64,13 @@ function validateSplit(topic: Topic, range: Range, given: number | undefined): V
 function active(topic: Topic, number: number): Range {
   const range = rangeByNumber(topic, number)
   if (range?.state === 'active') return range
-  const replaced = range === undefined ? '' : `; it was replaced by ${range.children.join(' and ')}`
-  const message = `topic ${topic.name} has no active range ${number}${replaced}`
-  throw refusal(message, 'describe-topic shows its ranges')
+  const message =
+    range === undefined
+      ? `topic ${topic.name} has no range ${number}`
+      : `range ${number} of topic ${topic.name} was replaced by ${range.children.join(' and ')}`
+  const numbers = topic.active.slice(0, RANGES_SHOWN).map((each) => each.range)
+  const more = topic.active.length > RANGES_SHOWN ? ', ...' : ''
+  throw refusal(message, `give the number of an active range: ${numbers.join(', ')}${more}`)
 }
 
 function nameOf({ range, firstPartition: first, endPartition: end }: Range): string {

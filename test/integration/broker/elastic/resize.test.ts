@@ -57,7 +57,7 @@ test('a repeated split or merge returns the same result, and an impossible one n
       [1, 2, 1, 2],
     )
     await refused(admin.splitRange('t', 0, { at: 2 }), /replaced by 1 and 2/)
-    await refused(admin.splitRange('t', 9), /no active range 9/)
+    await refused(admin.splitRange('t', 9), /has no range 9/)
     await refused(admin.splitRange('t', 1), /\(partition 0\).*cannot be split/)
     await refused(admin.splitRange('t', 2, { at: 8 }), /at partition 8/)
     await admin.splitRange('t', 2)
