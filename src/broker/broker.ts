@@ -22,7 +22,9 @@ import { StorageGarbageCollector } from './maintenance/storage-garbage-collector
 import { SystemMaintenance } from './maintenance/system-maintenance.ts'
 import { exportMetrics } from './monitoring/exporter.ts'
 import { Monitor } from './monitoring/monitor.ts'
+import { SegmentReports } from './monitoring/segment-reports.ts'
 import { TopicTotals } from './monitoring/topic-totals.ts'
+import { TopicUsageMeter } from './monitoring/topic-usage.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
 import { TopicRuntime } from './range/topic-runtime.ts'
@@ -147,11 +149,13 @@ export class Broker {
     const totals = new TopicTotals(parts.metadata)
     const shared = { ...parts, options, context, control: this.control, records, totals }
     this.monitor = new Monitor({ ...shared, runtimes, offsets })
+    const reports = new SegmentReports({ options, context, runtimes, calls })
     const deps: ServiceDeps = {
       ...shared,
       calls,
       creator,
       topicList,
+      topicUsage: new TopicUsageMeter(parts.metadata, clock, reports),
       scrubber: this.scrubber,
       monitor: this.monitor,
       dropping: this.lifecycle.dropping,

@@ -27,6 +27,7 @@ export const POOL_NAMES = ['received', 'large', 'decoded', 'polls', 'streams', '
 export type PoolName = (typeof POOL_NAMES)[number]
 
 export interface MemoryLimits {
+  readonly totalBytes: number
   readonly pools: Readonly<Record<PoolName, number>>
   /** A request that would need more than this when decoded is refused. */
   readonly decodedRequestBytes: number
@@ -48,6 +49,7 @@ export function memoryLimits(memoryBytes: number): MemoryLimits {
   const units = (count: number): number => Math.floor((count * unit) / MIB) * MIB
   const oneRequest = Math.min(Math.max(units(1), BATCH_BYTES_MAX), DECOMPRESSED_BYTES_MAX)
   return {
+    totalBytes: memoryBytes,
     pools: {
       received: units(1 / 2),
       large: units(1 / 2),

@@ -18,6 +18,8 @@ export interface Metrics {
   family(family: MetricFamily): void
   /** The current value of a gauge; undefined if there is none by that name. */
   readGauge(name: string): number | undefined
+  /** The resident size of the process. Absent in a simulation. */
+  residentBytes?(): number
   /** All metrics in the Prometheus text format. */
   render(): Promise<string>
 }

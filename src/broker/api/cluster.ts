@@ -6,7 +6,7 @@ import type {
   ForceEndResponse,
 } from '../../model/cluster/admin.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
-import type { Alert, BrokerSample } from '../../model/cluster/monitoring.ts'
+import type { Alert, BrokerResources, BrokerSample } from '../../model/cluster/monitoring.ts'
 import type { QuorumProgress, QuorumStatus } from '../../model/cluster/raft-status.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { ScrubStatus } from '../../model/segment/scrub.ts'
@@ -43,6 +43,8 @@ export interface ClusterApi {
   alerts(context: RequestContext): Promise<readonly Alert[]>
   /** Traffic and latency totals of each broker that responds. */
   sample(context: RequestContext): Promise<readonly BrokerSample[]>
+  /** The version, disk and memory of each broker that responds and is newer than release 0.1.0. */
+  resources(context: RequestContext): Promise<readonly BrokerResources[]>
   /** Drains, reinstates or removes a broker. Rejects with UNKNOWN_BROKER or METADATA_CONFLICT. */
   setRole(context: RequestContext, nodeId: NodeId, role: NodeRole): Promise<NodeRole>
   /**
@@ -52,7 +54,8 @@ export interface ClusterApi {
   forceEnd(context: RequestContext, request: ForceEndRequest): Promise<ForceEndResponse>
   /**
    * Splits or merges ranges and resolves with the children. Rejects with RANGE_FIXED, UNKNOWN_TOPIC,
-   * NOT_LEADER naming the coordinator, or another retriable error.
+   * NOT_LEADER naming the coordinator, or another retriable error. With `forward` routing, this
+   * broker calls the coordinator instead.
    */
   resizeRanges(
     context: RequestContext,

@@ -7,6 +7,7 @@
 // Calls made with `context` are then authorised, charged to a quota and audited by BrokerApi.
 
 import type { EastGuardError } from '../../base/errors.ts'
+import type { Hashes } from '../../base/hashes.ts'
 import type { ScramParameters } from '../../model/access/scram.ts'
 import type { AuthMode, ScramCredential } from '../../model/access/types.ts'
 import type { RequestContext } from './request-context.ts'
@@ -57,4 +58,6 @@ export interface LoginApi {
   open(context: RequestContext, transport: LoginTransport): Login
   /** The verifier of a password that the client has already salted. Throws AUTH_DISABLED. */
   credentialOf(parameters: ScramParameters, saltedPassword: Uint8Array): ScramCredential
+  /** For a listener whose clients cannot derive verifiers themselves. Throws AUTH_DISABLED. */
+  hashes(): Hashes
 }

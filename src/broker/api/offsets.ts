@@ -11,6 +11,7 @@ import type {
   TopicPartition,
 } from '../../model/group/offsets.ts'
 import type { GroupSummary } from '../../model/group/summary.ts'
+import type { TopicId } from '../../model/ids.ts'
 import type { RedirectBroker } from '../../model/topic/redirect.ts'
 import type { RequestContext } from './request-context.ts'
 
@@ -46,4 +47,6 @@ export interface OffsetsApi {
   ): Promise<void>
   /** All groups of the cluster, sorted by name. */
   list(context: RequestContext): Promise<readonly GroupSummary[]>
+  /** The groups with an offset or a member in the topic, by name. Needs feature level 2. */
+  listReaders(context: RequestContext, topicId: TopicId): Promise<readonly GroupSummary[]>
 }

@@ -1,10 +1,11 @@
 // The topic administration calls of BrokerApi.
 
-import type { NodeId } from '../../model/ids.ts'
+import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { CompactionStatus } from '../../model/topic/compaction.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { StoredChanges, StoredPolicy } from '../../model/topic/stored-policy.ts'
+import type { TopicUsage } from '../../model/topic/usage.ts'
 import type { TopicRef } from '../metadata/types.ts'
 import type { RequestContext } from './request-context.ts'
 
@@ -81,4 +82,11 @@ export interface TopicsApi {
   resolvePolicy(context: RequestContext, policy: Partial<TopicPolicy>): TopicPolicy
   /** The topics in the local metadata, which may be stale, sorted by name. */
   list(context: RequestContext, page?: TopicPage): readonly TopicView[]
+  /**
+   * One result per topic, in order, from one call to each broker per 500 segments. It waits for no
+   * leader or quorum. A request for n topics may get figures that are n milliseconds old.
+   */
+  usage(context: RequestContext, topicIds: readonly TopicId[]): Promise<readonly TopicUsage[]>
+  /** By partition, for display. Unlike `findOffsets`, it gives null instead of waiting for a leader. */
+  endOffsets(context: RequestContext, topicId: TopicId): Promise<readonly (number | null)[]>
 }

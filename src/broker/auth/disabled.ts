@@ -27,6 +27,9 @@ const NO_LOGIN: Login = {
 export const DISABLED_LOGIN: LoginApi = {
   mode: 'off',
   open: () => NO_LOGIN,
+  hashes() {
+    throw disabled()
+  },
   credentialOf() {
     throw disabled()
   },

@@ -104,6 +104,10 @@ export const OFFSET_RULES: Rules<OffsetsApi> = {
     }),
   ),
   list: filtered(({ group }) => onGroup('describe', group)),
+  listReaders: inOrder(
+    requires(([topicId]) => [onTopic('describe', { topicId })]),
+    filtered(({ group }) => onGroup('describe', group)),
+  ),
 }
 
 export const GROUP_RULES: Rules<GroupsApi> = {

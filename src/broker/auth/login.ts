@@ -32,6 +32,7 @@ export function loginApi(deps: AuthDependencies, audit: AuditLog): LoginApi {
     mode: deps.auth.mode,
     open: (context, transport) => new ConnectionLogin(services, context, transport),
     credentialOf: (parameters, salted) => credentialOf(deps.auth.hashes, parameters, salted),
+    hashes: () => deps.auth.hashes,
   }
 }
 

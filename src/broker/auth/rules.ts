@@ -66,6 +66,8 @@ export const TOPIC_RULES: Rules<TopicsApi> = {
     guard.check(context, name, isUnknownId ? [] : [onTopic('describe', ref)])
     return topic
   },
+  usage: requires(([topicIds]) => topicIds.map((topicId) => onTopic('describe', { topicId }))),
+  endOffsets: requires(([topicId]) => [onTopic('describe', { topicId })]),
   resolvePolicy: requiresSync(() => []),
   list: (call, guard, name) => (context, page) => {
     guard.check(context, name, [])
@@ -102,6 +104,7 @@ export const CLUSTER_RULES: Rules<ClusterApi> = {
     )
   },
   sample: requires(() => []),
+  resources: requires(() => []),
   usage: requires(() => []),
   setRole: audited(() => [ADMINISTER]),
   // Forcing an end can lose records.

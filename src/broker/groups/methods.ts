@@ -99,6 +99,13 @@ export const LIST = {
   response: json(z.array(GROUP.extend(KIND))),
 }
 
+/** The groups of LIST that read a topic. Needs feature level 2. */
+export const LIST_READERS = {
+  name: 'offsets.listReaders',
+  request: json(PARTITION),
+  response: LIST.response,
+}
+
 const MEMBER = z.object({
   memberId: z.string(),
   clientId: z.string(),

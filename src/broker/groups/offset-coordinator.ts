@@ -257,6 +257,16 @@ export class OffsetCoordinator {
     ])
   }
 
+  /** A native member claims its partitions, which gives them a position before any commit. */
+  async readersIn(partition: number, topicId: TopicId): Promise<readonly GroupState[]> {
+    const name = this.deps.metadata.state.topics.get(topicId)?.name
+    return (await this.groupsIn(partition)).filter(({ header, positions }) => {
+      if (isProducerGroup(header.group)) return false
+      for (const position of positions.values()) if (position.topicId === topicId) return true
+      return header.members.some(({ assignment }) => assignment.some(({ topic }) => topic === name))
+    })
+  }
+
   async localGroups(): Promise<readonly GroupState[]> {
     const all = Array.from({ length: SYSTEM_PARTITIONS }, (_, partition) => partition)
     const led = all.filter((partition) => this.deps.systemTopics.leads(OFFSETS_TOPIC, partition))

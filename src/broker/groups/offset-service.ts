@@ -1,8 +1,8 @@
 // Implements OffsetsApi by calling the group's coordinator, which may be this broker.
 
-import { unknownGroup } from '../../core/offsets/rules.ts'
+import { type GroupState, unknownGroup } from '../../core/offsets/rules.ts'
 import { checkGroupName } from '../../model/group/name.ts'
-import type { GroupMember } from '../../model/group/summary.ts'
+import type { GroupMember, GroupSummary } from '../../model/group/summary.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import {
   ASSIGNMENTS_TOPIC,
@@ -23,6 +23,7 @@ import {
   FETCH_WITH_EPOCHS,
   LAST_WRITER,
   LIST,
+  LIST_READERS,
   NATIVE_MEMBERS,
   RESET,
 } from './methods.ts'
@@ -74,7 +75,7 @@ export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): Offs
       systemTopics.hasLevel2 ? await lastWriter(context, { group }) : undefined,
     delete: (context, group) => remove(context, { group }),
     deleteOffsets: (context, group, partitions) => removeOffsets(context, { group, partitions }),
-    list: groupLister(deps, local),
+    ...groupListers(deps, local),
   }
 }
 
@@ -90,14 +91,28 @@ function forwarded<Q extends { readonly group: string }, R>(
   }
 }
 
-function groupLister(deps: LeaderCallDeps, local: OffsetCoordinator): OffsetsApi['list'] {
+function groupListers(
+  deps: LeaderCallDeps,
+  local: OffsetCoordinator,
+): Pick<OffsetsApi, 'list' | 'listReaders'> {
+  const summaryOf = ({ header: { group, kind } }: GroupState): GroupSummary => ({ group, kind })
   const list = leaderCall(deps, OFFSETS_TOPIC, LIST, async (partition) =>
-    (await local.groupsIn(partition)).map(({ header: { group, kind } }) => ({ group, kind })),
+    (await local.groupsIn(partition)).map(summaryOf),
   )
-  return async () => {
+  const readers = leaderCall(deps, OFFSETS_TOPIC, LIST_READERS, async ({ partition, topicId }) =>
+    (await local.readersIn(partition, topicId)).map(summaryOf),
+  )
+  const gather = async (ask: (partition: number) => Promise<GroupSummary[]>) => {
     if ((await deps.systemTopics.find(OFFSETS_TOPIC)) === undefined) return []
-    const lists = await Promise.all(Array.from({ length: SYSTEM_PARTITIONS }, (_, p) => list(p, p)))
+    const lists = await Promise.all(Array.from({ length: SYSTEM_PARTITIONS }, (_, p) => ask(p)))
     return lists.flat().sort((a, b) => (a.group < b.group ? -1 : 1))
+  }
+  return {
+    list: () => gather((partition) => list(partition, partition)),
+    async listReaders(_context, topicId) {
+      deps.systemTopics.requireLevel2('listing the groups of a topic')
+      return await gather((partition) => readers(partition, { partition, topicId }))
+    },
   }
 }
 

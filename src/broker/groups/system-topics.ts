@@ -59,6 +59,11 @@ export class SystemTopics {
     return featureLevel(this.context.metadata.state) >= FEATURE_LEVEL_2
   }
 
+  /** Throws UNSUPPORTED_VERSION. */
+  requireLevel2(feature: string): void {
+    requireFeatureLevel(this.context.metadata, { feature, level: FEATURE_LEVEL_2 })
+  }
+
   /** Undefined if the topic has never been needed. */
   async find(name: string): Promise<Topic | undefined> {
     if (this.known(name) === undefined) await this.context.metadata.readBarrier({ name })

@@ -1,6 +1,6 @@
 // Takes this broker's periodic measurements and evaluates the alert rules on them.
 
-import type { Alert, BrokerSample } from '../../model/cluster/monitoring.ts'
+import type { Alert, BrokerResources, BrokerSample } from '../../model/cluster/monitoring.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
 import type { LogStore } from '../../storage/types.ts'
@@ -10,6 +10,7 @@ import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import { timeoutCounter } from '../common/timeouts.ts'
 import type { TrafficMeter } from '../common/traffic.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
+import type { MemoryBudget } from '../memory/budget.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
@@ -38,6 +39,7 @@ interface Dependencies {
   readonly ports: BrokerPorts
   readonly metadata: MetadataLog
   readonly store: LogStore
+  readonly memory: MemoryBudget
   readonly totals: TopicTotals
   readonly control: CoordinatorClient
   readonly context: Pick<RangeContext, 'replicaIndex' | 'traffic'>
@@ -58,12 +60,14 @@ export class Monitor {
   private readonly deps: Dependencies
   private readonly tracker: AlertTracker
   private readonly queueTrend = new Trend()
+  private readonly startedMs: number
   private timer: Timer | undefined
   private isMeasuringLag = false
 
   constructor(deps: Dependencies) {
     const { clock, log, metrics } = deps.ports
     this.deps = deps
+    this.startedMs = clock.monotonic()
     this.traffic = deps.context.traffic
     this.requests = new RequestMeter(clock, this.traffic, deps.runtimes)
     this.lag = new GroupLagMeter({ ...deps, clock, isStopped: () => this.timer === undefined })
@@ -132,6 +136,19 @@ export class Monitor {
     const timeMs = this.deps.ports.clock.monotonic()
     const produceLatency = [...this.requests.produce.buckets]
     return { nodeId, boot, timeMs, ...this.traffic.total, produceLatency }
+  }
+
+  resources(): BrokerResources {
+    const { options, ports, store, memory } = this.deps
+    return {
+      nodeId: options.nodeId,
+      version: options.version,
+      uptimeMs: Math.round(ports.clock.monotonic() - this.startedMs),
+      diskTotalBytes: this.diskTotalBytes,
+      diskFreeBytes: Math.max(0, Math.floor(store.freeBytes)),
+      memoryBytes: ports.metrics.residentBytes?.() ?? null,
+      memoryBudgetBytes: memory.limits.totalBytes,
+    }
   }
 
   private schedule(): void {

@@ -1,4 +1,4 @@
-// Gathers the alerts and traffic samples of all live brokers.
+// Gathers the alerts, traffic samples and resources of all live brokers.
 
 import * as z from 'zod'
 import { EastGuardError } from '../../base/errors.ts'
@@ -8,6 +8,7 @@ import {
   ALERT_STATES,
   type Alert,
 } from '../../model/cluster/monitoring.ts'
+import type { NodeId } from '../../model/ids.ts'
 import type { BrokerEndpoint, ClusterApi } from '../api/cluster.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import { JSON_NODE_ID, json } from '../rpc/json.ts'
@@ -44,13 +45,30 @@ const ALERTS = {
   response: json<readonly Alert[]>(z.array(ALERT)),
 }
 const SAMPLE = { name: 'monitor.sample', request: NO_REQUEST, response: json(BROKER_SAMPLE) }
+const RESOURCES = {
+  name: 'monitor.resources',
+  request: NO_REQUEST,
+  response: json(
+    z.object({
+      nodeId: JSON_NODE_ID,
+      version: z.string(),
+      uptimeMs: z.number(),
+      diskTotalBytes: z.number(),
+      diskFreeBytes: z.number(),
+      memoryBytes: z.number().nullable(),
+      memoryBudgetBytes: z.number(),
+    }),
+  ),
+}
 const TIMEOUT_MS = 2000
 
 export function clusterReports(
   calls: PeerCalls,
   monitor: Monitor,
   brokers: ClusterApi['brokers'],
-): Pick<ClusterApi, 'alerts' | 'sample'> {
+  hasLevel2: (node: NodeId) => boolean,
+): Pick<ClusterApi, 'alerts' | 'sample' | 'resources'> {
+  calls.register(RESOURCES, () => monitor.resources())
   calls.register(ALERTS, () => monitor.alerts())
   calls.register(SAMPLE, () => monitor.sample())
   const askPeers = <R>(all: readonly BrokerEndpoint[], method: PeerMethod<null, R>) =>
@@ -75,6 +93,12 @@ export function clusterReports(
       const replies = await askPeers(brokers(context), SAMPLE)
       const remote = replies.flatMap(({ reply }) => (reply instanceof EastGuardError ? [] : reply))
       return [monitor.sample(), ...remote]
+    },
+    async resources(context) {
+      const upgraded = brokers(context).filter(({ nodeId }) => hasLevel2(nodeId))
+      const replies = await askPeers(upgraded, RESOURCES)
+      const remote = replies.flatMap(({ reply }) => (reply instanceof EastGuardError ? [] : reply))
+      return [monitor.resources(), ...remote]
     },
   }
 }

@@ -14,9 +14,11 @@ import type { QuorumStatus } from '../../model/cluster/raft-status.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type RedirectBroker, redirectError, SEGMENT_UNKNOWN } from '../../model/topic/redirect.ts'
+import type { ResizeRequest } from '../../model/topic/resize.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import { resultOf, validateResize } from '../coordinator/resize/resize-request.ts'
+import { recordedLevel } from '../metadata/feature-level.ts'
 import {
   countShards,
   describeCluster,
@@ -27,6 +29,7 @@ import { quorumProgress } from '../monitoring/quorum-progress.ts'
 import { clusterReports } from '../monitoring/reports.ts'
 import type { CoordinatorClient, CoordinatorRedirect } from '../range/types.ts'
 import type { ServiceDeps } from './dependencies.ts'
+import { forwardedResize } from './forwarded-resize.ts'
 import { findFresh, refused } from './topic-lookup.ts'
 
 const SPACE_AGE_MS_MAX = 1000
@@ -51,13 +54,24 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
       }
     })
   }
+  const hasLevel2 = (node: NodeId): boolean => recordedLevel(metadata, node) >= FEATURE_LEVEL_2
+  const resize = async (name: string, request: ResizeRequest): Promise<readonly number[]> => {
+    const topic = await findFresh(metadata, { name })
+    const earlier = resultOf(topic, request)
+    if (earlier !== undefined) return earlier
+    validateResize(topic, request)
+    const started = control.resize(topic, request)
+    if ('coordinator' in started) throw notCoordinator(topic.name, started, reach)
+    return await started
+  }
+  const forwardResize = forwardedResize(deps, resize)
   const quorum = (): QuorumStatus => {
     if (options.quorum !== undefined) return options.quorum()
     throw new EastGuardError('METADATA_UNAVAILABLE', 'this broker has no metadata quorum')
   }
   return {
     brokers,
-    ...clusterReports(deps.calls, deps.monitor, brokers),
+    ...clusterReports(deps.calls, deps.monitor, brokers, hasLevel2),
     quorum,
     quorumProgress: quorumProgress(
       deps.calls,
@@ -85,15 +99,8 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
       const topic = await findFresh(metadata, { name: request.topic })
       return forceEnd(topic, request, control, reach)
     },
-    async resizeRanges(_context, name, request) {
-      const topic = await findFresh(metadata, { name })
-      const earlier = resultOf(topic, request)
-      if (earlier !== undefined) return earlier
-      validateResize(topic, request)
-      const started = control.resize(topic, request)
-      if ('coordinator' in started) throw notCoordinator(topic.name, started, reach)
-      return await started
-    },
+    resizeRanges: ({ routing }, name, request) =>
+      routing === 'forward' ? forwardResize(name, request) : resize(name, request),
     async scrub(_context, scrubId, name) {
       const status = scrubber.poll(scrubId)
       if (status !== undefined) return status

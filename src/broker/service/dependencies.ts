@@ -10,6 +10,7 @@ import type { WallClocks } from '../common/wall-clocks.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { Monitor } from '../monitoring/monitor.ts'
 import type { TopicTotals } from '../monitoring/topic-totals.ts'
+import type { TopicUsageMeter } from '../monitoring/topic-usage.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 import type { Scrubber } from '../repair/scrubber.ts'
@@ -30,6 +31,7 @@ export interface ServiceDeps {
   readonly records: RecordsApi
   readonly creator: TopicCreator
   readonly topicList: TopicList
+  readonly topicUsage: TopicUsageMeter
   readonly totals: TopicTotals
   readonly scrubber: Scrubber
   readonly monitor: Monitor

@@ -12,7 +12,7 @@ const ROUTE_FRESH_MS = 500
 /** A linearizable lookup. Rejects with UNKNOWN_TOPIC or METADATA_UNAVAILABLE. */
 export async function findFresh(metadata: MetadataLog, ref: TopicRef): Promise<Topic> {
   await metadata.readBarrier(ref)
-  return find(metadata, ref)
+  return findKnown(metadata, ref)
 }
 
 /**
@@ -29,7 +29,7 @@ export async function findRoute(
   const known = findLocal(metadata, ref)
   if (known !== undefined) return known
   await fresh
-  return find(metadata, ref)
+  return findKnown(metadata, ref)
 }
 
 /** Looks up local metadata, which may be stale. */
@@ -37,7 +37,8 @@ export function findLocal({ state }: MetadataLog, ref: TopicRef): Topic | undefi
   return ref.name !== undefined ? state.topicsByName.get(ref.name) : state.topics.get(ref.topicId)
 }
 
-function find(metadata: MetadataLog, ref: TopicRef): Topic {
+/** Like `findLocal`, but throws UNKNOWN_TOPIC. */
+export function findKnown(metadata: MetadataLog, ref: TopicRef): Topic {
   const topic = findLocal(metadata, ref)
   if (topic !== undefined) return topic
   const what = ref.name !== undefined ? `named '${ref.name}'` : `with the id ${ref.topicId}`

@@ -34,7 +34,7 @@ import { openReplicasOf, totalBytes } from '../compaction/plan.ts'
 import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import type { MetadataLog, TopicRef } from '../metadata/types.ts'
 import type { ServiceDeps } from './dependencies.ts'
-import { findFresh, findLocal, findRoute, refused } from './topic-lookup.ts'
+import { findFresh, findKnown, findLocal, findRoute, refused } from './topic-lookup.ts'
 
 export function topicsApi(deps: ServiceDeps): TopicsApi {
   const { metadata, creator } = deps
@@ -63,6 +63,9 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
     local: (_context, ref) => findLocal(metadata, ref),
     resolvePolicy: (_context, policy) => creator.policyOf(policy),
     list: (_context, page) => deps.topicList.read(page),
+    usage: (_context, topicIds) => deps.topicUsage.usage(topicIds),
+    endOffsets: async (_context, topicId) =>
+      await deps.topicUsage.endOffsets(findKnown(metadata, { topicId })),
   }
 }
 

@@ -36,6 +36,7 @@ export function promMetrics(processMetrics: boolean): Metrics {
     },
     family: (family) => void families.push(family),
     readGauge: (name) => gauges.get(name)?.(),
+    residentBytes: () => process.memoryUsage.rss(),
     render: async () => [await own.metrics(), ...families.map(renderFamily)].join('\n'),
   }
 }

@@ -42,3 +42,16 @@ export interface BrokerSample {
   /** Batches per bucket of LATENCY_BUCKETS_SECONDS, not cumulative, followed by the slower ones. */
   readonly produceLatency: readonly number[]
 }
+
+/** What only a broker itself knows about its process and disk. */
+export interface BrokerResources {
+  readonly nodeId: NodeId
+  readonly version: string
+  readonly uptimeMs: number
+  readonly diskTotalBytes: number
+  readonly diskFreeBytes: number
+  /** The resident size of the process. Null in a simulation. */
+  readonly memoryBytes: number | null
+  /** The `memory_bytes` from which the broker derives its budgets. */
+  readonly memoryBudgetBytes: number
+}
