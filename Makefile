@@ -32,7 +32,8 @@ build: node_modules/.package-lock.json ## install what is missing, and build
 
 node_modules/.package-lock.json: package.json package-lock.json
 	@bash scripts/check-node.sh
-	npm ci --no-audit --no-fund --loglevel=error
+	@echo "running npm ci, which replaces node_modules: it is missing or older than the package files"
+	@npm ci --no-audit --no-fund --loglevel=error
 
 run: ## start a clean local cluster and run a smoke test
 	bash run_cluster.sh

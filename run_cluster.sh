@@ -105,7 +105,7 @@ is_built() {
 install_and_build() {
   bash "$root/scripts/check-node.sh"
   if [[ ! -f "$root/node_modules/.package-lock.json" || "$root/package-lock.json" -nt "$root/node_modules/.package-lock.json" ]]; then
-    say "installing packages (once)"
+    say "running npm ci, which replaces node_modules: it is missing or older than package-lock.json"
     (cd "$root" && npm ci --no-audit --no-fund --loglevel=error)
   fi
   if is_built; then return; fi
@@ -201,11 +201,33 @@ seeds_for() {
   printf '%s' "${list#,}"
 }
 
+# The highest node number so far. The cluster never reuses one, even after 'clean N'.
+last_number() {
+  local n last=0
+  for n in $(known); do if has_cluster "$n"; then last="$n"; fi; done
+  cat "$dir/last-number" 2>/dev/null || say "$last"
+}
+
+# Names a new broker after the node number that it will get.
+choose_name() {
+  local number="$1" last name="broker-$1"
+  last="$(last_number)"
+  if [[ -z "$(seeds_for "$1")" ]]; then last=0; fi
+  if ((number <= last)); then
+    number=$((last + 1)) name="broker-$((last + 1))-replacing-$1"
+    say "notice: node number $1 is used up, so eg-cli and the console show broker $1 as number $number, $name"
+  fi
+  say "$number" >"$dir/last-number"
+  say "$name" >"$dir/broker-$1.name"
+}
+
 launch() {
-  local n="$1" seeds prefix=() security=()
+  local n="$1" name seeds prefix=() security=()
   (umask 077 && mkdir -p "$dir/broker-$n")
   printf '%s %s %s %s %s %s\n' "$client_port" "$cluster_port" "$data_port" "$http_port" "$kafka_port" "$walrus_port" >"$ports_file"
   seeds="$(seeds_for "$n")"
+  if ! has_cluster "$n" && [[ ! -f "$dir/broker-$n.name" ]]; then choose_name "$n"; fi
+  name="$(cat "$dir/broker-$n.name" 2>/dev/null || say "broker-$n")"
   choose_kafka_port "$n" >"$dir/broker-$n.kafka"
   choose_walrus_port "$n" >"$dir/broker-$n.walrus"
   if is_secure; then
@@ -220,7 +242,7 @@ launch() {
       --client-port "$(client_of "$n")" --cluster-port "$(cluster_of "$n")" --data-port "$(data_of "$n")" --http-port "$(http_of "$n")" \
       --kafka-port "$(<"$dir/broker-$n.kafka")" --walrus-port "$(<"$dir/broker-$n.walrus")" \
       --http-api true ${security[@]+"${security[@]}"} \
-      --display-name "broker-$n" --host-label "broker-$n" --join-seed-nodes "$seeds" \
+      --display-name "$name" --host-label "broker-$n" --join-seed-nodes "$seeds" \
       </dev/null >>"$(log_of "$n")" 2>&1
   ) &
   printf '%s' "$!" >"$(pid_file_of "$n")"
@@ -335,7 +357,7 @@ add() {
   local last
   need_build
   [[ -n "$(running)" ]] || fail "no broker is running; start the cluster first: bash run_cluster.sh start"
-  last="$(known | tail -n 1)"
+  last="$( (known && last_number) | sort -n | tail -n 1)"
   start_one $((last + 1))
   wait_until_settled
 }
@@ -385,6 +407,7 @@ Lose a broker, get it back, add one:
   bash run_cluster.sh start 2
   bash run_cluster.sh add
 
+eg-cli:  ./eg-cli --seeds $list
 Console: $scheme://127.0.0.1:$http_port/
 Health:  $scheme://127.0.0.1:$http_port/readyz     logs: bash run_cluster.sh logs     stop: bash run_cluster.sh stop
 TEXT
@@ -429,7 +452,7 @@ kill_one() {
 
 clean_one() {
   stop_these "$1"
-  rm -rf "$dir/broker-$1" "$dir/broker-$1".{kafka,walrus} "$(log_of "$1")" "$(pid_file_of "$1")"
+  rm -rf "$dir/broker-$1" "$dir/broker-$1".{kafka,walrus,name} "$(log_of "$1")" "$(pid_file_of "$1")"
   say "removed $dir/broker-$1"
 }
 

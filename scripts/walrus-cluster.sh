@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Three local Walrus nodes for `make cluster-up`, `cluster-bootstrap` and `cluster-down`.
-# WALRUS_CLUSTER_DIR, WALRUS_FIRST_CLIENT_PORT and WALRUS_FIRST_RAFT_PORT move the cluster.
+# WALRUS_CLUSTER_DIR, WALRUS_FIRST_CLIENT_PORT and WALRUS_FIRST_RAFT_PORT move the cluster. The native
+# and HTTP ports are the Raft port plus 100 and 200, or the next free ones.
 
 set -euo pipefail
 
@@ -23,13 +24,37 @@ is_running() {
   [[ "$command" == *"$program --node-id $1 "* ]]
 }
 
+is_free() {
+  node -e 'net.createServer().listen(+process.argv[1], "127.0.0.1", process.exit)' "$1" 2>/dev/null
+}
+
 check_port() {
-  node -e 'net.createServer().listen(+process.argv[1], "127.0.0.1", process.exit)' "$1" 2>/dev/null ||
-    fail "port $1 is in use. If run_cluster.sh has it, run: make stop"
+  is_free "$1" || fail "port $1 is in use. If run_cluster.sh has it, run: make stop"
+}
+
+# Steps by 3, so that the nodes cannot choose the same port. Prints 0 to let the system choose.
+free_port() {
+  local port
+  for ((port = $1; port < $1 + 30; port += 3)); do
+    if is_free "$port"; then echo "$port" && return; fi
+  done
+  echo 0
+}
+
+addresses() {
+  local n native http seeds="" console=""
+  for n in 1 2 3; do
+    read -r native http 2>/dev/null <"$dir/node_$n.ports" || continue
+    if ((native > 0)); then seeds+=",127.0.0.1:$native"; fi
+    if ((http > 0)); then console="${console:-http://127.0.0.1:$http/}"; fi
+  done
+  echo "Walrus:  ./walrus-cli --addr 127.0.0.1:$client_port"
+  if [[ -n "$seeds" ]]; then echo "eg-cli:  ./eg-cli --seeds ${seeds#,}"; fi
+  if [[ -n "$console" ]]; then echo "Console: $console"; fi
 }
 
 up() {
-  local n flags stopped=""
+  local n flags native http stopped=""
   mkdir -p "$dir"
   for n in 1 2 3; do
     if is_running "$n"; then echo "node $n is already running" && continue; fi
@@ -42,10 +67,14 @@ up() {
   for n in $stopped; do
     flags=(--node-id "$n" --data-dir "$dir" --raft-port $((raft_port + n - 1)) --client-port $((client_port + n - 1)))
     if ((n > 1)); then flags+=(--join "127.0.0.1:$raft_port"); fi
-    nohup node --no-memory-reducer "$program" "${flags[@]}" </dev/null >>"$dir/node_$n.log" 2>&1 &
+    native="$(free_port $((raft_port + 99 + n)))" http="$(free_port $((raft_port + 199 + n)))"
+    echo "$native $http" >"$dir/node_$n.ports"
+    EASTGUARD_CLIENT_PORT="$native" EASTGUARD_HTTP_PORT="$http" EASTGUARD_HTTP_API=true \
+      nohup node --no-memory-reducer "$program" "${flags[@]}" </dev/null >>"$dir/node_$n.log" 2>&1 &
     echo "$!" >"$dir/node_$n.pid"
     echo "started node $n on 127.0.0.1:$((client_port + n - 1)); its log is $dir/node_$n.log"
   done
+  addresses
 }
 
 # Whether node $1 knows the topic `logs`, three voters and their leader.
@@ -67,7 +96,8 @@ bootstrap() {
       ((SECONDS < 120)) || fail "node $n is not ready after 120 s: see $dir/node_$n.log"
     done
   done
-  echo "the cluster is ready: ./walrus-cli --addr 127.0.0.1:$client_port"
+  echo "the cluster is ready"
+  addresses
 }
 
 down() {

@@ -238,12 +238,28 @@ async function register(
       },
     )
   }
-  if (!log.state.nodes.has(nodeId)) await proposeWithRetry(log, { kind: 'AddNode', nodeId })
+  if (!log.state.nodes.has(nodeId)) await addNode(log, nodeId, settings.displayName)
   // The level may have risen while this broker was registering.
   checkFeatureLevel(log, level)
   if (recordedLevel(log, nodeId) !== level) {
     await proposeWithRetry(log, { kind: 'SetSupportedLevel', nodeId, level })
   }
+}
+
+/** A broker named `broker-N` takes the number N if it is free, whatever the order of joining. */
+async function addNode(log: ShardedLog, nodeId: NodeId, name: string): Promise<void> {
+  const [, digits] = /^broker-([1-9]\d{0,2})$/.exec(name) ?? []
+  try {
+    if (digits !== undefined)
+      return await proposeWithRetry(log, {
+        kind: 'AddNumberedNode',
+        nodeId,
+        number: Number(digits),
+      })
+  } catch (error) {
+    if (!(error instanceof EastGuardError) || error.code !== 'METADATA_CONFLICT') throw error
+  }
+  await proposeWithRetry(log, { kind: 'AddNode', nodeId })
 }
 
 /** Proposes an idempotent command, retrying transient errors indefinitely. */
