@@ -1,6 +1,8 @@
 // The JSON bodies of the HTTP API, shared by the listener and the web console.
 
-import type { Alert, BrokerSample } from './cluster/monitoring.ts'
+import type { Grant, Quota, TokenInfo } from './access/types.ts'
+import type { Alert, BrokerResources, BrokerSample } from './cluster/monitoring.ts'
+import type { TopicUsage } from './topic/usage.ts'
 
 /** Text if the bytes are valid UTF-8, otherwise base64. */
 export type JsonBytes = string | { readonly base64: string } | null
@@ -24,6 +26,29 @@ export interface ApiBroker {
   readonly diskFull: boolean
   readonly rangesLed: number
   readonly storedBytes: number | null
+}
+
+export interface ApiBrokerDetails extends ApiBroker {
+  /** Active ranges of which it holds a replica, as leader or follower. */
+  readonly rangesHeld: number
+  readonly shards: number
+  readonly shardsLed: number
+  /** Null if the broker is down, does not respond or runs release 0.1.0. */
+  readonly resources: Omit<BrokerResources, 'nodeId'> | null
+}
+
+export interface ApiBrokers {
+  readonly brokers: readonly ApiBrokerDetails[]
+}
+
+export interface ApiBrokerRange {
+  readonly topic: string
+  readonly range: number
+  readonly firstPartition: number
+  readonly endPartition: number
+  /** `sealed`: the broker holds only sealed segments of the range. */
+  readonly role: 'leader' | 'follower' | 'sealed'
+  readonly segments: number
 }
 
 export interface ApiCluster {
@@ -59,8 +84,33 @@ export interface ApiTopicSummary {
   readonly partitions: number
   readonly activeRanges: number
   readonly replicationFactor: number
+  /** The policy key, which may have no effect. See `retention`. */
   readonly retentionMs: number
+  /** The limits in effect. -1: none. */
+  readonly retention: { readonly ms: number; readonly bytes: number }
+  readonly cleanupPolicy: string
+  readonly tier: string
   readonly createdAtMs: number
+}
+
+export type WithUsage<Topic> = Topic & { readonly usage: TopicUsage }
+
+export interface ApiPartition {
+  readonly partition: number
+  readonly range: number
+  /** Node ids, leader first. */
+  readonly replicas: readonly string[]
+  readonly start: number
+  readonly end: number | null
+}
+
+export interface ApiTrimmed {
+  /** `start` is the first offset before the change, and `offset` after it. */
+  readonly partitions: readonly { partition: number; start: number; offset: number }[]
+}
+
+export interface ApiResized {
+  readonly ranges: readonly number[]
 }
 
 export interface ApiSegment {
@@ -112,16 +162,35 @@ export interface ApiGroupSummary {
   readonly kind: string
 }
 
+export interface ApiGroupStatus {
+  readonly state: 'active' | 'empty'
+  /** The sum over partitions with a commit. Null if an end is unknown, and for a named producer. */
+  readonly lag: number | null
+  /** The partitions that `lag` leaves out although they hold records, and those records. */
+  readonly uncommitted: { readonly partitions: number; readonly records: number }
+}
+
+export interface ApiListedGroup extends ApiGroupSummary {
+  /** Only on request. Null if the group's coordinator did not respond. */
+  readonly status?: (ApiGroupStatus & { readonly members: number }) | null | undefined
+}
+
 interface ApiCommit {
   readonly topic: string
   readonly partition: number
   readonly committed: number | null
 }
 
-export interface ApiGroup extends ApiGroupSummary {
-  /** The sum over partitions with a commit. Null if a partition's end is unknown. */
+export interface ApiGroupPartition extends ApiCommit {
+  readonly start: number
+  readonly end: number | null
   readonly lag: number | null
-  readonly partitions: readonly (ApiCommit & { end: number | null; lag: number | null })[]
+  /** The member that owns the partition. */
+  readonly memberId: string | null
+}
+
+export interface ApiGroup extends ApiGroupSummary, ApiGroupStatus {
+  readonly partitions: readonly ApiGroupPartition[]
   readonly members: readonly {
     memberId: string
     clientId: string
@@ -131,4 +200,28 @@ export interface ApiGroup extends ApiGroupSummary {
 
 export interface ApiReset {
   readonly partitions: readonly (ApiCommit & { offset: number })[]
+}
+
+export interface ApiPermissions {
+  /** The reason for each operation that the caller may not perform. */
+  readonly denied: Readonly<Record<string, string>>
+}
+
+export interface ApiUserSummary {
+  readonly name: string
+  readonly isAdmin: boolean
+  readonly hasPassword: boolean
+  readonly grantCount: number
+  readonly tokenCount: number
+}
+
+export interface ApiUser extends ApiUserSummary {
+  readonly grants: readonly Grant[]
+  readonly tokens: readonly TokenInfo[]
+  readonly quota: Quota
+}
+
+export interface ApiNewToken extends TokenInfo {
+  /** The secret. No later request returns it. */
+  readonly token: string
 }

@@ -13,6 +13,11 @@ import { HttpConnections } from './connections.ts'
 const REQUEST_TIMEOUT_MS = 10_000
 /** Disconnects a client that has stopped reading. */
 const IDLE_TIMEOUT_MS = 60_000
+/**
+ * A load balancer that reuses a connection just as the broker closes it answers 502, so it must be
+ * the one to close. Their idle times go up to 600 s. At the connection limit, idle ones go first.
+ */
+const KEEP_ALIVE_MS = 620_000
 const CLOSE_GRACE_MS = 1000
 
 export const nodeHttp: Http = { serve }
@@ -36,6 +41,7 @@ function serve(
     )
     const acceptor = tls && requireHttps(server, tls)
     server.timeout = IDLE_TIMEOUT_MS
+    server.keepAliveTimeout = KEEP_ALIVE_MS
     server.prependListener('connection', (socket) => connections.add(socket))
     // Once listening, an error means one failed accept (such as EMFILE) and is ignored.
     server.on('error', (cause) => {

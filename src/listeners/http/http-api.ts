@@ -15,9 +15,10 @@ import {
 import type { HttpRequest, HttpResponse } from '../../ports/http.ts'
 import { memoryOfRequest } from '../common/http-memory.ts'
 import { checkHost, checkOrigin, SECURITY_HEADERS } from './browser-guards.ts'
+import { reconnectResponse } from './event-stream.ts'
 import { openApiDocument } from './openapi.ts'
 import { errorResponse, HttpError, jsonBytes } from './responses.ts'
-import type { HttpApiPorts, Route } from './route.ts'
+import { type HttpApiPorts, METHODS, type Route } from './route.ts'
 import { ROUTES } from './routes.ts'
 
 /** Both are below the port's connection limit, which leaves room for health probes. */
@@ -88,7 +89,8 @@ export class HttpApi {
           error: error.message,
         })
       }
-      return errorResponse(error)
+      const isStream = findRoute(this.router, request.method, request.rawPath)?.data.isStream
+      return (isStream && reconnectResponse(request, error)) || errorResponse(error)
     })
     return { ...response, headers: { ...SECURITY_HEADERS, ...response.headers } }
   }
@@ -115,13 +117,11 @@ export class HttpApi {
     }
     const match = findRoute(this.router, method, path)
     if (match === undefined) return this.noRoute(method, path)
-    return this.run(api, match.data, decodeURIComponent(match.params?.['name'] ?? ''), request)
+    return this.run(api, match.data, match.params ?? {}, request)
   }
 
   private noRoute(method: string, path: string): HttpResponse {
-    const allow = ['GET', 'POST', 'DELETE']
-      .filter((each) => findRoute(this.router, each, path))
-      .join(', ')
+    const allow = METHODS.filter((each) => findRoute(this.router, each, path)).join(', ')
     const message = `there is no route for ${method} ${path}`
     const error = new HttpError(
       allow ? 405 : 404,
@@ -145,7 +145,7 @@ export class HttpApi {
   private async run(
     api: BrokerApi,
     route: Route,
-    name: string,
+    { name = '', id = '' }: Readonly<Record<string, string>>,
     request: HttpRequest,
   ): Promise<HttpResponse> {
     const controller = new AbortController()
@@ -178,7 +178,8 @@ export class HttpApi {
         memory,
         responseCharge: memory.lastingCharge('responses'),
         request,
-        name,
+        name: decodeURIComponent(name),
+        id: decodeURIComponent(id),
         signal: controller.signal,
       })
     } finally {

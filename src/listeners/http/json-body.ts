@@ -26,6 +26,7 @@ export async function readJson(
   cost: RequestCost,
   memory: ClientMemory,
   charges: Charge[],
+  prepare?: (body: unknown, text: string) => void,
 ): Promise<unknown> {
   // A browser cannot send this type to another origin without a preflight, which is refused.
   if (!/^application\/json\s*(;|$)/i.test(request.headers['content-type'] ?? '')) {
@@ -44,15 +45,37 @@ export async function readJson(
   const decoded = memory.charge(memory.poolFor(needed))
   charges.push(decoded)
   if (!(await decoded.add(needed))) throw disconnected()
-  return await memory.inTurn(needed, () => parseJson(bytes))
+  return await memory.inTurn(needed, () => {
+    const text = decodeText(bytes)
+    const body = parseJson(text)
+    prepare?.(body, text)
+    return body
+  })
 }
 
-function parseJson(bytes: Uint8Array): unknown {
+function decodeText(bytes: Uint8Array): string {
   try {
-    return JSON.parse(decoder.decode(bytes))
-  } catch (error) {
-    throw invalid(`the body is not valid JSON in UTF-8: ${messageOf(error)}`)
+    return decoder.decode(bytes)
+  } catch {
+    throw notJson('it is not UTF-8', 'save or encode the body as UTF-8')
   }
+}
+
+function parseJson(text: string): unknown {
+  if (text.trim() === '') throw notJson('it is empty', 'send a JSON object, such as {}')
+  try {
+    return JSON.parse(text)
+  } catch (error) {
+    // The parser may quote the body, which can hold a password.
+    const cause = messageOf(error).replace(/, (\.\.\.)?".*/s, '')
+    const hint =
+      'send one JSON object, with names and strings in double quotes, and without comments or trailing commas'
+    throw notJson(cause, hint)
+  }
+}
+
+function notJson(cause: string, hint: string): EastGuardError {
+  return invalid(`the body is not valid JSON: ${cause}`, hint)
 }
 
 const code = (character: string): number => character.charCodeAt(0)

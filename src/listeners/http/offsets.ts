@@ -1,9 +1,39 @@
 // Offset lookups for several partitions of a topic.
 
+import * as z from 'zod'
 import { EastGuardError } from '../../base/errors.ts'
-import type { OffsetQuery } from '../../broker/api.ts'
+import { disconnected, type OffsetQuery } from '../../broker/api.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
+import { PARTITIONS_MAX } from '../../model/topic/policy.ts'
+import { invalid } from './responses.ts'
 import type { Call } from './route.ts'
+import { boundedArray } from './validation.ts'
+
+const MEMORY_PER_PARTITION = 1024
+
+type Position =
+  | 'earliest'
+  | 'latest'
+  | { readonly timestamp: number }
+  | { readonly offset: number }
+  | { readonly offsets: readonly { readonly partition: number; readonly offset: number }[] }
+
+const NATURAL = z.int().min(0)
+
+export const POSITION: z.ZodType<Position> = z.union(
+  [
+    z.enum(['earliest', 'latest']),
+    z.strictObject({ timestamp: NATURAL }),
+    z.strictObject({ offset: NATURAL }),
+    z.strictObject({
+      offsets: boundedArray(
+        z.strictObject({ partition: NATURAL, offset: NATURAL }),
+        PARTITIONS_MAX,
+      ),
+    }),
+  ],
+  'expected "earliest", "latest", {"timestamp": ms}, {"offset": n} or {"offsets": [{"partition", "offset"}]}',
+)
 
 export function checkPartition({ name, policy }: TopicView, partition: number): number {
   if (partition < policy.partitions) return partition
@@ -32,4 +62,47 @@ export async function offsetsAt(
       return [partitions[i] as number, result.offset]
     }),
   )
+}
+
+function givenOffsets(
+  topic: TopicView,
+  position: Extract<Position, { offset: number } | { offsets: unknown }>,
+  only: number | undefined,
+): Map<number, number> {
+  if ('offset' in position)
+    return new Map(partitionsOf(topic, only).map((partition) => [partition, position.offset]))
+  const { offsets } = position
+  const given = new Map(offsets.map((each) => [checkPartition(topic, each.partition), each.offset]))
+  if (only === undefined && given.size === offsets.length && given.size > 0) return given
+  throw invalid(
+    'offsets must name one or more partitions, each once',
+    'leave out repeated partitions and the field partition',
+  )
+}
+
+/** Maps each partition to its offset. A given offset must lie between `floorOf` and the end. */
+export async function resolvePosition(
+  call: Call,
+  topic: TopicView,
+  position: Position,
+  only: number | undefined,
+  floorOf: (partition: number) => number,
+): Promise<Map<number, number>> {
+  // The body may be small, but the work and the response grow with the topic.
+  const bytes = partitionsOf(topic, only).length * MEMORY_PER_PARTITION
+  if (!(await call.memory.lastingCharge('polls').add(bytes))) throw disconnected()
+  if (typeof position === 'string' || 'timestamp' in position) {
+    const at = typeof position === 'string' ? position : position.timestamp
+    return await offsetsAt(call, topic, partitionsOf(topic, only), at)
+  }
+  const given = givenOffsets(topic, position, only)
+  for (const [partition, end] of await offsetsAt(call, topic, [...given.keys()], 'latest')) {
+    const [floor, offset] = [floorOf(partition), given.get(partition) as number]
+    if (offset >= floor && offset <= end) continue
+    const message = `partition ${partition} accepts offsets ${floor} to ${end}, not ${offset}`
+    throw new EastGuardError('OFFSET_OUT_OF_RANGE', message, {
+      hint: 'choose an offset in that span',
+    })
+  }
+  return given
 }

@@ -5,11 +5,11 @@ import type { Route } from './route.ts'
 import { ROUTES } from './routes.ts'
 import { ERROR } from './schemas.ts'
 
-const NAME_PARAMETER = { name: 'name', in: 'path', required: true, schema: { type: 'string' } }
+const PATH_PARAMETER = /:(\w+)/g
 
-function content(schema: z.ZodType, type: string = 'application/json'): object {
+function content(schema: z.ZodType, type: string = 'application/json', example?: object): object {
   const { $schema: _dialect, ...rest } = z.toJSONSchema(schema, { io: 'input' })
-  return { [type]: { schema: rest } }
+  return { [type]: { schema: rest, example } }
 }
 
 function operationOf(route: Route): object {
@@ -19,10 +19,17 @@ function operationOf(route: Route): object {
     operationId: route.id,
     summary: route.summary,
     parameters: [
-      ...(route.path.includes(':name') ? [NAME_PARAMETER] : []),
+      ...Array.from(route.path.matchAll(PATH_PARAMETER), ([, name]) => ({
+        name,
+        in: 'path',
+        required: true,
+        schema: { type: 'string' },
+      })),
       ...query.map(([name, schema]) => ({ name, in: 'query', schema })),
     ],
-    ...(route.body && { requestBody: { required: true, content: content(route.body) } }),
+    ...(route.body && {
+      requestBody: { required: true, content: content(route.body, undefined, route.example) },
+    }),
     responses: {
       200: { description: route.isStream ? 'The data of each event' : 'Success', content: result },
       ...('isPartial' in route && { 207: { description: 'Some items failed', content: result } }),
@@ -34,7 +41,7 @@ function operationOf(route: Route): object {
 export function openApiDocument(version: string): object {
   const paths: Record<string, object> = {}
   for (const route of ROUTES) {
-    const path = route.path.replace(':name', '{name}')
+    const path = route.path.replace(PATH_PARAMETER, '{$1}')
     paths[path] = { ...paths[path], [route.method.toLowerCase()]: operationOf(route) }
   }
   return {

@@ -2,27 +2,32 @@
 
 import * as z from 'zod'
 import type { ApiList } from '../../model/http-api.ts'
-import { wholeNumber } from './route.ts'
+import { wholeNumber } from './validation.ts'
 
-interface PageQuery {
-  readonly search: string
+interface Slice {
   readonly skip: number
   readonly limit: number
 }
 
-export const PAGE_QUERY: z.ZodType<PageQuery> = z.strictObject({
-  search: z.string().default('').describe('Part of the name, in any case.'),
+export const SLICE: { readonly [Key in keyof Slice]: z.ZodType<number> } = {
   skip: wholeNumber(0).default(0),
   limit: wholeNumber(1, 1000).default(100),
-})
+}
 
-export function pageOf<T>(
+export const PAGE: typeof SLICE & { readonly search: z.ZodType<string> } = {
+  search: z.string().default('').describe('Part of the name, in any case.'),
+  ...SLICE,
+}
+
+export function matching<T>(
   all: readonly T[],
   nameOf: (item: T) => string,
-  { search, skip, limit }: PageQuery,
-): ApiList<T> {
+  search: string,
+): readonly T[] {
   const needle = search.toLowerCase()
-  const matches =
-    needle === '' ? all : all.filter((item) => nameOf(item).toLowerCase().includes(needle))
-  return { total: matches.length, items: matches.slice(skip, skip + limit) }
+  return needle === '' ? all : all.filter((item) => nameOf(item).toLowerCase().includes(needle))
+}
+
+export function pageOf<T>(all: readonly T[], { skip, limit }: Slice): ApiList<T> {
+  return { total: all.length, items: all.slice(skip, skip + limit) }
 }

@@ -26,11 +26,18 @@ const HEADER_BYTES = 24
 /** The next offset of each partition, in the order in which they will be read. */
 export type Positions = Map<number, number>
 
+const CURSOR_HINT = 'pass the cursor of an earlier page unchanged, or start without one'
+
 /** A cursor is `topicId.partition-offset.partition-offset...`. */
+export function isCursor(text: string): boolean {
+  return /^[0-9a-f]+(\.\d{1,6}-\d{1,15})+$/.test(text)
+}
+
 export function parseCursor(cursor: string, topicId: TopicId): Positions {
-  if (!/^[0-9a-f]+(\.\d{1,6}-\d{1,15})+$/.test(cursor)) throw invalid('the cursor is malformed')
+  if (!isCursor(cursor)) throw invalid('the cursor is malformed', CURSOR_HINT)
   const [id, ...pairs] = cursor.split('.')
-  if (id !== topicId) throw invalid('the cursor belongs to another topic, or to a deleted one')
+  if (id !== topicId)
+    throw invalid('the cursor belongs to another topic, or to a deleted one', CURSOR_HINT)
   return new Map(pairs.map((pair) => pair.split('-').map(Number) as [number, number]))
 }
 

@@ -1,7 +1,7 @@
 // JSON responses, and the HTTP status of each error.
 
 import { utf8 } from '../../base/bytes.ts'
-import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import { EastGuardError, ERRORS, type ErrorCode } from '../../base/errors.ts'
 import type { ApiError } from '../../model/http-api.ts'
 import type { HttpResponse } from '../../ports/http.ts'
 
@@ -14,7 +14,11 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
   UNKNOWN_TOPIC: 404,
   UNKNOWN_PARTITION: 404,
   UNKNOWN_GROUP: 404,
+  UNKNOWN_USER: 404,
+  UNKNOWN_BROKER: 404,
   TOPIC_EXISTS: 409,
+  USER_EXISTS: 409,
+  RANGE_FIXED: 409,
   GROUP_ACTIVE: 409,
   RECORDS_LOST: 410,
   BATCH_TOO_LARGE: 413,
@@ -34,6 +38,16 @@ const HINTS: Partial<Record<ErrorCode, string>> = {
   TOPIC_EXISTS: 'use another name; the API accepts an equal policy with "ifNotExists": true',
 }
 
+/** The same for errors that have no more specific hint. */
+const DEFAULT_HINTS: Partial<Record<ErrorCode, string>> = {
+  AUTH_DISABLED: 'set auth on the brokers to manage users',
+  INVALID_ARGUMENT: 'correct the request and send it again',
+  NOT_AUTHORIZED: 'ask an administrator for the grant',
+  UNKNOWN_BROKER: 'use a number or node id from the list of brokers',
+  UNKNOWN_USER: 'check the name in the list of users',
+  USER_EXISTS: "use another name, or change that user's password",
+}
+
 /** An error of the HTTP layer itself. */
 export class HttpError extends EastGuardError {
   readonly status: number
@@ -44,8 +58,8 @@ export class HttpError extends EastGuardError {
   }
 }
 
-export function invalid(message: string): EastGuardError {
-  return new EastGuardError('INVALID_ARGUMENT', message)
+export function invalid(message: string, hint: string): EastGuardError {
+  return new EastGuardError('INVALID_ARGUMENT', message, { hint })
 }
 
 function json(status: number, value: unknown): HttpResponse {
@@ -57,7 +71,8 @@ export function jsonBytes(value: unknown): Uint8Array {
 }
 
 export function errorBody({ code, message, hint, retriable }: EastGuardError): ApiError {
-  return { code, message, hint: HINTS[code] ?? hint, retriable }
+  const fallback = hint === ERRORS[code].hint ? DEFAULT_HINTS[code] : undefined
+  return { code, message, hint: HINTS[code] ?? fallback ?? hint, retriable }
 }
 
 export function errorResponse(error: EastGuardError): HttpResponse {

@@ -14,7 +14,8 @@ import type { HttpRequest, HttpResponse } from '../../ports/http.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Random } from '../../ports/random.ts'
 import { readJson } from './json-body.ts'
-import { invalid, jsonBytes } from './responses.ts'
+import { jsonBytes } from './responses.ts'
+import { parseBody, parseQuery } from './validation.ts'
 
 /** The costs of routes. An item is a JSON value of the body. */
 export const PLAIN: RequestCost = { itemBytes: 192 }
@@ -40,19 +41,27 @@ export interface Call {
   readonly request: HttpRequest
   /** The decoded `:name` of the path. */
   readonly name: string
+  /** The decoded `:id` of the path. */
+  readonly id: string
   /** Aborts when the client disconnects, its credential is revoked or the broker stops. */
   readonly signal: AbortSignal
 }
 
+export const METHODS = ['GET', 'POST', 'PATCH', 'DELETE'] as const
+
 interface Definition<Query, Body, Result> {
   readonly id: string
-  readonly method: 'GET' | 'POST' | 'DELETE'
+  readonly method: (typeof METHODS)[number]
   readonly path: string
   readonly summary: string
   readonly cost: RequestCost
   readonly query?: z.ZodType<Query>
   readonly body?: z.ZodType<Body>
+  /** A valid body, for the OpenAPI document and the hints of errors. */
+  readonly example?: object
   readonly response: z.ZodType<Result>
+  /** Changes the parsed body before it is validated. `text` is its source. */
+  readonly prepare?: (body: unknown, text: string) => void
   /** Rejects if the caller may not use the route. Runs before the body is read. */
   authorize?(call: Call): Promise<void>
   /** Whether the result is a partial failure, which has status 207. */
@@ -72,15 +81,19 @@ export function jsonRoute<Query, Body, Result>(
   return {
     ...definition,
     async respond(call) {
-      const query = parse<unknown>(definition.query ?? NO_QUERY, call.request.query, 'query')
+      const query = parseQuery<unknown>(definition.query ?? NO_QUERY, call.request.query)
       await definition.authorize?.(call)
-      const { cost } = definition
+      const { cost, example } = definition
       const { memory, request } = call
       const charges: Charge[] = []
       try {
         const body =
           definition.body &&
-          parse(definition.body, await readJson(request, cost, memory, charges), 'body')
+          parseBody(
+            definition.body,
+            await readJson(request, cost, memory, charges, definition.prepare),
+            example,
+          )
         let status = 200
         const bytes = await buildBody(call, cost, async () => {
           const result = await handle(call, query as Query, body as Body)
@@ -111,27 +124,3 @@ async function buildBody(
 }
 
 const NO_QUERY = z.strictObject({})
-
-export function parse<T>(schema: z.ZodType<T>, value: unknown, where: string): T {
-  const result = schema.safeParse(value)
-  if (result.success) return result.data
-  const [issue] = result.error.issues
-  throw invalid(`${[where, ...(issue?.path ?? [])].join('.')}: ${issue?.message}`.slice(0, 500))
-}
-
-/** A query parameter in decimal digits. */
-export function wholeNumber(min: number, max: number = Number.MAX_SAFE_INTEGER): z.ZodType<number> {
-  const toNumber = (text: unknown): unknown => (/^-?\d+$/.test(String(text)) ? Number(text) : text)
-  const bounds = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`
-  const number = z.number(`expected a whole number ${bounds}`)
-  return z.preprocess(toNumber, number.int().min(min).max(max))
-}
-
-/** Checks the length first, so that an oversized array is not validated item by item. */
-export function boundedArray<T>(item: z.ZodType<T>, max: number): z.ZodType<T[]> {
-  return z.preprocess((value, context) => {
-    if (Array.isArray(value) && value.length > max)
-      context.addIssue(`at most ${max} items are allowed`)
-    return value
-  }, z.array(item).max(max))
-}

@@ -1,6 +1,7 @@
 // The response schemas of the OpenAPI document, checked against model/http-api.ts by the compiler.
 
 import * as z from 'zod'
+import { ACCESS_OPERATIONS, RESOURCE_TYPES } from '../../model/access/types.ts'
 import type * as Api from '../../model/http-api.ts'
 
 const text = z.string()
@@ -14,7 +15,10 @@ export const TEXT: z.ZodType<string> = text.refine(
 
 export const BYTES: z.ZodType<Api.JsonBytes> = z.union(
   [TEXT, z.strictObject({ base64: z.base64() }), z.null()],
-  'expected a string, null or {"base64": "..."}; send a JSON document as a string',
+  {
+    error: ({ input }) =>
+      input === undefined ? undefined : 'expected a string of base64 in {"base64": "..."}',
+  },
 )
 
 export const ERROR: z.ZodType<Api.ApiError> = z.object({
@@ -22,6 +26,24 @@ export const ERROR: z.ZodType<Api.ApiError> = z.object({
   message: text,
   hint: text,
   retriable: z.boolean(),
+})
+
+function listOf<Item>(item: z.ZodType<Item>): z.ZodType<Api.ApiList<Item>> {
+  return z.object({ total: int.describe('The matches on all pages.'), items: z.array(item) })
+}
+
+const broker = z.object({
+  nodeId: text,
+  nodeNumber: int,
+  displayName: text,
+  host: text,
+  clientPort: int,
+  state: text,
+  role: text,
+  rackLabel: text,
+  diskFull: z.boolean(),
+  rangesLed: int,
+  storedBytes: unknownInt,
 })
 
 export const CLUSTER: z.ZodType<Api.ApiCluster> = z.object({
@@ -34,22 +56,40 @@ export const CLUSTER: z.ZodType<Api.ApiCluster> = z.object({
   underReplicated: int,
   unavailable: int,
   issues: z.array(z.object({ topic: text, range: int, kind: text, why: text })),
+  brokers: z.array(broker),
+})
+
+export const BROKERS: z.ZodType<Api.ApiBrokers> = z.object({
   brokers: z.array(
-    z.object({
-      nodeId: text,
-      nodeNumber: int,
-      displayName: text,
-      host: text,
-      clientPort: int,
-      state: text,
-      role: text,
-      rackLabel: text,
-      diskFull: z.boolean(),
-      rangesLed: int,
-      storedBytes: unknownInt,
+    broker.extend({
+      rangesHeld: int,
+      shards: int,
+      shardsLed: int,
+      resources: z
+        .object({
+          version: text,
+          uptimeMs: int,
+          diskTotalBytes: z.number(),
+          diskFreeBytes: z.number(),
+          memoryBytes: unknownInt.describe('Its resident size.'),
+          memoryBudgetBytes: z.number(),
+        })
+        .nullable()
+        .describe('Null if the broker is down, does not respond or runs release 0.1.0.'),
     }),
   ),
 })
+
+export const BROKER_RANGES: z.ZodType<Api.ApiList<Api.ApiBrokerRange>> = listOf(
+  z.object({
+    topic: text,
+    range: int,
+    firstPartition: int,
+    endPartition: int.describe('Exclusive.'),
+    role: z.enum(['leader', 'follower', 'sealed']),
+    segments: int,
+  }),
+)
 
 export const ALERTS: z.ZodType<Api.ApiAlerts> = z.object({
   alerts: z.array(
@@ -87,16 +127,30 @@ const topicSummary = z.object({
   partitions: int,
   activeRanges: int,
   replicationFactor: int,
-  retentionMs: int,
+  retentionMs: int.describe('The policy key, which may have no effect.'),
+  retention: z.object({ ms: int, bytes: int }).describe('The limits in effect. -1: none.'),
+  cleanupPolicy: text,
+  tier: text,
   createdAtMs: int,
 })
 
-export const TOPICS: z.ZodType<Api.ApiList<Api.ApiTopicSummary>> = z.object({
-  total: int,
-  items: z.array(topicSummary),
-})
+const usage = z
+  .object({
+    bytes: unknownInt.describe('The size of one copy.'),
+    records: unknownInt,
+    recordsIsUpperBound: z.boolean().describe('True once the topic has been compacted.'),
+    recordsPerSecond: z
+      .number()
+      .nullable()
+      .describe("Since this broker's previous measurement, if that was 1 to 60 s ago."),
+  })
+  .describe('A figure is null if a broker that it depends on did not report.')
 
-export const TOPIC: z.ZodType<Api.ApiTopic> = topicSummary.extend({
+export const TOPICS: z.ZodType<Api.ApiList<Api.WithUsage<Api.ApiTopicSummary>>> = listOf(
+  topicSummary.extend({ usage }),
+)
+
+const topic = topicSummary.extend({
   policy: z.record(text, text),
   ranges: z.array(
     z.object({
@@ -111,6 +165,33 @@ export const TOPIC: z.ZodType<Api.ApiTopic> = topicSummary.extend({
       ),
     }),
   ),
+})
+
+export const TOPIC: z.ZodType<Api.ApiTopic> = topic
+export const MEASURED_TOPIC: z.ZodType<Api.WithUsage<Api.ApiTopic>> = topic.extend({ usage })
+
+export const PARTITIONS: z.ZodType<Api.ApiList<Api.ApiPartition>> = listOf(
+  z.object({
+    partition: int,
+    range: int,
+    replicas: z.array(text).describe('Node ids, leader first.'),
+    start: int,
+    end: unknownInt,
+  }),
+)
+
+export const TRIMMED: z.ZodType<Api.ApiTrimmed> = z.object({
+  partitions: z.array(
+    z.object({
+      partition: int,
+      start: int.describe('The first offset before the change.'),
+      offset: int.describe('The first offset after it.'),
+    }),
+  ),
+})
+
+export const RESIZED: z.ZodType<Api.ApiResized> = z.object({
+  ranges: z.array(int).describe('The new ranges.'),
 })
 
 export const RECORD_PAGE: z.ZodType<Api.ApiRecordPage> = z.object({
@@ -136,14 +217,23 @@ export const PRODUCED: z.ZodType<Api.ApiProduced> = z.object({
 const groupSummary = z.object({ group: text, kind: text })
 const commit = z.object({ topic: text, partition: int, committed: unknownInt })
 
-export const GROUPS: z.ZodType<Api.ApiList<Api.ApiGroupSummary>> = z.object({
-  total: int,
-  items: z.array(groupSummary),
+const groupStatus = z.object({
+  state: z.enum(['active', 'empty']),
+  lag: unknownInt.describe('The sum over partitions with a commit.'),
+  uncommitted: z
+    .object({ partitions: int, records: int })
+    .describe('The partitions that hold records but have no commit, and those records.'),
 })
 
+export const GROUPS: z.ZodType<Api.ApiList<Api.ApiListedGroup>> = listOf(
+  groupSummary.extend({ status: groupStatus.extend({ members: int }).nullable().optional() }),
+)
+
 export const GROUP: z.ZodType<Api.ApiGroup> = groupSummary.extend({
-  lag: unknownInt,
-  partitions: z.array(commit.extend({ end: unknownInt, lag: unknownInt })),
+  ...groupStatus.shape,
+  partitions: z.array(
+    commit.extend({ start: int, end: unknownInt, lag: unknownInt, memberId: text.nullable() }),
+  ),
   members: z.array(
     z.object({
       memberId: text,
@@ -158,3 +248,39 @@ export const RESET: z.ZodType<Api.ApiReset> = z.object({
 })
 
 export const DELETED: z.ZodType<{ deleted: string }> = z.object({ deleted: text })
+
+export const CHANGED: z.ZodType<{ changed: boolean }> = z.object({ changed: z.boolean() })
+
+export const PERMISSIONS: z.ZodType<Api.ApiPermissions> = z.object({
+  denied: z.record(text, text).describe('The reason for each operation that is not allowed.'),
+})
+
+const userSummary = z.object({
+  name: text,
+  isAdmin: z.boolean(),
+  hasPassword: z.boolean(),
+  grantCount: int,
+  tokenCount: int,
+})
+const tokenInfo = z.object({ id: text, label: text, expiresAtMs: int })
+
+export const USERS: z.ZodType<Api.ApiList<Api.ApiUserSummary>> = listOf(userSummary)
+
+export const USER: z.ZodType<Api.ApiUser> = userSummary.extend({
+  grants: z.array(
+    z.object({
+      operation: z.enum(ACCESS_OPERATIONS),
+      resource: z.enum(RESOURCE_TYPES),
+      name: text,
+      prefix: z.boolean(),
+    }),
+  ),
+  tokens: z.array(tokenInfo),
+  quota: z
+    .object({ produceBytesPerSecond: int, consumeBytesPerSecond: int, connections: int })
+    .describe('Limits on each broker. 0: none.'),
+})
+
+export const NEW_TOKEN: z.ZodType<Api.ApiNewToken> = tokenInfo.extend({
+  token: text.describe('The secret. No later request returns it.'),
+})

@@ -7,26 +7,67 @@ import { ROUTES } from '../../../src/listeners/http/routes.ts'
 import type { HttpRequest } from '../../../src/ports/http.ts'
 import { HttpClient, nextEvent, withHttp } from '../listeners/http/client.ts'
 import { checkOperation, type MatrixCase, NAME } from './matrix.ts'
-import { login, REQUIRED, type SecuredCluster, topicGrant } from './support.ts'
+import { login, outcomeOf, PASSWORD, REQUIRED, type SecuredCluster, topicGrant } from './support.ts'
 
 const RESET = { topic: NAME, to: 'earliest' }
 
-const CASES: Record<string, Omit<MatrixCase<HttpClient>, 'send'> & { body?: unknown }> = {
+const OTHER = 'other'
+const GRANTS = { grants: [topicGrant('consume', NAME)] }
+
+interface HttpCase extends Omit<MatrixCase<HttpClient>, 'send'> {
+  readonly body?: unknown
+  /** The `:name` of the path. Default: NAME. */
+  readonly name?: string
+  readonly query?: string
+}
+
+const ADMIN: HttpCase = { needs: ['admin cluster'], name: OTHER }
+
+/** By route id. A further case of a route has a suffix. */
+const CASES: Record<string, HttpCase> = {
   describeCluster: { needs: [] },
   listAlerts: { needs: [] },
   sampleTraffic: { needs: [] },
   whoami: { needs: [] },
+  listPermissions: { needs: [] },
+  listBrokers: { needs: [] },
+  listBrokerRanges: { needs: ['describe topic'], name: '1' },
+  drainBroker: { ...ADMIN, name: '1', body: { undo: true } },
   listTopics: { needs: ['describe topic'] },
+  'listTopics by size': { needs: ['describe topic'], query: '?sort=bytes' },
   createTopic: { needs: ['create topic'], body: { name: NAME }, allowed: 'TOPIC_EXISTS' },
   describeTopic: { needs: ['describe topic'] },
+  listPartitions: { needs: ['describe topic'] },
+  alterTopic: { needs: ['reshape topic'], body: { policy: { retention_ms: '1d' } } },
+  'alterTopic dry run': { needs: ['reshape topic'], body: { policy: {}, dryRun: true } },
+  addPartitions: { needs: ['reshape topic'], body: { total: 3 } },
+  trimTopic: { needs: ['delete topic'], body: { before: 'latest' } },
+  'trimTopic dry run': { needs: ['delete topic'], body: { before: 'latest', dryRun: true } },
+  compactTopic: { needs: ['reshape topic'], body: {}, allowed: 'INVALID_POLICY' },
+  splitRange: { needs: ['reshape topic'], body: { range: 0 } },
+  mergeRanges: { needs: ['reshape topic'], body: { left: 0, right: 1 }, allowed: 'RANGE_FIXED' },
   deleteTopic: { needs: ['delete topic'] },
   produce: { needs: ['produce topic'], body: { records: [{ value: 'v' }] } },
   read: { needs: ['consume topic'] },
   tail: { needs: ['consume topic'] },
   listGroups: { needs: ['describe group'] },
+  'listGroups with status': { needs: ['describe group'], query: '?status=true' },
+  'listGroups of a topic': { needs: ['describe group', 'describe topic'], query: `?topic=${NAME}` },
   describeGroup: { needs: ['describe group'] },
   resetOffsets: { needs: ['consume group', 'consume topic'], body: RESET },
   deleteGroup: { needs: ['delete group'] },
+  listUsers: { ...ADMIN, query: `?search=${OTHER}` },
+  describeUser: ADMIN,
+  'describeUser, own': { needs: [] },
+  createUser: { ...ADMIN, body: { name: 'new' } },
+  deleteUser: ADMIN,
+  setPassword: { ...ADMIN, body: { password: PASSWORD } },
+  setQuota: { ...ADMIN, name: NAME, body: { connections: 0 } },
+  grant: { ...ADMIN, name: NAME, body: GRANTS },
+  revoke: { ...ADMIN, body: GRANTS },
+  createToken: { ...ADMIN, body: {} },
+  'createToken, own': { needs: [], body: {} },
+  revokeToken: ADMIN,
 }
 
 function headersOf(credentials?: Credentials): HttpRequest['headers'] {
@@ -38,24 +79,32 @@ function connect(cluster: SecuredCluster, credentials?: Credentials): HttpClient
   return new HttpClient(cluster, { tls: {}, headers: headersOf(credentials) })
 }
 
-for (const { id, method, path } of ROUTES) {
-  test(`${method} ${path} is allowed only with its grants`, () =>
-    withHttp(1, REQUIRED, (cluster) => {
-      const found = CASES[id] ?? assert.fail(`${id} has no case in the matrix`)
+test('every route has a case in the matrix', () => {
+  assert.deepEqual(
+    ROUTES.filter(({ id }) => !(id in CASES)),
+    [],
+  )
+})
+
+for (const [title, found] of Object.entries(CASES)) {
+  const { method, path } =
+    ROUTES.find(({ id }) => id === title.split(/[ ,]/)[0]) ?? assert.fail(title)
+  const target = path.replace(':name', found.name ?? NAME).replace(':id', '0'.repeat(16))
+  test(`${method} ${path} (${title}) is allowed only with its grants`, () =>
+    withHttp(1, REQUIRED, async (cluster) => {
       const send = async (client: HttpClient): Promise<string> => {
-        const reply = await client.send<{ total?: number }>(
-          `${method} ${path.replace(':name', NAME)}`,
-          found.body,
-        )
+        const line = `${method} ${target}${found.query ?? ''}`
+        const reply = await client.send<{ total?: number }>(line, found.body)
         return reply.body.total === 0 ? 'NOT_AUTHORIZED' : reply.outcome
       }
       const createGroup = (): Promise<unknown> =>
         connect(cluster, login('admin')).ok(`POST /v1/groups/${NAME}/reset`, RESET)
-      return checkOperation(
+      const createUser = (): Promise<string> => outcomeOf(cluster.access.createUser(OTHER))
+      await checkOperation(
         cluster,
         (credentials) => connect(cluster, credentials),
         { ...found, send },
-        path.includes('groups') ? createGroup : undefined,
+        path.includes('groups') ? createGroup : path.includes('users') ? createUser : undefined,
       )
     }))
 }

@@ -45,6 +45,7 @@ const BODIES: Readonly<Record<string, unknown>> = {
     records: [
       { key: 'k', value: { base64: 'AA==' }, headers: [{ key: 'h', value: null }] },
       { value: 'v', partition: 0, timestamp: 5 },
+      { key: 1, value: { a: [1, ' '] }, headers: { h: 2 } },
     ],
   },
   createTopic: { name: 'u', policy: { partitions: 1, retention_ms: 1000 }, ifNotExists: true },
@@ -71,12 +72,12 @@ test('damaged queries, cursors and JSON bodies get typed errors and leave no mem
       const cursor = `${await createTopic(cluster)}.0-0`
       const statuses = new Set<number>()
       for (let i = 0; i < REQUESTS; i++) {
-        const { id, method, path } = pick(rng, routes)
+        const { id, method, path, example } = pick(rng, routes)
         const query = new URLSearchParams()
         if (method === 'GET' && rng.below(3) === 0) query.set('cursor', damagedText(rng, cursor))
         else if (method === 'GET')
           query.set(pick(rng, PARAMETERS), JSON.stringify(pick(rng, VALUES)).replaceAll('"', ''))
-        const valid = BODIES[id] ?? {}
+        const valid = BODIES[id] ?? example ?? {}
         const body =
           rng.below(2) === 0
             ? damaged(rng, utf8(JSON.stringify(valid)))

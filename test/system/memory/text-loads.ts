@@ -21,6 +21,7 @@ function http(name: string, line: string, body: () => string = () => ''): Load {
 const BODIES: Record<string, Record<string, () => unknown>> = {
   produce: {
     'large values': () => ({ records: Array(5).fill({ value: 'x'.repeat(800_000) }) }),
+    documents: () => ({ records: Array(1000).fill({ value: Array(290).fill('x'.repeat(10)) }) }),
     headers: () => ({
       records: Array(1000).fill({ value: '', headers: Array(64).fill({ key: 'k', value: '' }) }),
     }),
@@ -34,6 +35,8 @@ const NAMES: Record<string, readonly string[]> = {
   read: ['full', 'bomb', 'headers'],
   tail: ['full', 'bomb', 'headers'],
   describeTopic: ['wide'],
+  listPartitions: ['wide'],
+  listBrokerRanges: ['1'],
   describeGroup: ['group'],
 }
 

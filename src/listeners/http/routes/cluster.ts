@@ -1,9 +1,11 @@
 // The cluster's state and the caller's identity.
 
 import * as z from 'zod'
+import { OPERATIONS_OF, RESOURCE_TYPES } from '../../../model/access/types.ts'
 import { LATENCY_BUCKETS_SECONDS } from '../../../model/cluster/monitoring.ts'
+import { GROUP_NAME_MAX } from '../../../model/group/name.ts'
 import { jsonRoute, PLAIN, type Route, STATUS } from '../route.ts'
-import { ALERTS, CLUSTER, TRAFFIC } from '../schemas.ts'
+import { ALERTS, CLUSTER, PERMISSIONS, TRAFFIC } from '../schemas.ts'
 
 export const CLUSTER_ROUTES: readonly Route[] = [
   jsonRoute(
@@ -42,6 +44,29 @@ export const CLUSTER_ROUTES: readonly Route[] = [
       response: z.object({ auth: z.string(), user: z.string(), method: z.string() }),
     },
     ({ api, context }) => api.access.whoami(context),
+  ),
+  jsonRoute(
+    {
+      id: 'listPermissions',
+      method: 'GET',
+      path: '/v1/whoami/permissions',
+      summary: 'Explain which operations the caller may not perform on a resource',
+      cost: PLAIN,
+      query: z.strictObject({
+        resource: z.enum(RESOURCE_TYPES).default('cluster'),
+        name: z.string().max(GROUP_NAME_MAX).default('').describe('Of the topic or group.'),
+      }),
+      response: PERMISSIONS,
+    },
+    async ({ api, context }, { resource, name }) => {
+      const denials = OPERATIONS_OF[resource].map(async (operation) => {
+        const action = { operation, resource, name: resource === 'cluster' ? '' : name }
+        if (api.access.allows(context, action)) return []
+        const { allowed, reason } = await api.access.check(context, action, '')
+        return allowed ? [] : [[operation, reason] as const]
+      })
+      return { denied: Object.fromEntries((await Promise.all(denials)).flat()) }
+    },
   ),
   jsonRoute(
     {

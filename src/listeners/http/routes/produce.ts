@@ -1,28 +1,19 @@
 // Writing records. The broker partitions and batches them and forwards them to their leaders.
 
-import * as z from 'zod'
 import { EastGuardError } from '../../../base/errors.ts'
 import { ACKS_ALL, type AppendResult, append } from '../../../broker/api.ts'
-import { BatchBuilder, TIMESTAMP_MAX } from '../../../model/batch/encode.ts'
+import { BatchBuilder } from '../../../model/batch/encode.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { partitionOf } from '../../../model/topic/partitioner.ts'
 import { isCompacted } from '../../../model/topic/policy.ts'
 import { fromJsonBytes } from '../json-bytes.ts'
 import { checkPartition } from '../offsets.ts'
+import { type NewRecord, PRODUCE_BODY, toStoredForms } from '../record-body.ts'
 import { errorBody } from '../responses.ts'
-import { boundedArray, type Call, jsonRoute, PLAIN, type Route } from '../route.ts'
-import { BYTES, PRODUCED, TEXT } from '../schemas.ts'
+import { type Call, jsonRoute, PLAIN, type Route } from '../route.ts'
+import { PRODUCED } from '../schemas.ts'
 
 const TIMEOUT_MS = 30_000
-
-const RECORD = z.strictObject({
-  key: BYTES.default(null),
-  value: BYTES,
-  headers: boundedArray(z.strictObject({ key: TEXT, value: BYTES }), 64).default([]),
-  partition: z.int().min(0).optional(),
-  timestamp: z.int().min(-1).max(TIMESTAMP_MAX).optional(),
-  offset: z.int().optional().describe('Ignored, so that records can be written as they were read.'),
-})
 
 interface Batch {
   readonly slot: number
@@ -34,7 +25,7 @@ interface Batch {
 function batchRecords(
   { ports }: Call,
   topic: TopicView,
-  records: readonly z.infer<typeof RECORD>[],
+  records: readonly NewRecord[],
 ): { batches: Batch[]; places: [Batch, number][] } {
   const { partitions, maxMessageBytes } = topic.policy
   const keyless = Math.floor(ports.random.float() * partitions)
@@ -74,7 +65,9 @@ export const PRODUCE_ROUTE: Route = jsonRoute(
     path: '/v1/topics/:name/records',
     summary: 'Write records and wait for all in-sync replicas',
     cost: PLAIN,
-    body: z.strictObject({ records: boundedArray(RECORD, 1000) }),
+    body: PRODUCE_BODY,
+    example: { records: [{ key: 'user123', value: { paid: true }, headers: { source: 'web' } }] },
+    prepare: toStoredForms,
     response: PRODUCED,
     async authorize({ api, context, name }) {
       const { topicId } =

@@ -6,11 +6,13 @@ import { sleep } from '../../../base/timing.ts'
 import { toEastGuardError } from '../../../broker/api.ts'
 import type { ApiRecordPage } from '../../../model/http-api.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
+import { eventStream, failureEvent } from '../event-stream.ts'
 import { offsetsAt, partitionsOf } from '../offsets.ts'
 import { type Positions, parseCursor, RecordPager } from '../record-pager.ts'
-import { errorBody, invalid } from '../responses.ts'
-import { type Call, jsonRoute, PLAIN, parse, type Route, wholeNumber } from '../route.ts'
+import { invalid } from '../responses.ts'
+import { type Call, jsonRoute, PLAIN, type Route } from '../route.ts'
 import { RECORD_PAGE } from '../schemas.ts'
+import { parseQuery, quantity, wholeNumber } from '../validation.ts'
 
 /** Keeps a cursor within the size limit of request headers. */
 const PARTITIONS_MAX = 512
@@ -39,18 +41,22 @@ type Edge = 'earliest' | 'latest'
 
 function checkPartitionCount(count: number): void {
   if (count <= PARTITIONS_MAX) return
-  throw invalid(`one read covers at most ${PARTITIONS_MAX} partitions; choose a partition`)
+  throw invalid(`one read covers at most ${PARTITIONS_MAX} partitions`, 'choose a partition')
 }
 
 async function startOf(call: Call, topic: TopicView, query: Query, edge: Edge): Promise<Positions> {
   const { from, offset, timestamp, last } = query
   if ([from, offset, timestamp, last].filter((start) => start !== undefined).length > 1) {
-    throw invalid('give only one of from, offset, timestamp and last')
+    throw invalid(
+      'give only one of from, offset, timestamp and last',
+      'each of them sets the start',
+    )
   }
   const partitions = partitionsOf(topic, query.partition)
   checkPartitionCount(partitions.length)
   if (offset !== undefined) {
-    if (partitions.length > 1) throw invalid('an offset needs a partition')
+    if (partitions.length > 1)
+      throw invalid('an offset needs a partition', 'add a parameter such as partition=0')
     return new Map(partitions.map((partition) => [partition, offset]))
   }
   if (last === undefined) return offsetsAt(call, topic, partitions, timestamp ?? from ?? edge)
@@ -95,8 +101,7 @@ async function* events(
       await sleep(ports.clock, event.atEnd ? LINGER_MS : 0)
     }
   } catch (error) {
-    const data = JSON.stringify({ error: errorBody(toEastGuardError(error)) })
-    yield utf8(`event: failure\ndata: ${data}\n\n`)
+    yield utf8(failureEvent(toEastGuardError(error)))
   }
 }
 
@@ -109,7 +114,9 @@ export const READ_ROUTES: readonly Route[] = [
       summary: 'Read a page of records, by default from the earliest',
       cost: PLAIN,
       query: QUERY.extend({
-        waitMs: wholeNumber(0, 30_000).default(0).describe('How long to wait for a record.'),
+        waitMs: quantity('duration', 0, 30_000)
+          .default(0)
+          .describe('How long to wait for a record, in ms or with a unit.'),
       }),
       response: RECORD_PAGE,
     },
@@ -125,17 +132,11 @@ export const READ_ROUTES: readonly Route[] = [
     response: RECORD_PAGE,
     isStream: true,
     async respond(call) {
-      const query = parse(QUERY, call.request.query, 'query')
+      const query = parseQuery(QUERY, call.request.query)
       const cursor = call.request.headers['last-event-id'] ?? query.cursor
       const pager = await openPager(call, { ...query, cursor }, 'latest')
       // Read once before sending the status, so that a refusal is an HTTP error.
-      const body = events(call, pager, eventOf(await pager.next(0)))
-      return {
-        status: 200,
-        contentType: 'text/event-stream',
-        headers: { 'x-accel-buffering': 'no' },
-        body,
-      }
+      return eventStream(events(call, pager, eventOf(await pager.next(0))))
     },
   },
 ]

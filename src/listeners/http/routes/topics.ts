@@ -1,24 +1,90 @@
-// Topic administration.
+// Listing and describing topics.
 
 import * as z from 'zod'
-import { toHex } from '../../../base/bytes.ts'
-import type { ApiTopic, ApiTopicSummary } from '../../../model/http-api.ts'
+import type { ApiList, ApiPartition, ApiTopicSummary, WithUsage } from '../../../model/http-api.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
-import { parsePolicy, policyTexts } from '../../../model/topic/policy-keys.ts'
-import { PAGE_QUERY, pageOf } from '../paging.ts'
-import { ENCODED, jsonRoute, PLAIN, QUERY, type Route, STATUS } from '../route.ts'
-import { DELETED, TOPIC, TOPICS } from '../schemas.ts'
+import { compactionPolicy, retentionLimits } from '../../../model/topic/policy.ts'
+import type { TopicUsage } from '../../../model/topic/usage.ts'
+import { partitionsOf } from '../offsets.ts'
+import { matching, PAGE, pageOf, SLICE } from '../paging.ts'
+import { type Call, jsonRoute, QUERY, type Route, STATUS } from '../route.ts'
+import { MEASURED_TOPIC, PARTITIONS, TOPICS } from '../schemas.ts'
+import { detailsOf, summaryOf } from '../topic-json.ts'
 
-function summaryOf({ name, policy, ranges, createdAtMs }: TopicView): ApiTopicSummary {
-  const { partitions, replicationFactor, retentionMs } = policy
-  const activeRanges = ranges.filter(({ state }) => state === 'active').length
-  return { name, partitions, activeRanges, replicationFactor, retentionMs, createdAtMs }
+type SortKey = string | number | null
+
+const BY_METADATA = {
+  name: ({ name }) => name,
+  partitions: ({ policy }) => policy.partitions,
+  replicationFactor: ({ policy }) => policy.replicationFactor,
+  cleanupPolicy: ({ policy }) => compactionPolicy(policy).cleanupPolicy,
+  retention({ policy }) {
+    const { retentionMs } = retentionLimits(policy)
+    return retentionMs < 0 ? Infinity : retentionMs
+  },
+  createdAtMs: ({ createdAtMs }) => createdAtMs,
+} satisfies Record<string, (topic: TopicView) => SortKey>
+const BY_USAGE = ['bytes', 'records', 'recordsPerSecond'] as const
+
+const LIST_QUERY = z.strictObject({
+  ...PAGE,
+  sort: z
+    .enum([...(Object.keys(BY_METADATA) as (keyof typeof BY_METADATA)[]), ...BY_USAGE])
+    .default('name')
+    .describe('Topics whose figure is unknown come last.'),
+  order: z.enum(['asc', 'desc']).default('asc'),
+})
+
+/** The indexes of the keys in their order. Equal keys keep theirs. */
+function ranking(keys: readonly SortKey[], order: 'asc' | 'desc'): number[] {
+  const sign = order === 'asc' ? 1 : -1
+  return [...keys.keys()].sort((i, j) => {
+    const a = keys[i] ?? null
+    const b = keys[j] ?? null
+    if (a === b) return 0
+    if (a === null || b === null) return a === null ? 1 : -1
+    return a < b ? -sign : sign
+  })
 }
 
-function detailsOf(topic: TopicView): ApiTopic {
-  const policy = Object.fromEntries(policyTexts(topic.policy))
-  // Parsing drops the internal fields of ranges and segments.
-  return TOPIC.parse({ ...summaryOf(topic), policy, ranges: topic.ranges })
+/** Only the page is measured, unless the order depends on the measurements. */
+async function listTopics(
+  { api, context }: Call,
+  { search, sort, order, ...slice }: z.infer<typeof LIST_QUERY>,
+): Promise<ApiList<WithUsage<ApiTopicSummary>>> {
+  const topics = matching(api.topics.list(context), ({ name }) => name, search)
+  const topicAt = (i: number): TopicView => topics[i] as TopicView
+  const measure = (indexes: readonly number[]): Promise<readonly TopicUsage[]> =>
+    api.topics.usage(
+      context,
+      indexes.map((i) => topicAt(i).topicId),
+    )
+  const figure = BY_USAGE.find((each) => each === sort)
+  const all = figure && (await measure([...topics.keys()]))
+  const keys =
+    figure && all
+      ? all.map((usage) => usage[figure])
+      : topics.map<SortKey>(BY_METADATA[sort as keyof typeof BY_METADATA])
+  const { total, items } = pageOf(ranking(keys, order), slice)
+  const usages = all ? items.map((i) => all[i]) : await measure(items)
+  return {
+    total,
+    items: items.map((i, at) => ({ usage: usages[at] as TopicUsage, ...summaryOf(topicAt(i)) })),
+  }
+}
+
+function partitionOf(topic: TopicView, partition: number, end: number | null): ApiPartition {
+  const active = topic.ranges.find(
+    ({ state, firstPartition, endPartition }) =>
+      state === 'active' && partition >= firstPartition && partition < endPartition,
+  )
+  return {
+    partition,
+    range: active?.range ?? 0,
+    replicas: active?.segments.at(-1)?.replicas ?? [],
+    start: topic.logStartOffsets[partition] ?? 0,
+    end,
+  }
 }
 
 export const TOPIC_ROUTES: readonly Route[] = [
@@ -27,69 +93,43 @@ export const TOPIC_ROUTES: readonly Route[] = [
       id: 'listTopics',
       method: 'GET',
       path: '/v1/topics',
-      summary: 'List topics by name',
+      summary: 'List topics with their size, record count and write rate',
       cost: STATUS,
-      query: PAGE_QUERY,
+      query: LIST_QUERY,
       response: TOPICS,
     },
-    async ({ api, context }, query) => {
-      const topics = api.topics.list(context)
-      const { total, items } = pageOf(topics, ({ name }) => name, query)
-      return { total, items: items.map(summaryOf) }
-    },
-  ),
-  jsonRoute(
-    {
-      id: 'createTopic',
-      method: 'POST',
-      path: '/v1/topics',
-      summary: 'Create a topic',
-      cost: ENCODED,
-      body: z.strictObject({
-        name: z.string(),
-        policy: z
-          .record(z.string(), z.unknown())
-          .default({})
-          .describe('Policy keys in snake_case, with numbers or strings as values.'),
-        ifNotExists: z.boolean().default(false),
-      }),
-      response: TOPIC,
-    },
-    async ({ api, context, ports }, _query, body) => {
-      const policy = parsePolicy(
-        Object.entries(body.policy).map(
-          ([key, value]) =>
-            [key, typeof value === 'string' ? value : JSON.stringify(value)] as const,
-        ),
-      )
-      const creationToken = toHex(ports.random.bytes(16))
-      const { topic } = await api.topics.create(context, { ...body, policy, creationToken })
-      return detailsOf(topic)
-    },
+    listTopics,
   ),
   jsonRoute(
     {
       id: 'describeTopic',
       method: 'GET',
       path: '/v1/topics/:name',
-      summary: "Describe a topic's policy, ranges and segments",
+      summary: "Describe a topic's policy, size, ranges and segments",
       cost: QUERY,
-      response: TOPIC,
+      response: MEASURED_TOPIC,
     },
-    async ({ api, context, name }) => detailsOf(await api.topics.describe(context, { name })),
+    async ({ api, context, name }) => {
+      const topic = await api.topics.describe(context, { name })
+      const [usage] = await api.topics.usage(context, [topic.topicId])
+      return { usage: usage as TopicUsage, ...detailsOf(topic) }
+    },
   ),
   jsonRoute(
     {
-      id: 'deleteTopic',
-      method: 'DELETE',
-      path: '/v1/topics/:name',
-      summary: 'Delete a topic and its records',
-      cost: PLAIN,
-      response: DELETED,
+      id: 'listPartitions',
+      method: 'GET',
+      path: '/v1/topics/:name/partitions',
+      summary: "List a topic's partitions with their offsets and replicas",
+      cost: QUERY,
+      query: z.strictObject(SLICE),
+      response: PARTITIONS,
     },
-    async ({ api, context, name }) => {
-      await api.topics.delete(context, { name })
-      return { deleted: name }
+    async ({ api, context, name }, slice) => {
+      const topic = await api.topics.route(context, { name })
+      const ends = await api.topics.endOffsets(context, topic.topicId)
+      const { total, items } = pageOf(partitionsOf(topic), slice)
+      return { total, items: items.map((each) => partitionOf(topic, each, ends[each] ?? null)) }
     },
   ),
 ]

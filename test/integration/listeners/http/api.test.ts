@@ -9,11 +9,12 @@ import type {
   ApiProduced,
   ApiRecord,
   ApiRecordPage,
+  ApiTopic,
   ApiTopicSummary,
 } from '../../../../src/model/http-api.ts'
 import { partitionOf } from '../../../../src/model/topic/partitioner.ts'
 import type { SecuredCluster } from '../../auth/support.ts'
-import { HttpClient, nextEvent, withHttp } from './client.ts'
+import { HttpClient, nextEvent, WITH_HTTP, withHttp } from './client.ts'
 
 const WRITE = 'POST /v1/topics/t/records'
 const READ = 'GET /v1/topics/t/records'
@@ -131,11 +132,61 @@ test('a tail resumes from Last-Event-ID and ends when the broker stops', () =>
     assert.match(await last, /BROKER_STOPPED/)
   }))
 
+test('an EventSource is told to reconnect while the broker starts or stops, and keeps its id', () =>
+  withRecords(async (http, cluster) => {
+    const { cursor } = await http.ok<ApiRecordPage>(TAIL)
+    await http.ok(WRITE, { records: [{ value: 'missed' }] })
+    const headers = { accept: 'text/event-stream', 'last-event-id': cursor }
+    const source = new HttpClient(cluster, { headers })
+    const restart = cluster.start(0, undefined, WITH_HTTP)
+    let isRunning = false
+    void restart.then(() => (isRunning = true))
+    let refusals = 0
+    for (; !isRunning; await cluster.pause(1)) {
+      // An EventSource also reconnects while the port is closed.
+      const response = await source.open(TAIL).catch(() => undefined)
+      response?.close()
+      if (typeof response?.body !== 'string') continue
+      assert.deepEqual([response.status, response.contentType], [200, 'text/event-stream'])
+      assert.ok(response.body.startsWith(`id: ${cursor}\nevent: failure\nretry: 1000\ndata: `))
+      if (refusals++ === 0) assert.equal((await http.send(TAIL)).status, 503, 'without the header')
+    }
+    assert.ok(refusals > 0)
+    assert.deepEqual(valuesOf(await source.ok(TAIL)), ['missed'])
+    assert.equal((await source.send('GET /v1/topics/missing/tail')).status, 404)
+  }))
+
+test('an EventSource is told to reconnect while a partition has no leader', () =>
+  withHttp(3, undefined, async (cluster) => {
+    await cluster.pause(10_000)
+    const policy = { partitions: 1, replication_factor: 1 }
+    const { ranges } = await new HttpClient(cluster).ok<ApiTopic>('POST /v1/topics', {
+      name: 't',
+      policy,
+    })
+    const leader = cluster.brokers.findIndex(
+      ({ nodeId }) => nodeId === ranges[0]?.segments[0]?.replicas[0],
+    )
+    await cluster.broker(leader).stop()
+    const source = new HttpClient(
+      cluster,
+      { headers: { accept: 'text/event-stream' } },
+      (leader + 1) % 3,
+    )
+    const { status, body } = await source.open(TAIL)
+    assert.equal(status, 200)
+    assert.match(body as string, /^event: failure\n.*"retriable":true/s)
+  }))
+
 test('the number of HTTP tails is limited, and a disconnect frees a slot', () =>
   withRecords(async (http, cluster) => {
     await cluster.pause(1)
     const tails = await Promise.all(Array.from({ length: 64 }, () => http.open(TAIL)))
     assert.equal((await http.send(TAIL)).status, 429)
+    const source = new HttpClient(cluster, { headers: { accept: 'text/event-stream' } })
+    const refused = await source.open(TAIL)
+    refused.close()
+    assert.match(`${refused.status} ${refused.body as string}`, /^200 event: failure.*TOO_MANY/s)
     await http.ok(READ)
     tails[0]?.close()
     await cluster.pause(1)
@@ -176,7 +227,6 @@ test('an invalid HTTP request gets an error that names the cause, and stores not
     const second = (record: object): object => ({ records: [{ value: 'good' }, record] })
     const cases: [string, unknown, number, RegExp][] = [
       [WRITE, '{', 400, /not valid JSON/],
-      [WRITE, second({ value: { id: 1 } }), 400, /records\.1\.value.*as a string/],
       [WRITE, second({ value: { base64: '!' } }), 400, /base64/],
       [WRITE, second({ value: '\ud800' }), 400, /surrogate/],
       [WRITE, second({ value: '', partiton: 1 }), 400, /partiton/],
@@ -201,6 +251,7 @@ test('an invalid HTTP request gets an error that names the cause, and stores not
       const reply = await http.send(line, body)
       assert.match(reply.body.error?.message ?? '', message)
       assert.equal(reply.status, status, String(message))
+      assert.notEqual(reply.body.error?.hint, '', String(message))
     }
     assert.equal(valuesOf(await http.ok(READ)).length, 5)
   }))

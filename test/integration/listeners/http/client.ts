@@ -6,18 +6,21 @@ import type { AuthOptions } from '../../../../src/broker/auth/options.ts'
 import { ROUTES } from '../../../../src/listeners/http/routes.ts'
 import type { ApiError } from '../../../../src/model/http-api.ts'
 import type { HttpRequest, HttpResponse } from '../../../../src/ports/http.ts'
+import type { ServerSettings } from '../../../../src/server/types.ts'
 import { type SecuredCluster, secured } from '../../auth/support.ts'
+
+export const WITH_HTTP: Partial<ServerSettings> = {
+  httpApi: { allowedHosts: ['console.test'], readConsoleFile: async () => EMPTY },
+  defaultReplicationFactor: 3,
+}
 
 export function withHttp(
   brokers: number,
   auth: AuthOptions | undefined,
   run: (cluster: SecuredCluster) => Promise<void>,
 ): Promise<void> {
-  const httpApi = { allowedHosts: ['console.test'], readConsoleFile: async () => EMPTY }
   return secured(0, async (cluster) => {
-    await Promise.all(
-      Array.from({ length: brokers }, (_, i) => cluster.start(i, auth, { httpApi })),
-    )
+    await Promise.all(Array.from({ length: brokers }, (_, i) => cluster.start(i, auth, WITH_HTTP)))
     await run(cluster)
   })
 }
@@ -76,7 +79,7 @@ export class HttpClient {
     ) as Reply<T>['body']
     response.close()
     const route = ROUTES.find(({ method, path }) =>
-      new RegExp(`^${method} ${path.replace(':name', '[^/]+')}(\\?|$)`).test(line),
+      new RegExp(`^${method} ${path.replace(/:\w+/g, '[^/]+')}(\\?|$)`).test(line),
     )
     if (status < 300 && route) assert.deepEqual(route.response.parse(body), body)
     return { status, body, outcome: body.error?.code ?? 'ok' }

@@ -28,11 +28,17 @@ test('a broker with http_api enabled', async (t) => {
     assert.equal(await (await fetch(`${base}/readyz`)).text(), 'ready\n')
   })
 
+  await t.test("an idle connection outlasts a load balancer's idle time of 600 s", async () => {
+    const { headers } = await fetch(`${base}/healthz`)
+    assert.ok(Number(/timeout=(\d+)/.exec(headers.get('keep-alive') ?? '')?.[1]) > 600)
+  })
+
   await t.test('the OpenAPI document describes every route', async () => {
     const text = await (await fetch(`${base}/v1/openapi.json`)).text()
     for (const { id } of ROUTES) assert.ok(text.includes(`"operationId":"${id}"`), id)
     assert.match(text, /"name":"waitMs","in":"query","schema":\{[^}]*"maximum":30000/)
     assert.match(text, /"maxItems":1000/)
+    assert.match(text, /tokens\/\{id\}.*"name":"id","in":"path"/)
   })
 
   await t.test('an oversized body is refused, with or without a length', async () => {

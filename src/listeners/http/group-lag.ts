@@ -1,0 +1,113 @@
+// A group's partitions with their owners and lag, and its totals.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { isProducerGroup } from '../../model/group/name.ts'
+import type { GroupOffsets } from '../../model/group/offsets.ts'
+import type { ApiGroupPartition, ApiGroupStatus } from '../../model/http-api.ts'
+import type { TopicView } from '../../model/topic/metadata.ts'
+import { partitionsOf } from './offsets.ts'
+import type { Call } from './route.ts'
+
+interface TopicEnds {
+  readonly topic: TopicView
+  /** By partition. */
+  readonly ends: readonly (number | null)[]
+}
+
+/** Undefined for a deleted topic, or one that the caller may not see. An assignment can name both. */
+export type EndLookup = (name: string) => Promise<TopicEnds | undefined>
+
+/** Waits for each partition's leader. */
+export function currentEnds({ api, context }: Call): EndLookup {
+  return async (name) => {
+    const topic = await api.topics.route(context, { name }).catch((error: unknown) => {
+      const code = error instanceof EastGuardError && error.code
+      if (code === 'UNKNOWN_TOPIC' || code === 'NOT_AUTHORIZED') return undefined
+      throw error
+    })
+    if (topic === undefined) return undefined
+    const { topicId } = topic
+    const found = await api.records.findOffsets(
+      context,
+      partitionsOf(topic).map((partition) => ({ topicId, partition, at: 'latest' })),
+    )
+    return {
+      topic,
+      ends: found.map((each) => (each instanceof EastGuardError ? null : each.offset)),
+    }
+  }
+}
+
+/** For a list: asks once per topic and broker, and waits for no leader. */
+export function reportedEnds({ api, context }: Call): EndLookup {
+  const known = new Map<string, ReturnType<EndLookup>>()
+  const lookUp: EndLookup = async (name) => {
+    if (!api.access.allows(context, { operation: 'describe', resource: 'topic', name })) return
+    const topic = api.topics.local(context, { name })
+    return topic && { topic, ends: await api.topics.endOffsets(context, topic.topicId) }
+  }
+  return (name) => {
+    const result = known.get(name) ?? lookUp(name)
+    known.set(name, result)
+    return result
+  }
+}
+
+export function commitsOf(group: GroupOffsets | undefined, name: string): Map<number, number> {
+  const commits = group?.offsets.filter(({ topic }) => topic === name)
+  return new Map(commits?.map(({ partition, offset }) => [partition, offset]))
+}
+
+function partitionsIn(group: GroupOffsets, { topic, ends }: TopicEnds): ApiGroupPartition[] {
+  const commits = commitsOf(group, topic.name)
+  const owners = new Map<number, string>()
+  for (const { memberId, assignment } of group.members) {
+    const owned = assignment.filter((each) => each.topic === topic.name)
+    for (const partition of owned.flatMap((each) => each.partitions))
+      owners.set(partition, memberId)
+  }
+  const hasLag = !isProducerGroup(group.group)
+  return partitionsOf(topic).map((partition) => {
+    const committed = commits.get(partition) ?? null
+    const end = ends[partition] ?? null
+    return {
+      topic: topic.name,
+      partition,
+      committed,
+      start: topic.logStartOffsets[partition] ?? 0,
+      end,
+      lag: hasLag && end !== null && committed !== null ? Math.max(0, end - committed) : null,
+      memberId: owners.get(partition) ?? null,
+    }
+  })
+}
+
+/** All partitions of the topics that the group reads, or of `only`. */
+export async function groupPartitions(
+  group: GroupOffsets,
+  lookUp: EndLookup,
+  only?: string,
+): Promise<ApiGroupPartition[]> {
+  const used = [...group.offsets, ...group.members.flatMap(({ assignment }) => assignment)]
+  const names = only === undefined ? [...new Set(used.map(({ topic }) => topic))].sort() : [only]
+  const topics = await Promise.all(names.map(lookUp))
+  return topics.flatMap((found) => (found === undefined ? [] : partitionsIn(group, found)))
+}
+
+export function statusOf(
+  { group, members }: GroupOffsets,
+  partitions: readonly ApiGroupPartition[],
+): ApiGroupStatus {
+  const state = members.length > 0 ? 'active' : 'empty'
+  const uncommitted = { partitions: 0, records: 0 }
+  // A named producer's offsets are generations, not positions.
+  if (isProducerGroup(group)) return { state, lag: null, uncommitted }
+  let lag = 0
+  for (const { committed, start, end, lag: behind } of partitions) {
+    lag += behind ?? 0
+    if (committed !== null || end === null || end <= start) continue
+    uncommitted.partitions++
+    uncommitted.records += end - start
+  }
+  return { state, lag: partitions.every(({ end }) => end !== null) ? lag : null, uncommitted }
+}

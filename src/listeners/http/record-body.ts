@@ -1,0 +1,108 @@
+// The records of a produce request. A key, value or header value that is a JSON document, a number
+// or a boolean is stored as its source text, so that no digit is lost.
+
+import * as z from 'zod'
+import { TIMESTAMP_MAX } from '../../model/batch/encode.ts'
+import type { JsonBytes } from '../../model/http-api.ts'
+import { compacted, membersOf, parsed, partsOf, type Span, valueAt } from './json-source.ts'
+import { BYTES, TEXT } from './schemas.ts'
+import { boundedArray } from './validation.ts'
+
+const RECORDS_MAX = 1000
+const HEADERS_MAX = 64
+
+export interface NewRecord {
+  readonly key: JsonBytes
+  readonly value: JsonBytes
+  readonly headers: readonly { readonly key: string; readonly value: JsonBytes }[]
+  readonly partition?: number | undefined
+  readonly timestamp?: number | undefined
+}
+
+// The first half of each pipe is what the OpenAPI document shows. The second sees what
+// `toStoredForms` has made of it.
+const FIELD = z
+  .unknown()
+  .describe('A string, null, {"base64": "..."} for bytes, or other JSON, which is stored as text.')
+  .pipe(BYTES)
+const HEADERS = z
+  .unknown()
+  .meta({
+    description: `An object of at most ${HEADERS_MAX} names and values, or a list of {"key", "value"}.`,
+    type: ['object', 'array'],
+  })
+  .refine(
+    (value) => Boolean(Array.isArray(value)),
+    'expected an object of names and values, or a list of {"key", "value"}',
+  )
+  .pipe(boundedArray(z.strictObject({ key: TEXT, value: FIELD }), HEADERS_MAX))
+
+const RECORD = z.strictObject({
+  key: FIELD.default(null),
+  value: FIELD,
+  headers: HEADERS.default([]),
+  partition: z.int().min(0).optional(),
+  timestamp: z.int('expected milliseconds since 1970').min(-1).max(TIMESTAMP_MAX).optional(),
+  offset: z.int().optional().describe('Ignored, so that records can be written as they were read.'),
+})
+
+export const PRODUCE_BODY: z.ZodType<{ records: NewRecord[] }> = z.strictObject({
+  records: boundedArray(RECORD, RECORDS_MAX),
+})
+
+type Fields = Record<string, unknown>
+
+function isObject(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value)
+}
+
+function needsSource(value: unknown): boolean {
+  if (value === undefined || value === null || typeof value === 'string') return false
+  return !(isObject(value) && 'base64' in value && Object.keys(value).length === 1)
+}
+
+function recordNeedsSource({ key, value, headers }: Fields): boolean {
+  if (needsSource(key) || needsSource(value) || isObject(headers)) return true
+  return Array.isArray(headers) && headers.some((each) => isObject(each) && pairNeedsSource(each))
+}
+
+function pairNeedsSource({ key, value }: Fields): boolean {
+  return needsSource(key) || needsSource(value)
+}
+
+/** Replaces `key` and `value`, and returns the spans of all fields. As in parsing, the last wins. */
+function replacePair(pair: Fields, text: string, span: Span): Map<string, Span> {
+  const spans = new Map(membersOf(text, span))
+  for (const name of ['key', 'value'])
+    if (needsSource(pair[name])) pair[name] = compacted(text, spans.get(name) as Span)
+  return spans
+}
+
+function replaceRecord(record: Fields, text: string, span: Span): void {
+  const source = replacePair(record, text, span).get('headers') as Span
+  const { headers } = record
+  if (isObject(headers)) {
+    // One more than is allowed, so that the validation refuses them.
+    record['headers'] = membersOf(text, source)
+      .slice(0, HEADERS_MAX + 1)
+      .map(([key, at]) => {
+        const value = parsed(text, at)
+        return { key, value: needsSource(value) ? compacted(text, at) : value }
+      })
+  } else if (Array.isArray(headers) && headers.length <= HEADERS_MAX) {
+    for (const [i, at] of partsOf(text, source).entries())
+      if (isObject(headers[i])) replacePair(headers[i], text, at)
+  }
+}
+
+/** Leaves whatever is invalid to the validation. */
+export function toStoredForms(body: unknown, text: string): void {
+  const records = isObject(body) ? body['records'] : undefined
+  if (!Array.isArray(records) || records.length > RECORDS_MAX) return
+  let spans: Span[] | undefined
+  for (const [i, record] of records.entries()) {
+    if (!isObject(record) || !recordNeedsSource(record)) continue
+    spans ??= partsOf(text, new Map(membersOf(text, valueAt(text, 0))).get('records') as Span)
+    replaceRecord(record, text, spans[i] as Span)
+  }
+}

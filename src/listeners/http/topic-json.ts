@@ -1,0 +1,29 @@
+// Topics in the form of the API.
+
+import type { ApiTopic, ApiTopicSummary } from '../../model/http-api.ts'
+import type { TopicView } from '../../model/topic/metadata.ts'
+import { compactionPolicy, retentionLimits } from '../../model/topic/policy.ts'
+import { policyTexts } from '../../model/topic/policy-keys.ts'
+import { TOPIC } from './schemas.ts'
+
+export function summaryOf({ name, policy, ranges, createdAtMs }: TopicView): ApiTopicSummary {
+  const { partitions, replicationFactor, retentionMs, tier } = policy
+  const limits = retentionLimits(policy)
+  return {
+    name,
+    partitions,
+    activeRanges: ranges.filter(({ state }) => state === 'active').length,
+    replicationFactor,
+    retentionMs,
+    retention: { ms: limits.retentionMs, bytes: limits.retentionBytes },
+    cleanupPolicy: compactionPolicy(policy).cleanupPolicy,
+    tier,
+    createdAtMs,
+  }
+}
+
+export function detailsOf(topic: TopicView): ApiTopic {
+  const policy = Object.fromEntries(policyTexts(topic.policy))
+  // Parsing drops the internal fields of ranges and segments.
+  return TOPIC.parse({ ...summaryOf(topic), policy, ranges: topic.ranges })
+}

@@ -1,0 +1,217 @@
+// The routes that change topics, brokers and users.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ROUTES } from '../../../../src/listeners/http/routes.ts'
+import type {
+  ApiBrokerRange,
+  ApiBrokers,
+  ApiList,
+  ApiNewToken,
+  ApiPartition,
+  ApiPermissions,
+  ApiResized,
+  ApiTopic,
+  ApiTrimmed,
+  ApiUser,
+} from '../../../../src/model/http-api.ts'
+import type { CompactionStatus } from '../../../../src/model/topic/compaction.ts'
+import {
+  outcomeOf,
+  PASSWORD,
+  REQUIRED,
+  type SecuredCluster,
+  topicGrant,
+} from '../../auth/support.ts'
+import { HttpClient, withHttp } from './client.ts'
+
+const TOPIC = '/v1/topics/t'
+
+function as(cluster: SecuredCluster, user: string, password: string = PASSWORD): HttpClient {
+  const authorization = `Basic ${btoa(`${user}:${password}`)}`
+  return new HttpClient(cluster, { tls: {}, headers: { authorization } })
+}
+
+async function offsetsOf(http: HttpClient): Promise<string[]> {
+  const { items } = await http.ok<ApiList<ApiPartition>>(`GET ${TOPIC}/partitions`)
+  return items.map(({ start, end }) => `${start}-${end}`)
+}
+
+test('any broker splits and merges ranges, and a repeated request gets the same ranges', () =>
+  withHttp(3, undefined, async (cluster) => {
+    await cluster.pause(10_000)
+    await new HttpClient(cluster).ok('POST /v1/topics', { name: 't', policy: { partitions: 8 } })
+    let range = 0
+    for (const broker of [0, 1, 2]) {
+      const http = new HttpClient(cluster, {}, broker)
+      const split = await http.ok<ApiResized>(`POST ${TOPIC}/split`, { range, at: 3 })
+      assert.deepEqual(await http.ok(`POST ${TOPIC}/split`, { range, at: 3 }), split)
+      const { items } = await http.ok<ApiList<ApiPartition>>(
+        `GET ${TOPIC}/partitions?skip=2&limit=2`,
+      )
+      assert.deepEqual(
+        items.map((each) => each.range),
+        split.ranges,
+      )
+      const [left, right] = split.ranges
+      range = (await http.ok<ApiResized>(`POST ${TOPIC}/merge`, { left, right })).ranges[0] ?? -1
+      const refused = await http.send(`POST ${TOPIC}/split`, { range, at: 8 })
+      assert.deepEqual([refused.status, refused.outcome], [409, 'RANGE_FIXED'])
+    }
+    assert.equal(range, 9)
+    const missing = await new HttpClient(cluster).send('POST /v1/topics/u/split', { range })
+    assert.equal(missing.status, 404)
+  }))
+
+test('a dry run changes nothing, and trimming to its offsets keeps the records written since', () =>
+  withHttp(1, undefined, async (cluster) => {
+    const http = new HttpClient(cluster)
+    await http.ok('POST /v1/topics', { name: 't', policy: { partitions: 1 } })
+    await http.ok(`POST ${TOPIC}/partitions`, { total: 2 })
+    const records = [0, 0, 0, 1].map((partition, i) => ({ partition, value: 'v', timestamp: i }))
+    await http.ok(`POST ${TOPIC}/records`, { records })
+    const dry = await http.ok<ApiTopic>(`PATCH ${TOPIC}`, { policy: { tier: 'low' }, dryRun: true })
+    assert.deepEqual(
+      [dry.tier, (await http.ok<ApiTopic>(`GET ${TOPIC}`)).tier],
+      ['low', 'standard'],
+    )
+    const trim = (body: object) => http.send<ApiTrimmed>(`POST ${TOPIC}/trim`, body)
+    await trim({ before: { timestamp: 1 } })
+    const { partitions } = (await trim({ before: 'latest', dryRun: true })).body
+    assert.deepEqual(partitions, [
+      { partition: 0, start: 1, offset: 3 },
+      { partition: 1, start: 0, offset: 1 },
+    ])
+    const twice = { offsets: Array(2).fill({ partition: 0, offset: 2 }) }
+    for (const body of [
+      { before: { offset: 1 } },
+      { before: { offset: 4 }, partition: 0 },
+      { before: twice },
+    ])
+      assert.equal((await trim(body)).status, 400)
+    assert.deepEqual(await offsetsOf(http), ['1-3', '0-1'])
+    await http.ok(`POST ${TOPIC}/records`, { records })
+    await trim({
+      before: { offsets: partitions.map(({ partition, offset }) => ({ partition, offset })) },
+    })
+    assert.deepEqual(await offsetsOf(http), ['3-6', '1-2'])
+  }))
+
+test('a compaction is started and polled', () =>
+  withHttp(1, undefined, async (cluster) => {
+    const http = new HttpClient(cluster)
+    await http.ok('POST /v1/topics', {
+      name: 't',
+      policy: { partitions: 1, cleanup_policy: 'compact' },
+    })
+    await http.ok(`POST ${TOPIC}/records`, {
+      records: [1, 2].map((value) => ({ key: 'k', value })),
+    })
+    let status = await http.ok<CompactionStatus>(`POST ${TOPIC}/compact`, {})
+    for (const { endOffsets } = status; status.phase !== 'done'; await cluster.pause(200))
+      status = await http.ok(`POST ${TOPIC}/compact`, { endOffsets })
+    assert.match(
+      JSON.stringify(await http.ok(`GET ${TOPIC}/records`)),
+      /^\{"records":\[\{[^{]*"value":"2"[^{]*\}\]/,
+    )
+  }))
+
+test('a drained broker gives up its ranges, and the drain can be undone', () =>
+  withHttp(3, undefined, async (cluster) => {
+    await cluster.pause(10_000)
+    const http = new HttpClient(cluster)
+    await http.ok('POST /v1/topics', { name: 't', policy: { replication_factor: 2 } })
+    const { items } = await http.ok<ApiList<ApiPartition>>(`GET ${TOPIC}/partitions?limit=1`)
+    const [leader, follower] = items[0]?.replicas ?? []
+    const rolesOn = async (broker: unknown): Promise<string[]> => {
+      const ranges = await http.ok<ApiList<ApiBrokerRange>>(
+        `GET /v1/brokers/${String(broker)}/ranges`,
+      )
+      return ranges.items.map(({ role }) => role)
+    }
+    assert.deepEqual([await rolesOn(leader), await rolesOn(follower)], [['leader'], ['follower']])
+    const describe = async () =>
+      (await http.ok<ApiBrokers>('GET /v1/brokers')).brokers.find(({ nodeId }) => nodeId === leader)
+    const path = `/v1/brokers/${(await describe())?.nodeNumber}/drain`
+    assert.deepEqual(await http.ok(`POST ${path}`, {}), { role: 'draining' })
+    while ((await describe())?.rangesHeld !== 0) await cluster.pause(1000)
+    assert.ok(!(await rolesOn(leader)).includes('leader'))
+    await http.ok(`POST ${path}`, { undo: true })
+    assert.equal((await describe())?.role, 'member')
+    assert.equal((await http.send('POST /v1/brokers/9/drain', {})).status, 404)
+  }))
+
+test('a user made over HTTP logs in with its password and token, and no secret is logged or shown again', () =>
+  withHttp(1, REQUIRED, async (cluster) => {
+    const admin = as(cluster, 'admin')
+    const [name, first, second] = ['team/a b', 'first secret', 'second secret']
+    const path = `/v1/users/${encodeURIComponent(name)}`
+    await admin.ok('POST /v1/users', { name, password: first })
+    assert.equal((await admin.send('POST /v1/users', { name })).status, 409)
+    await as(cluster, name, first).ok(`POST ${path}/password`, { password: second })
+    const logIn = (password: string) =>
+      outcomeOf(cluster.client({ user: name, password }).access().whoami())
+    assert.deepEqual([await logIn(second), await logIn(first)], ['ok', 'AUTHENTICATION_FAILED'])
+    const grants = [topicGrant('consume', 'orders-*')]
+    await admin.ok(`POST ${path}/grant`, { grants })
+    await admin.ok(`POST ${path}/quota`, { produceBytesPerSecond: '1MiB/s' })
+    const { token, ...info } = await admin.ok<ApiNewToken>(`POST ${path}/tokens`, { ttlMs: '2h' })
+    const bearer = new HttpClient(cluster, {
+      tls: {},
+      headers: { authorization: `Bearer ${token}` },
+    })
+    const user = await bearer.ok<ApiUser>(`GET ${path}`)
+    assert.deepEqual(
+      [user.grants, user.tokens, user.quota.produceBytesPerSecond],
+      [grants, [info], 2 ** 20],
+    )
+    assert.equal(Math.round((info.expiresAtMs - cluster.world.clock.wall()) / 60_000), 120)
+    assert.equal((await cluster.client({ token }).access().whoami()).user, name)
+    // A token must not outlive its expiry by making another credential.
+    assert.equal((await bearer.send(`POST ${path}/tokens`, {})).status, 403)
+    assert.equal((await bearer.send(`POST ${path}/password`, { password: first })).status, 403)
+    const wildcard = { grants: [{ operation: 'delete', resource: 'topic', prefix: true }] }
+    assert.match(
+      (await admin.send(`POST ${path}/grant`, wildcard)).body.error?.message ?? '',
+      /needs a name/,
+    )
+    const short = await admin.send(`POST ${path}/password`, { password: 'secret' })
+    assert.equal(short.body.error?.message, 'body.password: a password needs 8 to 1024 characters')
+    await admin.ok(`DELETE ${path}/tokens/${info.id}`)
+    assert.equal((await bearer.send('GET /v1/whoami')).status, 401)
+    await admin.ok(`DELETE ${path}`)
+    assert.equal((await admin.send(`GET ${path}`)).status, 404)
+    const logged = JSON.stringify(cluster.logs)
+    assert.match(logged, /createToken/)
+    for (const secret of [first, second, token.slice(-64)]) assert.ok(!logged.includes(secret))
+  }))
+
+test('permissions explain that a wildcard does not cover a critical topic', () =>
+  withHttp(1, REQUIRED, async (cluster) => {
+    const admin = as(cluster, 'admin')
+    await admin.ok('POST /v1/topics', { name: 't', policy: { tier: 'critical' } })
+    const { denied } = await admin.ok<ApiPermissions>(
+      'GET /v1/whoami/permissions?resource=topic&name=t',
+    )
+    assert.deepEqual(Object.keys(denied), ['produce', 'reshape', 'delete'])
+    assert.match(denied['delete'] ?? '', /a critical topic must be named/)
+    assert.deepEqual(await admin.ok('GET /v1/whoami/permissions'), { denied: {} })
+  }))
+
+test('every route that changes something refuses other origins and form posts', () =>
+  withHttp(1, undefined, async (cluster) => {
+    await new HttpClient(cluster).ok('POST /v1/topics', { name: 't' })
+    const foreign = new HttpClient(cluster, { headers: { 'sec-fetch-site': 'cross-site' } })
+    const form = new HttpClient(cluster, { headers: { 'content-type': 'text/plain' } })
+    for (const { method, path, example } of ROUTES.filter((route) => route.method !== 'GET')) {
+      const line = `${method} ${path.replace(/:\w+/g, 't')}`
+      assert.equal((await foreign.send(line, example)).status, 403, line)
+      // A browser sends no DELETE to another origin without a preflight.
+      if (method !== 'DELETE')
+        assert.match(
+          (await form.send(line, example)).outcome,
+          /MALFORMED_REQUEST|AUTH_DISABLED/,
+          line,
+        )
+    }
+  }))

@@ -1,0 +1,272 @@
+// The size, record count and rate of topics, and the state and lag of groups, in listings.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
+import type {
+  ApiBrokers,
+  ApiGroup,
+  ApiList,
+  ApiListedGroup,
+  ApiPartition,
+  ApiRecordPage,
+  ApiTopic,
+  ApiTopicSummary,
+  WithUsage,
+} from '../../../../src/model/http-api.ts'
+import type { TopicUsage } from '../../../../src/model/topic/usage.ts'
+import { LEVEL_1, type SecuredCluster, secured } from '../../auth/support.ts'
+import { HttpClient, WITH_HTTP, withHttp } from './client.ts'
+
+type Topics = ApiList<WithUsage<ApiTopicSummary>>
+const VALUE = 'x'.repeat(1000)
+
+function write(http: HttpClient, topic: string, count: number): Promise<unknown> {
+  const records = Array.from({ length: count }, (_, i) => ({ key: i % 20, value: VALUE }))
+  return http.ok(`POST /v1/topics/${topic}/records`, { records })
+}
+
+async function usageOf(http: HttpClient, topic: string = 't'): Promise<TopicUsage> {
+  const { items } = await http.ok<Topics>(`GET /v1/topics?search=${topic}`)
+  return items[0]?.usage ?? assert.fail(`${topic} is not listed`)
+}
+
+/** Counts the records by reading them. */
+async function readable(http: HttpClient): Promise<number> {
+  let count = 0
+  for (let query = ''; ; ) {
+    const page = await http.ok<ApiRecordPage>(`GET /v1/topics/t/records${query}`)
+    count += page.records.length
+    if (page.atEnd) return count
+    query = `?cursor=${page.cursor}`
+  }
+}
+
+async function leaderOf(cluster: SecuredCluster, http: HttpClient, topic: string): Promise<number> {
+  const { items } = await http.ok<ApiList<ApiPartition>>(`GET /v1/topics/${topic}/partitions`)
+  return cluster.brokers.findIndex(({ nodeId }) => nodeId === items[0]?.replicas[0])
+}
+
+test('every broker reports what a reader finds after a split, merge, trim, restart, compaction and retention', () =>
+  withHttp(3, undefined, async (cluster) => {
+    const clients = [0, 1, 2].map((i) => new HttpClient(cluster, {}, i))
+    const [http = assert.fail()] = clients
+    const admin = cluster.client().admin()
+    /** `stored` is the number of records on disk, in one copy. */
+    const expect = async (records: number, stored: number, isUpperBound = false): Promise<void> => {
+      await cluster.pause(1000)
+      assert.equal(await readable(http), isUpperBound ? stored : records)
+      for (const client of clients) {
+        const usage = await usageOf(client)
+        assert.deepEqual([usage.records, usage.recordsIsUpperBound], [records, isUpperBound])
+        const bytes = usage.bytes ?? assert.fail('the size is unknown')
+        assert.ok(
+          bytes >= stored * 1000 && bytes <= stored * 1150,
+          `${bytes} bytes for ${stored} records`,
+        )
+      }
+    }
+    await cluster.pause(10_000)
+    await http.ok('POST /v1/topics', { name: 't', policy: { partitions: 4 } })
+    await expect(0, 0)
+    await write(http, 't', 100)
+    await expect(100, 100)
+    await admin.splitRange('t', 0)
+    await write(http, 't', 100)
+    await expect(200, 200)
+    await admin.mergeRanges('t', 1, 2)
+    await expect(200, 200)
+    await admin.deleteRecords('t', 7, { partitions: [0] })
+    await expect(193, 200)
+    for (const index of [0, 1, 2]) await cluster.start(index, undefined, WITH_HTTP)
+    await cluster.pause(10_000)
+    await expect(193, 200)
+    await admin.alterTopic('t', { cleanupPolicy: 'compact' })
+    await admin.compactTopic('t')
+    await expect(193, 20, true)
+    await admin.alterTopic('t', { cleanupPolicy: 'delete', retentionMs: 1000 })
+    while ((await readable(http)) > 0) await cluster.pause(5000)
+    await cluster.pause(1000)
+    const { bytes, records } = await usageOf(http)
+    assert.deepEqual([bytes, records], [0, 0])
+  }))
+
+test('the figures of idle topics return after a single broker restarts', () =>
+  withHttp(1, undefined, async (cluster) => {
+    const http = new HttpClient(cluster)
+    for (const name of ['empty', 'used']) await http.ok('POST /v1/topics', { name })
+    await write(http, 'used', 10)
+    await cluster.pause(10)
+    const before = await usageOf(http, 'used')
+    await cluster.start(0, undefined, WITH_HTTP)
+    await cluster.pause(5000)
+    assert.deepEqual(await usageOf(http, 'used'), before)
+    assert.deepEqual([before.records, (await usageOf(http, 'empty')).records], [10, 0])
+  }))
+
+test('the rate is the growth between two listings, and is absent without a recent one', () =>
+  withHttp(1, undefined, async (cluster) => {
+    const http = new HttpClient(cluster)
+    await http.ok('POST /v1/topics', { name: 't', policy: { partitions: 2 } })
+    await write(http, 't', 50)
+    assert.equal((await usageOf(http)).recordsPerSecond, null)
+    const ms = await cluster.timed(async () => {
+      await write(http, 't', 100)
+      await http.ok('POST /v1/topics/t/split', { range: 0 })
+      await write(http, 't', 100)
+      await http.ok('POST /v1/topics/t/trim', { before: 'latest' })
+      await cluster.pause(4000)
+    })
+    assert.equal(Math.round((await usageOf(http)).recordsPerSecond ?? 0), Math.round(200_000 / ms))
+    await cluster.pause(2000)
+    assert.equal((await usageOf(http)).recordsPerSecond, 0)
+    await cluster.pause(61_000)
+    assert.equal((await usageOf(http)).recordsPerSecond, null)
+  }))
+
+test('figures that depend on an unreachable broker are absent and sort last; a fail-over restores them', () =>
+  withHttp(3, undefined, async (cluster) => {
+    await cluster.pause(10_000)
+    const first = new HttpClient(cluster)
+    await first.ok('POST /v1/topics', { name: 'alone', policy: { replication_factor: 1 } })
+    const leader = await leaderOf(cluster, first, 'alone')
+    const http = new HttpClient(cluster, {}, (leader + 1) % 3)
+    const names = ['r1', 'r2', 'r3', 'r4', 'r5', 'r6']
+    for (const [i, name] of names.entries()) {
+      await http.ok('POST /v1/topics', { name })
+      await write(http, name, i + 1)
+    }
+    await write(http, 'alone', 30)
+    await http.ok('POST /v1/groups/g/reset', { topic: 'alone', to: 'earliest' })
+    const { host } = cluster.broker(leader).client
+    for (const { client } of cluster.brokers.toSpliced(leader, 1)) {
+      cluster.world.network.cut(host, client.host)
+      cluster.world.network.cut(client.host, host)
+    }
+    const listed = async (order: string): Promise<unknown[]> => {
+      const { items } = await http.ok<Topics>(`GET /v1/topics?sort=records&order=${order}`)
+      assert.deepEqual(items.find(({ name }) => name === 'alone')?.usage.bytes, null)
+      return items.map(({ usage }) => usage.records)
+    }
+    assert.ok((await cluster.timed(() => listed('asc'))) < 2500)
+    await cluster.pause(30_000)
+    assert.deepEqual(await listed('asc'), [1, 2, 3, 4, 5, 6, null])
+    assert.deepEqual(await listed('desc'), [6, 5, 4, 3, 2, 1, null])
+    const { items } = await http.ok<ApiList<ApiListedGroup>>('GET /v1/groups?status=true')
+    assert.equal(items[0]?.status?.lag, null)
+    const { brokers } = await http.ok<ApiBrokers>('GET /v1/brokers')
+    for (const { nodeId, resources } of brokers)
+      assert.equal(resources === null, nodeId === cluster.broker(leader).nodeId)
+  }))
+
+test('a broker of release 0.1.0 gets no new call, and its figures are absent', (t) =>
+  secured(0, async (cluster) => {
+    const settings = (i: number) => ({ ...WITH_HTTP, ...(i === 2 && LEVEL_1) })
+    await cluster.start(0, undefined, { ...settings(0), ...LEVEL_1 })
+    await Promise.all([1, 2].map((i) => cluster.start(i, undefined, settings(i))))
+    await cluster.pause(10_000)
+    await cluster.start(0, undefined, settings(0))
+    await cluster.pause(10_000)
+    const call = t.mock.method(PeerCalls.prototype, 'call')
+    const http = new HttpClient(cluster)
+    const leaders = new Set<number>()
+    const splits = new Set<string>()
+    for (let i = 0; i < 12; i++) {
+      const name = `t${i.toString(16)}`
+      await http.ok('POST /v1/topics', { name })
+      await write(http, name, 3)
+      const leader = await leaderOf(cluster, http, name)
+      leaders.add(leader)
+      assert.equal((await usageOf(http, name)).records, leader === 2 ? null : 3)
+      splits.add((await http.send(`POST /v1/topics/${name}/split`, { range: 0 })).outcome)
+    }
+    assert.deepEqual([leaders.size, splits], [3, new Set(['ok', 'UNSUPPORTED_VERSION'])])
+    const { brokers } = await http.ok<ApiBrokers>('GET /v1/brokers')
+    assert.equal(brokers.filter(({ resources }) => resources === null).length, 1)
+    assert.equal((await http.send('GET /v1/groups?topic=t0')).outcome, 'UNSUPPORTED_VERSION')
+    const toOld = call.mock.calls.filter(({ arguments: [to] }) => to === cluster.broker(2).nodeId)
+    assert.deepEqual(
+      toOld.filter(({ arguments: [, { name }] }) => /^(monitor|ranges)\./.test(name)),
+      [],
+    )
+  }))
+
+test('a page measures only its topics, and listings sorted by size share one measurement', (t) =>
+  withHttp(1, undefined, async (cluster) => {
+    const http = new HttpClient(cluster)
+    const admin = cluster.client().admin()
+    const names = Array.from({ length: 60 }, (_, i) => `t${String(i).padStart(2, '0')}`)
+    await Promise.all(names.map((name) => admin.createTopic(name, { policy: { partitions: 1 } })))
+    await write(http, 't41', 2)
+    await write(http, 't17', 1)
+    const call = t.mock.method(PeerCalls.prototype, 'call')
+    const list = async (query: string): Promise<[string[], number[]]> => {
+      call.mock.resetCalls()
+      const { items } = await http.ok<Topics>(`GET /v1/topics?limit=3&${query}`)
+      const asked = call.mock.calls.map(
+        ({ arguments: args }) => (args[2] as { keys: [] }).keys.length,
+      )
+      return [items.map(({ name }) => name), asked]
+    }
+    assert.deepEqual(await list('sort=bytes&order=desc'), [['t41', 't17', 't00'], [60]])
+    assert.deepEqual(await list('sort=records&skip=58'), [['t17', 't41'], []])
+    await cluster.pause(100)
+    assert.deepEqual(await list('order=desc'), [['t59', 't58', 't57'], [3]])
+  }))
+
+test('a compacted topic reports that its retention is not in effect', () =>
+  withHttp(1, undefined, async (cluster) => {
+    const policy = { cleanup_policy: 'compact', retention_ms: '1d' }
+    const topic = await new HttpClient(cluster).ok<ApiTopic>('POST /v1/topics', {
+      name: 't',
+      policy,
+    })
+    assert.deepEqual([topic.retentionMs, topic.retention], [86_400_000, { ms: -1, bytes: -1 }])
+  }))
+
+test('groups are listed with state and lag, which names what it leaves out, and by the topic that they read', () =>
+  withHttp(3, undefined, async (cluster) => {
+    await cluster.pause(10_000)
+    const http = new HttpClient(cluster, {}, 1)
+    for (const name of ['t', 'u']) {
+      await http.ok('POST /v1/topics', { name, policy: { partitions: 3 } })
+      const records = [0, 0, 1, 1, 1].map((partition) => ({ partition, value: 'v' }))
+      await http.ok(`POST /v1/topics/${name}/records`, { records })
+    }
+    await http.ok('POST /v1/groups/partial/reset', { topic: 't', partition: 0, to: 'latest' })
+    for (const topic of ['t', 'u'])
+      await http.ok('POST /v1/groups/both/reset', { topic, to: 'earliest' })
+    const client = cluster.client()
+    await client.producer({ name: 'writer' }).send({ topic: 'u', value: 'v', partition: 2 })
+    const consumer = client.consumer({
+      group: 'live',
+      topic: 'u',
+      from: 'earliest',
+      autoCommit: false,
+    })
+    await consumer[Symbol.asyncIterator]().next()
+    const list = async (query: string): Promise<unknown[]> => {
+      const { items } = await http.ok<ApiList<ApiListedGroup>>(`GET /v1/groups?status=true${query}`)
+      return items.map(({ group, status }) => [
+        group,
+        status?.state,
+        status?.lag,
+        status?.uncommitted.records,
+      ])
+    }
+    const { members, partitions, lag, uncommitted } = await http.ok<ApiGroup>('GET /v1/groups/live')
+    assert.deepEqual(
+      partitions.map(({ memberId }) => memberId),
+      Array(3).fill(members[0]?.memberId),
+    )
+    assert.equal((lag ?? 0) + uncommitted.records, 6)
+    const live = ['live', 'active', lag, uncommitted.records]
+    assert.deepEqual(await list(''), [
+      ['both', 'empty', 11, 0],
+      live,
+      ['partial', 'empty', 0, 3],
+      ['producer:writer', 'empty', null, 0],
+    ])
+    assert.deepEqual(await list('&topic=u'), [['both', 'empty', 6, 0], live])
+    await consumer.close()
+  }))
