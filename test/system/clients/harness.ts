@@ -12,6 +12,7 @@ import { EastGuard } from '../../../src/index.ts'
 import { startCluster, type TestCluster, type TestClusterOptions } from '../../../src/testing.ts'
 import { pause } from '../../support/time.ts'
 import { type CommandLine, java } from './install.ts'
+import { TOOLS } from './kafka-scripts.ts'
 
 export const TIMEOUT_MS = 240_000
 const LOG_CHARS_SHOWN = 3000
@@ -146,17 +147,6 @@ export class Harness {
     return this.output(`kafka-${name}`, this.toolCommand(name, flags, ...rest))
   }
 }
-
-const TOOLS = {
-  acls: 'org.apache.kafka.tools.AclCommand',
-  configs: 'kafka.admin.ConfigCommand',
-  'console-consumer': 'org.apache.kafka.tools.consumer.ConsoleConsumer',
-  'console-producer': 'org.apache.kafka.tools.ConsoleProducer',
-  'consumer-groups': 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand',
-  topics: 'org.apache.kafka.tools.TopicCommand',
-  'verifiable-consumer': 'org.apache.kafka.tools.VerifiableConsumer',
-  'verifiable-producer': 'org.apache.kafka.tools.VerifiableProducer',
-} as const
 
 function logTail(name: string, log: string): string {
   return `== ${name}\n${log.slice(-LOG_CHARS_SHOWN)}`

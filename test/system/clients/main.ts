@@ -1,14 +1,18 @@
 // `make test-clients`: stock Kafka clients in other languages against real brokers.
 
+import { resolve } from 'node:path'
 import { test } from 'node:test'
 import { Argument, Command } from 'commander'
+import { testPages } from '../docs/run-pages.ts'
+import { SEPARATE_PAGES } from '../docs/special-cases.ts'
 import { compacted } from './compacted.ts'
 import { connect } from './connect.ts'
 import { differential } from './differential/differential.ts'
 import { DRIVERS, KAFKA_GO } from './drivers.ts'
 import { failover } from './failover.ts'
 import { Harness } from './harness.ts'
-import { java } from './install.ts'
+import { java, kcat } from './install.ts'
+import { writeKafkaScripts } from './kafka-scripts.ts'
 import { mirror } from './mirror.ts'
 import { order } from './order.ts'
 import { sasl } from './sasl.ts'
@@ -27,6 +31,7 @@ const PARTS = [
   'order',
   ...JAVA_PARTS.map(([name]) => name),
   'differential',
+  'docs',
 ]
 
 const { args } = new Command('test-clients')
@@ -59,3 +64,18 @@ for (const [name, title, body] of JAVA_PARTS) {
 }
 if (wanted.has('differential'))
   test('differential: EastGuard answers as Apache Kafka does', () => Harness.run(differential))
+if (wanted.has('docs')) {
+  kcat()
+  java()
+  writeKafkaScripts('build/clients')
+  process.env['PATH'] = `${resolve('build/clients')}:${process.env['PATH']}`
+  const pages = ['coming-from-kafka', 'kafka-groups', 'kafka-configs', 'kafka-admin']
+  const cluster = 'bash run_cluster.sh; eg-cli create-topic orders'
+  testPages(
+    'the Kafka pages',
+    pages.map((name) => `docs/${name}.md`),
+    cluster,
+  )
+  for (const { page, before } of SEPARATE_PAGES)
+    if (page.includes('kafka')) testPages(page, [page], before)
+}

@@ -1,10 +1,10 @@
 // Runs the shell commands of docs/migrating-from-kafka.md as they are written there.
 
 import assert from 'node:assert/strict'
-import { readFileSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { readFileSync } from 'node:fs'
 import type { Harness, Program } from './harness.ts'
-import { type CommandLine, java } from './install.ts'
+import type { CommandLine } from './install.ts'
+import { writeKafkaScripts } from './kafka-scripts.ts'
 
 /** The page's shell blocks, in order. */
 const STEPS = [
@@ -17,15 +17,6 @@ const STEPS = [
   'check copy back',
 ] as const
 type Step = (typeof STEPS)[number]
-
-/** The main classes of the scripts in Kafka's `bin` directory. */
-const SCRIPTS = {
-  'connect-mirror-maker.sh': 'org.apache.kafka.connect.mirror.MirrorMaker',
-  'kafka-console-consumer.sh': 'org.apache.kafka.tools.consumer.ConsoleConsumer',
-  'kafka-console-producer.sh': 'org.apache.kafka.tools.ConsoleProducer',
-  'kafka-get-offsets.sh': 'org.apache.kafka.tools.GetOffsetShell',
-  'kafka-topics.sh': 'org.apache.kafka.tools.TopicCommand',
-}
 
 export class Manual {
   private readonly harness: Harness
@@ -40,11 +31,7 @@ export class Manual {
     assert.equal(this.blocks.length, STEPS.length)
     const all = { ...variables, PATH: `${harness.dir}:${process.env['PATH']}` }
     this.variables = Object.entries(all).map(([name, value]) => `${name}=${value}`)
-    for (const [name, mainClass] of Object.entries(SCRIPTS)) {
-      const command = java(mainClass).map((word) => `'${word}'`)
-      const script = `#!/bin/sh\nexec ${command.join(' ')} "$@"\n`
-      writeFileSync(join(harness.dir, name), script, { mode: 0o755 })
-    }
+    writeKafkaScripts(harness.dir)
   }
 
   async run(step: Step): Promise<string> {

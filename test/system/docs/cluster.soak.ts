@@ -1,12 +1,13 @@
-// Runs the README's cluster commands and run_cluster.sh, changing only the ports and the directory.
+// Runs run_cluster.sh, changing only the ports and the directory.
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
-import { mkdtemp, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
+import { isFree } from './ports.ts'
 
 /** Broker N has these plus 10 for each before it. */
 const PORTS = [2921, 2922, 2923, 2924] as const
@@ -47,13 +48,6 @@ async function freeShift(): Promise<number> {
   throw new Error('there are no free ports')
 }
 
-function isFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const server = createServer().once('error', () => resolve(false))
-    server.listen(port, '127.0.0.1', () => server.close(() => resolve(true)))
-  })
-}
-
 function shell(text: string, env: Readonly<Record<string, string>> = {}): Promise<Ended> {
   const [client, cluster, data, http] = PORTS.map((port) => String(port + shift))
   return new Promise((resolve) => {
@@ -81,14 +75,6 @@ function script(words: string, env?: Readonly<Record<string, string>>): Promise<
   return shell(`bash run_cluster.sh ${words}`, env)
 }
 
-/** The lines of the README, on the ports of this test. */
-async function walk(): Promise<string> {
-  const readme = await readFile('README.md', 'utf8')
-  const found = /## Lose a broker, add one\n[\s\S]*?```bash\n([\s\S]*?)```/.exec(readme)?.[1]
-  assert.ok(found !== undefined, 'the README has no such lines')
-  return found.replace(/127\.0\.0\.1:(\d+)/g, (_, port) => `127.0.0.1:${Number(port) + shift}`)
-}
-
 test('run_cluster.sh names a port in use, and shows the log of a broker that exits at start-up', async () => {
   const other = createServer()
   await new Promise<void>((resolve) => other.listen(PORTS[1] + shift + 10, '127.0.0.1', resolve))
@@ -104,23 +90,10 @@ test('run_cluster.sh names a port in use, and shows the log of a broker that exi
   )
 })
 
-test("the README's commands start three brokers, kill and restart one, and add and remove a fourth", async () => {
+test('run_cluster.sh keeps data across stop and start, and ignores EASTGUARD_CLIENT_PORT', async () => {
   const up = await script('')
   assert.equal(up.code, 0, up.out + up.err)
   assert.match(up.out, /wipes the data[\s\S]*\nsettled\nproof: published one record/)
-  const walked = await shell(await walk())
-  assert.equal(walked.code, 0, walked.out + walked.err)
-  assert.match(
-    walked.out,
-    /created orders[\s\S]*one book[\s\S]*two books[\s\S]*created payments[\s\S]*\nhello\norders\npayments\n/,
-  )
-  assert.match(
-    walked.out,
-    /broker-4 │ \S+ │ alive, draining │ +0 │ +0 │[\s\S]*\(broker-4\) is permanently removed/,
-  )
-})
-
-test('run_cluster.sh keeps data across stop and start, and ignores EASTGUARD_CLIENT_PORT', async () => {
   const stopped = await script('stop')
   assert.deepEqual(
     stopped.out.match(/stopped broker \d/g),
@@ -131,7 +104,7 @@ test('run_cluster.sh keeps data across stop and start, and ignores EASTGUARD_CLI
   assert.equal(started.code, 0, started.out + started.err)
   const seeds = /EASTGUARD_SEEDS=(\S+)/.exec(started.out)?.[1] ?? ''
   const listed = await shell(`./eg-cli --seeds ${seeds} list-topics`)
-  assert.equal(listed.out, 'hello\norders\npayments\n', listed.err)
+  assert.equal(listed.out, 'hello\n', listed.err)
 })
 
 test('run_cluster.sh changes nothing when given unknown arguments', async () => {

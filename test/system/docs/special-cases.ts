@@ -1,0 +1,175 @@
+// What the manual's prose asks of a reader, and the code blocks that cannot simply be run.
+
+interface Page {
+  readonly page: string
+  /** Commands that the prose asks for before the page's first block. */
+  readonly before?: string
+}
+
+/** Pages that need the default ports for brokers of their own. All others share the README's cluster. */
+export const SEPARATE_PAGES: readonly Page[] = [
+  { page: 'docs/start.md' },
+  { page: 'docs/operate/cluster.md' },
+  { page: 'docs/operate/security.md' },
+  { page: 'docs/operate/tls.md' },
+  { page: 'docs/operate/cluster-key.md' },
+  { page: 'docs/reference/walrus.md' },
+  {
+    page: 'docs/kafka-security.md',
+    before: `echo admin-password-1234 > admin.password
+      printf '%s\\n' security.protocol=SASL_PLAINTEXT sasl.mechanism=SCRAM-SHA-512 \\
+        'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="admin-password-1234";' > admin.properties
+eastguard server --auth required --admin-password-file admin.password --kafka-port 9092`,
+  },
+]
+
+export interface SpecialCase extends Page {
+  /** Selects the page's blocks that contain it. `before` then precedes each of them. */
+  readonly containing: string
+  /** Why the block does not run here. */
+  readonly skip?: string
+  /** Replaces what a reader would adapt, or type at a prompt. */
+  readonly edits?: readonly (readonly [string | RegExp, string])[]
+  /** For a block that runs until it is interrupted: its output by then, or a command that succeeds by then. */
+  readonly until?: RegExp | string
+  /** The servers of earlier blocks are stopped first. */
+  readonly stopsServers?: boolean
+  readonly prints?: RegExp
+}
+
+export const SPECIAL_CASES: readonly SpecialCase[] = [
+  {
+    page: 'README.md',
+    containing: 'make test',
+    edits: [[/^make test.*/m, '']],
+    prints: /\nsettled\nproof: published one record/,
+  },
+  {
+    page: 'README.md',
+    containing: 'kill 2',
+    prints:
+      /created orders[^]*one book[^]*two books[^]*created payments[^]*\nhello\norders\npayments\n[^]*alive, draining │ +0 │ +0 │[^]*is permanently removed/,
+  },
+  { page: 'README.md', containing: 'eastguard>', prints: /Hello EastGuard!/ },
+  {
+    page: 'README.md',
+    containing: 'greeters',
+    prints: /^stored in partition \d+ at offset 0\n\d+:0 Hello!\n$/,
+  },
+  { page: 'docs/reference/sdk.md', containing: 'two lemons', prints: /two books/ },
+  {
+    page: 'docs/consumer-groups.md',
+    containing: 'settlement',
+    until: 'eg-cli describe-group settlement --json | grep \'"lag":0\'',
+  },
+  { page: 'docs/processing.md', containing: 'shipping', until: /shipping two lemons/ },
+  { page: 'docs/processing.md', containing: 'not JSON', prints: /^refunded 20$/m },
+  {
+    page: 'docs/processing.md',
+    containing: '--group replay',
+    prints: /not JSON[^]*-5.*a refund must be positive/,
+  },
+  {
+    page: 'docs/exactly-once.md',
+    containing: 'client.pipeline',
+    until: 'eg-cli consume totals --raw | grep -x 449',
+  },
+  { page: 'docs/compaction.md', containing: 'client.table', prints: /^3.25 false 1\ntea 3.25\n$/ },
+  {
+    page: 'docs/migrating-from-kafka.md',
+    containing: '',
+    skip: 'make test-clients PARTS=mirror runs it',
+  },
+  ...['elastic', 'orders'].map((name) => ({
+    page: `examples/${name}/README.md`,
+    containing: 'main.mjs',
+    skip: 'the example has a test of its own',
+  })),
+  {
+    page: 'docs/reference/http-api.md',
+    containing: '/tail',
+    until: /^data: /m,
+    prints: /^(?![^]*"error":\{)/,
+  },
+  { page: 'docs/reference/walrus.md', containing: '--node-id 1', before: 'make cluster-down' },
+  {
+    page: 'docs/reference/walrus.md',
+    containing: '--client admin',
+    stopsServers: true,
+    before: 'bash run_cluster.sh --secure',
+    prints: /^OK$/m,
+  },
+  {
+    page: 'docs/operate/delete-records.md',
+    containing: 'asks first',
+    edits: [['# offsets', '--yes #']],
+  },
+  {
+    page: 'docs/operate/cluster.md',
+    containing: 'likewise on .2 and .3',
+    edits: [
+      [
+        /^eastguard server([^]*?)10\.0\.0\.1([^]*?)#.*/,
+        [1, 2, 3].map((n) => `eastguard server$1 10.0.0.${n}$2 --data-dir data-${n}`).join('\n'),
+      ],
+      [/10\.0\.0\./g, '127.0.1.'],
+      [/--data-dir \/var\S+/g, ''],
+    ],
+  },
+  {
+    page: 'docs/operate/cluster.md',
+    containing: 'systemctl',
+    before: 'bash run_cluster.sh',
+    edits: [[/^systemctl.*/, 'bash run_cluster.sh stop 2; bash run_cluster.sh start 2']],
+  },
+  {
+    page: 'docs/operate/cluster.md',
+    containing: 'remove-broker 3',
+    before: 'bash run_cluster.sh add; bash run_cluster.sh kill 3',
+    edits: [['broker 3', 'broker 3 --yes']],
+  },
+  {
+    page: 'docs/operate/cluster.md',
+    containing: 'drain-broker 4',
+    before: 'bash run_cluster.sh add',
+    edits: [['remove-broker 4', 'remove-broker 4 --yes']],
+  },
+  {
+    page: 'docs/operate/alerts.md',
+    containing: 'prometheus',
+    skip: 'monitoring/rules checks that file, and monitoring/prometheus.soak runs Prometheus',
+  },
+  {
+    page: 'docs/operate/deploy.md',
+    containing: '',
+    skip: 'it needs Docker, Kubernetes or systemd',
+  },
+  {
+    page: 'docs/operate/environment.md',
+    containing: 'example.com',
+    edits: [['server', 'config check']],
+  },
+  {
+    page: 'docs/operate/offsets.md',
+    containing: 'delete-group',
+    edits: [['delete-group', 'delete-group --yes']],
+  },
+  { page: 'docs/operate/backup.md', containing: '$BACKUP', skip: 'cluster/deploy.soak runs it' },
+  { page: 'docs/operate/damage.md', containing: '<', skip: 'it has placeholders' },
+  {
+    page: 'docs/operate/security.md',
+    containing: 'prompts for a password',
+    edits: [['create-user billing', 'create-user billing --new-password-file admin.password']],
+  },
+  {
+    page: 'docs/operate/security.md',
+    containing: 'BILLING_PASSWORD',
+    edits: [
+      [
+        'process.env.BILLING_PASSWORD',
+        "(await import('node:fs')).readFileSync('admin.password', 'utf8').trim()",
+      ],
+    ],
+    prints: /^\[ 'payments' \]/,
+  },
+]
