@@ -22,7 +22,7 @@ async function topicWith(topic: string, ...pairs: [string, string | null][]): Pr
 test('a table gives its keys and values as Buffers', async () => {
   const changes: string[] = []
   await using table = client.table(await topicWith('bytes', ['k', '3'], ['gone', null]), {
-    onChange: (key, value) => changes.push(`${key}=${value}`),
+    onChange: (key, value) => changes.push(`${key.toString()}=${String(value)}`),
   })
   await table.ready
   assert.equal(table.get('k')?.toString(), '3')
@@ -39,7 +39,7 @@ test('a consumer gives Buffers with every codec and size', async () => {
   }
   let count = 0
   for await (const { key, value, headers } of client.consumer({ topic, stopAtEnd: true })) {
-    const isBuffer = [key, value, headers[0]?.value].map(Buffer.isBuffer)
+    const isBuffer = [key, value, headers[0]?.value].map((bytes) => Buffer.isBuffer(bytes))
     assert.deepEqual(isBuffer, [true, true, true], `record ${count++}`)
   }
   assert.equal(count, 15)
