@@ -6,6 +6,7 @@ import { passwordFault } from '../../model/access/validate.ts'
 import type { ServerOptions } from '../../server/types.ts'
 import { readTextFile } from './file.ts'
 import type { ResolvedConfig } from './key.ts'
+import { secretFileName } from './paths.ts'
 
 /** `peersExposed`: the ports between brokers are unauthenticated and not on loopback. */
 export function authFaults(config: ResolvedConfig, peersExposed: boolean): string[] {
@@ -47,10 +48,10 @@ function readAdminPassword(path: string): string {
     fault = passwordFault(password)
     if (fault === undefined) return password
   } catch (error) {
-    fault = messageOf(error)
+    fault = messageOf(error).replaceAll(`'${path}'`, '...')
   }
   throw new EastGuardError(
     'INVALID_CONFIG',
-    `the file ${path} (admin_password_file) cannot be used: ${fault}`,
+    `${secretFileName('admin_password_file', path)} cannot be used: ${fault}`,
   )
 }

@@ -2,6 +2,7 @@
 
 import { utf8 } from '../../base/bytes.ts'
 import type { ResolvedConfig } from './key.ts'
+import { secretFileName } from './paths.ts'
 
 const CHARACTERS_MIN = 16
 /** Key rotation needs only two. */
@@ -20,7 +21,7 @@ export function readClusterKeys(
     faults.push('cluster_key and cluster_key_file are both set: set only one')
     return []
   }
-  const source = `the file ${path} (cluster_key_file)`
+  const source = secretFileName('cluster_key_file', path)
   if (readFile === undefined) {
     faults.push(`${source} is not read by an embedded broker: set cluster_key instead`)
     return []
@@ -29,7 +30,9 @@ export function readClusterKeys(
   try {
     text = readFile(path)
   } catch (error) {
-    faults.push(`${source} cannot be read: ${(error as Error).message}`)
+    faults.push(
+      `${source} cannot be read: ${(error as Error).message.replaceAll(`'${path}'`, '...')}`,
+    )
     return []
   }
   if (text === undefined) {

@@ -29,7 +29,7 @@ import {
 } from './key.ts'
 import { KEYS } from './keys.ts'
 import { availableMemory, deriveMemory, memoryWarnings } from './memory.ts'
-import { expandPath } from './paths.ts'
+import { expandPath, looksLikePath } from './paths.ts'
 import { tlsFaults } from './tls.ts'
 import { parseValue } from './values.ts'
 
@@ -93,8 +93,14 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
     else if (typeof parsed.value !== 'string') values[camelKey(key)] = parsed.value
     else if (key === 'data_dir' || key.endsWith('_file')) {
       const found = expandPath(parsed.value, inputs)
-      if (found.path === undefined) faults.push(badValue(key, given?.raw, source, found.expected))
-      else if (found.warning !== undefined) warnings.push(`${key}: ${found.warning}`)
+      const mayBeSecret = key !== 'data_dir' && !looksLikePath(parsed.value)
+      if (found.path === undefined) {
+        faults.push(
+          mayBeSecret
+            ? `${key} (${describeSource(source)}): expected a path whose variables are all set`
+            : badValue(key, given?.raw, source, found.expected),
+        )
+      } else if (found.warning !== undefined) warnings.push(`${key}: ${found.warning}`)
       values[camelKey(key)] = found.path ?? ''
     } else if (spec.secret === true) {
       // Removing it would change the key, and a restarted broker could not reach the others.

@@ -42,3 +42,12 @@ function expand(written: string, env: Environment): ExpandedPath {
   if (unset !== undefined) return { expected: `a path, but the variable ${unset} is not set` }
   return { path: home.replace(VARIABLE, (_, a?: string, b?: string) => valueOf(a ?? b ?? '')) }
 }
+
+/** The name of a secret's file may be the secret itself, so it is shown only if it is short or looks like a path. */
+export function looksLikePath(text: string): boolean {
+  return text.length < 8 || /^(~|\.{0,2}|\$\{\w+\})\/[a-z]+\/|\.[a-z]+$/.test(text)
+}
+
+export function secretFileName(key: string, path: string): string {
+  return looksLikePath(path) ? `the file ${path} (${key})` : `the file in ${key}`
+}

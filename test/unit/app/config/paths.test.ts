@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type LoadedConfig, loadConfig } from '../../../../src/app/config/load.ts'
+import { authOptions } from '../../../../src/app/config/auth.ts'
+import { configOf, type LoadedConfig, loadConfig } from '../../../../src/app/config/load.ts'
 
 const VARIABLES = { HOME: '/home/app', VOLUME: '/mnt/a$b', EMPTY: '' }
 
@@ -72,4 +73,18 @@ test('a carriage return after any variable is ignored, except in a secret', () =
   const { config, warnings } = loadConfig({ env: { CLUSTER_KEY: `${'k'.repeat(16)}\r` } })
   assert.equal(config.clusterKey.length, 17)
   assert.deepEqual(warnings, ['cluster_key ends with a line break, which counts as part of it'])
+})
+
+test('a secret that is given in place of the name of its file is not repeated', () => {
+  for (const secret of ['/Zm9v/YmFyYmF6cXV4MTIzNA==', 'pa$sword-of-the-cluster']) {
+    const flags = { cluster_key_file: secret }
+    assert.throws(
+      () => loadConfig({ flags, readFile: () => undefined, exists: () => false }),
+      ({ message }: Error) => message.includes('cluster_key_file') && !/Zm9v|sword/.test(message),
+    )
+  }
+  const config = configOf({ auth: 'required', admin_password_file: 'correct horse' })
+  assert.throws(() => authOptions(config), {
+    message: /^the file in admin_password_file cannot be used: the file does not exist$/,
+  })
 })
