@@ -29,7 +29,12 @@ function wholeProgram(text: string): string {
 }
 
 /** Returns the shell commands for a block, after saving any files that they need. */
-function scriptOf(terminal: Terminal, { page, line, language }: Block, text: string): string {
+function scriptOf(
+  terminal: Terminal,
+  { page, line, language }: Block,
+  text: string,
+  reader?: string,
+): string {
   const name = `${page.replace(/\W/g, '-')}-${line}`
   switch (language) {
     case 'sh':
@@ -41,7 +46,9 @@ function scriptOf(terminal: Terminal, { page, line, language }: Block, text: str
       return `python3 - <<'END'\n${text}END`
     case 'yaml':
       terminal.write(`${name}.yaml`, text)
-      return `eastguard config check --config ${name}.yaml`
+      return reader === undefined
+        ? `eastguard config check --config ${name}.yaml`
+        : `EASTGUARD_PROFILES_FILE=${name}.yaml ${reader}`
     case 'ts':
     case 'js':
       if (language === 'ts') terminal.write(`${name}.mts`, wholeProgram(text))
@@ -57,7 +64,7 @@ async function runBlock(t: TestContext, terminal: Terminal, block: Block): Promi
   const { skip, before = '', edits = [], until, prints = /^/ } = special ?? {}
   if (skip !== undefined) return t.diagnostic(`not run here: ${skip}`)
   const text = edits.reduce((edited, [from, to]) => edited.replace(from, to), block.text)
-  const script = scriptOf(terminal, block, text)
+  const script = scriptOf(terminal, block, text, special?.reader)
   const missing = script
     .match(OPTIONAL_TOOLS)
     ?.find((tool) => spawnSync('sh', ['-c', `command -v ${tool}`]).status !== 0)

@@ -34,6 +34,8 @@ export interface SpecialCase extends Page {
   readonly until?: RegExp | string
   /** The servers of earlier blocks are stopped first. */
   readonly stopsServers?: boolean
+  /** The command that reads a YAML block as eg-cli's profiles. Default: it is a broker's configuration. */
+  readonly reader?: string
   readonly prints?: RegExp
 }
 
@@ -154,8 +156,13 @@ export const SPECIAL_CASES: readonly SpecialCase[] = [
     containing: 'delete-group',
     edits: [['delete-group', 'delete-group --yes']],
   },
+  {
+    page: 'docs/reference/cli.md',
+    containing: 'prod:',
+    reader: 'eg-cli --profile test list-topics',
+  },
   { page: 'docs/operate/backup.md', containing: '$BACKUP', skip: 'cluster/deploy.soak runs it' },
-  { page: 'docs/operate/damage.md', containing: '<', skip: 'it has placeholders' },
+  { page: 'docs/operate/damage.md', containing: '<', skip: 'the reader must fill in the names' },
   {
     page: 'docs/operate/security.md',
     containing: 'prompts for a password',
