@@ -251,7 +251,7 @@ export interface CreateTopicOptions extends CallOptions {
    * number of brokers.
    */
   readonly policy?: Partial<TopicPolicy>
-  /** Succeed if the topic exists with the same policy. Default false: reject with TOPIC_EXISTS. */
+  /** Succeed if the topic exists, unless a key in `policy` differs. Default: TOPIC_EXISTS. */
   readonly ifNotExists?: boolean
 }
 

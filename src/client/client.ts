@@ -69,9 +69,6 @@ const OPTIONS = z.object({
     .optional(),
 })
 
-explainMissingRun(LogConsumer)
-explainMissingRun(ReadToEnd)
-
 interface Closeable {
   close(): Promise<void>
 }
@@ -125,6 +122,7 @@ export class EastGuardClient implements Client {
     const consumer = isGroup
       ? new RunningConsumer(this.cluster, settings, onClosed)
       : new (settings.stopAtEnd ? ReadToEnd : LogConsumer)(this.cluster, settings, onClosed)
+    if (!isGroup) explainMissingRun(consumer, this.cluster.ports.log)
     Object.assign(consumer, deserializing(consumer, isGroup ? settings.reading : settings))
     return this.track(consumer)
   }

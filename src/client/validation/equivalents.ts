@@ -1,6 +1,6 @@
 // Advice for names that people bring from kafkajs, or that need a consumer group.
 
-import { EastGuardError } from '../../base/errors.ts'
+import type { ClientLog } from '../api.ts'
 
 type Advice = Readonly<Record<string, string>>
 
@@ -73,17 +73,29 @@ export function adviceFor(owner: string, name: string): string | undefined {
   return Object.hasOwn(advice, name) ? advice[name] : undefined
 }
 
-function refuseRun(): Promise<never> {
-  const message = `cannot call run(): ${NEEDS_GROUP}, or read with for await`
-  return Promise.reject(new EastGuardError('INVALID_ARGUMENT', message))
-}
+/** The consumers without a group that have not warned yet. */
+const logs = new WeakMap<object, ClientLog>()
+
+const WARNS_ABOUT_RUN = new Proxy(
+  {},
+  {
+    get(target, name, consumer: object): unknown {
+      if (name === 'run') {
+        logs
+          .get(consumer)
+          ?.warn(`this consumer has no run(): ${NEEDS_GROUP}, or read with for await`)
+        logs.delete(consumer)
+      }
+      return Reflect.get(target, name, consumer)
+    },
+  },
+)
 
 /**
- * Makes `run()` on a consumer without a group name the fix. It is not a property, because programs
- * tell the two kinds of consumer apart with `'run' in consumer`.
+ * Logs the fix before `consumer.run()` throws its TypeError. A method that throws would not do,
+ * because programs tell the two kinds of consumer apart by whether `run` exists.
  */
-export function explainMissingRun(consumerClass: { readonly prototype: object }): void {
-  const get = (target: object, name: string | symbol, receiver: unknown): unknown =>
-    name === 'run' ? refuseRun : Reflect.get(target, name, receiver)
-  Object.setPrototypeOf(consumerClass.prototype, new Proxy({}, { get }))
+export function explainMissingRun(consumer: object, log: ClientLog): void {
+  logs.set(consumer, log)
+  Object.setPrototypeOf(Object.getPrototypeOf(consumer), WARNS_ABOUT_RUN)
 }

@@ -156,9 +156,7 @@ test('startBroker refuses wrong types and warns once about an unknown option', a
 test('a habit from kafkajs or a missing conversion is refused with its fix', async () => {
   const consumerWith = (options: object) => () => call(client, 'consumer', options)
   const send = (fields: object) => () => call(producer, 'send', { ...RECORD, ...fields })
-  await using alone = client.consumer({ topic: 'o' })
   await using member = client.consumer({ topic: 'o', group: 'habits' })
-  assert.deepEqual(['run' in alone, 'run' in member, alone instanceof Object], [false, true, true])
   const cases: [() => unknown, RegExp][] = [
     [
       () => Reflect.construct(EastGuard, [{ brokers: ['k:9092'] }]),
@@ -168,7 +166,6 @@ test('a habit from kafkajs or a missing conversion is refused with its fix', asy
     [consumerWith({ group: 'g', topic: 'o', fromBeginning: true }), /use from: 'earliest'/],
     [consumerWith({ topics: ['o'] }), /needs a consumer group: add group/],
     [consumerWith({ topic: 'o', toString: 1 }), /no 'toString'; use \w+, /],
-    [() => call(alone, 'run', { eachRecord: () => {} }), /add group: 'name'.*for await/],
     [() => call(member, 'run', { eachMessage: () => {} }), /use eachRecord/],
     [send({ value: { id: 1 } }), /JSON\.stringify\(\), or the option valueSerializer: jsonSerde/],
     [send({ value: undefined }), /For a tombstone, give null/],
@@ -178,4 +175,15 @@ test('a habit from kafkajs or a missing conversion is refused with its fix', asy
   ]
   for (const [mistake, message] of cases)
     await assert.rejects(async () => await mistake(), { ...INVALID, message })
+})
+
+test('a consumer without a group has no run method, and a warning names the fix', async () => {
+  for (const stopAtEnd of [false, true]) {
+    await using consumer = client.consumer({ topic: 'o', stopAtEnd })
+    const before = warnings.length
+    assert.throws(() => call(consumer, 'run', {}), TypeError)
+    assert.deepEqual(['run' in consumer, Reflect.get(consumer, 'run')], [false, undefined])
+    assert.equal(warnings.length, before + 1)
+    assert.match(inspect(warnings.at(-1)), /no run\(\).*add group/)
+  }
 })
