@@ -35,7 +35,19 @@ export class OutputFailure extends Error {
 
 /** Throws ABORTED when the user has interrupted the command. */
 export function throwIfInterrupted(signal: AbortSignal): void {
-  if (signal.aborted) throw new EastGuardError('ABORTED', 'the command was interrupted')
+  if (signal.aborted) throw interrupted()
+}
+
+export function interrupted(): EastGuardError {
+  return new EastGuardError('ABORTED', 'the command was interrupted')
+}
+
+const addedDetails = new WeakMap<object, object>()
+
+/** Adds fields to the `detail` that --json prints for an error of any type. */
+export function withDetail(error: unknown, detail: object): unknown {
+  if (error instanceof Error) addedDetails.set(error, detail)
+  return error
 }
 
 /** Uses a Node timer, because the clock's timers do not keep the process alive. */
@@ -57,7 +69,8 @@ export function exitCodeOf(error: unknown): number {
 /** `where` is a message prefix, such as the line number in a script. */
 export function printFailure(out: Output, error: unknown, where: string = ''): void {
   if (isPipeClosed(error)) return
-  const { code, message: what, hint, retriable, detail } = explain(error)
+  const { code, message: what, hint, retriable, detail: own } = explain(error)
+  const detail = { ...own, ...(error instanceof Error && addedDetails.get(error)) }
   // After Ctrl-C it does not matter which operation was aborted.
   const message = code === 'ABORTED' ? 'interrupted' : shortened(withoutTokens(what))
   if (out.json) {

@@ -133,7 +133,7 @@ async function printGroup(out: Output, description: GroupDescription, all: boole
       ]),
     )
   }
-  const shown = partitions.filter((each) => all || !isEmpty(each))
+  const shown = partitions.filter((each) => all || !out.terminal || !isEmpty(each))
   if (shown.length > 0) {
     await out.table(
       ['topic', 'partition', 'committed', 'end', 'lag', 'member'],

@@ -10,7 +10,7 @@ import type { Producer, ProducerRecord } from '../../client/api.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { ACKS, type Acks } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
-import { throwIfInterrupted, UsageError } from '../failure.ts'
+import { interrupted, throwIfInterrupted, UsageError, withDetail } from '../failure.ts'
 import { recordReader } from '../input/record-reader.ts'
 import type { Header, InputOptions } from '../input/types.ts'
 import { plural } from '../output.ts'
@@ -116,12 +116,10 @@ async function produce(
     await feeder.settled()
   } catch (error) {
     await Promise.allSettled([producer.close()])
-    const stored = `${plural(feeder.stored, 'record')} stored before the failure`
-    if (out.json && feeder.stored > 0) out.warn(stored)
-    else out.note(stored)
+    out.note(`${plural(feeder.stored, 'record')} stored before the failure`)
     // Report the interrupt rather than the stream error that it caused.
-    throwIfInterrupted(signal)
-    throw error
+    const failure = signal.aborted ? interrupted() : error
+    throw withDetail(failure, { recordsStored: feeder.stored })
   } finally {
     progress.stop()
     await producer.close()

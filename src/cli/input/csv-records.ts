@@ -33,11 +33,13 @@ class CsvTable {
   /** The start of each column's JSON member. */
   private readonly prefixes: readonly string[]
   private readonly keyColumn: number | undefined
+  private readonly isDelimiterUnknown: boolean
   private readonly needsKey: boolean
   private readonly out: Output
   private readonly warned = new Set<string>()
 
-  constructor({ cells, line }: Row, { keyField, tombstone }: InputOptions, out: Output) {
+  constructor({ cells, line }: Row, { keyField, tombstone, delimiter }: InputOptions, out: Output) {
+    this.isDelimiterUnknown = cells.length === 1 && delimiter === undefined
     const all = cells.map((cell) => cell.trim())
     const names = all.slice(0, all.findLastIndex((name) => name !== '') + 1)
     const seen = new Set<string>()
@@ -80,6 +82,12 @@ class CsvTable {
           `line ${line} has a value in column ${i + 1}, which has no name; ${HEADER_ADVICE}, and a field that contains the delimiter needs quotes`,
         )
       }
+    }
+    // With one column the delimiter is unknown, so the character may be part of the value.
+    if (this.isDelimiterUnknown && cells.length > 1) {
+      throw new UsageError(
+        `line ${line} has ${cells.length} fields, but the header has 1; if the value ends with that character, name another with --delimiter`,
+      )
     }
     return { key: this.keyOf(cells, line), value: `{${members.join(',')}}` }
   }

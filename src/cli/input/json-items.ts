@@ -49,8 +49,15 @@ async function* lines(input: AsyncIterable<Buffer>, first: number): AsyncGenerat
 
 async function* elements(input: AsyncIterable<Buffer>, line: number): AsyncGenerator<JsonItem[]> {
   const splitter = new ArraySplitter(line)
-  for await (const chunk of input) yield splitter.push(chunk)
+  // The last elements wait for the end of the input, in case this is only the first of several arrays.
+  const last: JsonItem[] = []
+  for await (const chunk of input) {
+    const items = splitter.push(chunk)
+    if (splitter.isClosed) for (const item of items) last.push(item)
+    else yield items
+  }
   splitter.finish()
+  yield last
 }
 
 /** Takes the text after the opening bracket. */
@@ -70,6 +77,10 @@ class ArraySplitter {
     this.line = line
   }
 
+  get isClosed(): boolean {
+    return this.depth === 0
+  }
+
   push(chunk: Buffer): JsonItem[] {
     const items: JsonItem[] = []
     let from = 0
@@ -77,7 +88,10 @@ class ArraySplitter {
       const byte = chunk[at]
       if (byte === NEWLINE) this.onNewline()
       if (isSpace(byte) && !this.inString) continue
-      if (this.depth === 0) throw this.invalid('text follows the end of the JSON array')
+      if (this.depth === 0)
+        throw this.invalid(
+          'text follows the end of the JSON array; to store each line as it is, leave out --jsonl',
+        )
       if (!this.endsElement(byte)) {
         this.startLine ??= this.line
         continue

@@ -27,7 +27,7 @@ export class KeyField {
   /** Throws when the line has too few fields. Undefined for a blank line. */
   keyOf(line: Uint8Array, number: number): Uint8Array | undefined {
     const text = contentOf(line)
-    if (this.isEmptyRow(text)) {
+    if (isBlank(text)) {
       this.blankLines++
       return undefined
     }
@@ -57,19 +57,10 @@ export class KeyField {
 
   /** Call at the end of the input. */
   finish(): void {
-    if (this.blankLines > 0) this.out.note(`skipped ${plural(this.blankLines, 'blank line')}`)
+    if (this.blankLines > 0) this.out.warn(`skipped ${plural(this.blankLines, 'blank line')}`)
     if (this.delimiterSeen || this.advice === undefined) return
     this.out.warn(
       `the delimiter '${this.delimiter.toString()}' never occurs, so each key is the whole line${this.advice}`,
-    )
-  }
-
-  /** Spreadsheets save an empty row as a line of delimiters. */
-  private isEmptyRow(text: Buffer): boolean {
-    return (
-      isBlank(text) ||
-      (text[0] === this.delimiter[0] &&
-        text.toString().replaceAll(this.delimiter.toString(), '').trim() === '')
     )
   }
 

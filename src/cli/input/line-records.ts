@@ -63,7 +63,7 @@ function lineParser(options: InputOptions, out: Output): LineParser {
 
 function wholeLineKey(line: Uint8Array): InputRecord | undefined {
   const key = contentOf(line)
-  return isBlank(key) ? undefined : { key, value: null }
+  return key.length === 0 ? undefined : { key, value: null }
 }
 
 function keyValueParser(typed: string): LineParser {
@@ -71,8 +71,8 @@ function keyValueParser(typed: string): LineParser {
   return {
     parse: (line, number) => {
       const text = contentOf(line)
-      if (isBlank(text)) return undefined
       const at = text.indexOf(separator)
+      if (at < 0 && isBlank(text)) return undefined
       if (at < 0) throw new UsageError(`line ${number} has no '${typed}' between key and value`)
       const key = at === 0 ? null : text.subarray(0, at)
       return { key, value: text.subarray(at + separator.length) }

@@ -81,10 +81,9 @@ test('the elements of an array are stored before its end has been read', async (
     '--jsonl --json',
   )
   assert.deepEqual([code, records.length], [2, 2])
-  assert.match(
-    err,
-    /^\{"warning".*2 records stored.*\n\{"error".*ends before the JSON array is closed/,
-  )
+  const { error } = JSON.parse(err) as { error: { message: string; detail: object } }
+  assert.deepEqual(error.detail, { recordsStored: 2 })
+  assert.match(error.message, /ends before the JSON array is closed/)
 })
 
 test('an invalid JSON array is refused with the place and the cause', async () => {
@@ -151,6 +150,7 @@ test('--csv takes its key by position, writes tombstones, and leaves an empty ke
 test('--csv refuses a file that it could misread, and names the line', async () => {
   for (const [input, cause] of [
     ['id;price, net\n1;2', /both ',' and ';'; choose one with --delimiter/],
+    ['id\nabc;', /line 2 has 2 fields, but the header has 1.*--delimiter/],
     ['id\n1;2', /line 2 has a value in column 2.*no title/],
     ['id,a\n"x\r\ny",1\n\n2', /line 5 has 1 field, but the header has 2/],
     ['id,a,a\n1,2,3', /two columns are named 'a'/],
@@ -170,11 +170,23 @@ test('--csv refuses a file that it could misread, and names the line', async () 
 })
 
 test('blank lines make no records where lines have keys', async () => {
-  for (const options of ['--key-field 1', '--key-field 2', '-K \\t', '--tombstone']) {
-    const { code, records } = await produce('\ufeff\na\tb\n\r\n  \n\t\nc\td\n\n', options)
+  for (const options of ['--key-field 1', '--key-field 2', '-K :']) {
+    const { code, records } = await produce('\ufeff\na\t:b\n\r\n  \n\t\nc\t:d\n\n', options)
     assert.deepEqual([code, records.length], [0, 2], options)
   }
-  assert.equal((await produce('a;b\n;;\n', '--key-field 1 --delimiter ;')).records.length, 1)
+  assert.match((await produce('a\n\n', '--key-field 1 --json')).err, /"warning".*skipped 1 blank/)
+})
+
+test('a line of only separators, and a tombstone for a key of spaces, are records', async () => {
+  assert.deepEqual((await produce(';;\n', '--key-field 1 --delimiter ;')).records, [['', ';;']])
+  assert.deepEqual((await produce('\t\n', '-K \\t')).records, [[null, '']])
+  assert.deepEqual((await produce('\n \n', '--tombstone')).records, [[' ', null]])
+})
+
+test('lines that are JSON arrays are refused before the first is taken for the whole input', async () => {
+  const { code, err, records } = await produce('[1,2]\n[3,4]\n', '--jsonl --values', 6)
+  assert.deepEqual([code, records], [2, []])
+  assert.match(err, /leave out --jsonl/)
 })
 
 test('plain input is stored byte for byte, with a warning if it looks like another format', async () => {
