@@ -20,6 +20,10 @@ const programs = (...names) => ({ entryPoints: names.map((name) => `build/src/cl
 
 const licences = ['preact', 'uplot'].map((name) => `/*! ${name}\n${readFileSync(`node_modules/${name}/LICENSE`, 'utf8')}*/`)
 
+// The doc comment of each policy key is its help text in the console, without references to pages.
+const policyComments = readFileSync('src/model/topic/policy.ts', 'utf8').matchAll(/\/\*\*((?:(?!\*\/)[^])*)\*\/\s+(\w+): \{/g)
+const policyHelp = Array.from(policyComments, ([, text, key]) => [key, text.replace(/\s*\n\s*\*/g, '').replace(/ \(docs\/[^)]*\)/g, '').trim()])
+
 const webConsole = {
   entryPoints: ['main.tsx', 'style.css', 'index.html', 'icon.svg'].map((name) => `src/console/${name}`),
   outdir: 'build/console',
@@ -27,6 +31,7 @@ const webConsole = {
   minify: true,
   format: 'esm',
   loader: { '.html': 'copy', '.svg': 'copy' },
+  define: { POLICY_HELP: JSON.stringify(Object.fromEntries(policyHelp)) },
   footer: { js: licences.join('\n') },
 }
 

@@ -7,6 +7,8 @@ const STORAGE_KEY = 'eastguard-token'
 const TIMEOUT_MS = 40_000
 /** A window event, sent when the broker rejects the credential. */
 export const LOGIN_NEEDED = 'eastguard-login-needed'
+/** A window event, sent after an action, so that pages refresh at once. */
+export const CHANGED = 'eastguard-changed'
 
 let authorization = sessionStorage.getItem(STORAGE_KEY) ?? undefined
 
@@ -26,6 +28,11 @@ class ApiFailure extends Error {
   }
 }
 
+/** An error that the console finds by itself. */
+export function refusal(message: string, hint: string = ''): Error {
+  return new ApiFailure({ code: 'INVALID_ARGUMENT', message, hint, retriable: false })
+}
+
 export function errorOf(thrown: unknown): ApiError {
   if (thrown instanceof ApiFailure) return thrown.error
   return {
@@ -36,7 +43,7 @@ export function errorOf(thrown: unknown): ApiError {
   }
 }
 
-export function pathOf(kind: 'topics' | 'groups', name: string): string {
+export function pathOf(kind: 'topics' | 'groups' | 'brokers' | 'users', name: string): string {
   return `${kind}/${encodeURIComponent(name)}`
 }
 
@@ -61,12 +68,14 @@ export async function get<T>(path: string, cancel?: AbortSignal): Promise<T> {
   return (await send(path, { signal })).json() as Promise<T>
 }
 
-export async function post<T>(path: string, body: unknown): Promise<T> {
+async function call<T>(method: string, path: string, body?: unknown): Promise<T> {
   const signal = AbortSignal.timeout(TIMEOUT_MS)
-  return (
-    await send(path, { method: 'POST', body: JSON.stringify(body), signal })
-  ).json() as Promise<T>
+  return (await send(path, { method, body: JSON.stringify(body), signal })).json() as Promise<T>
 }
+
+export const post = <T>(path: string, body: unknown): Promise<T> => call('POST', path, body)
+export const patch = <T>(path: string, body: unknown): Promise<T> => call('PATCH', path, body)
+export const remove = <T>(path: string): Promise<T> => call('DELETE', path)
 
 /** Reads server-sent events with `fetch`, because EventSource cannot send credentials. */
 export async function* tail(path: string, signal: AbortSignal): AsyncIterable<ApiRecordPage> {

@@ -16,8 +16,43 @@ export function count(value: number | null | undefined): string {
   return typeof value === 'number' ? decimal.format(value) : UNKNOWN
 }
 
-export function bytes(value: number | null): string {
-  if (value === null) return UNKNOWN
+export function plural(value: number, noun: string): string {
+  return `${count(value)} ${noun}${value === 1 ? '' : 's'}`
+}
+
+/** Runs of consecutive numbers, such as `0–3, 7`. */
+export function spans(numbers: readonly number[]): string {
+  const sorted = numbers.toSorted((a, b) => a - b)
+  const firsts = sorted.filter((each, i) => sorted[i - 1] !== each - 1)
+  const lasts = sorted.filter((each, i) => sorted[i + 1] !== each + 1)
+  return firsts.map((first, i) => [...new Set([first, lasts[i]])].join('–')).join(', ')
+}
+
+export function partitionSpan(range: { firstPartition: number; endPartition: number }): string {
+  return [...new Set([range.firstPartition, range.endPartition - 1])].join('–')
+}
+
+/** Not rounded, in the form that the broker reads. */
+export function exactBytes(value: number): string {
+  const power = BYTE_UNITS.findLastIndex(
+    (_, i) => i === 0 || (i < 5 && value > 0 && value % 1024 ** i === 0),
+  )
+  return `${value / 1024 ** power} ${BYTE_UNITS[power]}`
+}
+
+/** Not rounded, in the form that the broker reads. */
+export function exactDuration(ms: number): string {
+  let rest = ms
+  const terms = [...TIME_UNITS, ['ms', 1] as const].flatMap(([unit, size]) => {
+    const whole = Math.floor(rest / size)
+    rest %= size
+    return whole === 0 ? [] : `${whole} ${unit}`
+  })
+  return terms.join(' ') || '0 ms'
+}
+
+export function bytes(value: number | null | undefined): string {
+  if (typeof value !== 'number') return UNKNOWN
   const power = Math.floor(Math.log2(Math.max(1, value)) / 10)
   return `${count(value / 1024 ** power)} ${BYTE_UNITS[power]}`
 }
@@ -33,17 +68,24 @@ export function dateTime(ms: number): string {
   return ms < 0 ? UNKNOWN : new Date(ms).toLocaleString('sv')
 }
 
+/** A first word such as `retention_ms` keeps its case. */
 export function sentence(text: string): string {
-  return text && `${text.charAt(0).toUpperCase()}${text.slice(1).replace(/\.$/, '')}.`
+  const capital = /^[a-z]+[_.]/.test(text) ? text : text.charAt(0).toUpperCase() + text.slice(1)
+  return text && (/[.?]$/.test(text) ? capital : `${capital}.`)
+}
+
+export function isJson(text: string): boolean {
+  try {
+    JSON.parse(text)
+    return true
+  } catch {
+    return false
+  }
 }
 
 /** Changes only white space, so that large numbers keep their digits. Other text is unchanged. */
 export function indentJson(text: string): string {
-  try {
-    JSON.parse(text)
-  } catch {
-    return text
-  }
+  if (!isJson(text)) return text
   let depth = 0
   const newline = (change: number): string => {
     depth += change

@@ -1,13 +1,15 @@
 // Polling, plot history and form submission.
 
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
 import type { ApiError } from '../model/http-api.ts'
-import { errorOf, get } from './api.ts'
+import { CHANGED, errorOf, get } from './api.ts'
 
 const HISTORY_POINTS = 300
+/** A rate needs two measurements that are at least a second apart. */
+const SECOND_POLL_MS = 1200
 
 export interface Polled<T> {
-  /** The last result, which is kept while requests fail. */
+  /** The last result, which is kept while requests fail for a temporary reason. */
   readonly data?: T
   readonly error?: ApiError
 }
@@ -16,24 +18,43 @@ export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms))
 }
 
-/** Repeats a request while the tab is visible. */
+export function useWindowEvent(name: string, listener: () => void): void {
+  useLayoutEffect(() => {
+    addEventListener(name, listener)
+    return () => removeEventListener(name, listener)
+  }, [name])
+}
+
+/** The number of actions so far. */
+export function useChanges(): number {
+  const [changes, setChanges] = useState(0)
+  useWindowEvent(CHANGED, () => setChanges((last) => last + 1))
+  return changes
+}
+
+/** Repeats a request while the tab is visible, and after each action. */
 export function usePoll<T>(path: string, intervalMs: number = 2000): Polled<T> {
   const [state, setState] = useState<Polled<T>>({})
+  const changes = useChanges()
   useEffect(() => {
     const controller = new AbortController()
     const { signal } = controller
     const poll = async (): Promise<void> => {
-      for (; !signal.aborted; await pause(intervalMs)) {
+      const firstMs = path.startsWith('topics') ? SECOND_POLL_MS : intervalMs
+      for (let waitMs = firstMs, isFirst = true; !signal.aborted; waitMs = intervalMs) {
         try {
-          if (!document.hidden) setState({ data: await get<T>(path, signal) })
+          if (isFirst || !document.hidden) setState({ data: await get<T>(path, signal) })
         } catch (thrown) {
-          if (!signal.aborted) setState((last) => ({ ...last, error: errorOf(thrown) }))
+          const error = errorOf(thrown)
+          if (!signal.aborted) setState((last) => ({ ...(error.retriable && last), error }))
         }
+        isFirst = false
+        await pause(waitMs)
       }
     }
     void poll()
     return () => controller.abort()
-  }, [path, intervalMs])
+  }, [path, intervalMs, changes])
   return state
 }
 

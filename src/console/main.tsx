@@ -1,48 +1,48 @@
-// The console's shell: login state, navigation and theme. Routes live in the URL's fragment.
+// The console's shell: login state, navigation and theme.
 
 import { render, type VNode } from 'preact'
-import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
+import { useLayoutEffect, useState } from 'preact/hooks'
 import type { Identity } from '../model/access/types.ts'
 import { LOGIN_NEEDED, setAuthorization } from './api.ts'
-import { usePoll } from './hooks.ts'
+import { usePoll, useWindowEvent } from './hooks.ts'
+import { BrokerPage, BrokersPage } from './pages/brokers.tsx'
 import { ClusterPage } from './pages/cluster.tsx'
-import { GroupPage, GroupsPage } from './pages/groups.tsx'
+import { GroupPage } from './pages/group.tsx'
+import { GroupsPage } from './pages/groups.tsx'
 import { LoginPage } from './pages/login.tsx'
 import { TopicPage } from './pages/topic.tsx'
 import { TopicsPage } from './pages/topics.tsx'
+import { UserPage } from './pages/user.tsx'
+import { UsersPage } from './pages/users.tsx'
+import { useRoute } from './route.ts'
+import { ActionHost } from './ui/action.tsx'
 import { Empty, PollStatus } from './ui/layout.tsx'
 
 const THEME_KEY = 'eastguard-theme'
-const SECTIONS = { '': 'Cluster', topics: 'Topics', groups: 'Consumer groups' }
-
-function useWindowEvent(name: string, listener: () => void): void {
-  useLayoutEffect(() => {
-    addEventListener(name, listener)
-    return () => removeEventListener(name, listener)
-  }, [name])
+const SECTIONS = {
+  '': 'Cluster',
+  brokers: 'Brokers',
+  topics: 'Topics',
+  groups: 'Groups',
+  users: 'Users',
 }
 
-function currentRoute(): string[] {
-  try {
-    return location.hash.split('/').slice(1).map(decodeURIComponent)
-  } catch {
-    return ['not-found']
-  }
-}
-
-function pageOf([section = '', name, tab = '']: readonly string[]): VNode {
+function pageOf([section = '', name, tab = '']: readonly string[], identity: Identity): VNode {
   if (section === '') return <ClusterPage />
+  if (section === 'brokers') return name ? <BrokerPage key={name} name={name} /> : <BrokersPage />
   if (section === 'topics')
-    return name ? <TopicPage key={name} name={name} tab={tab} /> : <TopicsPage />
+    return name ? <TopicPage key={name} name={name} tab={tab || 'records'} /> : <TopicsPage />
   if (section === 'groups') return name ? <GroupPage key={name} name={name} /> : <GroupsPage />
-  return <Empty title="Page not found">Choose a page from the menu.</Empty>
+  if (section !== 'users') return <Empty title="Page not found">Choose a page from the menu.</Empty>
+  if (name && identity.user) return <UserPage key={name} name={name} identity={identity} />
+  return <UsersPage identity={identity} />
 }
 
 function ThemeButton(): VNode {
   const system = matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light'
   const [theme, setTheme] = useState(localStorage.getItem(THEME_KEY))
   const other = (theme ?? system) === 'dark' ? 'light' : 'dark'
-  useEffect(() => {
+  useLayoutEffect(() => {
     if (theme !== null) localStorage.setItem(THEME_KEY, theme)
     applyTheme()
   }, [theme])
@@ -59,8 +59,7 @@ function applyTheme(): void {
 
 function Shell({ onLogOut }: { onLogOut: () => void }): VNode {
   const identity = usePoll<Identity>('whoami', 5000)
-  const [route, setRoute] = useState(currentRoute)
-  useWindowEvent('hashchange', () => setRoute(currentRoute()))
+  const route = useRoute().path
   const { user, auth = 'off' } = identity.data ?? {}
   return (
     <div class="shell">
@@ -83,7 +82,10 @@ function Shell({ onLogOut }: { onLogOut: () => void }): VNode {
         )}
         <ThemeButton />
       </aside>
-      <main class="stack">{identity.data ? pageOf(route) : <PollStatus of={identity} />}</main>
+      <main class="stack">
+        {identity.data ? pageOf(route, identity.data) : <PollStatus of={identity} />}
+      </main>
+      <ActionHost />
     </div>
   )
 }

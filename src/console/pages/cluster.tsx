@@ -5,10 +5,10 @@ import { useMemo } from 'preact/hooks'
 import type { ApiAlerts, ApiBroker, ApiCluster, ApiTraffic } from '../../model/http-api.ts'
 import { bytes, count, duration, sentence } from '../format.ts'
 import { useHistory, usePoll } from '../hooks.ts'
-import { Badge, Card, Failure, Header, PollStatus, Stats } from '../ui/layout.tsx'
+import { Badge, Card, Failure, Header, Note, PollStatus, Stats } from '../ui/layout.tsx'
+import { BrokerLink, BrokerState, Link } from '../ui/links.tsx'
 import { Plot } from '../ui/plot.tsx'
 import { Table } from '../ui/table.tsx'
-import { TopicLink } from './topics.tsx'
 import { ratesBetween } from './traffic-rates.ts'
 
 const isAlive = ({ state }: ApiBroker): boolean => state === 'alive'
@@ -26,6 +26,7 @@ function Alerts({ alerts }: ApiAlerts): VNode {
       <Table
         rows={alerts}
         numeric={['For']}
+        wide={['Alert', 'Details']}
         columns={{
           Alert: ({ name }) => <strong>{name}</strong>,
           State: ({ state, severity }) => (
@@ -76,16 +77,10 @@ function Brokers({ brokers }: { brokers: readonly ApiBroker[] }): VNode {
       <Table
         rows={brokers}
         numeric={['Ranges led', 'Stored']}
+        wide={['Broker']}
         columns={{
-          Id: ({ nodeNumber }) => nodeNumber,
-          Name: ({ displayName }) => <strong>{displayName}</strong>,
-          State: (broker) => (
-            <>
-              <Badge tone={isAlive(broker) ? 'good' : 'bad'}>{broker.state}</Badge>{' '}
-              {broker.role !== 'member' && <Badge tone="warn">{broker.role}</Badge>}{' '}
-              {broker.diskFull && <Badge tone="bad">disk full</Badge>}
-            </>
-          ),
+          Broker: (broker) => <BrokerLink broker={broker} />,
+          State: (broker) => <BrokerState broker={broker} />,
           Address: ({ host, clientPort }) => (
             <code>
               {host}:{clientPort}
@@ -107,6 +102,7 @@ export function ClusterPage(): VNode {
   const cluster = polled.data
   if (cluster === undefined) return <PollStatus of={polled} />
   const brokers = cluster.brokers.filter(({ role }) => role !== 'removed')
+  const unhealthy = cluster.unavailable + cluster.underReplicated
   const hasWarnings =
     alerts.some(({ state }) => state === 'firing') ||
     brokers.some((broker) => !isAlive(broker) || broker.diskFull)
@@ -132,12 +128,13 @@ export function ClusterPage(): VNode {
       {alerts.length > 0 && <Alerts alerts={alerts} />}
       <Traffic />
       <Brokers brokers={brokers} />
-      {cluster.issues.length > 0 && (
+      {unhealthy > 0 && (
         <Card title="Unhealthy ranges">
           <Table
             rows={cluster.issues}
+            wide={['Topic', 'Cause']}
             columns={{
-              Topic: ({ topic }) => <TopicLink name={topic} />,
+              Topic: ({ topic }) => <Link to="topics" name={topic} />,
               Range: ({ range }) => range,
               State: ({ kind }) => (
                 <Badge tone={kind === 'unavailable' ? 'bad' : 'warn'}>{kind}</Badge>
@@ -145,6 +142,12 @@ export function ClusterPage(): VNode {
               Cause: ({ why }) => why,
             }}
           />
+          {cluster.issues.length < unhealthy && (
+            <Note>
+              Only {count(cluster.issues.length)} of {count(unhealthy)} problems are listed,
+              unavailable ranges first.
+            </Note>
+          )}
         </Card>
       )}
     </>

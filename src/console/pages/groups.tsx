@@ -1,147 +1,84 @@
-// Consumer groups: the list, one group's lag, and the dialog that resets offsets.
+// The list of consumer groups, for the cluster or for one topic.
 
 import type { VNode } from 'preact'
-import type { ApiGroup, ApiGroupSummary, ApiReset } from '../../model/http-api.ts'
-import { pathOf, post } from '../api.ts'
-import { count } from '../format.ts'
-import { type Fields, useHistory, usePoll } from '../hooks.ts'
-import { Action, type Plan } from '../ui/action.tsx'
-import { Badge, Card, Empty, Header, PollStatus, Stats } from '../ui/layout.tsx'
-import { Plot } from '../ui/plot.tsx'
-import { PositionFields, positionOf } from '../ui/position.tsx'
-import { SearchTable, Table } from '../ui/table.tsx'
-import { TopicLink } from './topics.tsx'
+import { isProducerGroup } from '../../model/group/name.ts'
+import type { ApiGroupStatus, ApiGroupSummary, ApiListedGroup } from '../../model/http-api.ts'
+import { count, plural } from '../format.ts'
+import { Badge, Header, Note } from '../ui/layout.tsx'
+import { Link } from '../ui/links.tsx'
+import { List } from '../ui/table.tsx'
 
-function Lag({ group }: { group: string }): VNode {
-  const { data, error } = usePoll<ApiGroup>(pathOf('groups', group), 10_000)
-  return <span title={error?.message}>{error ? 'unknown' : count(data?.lag)}</span>
+/** Named producers and cursor groups never have members, so they are neither active nor empty. */
+export function GroupState({
+  of: { group, kind },
+  state,
+}: {
+  of: ApiGroupSummary
+  state: string | undefined
+}): VNode {
+  if (isProducerGroup(group)) return <Badge tone="muted">named producer</Badge>
+  if (kind === 'cursor') return <Badge tone="muted">cursor</Badge>
+  return (
+    <Badge tone={state === 'active' ? 'good' : state ? 'muted' : 'warn'}>
+      {state ?? 'unknown'}
+    </Badge>
+  )
+}
+
+function Uncommitted({
+  of: { partitions, records },
+}: {
+  of: ApiGroupStatus['uncommitted']
+}): VNode {
+  if (partitions === 0) return <span class="muted">0</span>
+  return (
+    <span class="warn">
+      {count(records)} in {plural(partitions, 'partition')}
+    </span>
+  )
+}
+
+export function GroupList({ topic = '' }: { topic?: string }): VNode {
+  return (
+    <List<ApiListedGroup>
+      of="groups"
+      path="groups"
+      query={{ status: 'true', topic }}
+      keyOf={({ group }) => group}
+      numeric={['Members', 'Lag', 'Without a commit']}
+      wide={['Name']}
+      columns={{
+        Name: ({ group }) => <Link to="groups" name={group} />,
+        State: (row) => <GroupState of={row} state={row.status?.state} />,
+        Protocol: ({ kind }) => kind,
+        Members: ({ status }) => count(status?.members),
+        Lag: ({ status }) => count(status?.lag),
+        'Without a commit': ({ status }) =>
+          status && status.lag !== null ? <Uncommitted of={status.uncommitted} /> : '–',
+      }}
+      note={(rows) =>
+        rows.length > 0 && (
+          <Note>
+            Lag counts the records after a group's commits{topic && ' in this topic'}. Records in
+            partitions without a commit are counted beside it.{' '}
+            {rows.some(
+              ({ group, status }) => !isProducerGroup(group) && typeof status?.lag !== 'number',
+            ) && 'A dash means that a leader is unreachable or runs release 0.1.0.'}
+          </Note>
+        )
+      }
+    >
+      Start one with <code>eg-cli consume {topic || 'TOPIC'} --group NAME</code>. Groups that you
+      may not describe are not listed.
+    </List>
+  )
 }
 
 export function GroupsPage(): VNode {
   return (
     <>
-      <Header title="Consumer groups" note="Committed offsets and lag" />
-      <SearchTable<ApiGroupSummary>
-        of="groups"
-        keyOf={({ group }) => group}
-        numeric={['Lag']}
-        columns={{
-          Name: ({ group }) => <a href={`#/${pathOf('groups', group)}`}>{group}</a>,
-          Protocol: ({ kind }) => <Badge tone="muted">{kind}</Badge>,
-          Lag: ({ group }) => <Lag group={group} />,
-        }}
-      >
-        Start one with <code>eg-cli consume TOPIC --group NAME</code>.
-      </SearchTable>
-    </>
-  )
-}
-
-async function planReset(group: string, field: Fields): Promise<Plan> {
-  const path = `${pathOf('groups', group)}/reset`
-  const request = {
-    topic: field('topic'),
-    to: positionOf(field('start'), field('at')),
-    ...(field('partition') && { partition: Number(field('partition')) }),
-  }
-  const { partitions } = await post<ApiReset>(path, { ...request, dryRun: true })
-  return {
-    summary: (
-      <>
-        <p>
-          Move <strong>{group}</strong> on <strong>{request.topic}</strong>? Its consumers will
-          repeat or skip the records in between.
-        </p>
-        <Table
-          rows={partitions}
-          numeric={['Committed', 'New offset']}
-          columns={{
-            Partition: ({ partition }) => partition,
-            Committed: ({ committed }) => count(committed),
-            'New offset': ({ offset }) => count(offset),
-          }}
-        />
-      </>
-    ),
-    apply: () => post(path, request).then(() => 'The offsets were reset.'),
-  }
-}
-
-function GroupTables({ group: { members, partitions } }: { group: ApiGroup }): VNode {
-  return (
-    <>
-      <Card title="Partitions">
-        <Table
-          rows={partitions}
-          numeric={['Partition', 'Committed', 'Log end', 'Lag']}
-          columns={{
-            Topic: ({ topic }) => <TopicLink name={topic} />,
-            Partition: ({ partition }) => partition,
-            Committed: ({ committed }) => count(committed),
-            'Log end': ({ end }) => count(end),
-            Lag: ({ lag }) => count(lag),
-          }}
-        />
-      </Card>
-      <Card title="Members">
-        {members.length === 0 ? (
-          <Empty title="No members">No consumer of this group is running.</Empty>
-        ) : (
-          <Table
-            rows={members}
-            columns={{
-              Member: ({ memberId }) => <code>{memberId}</code>,
-              Client: ({ clientId }) => clientId,
-              Assignment: ({ assignment }) =>
-                assignment.map((each) => `${each.topic}: ${each.partitions.join(', ')}`).join('; '),
-            }}
-          />
-        )}
-      </Card>
-    </>
-  )
-}
-
-export function GroupPage({ name }: { name: string }): VNode {
-  const polled = usePoll<ApiGroup>(pathOf('groups', name))
-  const group = polled.data
-  const history = useHistory(group, ({ lag }) => [lag])
-  const topics = [...new Set(group?.partitions.map(({ topic }) => topic))]
-  return (
-    <>
-      <Header title={name} note="Consumer group">
-        {topics.length > 0 && (
-          <Action title="Reset offsets" review={(field) => planReset(name, field)}>
-            {group?.members.length !== 0 && (
-              <p class="notice warn">Stop the group's consumers first.</p>
-            )}
-            <label>
-              Topic
-              <select name="topic">
-                {topics.map((topic) => (
-                  <option key={topic}>{topic}</option>
-                ))}
-              </select>
-            </label>
-            <PositionFields label="Reset to" first="earliest" />
-          </Action>
-        )}
-      </Header>
-      <PollStatus of={polled} />
-      {group && (
-        <>
-          <Stats
-            values={{
-              'Total lag': count(group.lag),
-              Members: count(group.members.length),
-              Topics: count(topics.length),
-              Protocol: group.kind,
-            }}
-          />
-          <Plot title="Lag" series={['Records behind']} points={history} format={count} />
-          <GroupTables group={group} />
-        </>
-      )}
+      <Header title="Consumer groups" note="State, members and lag" />
+      <GroupList />
     </>
   )
 }

@@ -2,49 +2,22 @@
 
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
-import type { ApiBroker, ApiCluster, ApiRange, ApiTopic } from '../../model/http-api.ts'
-import { count, dateTime } from '../format.ts'
-import { usePoll } from '../hooks.ts'
+import type { ApiRange, ApiTopic } from '../../model/http-api.ts'
+import { count, dateTime, partitionSpan } from '../format.ts'
 import { Badge, Card } from '../ui/layout.tsx'
+import { type Brokers, hueOf, Replicas, useBrokers } from '../ui/links.tsx'
 import { Table } from '../ui/table.tsx'
+import { ActiveRanges } from './active-ranges.tsx'
 import { type Block, layOut } from './range-layout.ts'
+import type { TopicProps } from './topic-actions.tsx'
 
 const percent = (share: number): string => `${share * 100}%`
 const keyOf = ({ range, segment }: Pick<Block, 'range' | 'segment'>): string =>
   `${range.range}/${segment.segment}`
 
-/** No red, which would look like a failure. */
-const HUES = [350, 260, 310, 175, 85, 220, 135, 285]
-
-function hueOf(broker: ApiBroker | undefined): { '--hue': number } {
-  return { '--hue': HUES[(broker?.nodeNumber ?? 0) % HUES.length] ?? 0 }
-}
-
 function originOf({ parents }: ApiRange): string {
   if (parents.length === 0) return 'Created'
   return parents.length === 1 ? `Split from ${parents[0]}` : `Merged from ${parents.join(' and ')}`
-}
-
-function spanOf({ firstPartition, endPartition }: ApiRange): string {
-  return [...new Set([firstPartition, endPartition - 1])].join('–')
-}
-
-type Brokers = ReadonlyMap<string, ApiBroker>
-
-function Replicas({ ids, brokers }: { ids: readonly string[]; brokers: Brokers }): VNode {
-  return (
-    <span class="replicas">
-      {ids.map((id) => {
-        const broker = brokers.get(id)
-        const title = broker && `${broker.displayName}, ${broker.state}`
-        return (
-          <span key={id} class={broker?.state} style={hueOf(broker)} title={title}>
-            {broker?.nodeNumber ?? '?'}
-          </span>
-        )
-      })}
-    </span>
-  )
 }
 
 function Segment({
@@ -61,7 +34,7 @@ function Segment({
   return (
     <div
       class={`segment ${segment.state}`}
-      title={`Range ${range.range}, segment ${segment.segment}, partitions ${spanOf(range)}\nOpened ${dateTime(segment.openedAtMs)}\nOn ${names}`}
+      title={`Range ${range.range}, segment ${segment.segment}, partitions ${partitionSpan(range)}\nOpened ${dateTime(segment.openedAtMs)}\nOn ${names}`}
       style={{
         ...hueOf(brokers.get(segment.replicas[0] ?? '')),
         left: percent(left),
@@ -137,9 +110,8 @@ function Timeline({
   )
 }
 
-export function Ranges({ topic }: { topic: ApiTopic }): VNode {
-  const cluster = usePoll<ApiCluster>('cluster', 5000).data
-  const brokers = new Map(cluster?.brokers.map((broker) => [broker.nodeId, broker]))
+export function Ranges({ topic, denied }: TopicProps): VNode {
+  const brokers = useBrokers()
   const rows = topic.ranges
     .flatMap((range) => range.segments.map((segment) => ({ range, segment })))
     .sort(
@@ -149,13 +121,14 @@ export function Ranges({ topic }: { topic: ApiTopic }): VNode {
   return (
     <>
       <Timeline topic={topic} brokers={brokers} />
+      <ActiveRanges topic={topic} denied={denied} brokers={brokers} />
       <Card title="Segments">
         <Table
           rows={rows}
           keyOf={keyOf}
           columns={{
             Range: ({ range }) => range.range,
-            Partitions: ({ range }) => spanOf(range),
+            Partitions: ({ range }) => partitionSpan(range),
             Origin: ({ range }) => originOf(range),
             Segment: ({ segment }) => segment.segment,
             State: ({ segment: { state } }) => (

@@ -7,20 +7,31 @@ import { pause } from '../hooks.ts'
 
 export const RECORDS_MAX = 100
 /** A search pauses after this many pages, so that it cannot read a whole topic unattended. */
-const PAGES_MAX = 100
+const PAGES_MAX = 30
 const RECONNECT_MS = 2000
 
 export interface Search {
   readonly mode: 'latest' | 'forward' | 'live'
   readonly query: Readonly<Record<string, string | number>>
+  /** The search continues from here. */
+  readonly after?: Found
 }
 
-interface Found extends ApiRecordPage {
+export interface Found extends ApiRecordPage {
+  /** Includes the matches that newer ones have replaced. */
+  readonly matched: number
   readonly isLoading: boolean
   readonly error?: ApiError
 }
 
-const NOTHING: Found = { records: [], scanned: 0, cursor: '', atEnd: false, isLoading: true }
+const NOTHING: Found = {
+  records: [],
+  matched: 0,
+  scanned: 0,
+  cursor: '',
+  atEnd: false,
+  isLoading: true,
+}
 
 function merge(
   { mode }: Search,
@@ -39,10 +50,13 @@ async function run(
   signal: AbortSignal,
   show: (found: Found) => void,
 ): Promise<void> {
-  let found = NOTHING
+  const { after = NOTHING, mode } = search
+  let found: Found =
+    mode === 'forward' ? { ...NOTHING, cursor: after.cursor } : { ...after, isLoading: true }
   const add = (page: ApiRecordPage): void => {
     const records = merge(search, found.records, page.records)
-    found = { ...page, records, scanned: found.scanned + page.scanned, isLoading: true }
+    const matched = found.matched + page.records.length
+    found = { ...page, records, matched, scanned: found.scanned + page.scanned, isLoading: true }
     show(found)
   }
   const query = (limit: number): string =>

@@ -1,137 +1,253 @@
-// The record browser.
+// The record browser. The URL holds its search.
 
 import type { VNode } from 'preact'
-import { useState } from 'preact/hooks'
-import type { ApiRecord, JsonBytes } from '../../model/http-api.ts'
-import { pathOf } from '../api.ts'
-import { count, dateTime, indentJson } from '../format.ts'
-import type { Fields } from '../hooks.ts'
+import { useEffect, useRef, useState } from 'preact/hooks'
+import type { ApiRecord, ApiTopic } from '../../model/http-api.ts'
+import { pathOf, queryOf } from '../api.ts'
+import { count, dateTime, sentence } from '../format.ts'
+import { type Fields, useChanges } from '../hooks.ts'
+import { hashWith, type Query, updateQuery, useRoute } from '../route.ts'
+import { download } from '../ui/export.tsx'
 import { Badge, Empty, Failure } from '../ui/layout.tsx'
 import { PositionFields, positionOf } from '../ui/position.tsx'
 import { Table } from '../ui/table.tsx'
-import { RECORDS_MAX, type Search, useRecords } from './record-search.ts'
+import { Preview, RecordDetail } from './record.tsx'
+import { type Found, RECORDS_MAX, type Search, useRecords } from './record-search.ts'
+import type { TopicProps } from './topic-actions.tsx'
 
-const PREVIEW_CHARACTERS = 200
+/** The broker's limit for one read. */
+const READ_PARTITIONS_MAX = 512
 
-function Bytes({ of, full }: { of: JsonBytes; full?: boolean }): VNode {
-  if (of === null || of === '') return <em class="muted">{of === null ? 'null' : 'empty'}</em>
-  const end = full ? undefined : PREVIEW_CHARACTERS
-  if (typeof of === 'string') return <code>{full ? indentJson(of) : of.slice(0, end)}</code>
-  return (
-    <>
-      <Badge tone="muted">base64</Badge> <code>{of.base64.slice(0, end)}</code>
-    </>
-  )
+const idOf = ({ partition, offset }: ApiRecord): string => `${partition}/${offset}`
+
+function searchOf({
+  from = '',
+  offset = '',
+  timestamp = '',
+  partition = '',
+  contains = '',
+  live,
+}: Query): Search {
+  const query = { partition, contains }
+  if (live) return { mode: 'live', query }
+  if (from + offset + timestamp === '')
+    return { mode: 'latest', query: { ...query, last: RECORDS_MAX } }
+  return { mode: 'forward', query: { ...query, from, offset, timestamp } }
 }
 
-function Value({ record: { key, value, headers } }: { record: ApiRecord }): VNode {
-  const [isOpen, setOpen] = useState(false)
-  return (
-    <details onToggle={(event) => setOpen(event.currentTarget.open)}>
-      <summary>
-        <Bytes of={value} />
-      </summary>
-      {isOpen && (
-        <>
-          <pre>
-            <Bytes of={value} full />
-          </pre>
-          <p>
-            <span class="muted">Key:</span> <Bytes of={key} full />
-          </p>
-          {headers.map((header, i) => (
-            <p key={i}>
-              <span class="muted">Header {header.key}:</span> <Bytes of={header.value} full />
-            </p>
-          ))}
-        </>
-      )}
-    </details>
-  )
-}
-
-function searchOf(form: HTMLFormElement, isLive: boolean): Search {
+function queryIn(form: HTMLFormElement): Record<string, string | number> {
   const data = new FormData(form)
   const field: Fields = (name) => (data.get(name) as string | null) ?? ''
-  const query = { partition: field('partition'), contains: field('filter') }
-  const from = positionOf(field('start'), field('at'))
-  if (isLive) return { mode: 'live', query }
-  if (from === 'latest') return { mode: 'latest', query: { ...query, last: RECORDS_MAX } }
-  return { mode: 'forward', query: { ...query, ...(typeof from === 'string' ? { from } : from) } }
+  const start = positionOf(field)
+  const from = start === 'latest' ? {} : typeof start === 'string' ? { from: start } : start
+  return { ...from, partition: field('partition'), contains: field('filter') }
 }
 
-export function Records({ name }: { name: string }): VNode {
-  const [search, setSearch] = useState<Search | undefined>({
-    mode: 'latest',
-    query: { last: RECORDS_MAX },
-  })
-  const { records, scanned, cursor, atEnd, isLoading, error } = useRecords(
-    pathOf('topics', name),
-    search,
-  )
-  const isLive = search?.mode === 'live' && isLoading
+function Filters({
+  query,
+  isLive,
+  onSearch,
+  onStop,
+}: {
+  query: Query
+  isLive: boolean
+  onSearch: (query: Record<string, string | number>) => void
+  onStop: () => void
+}): VNode {
+  const { from, offset, timestamp, partition, contains = '' } = query
+  const first = offset ? 'offset' : timestamp ? 'timestamp' : (from ?? 'latest')
   const onSubmit = (event: Event): void => {
     event.preventDefault()
-    setSearch(searchOf(event.currentTarget as HTMLFormElement, false))
+    onSearch(queryIn(event.currentTarget as HTMLFormElement))
   }
   return (
-    <section class="card records">
-      <form class="filters" onSubmit={onSubmit}>
-        <PositionFields label="Start at" first="latest" />
-        <label class="wide">
-          Key or value contains
-          <input name="filter" type="search" maxLength={200} />
-        </label>
-        <button type="submit">Search</button>
-        <button
-          type="button"
-          onClick={({ currentTarget: { form } }) =>
-            setSearch(form && !isLive ? searchOf(form, true) : undefined)
-          }
-        >
-          {isLive ? 'Stop tail' : 'Live tail'}
-        </button>
-      </form>
+    <form class="filters" onSubmit={onSubmit}>
+      <PositionFields
+        label="Start at"
+        first={first}
+        at={offset ?? timestamp}
+        partition={partition}
+      />
+      <label class="wide">
+        Key or value contains
+        <input name="filter" type="search" maxLength={200} defaultValue={contains} />
+      </label>
+      <button type="submit">Search</button>
+      <button
+        type="button"
+        onClick={({ currentTarget: { form } }) =>
+          form && !isLive ? onSearch({ ...queryIn(form), live: 'true' }) : onStop()
+        }
+      >
+        {isLive ? 'Stop tail' : 'Live tail'}
+      </button>
+    </form>
+  )
+}
+
+function summaryOf({ records, matched, scanned }: Found, mode: Search['mode']): string {
+  const shown =
+    matched > records.length
+      ? `The newest ${count(records.length)} of ${count(matched)}`
+      : count(records.length)
+  const scope = mode === 'latest' ? ` (the last ${RECORDS_MAX} of each partition)` : ''
+  return `${shown} shown, ${count(scanned)} scanned${scope}`
+}
+
+function RecordTable({
+  topic,
+  records,
+  view,
+  first,
+}: {
+  topic: string
+  records: readonly ApiRecord[]
+  view: string
+  first: string
+}): VNode {
+  const [open, setOpen] = useState<ReadonlySet<string>>(new Set([first]))
+  const toggle = (id: string): void =>
+    setOpen(new Set(open.has(id) ? [...open].filter((each) => each !== id) : [...open, id]))
+  return (
+    <Table
+      rows={records}
+      keyOf={idOf}
+      numeric={['Partition', 'Offset']}
+      wide={['Key', 'Value']}
+      columns={{
+        Time: ({ timestamp }) => dateTime(timestamp),
+        Partition: ({ partition }) => partition,
+        Offset: ({ offset }) => offset,
+        Key: ({ key }) => <Preview of={key} view={view} />,
+        Value: (record) => (
+          <button
+            type="button"
+            class="expand"
+            aria-expanded={open.has(idOf(record))}
+            onClick={() => toggle(idOf(record))}
+          >
+            <Preview of={record.value} view={view} />
+          </button>
+        ),
+      }}
+      detail={(record) =>
+        open.has(idOf(record)) && <RecordDetail topic={topic} record={record} view={view} />
+      }
+    />
+  )
+}
+
+function Browser({ topic: { name, partitions } }: { topic: ApiTopic }): VNode {
+  const { view = '', ...given } = useRoute().query
+  const isWide = partitions > READ_PARTITIONS_MAX && given['partition'] === undefined
+  const query: Query = isWide ? { ...given, partition: '0' } : given
+  const wanted = queryOf(query)
+  const [search, setSearch] = useState<Search | undefined>(undefined)
+  useEffect(() => setSearch(searchOf(query)), [wanted])
+  const changes = useChanges()
+  useEffect(() => {
+    if (search?.mode === 'latest') setSearch(searchOf(query))
+  }, [changes])
+  // The form keeps its fields and focus after its own search, and is filled anew after a link.
+  const form = useRef<{ key: number; wanted: string; submitted?: string }>({
+    key: 0,
+    wanted,
+  }).current
+  if (wanted !== form.wanted && wanted !== form.submitted) form.key++
+  if (wanted !== form.wanted) Object.assign(form, { wanted, submitted: undefined })
+  const onSearch = (next: Record<string, string | number>): void => {
+    form.submitted = queryOf(next)
+    if (form.submitted === wanted) setSearch(searchOf(query))
+    else location.hash = hashWith({ ...next, view })
+  }
+  const found = useRecords(pathOf('topics', name), search)
+  const { records, cursor, atEnd, isLoading, error } = found
+  const isLive = search?.mode === 'live' && isLoading
+  const isPaused = search !== undefined && !isLoading && !atEnd && !error
+  return (
+    <section class="card records" aria-label="Records">
+      <Filters
+        key={form.key}
+        query={query}
+        isLive={isLive}
+        onSearch={onSearch}
+        onStop={() => setSearch(undefined)}
+      />
+      {isWide && (
+        <p class="notice muted">
+          A topic with more than {READ_PARTITIONS_MAX} partitions is read one partition at a time.
+        </p>
+      )}
       <Failure error={error} />
       <div class="bar">
         <span class="muted">
-          {count(records.length)} shown, {count(scanned)} scanned
-          {search?.mode === 'latest' && ` (the last ${RECORDS_MAX} of each partition)`}
+          {summaryOf(found, searchOf(query).mode)}{' '}
+          {isPaused && (
+            <Badge tone="warn">
+              {search.mode === 'latest' ? 'paused: newer records may be missing' : 'more follow'}
+            </Badge>
+          )}
         </span>
         <span role="status">
           {isLoading && (isLive && cursor && !error ? <Badge tone="good">Live</Badge> : 'Loading…')}
         </span>
-        {search && !isLoading && !atEnd && !error && (
+        {isPaused && (
           <button
             type="button"
-            onClick={() => setSearch({ ...search, query: { ...search.query, cursor } })}
+            class="small"
+            onClick={() => setSearch({ ...search, after: found })}
           >
             Continue reading
           </button>
         )}
+        <label class="inline">
+          Show as
+          <select
+            class="small"
+            value={view}
+            onChange={(event) => updateQuery({ view: event.currentTarget.value })}
+          >
+            <option value="">Automatic</option>
+            <option value="text">Text</option>
+            <option value="hex">Hex</option>
+          </select>
+        </label>
+        <button
+          type="button"
+          class="small"
+          disabled={records.length === 0}
+          onClick={() => download(`${name}.json`, `${JSON.stringify({ records }, null, 2)}\n`)}
+        >
+          Download these
+        </button>
       </div>
       {records.length > 0 && (
-        <Table
-          rows={records}
-          keyOf={({ partition, offset }) => `${partition}/${offset}`}
-          numeric={['Partition', 'Offset']}
-          columns={{
-            Time: ({ timestamp }) => dateTime(timestamp),
-            Partition: ({ partition }) => partition,
-            Offset: ({ offset }) => offset,
-            Key: ({ key }) => <Bytes of={key} />,
-            Value: (record) => <Value record={record} />,
-          }}
+        <RecordTable
+          topic={name}
+          records={records}
+          view={view}
+          first={`${query['partition']}/${query['offset']}`}
         />
       )}
       {records.length === 0 && isLive && (
         <Empty title="Waiting for records">New records appear as they are written.</Empty>
       )}
-      {records.length === 0 && !isLoading && !error && (
-        <Empty title="No records found">
-          Publish a record, start earlier or change the filter.
+      {records.length === 0 && !isLoading && !error && cursor && (
+        <Empty title={isPaused ? 'No records found so far' : 'No records found'}>
+          {isPaused
+            ? 'Continue reading to search further.'
+            : 'Publish a record, start earlier or change the filter.'}
         </Empty>
       )}
+    </section>
+  )
+}
+
+export function Records({ topic, denied }: TopicProps): VNode {
+  if (denied.consume === undefined) return <Browser topic={topic} />
+  return (
+    <section class="card">
+      <Empty title="You may not read these records">{sentence(denied.consume)}</Empty>
     </section>
   )
 }

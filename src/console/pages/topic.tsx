@@ -1,109 +1,83 @@
-// One topic: its tabs and the dialog that publishes a record.
+// One topic: its figures, tabs and main actions.
 
 import type { VNode } from 'preact'
-import type { ApiProduced, ApiTopic } from '../../model/http-api.ts'
-import { pathOf, post } from '../api.ts'
-import { count, duration } from '../format.ts'
-import { type Fields, usePoll } from '../hooks.ts'
-import { Action, type Plan } from '../ui/action.tsx'
-import { Card, Header, PollStatus } from '../ui/layout.tsx'
-import { Table } from '../ui/table.tsx'
+import type { ApiTopic, WithUsage } from '../../model/http-api.ts'
+import { pathOf } from '../api.ts'
+import { bytes, count, dateTime } from '../format.ts'
+import { usePoll } from '../hooks.ts'
+import { type Denied, useDenied } from '../permissions.ts'
+import { Badge, Header, PollStatus, Stats } from '../ui/layout.tsx'
+import { GroupList } from './groups.tsx'
+import { Partitions } from './partitions.tsx'
+import { Policy } from './policy.tsx'
+import { Publish } from './publish.tsx'
 import { Ranges } from './ranges.tsx'
 import { Records } from './records.tsx'
+import { DeleteTopic } from './topic-actions.tsx'
+import { rateText, recordsText, retentionText, UNMEASURED } from './topic-figures.ts'
 
-const TABS = { '': 'Ranges', records: 'Records', policy: 'Policy' }
-
-function planRecord(name: string, field: Fields): Plan {
-  const headers = field('headers')
-    .split('\n')
-    .filter((line) => line.trim() !== '')
-    .map((line) => {
-      // The name ends at the first '=' or ':', as in `eg-cli -H`.
-      const [typed = ''] = line.split(/[=:]/)
-      return { key: typed.trim(), value: line.slice(typed.length + 1).trim() }
-    })
-  const record = {
-    key: field('key') || null,
-    value: field('value'),
-    headers,
-    ...(field('partition') && { partition: Number(field('partition')) }),
-  }
-  return {
-    summary: (
-      <>
-        <p>
-          Publish this record to {field('partition') && `partition ${field('partition')} of `}
-          <strong>{name}</strong> {record.key ? `with key ${record.key}` : 'without a key'}? This
-          cannot be undone.
-        </p>
-        <pre>{record.value}</pre>
-        {headers.map(({ key, value }, i) => (
-          <p key={i}>
-            <span class="muted">Header {key}:</span> <code>{value}</code>
-          </p>
-        ))}
-      </>
-    ),
-    async apply() {
-      const { results } = await post<ApiProduced>(`${pathOf('topics', name)}/records`, {
-        records: [record],
-      })
-      return `Stored in partition ${results[0]?.partition} at offset ${results[0]?.offset}.`
-    },
-  }
+const TABS = {
+  records: 'Records',
+  partitions: 'Partitions',
+  groups: 'Groups',
+  ranges: 'Ranges',
+  policy: 'Policy',
 }
 
-function tabOf(tab: string, topic: ApiTopic): VNode {
-  if (tab === 'records') return <Records name={topic.name} />
-  if (tab !== 'policy') return <Ranges topic={topic} />
-  return (
-    <Card title="Policy">
-      <Table
-        rows={Object.entries(topic.policy)}
-        columns={{ Key: ([key]) => <code>{key}</code>, Value: ([, value]) => value }}
-      />
-    </Card>
-  )
-}
-
-function summaryOf({ partitions, activeRanges, replicationFactor, retentionMs }: ApiTopic): string {
-  return `Partitions ${count(partitions)} · Active ranges ${count(activeRanges)} · Replicas ${replicationFactor} · Retention ${duration(retentionMs)}`
+function tabOf(tab: string, topic: WithUsage<ApiTopic>, denied: Denied): VNode {
+  if (tab === 'partitions')
+    return <Partitions topic={topic} denied={denied} hasGaps={topic.usage.recordsIsUpperBound} />
+  if (tab === 'groups') return <GroupList topic={topic.name} />
+  if (tab === 'ranges') return <Ranges topic={topic} denied={denied} />
+  if (tab === 'policy') return <Policy topic={topic} denied={denied} />
+  return <Records topic={topic} denied={denied} />
 }
 
 export function TopicPage({ name, tab }: { name: string; tab: string }): VNode {
   const path = pathOf('topics', name)
-  const polled = usePoll<ApiTopic>(path)
+  const polled = usePoll<WithUsage<ApiTopic>>(path)
+  const denied = useDenied('topic', name)
+  const topic = polled.data
+  const note = topic && (
+    <>
+      Cleanup policy: {topic.cleanupPolicy} · Created {dateTime(topic.createdAtMs).slice(0, 10)}{' '}
+      {topic.tier === 'critical' && <Badge tone="warn">critical</Badge>}
+    </>
+  )
   return (
     <>
-      <Header title={name} note={polled.data ? summaryOf(polled.data) : 'Topic'}>
-        <Action title="Publish record" review={(field) => planRecord(name, field)}>
-          <label>
-            Key (optional)
-            <input name="key" autocomplete="off" />
-          </label>
-          <label>
-            Value
-            <textarea name="value" rows={6} spellcheck={false} />
-          </label>
-          <label>
-            Headers (optional, one name=value per line)
-            <textarea name="headers" rows={2} spellcheck={false} />
-          </label>
-          <label>
-            Partition (optional)
-            <input name="partition" type="number" min={0} />
-          </label>
-        </Action>
+      <Header title={name} note={note ?? 'Topic'}>
+        {topic && denied && (
+          <>
+            <DeleteTopic topic={topic} denied={denied} />
+            <Publish topic={topic} denied={denied} />
+          </>
+        )}
       </Header>
-      <nav class="tabs" aria-label="Topic">
-        {Object.entries(TABS).map(([id, label]) => (
-          <a key={id} href={`#/${path}/${id}`} aria-current={tab === id && 'page'}>
-            {label}
-          </a>
-        ))}
-      </nav>
       <PollStatus of={polled} />
-      {polled.data && tabOf(tab, polled.data)}
+      {topic && denied && (
+        <>
+          <Stats
+            values={{
+              Size: bytes(topic.usage.bytes),
+              Records: recordsText(topic.usage),
+              Rate: rateText(topic.usage),
+              Partitions: count(topic.partitions),
+              Replicas: topic.replicationFactor,
+              Retention: retentionText(topic),
+            }}
+          />
+          {topic.usage.records === null && <p class="muted">{UNMEASURED}</p>}
+          <nav class="tabs" aria-label="Topic">
+            {Object.entries(TABS).map(([id, label]) => (
+              <a key={id} href={`#/${path}/${id}`} aria-current={tab === id && 'page'}>
+                {label}
+              </a>
+            ))}
+          </nav>
+          {tabOf(tab, topic, denied)}
+        </>
+      )}
     </>
   )
 }

@@ -1,21 +1,49 @@
-// A button that opens a dialog with three steps: fill in, review and confirm, see the result.
+// Buttons that change something, and their dialog: fill in, review and confirm, see the result.
+// The shell owns the dialog, so that it outlives a button whose row the action removes.
 
 import type { ComponentChildren, VNode } from 'preact'
-import { useLayoutEffect, useRef, useState } from 'preact/hooks'
-import { type Fields, useSubmit } from '../hooks.ts'
+import { useEffect, useLayoutEffect, useRef, useState } from 'preact/hooks'
+import { CHANGED, errorOf } from '../api.ts'
+import { sentence } from '../format.ts'
+import { type Fields, useSubmit, useWindowEvent } from '../hooks.ts'
 import { Failure, type Parent } from './layout.tsx'
+
+const TOAST_MS = 6000
+
+export interface Progress {
+  /** Aborts when the dialog closes. */
+  readonly signal: AbortSignal
+  show(text: string): void
+}
 
 export interface Plan {
   readonly summary: ComponentChildren
-  /** Makes the change and describes the result. */
-  apply(): Promise<string>
+  /** For a change that loses data or access: the label of its red button. */
+  readonly danger?: string | undefined
+  /** The name that the user must type to confirm. */
+  readonly typed?: string | undefined
+  /** Makes the change. A string result is shown briefly; an element stays in the dialog. */
+  readonly apply?: ((progress: Progress) => Promise<string | VNode>) | undefined
 }
 
+/** The children are the form's fields. Without any, the dialog opens on the review. */
 interface ActionProps extends Parent {
   readonly title: string
+  /** The button's text, if it is shorter than the title. */
+  readonly label?: string
+  readonly tone?: 'primary' | 'risky' | 'small'
+  /** Why the action is not available. The button then opens this explanation. */
+  readonly blocked?: string | false | undefined
   /** Must not change anything. */
   readonly review: (field: Fields) => Plan | Promise<Plan>
 }
+
+interface Toast {
+  readonly tone: 'good' | 'bad'
+  readonly text: string
+}
+
+let openDialog: (action: ActionProps) => void = () => {}
 
 /** A double click on Review must not also confirm. */
 function ignoreSecondClick(event: MouseEvent): void {
@@ -23,53 +51,104 @@ function ignoreSecondClick(event: MouseEvent): void {
 }
 
 function Dialog({
-  title,
-  review,
-  children,
+  action: { title, review, blocked, children },
   onClose,
-}: ActionProps & { onClose: () => void }): VNode {
+  onToast,
+}: {
+  action: ActionProps
+  onClose: () => void
+  onToast: (toast: Toast) => void
+}): VNode {
   const dialog = useRef<HTMLDialogElement>(null)
   const step = useRef<HTMLDivElement>(null)
+  const [closing] = useState(() => new AbortController())
   const [plan, setPlan] = useState<Plan | undefined>(undefined)
-  const [result, setResult] = useState('')
+  const [typed, setTyped] = useState('')
+  const [progress, show] = useState('')
+  const [result, setResult] = useState<VNode | undefined>(undefined)
+  const isConfirmed = plan?.typed === undefined || typed.trim() === plan.typed
+  const apply = async ({ apply: run }: Plan): Promise<void> => {
+    if (run === undefined || !isConfirmed) return
+    try {
+      const outcome = await run({ signal: closing.signal, show })
+      if (typeof outcome !== 'string') return setResult(outcome)
+      dialog.current?.close()
+      onToast({ tone: 'good', text: outcome })
+    } catch (thrown) {
+      if (!closing.signal.aborted) throw thrown
+      onToast({ tone: 'bad', text: `${title}: ${sentence(errorOf(thrown).message)}` })
+    } finally {
+      show('')
+      dispatchEvent(new Event(CHANGED))
+    }
+  }
   const { busy, error, onSubmit } = useSubmit(async (field) => {
-    if (plan === undefined) setPlan(await review(field))
-    else setResult(await plan.apply())
+    if (plan !== undefined) return await apply(plan)
+    setTyped('')
+    setPlan(await review(field))
   })
-  useLayoutEffect(() => dialog.current?.showModal(), [])
+  useLayoutEffect(() => {
+    dialog.current?.showModal()
+    if (!blocked && !children) dialog.current?.querySelector('form')?.requestSubmit()
+    return () => closing.abort()
+  }, [])
   // Moving the focus off the button keeps a repeated Enter from confirming.
-  useLayoutEffect(() => step.current?.focus(), [plan, result])
+  useLayoutEffect(
+    () => (step.current?.querySelector('input') ?? step.current)?.focus(),
+    [plan, result],
+  )
+  const canSubmit = !blocked && !result && (plan ? plan.apply !== undefined : Boolean(children))
   return (
     <dialog ref={dialog} class="card" aria-label={title} onClose={onClose}>
       <form class="stack" onSubmit={onSubmit}>
         <h2>{title}</h2>
-        <div class="stack" hidden={plan !== undefined}>
-          {children}
-        </div>
+        {blocked ? (
+          <p class="notice warn">{sentence(blocked)}</p>
+        ) : (
+          <div class="stack" hidden={plan !== undefined || !children}>
+            {children}
+          </div>
+        )}
         {plan && (
           <div class="stack" ref={step} tabIndex={-1}>
-            {result ? (
-              <p role="status" class="notice good">
-                {result}
-              </p>
-            ) : (
-              plan.summary
+            {result ?? plan.summary}
+            {!result && plan.apply && plan.typed !== undefined && (
+              <label>
+                <span>
+                  Type <strong>{plan.typed}</strong> to confirm
+                </span>
+                <input
+                  autocomplete="off"
+                  spellcheck={false}
+                  onInput={(event) => setTyped(event.currentTarget.value)}
+                />
+              </label>
             )}
           </div>
+        )}
+        {progress && (
+          <p role="status" class="notice muted">
+            {progress}
+          </p>
         )}
         <Failure error={error} />
         <div class="buttons">
           <button type="button" onClick={() => dialog.current?.close()}>
-            {result || busy ? 'Close' : 'Cancel'}
+            {canSubmit && !busy ? 'Cancel' : 'Close'}
           </button>
-          {plan && !result && (
+          {plan && !result && children && (
             <button type="button" disabled={busy} onClick={() => setPlan(undefined)}>
               Back
             </button>
           )}
-          {!result && (
-            <button type="submit" class="primary" aria-disabled={busy} onClick={ignoreSecondClick}>
-              {plan ? 'Confirm' : 'Review'}
+          {canSubmit && (
+            <button
+              type="submit"
+              class={plan?.danger ? 'danger' : 'primary'}
+              aria-disabled={busy || !isConfirmed}
+              onClick={ignoreSecondClick}
+            >
+              {plan ? (plan.danger ?? 'Confirm') : 'Review'}
             </button>
           )}
         </div>
@@ -78,14 +157,49 @@ function Dialog({
   )
 }
 
-export function Action(props: ActionProps): VNode {
-  const [isOpen, setOpen] = useState(false)
+export function ActionHost(): VNode {
+  const [opened, setOpened] = useState<{ id: number; action?: ActionProps }>({ id: 0 })
+  const [toast, setToast] = useState<Toast | undefined>(undefined)
+  const close = (): void => setOpened(({ id }) => ({ id }))
+  openDialog = (action) => {
+    setToast(undefined)
+    setOpened(({ id }) => ({ id: id + 1, action }))
+  }
+  useWindowEvent('hashchange', close)
+  useEffect(() => {
+    const timer = setTimeout(() => setToast(undefined), TOAST_MS)
+    return () => clearTimeout(timer)
+  }, [toast])
+  const { id, action } = opened
   return (
     <>
-      <button type="button" class="primary" onClick={() => setOpen(true)}>
-        {props.title}
-      </button>
-      {isOpen && <Dialog {...props} onClose={() => setOpen(false)} />}
+      {action && (
+        <Dialog
+          key={id}
+          action={action}
+          // The close event may arrive after the next dialog has opened.
+          onClose={() => setOpened((last) => (last.id === id ? { id } : last))}
+          onToast={setToast}
+        />
+      )}
+      <div role="status" class="toast">
+        {toast && <p class={`notice ${toast.tone}`}>{toast.text}</p>}
+      </div>
     </>
+  )
+}
+
+export function Action(props: ActionProps): VNode {
+  const { title, label, tone = '', blocked } = props
+  return (
+    <button
+      type="button"
+      class={blocked ? `${tone} blocked` : tone}
+      aria-label={label && title}
+      title={blocked ? sentence(blocked) : undefined}
+      onClick={() => openDialog(props)}
+    >
+      {label ?? title}
+    </button>
   )
 }

@@ -29,7 +29,7 @@ export function Header({
         </h1>
         <p class="muted">{note}</p>
       </div>
-      {children}
+      <div class="buttons">{children}</div>
     </header>
   )
 }
@@ -50,7 +50,7 @@ export function Card({
   )
 }
 
-export function Stats({ values }: { values: Readonly<Record<string, string>> }): VNode {
+export function Stats({ values }: { values: Readonly<Record<string, ComponentChildren>> }): VNode {
   return (
     <dl class="stats">
       {Object.entries(values).map(([label, value]) => (
@@ -61,6 +61,11 @@ export function Stats({ values }: { values: Readonly<Record<string, string>> }):
       ))}
     </dl>
   )
+}
+
+/** A remark at the foot of a card. */
+export function Note({ children }: Parent): VNode {
+  return <p class="note muted">{children}</p>
 }
 
 export function Badge({

@@ -2,15 +2,30 @@
 
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
+import { dateTime } from '../format.ts'
+import type { Fields } from '../hooks.ts'
+
+const STARTS = { latest: 'Latest', earliest: 'Earliest', offset: 'Offset', timestamp: 'Time' }
+
+interface PositionProps {
+  readonly label: string
+  readonly first: string
+  /** Other choices than the usual, by value. */
+  readonly starts?: Readonly<Record<string, string>>
+  /** The first offset, or time in ms. */
+  readonly at?: string | undefined
+  readonly partition?: string | undefined
+}
 
 export function PositionFields({
   label,
   first,
-}: {
-  label: string
-  first: 'earliest' | 'latest'
-}): VNode {
-  const [start, setStart] = useState<string>(first)
+  starts = STARTS,
+  at,
+  partition,
+}: PositionProps): VNode {
+  const [start, setStart] = useState(first)
+  const initial = (start === first && at) || ''
   return (
     <>
       <label>
@@ -20,33 +35,56 @@ export function PositionFields({
           value={start}
           onChange={(event) => setStart(event.currentTarget.value)}
         >
-          <option value="latest">Latest</option>
-          <option value="earliest">Earliest</option>
-          <option value="offset">Offset</option>
-          <option value="timestamp">Time</option>
+          {Object.entries(starts).map(([value, text]) => (
+            <option key={value} value={value}>
+              {text}
+            </option>
+          ))}
         </select>
       </label>
       {start === 'offset' && (
         <label>
           Offset
-          <input name="at" type="number" min={0} required />
+          <input name="at" type="number" min={0} defaultValue={initial} required />
         </label>
       )}
       {start === 'timestamp' && (
         <label>
           Local time
-          <input name="at" type="datetime-local" step={1} required />
+          <input
+            name="at"
+            type="datetime-local"
+            step={1}
+            defaultValue={initial && dateTime(Number(initial)).replace(' ', 'T')}
+            required
+          />
         </label>
       )}
       <label>
         Partition{start !== 'offset' && ' (optional)'}
-        <input name="partition" type="number" min={0} required={start === 'offset'} />
+        <input
+          name="partition"
+          type="number"
+          min={0}
+          defaultValue={partition ?? ''}
+          required={start === 'offset'}
+        />
       </label>
     </>
   )
 }
 
-export function positionOf(start: string, at: string): string | Record<string, number> {
-  if (start === 'offset') return { offset: Number(at) }
-  return start === 'timestamp' ? { timestamp: new Date(at).getTime() } : start
+export function positionOf(field: Fields): string | Record<string, number> {
+  const start = field('start')
+  if (start === 'offset') return { offset: Number(field('at')) }
+  return start === 'timestamp' ? { timestamp: new Date(field('at')).getTime() } : start
+}
+
+export function partitionOf(field: Fields): { partition?: number } {
+  return field('partition') === '' ? {} : { partition: Number(field('partition')) }
+}
+
+/** Exactly the previewed offsets, whatever has been written since. */
+export function exactPosition(rows: readonly { partition: number; offset: number }[]): object {
+  return { offsets: rows.map(({ partition, offset }) => ({ partition, offset })) }
 }

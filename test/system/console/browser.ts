@@ -4,12 +4,15 @@ import assert from 'node:assert/strict'
 import { existsSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import type { TestContext } from 'node:test'
-import { chromium, type Page } from 'playwright-core'
+import { chromium, type Locator, type Page } from 'playwright-core'
 
 const executablePath = (process.env['PATH'] ?? '')
   .split(delimiter)
   .flatMap((dir) => ['chromium', 'chromium-browser'].map((name) => join(dir, name)))
   .find((path) => existsSync(path))
+
+const WIDE = { width: 1280, height: 760 }
+const NARROW = { width: 390, height: 844 }
 
 export const NEEDS_CHROMIUM: { skip: string | false } = {
   skip: executablePath === undefined && 'chromium is not on the PATH',
@@ -34,9 +37,10 @@ export async function openPage(t: TestContext): Promise<Page> {
     assert.deepEqual(errors, [])
   })
   const page = await browser.newPage({
-    viewport: { width: 1280, height: 760 },
+    viewport: WIDE,
     locale: 'en-US',
     ignoreHTTPSErrors: true,
+    permissions: ['clipboard-read', 'clipboard-write'],
   })
   page.setDefaultTimeout(60_000)
   page.on('pageerror', (error) => errors.push(error.stack ?? error.message))
@@ -46,8 +50,117 @@ export async function openPage(t: TestContext): Promise<Page> {
   return page
 }
 
-/** Saves a picture if SCREENSHOTS names a directory. */
-export async function screenshot(page: Page, name: string): Promise<void> {
-  const dir = process.env['SCREENSHOTS']
-  if (dir) await page.screenshot({ path: join(dir, `${name}.png`), caret: 'initial' })
+/** Runs in the page. Names the cells and controls that reach past the right edge. */
+const OUT_OF_SIGHT = `[...document.querySelectorAll('td, button, input, select, nav a')]
+  .filter((each) => each.getBoundingClientRect().right > innerWidth)
+  .map((each) => each.outerHTML.slice(0, 100))`
+
+/** Operates the console with the keyboard. */
+export class Operator {
+  readonly page: Page
+
+  constructor(page: Page) {
+    this.page = page
+  }
+
+  see(text: string | RegExp): Promise<void> {
+    return this.page.getByText(text).first().waitFor()
+  }
+
+  stat(text: string): Promise<void> {
+    return this.page.locator('.stats > div', { hasText: new RegExp(`^${text}$`) }).waitFor()
+  }
+
+  /** A row whose cells start with these texts, separated by spaces. */
+  row(cells: string): Promise<void> {
+    return this.page
+      .getByRole('row', { name: new RegExp(`^${cells}`) })
+      .first()
+      .waitFor()
+  }
+
+  get dialog(): Locator {
+    return this.page.locator('dialog')
+  }
+
+  /** Prefers the button in an open dialog. */
+  press(name: string): Promise<void> {
+    return this.page.getByRole('button', { name, exact: true }).last().press('Enter')
+  }
+
+  follow(name: string): Promise<void> {
+    return this.page.getByRole('link', { name, exact: true }).first().press('Enter')
+  }
+
+  async open(hash: string): Promise<void> {
+    await this.page.goto(new URL(`#/${hash}`, this.page.url()).href)
+  }
+
+  clipboard(): Promise<string> {
+    return this.page.evaluate('navigator.clipboard.readText()')
+  }
+
+  /** Opens a dialog, fills in its fields by name, and goes to the review. */
+  async review(
+    action: string,
+    fields: Record<string, string | true> = {},
+    picture?: string,
+  ): Promise<void> {
+    await this.press(action)
+    for (const [name, value] of Object.entries(fields)) {
+      const field = this.dialog.locator(`[name=${name}]`)
+      if (value === true) await field.check()
+      else if (await field.evaluate((each) => each.tagName === 'SELECT'))
+        await field.selectOption(value)
+      else await field.fill(value)
+    }
+    if (picture !== undefined) await this.screenshot(picture)
+    await this.press('Review')
+  }
+
+  /** Confirms the review, and waits for the result. */
+  async confirm(button: string, result: string | RegExp, typed?: string): Promise<void> {
+    if (typed !== undefined) await this.dialog.getByLabel('to confirm').fill(typed)
+    await this.dialog.getByRole('button', { name: button, exact: true }).press('Enter')
+    await this.see(result)
+  }
+
+  /** The action's dialog gives the reason and offers no way to go on. */
+  async isBlocked(action: string, reason: RegExp, picture?: string): Promise<void> {
+    await this.press(action)
+    await this.dialog.getByText(reason).waitFor()
+    assert.deepEqual(await this.dialog.locator('button, input').allTextContents(), ['Close'])
+    if (picture !== undefined) await this.screenshot(picture)
+    await this.close()
+  }
+
+  async close(): Promise<void> {
+    await this.page.keyboard.press('Escape')
+    await this.dialog.waitFor({ state: 'detached' })
+  }
+
+  /**
+   * Checks that everything is in sight at 390 px. If SCREENSHOTS names a directory, saves pictures
+   * there in both themes and at that width.
+   */
+  async screenshot(name: string): Promise<void> {
+    const { page } = this
+    const dir = process.env['SCREENSHOTS']
+    const fullPage = dir !== undefined && (await this.dialog.count()) === 0
+    const save = async (variant: string, colorScheme: 'light' | 'dark'): Promise<void> => {
+      if (dir === undefined) return
+      await page.emulateMedia({ colorScheme })
+      await page.screenshot({
+        path: join(dir, `${name}-${variant}.png`),
+        caret: 'initial',
+        fullPage,
+      })
+    }
+    await save('light', 'light')
+    await save('dark', 'dark')
+    await page.setViewportSize(NARROW)
+    await save('narrow', 'light')
+    assert.deepEqual(await page.evaluate(OUT_OF_SIGHT), [], name)
+    await page.setViewportSize(WIDE)
+  }
 }

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { NAMED_SERIES_MAX } from '../../../src/broker/common/traffic.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { startCluster } from '../../../src/testing.ts'
-import { NEEDS_CHROMIUM, openPage, screenshot } from './browser.ts'
+import { NEEDS_CHROMIUM, Operator, openPage } from './browser.ts'
 
 const TOPICS = 10_000
 /** More than the number of topics that metrics name. */
@@ -35,39 +35,53 @@ test('the console with 10,000 topics', NEEDS_CHROMIUM, async (t) => {
   page.on('request', (request) => {
     if (request.url().startsWith(`${origin}/v1/`)) requested.add(request.url())
   })
-  const see = (text: string): Promise<void> => page.getByText(text).first().waitFor()
+  const ui = new Operator(page)
   const rows = (): Promise<number> => page.locator('.scroll tbody tr').count()
 
   await t.test('the cluster page counts the topics without listing them', async () => {
     await page.goto(origin)
-    await see('10,000')
+    await ui.see('10,000')
     assert.equal(await rows(), 1)
-    await screenshot(page, 'many-cluster')
+    await ui.screenshot('many-cluster')
   })
 
   await t.test('the topic list shows one page at a time', async () => {
     await page.getByRole('link', { name: 'Topics', exact: true }).click()
-    await see(`1–${PAGE_ROWS} of 10,000`)
+    await ui.see(`1–${PAGE_ROWS} of 10,000`)
     assert.equal(await rows(), PAGE_ROWS)
-    await screenshot(page, 'many-topics')
+    await ui.screenshot('many-topics')
     await page.getByRole('button', { name: 'Next' }).click()
-    await see(`orders-00${PAGE_ROWS}`)
+    await ui.see(`orders-00${PAGE_ROWS}`)
     assert.equal(await rows(), PAGE_ROWS)
+  })
+
+  await t.test('sorting by a figure covers all topics', async () => {
+    await producer.send({ topic: 'orders-7777', value: 'x'.repeat(5000) })
+    await ui.press('Size')
+    await ui.row('orders-7777 [\\d.]+ KiB 1 ')
+    assert.equal(await rows(), PAGE_ROWS)
+    await ui.press('Name')
   })
 
   await t.test('a search covers all topics', async () => {
     const search = page.getByLabel('Search topics')
     await search.pressSequentially('S-9')
-    await see(`1–${PAGE_ROWS} of 1,000`)
+    await ui.see(`1–${PAGE_ROWS} of 1,000`)
     assert.equal(await rows(), PAGE_ROWS)
     await search.pressSequentially('99')
-    await see('orders-9999')
+    await ui.see('orders-9999')
     assert.equal(await rows(), 10)
-    await screenshot(page, 'many-search')
+    await ui.screenshot('many-search')
+  })
+
+  await t.test("a broker's ranges are shown one page at a time", async () => {
+    await ui.open('brokers/1')
+    await ui.see(`1–${PAGE_ROWS} of 10,000`)
+    assert.equal(await rows(), PAGE_ROWS)
   })
 
   await t.test('the pages use few URLs, and each response is small', async () => {
-    assert.ok(requested.size >= 5 && requested.size <= 15, [...requested].join('\n'))
+    assert.ok(requested.size >= 5 && requested.size <= 20, [...requested].join('\n'))
     for (const url of requested) {
       const response = await fetch(url)
       const { byteLength } = await response.arrayBuffer()
@@ -82,7 +96,7 @@ test('the console with 10,000 topics', NEEDS_CHROMIUM, async (t) => {
     assert.equal(series.length, NAMED_SERIES_MAX + 1)
     assert.equal(
       series.reduce((sum, [, value]) => sum + Number(value), 0),
-      WRITTEN_TOPICS,
+      WRITTEN_TOPICS + 1,
     )
     assert.ok(text.length < 256 * 1024, `${text.length} bytes`)
   })

@@ -115,3 +115,29 @@ test('run_cluster.sh changes nothing when given unknown arguments', async () => 
   }
   assert.equal((await script('status')).code, 0)
 })
+
+test('run_cluster.sh names a broker after its node number, also when a number is used up', async () => {
+  await script('clean 3')
+  assert.match((await script('start 3')).out, /show broker 3 as number 4, broker-4-replacing-3/)
+  await shell(`./eg-cli --seeds 127.0.0.1:${PORTS[0] + shift} remove-broker 3 --yes`)
+  assert.match((await script('add')).out, /^│ +4 │ broker-4-replacing-3 .*\n│ +5 │ broker-5 /m)
+})
+
+test('make cluster-up says where eg-cli and the console connect', async () => {
+  const env = {
+    WALRUS_CLUSTER_DIR: join(dir, 'walrus'),
+    WALRUS_FIRST_CLIENT_PORT: String(PORTS[0] + shift + 70),
+    WALRUS_FIRST_RAFT_PORT: String(PORTS[0] + shift + 80),
+  }
+  const walrus = (word: string): Promise<Ended> =>
+    shell(`unset EASTGUARD_DATA_PORT; bash scripts/walrus-cluster.sh ${word}`, env)
+  try {
+    const { out } = await walrus('up')
+    const [, cli, url = ''] = /eg-cli: +(.*)\nConsole: (.*)\n$/.exec(out) ?? assert.fail(out)
+    assert.equal((await walrus('bootstrap')).code, 0)
+    assert.equal((await shell(`${cli} list-topics`)).out, 'logs\n')
+    assert.match(await (await fetch(url)).text(), /<title>EastGuard/)
+  } finally {
+    await walrus('down')
+  }
+})

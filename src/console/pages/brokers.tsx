@@ -1,0 +1,202 @@
+// The brokers' resources, one broker's ranges, and the dialog that drains it.
+
+import type { VNode } from 'preact'
+import type { ApiBrokerDetails, ApiBrokerRange, ApiBrokers } from '../../model/http-api.ts'
+import { pathOf, post } from '../api.ts'
+import { bytes, count, duration, partitionSpan, plural } from '../format.ts'
+import { usePoll } from '../hooks.ts'
+import { useDenied } from '../permissions.ts'
+import { Action, type Plan } from '../ui/action.tsx'
+import { Badge, Empty, Header, Note, PollStatus, Stats } from '../ui/layout.tsx'
+import { BrokerLink, BrokerState, Link } from '../ui/links.tsx'
+import { List, Table } from '../ui/table.tsx'
+
+const SILENT = 'A broker that is down or runs release 0.1.0 reports no version, disk or memory.'
+/** The share from which a meter looks like a warning. */
+const HIGH = 0.85
+
+function Meter({
+  used,
+  total,
+}: {
+  used: number | null | undefined
+  total: number | undefined
+}): VNode {
+  if (typeof used !== 'number' || !total) return <span>–</span>
+  const share = Math.min(1, used / total)
+  return (
+    <span class="meter">
+      <span>
+        {bytes(used)} <span class="muted">of {bytes(total)}</span>
+      </span>
+      <span
+        class={share < HIGH ? 'track' : 'track high'}
+        style={{ '--share': `${100 * share}%` }}
+      />
+    </span>
+  )
+}
+
+function diskOf({ resources: of }: ApiBrokerDetails): VNode {
+  return (
+    <Meter
+      used={of && Math.max(0, of.diskTotalBytes - of.diskFreeBytes)}
+      total={of?.diskTotalBytes}
+    />
+  )
+}
+
+function memoryOf({ resources }: ApiBrokerDetails): VNode {
+  return <Meter used={resources?.memoryBytes} total={resources?.memoryBudgetBytes} />
+}
+
+function planDrain(broker: ApiBrokerDetails, all: readonly ApiBrokerDetails[]): Plan {
+  const { nodeId, nodeNumber, displayName, role, rangesHeld, storedBytes } = broker
+  const drain = (undo: boolean): Promise<unknown> =>
+    post(`${pathOf('brokers', nodeId)}/drain`, { undo })
+  const who = (
+    <strong>
+      broker {nodeNumber} ({displayName})
+    </strong>
+  )
+  if (role === 'draining') {
+    return {
+      summary: <p>Stop draining {who}? It takes new replicas again.</p>,
+      apply: () => drain(true).then(() => `Broker ${nodeNumber} is a member again.`),
+    }
+  }
+  const others = all.filter(
+    (each) => each !== broker && each.role === 'member' && each.state === 'alive',
+  ).length
+  return {
+    summary: (
+      <>
+        <p>
+          Drain {who}? Its {plural(rangesHeld, 'active range')}
+          {storedBytes !== null && ` and ${bytes(storedBytes)} of data`} move to other brokers. It
+          keeps each replica until enough copies exist elsewhere, and you can stop at any time.
+        </p>
+        {others < 3 && (
+          <p class="notice warn">
+            Only {plural(others, 'other broker')} can take them. Topics and the metadata may be left
+            with fewer copies, and the drain cannot finish for a topic whose min_insync_replicas is
+            higher. Add a broker first if you can.
+          </p>
+        )}
+      </>
+    ),
+    danger: 'Start draining',
+    apply: () => drain(false).then(() => `Broker ${nodeNumber} is draining.`),
+  }
+}
+
+export function BrokersPage(): VNode {
+  const polled = usePoll<ApiBrokers>('brokers', 5000)
+  const brokers = polled.data?.brokers
+  return (
+    <>
+      <Header title="Brokers" note="Select one to see its ranges or to drain it" />
+      <PollStatus of={polled} />
+      {brokers && (
+        <section class="card flush" aria-label="Brokers">
+          <Table
+            rows={brokers}
+            keyOf={({ nodeId }) => nodeId}
+            numeric={['Stored', 'Ranges led', 'Ranges held']}
+            wide={['Broker', 'Disk', 'Memory']}
+            columns={{
+              Broker: (broker) => <BrokerLink broker={broker} />,
+              State: (broker) => <BrokerState broker={broker} />,
+              Version: ({ resources }) => resources?.version ?? '–',
+              Disk: diskOf,
+              Memory: memoryOf,
+              Stored: ({ storedBytes }) => bytes(storedBytes),
+              'Ranges led': ({ rangesLed }) => count(rangesLed),
+              'Ranges held': ({ rangesHeld }) => count(rangesHeld),
+            }}
+          />
+          <Note>
+            Disk is the whole volume, and Stored is the broker's segments on it. Memory is the
+            resident size against <code>memory_bytes</code>. The counts include system topics.{' '}
+            {brokers.some(({ resources }) => resources === null) && SILENT}
+          </Note>
+        </section>
+      )}
+    </>
+  )
+}
+
+function Ranges({ name }: { name: string }): VNode {
+  return (
+    <List<ApiBrokerRange>
+      of="ranges"
+      path={`${pathOf('brokers', name)}/ranges`}
+      intervalMs={10_000}
+      searchLabel="Search by topic"
+      keyOf={({ topic, range }) => `${topic}/${range}`}
+      numeric={['Segments']}
+      wide={['Topic']}
+      columns={{
+        Topic: ({ topic }) => <Link to="topics" name={topic} />,
+        Range: ({ range }) => range,
+        'Partition span': partitionSpan,
+        Role: ({ role }) => (
+          <Badge tone={role === 'leader' ? 'good' : 'muted'}>
+            {role === 'sealed' ? 'sealed only' : role}
+          </Badge>
+        ),
+        Segments: ({ segments }) => count(segments),
+      }}
+      note={() => <Note>System topics, and topics that you may not describe, are not listed.</Note>}
+    >
+      This broker holds no segment of your topics.
+    </List>
+  )
+}
+
+export function BrokerPage({ name }: { name: string }): VNode {
+  const polled = usePoll<ApiBrokers>('brokers')
+  const denied = useDenied('cluster')
+  const all = polled.data?.brokers
+  const broker = all?.find(({ nodeNumber }) => String(nodeNumber) === name)
+  if (all === undefined) return <PollStatus of={polled} />
+  if (broker === undefined) return <Empty title="Broker not found">It may have been removed.</Empty>
+  const { displayName, host, clientPort, rackLabel, resources } = broker
+  const facts = [
+    displayName,
+    host && `${host}:${clientPort}`,
+    rackLabel && `rack ${rackLabel}`,
+    resources && `up ${duration(resources.uptimeMs)}`,
+  ]
+  return (
+    <>
+      <Header
+        title={`Broker ${name}`}
+        note={
+          <>
+            {facts.filter(Boolean).join(' · ')} <BrokerState broker={broker} />
+          </>
+        }
+      >
+        <Action
+          title={broker.role === 'draining' ? 'Stop draining' : 'Drain broker'}
+          blocked={denied?.admin}
+          review={() => planDrain(broker, all)}
+        />
+      </Header>
+      <PollStatus of={polled} />
+      {resources === null && <p class="notice warn">{SILENT}</p>}
+      <Stats
+        values={{
+          Disk: diskOf(broker),
+          Memory: memoryOf(broker),
+          Stored: bytes(broker.storedBytes),
+          Version: resources?.version ?? '–',
+          'Ranges led': `${count(broker.rangesLed)} of ${count(broker.rangesHeld)}`,
+          'Shards led': `${count(broker.shardsLed)} of ${count(broker.shards)}`,
+        }}
+      />
+      <Ranges name={name} />
+    </>
+  )
+}

@@ -1,0 +1,179 @@
+// One record: the previews in its row, and its key, value and headers in full.
+
+import type { VNode } from 'preact'
+import { useMemo, useState } from 'preact/hooks'
+import { escapeJson, printable } from '../../base/printable.ts'
+import type { ApiRecord, JsonBytes } from '../../model/http-api.ts'
+import { pathOf } from '../api.ts'
+import { indentJson, isJson, bytes as size } from '../format.ts'
+import { CopyButton, download } from '../ui/export.tsx'
+import { Badge } from '../ui/layout.tsx'
+import {
+  bestView,
+  bytesOf,
+  type Content,
+  hexDump,
+  hexOf,
+  integerOf,
+  isBinary,
+  startOf,
+  textOf,
+  type View,
+} from './record-bytes.ts'
+
+const PREVIEW_LENGTH = 200
+/** More would make the page slow. Copy and Download have everything. */
+const SHOWN_LENGTH_MAX = 64 * 1024
+const VIEWS = { text: 'Text', json: 'JSON', hex: 'Hex' }
+
+/** `view` is `text` or `hex`. Otherwise the content decides. */
+export function Preview({
+  of,
+  view,
+  length = PREVIEW_LENGTH,
+}: {
+  of: JsonBytes
+  view: string
+  length?: number
+}): VNode {
+  if (of === null || of === '') return <em class="muted">{of === null ? 'null' : 'empty'}</em>
+  const start = startOf(of, length)
+  const more = start === of ? '' : '…'
+  if (view === 'text' || (view !== 'hex' && !isBinary(start)))
+    return <code>{printable(textOf(start)) + more}</code>
+  const integer = view === 'hex' ? undefined : integerOf(bytesOf(start))
+  return (
+    <>
+      {view !== 'hex' && <Badge tone="muted">{integer ?? 'hex'}</Badge>}{' '}
+      <code>{hexOf(bytesOf(start)) + more}</code>
+    </>
+  )
+}
+
+/** Characters that would be invisible or reorder the text are shown as escapes. */
+function render(
+  content: Content,
+  view: View,
+): { shown: string; isCut: boolean; whole: () => string } {
+  if (view === 'hex') {
+    const bytes = bytesOf(content)
+    const width = matchMedia('(max-width: 700px)').matches ? 8 : 16
+    const shown = hexDump(bytes.subarray(0, SHOWN_LENGTH_MAX), width)
+    return { shown, isCut: bytes.length > SHOWN_LENGTH_MAX, whole: () => hexOf(bytes, '') }
+  }
+  const text = view === 'json' ? indentJson(textOf(content)) : textOf(content)
+  const shown = text
+    .slice(0, SHOWN_LENGTH_MAX)
+    .replace(/[^\n\t]+/g, view === 'json' ? escapeJson : printable)
+  return { shown, isCut: text.length > SHOWN_LENGTH_MAX, whole: () => text }
+}
+
+function Viewer({
+  title,
+  content,
+  first,
+  file,
+}: {
+  title: string
+  content: Content
+  first: string
+  file: string
+}): VNode {
+  const [chosen, setView] = useState<View | undefined>(undefined)
+  const { bytes, best, hasJson } = useMemo(
+    () => ({
+      bytes: bytesOf(content),
+      best: bestView(content),
+      hasJson: typeof content === 'string' && isJson(content),
+    }),
+    [content],
+  )
+  const view = chosen ?? (first === 'text' || first === 'hex' ? first : best)
+  const { shown, isCut, whole } = useMemo(() => render(content, view), [content, view])
+  const facts = [
+    size(bytes.length),
+    best === 'hex' && integerOf(bytes),
+    typeof content !== 'string' && 'not UTF-8',
+  ]
+  return (
+    <section class="viewer" aria-label={title}>
+      <div class="bar">
+        <span>
+          <strong>{title}</strong> <span class="muted">{facts.filter(Boolean).join(' · ')}</span>
+        </span>
+        <span class="choices">
+          {(Object.keys(VIEWS) as View[]).map((each) => (
+            <button
+              key={each}
+              type="button"
+              class="small"
+              aria-pressed={each === view}
+              disabled={each === 'json' && !hasJson}
+              onClick={() => setView(each)}
+            >
+              {VIEWS[each]}
+            </button>
+          ))}
+        </span>
+        <CopyButton text={whole} />
+        <button
+          type="button"
+          class="small"
+          onClick={() =>
+            download(`${file}.${{ json: 'json', text: 'txt', hex: 'bin' }[best]}`, bytes)
+          }
+        >
+          Download
+        </button>
+      </div>
+      <pre class={view}>{shown}</pre>
+      {isCut && (
+        <p class="notice warn">Only the start is shown. Copy and Download have all of it.</p>
+      )}
+    </section>
+  )
+}
+
+export function RecordDetail({
+  topic,
+  record,
+  view,
+}: {
+  topic: string
+  record: ApiRecord
+  view: string
+}): VNode {
+  const { partition, offset, timestamp, key, value, headers } = record
+  const link = `#/${pathOf('topics', topic)}/records?partition=${partition}&offset=${offset}`
+  const parts = [['Value', value] as const, ['Key', key] as const]
+  return (
+    <div class="record">
+      {parts.map(([title, content]) =>
+        content ? (
+          <Viewer
+            key={title}
+            title={title}
+            content={content}
+            first={view}
+            file={`${topic}-${partition}-${offset}-${title.toLowerCase()}`}
+          />
+        ) : (
+          <p key={title}>
+            <strong>{title}</strong> <Preview of={content} view={view} />
+          </p>
+        ),
+      )}
+      {headers.map((header, i) => (
+        <p key={i}>
+          <span class="muted">Header {printable(header.key)}:</span>{' '}
+          <Preview of={header.value} view={view} length={SHOWN_LENGTH_MAX} />
+        </p>
+      ))}
+      <div class="bar">
+        <span class="muted">Timestamp {timestamp}</span>
+        <CopyButton label="Copy record" text={() => JSON.stringify(record)} />
+        <CopyButton label="Copy link" text={() => new URL(link, location.href).href} />
+      </div>
+    </div>
+  )
+}

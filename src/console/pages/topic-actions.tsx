@@ -1,0 +1,221 @@
+// The dialogs that add partitions to a topic, trim it, compact it and delete it.
+
+import type { VNode } from 'preact'
+import type {
+  ApiGroupSummary,
+  ApiList,
+  ApiTopic,
+  ApiTrimmed,
+  WithUsage,
+} from '../../model/http-api.ts'
+import type { CompactionStatus } from '../../model/topic/compaction.ts'
+import { PARTITIONS_MAX } from '../../model/topic/policy.ts'
+import { get, pathOf, post, queryOf, remove } from '../api.ts'
+import { bytes, count, plural } from '../format.ts'
+import { type Fields, pause } from '../hooks.ts'
+import type { Denied } from '../permissions.ts'
+import { Action, type Plan, type Progress } from '../ui/action.tsx'
+import { exactPosition, PositionFields, partitionOf, positionOf } from '../ui/position.tsx'
+import { Table } from '../ui/table.tsx'
+import { recordsText } from './topic-figures.ts'
+
+const COMPACTION_POLL_MS = 500
+const READERS_NAMED = 5
+
+export interface TopicProps {
+  readonly topic: ApiTopic
+  readonly denied: Denied
+}
+
+/** Every change of a critical topic is confirmed with its name, also without authentication. */
+export function typedIfCritical({ tier, name }: ApiTopic): string | undefined {
+  return tier === 'critical' ? name : undefined
+}
+
+async function planDelete(name: string): Promise<Plan> {
+  const path = pathOf('topics', name)
+  const [{ usage, tier }, readers] = await Promise.all([
+    get<WithUsage<ApiTopic>>(path),
+    get<ApiList<ApiGroupSummary>>(`groups?${queryOf({ topic: name, limit: READERS_NAMED })}`).catch(
+      () => undefined,
+    ),
+  ])
+  const more = readers ? readers.total - readers.items.length : 0
+  return {
+    summary: (
+      <>
+        <p>
+          Delete {tier === 'critical' && 'the critical topic '}
+          <strong>{name}</strong>
+          {usage.records === null
+            ? ' and all its records'
+            : ` and its ${recordsText(usage)} records (${bytes(usage.bytes)})`}
+          ? This cannot be undone.
+        </p>
+        {readers?.total !== 0 && (
+          <p class="notice warn">
+            {readers
+              ? `It is read by ${readers.items.map(({ group }) => group).join(', ')}${more > 0 ? ` and ${count(more)} more` : ''}.`
+              : 'The groups that read it could not be listed.'}
+          </p>
+        )}
+      </>
+    ),
+    danger: 'Delete topic',
+    typed: name,
+    async apply() {
+      await remove(path)
+      location.hash = '#/topics'
+      return `Deleted ${name}.`
+    },
+  }
+}
+
+export function DeleteTopic({ topic, denied }: TopicProps): VNode {
+  return (
+    <Action
+      title="Delete topic"
+      tone="risky"
+      blocked={denied.delete}
+      review={() => planDelete(topic.name)}
+    />
+  )
+}
+
+function planPartitions(topic: ApiTopic, total: number): Plan {
+  const { name, partitions } = topic
+  return {
+    summary: (
+      <>
+        <p>
+          Raise <strong>{name}</strong> from {count(partitions)} to {count(total)} partitions? This
+          cannot be undone.
+        </p>
+        <p class="notice warn">
+          Most keys will map to another partition, so consumers may get a key's new records before
+          its old ones.
+          {topic.cleanupPolicy !== 'delete' &&
+            ' Compaction will keep the old value of such a key beside the new one.'}
+        </p>
+      </>
+    ),
+    danger: 'Add partitions',
+    typed: typedIfCritical(topic),
+    async apply() {
+      await post(`${pathOf('topics', name)}/partitions`, { total })
+      return `${name} has ${count(total)} partitions.`
+    },
+  }
+}
+
+export function AddPartitions({ topic, denied }: TopicProps): VNode {
+  return (
+    <Action
+      title="Add partitions"
+      blocked={denied.reshape}
+      review={(field) => planPartitions(topic, Number(field('total')))}
+    >
+      <label>
+        New total (now {count(topic.partitions)})
+        <input
+          name="total"
+          type="number"
+          min={topic.partitions + 1}
+          max={PARTITIONS_MAX}
+          required
+        />
+      </label>
+      <p class="muted">
+        For more write throughput, splitting a range is enough, and keeps every key in its
+        partition.
+      </p>
+    </Action>
+  )
+}
+
+async function planTrim({ name, cleanupPolicy }: ApiTopic, field: Fields): Promise<Plan> {
+  const path = `${pathOf('topics', name)}/trim`
+  const preview = await post<ApiTrimmed>(path, {
+    before: positionOf(field),
+    ...partitionOf(field),
+    dryRun: true,
+  })
+  const rows = preview.partitions.filter(({ start, offset }) => offset > start)
+  if (rows.length === 0) return { summary: <p>There are no records before that position.</p> }
+  const total = rows.reduce((sum, { start, offset }) => sum + offset - start, 0)
+  const records = `${cleanupPolicy === 'delete' ? '' : 'up to '}${plural(total, 'record')}`
+  return {
+    summary: (
+      <>
+        <p>
+          Delete {records} from {plural(rows.length, 'partition')} of <strong>{name}</strong>,
+          whether or not consumers have read them? This cannot be undone. Disk space is freed in
+          whole segments.
+        </p>
+        <Table
+          rows={rows}
+          numeric={['Start', 'New start', 'Deleted']}
+          columns={{
+            Partition: ({ partition }) => partition,
+            Start: ({ start }) => count(start),
+            'New start': ({ offset }) => count(offset),
+            Deleted: ({ start, offset }) => count(offset - start),
+          }}
+        />
+      </>
+    ),
+    danger: 'Delete records',
+    typed: name,
+    apply: () => post(path, { before: exactPosition(rows) }).then(() => `Deleted ${records}.`),
+  }
+}
+
+export function Trim({ topic, denied }: TopicProps): VNode {
+  const starts = { timestamp: 'A time', offset: 'An offset', latest: 'The end (all records)' }
+  return (
+    <Action
+      title="Trim records"
+      tone="risky"
+      blocked={denied.delete}
+      review={(field) => planTrim(topic, field)}
+    >
+      <PositionFields label="Delete the records before" first="timestamp" starts={starts} />
+    </Action>
+  )
+}
+
+async function compact(name: string, progress: Progress): Promise<string> {
+  const path = `${pathOf('topics', name)}/compact`
+  for (let body = {}; !progress.signal.aborted; await pause(COMPACTION_POLL_MS)) {
+    const { phase, endOffsets, bytesRead, bytesTotal } = await post<CompactionStatus>(path, body)
+    if (phase === 'done') return `Compacted ${name}.`
+    if (phase === 'deferred')
+      return `Compacted ${name}, except for records newer than min_compaction_lag_ms.`
+    body = { endOffsets }
+    progress.show(
+      phase === 'compacting'
+        ? `Compacting: read ${bytes(bytesRead)} of at most ${bytes(bytesTotal)}.`
+        : 'Waiting for a roll, a replica or another compaction.',
+    )
+  }
+  return `The compaction of ${name} continues in the background.`
+}
+
+export function Compact({ topic, denied }: TopicProps): VNode {
+  const { name, cleanupPolicy } = topic
+  const plan: Plan = {
+    summary: (
+      <p>
+        Compact <strong>{name}</strong> now? All but the newest record of each key are deleted. This
+        cannot be undone.
+      </p>
+    ),
+    danger: 'Compact now',
+    typed: typedIfCritical(topic),
+    apply: (progress) => compact(name, progress),
+  }
+  const notCompacted =
+    cleanupPolicy === 'delete' &&
+    'only a topic whose cleanup_policy includes compact can be compacted'
+  return <Action title="Compact" blocked={denied.reshape ?? notCompacted} review={() => plan} />
+}

@@ -1,0 +1,28 @@
+// A topic's figures as text.
+
+import type { ApiTopicSummary } from '../../model/http-api.ts'
+import type { TopicUsage } from '../../model/topic/usage.ts'
+import { bytes, count, exactDuration } from '../format.ts'
+
+export const UNMEASURED =
+  'A dash means that a leader of the topic is unreachable, is changing or runs release 0.1.0.'
+
+export function recordsText({ records, recordsIsUpperBound }: TopicUsage): string {
+  return recordsIsUpperBound && records ? `≤ ${count(records)}` : count(records)
+}
+
+export function rateText({ records, recordsPerSecond: rate }: TopicUsage): string {
+  if (rate === null) return records === null ? '–' : '…'
+  return rate > 0 && rate < 0.1 ? '< 0.1/s' : `${count(rate >= 100 ? Math.round(rate) : rate)}/s`
+}
+
+/** Only the limits that are in effect. */
+export function retentionText({ retention, cleanupPolicy }: ApiTopicSummary): string {
+  const limits = [
+    retention.ms >= 0 && exactDuration(retention.ms),
+    retention.bytes >= 0 && bytes(retention.bytes),
+  ]
+  return (
+    limits.filter(Boolean).join(' or ') || (cleanupPolicy === 'delete' ? 'Unlimited' : 'Compacted')
+  )
+}

@@ -1,0 +1,25 @@
+// What the logged-in user may not do, so that pages can say so first. The broker checks every request.
+
+import type { AccessOperation, ResourceType } from '../model/access/types.ts'
+import type { ApiPermissions } from '../model/http-api.ts'
+import { get, queryOf, refusal } from './api.ts'
+import { usePoll } from './hooks.ts'
+
+/** The reason for each operation that is not allowed. */
+export type Denied = Partial<Readonly<Record<AccessOperation, string>>>
+
+function pathFor(resource: ResourceType, name: string): string {
+  return `whoami/permissions?${queryOf({ resource, name })}`
+}
+
+/** Undefined until the broker has answered. */
+export function useDenied(resource: ResourceType, name: string = ''): Denied | undefined {
+  const { data, error } = usePoll<ApiPermissions>(pathFor(resource, name), 10_000)
+  return data?.denied ?? (error && {})
+}
+
+/** For a topic that a dialog names. Throws unless the user has the grant. */
+export async function requireGrant(operation: AccessOperation, topic: string): Promise<void> {
+  const reason = (await get<ApiPermissions>(pathFor('topic', topic))).denied[operation]
+  if (reason !== undefined) throw refusal(reason, 'ask an administrator for the grant')
+}
