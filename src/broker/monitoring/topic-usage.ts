@@ -3,6 +3,7 @@
 // The rate is the growth of the end offsets between two measurements, so splits, fail-overs,
 // retention and compaction do not affect it.
 
+import { nextTurn } from '../../base/timing.ts'
 import { openOf } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -14,6 +15,7 @@ import type { SegmentReport, SegmentReports, WantedSegment } from './segment-rep
 
 /** A request for more topics accepts older figures, which bounds the work per second. */
 const AGE_MS_PER_TOPIC = 1
+const TOPICS_PER_TURN = 500
 const RATE_WINDOW_MS_MIN = 1000
 const RATE_WINDOW_MS_MAX = 60_000
 
@@ -56,18 +58,22 @@ export class TopicUsageMeter {
   async usage(topicIds: readonly TopicId[]): Promise<TopicUsage[]> {
     const { topics } = this.metadata.state
     const atMs = this.clock.monotonic()
-    const outdated = topicIds
-      .flatMap((id) => topics.get(id) ?? [])
-      .filter(({ topicId, version }) => {
-        const last = this.measured.get(topicId)
-        return last?.version !== version || atMs - last.atMs >= AGE_MS_PER_TOPIC * topicIds.length
-      })
-    const reports = await this.reports.collect(outdated.flatMap(unrecordedSegments), 'sum')
-    for (const topic of outdated) {
+    const outdated: Topic[] = []
+    const wanted: WantedSegment[] = []
+    await this.inSlices(topicIds, (id) => {
+      const topic = topics.get(id)
+      const last = this.measured.get(id)
+      const isRecent = last !== undefined && atMs - last.atMs < AGE_MS_PER_TOPIC * topicIds.length
+      if (topic === undefined || (isRecent && last.version === topic.version)) return
+      outdated.push(topic)
+      for (const segment of unrecordedSegments(topic)) wanted.push(segment)
+    })
+    const reports = await this.reports.collect(wanted, 'sum')
+    await this.inSlices(outdated, (topic) => {
       const last = this.measured.get(topic.topicId)
       if (topics.has(topic.topicId) && atMs >= (last?.atMs ?? atMs))
         this.measured.set(topic.topicId, measure(topic, reports, atMs, last?.progress))
-    }
+    })
     return topicIds.map((id) => this.measured.get(id)?.usage ?? UNKNOWN)
   }
 
@@ -79,6 +85,13 @@ export class TopicUsageMeter {
       return reports.get(segment)?.ends ?? segment.firstOffsets.map(() => null)
     })
   }
+
+  private async inSlices<T>(items: readonly T[], visit: (item: T) => void): Promise<void> {
+    for (let at = 0; at < items.length; at += TOPICS_PER_TURN) {
+      if (at > 0) await nextTurn(this.clock)
+      items.slice(at, at + TOPICS_PER_TURN).forEach(visit)
+    }
+  }
 }
 
 function recordedBytes({ bytes, endEntry }: Segment): number | undefined {
@@ -86,11 +99,14 @@ function recordedBytes({ bytes, endEntry }: Segment): number | undefined {
 }
 
 function unrecordedSegments({ topicId, ranges }: Topic): WantedSegment[] {
-  return ranges.flatMap(({ range, segments }) =>
-    segments
-      .filter((segment) => recordedBytes(segment) === undefined)
-      .map((segment) => ({ key: { topicId, range, segment: storageNumber(segment) }, segment })),
-  )
+  const wanted: WantedSegment[] = []
+  for (const { range, segments } of ranges) {
+    for (const segment of segments) {
+      if (recordedBytes(segment) === undefined)
+        wanted.push({ key: { topicId, range, segment: storageNumber(segment) }, segment })
+    }
+  }
+  return wanted
 }
 
 function measure(
@@ -99,8 +115,8 @@ function measure(
   atMs: number,
   last: Progress | undefined,
 ): Measurement {
-  const segments = ranges.flatMap((range) => range.segments)
-  const bytes = sumOf(segments.map((each) => recordedBytes(each) ?? reports.get(each)?.bytes))
+  const sizeOf = (segment: Segment) => recordedBytes(segment) ?? reports.get(segment)?.bytes
+  const bytes = sumOf(ranges.map(({ segments }) => sumOf(segments.map(sizeOf)) ?? undefined))
   const written = sumOf(active.map((range) => reports.get(openOf(range) as Segment)?.ends?.[0]))
   const progress = written === null ? undefined : advance(last, atMs, written)
   const usage = {

@@ -214,6 +214,17 @@ test('a page measures only its topics, and listings sorted by size share one mea
     assert.deepEqual(await list('order=desc'), [['t59', 't58', 't57'], [3]])
   }))
 
+test('a sorted listing covers more segments than one call to a broker holds', () =>
+  withHttp(1, undefined, async (cluster) => {
+    const http = new HttpClient(cluster)
+    const policy = { partitions: 501, range_mode: 'fixed', ranges: 501 }
+    await http.ok('POST /v1/topics', { name: 't', policy })
+    const records = [0, 499, 500].map((partition) => ({ partition, value: 'v' }))
+    await http.ok('POST /v1/topics/t/records', { records })
+    const { items } = await http.ok<Topics>('GET /v1/topics?sort=records')
+    assert.equal(items[0]?.usage.records, 3)
+  }))
+
 test('a compacted topic reports that its retention is not in effect', () =>
   withHttp(1, undefined, async (cluster) => {
     const policy = { cleanup_policy: 'compact', retention_ms: '1d' }
