@@ -20,7 +20,7 @@ export function Partitions(props: TopicProps & { hasGaps: boolean }): VNode {
       path={`${path}/partitions`}
       intervalMs={2000}
       keyOf={({ partition }) => String(partition)}
-      numeric={['Start', 'End', 'Records']}
+      numeric={['Start', 'End', 'Records', 'Range']}
       tools={
         <>
           <h2>Partitions</h2>

@@ -96,8 +96,16 @@ export class Operator {
     await this.page.goto(new URL(`#/${hash}`, this.page.url()).href)
   }
 
-  clipboard(): Promise<string> {
-    return this.page.evaluate('navigator.clipboard.readText()')
+  /** Presses a button and returns the text that it copies. */
+  async copied(button: Locator): Promise<string> {
+    await this.page.evaluate("navigator.clipboard.writeText('')")
+    await button.press('Enter')
+    for (let i = 0; i < 600; i++) {
+      const text = await this.page.evaluate<string>('navigator.clipboard.readText()')
+      if (text !== '') return text
+      await this.page.waitForTimeout(50)
+    }
+    assert.fail('nothing was copied')
   }
 
   /** Opens a dialog, fills in its fields by name, and goes to the review. */

@@ -51,8 +51,7 @@ export async function recordSteps(t: TestContext, { ui, client }: Scene): Promis
         '{\n  "id": 12345678901234567890,\n  "note": "a, {b}",\n  "tags": []\n}',
       )
       await ui.screenshot('records')
-      await ui.press('Copy link')
-      await ui.see('Copied')
+      const link = await ui.copied(page.getByRole('button', { name: 'Copy link' }))
       await page.getByLabel('Key or value contains').fill('tags')
       await ui.press('Search')
       await ui.see('1 shown, 122 scanned')
@@ -64,7 +63,7 @@ export async function recordSteps(t: TestContext, { ui, client }: Scene): Promis
         (JSON.parse(file.toString()) as ApiRecordPage).records.map(({ value }) => value),
         [DOCUMENT],
       )
-      await page.goto(await ui.clipboard())
+      await page.goto(link)
       await ui.see('1 shown, 1 scanned')
       await ui.see('Header source: web')
       const fields = ['at', 'partition', 'filter'].map((name) =>
@@ -88,9 +87,8 @@ export async function recordSteps(t: TestContext, { ui, client }: Scene): Promis
       /^0000 {2}89 50 4e 47 0d 0a 1a 0a fe .* \.PNG\.{12}\n/,
     )
     await ui.screenshot('record-hex')
-    await viewer('Value').getByRole('button', { name: 'Copy' }).press('Enter')
-    await ui.see('Copied')
-    assert.equal(await ui.clipboard(), value.toString('hex'))
+    const copy = viewer('Value').getByRole('button', { name: 'Copy' })
+    assert.equal(await ui.copied(copy), value.toString('hex'))
     assert.deepEqual(
       await downloaded(() =>
         viewer('Value').getByRole('button', { name: 'Download' }).press('Enter'),
