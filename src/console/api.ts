@@ -1,7 +1,7 @@
 // Calls the HTTP API of the broker that served the page.
 
 import { messageOf } from '../base/errors.ts'
-import type { ApiError, ApiRecordPage } from '../model/http-api.ts'
+import type { ApiError, ApiRecordPage, ApiTopic } from '../model/http-api.ts'
 
 const STORAGE_KEY = 'eastguard-token'
 const TIMEOUT_MS = 40_000
@@ -45,6 +45,11 @@ export function errorOf(thrown: unknown): ApiError {
 
 export function pathOf(kind: 'topics' | 'groups' | 'brokers' | 'users', name: string): string {
   return `${kind}/${encodeURIComponent(name)}`
+}
+
+/** The path of a change, which fails if the topic has been recreated since it was shown. */
+export function changePath({ name, topicId }: ApiTopic, action: string = ''): string {
+  return `${pathOf('topics', name)}${action && `/${action}`}?${queryOf({ topicId })}`
 }
 
 /** Leaves out empty values. */

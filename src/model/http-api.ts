@@ -132,6 +132,7 @@ export interface ApiRange {
 }
 
 export interface ApiTopic extends ApiTopicSummary {
+  readonly topicId: string
   readonly policy: Readonly<Record<string, string>>
   readonly ranges: readonly ApiRange[]
 }
@@ -199,6 +200,7 @@ export interface ApiGroup extends ApiGroupSummary, ApiGroupStatus {
 }
 
 export interface ApiReset {
+  readonly topicId: string
   readonly partitions: readonly (ApiCommit & { offset: number })[]
 }
 

@@ -6,7 +6,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { requirementOf } from '../../core/metadata/command-codec.ts'
 import type { CommandOf } from '../../core/metadata/commands.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
-import { policyConflict } from '../../core/metadata/topics.ts'
+import { alterTopic, policyConflict } from '../../core/metadata/topics.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -48,7 +48,10 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
     },
     alter: (_context, ref, changes, seen) => alter(deps, ref, changes, seen),
     async checkAlter(_context, ref, changes) {
-      const command = alterCommand(deps, await findFresh(metadata, ref), changes)
+      const topic = await findFresh(metadata, ref)
+      const command = alterCommand(deps, topic, changes)
+      const { result } = alterTopic(topic, command)
+      if (!result.ok) throw refused(result)
       requireFeatureLevel(metadata, requirementOf(command))
     },
     addPartitions: (_context, ...request) => addPartitions(deps, ...request),
@@ -210,6 +213,10 @@ async function compact(
         ? 'the brokers trim system topics by themselves'
         : "set its cleanup_policy to 'compact' or 'compact,delete'",
     })
+  }
+  if (requested.length > policy.partitions) {
+    const message = `${requested.length} end offsets were given, but ${name} has ${policy.partitions} partitions`
+    throw new EastGuardError('INVALID_ARGUMENT', message, { hint: 'start the compaction again' })
   }
   const first = requested.length === 0
   const endOffsets = first ? await logEnds(records, context, topic) : requested

@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact'
 import type { ApiRange, ApiResized, ApiTopic } from '../../model/http-api.ts'
-import { pathOf, post } from '../api.ts'
+import { changePath, post } from '../api.ts'
 import { partitionSpan } from '../format.ts'
 import { Action, type Plan } from '../ui/action.tsx'
 import { Card } from '../ui/layout.tsx'
@@ -27,7 +27,7 @@ function planSplit(
     ),
     typed: typedIfCritical(topic),
     async apply() {
-      const { ranges } = await post<ApiResized>(`${pathOf('topics', topic.name)}/split`, {
+      const { ranges } = await post<ApiResized>(changePath(topic, 'split'), {
         range,
         at,
       })
@@ -47,7 +47,7 @@ function planMerge(topic: ApiTopic, first: ApiRange, second: ApiRange): Plan {
     ),
     typed: typedIfCritical(topic),
     async apply() {
-      const { ranges } = await post<ApiResized>(`${pathOf('topics', topic.name)}/merge`, {
+      const { ranges } = await post<ApiResized>(changePath(topic, 'merge'), {
         left,
         right,
       })

@@ -3,7 +3,7 @@
 import type { VNode } from 'preact'
 import { isProducerGroup } from '../../model/group/name.ts'
 import type { ApiGroup, ApiReset } from '../../model/http-api.ts'
-import { pathOf, post, remove } from '../api.ts'
+import { pathOf, post, queryOf, remove } from '../api.ts'
 import { count, plural } from '../format.ts'
 import type { Fields } from '../hooks.ts'
 import { type Denied, requireGrant } from '../permissions.ts'
@@ -22,7 +22,7 @@ async function planReset(group: ApiGroup, field: Fields): Promise<Plan> {
   const path = `${pathOf('groups', group.group)}/reset`
   const topic = field('topic')
   await requireGrant('consume', topic)
-  const { partitions } = await post<ApiReset>(path, {
+  const { topicId, partitions } = await post<ApiReset>(path, {
     topic,
     to: positionOf(field),
     ...partitionOf(field),
@@ -76,7 +76,9 @@ async function planReset(group: ApiGroup, field: Fields): Promise<Plan> {
     ),
     danger: 'Reset offsets',
     apply: () =>
-      post(path, { topic, to: exactPosition(moved) }).then(() => 'The offsets were reset.'),
+      post(`${path}?${queryOf({ topicId })}`, { topic, to: exactPosition(moved) }).then(
+        () => 'The offsets were reset.',
+      ),
   }
 }
 

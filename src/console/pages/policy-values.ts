@@ -1,7 +1,7 @@
 // Policy values in human units, and whether they have an effect.
 
 import type { ApiTopic } from '../../model/http-api.ts'
-import type { PolicyKey } from '../../model/topic/policy.ts'
+import { POLICY_ROWS, type PolicyKey } from '../../model/topic/policy.ts'
 import { refusal } from '../api.ts'
 import { exactBytes, exactDuration } from '../format.ts'
 
@@ -50,7 +50,11 @@ export function whyIdle({ name }: PolicyKey, { cleanupPolicy, policy }: ApiTopic
 /** What a change of the policy can lose. */
 export function lossesOf(before: ApiTopic, after: ApiTopic): string[] {
   const shrinks = (old: number, next: number): boolean => next >= 0 && (old < 0 || next < old)
-  const falls = (key: string): boolean => Number(after.policy[key]) < Number(before.policy[key])
+  const falls = (key: string): boolean => {
+    const fallback = POLICY_ROWS.find(({ name }) => name === key)?.default
+    return Number(after.policy[key] ?? fallback) < Number(before.policy[key] ?? fallback)
+  }
+  const isCompacted = after.cleanupPolicy !== 'delete'
   const { retention: was } = before
   const { retention: is } = after
   const losses = [
@@ -59,6 +63,15 @@ export function lossesOf(before: ApiTopic, after: ApiTopic): string[] {
     before.cleanupPolicy === 'delete' &&
       after.cleanupPolicy !== 'delete' &&
       'Compaction will delete all but the newest record of each key, and records without a key will be refused.',
+    isCompacted &&
+      falls('min_compaction_lag_ms') &&
+      'Compaction will delete overwritten records that this limit has kept so far.',
+    isCompacted &&
+      falls('delete_retention_ms') &&
+      'Tombstones will be removed sooner, so a slow consumer may miss a deletion.',
+    before.policy['acks_default'] === 'all' &&
+      after.policy['acks_default'] !== 'all' &&
+      'Producers that do not set acks can lose acknowledged records when a leader fails.',
     (falls('replication_factor') || falls('min_insync_replicas')) &&
       'Records will have fewer copies.',
     before.tier === 'critical' &&

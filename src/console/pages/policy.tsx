@@ -3,7 +3,7 @@
 import type { VNode } from 'preact'
 import type { ApiTopic } from '../../model/http-api.ts'
 import { POLICY_ROWS, type PolicyKey } from '../../model/topic/policy.ts'
-import { get, patch, pathOf } from '../api.ts'
+import { changePath, get, patch, pathOf } from '../api.ts'
 import { Action, type Plan } from '../ui/action.tsx'
 import { Badge, Card } from '../ui/layout.tsx'
 import { Table } from '../ui/table.tsx'
@@ -62,7 +62,10 @@ async function planChange(name: string, row: PolicyKey, text: string): Promise<P
     ),
     danger: losses.length > 0 ? 'Change policy' : undefined,
     typed: losses.length > 0 ? name : typedIfCritical(before),
-    apply: () => patch(path, { policy }).then(() => `${row.name} is now ${valueText(row, after)}.`),
+    apply: () =>
+      patch(changePath(before), { policy }).then(
+        () => `${row.name} is now ${valueText(row, after)}.`,
+      ),
   }
 }
 

@@ -10,7 +10,7 @@ import type {
 } from '../../model/http-api.ts'
 import type { CompactionStatus } from '../../model/topic/compaction.ts'
 import { PARTITIONS_MAX } from '../../model/topic/policy.ts'
-import { get, pathOf, post, queryOf, remove } from '../api.ts'
+import { changePath, get, pathOf, post, queryOf, remove } from '../api.ts'
 import { bytes, count, plural } from '../format.ts'
 import { type Fields, pause } from '../hooks.ts'
 import type { Denied } from '../permissions.ts'
@@ -33,13 +33,13 @@ export function typedIfCritical({ tier, name }: ApiTopic): string | undefined {
 }
 
 async function planDelete(name: string): Promise<Plan> {
-  const path = pathOf('topics', name)
-  const [{ usage, tier }, readers] = await Promise.all([
-    get<WithUsage<ApiTopic>>(path),
+  const [topic, readers] = await Promise.all([
+    get<WithUsage<ApiTopic>>(pathOf('topics', name)),
     get<ApiList<ApiGroupSummary>>(`groups?${queryOf({ topic: name, limit: READERS_NAMED })}`).catch(
       () => undefined,
     ),
   ])
+  const { usage, tier } = topic
   const more = readers ? readers.total - readers.items.length : 0
   return {
     summary: (
@@ -64,7 +64,7 @@ async function planDelete(name: string): Promise<Plan> {
     danger: 'Delete topic',
     typed: name,
     async apply() {
-      await remove(path)
+      await remove(changePath(topic))
       location.hash = '#/topics'
       return `Deleted ${name}.`
     },
@@ -102,7 +102,7 @@ function planPartitions(topic: ApiTopic, total: number): Plan {
     danger: 'Add partitions',
     typed: typedIfCritical(topic),
     async apply() {
-      await post(`${pathOf('topics', name)}/partitions`, { total })
+      await post(changePath(topic, 'partitions'), { total })
       return `${name} has ${count(total)} partitions.`
     },
   }
@@ -133,8 +133,9 @@ export function AddPartitions({ topic, denied }: TopicProps): VNode {
   )
 }
 
-async function planTrim({ name, cleanupPolicy }: ApiTopic, field: Fields): Promise<Plan> {
-  const path = `${pathOf('topics', name)}/trim`
+async function planTrim(topic: ApiTopic, field: Fields): Promise<Plan> {
+  const { name, cleanupPolicy } = topic
+  const path = changePath(topic, 'trim')
   const preview = await post<ApiTrimmed>(path, {
     before: positionOf(field),
     ...partitionOf(field),
@@ -184,8 +185,9 @@ export function Trim({ topic, denied }: TopicProps): VNode {
   )
 }
 
-async function compact(name: string, progress: Progress): Promise<string> {
-  const path = `${pathOf('topics', name)}/compact`
+async function compact(topic: ApiTopic, progress: Progress): Promise<string> {
+  const { name } = topic
+  const path = changePath(topic, 'compact')
   for (let body = {}; !progress.signal.aborted; await pause(COMPACTION_POLL_MS)) {
     const { phase, endOffsets, bytesRead, bytesTotal } = await post<CompactionStatus>(path, body)
     if (phase === 'done') return `Compacted ${name}.`
@@ -212,7 +214,7 @@ export function Compact({ topic, denied }: TopicProps): VNode {
     ),
     danger: 'Compact now',
     typed: typedIfCritical(topic),
-    apply: (progress) => compact(name, progress),
+    apply: (progress) => compact(topic, progress),
   }
   const notCompacted =
     cleanupPolicy === 'delete' &&

@@ -151,6 +151,7 @@ export const TOPICS: z.ZodType<Api.ApiList<Api.WithUsage<Api.ApiTopicSummary>>> 
 )
 
 const topic = topicSummary.extend({
+  topicId: text.describe('Differs if the topic is deleted and created again.'),
   policy: z.record(text, text),
   ranges: z.array(
     z.object({
@@ -244,6 +245,7 @@ export const GROUP: z.ZodType<Api.ApiGroup> = groupSummary.extend({
 })
 
 export const RESET: z.ZodType<Api.ApiReset> = z.object({
+  topicId: text,
   partitions: z.array(commit.extend({ offset: int })),
 })
 

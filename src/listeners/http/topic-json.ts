@@ -25,5 +25,5 @@ export function summaryOf({ name, policy, ranges, createdAtMs }: TopicView): Api
 export function detailsOf(topic: TopicView): ApiTopic {
   const policy = Object.fromEntries(policyTexts(topic.policy))
   // Parsing drops the internal fields of ranges and segments.
-  return TOPIC.parse({ ...summaryOf(topic), policy, ranges: topic.ranges })
+  return TOPIC.parse({ ...summaryOf(topic), topicId: topic.topicId, policy, ranges: topic.ranges })
 }

@@ -3,15 +3,19 @@
 import * as z from 'zod'
 import { forEachConcurrently } from '../../../base/concurrently.ts'
 import { EastGuardError } from '../../../base/errors.ts'
+import { deadlineIn, remainingMs, within } from '../../../base/timing.ts'
 import type { ApiGroup, ApiList, ApiListedGroup, ApiReset } from '../../../model/http-api.ts'
 import { commitsOf, currentEnds, groupPartitions, reportedEnds, statusOf } from '../group-lag.ts'
 import { POSITION, resolvePosition } from '../offsets.ts'
 import { matching, PAGE, pageOf } from '../paging.ts'
-import { type Call, ENCODED, jsonRoute, PLAIN, QUERY, type Route } from '../route.ts'
+import { type Call, ENCODED, jsonRoute, PLAIN, QUERY, type Route, STATUS } from '../route.ts'
+import { findSameTopic, SAME_TOPIC, type SameTopic } from '../same-topic.ts'
 import { DELETED, GROUP, GROUPS, RESET } from '../schemas.ts'
 import { FLAG } from '../validation.ts'
 
 const CONCURRENT_GROUPS = 8
+/** Groups that are not described by then have no status. */
+const STATUS_TIMEOUT_MS = 3000
 
 const LIST_QUERY = z.strictObject({
   ...PAGE,
@@ -50,9 +54,12 @@ async function listGroups(
     kind,
     status: null,
   }))
+  const { clock } = call.ports
+  const deadline = deadlineIn(clock, STATUS_TIMEOUT_MS, call.signal)
   await forEachConcurrently(page.items, CONCURRENT_GROUPS, async ({ group, kind }, i) => {
+    if (call.signal.aborted || remainingMs(clock, deadline) === 0) return
     try {
-      const found = await api.offsets.describe(context, group)
+      const found = await within(clock, deadline, 'a group', api.offsets.describe(context, group))
       const totals = statusOf(found, await groupPartitions(found, lookUp, topic))
       items[i] = { group, kind, status: { members: found.members.length, ...totals } }
     } catch (error) {
@@ -69,9 +76,13 @@ async function describeGroup(call: Call): Promise<ApiGroup> {
   return { group, kind, ...statusOf(found, partitions), members, partitions }
 }
 
-async function resetOffsets(call: Call, body: z.infer<typeof RESET_BODY>): Promise<ApiReset> {
+async function resetOffsets(
+  call: Call,
+  query: SameTopic,
+  body: z.infer<typeof RESET_BODY>,
+): Promise<ApiReset> {
   const { api, context, name: group } = call
-  const topic = await api.topics.route(context, { name: body.topic })
+  const topic = await findSameTopic(call, body.topic, query)
   const commits = commitsOf(await api.offsets.fetch(context, group), topic.name)
   const startOf = (partition: number): number => topic.logStartOffsets[partition] ?? 0
   const found = await resolvePosition(call, topic, body.to, body.partition, startOf)
@@ -91,7 +102,7 @@ async function resetOffsets(call: Call, body: z.infer<typeof RESET_BODY>): Promi
     }))
     await api.offsets.reset(context, { group, kind: 'native', offsets })
   }
-  return { partitions }
+  return { topicId: topic.topicId, partitions }
 }
 
 export const GROUP_ROUTES: readonly Route[] = [
@@ -101,7 +112,7 @@ export const GROUP_ROUTES: readonly Route[] = [
       method: 'GET',
       path: '/v1/groups',
       summary: 'List consumer groups by name',
-      cost: QUERY,
+      cost: STATUS,
       query: LIST_QUERY,
       response: GROUPS,
     },
@@ -125,11 +136,12 @@ export const GROUP_ROUTES: readonly Route[] = [
       path: '/v1/groups/:name/reset',
       summary: 'Set the offsets of an inactive group, creating it if needed',
       cost: ENCODED,
+      query: SAME_TOPIC,
       body: RESET_BODY,
       example: { topic: 'orders', to: 'earliest', dryRun: true },
       response: RESET,
     },
-    (call, _query, body) => resetOffsets(call, body),
+    resetOffsets,
   ),
   jsonRoute(
     {

@@ -2,14 +2,18 @@
 
 import * as z from 'zod'
 import { toHex } from '../../../base/bytes.ts'
-import type { ApiTrimmed } from '../../../model/http-api.ts'
+import { EastGuardError } from '../../../base/errors.ts'
+import type { ApiResized, ApiTrimmed } from '../../../model/http-api.ts'
 import { COMPACTION_PHASES } from '../../../model/topic/compaction.ts'
+import { isSystemTopic } from '../../../model/topic/name.ts'
 import { PARTITIONS_MAX } from '../../../model/topic/policy.ts'
+import type { ResizeRequest } from '../../../model/topic/resize.ts'
 import { alteredPolicy } from '../../../model/topic/stored-policy.ts'
 import { POSITION, resolvePosition } from '../offsets.ts'
 import { POLICY, policyOf } from '../policy-body.ts'
 import { invalid } from '../responses.ts'
 import { type Call, ENCODED, jsonRoute, PLAIN, type Route } from '../route.ts'
+import { findSameTopic, refOf, SAME_TOPIC, type SameTopic } from '../same-topic.ts'
 import { DELETED, RESIZED, TOPIC, TRIMMED } from '../schemas.ts'
 import { detailsOf } from '../topic-json.ts'
 import { boundedArray } from '../validation.ts'
@@ -26,10 +30,16 @@ const TRIM_BODY = z.strictObject({
   dryRun: DRY_RUN,
 })
 
-async function trim(call: Call, body: z.infer<typeof TRIM_BODY>): Promise<ApiTrimmed> {
+async function trim(
+  call: Call,
+  query: SameTopic,
+  body: z.infer<typeof TRIM_BODY>,
+): Promise<ApiTrimmed> {
   const { api, context, name } = call
   const { before, partition: only } = body
-  const topic = await api.topics.route(context, { name })
+  const topic = await findSameTopic(call, name, query)
+  if (isSystemTopic(name))
+    throw new EastGuardError('TOPIC_PROTECTED', `the system topic '${name}' cannot be trimmed`)
   const isOffset = typeof before === 'object' && 'offset' in before
   if (isOffset && only === undefined && topic.policy.partitions > 1)
     throw invalid('each partition has its own offsets', 'name the partition')
@@ -43,6 +53,11 @@ async function trim(call: Call, body: z.infer<typeof TRIM_BODY>): Promise<ApiTri
     ? wanted
     : await api.topics.deleteRecords(context, { topicId: topic.topicId }, wanted)
   return { partitions: starts.map((each) => ({ start: startOf(each.partition), ...each })) }
+}
+
+async function resize(call: Call, query: SameTopic, request: ResizeRequest): Promise<ApiResized> {
+  await refOf(call, query)
+  return { ranges: await call.api.cluster.resizeRanges(call.context, call.name, request) }
 }
 
 export const TOPIC_CHANGE_ROUTES: readonly Route[] = [
@@ -75,17 +90,20 @@ export const TOPIC_CHANGE_ROUTES: readonly Route[] = [
       path: '/v1/topics/:name',
       summary: "Change keys of a topic's policy",
       cost: ENCODED,
+      query: SAME_TOPIC,
       body: z.strictObject({ policy: POLICY, dryRun: DRY_RUN }),
       example: { policy: { retention_ms: '30d' } },
       response: TOPIC,
     },
-    async ({ api, context, name }, _query, { policy, dryRun }) => {
+    async (call, query, { policy, dryRun }) => {
+      const { api, context } = call
       const changes = policyOf(policy)
       if (changes.partitions !== undefined)
         throw invalid('partitions cannot be altered', 'POST /v1/topics/NAME/partitions adds some')
-      if (!dryRun) return detailsOf(await api.topics.alter(context, { name }, changes))
-      await api.topics.checkAlter(context, { name }, changes)
-      const topic = await api.topics.route(context, { name })
+      const ref = await refOf(call, query)
+      if (!dryRun) return detailsOf(await api.topics.alter(context, ref, changes))
+      await api.topics.checkAlter(context, ref, changes)
+      const topic = await api.topics.route(context, ref)
       return detailsOf({ ...topic, policy: alteredPolicy(topic.policy, changes) })
     },
   ),
@@ -96,12 +114,13 @@ export const TOPIC_CHANGE_ROUTES: readonly Route[] = [
       path: '/v1/topics/:name/partitions',
       summary: 'Raise the number of partitions, which maps keys to other partitions',
       cost: ENCODED,
+      query: SAME_TOPIC,
       body: z.strictObject({ total: z.int().min(1).max(PARTITIONS_MAX) }),
       example: { total: 8 },
       response: TOPIC,
     },
-    async ({ api, context, name }, _query, { total }) =>
-      detailsOf(await api.topics.addPartitions(context, { name }, total)),
+    async (call, query, { total }) =>
+      detailsOf(await call.api.topics.addPartitions(call.context, await refOf(call, query), total)),
   ),
   jsonRoute(
     {
@@ -110,13 +129,14 @@ export const TOPIC_CHANGE_ROUTES: readonly Route[] = [
       path: '/v1/topics/:name/trim',
       summary: 'Delete the records before an offset or a time',
       cost: ENCODED,
+      query: SAME_TOPIC,
       body: TRIM_BODY,
       example: { before: 'latest', partition: 0, dryRun: true },
       response: TRIMMED,
       authorize: ({ api, context, name }) =>
         api.access.require(context, { operation: 'delete', resource: 'topic', name }),
     },
-    (call, _query, body) => trim(call, body),
+    trim,
   ),
   jsonRoute(
     {
@@ -125,6 +145,7 @@ export const TOPIC_CHANGE_ROUTES: readonly Route[] = [
       path: '/v1/topics/:name/compact',
       summary: 'Start a compaction, or poll it until its phase is done or deferred',
       cost: ENCODED,
+      query: SAME_TOPIC,
       body: z.strictObject({
         endOffsets: boundedArray(z.int().min(0), PARTITIONS_MAX)
           .default([])
@@ -139,8 +160,8 @@ export const TOPIC_CHANGE_ROUTES: readonly Route[] = [
         endOffsets: z.array(z.int()).readonly(),
       }),
     },
-    ({ api, context, name }, _query, { endOffsets }) =>
-      api.topics.compact(context, { name }, endOffsets),
+    async (call, query, { endOffsets }) =>
+      call.api.topics.compact(call.context, await refOf(call, query), endOffsets),
   ),
   jsonRoute(
     {
@@ -149,6 +170,7 @@ export const TOPIC_CHANGE_ROUTES: readonly Route[] = [
       path: '/v1/topics/:name/split',
       summary: 'Split a range in two',
       cost: PLAIN,
+      query: SAME_TOPIC,
       body: z.strictObject({
         range: RANGE,
         at: z
@@ -161,9 +183,7 @@ export const TOPIC_CHANGE_ROUTES: readonly Route[] = [
       example: { range: 0 },
       response: RESIZED,
     },
-    async ({ api, context, name }, _query, body) => ({
-      ranges: await api.cluster.resizeRanges(context, name, { kind: 'split', ...body }),
-    }),
+    (call, query, body) => resize(call, query, { kind: 'split', ...body }),
   ),
   jsonRoute(
     {
@@ -172,13 +192,12 @@ export const TOPIC_CHANGE_ROUTES: readonly Route[] = [
       path: '/v1/topics/:name/merge',
       summary: 'Merge two neighbouring ranges',
       cost: PLAIN,
+      query: SAME_TOPIC,
       body: z.strictObject({ left: RANGE, right: RANGE }),
       example: { left: 1, right: 2 },
       response: RESIZED,
     },
-    async ({ api, context, name }, _query, body) => ({
-      ranges: await api.cluster.resizeRanges(context, name, { kind: 'merge', ...body }),
-    }),
+    (call, query, body) => resize(call, query, { kind: 'merge', ...body }),
   ),
   jsonRoute(
     {
@@ -187,11 +206,12 @@ export const TOPIC_CHANGE_ROUTES: readonly Route[] = [
       path: '/v1/topics/:name',
       summary: 'Delete a topic and its records',
       cost: PLAIN,
+      query: SAME_TOPIC,
       response: DELETED,
     },
-    async ({ api, context, name }) => {
-      await api.topics.delete(context, { name })
-      return { deleted: name }
+    async (call, query) => {
+      await call.api.topics.delete(call.context, await refOf(call, query))
+      return { deleted: call.name }
     },
   ),
 ]

@@ -215,3 +215,60 @@ test('every route that changes something refuses other origins and form posts', 
         )
     }
   }))
+
+test('a change with the id of a topic that was recreated is refused and changes nothing', () =>
+  withHttp(1, undefined, async (cluster) => {
+    const http = new HttpClient(cluster)
+    const create = () =>
+      http.ok<ApiTopic>('POST /v1/topics', {
+        name: 't',
+        policy: { partitions: 2, cleanup_policy: 'compact,delete' },
+      })
+    const old = await create()
+    await http.ok(`DELETE ${TOPIC}?topicId=${old.topicId}`)
+    const created = await create()
+    await http.ok(`POST ${TOPIC}/records`, { records: [{ key: 'k', value: 'v', partition: 0 }] })
+    const changes = [
+      [`PATCH ${TOPIC}`, { policy: { retention_ms: '1h' } }],
+      [`POST ${TOPIC}/trim`, { before: 'latest' }],
+      [`POST ${TOPIC}/compact`, {}],
+      [`POST ${TOPIC}/split`, { range: 0 }],
+      [`POST ${TOPIC}/merge`, { left: 1, right: 2 }],
+      [`POST ${TOPIC}/partitions`, { total: 3 }],
+      ['POST /v1/groups/g/reset', { topic: 't', to: 'latest' }],
+      [`DELETE ${TOPIC}`, undefined],
+    ] as const
+    for (const [line, body] of changes) {
+      const { error } = (await http.send(`${line}?topicId=${old.topicId}`, body)).body
+      assert.match(`${error?.code} ${error?.message}`, /^UNKNOWN_TOPIC .*created again/, line)
+    }
+    assert.deepEqual(await offsetsOf(http), ['0-1', '0-0'])
+    assert.deepEqual((await http.ok<ApiTopic>(`GET ${TOPIC}`)).policy, created.policy)
+    for (const [line, body] of changes) {
+      await http.ok(`${line}?topicId=${created.topicId}`, body)
+      await cluster.pause(5000)
+    }
+  }))
+
+test('a dry run is refused where the request itself would be, as is a poll for other partitions', () =>
+  withHttp(1, undefined, async (cluster) => {
+    const http = new HttpClient(cluster)
+    await http.ok('POST /v1/topics', {
+      name: 't',
+      policy: { partitions: 1, cleanup_policy: 'compact' },
+    })
+    await http.ok('POST /v1/groups/g/reset', { topic: 't', to: 'latest' })
+    for (const dryRun of [true, false]) {
+      const fixed = await http.send(`PATCH ${TOPIC}`, {
+        policy: { producer_id_expiry_ms: '3d' },
+        dryRun,
+      })
+      const system = await http.send('POST /v1/topics/__eastguard_offsets/trim', {
+        before: 'latest',
+        dryRun,
+      })
+      assert.deepEqual([fixed.outcome, system.outcome], ['INVALID_POLICY', 'TOPIC_PROTECTED'])
+    }
+    const poll = await http.send(`POST ${TOPIC}/compact`, { endOffsets: [0, 0] })
+    assert.equal(poll.outcome, 'INVALID_ARGUMENT')
+  }))
