@@ -10,7 +10,7 @@
 
 import { assert } from '../base/assert.ts'
 import { EastGuardError } from '../base/errors.ts'
-import { nextTurn } from '../base/timing.ts'
+import { deadlineIn, nextTurn, within } from '../base/timing.ts'
 import { FEATURE_LEVEL_2 } from '../model/cluster/versions.ts'
 import type { TopicId } from '../model/ids.ts'
 import type { Entry } from '../model/segment/entry.ts'
@@ -441,7 +441,7 @@ class Store implements LogStore {
     this.wal?.stopWaitingForSpace()
   }
 
-  async close(): Promise<void> {
+  async close(flushWithinMs?: number): Promise<void> {
     this.closed = true
     this.stopWaitingForSpace()
     this.timer?.cancel()
@@ -449,13 +449,24 @@ class Store implements LogStore {
       if (!this.failed) {
         // On a full disk the WAL queue may not drain. Nothing in it was acknowledged.
         await this.openWal.drain()
-        await this.engine.flush(true)
+        const flushed = this.engine.flush(true)
+        if (flushWithinMs === undefined) await flushed
+        else
+          await within(
+            this.env.clock,
+            deadlineIn(this.env.clock, flushWithinMs),
+            'the flush',
+            flushed,
+          )
       }
     } catch (error) {
       // Whatever could not be flushed is in the WAL, and the next start flushes it.
-      this.env.log.warn('flush at shutdown failed; the next start will replay the WAL', {
-        err: error,
-      })
+      this.env.log.warn(
+        'the flush at shutdown did not finish; the next start will replay the WAL',
+        {
+          err: error,
+        },
+      )
     }
     await this.engine.close()
     await this.stagedLog.close()

@@ -207,8 +207,11 @@ export interface LogStore {
 
   /** For shutdown: current and future waits for WAL space reject with STORAGE_FULL. */
   stopWaitingForSpace(): void
-  /** Commits and flushes all, then closes. Appends after this are refused by assertion. */
-  close(): Promise<void>
+  /**
+   * Commits and flushes all, then closes. What is not flushed in time stays in the WAL. Appends after
+   * this are refused by assertion.
+   */
+  close(flushWithinMs?: number): Promise<void>
 }
 
 /** The data that a replica stores before a new segment opens. */

@@ -1,5 +1,6 @@
 // Recovers the log store and constructs the Broker on it.
 
+import { type Deadline, deadlineIn, remainingMs } from '../../base/timing.ts'
 import { Broker } from '../../broker/broker.ts'
 import type { BrokerOptions } from '../../broker/common/options.ts'
 import { settleRecovered } from '../../broker/maintenance/recovery.ts'
@@ -19,6 +20,9 @@ import { advertisedAddress, advertisedKafkaAddress } from './advertised.ts'
 import { openControl } from './control.ts'
 import { type MetadataOptions, memoryOf, type OpenedMetadata } from './metadata.ts'
 import type { Startup } from './state.ts'
+
+/** A shutdown has two phases of `drain_timeout_ms`. The last flush gets what they leave, or this. */
+const FLUSH_MS_MIN = 2000
 
 export interface StartedBroker {
   readonly broker: Broker
@@ -47,7 +51,10 @@ export async function startBroker(
     recovering,
     failed: (error) => fatal.onDiskFailed(error),
   })
-  shutdown.add(() => store.close())
+  let flushDeadline: Deadline | undefined
+  shutdown.add(() =>
+    store.close(flushDeadline && Math.max(FLUSH_MS_MIN, remainingMs(ports.clock, flushDeadline))),
+  )
   const links = dataLinks(member, (from, boot, message) =>
     broker?.onDataMessage(from, boot, message),
   )
@@ -76,6 +83,7 @@ export async function startBroker(
       if (discovery.data !== undefined) await links?.listen(discovery.data.address)
     },
     async drain() {
+      flushDeadline = deadlineIn(ports.clock, 2 * settings.drainTimeoutMs + FLUSH_MS_MIN)
       await control?.drain(settings.drainTimeoutMs)
     },
   }

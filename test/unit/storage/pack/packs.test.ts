@@ -338,3 +338,22 @@ test('the bytes of format 1 do not change, and a later format is refused', () =>
   putU32(directory, 0, crc32c(directory.subarray(4)))
   assert.throws(() => decodeDirectory(directory, 'pack'), { code: 'DATA_DIR_NEWER' })
 })
+
+test('a shutdown whose flush runs out of time closes at any point without losing an entry', async () => {
+  const count = 40
+  for (const level of [1, 2]) {
+    const fileCounts = new Set<number>()
+    for (let steps = 1; steps <= 4096; steps *= 2) {
+      const sim = simDisk()
+      const { store, clock, lines } = await open(sim, count, level)
+      await write(store, count)
+      const closed = store.close(1000)
+      for (let step = 0; step < steps; step++) await Promise.resolve()
+      clock.advance(1000)
+      await closed
+      if (lines.join().includes('did not finish')) fileCounts.add(filesOf(sim, '.log').length)
+      await assertAllServed(sim, count)
+    }
+    assert.ok(Math.min(...fileCounts) < count, `no flush was cut short at level ${level}`)
+  }
+})
