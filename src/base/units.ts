@@ -31,7 +31,7 @@ const DURATION_UNITS: Units = unitsOf([
 const TEXT_LENGTH_MAX = 100
 
 /** A whole number without a unit; undefined for anything else. */
-function parseInteger(raw: string | number): number | undefined {
+export function parseInteger(raw: string | number): number | undefined {
   if (typeof raw === 'string' && !/^-?\d+(\.0+)?$/.test(raw.trim())) return undefined
   return Number.isSafeInteger(Number(raw)) ? Number(raw) : undefined
 }

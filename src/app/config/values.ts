@@ -2,8 +2,8 @@
 // from flags and environment variables.
 
 import * as z from 'zod'
+import { durationAmbiguity, parseDuration, parseInteger, parseSize } from '../../base/units.ts'
 import type { ConfigValue, KeySpec } from './key.ts'
-import { durationAmbiguity, parseDuration, parseInteger, parseSize } from './units.ts'
 
 function numberSchema(spec: KeySpec, parse: (text: string) => number | undefined, what: string) {
   const least = spec.least ?? 0

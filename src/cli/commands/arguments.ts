@@ -1,7 +1,7 @@
 // Argument parsers shared by commands. Invalid input causes a usage error.
 
 import { InvalidArgumentError, Option } from 'commander'
-import { durationAmbiguity, parseDuration, parseSize } from '../../app/config/units.ts'
+import { durationAmbiguity, parseDuration, parseSize } from '../../base/units.ts'
 import type { Header } from '../input/types.ts'
 
 export function wholeNumber(least: number): (text: string) => number {

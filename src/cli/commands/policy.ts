@@ -1,6 +1,6 @@
 // Topic policies on the command line: values with units, and lenient names.
 
-import { durationAmbiguity, parseDuration, parseSize } from '../../app/config/units.ts'
+import { durationAmbiguity, parseDuration, parseSize } from '../../base/units.ts'
 import type { PolicyChanges } from '../../client/api.ts'
 import { POLICY_ROWS, type PolicyKey, type TopicPolicy } from '../../model/topic/policy.ts'
 import { choicesText, parseValue, policyKeyName } from '../../model/topic/policy-keys.ts'

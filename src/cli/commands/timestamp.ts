@@ -1,6 +1,6 @@
 // Parses the @TIMESTAMP argument of `consume`: epoch milliseconds, a date, or a time before now.
 
-import { durationAmbiguity, parseDuration } from '../../app/config/units.ts'
+import { durationAmbiguity, parseDuration } from '../../base/units.ts'
 import { UsageError } from '../failure.ts'
 
 interface Timestamp {

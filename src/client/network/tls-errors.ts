@@ -16,6 +16,6 @@ export function tlsRequired(broker: string, reply: Uint8Array): EastGuardError |
 export function closedBeforeHandshake(broker: string, reason: string, tls: boolean): string {
   const causes = tls
     ? 'it may have rejected the client certificate (see its log), or be starting or stopping'
-    : 'it may be starting or stopping, or the port is not its client_port'
+    : 'it may be starting or stopping, or the port is not its client_port (2921 by default; 9092 is for Kafka clients)'
   return `no connection to ${broker}: ${reason} before the handshake; ${causes}`
 }

@@ -169,7 +169,7 @@ export class ExactlyOncePipeline implements Pipeline {
 
   private async outputsOf(record: ConsumerRecord, { source, deferred }: Work): Promise<Output[]> {
     const typed = deserializeRecord(record, this.input.reading)
-    const result = await withRetries(this.cluster.ports, this.retry, deferred, (context) =>
+    const result = await withRetries(this.cluster.ports, this.retry, deferred, record, (context) =>
       this.transform(typed, context),
     )
     if (isOmitted(result)) return []

@@ -125,6 +125,8 @@ export function dataBytes(name: string, data: unknown): Uint8Array | null {
 function conversionFor(name: string, data: unknown): string {
   if (data === undefined) return name === 'value' ? '. For a tombstone, give null' : ''
   if (types.isPromise(data)) return '. Await it first'
+  if (Array.isArray(data) && name.startsWith('header'))
+    return '. To repeat a header, give a list of { key, value }'
   if (typeof data !== 'object') return '. Convert it with String()'
   const hasSerializer = name === 'key' || name === 'value'
   return `. Use JSON.stringify()${hasSerializer ? `, or the option ${name}Serializer: jsonSerde()` : ''}`

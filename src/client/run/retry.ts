@@ -2,6 +2,7 @@
 
 import { Backoff, nextTurn, sleep } from '../../base/timing.ts'
 import type { Clock } from '../../ports/clock.ts'
+import type { ConsumerRecord } from '../api.ts'
 import type { DeferredRecords } from '../group/api.ts'
 import type { ClientPorts } from '../ports.ts'
 import type { HandlerContext } from './api.ts'
@@ -17,6 +18,7 @@ export async function withRetries<T>(
   { clock, random, log }: ClientPorts,
   retry: RetrySettings,
   deferred: DeferredRecords,
+  { topic, partition, offset }: Pick<ConsumerRecord, 'topic' | 'partition' | 'offset'>,
   handler: (context: HandlerContext) => T,
 ): Promise<Awaited<T>> {
   const { signal } = deferred
@@ -32,7 +34,7 @@ export async function withRetries<T>(
       return await handler({ attempt, signal })
     } catch (err) {
       if (signal.aborted || attempt >= retry.attempts || !retry.isRetriable(err)) throw err
-      log.warn('a record handler failed; retrying', { attempt, err })
+      log.warn('a record handler failed; retrying', { topic, partition, offset, attempt, err })
     }
     backoff ??= new Backoff(random, retry.backoffMs, retry.backoffMaxMs)
     await sleep(clock, backoff.next(), signal)

@@ -39,7 +39,9 @@ export class HandlerTasks {
       run: async (deferred) => {
         try {
           const typed = deserializeRecord(record, this.deserializers)
-          await withRetries(this.ports, retry, deferred, (context) => eachRecord?.(typed, context))
+          await withRetries(this.ports, retry, deferred, record, (context) =>
+            eachRecord?.(typed, context),
+          )
         } catch (error) {
           await this.failures.handle(record, error, deferred.signal)
         }
@@ -57,9 +59,10 @@ export class HandlerTasks {
     for (let rest = batch; rest.records.length > 0; ) {
       const { readable, failure } = readablePart(rest, this.deserializers)
       const count = readable.records.length
+      const [first] = readable.records
       try {
-        if (count > 0)
-          await withRetries(this.ports, retry, deferred, (context) =>
+        if (first !== undefined)
+          await withRetries(this.ports, retry, deferred, first, (context) =>
             eachBatch?.(readable, context),
           )
       } catch (error) {

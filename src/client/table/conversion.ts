@@ -25,14 +25,19 @@ export class TableConversion<K, V> {
   }
 
   key(bytes: Buffer): K {
-    return this.deserialize('key', this.options.keyDeserializer, bytes)
+    return this.deserialize('key', this.options.keyDeserializer, bytes, bytes)
   }
 
-  value(bytes: Buffer): V {
-    return this.deserialize('value', this.options.valueDeserializer, bytes)
+  value(bytes: Buffer, key: Buffer): V {
+    return this.deserialize('value', this.options.valueDeserializer, bytes, key)
   }
 
-  private deserialize<T>(what: string, from: Deserializer<T> | undefined, bytes: Buffer): T {
+  private deserialize<T>(
+    what: string,
+    from: Deserializer<T> | undefined,
+    bytes: Buffer,
+    key: Buffer,
+  ): T {
     try {
       return from === undefined ? (bytes as T) : from.deserialize(bytes)
     } catch (cause) {
@@ -40,7 +45,7 @@ export class TableConversion<K, V> {
       const message = `could not deserialize a ${what} of the table '${topic}': ${String(cause)}`
       throw new EastGuardError('DECODE_FAILED', message, {
         cause,
-        detail: { topic },
+        detail: { topic, key: key.toString() },
         hint: 'fix the deserializer, or catch the error in it and return a substitute',
       })
     }

@@ -64,18 +64,21 @@ export class TopicTable<K, V> implements Table<K, V> {
   }
 
   get(key: unknown): V | undefined {
-    const value = this.find(key)
-    return value === undefined ? undefined : this.conversion.value(value)
+    const bytes = this.conversion.keyBytes(key)
+    const value = this.loaded().get(bytes.toString('latin1'))
+    return value === undefined ? undefined : this.conversion.value(value, bytes)
   }
 
   has(key: unknown): boolean {
-    return this.find(key) !== undefined
+    return this.loaded().has(this.conversion.keyBytes(key).toString('latin1'))
   }
 
   *[Symbol.iterator](): Iterator<[K, V]> {
     const { conversion } = this
-    for (const [key, value] of this.loaded())
-      yield [conversion.key(Buffer.from(key, 'latin1')), conversion.value(value)]
+    for (const [text, value] of this.loaded()) {
+      const key = Buffer.from(text, 'latin1')
+      yield [conversion.key(key), conversion.value(value, key)]
+    }
   }
 
   close(): Promise<void> {
@@ -91,11 +94,6 @@ export class TopicTable<K, V> implements Table<K, V> {
     this.values.clear()
     this.onClosed()
     await this.consumer?.close()
-  }
-
-  private find(key: unknown): Buffer | undefined {
-    const text = this.conversion.keyBytes(key).toString('latin1')
-    return this.loaded().get(text)
   }
 
   private loaded(): Map<string, Buffer> {
@@ -186,7 +184,10 @@ export class TopicTable<K, V> implements Table<K, V> {
     const { onChange, conversion } = this
     if (onChange === undefined) return
     this.callbacks++
-    const result = onChange(conversion.key(key), value === null ? null : conversion.value(value))
+    const result = onChange(
+      conversion.key(key),
+      value === null ? null : conversion.value(value, key),
+    )
     if (types.isPromise(result)) {
       result.then(
         () => this.callbacks--,

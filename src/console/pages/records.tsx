@@ -164,6 +164,8 @@ function Browser({ topic: { name, partitions } }: { topic: ApiTopic }): VNode {
   const { records, cursor, atEnd, isLoading, error } = found
   const isLive = search?.mode === 'live' && isLoading
   const isPaused = search !== undefined && !isLoading && !atEnd && !error
+  const isEmpty = records.length === 0 && !isLoading && !error && Boolean(cursor)
+  const isPartial = search?.mode === 'latest' && found.scanned >= RECORDS_MAX && !isPaused
   return (
     <section class="card records" aria-label="Records">
       <Filters
@@ -232,7 +234,14 @@ function Browser({ topic: { name, partitions } }: { topic: ApiTopic }): VNode {
       {records.length === 0 && isLive && (
         <Empty title="Waiting for records">New records appear as they are written.</Empty>
       )}
-      {records.length === 0 && !isLoading && !error && cursor && (
+      {isEmpty && isPartial && (
+        <Empty title={`No match in the last ${RECORDS_MAX} records of each partition`}>
+          <button type="button" onClick={() => updateQuery({ from: 'earliest' })}>
+            Search from the earliest
+          </button>
+        </Empty>
+      )}
+      {isEmpty && !isPartial && (
         <Empty title={isPaused ? 'No records found so far' : 'No records found'}>
           {isPaused
             ? 'Continue reading to search further.'

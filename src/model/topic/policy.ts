@@ -79,7 +79,7 @@ const REQUIRED_KEYS = {
   },
   /** For producers that do not set `acks`. */
   acksDefault: { type: 'choice', choices: ACKS, default: 'all', level: 1 },
-  /** Records are kept at least this long (docs/reference/topics.md#retention). */
+  /** Records are kept at least this long, unless `retention_bytes` removes them first (docs/reference/topics.md#retention). */
   retentionMs: {
     type: 'duration',
     min: SECOND,
@@ -88,7 +88,7 @@ const REQUIRED_KEYS = {
     kafka: 'retention.ms',
     level: 1,
   },
-  /** At least this much of the whole topic's newest data is kept, counted in one replica. */
+  /** At least this much of the whole topic's newest data is kept, counted in one replica, unless `retention_ms` removes it first. */
   retentionBytes: {
     type: 'size',
     min: MIB,

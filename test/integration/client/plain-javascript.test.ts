@@ -187,3 +187,18 @@ test('a consumer without a group has no run method, and a warning names the fix'
     assert.match(inspect(warnings.at(-1)), /no run\(\).*add group/)
   }
 })
+
+test('the warning about a retried handler names the record', async () => {
+  await admin.createTopic('retried', { policy: { partitions: 1 } })
+  await producer.send({ topic: 'retried', value: 'v' })
+  const logged: unknown[] = []
+  const warn = (_: string, fields?: object) => logged.push({ ...fields, err: undefined })
+  await using own = new EastGuard({ seeds: [broker.address], log: { ...log, warn } })
+  await own.consumer({ group: 'retries', topic: 'retried', stopAtEnd: true }).run({
+    retry: { backoffMs: 1 },
+    eachRecord: (_, { attempt }) => assert.equal(attempt, 2),
+  })
+  assert.deepEqual(logged, [
+    { topic: 'retried', partition: 0, offset: 0, attempt: 1, err: undefined },
+  ])
+})

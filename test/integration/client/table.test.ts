@@ -87,7 +87,7 @@ test('a value that cannot be deserialized fails only the reads of its key', asyn
   const options = { keyDeserializer: stringSerde(), valueDeserializer: jsonSerde() }
   await using table = client.table(topic, options)
   await table.ready
-  assert.throws(() => table.get('bad'), { code: 'DECODE_FAILED', detail: { topic } })
+  assert.throws(() => table.get('bad'), { code: 'DECODE_FAILED', detail: { topic, key: 'bad' } })
   assert.deepEqual([table.has('bad'), table.get('old')], [true, 1])
   const watching = client.table(topic, { ...options, onChange: () => {} })
   await assert.rejects(watching.ready, { code: 'DECODE_FAILED' })

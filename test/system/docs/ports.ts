@@ -4,7 +4,7 @@ import { createServer } from 'node:net'
 
 /** Below the ports of other tests. */
 const BASES = [4100, 5000, 5900, 6800, 7700]
-const DOCUMENTED = /\b([23]9[2-6][1-4]|9[0-4]9[1-3]|600[1-3])\b/g
+const DOCUMENTED = /\b([23]9[2-6][1-4]|9[0-4]9[1-3]|6[0-2]0[1-3])\b/g
 
 /** Keeps the steps of 10 and 100 between the ports of neighbouring brokers. */
 function offsetOf(port: number): number {

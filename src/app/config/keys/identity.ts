@@ -26,7 +26,7 @@ export const IDENTITY_KEYS = {
     least: 0,
     most: 1_000_000_000,
     section: 'Identity and addresses',
-    what: 'The broker id that Kafka and Walrus clients see. It is fixed when the broker joins and is never reused. 0 takes the next free number.',
+    what: 'The broker id that Kafka and Walrus clients see. It is fixed when the broker joins and is never reused. 0 takes the next free number, or N if display_name is broker-N and N is free.',
     raising: 'also raises the numbers that later brokers get automatically',
     lowering: 'may pick a number that is taken, and the broker then does not start',
   },

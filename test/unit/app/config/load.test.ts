@@ -8,8 +8,8 @@ import {
   defaultPolicy,
   loadConfig,
 } from '../../../../src/app/config/load.ts'
-import { parseDuration, parseSize } from '../../../../src/app/config/units.ts'
 import { EastGuardError } from '../../../../src/base/errors.ts'
+import { parseDuration, parseSize } from '../../../../src/base/units.ts'
 import { SHARDS_MAX } from '../../../../src/model/cluster/swim.ts'
 
 function faultOf(inputs: ConfigInputs): string {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { loadConfig } from '../../../../src/app/config/load.ts'
-import { parseSize } from '../../../../src/app/config/units.ts'
+import { parseSize } from '../../../../src/base/units.ts'
 import { type MemoryLimits, memoryLimits } from '../../../../src/model/memory-limits.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
 

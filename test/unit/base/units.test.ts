@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { configOf } from '../../../../src/app/config/load.ts'
-import { parseDuration, parseSize } from '../../../../src/app/config/units.ts'
+import { configOf } from '../../../src/app/config/load.ts'
+import { parseDuration, parseSize } from '../../../src/base/units.ts'
 
 test('durations take compound, spelled-out and fractional forms', () => {
   for (const text of ['1h30m', '1H30M', ' 1 hour 30 minutes ', '1.5h', '90m', '90MIN']) {
