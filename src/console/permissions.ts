@@ -1,4 +1,4 @@
-// What the logged-in user may not do, so that pages can say so first. The broker checks every request.
+// The operations denied to the logged-in user, for disabling buttons. The broker checks every request.
 
 import type { AccessOperation, ResourceType } from '../model/access/types.ts'
 import type { ApiPermissions } from '../model/http-api.ts'

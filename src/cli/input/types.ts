@@ -1,4 +1,4 @@
-// What the input formats of `produce` have in common.
+// Types shared by the input formats of `produce`.
 
 import type { Data } from '../../client/api.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'

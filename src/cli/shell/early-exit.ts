@@ -1,4 +1,4 @@
-// Ends eg-cli when its output is closed or it is told to terminate. The clients are closed first,
+// Ends eg-cli when its output is closed or it gets SIGTERM or SIGHUP. The clients are closed first,
 // so that a consumer leaves its group and the next one need not wait for its session to expire.
 
 import { setTimeout } from 'node:timers/promises'

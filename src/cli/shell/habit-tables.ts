@@ -1,4 +1,4 @@
-// What the commands and flags of kcat, rpk and Kafka's tools are called in eg-cli. Keys list
+// eg-cli's equivalents of the commands and flags of kcat, rpk and Kafka's tools. Keys list
 // spellings, separated by spaces. A flag of eg-cli's own always wins over an entry here.
 
 /** Words that replace the flag, or advice if the equivalent is not exact. */

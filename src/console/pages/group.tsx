@@ -91,7 +91,7 @@ function Members({ group: { members } }: { group: ApiGroup }): VNode {
   )
 }
 
-/** What the total lag does not say. */
+/** Caveats about the total lag. */
 function Warnings({ group: { uncommitted, partitions, lag } }: { group: ApiGroup }): VNode {
   const missed = partitions.reduce(
     (sum, { start, committed }) => sum + Math.max(0, start - (committed ?? start)),

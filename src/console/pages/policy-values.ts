@@ -47,7 +47,7 @@ export function whyIdle({ name }: PolicyKey, { cleanupPolicy, policy }: ApiTopic
   return SCALING_KEYS.test(name) && policy['range_mode'] === 'fixed' && 'the ranges are fixed'
 }
 
-/** What a change of the policy can lose. */
+/** Warnings about data that a change of the policy can lose. */
 export function lossesOf(before: ApiTopic, after: ApiTopic): string[] {
   const shrinks = (old: number, next: number): boolean => next >= 0 && (old < 0 || next < old)
   const falls = (key: string): boolean => {

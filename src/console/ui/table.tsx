@@ -192,7 +192,7 @@ export function Table<Row>({
 }
 
 interface ListProps<Row> extends Columns<Row>, Parent {
-  /** What the rows are, such as `topics`. */
+  /** The plural noun for the rows, such as `topics`. */
   readonly of: string
   readonly path: string
   readonly query?: Readonly<Record<string, string>>

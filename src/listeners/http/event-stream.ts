@@ -1,5 +1,5 @@
 // Server-sent events. An EventSource reconnects when a stream ends, but gives up for good on an
-// error status. So it is told of a temporary failure in a stream.
+// error status. So a temporary failure is sent as an event.
 
 import type { EastGuardError } from '../../base/errors.ts'
 import type { HttpRequest, HttpResponse } from '../../ports/http.ts'

@@ -43,7 +43,7 @@ export interface BrokerSample {
   readonly produceLatency: readonly number[]
 }
 
-/** What only a broker itself knows about its process and disk. */
+/** A broker's own report on its process and disk. */
 export interface BrokerResources {
   readonly nodeId: NodeId
   readonly version: string

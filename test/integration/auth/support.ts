@@ -64,7 +64,7 @@ export class SecuredCluster {
   readonly brokers: RunningBroker[] = []
   /** The clock of the first broker's machine. */
   readonly firstClock: MachineClock = trueClock()
-  private readonly disks: SimDisk[] = []
+  readonly disks: SimDisk[] = []
   private root: EastGuardClient | undefined
   private hosts = 0
 

@@ -21,9 +21,10 @@ import {
   PASSWORD,
   REQUIRED,
   type SecuredCluster,
+  secured,
   topicGrant,
 } from '../../auth/support.ts'
-import { HttpClient, withHttp } from './client.ts'
+import { HttpClient, WITH_HTTP, withHttp } from './client.ts'
 
 const TOPIC = '/v1/topics/t'
 
@@ -271,4 +272,25 @@ test('a dry run is refused where the request itself would be, as is a poll for o
     }
     const poll = await http.send(`POST ${TOPIC}/compact`, { endOffsets: [0, 0] })
     assert.equal(poll.outcome, 'INVALID_ARGUMENT')
+  }))
+
+test('on a full disk, topics can still be listed, altered, trimmed and deleted', () =>
+  secured(0, async (cluster) => {
+    await cluster.start(0, undefined, { ...WITH_HTTP, reserveBytes: 64 * 1024 * 1024 })
+    const http = new HttpClient(cluster)
+    const records = [{ value: 'v' }]
+    for (const name of ['t', 'other'])
+      await http.ok('POST /v1/topics', { name, policy: { partitions: 1 } })
+    await http.ok(`POST ${TOPIC}/records`, { records })
+    const disk = cluster.disks[0] ?? assert.fail()
+    disk.capacityBytes = disk.usedBytes() + 32 * 1024 * 1024
+    await cluster.pause(15_000)
+    assert.equal((await http.send('POST /v1/topics', { name: 'new' })).outcome, 'STORAGE_FULL')
+    await http.ok('POST /v1/topics', { name: 't', ifNotExists: true })
+    assert.equal((await http.ok<ApiList<ApiTopic>>('GET /v1/topics?sort=bytes')).total, 2)
+    await http.ok('GET /v1/brokers')
+    await http.ok(`PATCH ${TOPIC}`, { policy: { retention_ms: '1h' } })
+    await http.ok(`POST ${TOPIC}/trim`, { before: 'latest' })
+    assert.deepEqual(await offsetsOf(http), ['1-1'])
+    await http.ok('DELETE /v1/topics/other')
   }))
