@@ -58,7 +58,7 @@ function addCreate(program: Command, context: () => CommandContext): void {
         RANGE_MODES,
       ),
     )
-    .option('--if-not-exists', 'succeed when the topic exists with an equal policy')
+    .option('--if-not-exists', 'succeed if it exists with the values that you give')
     .option('--config <name=value>', CONFIG_HELP, collect)
     .option('-r, --replication-factor <N>', 'the same as the number after the name', wholeNumber(1))
     .addOption(new Option('--replicas <N>').argParser(wholeNumber(1)).hideHelp())
@@ -124,7 +124,7 @@ async function noteLoneReplica(
 }
 
 function createdText({ name, policy, created }: CreatedTopic): string {
-  const what = created ? `created ${name}` : `${name} exists already with an equal policy`
+  const what = created ? `created ${name}` : `${name} exists already`
   return `${what}: ${plural(policy.partitions, 'partition')}, ${plural(policy.replicationFactor, 'replica')}`
 }
 

@@ -35,7 +35,7 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
 const HINTS: Partial<Record<ErrorCode, string>> = {
   AUTHENTICATION_REQUIRED: 'send "Authorization: Bearer TOKEN", or Basic credentials over TLS',
   IDEMPOTENCE_REQUIRED: "write with another client, or set the topic's idempotence to optional",
-  TOPIC_EXISTS: 'use another name; the API accepts an equal policy with "ifNotExists": true',
+  TOPIC_EXISTS: 'use another name, or "ifNotExists": true to accept the existing topic',
 }
 
 /** The same for errors that have no more specific hint. */

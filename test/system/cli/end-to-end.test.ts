@@ -123,7 +123,7 @@ test('create-topic fails for an existing topic, except with --if-not-exists and 
   assert.match(again.err, /TOPIC_EXISTS: the topic 'twice' exists\n.*--if-not-exists/)
   const equal = await eg(['create-topic', 'twice', '--partitions', '2', '--if-not-exists'])
   assert.equal(equal.code, 0)
-  assert.match(equal.out.toString(), /^twice exists already with an equal policy/)
+  assert.match(equal.out.toString(), /^twice exists already: /)
   const other = await eg(['create-topic', 'twice', '--partitions', '3', '--if-not-exists'])
   assert.equal(other.code, 1)
   assert.match(other.err, /with another policy: partitions is 2, not 3\n/)

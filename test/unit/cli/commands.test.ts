@@ -46,7 +46,7 @@ test('create-topic --if-not-exists reports whether it created the topic', async 
   assert.equal((await create()).out, 'created a: 1 partition, 1 replica\n')
   const again = await create()
   assert.equal(again.code, 0)
-  assert.equal(again.out, 'a exists already with an equal policy: 1 partition, 1 replica\n')
+  assert.equal(again.out, 'a exists already: 1 partition, 1 replica\n')
   const created = async (name: string): Promise<unknown> =>
     (
       JSON.parse((await rig.run(['create-topic', name, '--json'])).out) as {
