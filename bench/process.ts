@@ -11,6 +11,8 @@ const STEAL_TICKS = 8
 export interface ProcessorUse {
   readonly pid: number | undefined
   readonly seconds: number
+  /** The part of `seconds` that was spent in the kernel. */
+  readonly kernelSeconds: number
   readonly atMs: number
 }
 
@@ -18,8 +20,9 @@ export function processorUse(pid: number | undefined): ProcessorUse {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
   // The program name is in parentheses and may contain spaces, so count the fields after it.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  const ticks = Number(fields[USER_TICKS]) + Number(fields[SYSTEM_TICKS])
-  return { pid, seconds: ticks / TICKS_PER_SECOND, atMs: performance.now() }
+  const kernelSeconds = Number(fields[SYSTEM_TICKS]) / TICKS_PER_SECOND
+  const seconds = Number(fields[USER_TICKS]) / TICKS_PER_SECOND + kernelSeconds
+  return { pid, seconds, kernelSeconds, atMs: performance.now() }
 }
 
 /** Time that the main thread spent waiting for a CPU. When it is high, rates are unreliable. */

@@ -13,8 +13,11 @@ const SYSTEMS = [
   'eastguard',
   'eastguard:ranges',
   'eastguard:kafka',
+  'eastguard:java',
   'kafka',
   'kafka:sync',
+  'kafka:java',
+  'kafka:java-sync',
   'nats',
   'nats:sync',
   'valkey:sync',
@@ -64,7 +67,7 @@ export async function peers(args: readonly string[]): Promise<void> {
 }
 
 async function runInChild(run: Run, onReport: (report: Report) => void): Promise<void> {
-  const timeout = Math.ceil(1000 * (600 + 200 * run.warmup + 10 * run.seconds))
+  const timeout = Math.ceil(1000 * (600 + 200 * run.warmup + 20 * run.seconds))
   const child = fork(new URL('../peers/main.js', import.meta.url), [JSON.stringify(run)], {
     timeout,
   })
@@ -80,6 +83,7 @@ function isAvailable(system: string, nodes: number): boolean {
   try {
     if (name === 'valkey' && nodes > 1) throw new Error('it needs --brokers 1')
     if (isPeer(name)) install(name)
+    else if (system.endsWith(':java')) install('kafka')
     return true
   } catch (error) {
     const reason = messageOf(error).replace(/^spawnSync (\S+) ENOENT$/, '$1 is not installed')

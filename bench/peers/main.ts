@@ -4,13 +4,14 @@ import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { pause } from '../../test/support/time.ts'
 import { probeSyncLatency } from '../probes/sync-latency.ts'
-import { closedLoop, fixedRate, metered } from './load.ts'
+import { metered } from './metered.ts'
+import { nodeGenerator, sender } from './node-generator.ts'
 import { Servers } from './servers.ts'
 import { startEastGuard } from './systems/eastguard.ts'
 import { startKafka } from './systems/kafka.ts'
 import { startNats } from './systems/nats.ts'
 import { startValkey } from './systems/valkey.ts'
-import type { Figures, Report, Run, Workload } from './types.ts'
+import type { Figures, Load, Records, Report, Run, Workload } from './types.ts'
 
 const STARTS = {
   eastguard: startEastGuard,
@@ -18,6 +19,11 @@ const STARTS = {
   nats: startNats,
   valkey: startValkey,
 }
+
+/** The same for every system. On two cores, the JVM and V8 both need two minutes of `platform`. */
+const WARMUP_SECONDS = { tiny: 20, bulk: 20, platform: 120 }
+/** The start of `platform` is reported too, because it follows every restart. */
+const START_SECONDS = 15
 
 const run = JSON.parse(process.argv[2] as string) as Run
 const { seconds } = run
@@ -43,59 +49,80 @@ const first = { 's to first ack': elapsed(), 'MiB resident': servers.residentMiB
 await system.settle?.()
 await report({ workload: 'start', figures: { ...first, 's to settle': elapsed() } })
 
-const warmup = run.warmup * (system.warmup ?? 1)
-let bulkRecords = 0
+const generator = system.generator ?? nodeGenerator(system)
+const measure = (load: () => Promise<Load>): Promise<Figures> => metered(servers, generator, load)
+/** The records in each topic of `bulk`. */
+const written = new Map<string, number>()
+
+async function createTopic(
+  prefix: string,
+  partitions: number,
+  valueBytes: number,
+): Promise<Records> {
+  const topic = `${prefix}-${partitions}`
+  await system.create(topic, partitions)
+  return { topics: [topic], valueBytes, keyed: partitions > 1 }
+}
+
+async function tiny(partitions: number): Promise<Figures> {
+  const records = await createTopic('tiny', partitions, 100)
+  await generator.closedLoop(records, 256, WARMUP_SECONDS.tiny * run.warmup, Infinity)
+  return measure(() => generator.closedLoop(records, 256, seconds, Infinity))
+}
+
+async function bulk(partitions: number): Promise<Figures> {
+  const records = await createTopic('bulk', partitions, 1024)
+  const topic = records.topics[0] as string
+  const write = async (forSeconds: number, recordsMax: number): Promise<Load> => {
+    const load = await generator.closedLoop(records, 4096, forSeconds, recordsMax)
+    written.set(topic, (written.get(topic) ?? 0) + load.records)
+    return load
+  }
+  // The record limits bound the disk space.
+  await write(WARMUP_SECONDS.bulk * run.warmup, 200_000)
+  return measure(() => write(seconds, 600_000))
+}
+
+async function consume(partitions: number): Promise<Figures> {
+  const topic = `bulk-${partitions}`
+  if (!written.has(topic)) await bulk(partitions)
+  const count = written.get(topic) as number
+  await generator.consume(topic, Math.ceil(count / 5))
+  return measure(() => generator.consume(topic, count))
+}
+
+async function platform(): Promise<Figures> {
+  const topics = Array.from({ length: 40 }, (_, i) => `platform-${i}`)
+  const records = { topics, valueBytes: 800, keyed: true }
+  await Promise.all(topics.map((topic, i) => system.create(topic, i < 20 ? 11 : 10)))
+  // Waits until every partition has a leader and the generator knows it.
+  const send = sender(system, records)
+  await Promise.all(Array.from({ length: 2000 }, (_, n) => servers.retry(() => send(n))))
+  await generator.closedLoop(records, 400, seconds, 2000)
+  const start = await generator.fixedRate(records, 3500, START_SECONDS)
+  const warmupSeconds = WARMUP_SECONDS.platform * run.warmup - START_SECONDS
+  if (warmupSeconds > 0) await generator.fixedRate(records, 3500, warmupSeconds)
+  const stopProbe = await probeSyncLatency(servers.dir)
+  const figures = await measure(() => generator.fixedRate(records, 3500, seconds))
+  const disk = await stopProbe()
+  return {
+    ...figures,
+    [`ms p99, first ${START_SECONDS} s`]: start.p99Ms as number,
+    'ms disk probe p99': disk.getValueAtPercentile(99) / 1000,
+    'MiB resident': servers.residentMiB,
+  }
+}
 
 const workloads: Record<Workload, () => Promise<Figures>> = {
-  async tiny() {
-    const value = randomBytes(100)
-    const send = (): Promise<unknown> => system.send('tiny', undefined, value)
-    await system.create('tiny', 1)
-    await closedLoop(256, 4 * warmup, send)
-    return metered(servers, () => closedLoop(256, seconds, send))
-  },
-
-  async bulk() {
-    const value = randomBytes(1024)
-    const send = (): Promise<unknown> => {
-      bulkRecords++
-      return system.send('bulk', undefined, value)
-    }
-    await system.create('bulk', 1)
-    // The record limits bound the disk space.
-    await closedLoop(4096, 2 * warmup, send, 200_000)
-    return metered(servers, () => closedLoop(4096, seconds, send, 600_000))
-  },
-
-  async consume() {
-    if (bulkRecords === 0) await workloads.bulk()
-    await system.consume('bulk', Math.ceil(bulkRecords / 5))
-    return metered(servers, async () => {
-      await system.consume('bulk', bulkRecords)
-      return { sent: bulkRecords }
-    })
-  },
-
-  async platform() {
-    const value = randomBytes(800)
-    const topics = Array.from({ length: 40 }, (_, i) => `platform-${i}`)
-    const send = (n: number): Promise<unknown> =>
-      system.send(topics[n % 40] as string, `key-${(n * 7919) % 10_007}`, value)
-    await Promise.all(topics.map((topic, i) => system.create(topic, i < 20 ? 11 : 10)))
-    await closedLoop(400, 10, (n) => servers.retry(() => send(n)), 4000)
-    await fixedRate(3500, 8 * warmup, send)
-    const stopProbe = await probeSyncLatency(servers.dir)
-    const figures = await metered(servers, () => fixedRate(3500, seconds, send))
-    const disk = await stopProbe()
-    return {
-      ...figures,
-      'ms disk probe p99': disk.getValueAtPercentile(99) / 1000,
-      'MiB resident': servers.residentMiB,
-    }
-  },
-
+  tiny: () => tiny(1),
+  bulk: () => bulk(1),
+  consume: () => consume(1),
+  'tiny-12': () => tiny(12),
+  'bulk-12': () => bulk(12),
+  'consume-12': () => consume(12),
+  platform,
   async idle() {
-    await pause(1000)
+    await pause(5000)
     const before = servers.cpuSeconds
     await pause(5000)
     return { '% of a core': ((servers.cpuSeconds - before) / 5) * 100 }

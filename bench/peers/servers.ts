@@ -63,6 +63,10 @@ export class Servers {
     return this.children.reduce((sum, { pid }) => sum + processorUse(pid).seconds, 0)
   }
 
+  get kernelSeconds(): number {
+    return this.children.reduce((sum, { pid }) => sum + processorUse(pid).kernelSeconds, 0)
+  }
+
   get writeCalls(): number {
     return this.children.reduce((sum, { pid }) => sum + writeCalls(pid), 0)
   }

@@ -2,7 +2,16 @@
 
 import type { Servers } from './servers.ts'
 
-export const WORKLOADS = ['tiny', 'bulk', 'consume', 'platform', 'idle'] as const
+export const WORKLOADS = [
+  'tiny',
+  'bulk',
+  'consume',
+  'tiny-12',
+  'bulk-12',
+  'consume-12',
+  'platform',
+  'idle',
+] as const
 export type Workload = (typeof WORKLOADS)[number]
 
 /** One cluster of one system, and the workloads to run on it. */
@@ -24,12 +33,39 @@ export interface Report {
   readonly figures: Figures
 }
 
+/** Records for the topics in turn. */
+export interface Records {
+  readonly topics: readonly string[]
+  readonly valueBytes: number
+  /** Whether they have one of `KEYS` keys. */
+  readonly keyed: boolean
+}
+
+export const KEYS = 10_007
+
+export interface Load {
+  readonly records: number
+  readonly p50Ms?: number
+  readonly p99Ms?: number
+}
+
+/** A client program. A failed send rejects. */
+export interface LoadGenerator {
+  /** Each caller awaits one send after another. */
+  closedLoop(records: Records, callers: number, seconds: number, recordsMax: number): Promise<Load>
+  /** Latency counts from the intended send time. */
+  fixedRate(records: Records, perSecond: number, seconds: number): Promise<Load>
+  /** Reads `count` records from the start of the topic. */
+  consume(topic: string, count: number): Promise<Load>
+  readonly cpuSeconds: number
+}
+
 export interface System {
-  /** Multiplies the warm-up times, for a system that needs longer. */
-  readonly warmup?: number
+  /** Generates the load instead of `send` and `consume`. */
+  readonly generator?: LoadGenerator
   create(topic: string, partitions: number): Promise<unknown>
   send(topic: string, key: string | undefined, value: Buffer): Promise<unknown>
-  /** Reads the first `count` records of a topic with one partition. */
+  /** Reads `count` records from the start of the topic. */
   consume(topic: string, count: number): Promise<void>
   /** Resolves when the new cluster has finished its background set-up. */
   settle?(): Promise<unknown>
@@ -42,6 +78,3 @@ export type StartSystem = (
   nodes: number,
   variant: string | undefined,
 ) => Promise<System>
-
-/** On two cores, the JVM and V8 both need about two minutes of the platform workload. */
-export const JIT_WARMUP = 14

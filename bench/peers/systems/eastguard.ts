@@ -1,18 +1,19 @@
-// EastGuard with default settings. Variant `ranges` has a range per partition. Variant `kafka` uses
-// the Kafka listener, with the same client code as Apache Kafka.
+// EastGuard with default settings. Variant `ranges` has a range per partition. Variants `kafka` and
+// `java` use the Kafka listener, with the same client code as Apache Kafka.
 
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { EastGuard } from '../../../src/index.ts'
 import { HOST } from '../servers.ts'
-import { JIT_WARMUP, type StartSystem, type System } from '../types.ts'
+import type { StartSystem, System } from '../types.ts'
 import { kafkaClient } from './kafka-client.ts'
 
 const BIN = fileURLToPath(new URL('../../../bin/', import.meta.url))
 
 export const startEastGuard: StartSystem = async (servers, nodes, variant) => {
   const ports = await servers.ports(nodes, 'client', 'cluster', 'data', 'http', 'kafka')
+  const usesKafka = variant === 'kafka' || variant === 'java'
   const launch = async ({ kafka, ...own }: (typeof ports)[number]): Promise<void> => {
     const founder = ports[0]?.cluster
     servers.launch(`${BIN}eastguard.js`, [
@@ -21,7 +22,7 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant) => {
       `--host=${HOST}`,
       `--host-label=broker-${own.client}`,
       ...Object.entries(own).map(([kind, port]) => `--${kind}-port=${port}`),
-      ...(variant === 'kafka' ? [`--kafka-port=${kafka}`] : []),
+      ...(usesKafka ? [`--kafka-port=${kafka}`] : []),
       ...(own.cluster === founder ? [] : [`--join-seed-nodes=${HOST}:${founder}`]),
     ])
     await servers.retry(async () => {
@@ -33,13 +34,13 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant) => {
   const seeds = ports.map(({ client }) => `${HOST}:${client}`)
   const wait = [`${BIN}eg-cli.js`, 'describe-cluster', '--wait=120', `--seeds=${seeds.join()}`]
   return {
-    ...(variant === 'kafka'
+    ...(usesKafka
       ? kafkaClient(
           servers,
           ports.map(({ kafka }) => kafka),
+          variant === 'java',
         )
       : sdkClient(seeds, variant === 'ranges')),
-    warmup: JIT_WARMUP,
     settle: () => promisify(execFile)(process.execPath, wait),
     // No broker fails here, so each of these rolls replaced a follower that was only late.
     counts: () => ({

@@ -1,6 +1,7 @@
 // The client for both Apache Kafka and EastGuard's Kafka listener.
 
 import { Admin, Consumer, type MessageToProduce, Producer } from '@platformatic/kafka'
+import { javaGenerator } from '../java-generator.ts'
 import { HOST, type Servers } from '../servers.ts'
 import type { System } from '../types.ts'
 
@@ -14,7 +15,7 @@ interface Waiting {
   readonly reject: (error: Error) => void
 }
 
-export function kafkaClient(servers: Servers, ports: readonly number[]): System {
+export function kafkaClient(servers: Servers, ports: readonly number[], usesJava: boolean): System {
   const bootstrapBrokers = ports.map((port) => `${HOST}:${port}`)
   const common = {
     clientId: 'bench',
@@ -27,13 +28,14 @@ export function kafkaClient(servers: Servers, ports: readonly number[]): System 
   const admin = new Admin(common)
   const send = batching(new Producer({ ...common, acks: -1 }))
   return {
+    ...(usesJava && { generator: javaGenerator(ports) }),
     async create(topic, partitions) {
       await admin.createTopics({ topics: [topic], partitions, replicas: ports.length })
       await servers.retry(() => send(topic, undefined, Buffer.alloc(1)))
     },
     send,
     async consume(topic, count) {
-      const consumer = new Consumer({ ...common, groupId: `bench-${count}` })
+      const consumer = new Consumer({ ...common, groupId: `bench-${topic}-${count}` })
       const stream = await consumer.consume({
         topics: [topic],
         mode: 'earliest',

@@ -1,8 +1,8 @@
 // Apache Kafka in KRaft mode, each node a broker and a controller, with the JVM options of Kafka's
-// start script. Variant `sync` flushes every append.
+// start script. Variant `sync` flushes every append, and `java` uses Kafka's own clients.
 
 import { prepareKafkaNode } from '../kafka-node.ts'
-import { JIT_WARMUP, type StartSystem } from '../types.ts'
+import type { StartSystem } from '../types.ts'
 import { kafkaClient } from './kafka-client.ts'
 
 const JVM = [
@@ -19,11 +19,11 @@ export const startKafka: StartSystem = async (servers, nodes, variant) => {
   const launches = ports.map(async (_, id) => {
     const args = await prepareKafkaNode(servers.dir, id, ports, {
       'min.insync.replicas': Math.max(1, nodes - 1),
-      ...(variant === 'sync' && { 'log.flush.interval.messages': 1 }),
+      ...(variant?.endsWith('sync') && { 'log.flush.interval.messages': 1 }),
     })
     servers.launch('java', [...JVM, ...args])
   })
   await Promise.all(launches)
   const clientPorts = ports.map(({ client }) => client)
-  return { ...kafkaClient(servers, clientPorts), warmup: JIT_WARMUP }
+  return kafkaClient(servers, clientPorts, variant?.startsWith('java') === true)
 }

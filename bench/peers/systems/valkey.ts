@@ -35,10 +35,15 @@ export const startValkey: StartSystem = async (servers) => {
       return client.xadd(`${topic}.${partition}`, '*', 'v', value)
     },
     async consume(topic, count) {
-      for (let left = count, from = '-'; left > 0; ) {
-        const entries = await client.xrangeBuffer(`${topic}.0`, from, '+', 'COUNT', 1000)
-        left -= entries.length
-        from = `(${String(entries.at(-1)?.[0])}`
+      let left = count
+      for (let partition = 0; partition < (partitions.get(topic) ?? 1); partition++) {
+        for (let from = '-'; left > 0; ) {
+          const stream = `${topic}.${partition}`
+          const entries = await client.xrangeBuffer(stream, from, '+', 'COUNT', 1000)
+          if (entries.length === 0) break
+          left -= entries.length
+          from = `(${String(entries.at(-1)?.[0])}`
+        }
       }
     },
   }
