@@ -64,6 +64,31 @@ function byTable(b: Uint8Array, from: number, to: number, seed: number): number 
   return ~crc >>> 0
 }
 
+/**
+ * The CRC32C of two spans joined, from the checksum of each. Appending n bytes multiplies the first
+ * checksum by x^(8n), modulo the CRC's polynomial. This takes one multiplication per bit set in n.
+ */
+export function crc32cJoined(first: number, second: number, secondBytes: number): number {
+  let crc = first | 0
+  for (let n = secondBytes, bit = 0; n !== 0; n >>>= 1, bit++) {
+    if ((n & 1) !== 0) crc = multiply(crc, BYTE_SHIFTS[bit] as number)
+  }
+  return (crc ^ second) >>> 0
+}
+
+/** Item k is x^(8 * 2^k). The highest bit of a number is the coefficient of x^0. */
+const BYTE_SHIFTS = new Int32Array(32)
+for (let k = 0, power = 1 << 23; k < 32; k++, power = multiply(power, power)) BYTE_SHIFTS[k] = power
+
+function multiply(a: number, b: number): number {
+  let product = 0
+  for (let bits = a, term = b; bits !== 0; bits <<= 1) {
+    product ^= term & (bits >> 31)
+    term = (term >>> 1) ^ (POLYNOMIAL & -(term & 1))
+  }
+  return product
+}
+
 /** xxh32 with seed 0: the hash of key-span filters. */
 export function xxh32(bytes: Uint8Array): number {
   return nativeXxh32(bytes, 0)

@@ -17,7 +17,7 @@
 //  61     records
 
 import { getI16, getI32, getI64, getU16, getU32, putI64, putU32 } from '../../base/bytes.ts'
-import { crc32cOf } from '../../base/checksum.ts'
+import { crc32cJoined, crc32cOf } from '../../base/checksum.ts'
 import { CODECS, type Codec } from '../../base/compression/codecs.ts'
 import { type ErrorCode } from '../../base/errors.ts'
 
@@ -78,9 +78,21 @@ export function placeBatch(b: Uint8Array, offset: number, segment: number): void
   putU32(b, 12, segment)
 }
 
+/** From this size, reading a batch again costs more than remembering that it was verified. */
+const REMEMBERED_FROM_BYTES = 8192
+const verifiedBatches = new WeakSet<Uint8Array>()
+
 /** True when the CRC32C over byte 21 to the end matches. The length must have been checked. */
 export function batchCrcMatches(b: Uint8Array): boolean {
-  return crc32cOf(b, CRC_FROM, b.length) === getU32(b, CRC_AT)
+  if (crc32cOf(b, CRC_FROM, b.length) !== getU32(b, CRC_AT)) return false
+  if (b.length >= REMEMBERED_FROM_BYTES) verifiedBatches.add(b)
+  return true
+}
+
+/** The CRC32C of all of `b`. For a large batch that was verified, it follows from the batch's own. */
+export function crc32cOfBatch(b: Uint8Array, seed: number): number {
+  if (!verifiedBatches.has(b)) return crc32cOf(b, 0, b.length, seed)
+  return crc32cJoined(crc32cOf(b, 0, CRC_FROM, seed), getU32(b, CRC_AT), b.length - CRC_FROM)
 }
 
 export function setBatchCrc(b: Uint8Array): void {

@@ -24,7 +24,8 @@
 // overwrites it, unless files were released because of the floor that it carries.
 
 import { getI64, getU32, putI64, putU32, utf8 } from '../../base/bytes.ts'
-import { crc32c, crc32cOf } from '../../base/checksum.ts'
+import { crc32cOf } from '../../base/checksum.ts'
+import { crc32cOfBatch } from '../../model/batch/header.ts'
 
 export const FRAME_BYTES = 20
 export const KIND_GROUP = 1
@@ -50,7 +51,7 @@ export function putFrame(
   putU32(into, at + 8, kind)
   putI64(into, at + 12, lsn)
   let crc = crc32cOf(into, at + 4, end, salt)
-  if (tail !== undefined) crc = crc32c(tail, crc)
+  if (tail !== undefined) crc = crc32cOfBatch(tail, crc)
   putU32(into, at, crc)
 }
 

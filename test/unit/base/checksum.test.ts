@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { crc32c as native } from '@node-rs/crc32'
 import fc from 'fast-check'
 import { utf8 } from '../../../src/base/bytes.ts'
-import { crc32c, crc32cOf } from '../../../src/base/checksum.ts'
+import { crc32c, crc32cJoined, crc32cOf } from '../../../src/base/checksum.ts'
 
 test('CRC32C matches the test vectors of RFC 3720', () => {
   assert.equal(crc32c(utf8('123456789')), 0xe3069283)
@@ -29,5 +29,17 @@ test('table-driven CRC32C matches the native one, whether computed at once or in
         assert.equal(crc32cOf(bytes, middle, to, half), expected)
       },
     ),
+  )
+})
+
+test('the CRC32C of two joined spans follows from the checksum of each', () => {
+  const bytes = Buffer.alloc(3_000_000, 'the quick brown fox')
+  fc.assert(
+    fc.property(fc.nat(100), fc.nat(bytes.length - 100), fc.nat(), (a, b, seed) => {
+      const [first, second] = [bytes.subarray(0, a), bytes.subarray(a, a + b)]
+      const joined = crc32cJoined(crc32c(first, seed), crc32c(second), b)
+      assert.equal(joined, native(bytes.subarray(0, a + b), seed))
+    }),
+    { seed: 1 },
   )
 })

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { batchCrcMatches, placeBatch, setBatchCrc } from '../../../../src/model/batch/header.ts'
+import { setLogAppendTime } from '../../../../src/model/batch/validate.ts'
 import { topicId } from '../../../../src/model/ids.ts'
 import { type Entry, getEnvelope } from '../../../../src/model/segment/entry.ts'
 import { decodeSegmentEnd, encodeSegmentEnd } from '../../../../src/storage/wal/control.ts'
@@ -82,6 +84,29 @@ test('WAL entries are recovered byte for byte, whether their batch was copied or
   assert.deepEqual(
     found,
     sizes.map((size, i) => entry(i, size)),
+  )
+})
+
+test('a large batch is recovered whether or not its checksum was verified before the append', async () => {
+  const w = world()
+  const wal = await open(w)
+  const entries = [0, 1, 2].map((n) => entry(n, 9000))
+  const [verified, unverified, invalid] = entries as [Entry, Entry, Entry]
+  for (const { batch } of [verified, unverified]) setBatchCrc(batch)
+  assert.equal(batchCrcMatches(verified.batch), true)
+  assert.equal(batchCrcMatches(invalid.batch), false)
+  // The leader changes a batch after it has verified it.
+  setLogAppendTime(verified.batch, 7)
+  placeBatch(verified.batch, 5, 1)
+  for (const each of entries) wal.append(target(4, []), each)
+  await wal.sync()
+  await wal.close()
+  const found: unknown[] = []
+  for await (const chunk of (await recover(w)).replay())
+    for (const { payload } of chunk) found.push(getEnvelope(payload, 0)?.entry.batch.slice())
+  assert.deepEqual(
+    found,
+    entries.map(({ batch }) => batch),
   )
 })
 
