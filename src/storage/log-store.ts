@@ -59,6 +59,8 @@ import type { LogIdentity } from './wal/types.ts'
 export const WAL_DIR = 'wal'
 /** The segment number under which the removal of a range's directory is tracked. */
 const WHOLE_RANGE = -1
+/** System topics may exceed the unflushed limit, so that producers do not hold up consumer groups. */
+const SYSTEM_EXTRA_SHARE = 1 / 16
 const SPACE_POLL_MS = 1000
 /** Non-fatal faults: space can be freed, and a concurrent deletion can remove files. */
 const TRANSIENT_FAULTS: ReadonlySet<DiskFault> = new Set<DiskFault>(['full', 'not-found'])
@@ -198,9 +200,9 @@ class Store implements LogStore {
     }
   }
 
-  capacity(bytes: number, mayUseReserve: boolean = false): AppendCapacity {
+  capacity(bytes: number, isSystem: boolean = false): AppendCapacity {
     const { options } = this.env
-    if (!this.space.fits(bytes, mayUseReserve)) return this.refused('full')
+    if (!this.space.fits(bytes, isSystem)) return this.refused('full')
     const wal = this.openWal
     if (!wal.hasCapacity(bytes)) {
       if (wal.blocked) this.space.markFull()
@@ -208,7 +210,8 @@ class Store implements LogStore {
     }
     // With nothing unflushed, accept any size. An oversized batch would otherwise wait forever.
     const unflushed = this.engine.unflushedBytes
-    if (unflushed > 0 && unflushed + bytes > options.unflushedBytesMax) return this.refused('wait')
+    const limit = options.unflushedBytesMax * (isSystem ? 1 + SYSTEM_EXTRA_SHARE : 1)
+    if (unflushed > 0 && unflushed + bytes > limit) return this.refused('wait')
     this.space.bytes -= bytes
     return 'ok'
   }

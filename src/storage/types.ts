@@ -139,8 +139,11 @@ export interface LogStoreListener {
 }
 
 export interface LogStore {
-  /** Checks that memory, WAL and disk can take `bytes`. Call it before numbering the entry. */
-  capacity(bytes: number, mayUseReserve?: boolean): AppendCapacity
+  /**
+   * Checks that memory, WAL and disk can take `bytes`. Call it before numbering the entry. System
+   * topics have a reserve of memory and disk space.
+   */
+  capacity(bytes: number, isSystem?: boolean): AppendCapacity
   /** True from a write's rejection for lack of disk space until space is available again. */
   readonly isFull: boolean
   /** Free disk space at the last poll (once a second), less the bytes appended since. */

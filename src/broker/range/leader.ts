@@ -43,6 +43,8 @@ import {
 export interface LeaderDeps extends RollDeps {
   readonly store: LogStore
   readonly produceBudget: ProduceQueueBudget
+  /** Separate, so that producers cannot have heartbeats and commits refused. */
+  readonly systemProduceBudget: ProduceQueueBudget
   readonly blockedLeaders: BlockedLeaders
   readonly replicators: ReplicatorFactory
   readonly partitionMeter: PartitionMeter
@@ -88,7 +90,8 @@ export class RangeLeader implements RangeRole {
     this.replica = replica
     this.context = context
     this.limits = segmentLimits(replica.topic)
-    this.queue = new ProduceQueue(this.context.produceBudget)
+    const budget = replica.isSystem ? context.systemProduceBudget : context.produceBudget
+    this.queue = new ProduceQueue(budget)
     this.pendingRoll = new PendingRoll(context, this)
     this.replicator = this.context.replicators.create(this)
     this.onSegmentOpened()

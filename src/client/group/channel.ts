@@ -45,7 +45,7 @@ export class GroupChannel {
     let last: EastGuardError | undefined
     for (;;) {
       const { target } = this
-      const connection = this.cluster.at(target)
+      const connection = this.cluster.connectionFor(message.operation, target)
       const sentMs = clock.monotonic()
       try {
         const response = await connection.request(

@@ -12,6 +12,7 @@ import type { Address } from '../../ports/streams.ts'
 import { describeCluster } from '../../wire/native/cluster.ts'
 import { describeTopics, type TopicDescription } from '../../wire/native/describe-topics.ts'
 import type { Message } from '../../wire/native/message.ts'
+import { OPERATION } from '../../wire/native/operations.ts'
 import type { ClientPorts } from '../ports.ts'
 import { CallOptionsReader } from '../validation/call-options.ts'
 import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from './connection.ts'
@@ -83,6 +84,15 @@ const TRY_NEXT_BROKER: ReadonlySet<ErrorCode> = new Set([
   'NOT_READY',
 ])
 
+/** A broker stops reading a connection while its produce requests wait, which these cannot afford. */
+const GROUP_OPERATIONS: ReadonlySet<number> = new Set([
+  OPERATION.GROUP_PUBLISH,
+  OPERATION.GROUP_WATCH,
+  OPERATION.CLAIM_OFFSETS,
+  OPERATION.COMMIT_OFFSETS,
+  OPERATION.FETCH_OFFSETS,
+])
+
 export class Cluster {
   /** Shared by the client's consumers. */
   readonly decompression: DecompressionBudget = new DecompressionBudget()
@@ -134,10 +144,20 @@ export class Cluster {
   /** The connection to `address`, or without one to the broker currently used for metadata. */
   at(address: Address | undefined): BrokerConnection {
     const known = address ?? this.seedAddress()
-    const name = addressName(known)
+    return this.connectionNamed(addressName(known), known)
+  }
+
+  /** Like `at`, but heartbeats and commits do not share a connection with produce requests. */
+  connectionFor(operation: number, address: Address | undefined): BrokerConnection {
+    const shared = this.at(address)
+    if (!shared.isUsedForProduce || !GROUP_OPERATIONS.has(operation)) return shared
+    return this.connectionNamed(`${shared.name} for groups`, shared.address)
+  }
+
+  private connectionNamed(name: string, address: Address): BrokerConnection {
     let connection = this.connections.get(name)
     if (connection === undefined) {
-      connection = new BrokerConnection(known, this.ports, this.settings, this.identity)
+      connection = new BrokerConnection(address, this.ports, this.settings, this.identity)
       connection.keepProcessAlive(this.keepsProcessAlive)
       if (this.closed) connection.close()
       this.connections.set(name, connection)
@@ -170,8 +190,9 @@ export class Cluster {
       const leftMs = deadline.atMs - clock.monotonic()
       const seedIndex = this.seed
       try {
-        const { answerMs, helloMs } = this.attemptTimeouts(to, Math.max(1, leftMs), limitMs)
-        return await this.at(to).request(message, request, answerMs, deadline.signal, helloMs)
+        const connection = this.connectionFor(message.operation, to)
+        const { answerMs, helloMs } = this.attemptTimeouts(connection, Math.max(1, leftMs), limitMs)
+        return await connection.request(message, request, answerMs, deadline.signal, helloMs)
       } catch (error) {
         if (!(error instanceof EastGuardError)) throw error
         // One broker may have been wiped while the others still form this client's cluster.
@@ -304,7 +325,7 @@ export class Cluster {
 
   /** Limits one attempt so that an unresponsive broker leaves time to try the next. */
   private attemptTimeouts(
-    to: Address | undefined,
+    connection: BrokerConnection,
     leftMs: number,
     limitMs: number,
   ): { readonly answerMs: number; readonly helloMs: number } {
@@ -312,7 +333,7 @@ export class Cluster {
       return { answerMs: leftMs, helloMs: leftMs }
     }
     const answerMs = Math.min(leftMs, limitMs, Math.max(leftMs / 2, SEED_ATTEMPT_MS_MIN))
-    return { answerMs, helloMs: this.at(to).ready ? answerMs : SEED_HELLO_MS }
+    return { answerMs, helloMs: connection.ready ? answerMs : SEED_HELLO_MS }
   }
 
   private nextSeed(seedIndex: number): void {

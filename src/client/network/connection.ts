@@ -58,6 +58,7 @@ export class BrokerConnection {
   readonly address: Address
   /** The broker's latest handshake response. */
   hello: HelloResponse | undefined
+  isUsedForProduce = false
   private readonly ports: ClientPorts
   private readonly settings: ConnectionSettings
   private readonly cluster: ClusterIdentity

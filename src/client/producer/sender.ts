@@ -150,6 +150,7 @@ export class Sender {
     const { acks } = lane.topic
     const { address, segment } = targetOf(lane)
     const connection = this.cluster.at(address)
+    connection.isUsedForProduce = true
     const size = lane.queue.bytesOf(batch).length
     let draft = drafts.find(
       (d) =>

@@ -86,6 +86,19 @@ test('a group coordinator without a lease refuses offset fetches with NOT_READY'
   await assert.rejects(other.fetch(context, group), { code: 'NOT_READY' })
 })
 
+test('a commit is queued even if producers have filled the queue of its coordinator', async () => {
+  const { incarnation } = await other.claim(context, { group, partitions: [{ ...at, epoch: 1 }] })
+  const topicLeader = rig.segments()[0]?.replicas[0] ?? assert.fail()
+  assert.equal(leader.options.nodeId, topicLeader)
+  rig.unleased.add(topicLeader)
+  const queued = rig.produce(topicLeader, 'v'.repeat(leader.options.queuedProduceBytesMax - 100))
+  assert.equal((await rig.produce(topicLeader, 'v')).code, 'TOO_MANY_REQUESTS')
+  const committed = commit(incarnation, 1, 7)
+  await new Promise(setImmediate)
+  rig.unleased.clear()
+  await Promise.all([committed, queued])
+})
+
 test('invalid offset requests get typed errors and create no group', async () => {
   for (const name of ['', 'a\n', '\ud800', 'x'.repeat(513)]) {
     await assert.rejects(other.fetch(context, name), { code: 'INVALID_GROUP_NAME' })

@@ -5,7 +5,9 @@ import { sleep } from '../../../src/base/timing.ts'
 import type { Client, ConsumerRecord } from '../../../src/client/api.ts'
 import { EastGuardClient } from '../../../src/client/client.ts'
 import type { GroupConsumer, GroupConsumerOptions } from '../../../src/client/group/api.ts'
+import type { Disk } from '../../../src/ports/disk.ts'
 import { startServer } from '../../../src/server/server.ts'
+import type { ServerSettings } from '../../../src/server/types.ts'
 import { type MachineClock, trueClock } from '../../../src/sim/ports/machine-clock.ts'
 import type { SimProcess } from '../../../src/sim/process.ts'
 import { brokerSettings } from '../../../src/sim/storage/machine.ts'
@@ -33,12 +35,15 @@ export class GroupRig {
   broker: SimProcess | undefined
 
   /** Kills the broker if it is running. */
-  async startBroker(): Promise<void> {
+  async startBroker(
+    wrapDisk: (disk: Disk) => Disk = (disk) => disk,
+    overrides: Partial<ServerSettings> = {},
+  ): Promise<void> {
     this.broker?.kill()
     this.broker = this.world.process('broker', this.disk, undefined, this.brokerClock)
     await startServer({
-      ports: { ...this.broker.ports, disk: this.broker.disk },
-      settings: brokerSettings('broker', SIZES),
+      ports: { ...this.broker.ports, disk: wrapDisk(this.broker.disk) },
+      settings: { ...brokerSettings('broker', SIZES), ...overrides },
       version: '0.0.0',
       hooks: { onFatal: (error) => assert.fail(error) },
     })
