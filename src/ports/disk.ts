@@ -26,15 +26,21 @@ export function isDiskFullError(error: unknown): error is DiskError {
   return error instanceof DiskError && error.fault === 'full'
 }
 
+/**
+ * `uncached` says that the bytes will not be read again soon, so that they need not pass through the
+ * page cache. It changes no guarantee.
+ */
+export type Access = 'cached' | 'uncached'
+
 export interface DiskFile {
   readonly path: string
   /** Reads up to `into.length` bytes at `position`; fewer only at the end of the file. */
-  read(into: Uint8Array, position: number): Promise<number>
+  read(into: Uint8Array, position: number, access?: Access): Promise<number>
   /**
    * Writes all the buffers, one after another, at `position`. They must not change until this
    * resolves.
    */
-  write(buffers: readonly Uint8Array[], position: number): Promise<void>
+  write(buffers: readonly Uint8Array[], position: number, access?: Access): Promise<void>
   sync(): Promise<void>
   size(): Promise<number>
   truncate(length: number): Promise<void>

@@ -25,6 +25,7 @@ import { IndexCache } from './index/index-file.ts'
 import { Packer } from './pack/packer.ts'
 import type { FlushRequests, SegmentContext } from './segment/context.ts'
 import { OpenFiles } from './segment/file.ts'
+import { LaggingReads } from './segment/lagging-reads.ts'
 import { openSegment } from './segment/load.ts'
 import { ReadAhead } from './segment/reader.ts'
 import { SlabPool } from './segment/slab-pool.ts'
@@ -104,6 +105,7 @@ class Flusher implements SegmentEngine, FlushRequests {
       openFiles: new OpenFiles(env.disk, env.options.openFilesMax),
       indexCache: new IndexCache(env.options.indexCacheBytes),
       ahead: new ReadAhead(),
+      laggingReads: new LaggingReads(env.clock),
       slabs: new SlabPool(),
       flusher: this,
       turn: () => nextTurn(env.clock),

@@ -286,7 +286,7 @@ export class Segment implements StoredSegment {
       // Read flushed entries from the file, not the cache: the digest must verify the file.
       const inFile = next < this.writer.writtenEnd
       const entries = inFile
-        ? await this.reads.blockOf(next, turn)
+        ? await this.reads.blockOf(next, turn, 'uncached')
         : this.tail.slice(next, Math.min(this.end, next + SCAN_ENTRIES))
       await digest.addFrom(next, entries, turn)
       next = (entries.at(-1) as Entry).entryNumber + 1

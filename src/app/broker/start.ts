@@ -6,6 +6,7 @@ import { parseAddress } from '../../base/address.ts'
 import { systemClock } from '../../io/clock/system-clock.ts'
 import { collectingCompute } from '../../io/compute/collecting-compute.ts'
 import { nodeCompute } from '../../io/compute/node-compute.ts'
+import { DirectIo } from '../../io/disk/direct-io.ts'
 import { fileDisk } from '../../io/disk/file-disk.ts'
 import { HostCache } from '../../io/dns/host-cache.ts'
 import { nodeHttp } from '../../io/http/node-http.ts'
@@ -59,7 +60,7 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
   const { config, clusterKeys = [], log } = options
   const auth = authOptions(config)
   const clock = systemClock({ keepAlive: false })
-  const disk = fileDisk(config.dataDir, delayedOpenLogger(clock, log))
+  const disk = fileDisk(config.dataDir, delayedOpenLogger(clock, log), directIoOf(config, log))
   const hosts = new HostCache(clock, log)
   const fileLimit = openFilesMax()
   return startServerWithTls(config, {
@@ -92,6 +93,13 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
     hooks: options.hooks,
     ...(options.stopping !== undefined && { stopping: options.stopping }),
   })
+}
+
+function directIoOf(config: ResolvedConfig, log: Log): DirectIo | undefined {
+  if (config.directIo === 'off') return undefined
+  return new DirectIo((reason) =>
+    log.info('direct IO is not available; segment files use the page cache', { reason }),
+  )
 }
 
 /** How long membership must be unchanged before shards move. */

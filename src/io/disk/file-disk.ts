@@ -11,6 +11,7 @@ import { dirname, resolve } from 'node:path'
 import { assert } from '../../base/assert.ts'
 import type { DirEntry, Disk, DiskFile, DiskSpace, OpenOptions } from '../../ports/disk.ts'
 import { type NoDescriptor, withDescriptor } from './descriptors.ts'
+import type { DirectIo } from './direct-io.ts'
 import { diskError, errorCode, syncError } from './faults.ts'
 import { takeLock } from './lock.ts'
 import { OpenFile, openDescriptor } from './open-file.ts'
@@ -27,8 +28,11 @@ const FLAGS: Readonly<Record<OpenOptions['mode'], number>> = {
   'create-new': O_RDWR | O_CREAT | O_EXCL,
 }
 
-/** `missed` is called whenever an open has to wait for a free file descriptor. */
-export function fileDisk(root: string, missed: NoDescriptor = () => {}): Disk {
+/**
+ * `missed` is called whenever an open has to wait for a free file descriptor. Without `direct`, all
+ * IO goes through the page cache.
+ */
+export function fileDisk(root: string, missed: NoDescriptor = () => {}, direct?: DirectIo): Disk {
   const base = resolve(root)
 
   /** '.' is the root itself. */
@@ -56,7 +60,8 @@ export function fileDisk(root: string, missed: NoDescriptor = () => {}): Disk {
         path,
         withDescriptor(path, () => openDescriptor(at, flags), missed),
       )
-      return new OpenFile(path, fd, syncWrites)
+      // A direct write would not be durable when it returns.
+      return new OpenFile(path, fd, syncWrites, durable ? undefined : direct)
     },
 
     async makeDir(path: string): Promise<void> {

@@ -3,8 +3,9 @@
 
 import fs from 'node:fs'
 import { assert } from '../../base/assert.ts'
-import type { DiskFile } from '../../ports/disk.ts'
+import type { Access, DiskFile } from '../../ports/disk.ts'
 import { gather } from '../gather.ts'
+import { ALIGNMENT_BYTES, DIRECT_BYTES_MIN, type DirectIo } from './direct-io.ts'
 import { diskError, syncError } from './faults.ts'
 
 /** Zeros for `allocate`, written many times over by one call. */
@@ -29,17 +30,33 @@ export class OpenFile implements DiskFile {
   private readonly fd: number
   /** Every write is followed by a sync. */
   private readonly syncWrites: boolean
+  private readonly direct: DirectIo | undefined
   private closed = false
 
-  constructor(path: string, fd: number, syncWrites: boolean) {
+  constructor(path: string, fd: number, syncWrites: boolean, direct: DirectIo | undefined) {
+    this.direct = direct
     this.path = path
     this.fd = fd
     this.syncWrites = syncWrites
   }
 
-  read(into: Uint8Array, position: number): Promise<number> {
+  read(into: Uint8Array, position: number, access?: Access): Promise<number> {
     this.check()
+    if (access === 'uncached' && this.direct) return this.readDirect(this.direct, into, position)
     return new Promise((resolve, reject) => this.readOn(into, 0, position, resolve, reject))
+  }
+
+  private async readDirect(direct: DirectIo, into: Uint8Array, position: number): Promise<number> {
+    let done = 0
+    while (into.length - done >= DIRECT_BYTES_MIN) {
+      const count = await direct
+        .read(this.fd, into.subarray(done), position + done)
+        .catch((error: unknown) => Promise.reject(diskError('read', this.path, error)))
+      this.check()
+      if (count === 0) break
+      done += count
+    }
+    return done + (await this.read(into.subarray(done), position + done))
   }
 
   private readOn(
@@ -57,12 +74,40 @@ export class OpenFile implements DiskFile {
     })
   }
 
-  write(buffers: readonly Uint8Array[], position: number): Promise<void> {
+  write(buffers: readonly Uint8Array[], position: number, access?: Access): Promise<void> {
     this.check()
+    if (access === 'uncached' && this.direct && lengthOf(buffers) >= DIRECT_BYTES_MIN) {
+      return this.writeDirect(this.direct, buffers, position)
+    }
     const written = new Promise<void>((resolve, reject) =>
       this.writeOn(gather(buffers), position, resolve, reject),
     )
     return this.syncWrites ? written.then(() => this.sync()) : written
+  }
+
+  /**
+   * The parts are written in order. If the tail came first, a reader's read-ahead could cache the
+   * hole before it.
+   */
+  private async writeDirect(
+    direct: DirectIo,
+    buffers: readonly Uint8Array[],
+    position: number,
+  ): Promise<void> {
+    const headBytes = (ALIGNMENT_BYTES - (position % ALIGNMENT_BYTES)) % ALIGNMENT_BYTES
+    await this.write(takeBytes(buffers, headBytes), position)
+    let at = position + headBytes
+    let rest = dropBytes(buffers, headBytes)
+    while (at % ALIGNMENT_BYTES === 0 && lengthOf(rest) >= ALIGNMENT_BYTES) {
+      this.check()
+      const count = await direct
+        .write(this.fd, rest, at)
+        .catch((error: unknown) => Promise.reject(diskError('write', this.path, error)))
+      if (count === 0) break
+      at += count
+      rest = dropBytes(rest, count)
+    }
+    await this.write(rest, at)
   }
 
   private writeOn(
@@ -71,8 +116,7 @@ export class OpenFile implements DiskFile {
     resolve: Resolve<void>,
     reject: Reject,
   ): void {
-    let length = 0
-    for (const buffer of buffers) length += buffer.length
+    const length = lengthOf(buffers)
     if (length === 0) return resolve()
     // Node declares the list mutable but only reads it.
     fs.writev(this.fd, buffers as Uint8Array[], position, (error, count) => {
@@ -147,6 +191,23 @@ export class OpenFile implements DiskFile {
   private check(): void {
     assert(!this.closed, `${this.path} is used after it was closed`)
   }
+}
+
+function lengthOf(buffers: readonly Uint8Array[]): number {
+  let length = 0
+  for (const buffer of buffers) length += buffer.length
+  return length
+}
+
+function takeBytes(buffers: readonly Uint8Array[], count: number): readonly Uint8Array[] {
+  const taken: Uint8Array[] = []
+  let left = count
+  for (const buffer of buffers) {
+    if (left <= 0) break
+    taken.push(buffer.subarray(0, left))
+    left -= buffer.length
+  }
+  return taken
 }
 
 function dropBytes(buffers: readonly Uint8Array[], count: number): readonly Uint8Array[] {

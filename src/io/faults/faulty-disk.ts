@@ -104,16 +104,16 @@ function faultyFile(file: DiskFile, control: FaultInjector, durable: boolean): D
   const { path } = file
   return {
     path,
-    read: (into, position) =>
-      control.run({ operation: 'read', path, run: () => file.read(into, position) }),
-    write: (buffers, position) =>
+    read: (into, position, access) =>
+      control.run({ operation: 'read', path, run: () => file.read(into, position, access) }),
+    write: (buffers, position, access) =>
       control.run({
         operation: 'write',
         path,
         syncs: durable,
         changes: true,
         takesSpace: async () => position + lengthOf(buffers) > (await file.size()),
-        run: () => file.write(buffers, position),
+        run: () => file.write(buffers, position, access),
       }),
     sync: () => control.run({ operation: 'sync', path, syncs: true, run: () => file.sync() }),
     size: () => control.run({ operation: 'size', path, run: () => file.size() }),

@@ -3,7 +3,7 @@
 
 import { concatBytes } from '../../base/bytes.ts'
 import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
-import type { DiskFile } from '../../ports/disk.ts'
+import type { Access, DiskFile } from '../../ports/disk.ts'
 import { encodeHeaderPage, HEADER_PAGE_BYTES } from '../segment/format.ts'
 import type { Pack } from './pack.ts'
 
@@ -30,11 +30,11 @@ export class PackedFile implements DiskFile {
     this.host = host
   }
 
-  async read(into: Uint8Array, position: number): Promise<number> {
+  async read(into: Uint8Array, position: number, access?: Access): Promise<number> {
     const page = position < HEADER_PAGE_BYTES ? encodeHeaderPage(segmentRefOf(this.key)) : undefined
     const blocks = this.blocks ?? (await this.fromPack((pack) => pack.read(this.path)))
     if (this.keepsBlocks) this.blocks = blocks
-    if (blocks === undefined) return await (await this.openReal()).read(into, position)
+    if (blocks === undefined) return await (await this.openReal()).read(into, position, access)
     const rest =
       page === undefined
         ? blocks.subarray(position - HEADER_PAGE_BYTES)
@@ -48,8 +48,8 @@ export class PackedFile implements DiskFile {
     return bytes === undefined ? await (await this.openReal()).size() : HEADER_PAGE_BYTES + bytes
   }
 
-  async write(buffers: readonly Uint8Array[], position: number): Promise<void> {
-    await (await this.unpacked()).write(buffers, position)
+  async write(buffers: readonly Uint8Array[], position: number, access?: Access): Promise<void> {
+    await (await this.unpacked()).write(buffers, position, access)
   }
 
   async truncate(length: number): Promise<void> {

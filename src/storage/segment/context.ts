@@ -5,6 +5,7 @@ import type { IndexCache } from '../index/index-file.ts'
 import type { Segment } from '../segment-log.ts'
 import type { Wal } from '../wal/types.ts'
 import type { OpenFiles } from './file.ts'
+import type { LaggingReads } from './lagging-reads.ts'
 import type { ReadAhead } from './reader.ts'
 import type { SlabPool } from './slab-pool.ts'
 import type { SegmentEnv } from './types.ts'
@@ -34,6 +35,7 @@ export interface SegmentContext {
   readonly openFiles: OpenFiles
   readonly indexCache: IndexCache
   readonly ahead: ReadAhead
+  readonly laggingReads: LaggingReads
   readonly slabs: SlabPool
   readonly flusher: FlushRequests
   /** Lets other work of the event loop run. */

@@ -4,7 +4,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { getU32 } from '../../base/bytes.ts'
-import type { Disk, DiskFile, OpenOptions } from '../../ports/disk.ts'
+import type { Access, Disk, DiskFile, OpenOptions } from '../../ports/disk.ts'
 import { BLOCK_FIXED_BYTES, type BlockHeader, blockHeaderBytes, getBlockHeader } from './format.ts'
 
 const OPEN_FILES_MAX = 1024
@@ -132,10 +132,10 @@ export class LogFile {
     }
   }
 
-  write(buffers: readonly Uint8Array[], position: number): Promise<void> {
+  write(buffers: readonly Uint8Array[], position: number, access?: Access): Promise<void> {
     return this.with('create', (file) => {
       this.unsynced = this.mode !== 'derived'
-      return file.write(buffers, position)
+      return file.write(buffers, position, access)
     })
   }
 
@@ -159,12 +159,12 @@ export class LogFile {
   }
 
   /** Reads up to `length` bytes into a new buffer; fewer at the end of the file. */
-  async read(position: number, length: number): Promise<Uint8Array> {
+  async read(position: number, length: number, access?: Access): Promise<Uint8Array> {
     const into = Buffer.allocUnsafeSlow(length)
     let bytesRead = 0
     await this.with(this.modeToRead, async (file) => {
       while (bytesRead < length) {
-        const n = await file.read(into.subarray(bytesRead), position + bytesRead)
+        const n = await file.read(into.subarray(bytesRead), position + bytesRead, access)
         if (n === 0) break
         bytesRead += n
       }

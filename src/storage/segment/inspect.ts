@@ -114,7 +114,7 @@ export async function readWholeBlock(
   if (block.firstEntry !== entryEnd) {
     return `the block begins with entry ${block.firstEntry} instead of ${entryEnd}`
   }
-  const bytes = await file.read(position, block.headerBytes + block.bodyBytes)
+  const bytes = await file.read(position, block.headerBytes + block.bodyBytes, 'uncached')
   const read = readBlock(ref, block, bytes)
   if (isBad(read)) return `${read.reason} (${read.at} bytes into the block)`
   return { block, entries: read }

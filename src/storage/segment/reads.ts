@@ -7,6 +7,7 @@
 import { assert } from '../../base/assert.ts'
 import { maxTimestamp } from '../../model/batch/header.ts'
 import type { Entry } from '../../model/segment/entry.ts'
+import type { Access } from '../../ports/disk.ts'
 import type { SegmentIndex } from '../index/segment-index.ts'
 import type { Segment } from '../segment-log.ts'
 import { isBad, readBlockYielding } from './check.ts'
@@ -132,10 +133,11 @@ export class SegmentReads {
   async blockOf(
     entryNumber: number,
     turn: () => Promise<void> = this.segment.context.turn,
+    access?: Access,
   ): Promise<readonly Entry[]> {
     return this.guarded(async (index, log) => {
       const at = index.blockOf(entryNumber)
-      const bytes = await log.read(at.position, at.bytes)
+      const bytes = await log.read(at.position, at.bytes, access)
       const header = getBlockHeader(bytes, 0, checksumSeed(this.segment.ref))
       const read =
         header === undefined
@@ -150,10 +152,13 @@ export class SegmentReads {
   }
 
   private async fetch(partition: number, offset: number, bytes: number): Promise<readonly Entry[]> {
-    if (this.segment.files === undefined) return []
-    return this.guarded((index, log) =>
-      readEntries(this.segment.ref, log, index, partition, offset, bytes),
+    const { files, ref, key, context } = this.segment
+    if (files === undefined) return []
+    const entries = await this.guarded((index, log) =>
+      readEntries(ref, log, index, partition, offset, bytes),
     )
+    if (entries.length > 0) context.laggingReads.onFileRead(key)
+    return entries
   }
 
   async index(): Promise<SegmentIndex> {

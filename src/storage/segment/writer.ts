@@ -121,15 +121,16 @@ export class SegmentWriter {
     const isNew = this.fileBytes === 0
     const position = isNew ? HEADER_PAGE_BYTES : this.fileBytes
     const { entries } = segment.tail
-    const { slabs } = segment.context
+    const { slabs, laggingReads } = segment.context
     const block = await slabs.withSlab(slabBytes(entries, from, end), async (slab) => {
       const { buffers, ...headers } = await buildBlockFrom(entries, from, end, {
         position,
         turn,
         slab,
       })
-      if (isNew) await files.log.write([encodeHeaderPage(segment.ref), ...buffers], 0)
-      else await files.log.write(buffers, position)
+      const access = laggingReads.writeAccess(segment.key)
+      if (isNew) await files.log.write([encodeHeaderPage(segment.ref), ...buffers], 0, access)
+      else await files.log.write(buffers, position, access)
       return headers
     })
     this.onBlockWritten(end, blockEnd(block.header))

@@ -55,6 +55,14 @@ export const MEMORY_KEYS = {
     raising: 'makes larger blocks on quiet topics; the write-ahead log is held longer',
     lowering: 'frees the write-ahead log sooner; smaller blocks on quiet topics',
   },
+  direct_io: {
+    kind: 'choice',
+    default: 'on',
+    choices: ['on', 'off'],
+    aliases: { true: 'on', false: 'off' },
+    section: 'Memory and flushing',
+    what: 'Whether large blocks of segment files bypass the page cache, which saves CPU. Turn it off if disk bandwidth is scarcer than CPU and memory. Durability is the same.',
+  },
   reserve_bytes: {
     kind: 'size',
     default: '256MiB',
