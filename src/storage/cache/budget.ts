@@ -5,6 +5,7 @@
 // Unflushed bytes are bounded by back-pressure (LogStore.room), which keeps the sum within the budget.
 
 import { PagePool } from './page-pool.ts'
+import { RecentBatches } from './recent-batches.ts'
 
 /** Memory per entry besides its batch: its envelope, index row and list slots, with spare room. */
 export const ENTRY_OVERHEAD_BYTES = 320
@@ -26,6 +27,7 @@ interface Written {
 export class CacheBudget {
   readonly limitBytes: number
   readonly pages: PagePool
+  readonly recent: RecentBatches = new RecentBatches()
   bytes = 0
   unflushedBytes = 0
   private written: Written[] = []

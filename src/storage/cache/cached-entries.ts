@@ -1,11 +1,11 @@
 // The cached entries of one segment, by entry number. They are indexed by rows in a typed array, and
 // committed ones move to pooled pages, so the garbage collector has nothing to trace per entry.
-// Large batches stay in their receive buffers, and are flushed and served without a copy, unless
-// most of the buffer is something else.
+// Receive buffers then die young, which spares the full collections that retaining them would cause.
+// Only huge batches stay in theirs, because every read would have to copy them.
 
 import { Deque } from '../../base/deque.ts'
 import { allocTransient } from '../../base/slab.ts'
-import { EncodedEntry, inlineBytes, putEntry } from '../../model/segment/encoded-entry.ts'
+import { EncodedEntry, putEntry } from '../../model/segment/encoded-entry.ts'
 import {
   ENVELOPE_BYTES,
   type Entry,
@@ -15,9 +15,11 @@ import {
 } from '../../model/segment/entry.ts'
 import type { PagePool } from './page-pool.ts'
 import { PagedBytes } from './paged-bytes.ts'
+import type { RecentBatches } from './recent-batches.ts'
 
 const LARGE_BATCH_BYTES = 16 * 1024
-/** Above this, large batches also use released pages, which would otherwise exceed the budget. */
+const HUGE_BATCH_BYTES = 2 * 1024 * 1024
+/** Above this, huge batches also use released pages, which would otherwise exceed the budget. */
 const IDLE_BYTES_MAX = 1024 * 1024
 
 const PARTITION = 0
@@ -33,16 +35,20 @@ export class CachedEntries {
   start: number
   readonly ref: SegmentRef
   private readonly pool: PagePool
+  private readonly allRecent: RecentBatches
   private readonly bytes: PagedBytes
   /** The entries that are not committed yet. They follow the committed ones. */
   private readonly pending = new Deque<Entry>()
   /** One item per committed entry: the entry itself, or undefined if it is encoded in `bytes`. */
   private readonly committed = new Deque<Entry | undefined>()
+  /** Large entries that are in `bytes` and also still in their receive buffers, oldest first. */
+  private readonly recent = new Deque<Entry>()
   private rows = NO_ROWS
   /** The entry number of the first row. */
   private firstRow: number
 
-  constructor(pool: PagePool, ref: SegmentRef, start: number) {
+  constructor(pool: PagePool, allRecent: RecentBatches, ref: SegmentRef, start: number) {
+    this.allRecent = allRecent
     this.ref = ref
     this.pool = pool
     this.bytes = new PagedBytes(pool)
@@ -61,7 +67,6 @@ export class CachedEntries {
     rows[row + PARTITION] = entry.partition
     rows[row + NEXT_OFFSET] = entry.baseOffset + entry.recordCount
     rows[row + BATCH_BYTES] = entry.batch.length
-    if (entry.batch.length >= LARGE_BATCH_BYTES) this.pool.onLargeBatch(entry.batch)
     this.pending.push(entry)
   }
 
@@ -70,15 +75,28 @@ export class CachedEntries {
     for (let n = this.start + this.committed.size; n < end; n++) {
       const entry = this.pending.shift()
       if (entry === undefined) return
-      const { length } = entry.batch
-      const copied =
-        length < LARGE_BATCH_BYTES ||
-        this.pool.idleBytes > length + IDLE_BYTES_MAX ||
-        !this.pool.isMostlyBatches(entry.batch.buffer)
+      const { batch } = entry
       this.rows[this.rowOf(n) + POSITION] = this.bytes.end
-      if (copied) this.copyToPages(entry)
-      this.committed.push(copied ? undefined : entry)
+      if (this.staysInBuffer(batch)) {
+        this.committed.push(entry)
+        continue
+      }
+      this.copyToPages(entry)
+      this.committed.push(undefined)
+      if (batch.length < LARGE_BATCH_BYTES) continue
+      this.recent.push(entry)
+      this.allRecent.add(this, n, batch)
     }
+  }
+
+  /** A batch keeps its whole buffer alive, but only the batch counts towards the budget. */
+  private staysInBuffer({ length, buffer }: Uint8Array): boolean {
+    if (length < HUGE_BATCH_BYTES || 4 * length < 3 * buffer.byteLength) return false
+    return this.pool.idleBytes <= length + IDLE_BYTES_MAX
+  }
+
+  forgetRecent(n: number): void {
+    if (this.recent.peek()?.entryNumber === n) this.recent.shift()
   }
 
   private copyToPages(entry: Entry): void {
@@ -96,6 +114,7 @@ export class CachedEntries {
   /** Removes the oldest entry, which must exist. */
   shift(): void {
     const n = this.start++
+    this.forgetRecent(n)
     if (this.committed.size === 0) this.pending.shift()
     else if (this.committed.shift() === undefined) {
       this.bytes.releaseBelow(this.field(n, POSITION) + ENVELOPE_BYTES + this.batchBytes(n))
@@ -105,20 +124,37 @@ export class CachedEntries {
 
   /** The result stays valid after the entry is evicted. */
   get(n: number): Entry {
-    const kept = this.kept(n)
+    const kept = this.kept(n) ?? this.findRecent(n)
     if (kept !== undefined) return kept
     const bytes = allocTransient(ENVELOPE_BYTES + this.batchBytes(n))
     this.bytes.copyTo(bytes, 0, this.field(n, POSITION), bytes.length)
     return getEntry(bytes, 0, bytes.subarray(ENVELOPE_BYTES))
   }
 
-  /** Like `putEntry`. */
+  /** Does not change when the entry is committed. */
+  inlineBytes(n: number): number {
+    const batchBytes = this.batchBytes(n)
+    return ENVELOPE_BYTES + (batchBytes < HUGE_BATCH_BYTES ? batchBytes : 0)
+  }
+
+  /** Writes the envelope, and the batch unless it is huge. Otherwise returns the batch. */
   put(n: number, into: Uint8Array, at: number): Uint8Array | undefined {
-    const bytes = inlineBytes(this.batchBytes(n))
-    if (bytes === ENVELOPE_BYTES || this.kept(n) !== undefined) {
-      return putEntry(into, at, this.ref, this.get(n))
+    const bytes = this.inlineBytes(n)
+    if (bytes === ENVELOPE_BYTES) return putEntry(into, at, this.ref, this.get(n))
+    const kept = this.kept(n)
+    if (kept === undefined) this.bytes.copyTo(into, at, this.field(n, POSITION), bytes)
+    else {
+      putEnvelope(into, at, this.ref, kept)
+      into.set(kept.batch, at + ENVELOPE_BYTES)
     }
-    this.bytes.copyTo(into, at, this.field(n, POSITION), bytes)
+    return undefined
+  }
+
+  private findRecent(n: number): Entry | undefined {
+    for (let i = this.recent.size - 1; i >= 0; i--) {
+      const entry = this.recent.at(i) as Entry
+      if (entry.entryNumber <= n) return entry.entryNumber === n ? entry : undefined
+    }
     return undefined
   }
 

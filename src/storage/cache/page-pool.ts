@@ -11,8 +11,6 @@ const EXTENT_PAGES_MAX = 65_536
 export class PagePool {
   private readonly extents: Uint8Array[] = []
   private readonly free: number[] = []
-  /** The bytes of large batches in each receive buffer, over all segments. */
-  private readonly batchBytes = new WeakMap<ArrayBufferLike, number>()
   private readonly expectedPages: number
   private allocatedPages = 0
   /** The never used pages of the last extent are [next, end). */
@@ -31,15 +29,6 @@ export class PagePool {
   /** Memory in pages that are or have been in use. */
   get residentBytes(): number {
     return (this.allocatedPages - (this.end - this.next)) * PAGE_BYTES
-  }
-
-  onLargeBatch({ buffer, length }: Uint8Array): void {
-    this.batchBytes.set(buffer, (this.batchBytes.get(buffer) ?? 0) + length)
-  }
-
-  /** A cached batch keeps its whole buffer alive, but only the batch counts towards the budget. */
-  isMostlyBatches(buffer: ArrayBufferLike): boolean {
-    return 4 * (this.batchBytes.get(buffer) ?? 0) >= 3 * buffer.byteLength
   }
 
   take(): number {

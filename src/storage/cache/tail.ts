@@ -32,7 +32,7 @@ export class TailCache {
 
   constructor(budget: CacheBudget, ref: SegmentRef, start: number) {
     this.budget = budget
-    this.entries = new CachedEntries(budget.pages, ref, start)
+    this.entries = new CachedEntries(budget.pages, budget.recent, ref, start)
     this.openedAt = start
   }
 

@@ -1,5 +1,5 @@
-// Encodes entries as a block for one vectored write. Envelopes and small batches are copied into
-// one slab; large batches are passed by reference. Yields to the event loop every few hundred
+// Encodes entries as a block for one vectored write. Envelopes and most batches are copied into
+// one slab; the source may pass a large batch by reference. Yields to the event loop every few hundred
 // entries.
 
 import { maxTimestamp } from '../../model/batch/header.ts'
@@ -29,6 +29,8 @@ export interface BlockSource {
   readonly ref: SegmentRef
   partition(n: number): number
   batchBytes(n: number): number
+  /** The number of bytes that `put` writes. */
+  inlineBytes(n: number): number
   /** Like `putEntry`. */
   put(n: number, into: Uint8Array, at: number): Uint8Array | undefined
 }
@@ -57,6 +59,7 @@ export function buildBlock(
     ref,
     partition: (n) => entry(n).partition,
     batchBytes: (n) => entry(n).batch.length,
+    inlineBytes: (n) => inlineBytes(entry(n).batch.length),
     put: (n, into, at) => putEntry(into, at, ref, entry(n)),
   }
   const end = from + entries.length
@@ -100,7 +103,7 @@ export async function buildBlockFrom(
 
 export function slabBytes(source: BlockSource, from: number, end: number): number {
   let bytes = 0
-  for (let n = from; n < end; n++) bytes += inlineBytes(source.batchBytes(n))
+  for (let n = from; n < end; n++) bytes += source.inlineBytes(n)
   return bytes
 }
 
@@ -154,7 +157,7 @@ class BlockBody {
   private add(n: number): Entry {
     const { source, slab, at } = this
     const large = source.put(n, slab, at)
-    this.at += inlineBytes(source.batchBytes(n))
+    this.at += source.inlineBytes(n)
     if (large !== undefined) {
       this.buffers.push(slab.subarray(this.from, this.at), large)
       this.from = this.at

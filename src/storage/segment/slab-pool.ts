@@ -3,8 +3,9 @@
 
 const IDLE_SLABS_MAX = 2
 const SLAB_BYTES_MAX = 8 * 1024 * 1024
-/** Overwrites a released slab, so that use after release fails a checksum every time. */
+/** Overwrites the start of a released slab, so that use after release fails a checksum every time. */
 const POISON = 0xdb
+const POISONED_BYTES = 64 * 1024
 
 export class SlabPool {
   private readonly idle: ArrayBufferLike[] = []
@@ -18,7 +19,7 @@ export class SlabPool {
     }
     const slab = new Uint8Array(buffer, 0, bytes)
     const result = await work(slab)
-    slab.fill(POISON)
+    slab.fill(POISON, 0, POISONED_BYTES)
     if (this.idle.length < IDLE_SLABS_MAX) this.idle.push(buffer)
     return result
   }

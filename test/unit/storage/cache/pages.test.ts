@@ -10,7 +10,7 @@ const MIB = 1024 * 1024
 const PATTERN = Uint8Array.from({ length: 128 * 1024 }, (_, i) => i % 251)
 
 /** Appends an entry, then commits and flushes it. */
-function append(budget: CacheBudget, tail: TailCache, bytes: number): Entry {
+function append(budget: CacheBudget, tail: TailCache, bytes: number, buffer = PATTERN): Entry {
   const n = tail.end
   const position = { entryNumber: n, partition: 3, baseOffset: 2 ** 40 + 2 * n, recordCount: 2 }
   const fields = {
@@ -19,7 +19,7 @@ function append(budget: CacheBudget, tail: TailCache, bytes: number): Entry {
     leastKeyHash: 7,
     greatestKeyHash: 0xffff_ffff,
   }
-  const entry = { ...position, ...fields, batch: PATTERN.subarray(n, n + bytes) }
+  const entry = { ...position, ...fields, batch: buffer.subarray(n, n + bytes) }
   tail.push(entry)
   tail.commit(n + 1)
   budget.onFlushed(tail, n + 1, budget.unflushedBytes)
@@ -47,23 +47,41 @@ test('entries read from the cache stay intact when their pages are recycled', ()
   assert.equal(budget.bytes, 0)
 })
 
-test('the cache copies large batches only to use pages that would otherwise be idle', () => {
-  const budget = new CacheBudget(8 * MIB)
-  const tail = new TailCache(budget, PLACE, 0)
-  assert.equal(append(budget, tail, 100_000), tail.slice(0, 1)[0])
-  for (let i = 0; i < 2000; i++) append(budget, tail, 8000)
-  for (let i = 0; i < 200; i++) {
-    assert.deepEqual([append(budget, tail, 100_000)], tail.slice(tail.end - 1, tail.end))
-  }
-  assert.ok(budget.pages.residentBytes > 7 * MIB)
-  assert.ok(budget.pages.idleBytes < 2 * MIB)
+/** Whether a read returns the entry itself, and not a copy. Either way it must be equal. */
+function isShared(tail: TailCache, entry: Entry): boolean {
+  const [read] = tail.slice(entry.entryNumber, entry.entryNumber + 1)
+  assert.deepEqual(read, entry)
+  return read?.batch.buffer === entry.batch.buffer
+}
+
+test('only the last 2 MiB of large batches, over all segments, keep their receive buffers', () => {
+  const budget = new CacheBudget(64 * MIB)
+  const [a, b] = [new TailCache(budget, PLACE, 0), new TailCache(budget, PLACE, 0)]
+  const add = (tail: TailCache): Entry =>
+    append(budget, tail, 20_000, new Uint8Array(MIB / 2).fill(9))
+  const ofA = [add(a), append(budget, a, 100), add(a), add(a)]
+  const shared = (): boolean[] => ofA.map((entry) => isShared(a, entry))
+  assert.deepEqual(shared(), [true, false, true, true])
+  const ofB = [add(b), add(b), add(b)]
+  assert.deepEqual(shared(), [false, false, false, true])
+  a.clear(a.end)
+  ofB.push(add(b), add(b))
+  assert.deepEqual(
+    ofB.map((entry) => isShared(b, entry)),
+    [false, true, true, true, true],
+  )
 })
 
-test('the cache does not keep a frame alive for a batch that is a small part of it', () => {
-  const budget = new CacheBudget(8 * MIB)
+test('the cache copies a huge batch only if pages are idle or its buffer is mostly something else', () => {
+  const budget = new CacheBudget(16 * MIB)
   const tail = new TailCache(budget, PLACE, 0)
-  const entry = append(budget, tail, 40_000)
-  const [cached] = tail.slice(0, 1)
-  assert.deepEqual(cached, entry)
-  assert.notEqual(cached?.batch.buffer, PATTERN.buffer)
+  const add = (bufferBytes: number): Entry =>
+    append(budget, tail, 3 * MIB, new Uint8Array(bufferBytes).fill(9))
+  assert.equal(isShared(tail, add(3.1 * MIB)), true)
+  assert.equal(budget.pages.residentBytes, 0)
+  assert.equal(isShared(tail, add(5 * MIB)), false)
+  for (let i = 0; i < 3000; i++) append(budget, tail, 8000)
+  for (let i = 0; i < 10; i++) add(3.1 * MIB)
+  assert.ok(budget.pages.residentBytes > 14 * MIB)
+  assert.ok(budget.pages.idleBytes < 8 * MIB)
 })
