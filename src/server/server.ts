@@ -172,6 +172,9 @@ async function catchUpMetadata(startup: Startup, member: MetadataOptions): Promi
   const { log, cluster } = metadata
   startup.notReady = 'the broker is waiting for a metadata quorum'
   startup.hooks.onMetadata?.({ nodeId: dataDir.nodeId, cluster, shards: log.shards })
+  const countTopics = (): void => startup.hooks.onTopicCount?.(log.state.topics.size)
+  countTopics()
+  log.onChange(countTopics)
   await startup.fatal.unlessAborted(joinMetadata(member, log))
   await discovery.metadataLoaded(log.state)
   await startup.fatal.unlessAborted(ensureAdminUser(startup, log))

@@ -150,6 +150,8 @@ export interface BrokerHooks {
    * removal is not monitored.
    */
   onRemoved?(): void
+  /** Called with the number of topics at start-up, and whenever it may have changed. */
+  onTopicCount?(topics: number): void
   /** Called when the metadata shards are open, before they have caught up. */
   onMetadata?(part: {
     readonly nodeId: NodeId

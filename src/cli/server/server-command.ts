@@ -15,7 +15,7 @@ import { type LocalServerOptions, startLocalServer } from '../../app/broker/star
 import type { LoadedConfig } from '../../app/config/load.ts'
 import { packageVersion } from '../../app/version.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { tuneCompiler } from './compiler.ts'
+import { compilerTuner } from './compiler.ts'
 import { addConfigFlags, configFromFlags } from './config-flags.ts'
 import { tuneHeap } from './heap.ts'
 
@@ -37,7 +37,7 @@ export async function serve(
   overrides: TestOverrides = {},
 ): Promise<number> {
   tuneHeap(process.execArgv, config.memoryBytes)
-  tuneCompiler(process.execArgv, process.versions.node)
+  const onTopicCount = compilerTuner(process.execArgv, process.versions.node)
   const log = startLog(config.logLevel)
   for (const warning of warnings) log.warn(warning)
   let failed = (_error: Error): void => {}
@@ -57,7 +57,7 @@ export async function serve(
       // Audit records are written at every log_level.
       auditLog: startLog('info'),
       processMetrics: true,
-      hooks: { onFatal: failed, onRemoved: removed },
+      hooks: { onFatal: failed, onRemoved: removed, onTopicCount },
       stopping: ended,
       ...overrides,
     })
