@@ -131,7 +131,7 @@ export interface ProducerOptions {
   readonly maxBatchRecords?: number
   /**
    * How long a batch waits for more records; 0 waits one event loop turn. Default: one turn if no
-   * request is in flight, otherwise up to 15 ms.
+   * request is in flight, otherwise 5 ms, or up to 15 ms while the brokers are slow.
    */
   readonly lingerMs?: number
   /** Retries neither duplicate nor reorder records. Default: true when acks is 'all'. */

@@ -3,14 +3,17 @@
 //   nothing in flight               send at the end of the event loop turn
 //   sent in reaction to a response  send once nothing is in flight: the callers await their sends,
 //                                   so waiting longer would add no records
-//   otherwise                       wait for three round trips or LINGER_MS_MAX, whichever is less;
-//                                   this also bounds the case above
+//   otherwise                       wait for LINGER_MS, and then until nothing is in flight
+//
+// No batch waits longer than three round trips or LINGER_MS_MAX, whichever is less. So rounds are
+// frequent while the brokers keep up, and carry more records when they do not.
 
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { ProducerBatch } from './batch.ts'
 import type { Lane } from './sender.ts'
 
 /** Each round of requests costs every replica two syncs, however few records it carries. */
+const LINGER_MS = 5
 const LINGER_MS_MAX = 15
 const LINGER_ROUND_TRIPS = 3
 
@@ -66,7 +69,15 @@ export class AdaptiveLinger {
       this.responded = false
       if (this.lanes.length === 0) return
       if (this.sendWhenIdle && this.inFlight === 0) this.release()
-      else this.timer ??= this.clock.after(this.lingerMs(), () => this.release())
+      else if (this.timer === undefined) this.linger(this.lingerMs())
+    })
+  }
+
+  private linger(limitMs: number): void {
+    this.timer = this.clock.after(Math.min(LINGER_MS, limitMs), () => {
+      if (this.inFlight === 0 || limitMs <= LINGER_MS) return this.release()
+      this.sendWhenIdle = true
+      this.timer = this.clock.after(limitMs - LINGER_MS, () => this.release())
     })
   }
 

@@ -34,7 +34,8 @@ test('by default, awaited sends take one round trip each', async () => {
 
 for (const [roundTripMs, lingerMs] of [
   [1, 3],
-  [2, 6],
+  [2, 5],
+  [8, 8],
   [40, 15],
 ] as const) {
   test(`continuous sends share requests and linger at most ${lingerMs} ms with a ${roundTripMs} ms round trip`, async () => {
