@@ -21,7 +21,7 @@ const STARTS = {
 }
 
 /** The same for every system. On two cores, the JVM and V8 both need two minutes of `platform`. */
-const WARMUP_SECONDS = { tiny: 20, bulk: 20, platform: 120 }
+const WARMUP_SECONDS = { tiny: 45, bulk: 30, platform: 120 }
 /** The start of `platform` is reported too, because it follows every restart. */
 const START_SECONDS = 15
 
