@@ -44,7 +44,7 @@ export interface DiskFile {
   sync(): Promise<void>
   size(): Promise<number>
   truncate(length: number): Promise<void>
-  /** Extends the file to `length` with zeros to reserve space. Fails with `full`. */
+  /** Extends the file to `length` with `uncached` zeros to reserve space. Fails with `full`. */
   allocate(length: number): Promise<void>
   close(): Promise<void>
 }
@@ -57,6 +57,11 @@ export interface OpenOptions {
    * two.
    */
   readonly durable?: boolean
+  /**
+   * For a `durable` log: writes do not overlap in time, and the rest of a write's last 4 KiB page
+   * holds nothing of value. It may be zeroed, which lets the write bypass the page cache.
+   */
+  readonly padded?: boolean
 }
 
 export interface DirEntry {

@@ -48,6 +48,12 @@ const TINY_SEALS_PER_TICK = 16
 const DIRTY_PER_SYNC = 16
 /** Dirty segments that a tick visits, on average. */
 const DIRTY_PER_TICK = 512
+/**
+ * While few segments are dirty, the WAL is kept this short. Flushing a quiet one early is cheaper
+ * than preallocating more files.
+ */
+const WAL_FILES_USUAL = 3
+const FEW_DIRTY = 16
 const RETRY_MS_MIN = 500
 const RETRY_MS_MAX = 30_000
 
@@ -240,7 +246,8 @@ class Flusher implements SegmentEngine, FlushRequests {
 
   onWalRotated(): void {
     const { wal } = this.context
-    if (wal.filesInUse <= this.env.options.walFilesMax) return
+    const isAtLimit = wal.filesInUse > this.env.options.walFilesMax
+    if (!isAtLimit && (wal.filesInUse <= WAL_FILES_USUAL || this.dirty.size > FEW_DIRTY)) return
     const below = wal.oldestFileEndLsn
     const pinning = [...this.dirty.values()].filter(
       (segment) => (segment.lsns.at(0) ?? below) < below,

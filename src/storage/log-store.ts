@@ -186,6 +186,7 @@ class Store implements LogStore {
       log,
       dir: WAL_DIR,
       fileBytes: this.env.options.walFileBytes,
+      filesMax: this.env.options.walFilesMax,
       identity: this.env.identity,
       onSpace: () => this.onCapacityFreed(),
       onSynced: syncObserver(this.env.metrics),

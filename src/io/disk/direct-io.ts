@@ -10,29 +10,31 @@
 
 import fs from 'node:fs'
 import { promisify } from 'node:util'
+import { ALIGNMENT_BYTES, alignedBuffers, roundDown, roundUp } from './aligned-memory.ts'
+import { copyBytes } from './buffer-lists.ts'
 import { errorCode } from './faults.ts'
 
-/** A multiple of the logical block size of every common device. */
-export const ALIGNMENT_BYTES = 4096
 /** For less, the extra system calls cost as much as they save. */
 export const DIRECT_BYTES_MIN: number = 256 * 1024
-const WASM_PAGE_BYTES = 64 * 1024
-/** Holds a default block with its header. */
-const BUFFER_BYTES = 4 * 1024 * 1024 + 4 * WASM_PAGE_BYTES
-/** Two flush jobs and one reader. */
-const BUFFERS = 3
+/** Two flush jobs, a reader, and the preallocation of a log file. */
+const TRANSFER_BUFFERS = 4
+/** The WAL and the journal, each with two open files while it rotates. */
+const LOG_BUFFERS = 4
 /** How file systems refuse the flag or the alignment. */
 const UNSUPPORTED = ['EINVAL', 'ENOTSUP', 'EOPNOTSUPP']
 
-// This project compiles without the DOM's types, which declare it.
-declare const WebAssembly: {
-  Memory: new (pages: { initial: number; maximum: number }) => { buffer: ArrayBuffer }
+/** A descriptor with O_DIRECT, and aligned memory for it. */
+export interface DirectFile {
+  readonly fd: number
+  readonly memory: Uint8Array
+  /** Call once, with no IO in flight. */
+  close(): void
 }
 
 export class DirectIo {
   private readonly onUnavailable: (reason: string) => void
   private isAvailable = process.platform === 'linux'
-  private idle: Uint8Array[] | undefined
+  private idle: { readonly transfers: Uint8Array[]; readonly logs: Uint8Array[] } | undefined
 
   /** `onUnavailable` is called once, if the system turns out not to support direct IO. */
   constructor(onUnavailable: (reason: string) => void) {
@@ -42,7 +44,7 @@ export class DirectIo {
   /** Writes whole pages from the start of `buffers` at an aligned position. Returns their bytes. */
   write(fd: number, buffers: readonly Uint8Array[], position: number): Promise<number> {
     return this.transfer(fd, fs.constants.O_WRONLY, async (direct, memory) => {
-      const length = roundDown(copyStart(buffers, memory))
+      const length = roundDown(copyBytes(buffers, memory, 0))
       return (await promisify(fs.write)(direct, memory, 0, length, position)).bytesWritten
     })
   }
@@ -52,7 +54,7 @@ export class DirectIo {
     return this.transfer(fd, fs.constants.O_RDONLY, async (direct, memory) => {
       const skipped = position % ALIGNMENT_BYTES
       const end = Math.min(memory.length, skipped + into.length)
-      const length = roundDown(end + ALIGNMENT_BYTES - 1)
+      const length = roundUp(end)
       const { bytesRead } = await promisify(fs.read)(direct, memory, 0, length, position - skipped)
       const wanted = memory.subarray(skipped, Math.min(end, bytesRead))
       into.set(wanted)
@@ -60,43 +62,66 @@ export class DirectIo {
     })
   }
 
-  /** Rejects with the system's error, unless that only refuses direct IO. */
+  /** Opens a file for durable writes, with a buffer until it is closed. Undefined if it cannot. */
+  openLog(fd: number): Promise<DirectFile | undefined> {
+    return this.open(fd, fs.constants.O_WRONLY | fs.constants.O_DSYNC, 'logs')
+  }
+
+  /** Whether the error only refuses direct IO, which is then not tried again. */
+  isRefusal(error: unknown): boolean {
+    const code = errorCode(error) ?? ''
+    if (UNSUPPORTED.includes(code)) this.disable(`the file system refuses it (${code})`)
+    return UNSUPPORTED.includes(code)
+  }
+
+  /** Rejects with the system's error, unless that is a refusal. */
   private async transfer(
     fd: number,
-    mode: number,
+    flags: number,
     move: (direct: number, memory: Uint8Array) => Promise<number>,
   ): Promise<number> {
-    const memory = this.isAvailable ? (this.idle ??= this.allocate()).pop() : undefined
-    if (memory === undefined) return 0
-    let direct: number | undefined
+    const file = await this.open(fd, flags, 'transfers')
+    if (file === undefined) return 0
     try {
-      // This path names the same file even if it was renamed or removed.
-      direct = await promisify(fs.open)(`/proc/self/fd/${fd}`, mode | fs.constants.O_DIRECT)
-      return await move(direct, memory)
+      return await move(file.fd, file.memory)
     } catch (error) {
-      const code = errorCode(error) ?? ''
-      if (UNSUPPORTED.includes(code)) this.disable(`the file system refuses it (${code})`)
-      else if (direct !== undefined) throw error
-      else if (code === 'ENOENT') this.disable('/proc is not mounted')
-      return 0
+      if (this.isRefusal(error)) return 0
+      throw error
     } finally {
-      this.idle?.push(memory)
-      if (direct !== undefined) fs.close(direct, () => {})
+      file.close()
     }
   }
 
-  /** WebAssembly memory is the only kind that Node aligns. Untouched pages cost nothing. */
-  private allocate(): Uint8Array[] {
-    const pages = (BUFFERS * BUFFER_BYTES) / WASM_PAGE_BYTES
+  private async open(
+    fd: number,
+    flags: number,
+    pool: 'transfers' | 'logs',
+  ): Promise<DirectFile | undefined> {
+    const idle = this.isAvailable ? (this.idle ??= this.allocate())?.[pool] : undefined
+    const memory = idle?.pop()
+    if (idle === undefined || memory === undefined) return undefined
     try {
-      const { buffer } = new WebAssembly.Memory({ initial: pages, maximum: pages })
-      return Array.from(
-        { length: BUFFERS },
-        (_, i) => new Uint8Array(buffer, i * BUFFER_BYTES, BUFFER_BYTES),
-      )
+      // This path names the same file even if it was renamed or removed.
+      const direct = await promisify(fs.open)(`/proc/self/fd/${fd}`, flags | fs.constants.O_DIRECT)
+      const close = (): void => {
+        idle.push(memory)
+        fs.close(direct, () => {})
+      }
+      return { fd: direct, memory, close }
+    } catch (error) {
+      idle.push(memory)
+      if (!this.isRefusal(error) && errorCode(error) === 'ENOENT') this.disable('/proc is missing')
+      return undefined
+    }
+  }
+
+  private allocate(): DirectIo['idle'] {
+    try {
+      const transfers = alignedBuffers(TRANSFER_BUFFERS + LOG_BUFFERS)
+      return { logs: transfers.splice(0, LOG_BUFFERS), transfers }
     } catch {
       this.disable('WebAssembly memory cannot be allocated, as with ulimit -v or --jitless')
-      return []
+      return undefined
     }
   }
 
@@ -104,20 +129,4 @@ export class DirectIo {
     if (this.isAvailable) this.onUnavailable(reason)
     this.isAvailable = false
   }
-}
-
-function roundDown(bytes: number): number {
-  return bytes - (bytes % ALIGNMENT_BYTES)
-}
-
-/** Copies as much as fits, and returns its length. */
-function copyStart(buffers: readonly Uint8Array[], into: Uint8Array): number {
-  let at = 0
-  for (const buffer of buffers) {
-    const part = buffer.subarray(0, into.length - at)
-    into.set(part, at)
-    at += part.length
-    if (at === into.length) break
-  }
-  return at
 }

@@ -15,6 +15,7 @@ import type { DirectIo } from './direct-io.ts'
 import { diskError, errorCode, syncError } from './faults.ts'
 import { takeLock } from './lock.ts'
 import { OpenFile, openDescriptor } from './open-file.ts'
+import { PaddedFile } from './padded-file.ts'
 import { remove } from './remove.ts'
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR } = constants
@@ -60,8 +61,11 @@ export function fileDisk(root: string, missed: NoDescriptor = () => {}, direct?:
         path,
         withDescriptor(path, () => openDescriptor(at, flags), missed),
       )
-      // A direct write would not be durable when it returns.
-      return new OpenFile(path, fd, syncWrites, durable ? undefined : direct)
+      if (!durable) return new OpenFile(path, fd, false, direct)
+      const log = options.padded === true && !syncWrites ? await direct?.openLog(fd) : undefined
+      if (direct === undefined || log === undefined)
+        return new OpenFile(path, fd, syncWrites, undefined)
+      return new PaddedFile(path, fd, direct, log)
     },
 
     async makeDir(path: string): Promise<void> {

@@ -5,7 +5,9 @@ import fs from 'node:fs'
 import { assert } from '../../base/assert.ts'
 import type { Access, DiskFile } from '../../ports/disk.ts'
 import { gather } from '../gather.ts'
-import { ALIGNMENT_BYTES, DIRECT_BYTES_MIN, type DirectIo } from './direct-io.ts'
+import { ALIGNMENT_BYTES } from './aligned-memory.ts'
+import { dropBytes, lengthOf, takeBytes } from './buffer-lists.ts'
+import { DIRECT_BYTES_MIN, type DirectIo } from './direct-io.ts'
 import { diskError, syncError } from './faults.ts'
 
 /** Zeros for `allocate`, written many times over by one call. */
@@ -166,7 +168,7 @@ export class OpenFile implements DiskFile {
         for (; left > 0 && buffers.length < ZERO_BUFFERS_PER_CALL; left -= ZEROS.length) {
           buffers.push(left < ZEROS.length ? ZEROS.subarray(0, left) : ZEROS)
         }
-        await this.write(buffers, at)
+        await this.write(buffers, at, 'uncached')
         at = length - Math.max(0, left)
       }
     } catch (error) {
@@ -188,37 +190,7 @@ export class OpenFile implements DiskFile {
   }
 
   /** A closed file's descriptor may have been reused for another file. */
-  private check(): void {
+  protected check(): void {
     assert(!this.closed, `${this.path} is used after it was closed`)
   }
-}
-
-function lengthOf(buffers: readonly Uint8Array[]): number {
-  let length = 0
-  for (const buffer of buffers) length += buffer.length
-  return length
-}
-
-function takeBytes(buffers: readonly Uint8Array[], count: number): readonly Uint8Array[] {
-  const taken: Uint8Array[] = []
-  let left = count
-  for (const buffer of buffers) {
-    if (left <= 0) break
-    taken.push(buffer.subarray(0, left))
-    left -= buffer.length
-  }
-  return taken
-}
-
-function dropBytes(buffers: readonly Uint8Array[], count: number): readonly Uint8Array[] {
-  const left: Uint8Array[] = []
-  let drop = count
-  for (const buffer of buffers) {
-    if (drop >= buffer.length) drop -= buffer.length
-    else {
-      left.push(drop === 0 ? buffer : buffer.subarray(drop))
-      drop = 0
-    }
-  }
-  return left
 }

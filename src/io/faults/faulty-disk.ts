@@ -9,6 +9,7 @@
 import { sleep } from '../../base/timing.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { type Disk, DiskError, type DiskFault, type DiskFile } from '../../ports/disk.ts'
+import { lengthOf } from '../disk/buffer-lists.ts'
 import { meaningOf } from '../disk/faults.ts'
 
 type DiskOperation = keyof Disk | Exclude<keyof DiskFile, 'path' | 'close'>
@@ -134,10 +135,6 @@ function faultyFile(file: DiskFile, control: FaultInjector, durable: boolean): D
       }),
     close: () => file.close(),
   }
-}
-
-function lengthOf(buffers: readonly Uint8Array[]): number {
-  return buffers.reduce((sum, buffer) => sum + buffer.length, 0)
 }
 
 class FaultInjector implements DiskFaults {

@@ -197,6 +197,7 @@ class MountedFile implements DiskFile {
         }
         if (this.options.durable === true) this.file.writeDurable(bytes, position)
         else this.file.write(bytes, position)
+        if (this.options.padded === true) this.pad(position + bytes.length)
       },
       stopped: (odds) => {
         if (this.options.mode !== 'read') this.file.writeSome(bytes, position, odds)
@@ -205,6 +206,13 @@ class MountedFile implements DiskFile {
         if (this.options.mode !== 'read') this.writePrefix(bytes, position, bytes.length)
       },
     })
+  }
+
+  /** Zeroes the rest of the page, as direct IO does. */
+  private pad(from: number): void {
+    const end = Math.ceil(from / PAGE_BYTES) * PAGE_BYTES
+    if (from < end && end <= this.file.size)
+      this.file.writeDurable(ZEROS.subarray(0, end - from), from)
   }
 
   /** A partial write of up to `max` bytes. With O_DSYNC it is also a failed sync. */

@@ -183,3 +183,107 @@ test('a device that refuses the alignment falls back to the page cache', onLinux
     assert.deepEqual(reasons, ['the file system refuses it (EINVAL)'])
   }),
 )
+
+async function withLog(bytes: number, body: (rig: Rig) => Promise<void>): Promise<void> {
+  await inTempDir(async (dir) => {
+    const reasons: string[] = []
+    const path = join(dir, 'a')
+    fs.writeFileSync(path, bytesOf(bytes, 99))
+    const disk = fileDisk(dir, undefined, new DirectIo((reason) => reasons.push(reason)))
+    const file = await disk.open('a', { mode: 'write', durable: true, padded: true })
+    await body({ file, reasons, path, content: () => fs.readFileSync(path) })
+    await file.close()
+  })
+}
+
+/** Writes as a log does, and checks all but the padding after each write. */
+async function writeLog(
+  { file, content }: Rig,
+  seed: number,
+  sizes: readonly number[],
+): Promise<void> {
+  const random = prng(seed)
+  const expected = content()
+  let position = 5000
+  for (const [i, size] of sizes.entries()) {
+    const bytes = bytesOf(size, i + 1)
+    await file.write([bytes.subarray(0, 9), bytes.subarray(9)], position)
+    expected.set(bytes, position)
+    const end = position + size
+    const [actual, pageEnd] = [content(), Math.ceil(end / 4096) * 4096]
+    actual.copy(expected, end, end, pageEnd)
+    assert.ok(actual.equals(expected), `write ${i} of ${size} bytes at ${position}`)
+    // The next write may replace this one, or go anywhere.
+    const choice = random.float()
+    if (choice < 0.05) position = Math.floor(random.float() * position)
+    else if (choice > 0.3) position = end
+  }
+}
+
+test('a padded write changes only its own bytes and the rest of its last page', async () => {
+  for (let seed = 1; seed <= 3; seed++) {
+    const random = prng(seed)
+    const sizes = Array.from({ length: 100 }, () =>
+      Math.max(1, Math.floor(random.float() < 0.2 ? 4096 : 14_000 * random.float() ** 3)),
+    )
+    await withLog(MIB, (rig) => writeLog(rig, seed, sizes))
+  }
+  await withLog(20 * MIB, (rig) => writeLog(rig, 1, [9 * MIB + 1, 56, 56, 5 * MIB, 56]))
+})
+
+test('a log is written with O_DSYNC and O_DIRECT, without reading it', onLinux, async (t) => {
+  const open = t.mock.method(fs, 'open')
+  const [read, writev] = [t.mock.method(fs, 'read'), t.mock.method(fs, 'writev')]
+  await withLog(MIB, async ({ file, reasons }) => {
+    // Each group replaces a mark, and some marks cross a page boundary.
+    for (let position = 0; position < 100_000; position += 4090) {
+      await file.write([bytesOf(4090)], position)
+      await file.write([bytesOf(56)], position + 4090)
+    }
+    if (reasons.length > 0) return t.skip('the temporary directory has no direct IO')
+    const { O_DSYNC, O_DIRECT } = fs.constants
+    const flags = open.mock.calls.map(
+      ({ arguments: [, flag] }) => Number(flag) & (O_DSYNC | O_DIRECT),
+    )
+    assert.deepEqual(flags, [O_DSYNC, O_DSYNC | O_DIRECT])
+    assert.deepEqual([read.mock.callCount(), writev.mock.callCount()], [0, 0])
+  })
+})
+
+test('padding does not extend a file whose length is not a multiple of a page', () =>
+  withLog(10_000, async ({ file, content }) => {
+    await file.write([bytesOf(4000)], 4000)
+    await file.write([bytesOf(1000, 2)], 8000)
+    await file.write([bytesOf(10, 3)], 8100)
+    assert.equal(content().length, 10_000)
+    const expected = [bytesOf(4000), bytesOf(100, 2), bytesOf(10, 3)]
+    assert.ok(content().subarray(4000, 8110).equals(Buffer.concat(expected)))
+  }))
+
+for (const outcome of ['EINVAL', 'a short count'] as const) {
+  test(`a padded write that gets ${outcome} is completed through the page cache`, onLinux, (t) => {
+    mockDirectOpen(t)
+    t.mock.method(fs, 'write', (...args: ((error: Error | null, count?: number) => void)[]) =>
+      outcome === 'EINVAL' ? args.at(-1)?.(systemError(outcome)) : args.at(-1)?.(null, 512),
+    )
+    return withLog(MIB, (rig) => writeLog(rig, 1, [100, 9000, 56, 56]))
+  })
+}
+
+test('a padded write that fails is reported', onLinux, (t) => {
+  mockDirectOpen(t)
+  t.mock.method(fs, 'write', (...args: ((error: Error) => void)[]) =>
+    args.at(-1)?.(systemError('EIO')),
+  )
+  return withLog(MIB, ({ file }) => assert.rejects(file.write([bytesOf(9)], 0), { fault: 'io' }))
+})
+
+test('closing a log file frees its buffer for the next one', onLinux, (t) =>
+  inTempDir(async (dir) => {
+    const opens = mockDirectOpen(t)
+    const disk = fileDisk(dir, undefined, new DirectIo(assert.fail))
+    for (let i = 0; i < 10; i++)
+      await (await disk.open('a', { mode: 'create', durable: true, padded: true })).close()
+    assert.equal(opens.count, 10)
+  }),
+)

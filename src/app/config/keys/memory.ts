@@ -61,7 +61,7 @@ export const MEMORY_KEYS = {
     choices: ['on', 'off'],
     aliases: { true: 'on', false: 'off' },
     section: 'Memory and flushing',
-    what: 'Whether large blocks of segment files bypass the page cache, which saves CPU. Turn it off if disk bandwidth is scarcer than CPU and memory. Durability is the same.',
+    what: 'Whether the write-ahead log and large blocks of segment files bypass the page cache, which saves CPU. Turn it off if disk bandwidth is scarcer than CPU and memory. Durability is the same.',
   },
   reserve_bytes: {
     kind: 'size',

@@ -322,3 +322,48 @@ test('a background segment flush is paced, and finishes quickly once a caller wa
   assert.equal(segment.flushedEnd, 3000)
   await r.engine.close()
 })
+
+test('a quiet segment is flushed before it makes the WAL grow, unless many segments are dirty', async () => {
+  for (const [segments, isFlushed] of [
+    [16, true],
+    [17, false],
+  ] as const) {
+    const r = rig(simDisk().mount(), { walFilesMax: 16 })
+    for (let range = 0; range < segments; range++)
+      appendAll(r, r.engine.create({ ...KEY, range }, LISTENER), [new Model().make(0, 100)])
+    r.wal.oldestFileEndLsn = r.wal.nextLsn
+    for (const filesInUse of [3, 4]) {
+      r.wal.filesInUse = filesInUse
+      r.engine.onWalRotated()
+      for (let i = 0; i < 200; i++) await settle()
+      assert.equal(r.wal.released === r.wal.nextLsn, isFlushed && filesInUse === 4)
+    }
+    await r.engine.close()
+  }
+})
+
+test('a block is intact if its entries are committed while it is being built', async () => {
+  const r = rig(simDisk().mount(), {
+    blockBytes: 64 << 20,
+    cacheBytes: 1,
+    unflushedBytesMax: 64 << 20,
+  })
+  const segment = r.engine.create(KEY, LISTENER)
+  const model = new Model()
+  for (let i = 0; i < 600; i++)
+    segment.append(model.make(i % 3, [100, 5000, 20_000, 100][i % 4] as number))
+  segment.append(model.make(2, 3 << 20))
+  r.wal.sync()
+  // A fenced segment is flushed beyond its high watermark.
+  await segment.fence()
+  const flushed = r.engine.flush()
+  for (let end = 1; end <= segment.end; end += 100) {
+    await Promise.resolve()
+    if (end % 200 === 1) await settle()
+    segment.advance(end)
+  }
+  await flushed
+  assert.equal(segment.readEntries(0, 1), undefined)
+  assert.deepEqual(plain(await scanAll(segment)), plain(model.entries))
+  await r.engine.close()
+})

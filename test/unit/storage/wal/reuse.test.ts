@@ -2,8 +2,18 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fileName } from '../../../../src/storage/wal/header.ts'
 import { GROUP_BYTES } from '../../../../src/storage/wal/record.ts'
+import { beginRecordLog } from '../../../../src/storage/wal/record-log.ts'
 import type { RecordLog } from '../../../../src/storage/wal/types.ts'
-import { DIR, KIND, openLog, payloadOf, recordsOf, recover, world } from '../support/logs.ts'
+import {
+  beginOptions,
+  DIR,
+  KIND,
+  openLog,
+  payloadOf,
+  recordsOf,
+  recover,
+  world,
+} from '../support/logs.ts'
 import { settle } from '../support/ports.ts'
 import { KILL } from '../support/until-crash.ts'
 
@@ -222,4 +232,19 @@ test('after the WAL file size is raised on a full disk, the smaller files are st
   await settle()
   assert.ok(bytesTaken() > 256 * 1024, 'with room again they grow')
   await log.close()
+})
+
+test('a log keeps as many released files as it may have in use, and deletes the rest', async () => {
+  for (const [filesMax, kept] of [
+    [3, 8],
+    [12, 12],
+  ] as const) {
+    const w = world()
+    const log = await beginRecordLog(await recover(w), { ...beginOptions(w), filesMax })
+    await fill(log, 15)
+    log.releaseBelow(log.nextLsn)
+    for (let i = 0; i < 20; i++) await settle()
+    assert.equal(w.disk.paths().length - log.filesInUse, kept)
+    await log.close()
+  }
 })
