@@ -7,7 +7,7 @@ import type { SegmentRepairer } from './repair/segment-repairer.ts'
 
 export function registerGauges(
   parts: BrokerParts,
-  context: Pick<RangeContext, 'produceBudget' | 'replicaIndex' | 'totals'>,
+  context: Pick<RangeContext, 'produceBudget' | 'systemProduceBudget' | 'replicaIndex' | 'totals'>,
   repairs: SegmentRepairer,
 ): void {
   const { metrics } = parts.ports
@@ -17,7 +17,7 @@ export function registerGauges(
   metrics.gauge(
     'eastguard_produce_waiting_bytes',
     'Bytes of produce requests waiting for a writable range or storage capacity',
-    () => context.produceBudget.bytes,
+    () => context.produceBudget.bytes + context.systemProduceBudget.bytes,
   )
   metrics.gauge(
     'eastguard_segments_under_repair',

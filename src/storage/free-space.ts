@@ -2,6 +2,7 @@
 // topics may still be written, so that consumers can work off the backlog.
 
 import type { Log } from '../ports/log.ts'
+import type { LogStoreOptions } from './types.ts'
 
 /** The disk stops counting as full when free space reaches this multiple of the reserve. */
 const RESUME_RESERVE_FACTOR = 1.1
@@ -29,6 +30,11 @@ export class FreeSpace {
     this.markFull()
     const leftBytes = Math.min(reserveBytes * RESERVE_LEFT_SHARE, RESERVE_LEFT_BYTES_MAX)
     return mayUseReserve && this.bytes >= leftBytes + bytes
+  }
+
+  /** A busy WAL may keep all its files as spares, but only within a tenth of the free space. */
+  walSparesMax({ walFileBytes, walFilesMax }: LogStoreOptions): number {
+    return Math.min(walFilesMax, Math.floor(this.bytes / 10 / walFileBytes))
   }
 
   markFull(): void {

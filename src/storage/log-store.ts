@@ -186,7 +186,7 @@ class Store implements LogStore {
       log,
       dir: WAL_DIR,
       fileBytes: this.env.options.walFileBytes,
-      filesMax: this.env.options.walFilesMax,
+      sparesMax: () => this.space.walSparesMax(this.env.options),
       identity: this.env.identity,
       onSpace: () => this.onCapacityFreed(),
       onSynced: syncObserver(this.env.metrics),

@@ -25,7 +25,7 @@ import { checkCopied } from './segment/copied-entries.ts'
 import { EntryDigest } from './segment/digest.ts'
 import { LogFile } from './segment/file.ts'
 import { checksumSeed } from './segment/format.ts'
-import { SCAN_ENTRIES, SegmentReads } from './segment/reads.ts'
+import { SegmentReads } from './segment/reads.ts'
 import type { StoredSegment } from './segment/types.ts'
 import { FileVerifier } from './segment/verifier.ts'
 import { type PendingTruncation, SegmentWriter, truncateSegment } from './segment/writer.ts'
@@ -287,7 +287,7 @@ export class Segment implements StoredSegment {
       const inFile = next < this.writer.writtenEnd
       const entries = inFile
         ? await this.reads.blockOf(next, turn, 'uncached')
-        : this.tail.slice(next, Math.min(this.end, next + SCAN_ENTRIES))
+        : this.tail.scanChunk(next, this.end)
       await digest.addFrom(next, entries, turn)
       next = (entries.at(-1) as Entry).entryNumber + 1
       moved?.()

@@ -98,7 +98,7 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
 function directIoOf(config: ResolvedConfig, log: Log): DirectIo | undefined {
   if (config.directIo === 'off') return undefined
   return new DirectIo((reason) =>
-    log.info('direct IO is not available; segment files use the page cache', { reason }),
+    log.info('direct IO is not available; all files use the page cache', { reason }),
   )
 }
 

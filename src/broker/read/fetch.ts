@@ -236,7 +236,9 @@ export class Fetch implements Watcher {
         if (outOfRange !== undefined) throw outOfRange
         return { error: undefined, highWatermark, logStart: cursor.logStart, entries: NO_ENTRIES }
       }
-      const entries = await cursor.next(maxBytes)
+      // Cached entries are copies. Charge them before other woken fetches make theirs.
+      const read = cursor.next(maxBytes)
+      const entries = read instanceof Promise ? await read : read
       return withEntries(cursor, highWatermark, this.covered(entries))
     } catch (error) {
       const known = toEastGuardError(error)

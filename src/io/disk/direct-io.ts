@@ -22,6 +22,7 @@ const TRANSFER_BUFFERS = 4
 const LOG_BUFFERS = 4
 /** How file systems refuse the flag or the alignment. */
 const UNSUPPORTED = ['EINVAL', 'ENOTSUP', 'EOPNOTSUPP']
+const NO_PROC = ['ENOENT', 'EACCES', 'EPERM']
 
 /** A descriptor with O_DIRECT, and aligned memory for it. */
 export interface DirectFile {
@@ -110,7 +111,9 @@ export class DirectIo {
       return { fd: direct, memory, close }
     } catch (error) {
       idle.push(memory)
-      if (!this.isRefusal(error) && errorCode(error) === 'ENOENT') this.disable('/proc is missing')
+      const code = errorCode(error) ?? ''
+      if (!this.isRefusal(error) && NO_PROC.includes(code))
+        this.disable(`/proc/self/fd cannot be opened (${code})`)
       return undefined
     }
   }

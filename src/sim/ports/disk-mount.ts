@@ -154,6 +154,7 @@ class MountedFile implements DiskFile {
   private readonly file: SimFile
   private readonly options: OpenOptions
   private closed = false
+  private isWriting = false
 
   constructor(
     device: DiskDevice,
@@ -185,9 +186,12 @@ class MountedFile implements DiskFile {
   write(buffers: readonly Uint8Array[], position: number): Promise<void> {
     // Copy, because the caller may reuse the buffers before a crash is resolved.
     const bytes = concatBytes(buffers)
+    assert(!this.isWriting, 'writes to a padded file do not overlap')
+    this.isWriting = this.options.padded === true
     return this.operate({
       what: { kind: 'write', path: this.path, position, bytes: bytes.length },
       run: () => {
+        this.isWriting = false
         this.checkUnchanged(buffers, bytes)
         this.checkWritable()
         const room = this.roomFor(position + bytes.length) - position
@@ -203,6 +207,7 @@ class MountedFile implements DiskFile {
         if (this.options.mode !== 'read') this.file.writeSome(bytes, position, odds)
       },
       failed: () => {
+        this.isWriting = false
         if (this.options.mode !== 'read') this.writePrefix(bytes, position, bytes.length)
       },
     })

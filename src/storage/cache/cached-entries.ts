@@ -1,10 +1,12 @@
 // The cached entries of one segment, by entry number. They are indexed by rows in a typed array, and
 // committed ones move to pooled pages, so the garbage collector has nothing to trace per entry.
 // Receive buffers then die young, which spares the full collections that retaining them would cause.
-// Only huge batches stay in theirs, because every read would have to copy them.
+// A batch stays in its own buffer only if copying would block the event loop: it is huge, or part of
+// a whole segment that commits at once, such as the output of a compaction.
 
 import { Deque } from '../../base/deque.ts'
 import { allocTransient } from '../../base/slab.ts'
+import { IN_FLIGHT_BYTES_MAX } from '../../model/limits.ts'
 import { EncodedEntry, putEntry } from '../../model/segment/encoded-entry.ts'
 import {
   ENVELOPE_BYTES,
@@ -72,27 +74,29 @@ export class CachedEntries {
 
   /** Entries below `end` can no longer be popped. */
   commit(end: number): void {
+    const from = this.bytes.end
     for (let n = this.start + this.committed.size; n < end; n++) {
       const entry = this.pending.shift()
       if (entry === undefined) return
       const { batch } = entry
       this.rows[this.rowOf(n) + POSITION] = this.bytes.end
-      if (this.staysInBuffer(batch)) {
+      if (this.staysInBuffer(batch, this.bytes.end - from)) {
         this.committed.push(entry)
         continue
       }
       this.copyToPages(entry)
       this.committed.push(undefined)
-      if (batch.length < LARGE_BATCH_BYTES) continue
+      if (batch.length < LARGE_BATCH_BYTES || !fillsBuffer(batch)) continue
       this.recent.push(entry)
       this.allRecent.add(this, n, batch)
     }
   }
 
-  /** A batch keeps its whole buffer alive, but only the batch counts towards the budget. */
-  private staysInBuffer({ length, buffer }: Uint8Array): boolean {
-    if (length < HUGE_BATCH_BYTES || 4 * length < 3 * buffer.byteLength) return false
-    return this.pool.idleBytes <= length + IDLE_BYTES_MAX
+  private staysInBuffer(batch: Uint8Array, copiedBytes: number): boolean {
+    const { length } = batch
+    if (length < LARGE_BATCH_BYTES || !fillsBuffer(batch)) return false
+    if (copiedBytes > IN_FLIGHT_BYTES_MAX) return true
+    return length >= HUGE_BATCH_BYTES && this.pool.idleBytes <= length + IDLE_BYTES_MAX
   }
 
   forgetRecent(n: number): void {
@@ -196,4 +200,9 @@ export class CachedEntries {
     this.rows.set(live)
     this.firstRow = this.start
   }
+}
+
+/** A batch keeps its whole buffer alive, but only the batch counts towards the memory budgets. */
+function fillsBuffer({ length, buffer }: Uint8Array): boolean {
+  return 4 * length >= 3 * buffer.byteLength
 }

@@ -13,6 +13,8 @@ import { type CacheBudget, ENTRY_OVERHEAD_BYTES } from './budget.ts'
 import { CachedEntries } from './cached-entries.ts'
 
 const NONE: readonly Entry[] = []
+const SCAN_ENTRIES = 1024
+const SCAN_BYTES = 1024 * 1024
 
 interface PartitionTail {
   /** Entry numbers. */
@@ -80,15 +82,20 @@ export class TailCache {
     return this.entries.batchBytes(entryNumber)
   }
 
-  /** Entries from `fromEntry` within `maxBytes`, envelopes included. The first always fits. */
-  sliceBytes(fromEntry: number, maxBytes: number): readonly Entry[] {
+  /** Entries in [fromEntry, end) within `maxBytes`, envelopes included. The first always fits. */
+  sliceBytes(fromEntry: number, maxBytes: number, end: number = this.end): readonly Entry[] {
     let next = fromEntry
     let bytes = 0
-    for (; next < this.end; next++) {
+    for (; next < end; next++) {
       bytes += ENVELOPE_BYTES + this.entries.batchBytes(next)
       if (bytes > maxBytes && next > fromEntry) break
     }
     return next === fromEntry ? NONE : this.slice(fromEntry, next)
+  }
+
+  /** The next chunk of a scan up to `end`. It is small, because its entries are copied. */
+  scanChunk(fromEntry: number, end: number): readonly Entry[] {
+    return this.sliceBytes(fromEntry, SCAN_BYTES, Math.min(end, fromEntry + SCAN_ENTRIES))
   }
 
   /** The offset after the partition's newest entry, if the cache knows it. */

@@ -22,9 +22,6 @@ import {
   SegmentReadAhead,
 } from './reader.ts'
 
-/** Maximum cached entries per chunk of a scan. */
-export const SCAN_ENTRIES = 1024
-
 export class SegmentReads {
   private readonly segment: Segment
   private readonly ahead: SegmentReadAhead
@@ -115,9 +112,8 @@ export class SegmentReads {
     while (next < this.segment.durableEnd) {
       if (!marked) this.segment.checkServed()
       if (next >= this.segment.tail.start) {
-        const end = Math.min(this.segment.durableEnd, next + SCAN_ENTRIES)
-        const entries = this.segment.tail.slice(next, end)
-        next = end
+        const entries = this.segment.tail.scanChunk(next, this.segment.durableEnd)
+        next += entries.length
         yield entries
         continue
       }

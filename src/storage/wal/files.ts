@@ -30,7 +30,7 @@ import type { LogIdentity } from './types.ts'
 /** Reserved at the end of every file, so that a sync mark always fits. */
 const TAIL_BYTES = HEADER_PAGE_BYTES
 const SPARES_AHEAD = 1
-/** More released files than this, or than `filesMax`, are deleted instead of kept. */
+/** More released files than this, or than `sparesMax`, are deleted instead of kept. */
 const SPARES_MAX = 8
 const RETRY_MS = 1000
 /** Preallocation writes and syncs this many bytes per step. */
@@ -47,8 +47,8 @@ export interface LogOptions {
   readonly log: Log
   readonly dir: string
   readonly fileBytes: number
-  /** The most files that are usually in use. A deleted one would have to be preallocated again. */
-  readonly filesMax?: number
+  /** Keeps more released files, which a busy log would otherwise have to preallocate again. */
+  sparesMax?(): number
   readonly identity: LogIdentity
   /** Space may be available again, so a rejected append can be retried. */
   onSpace(): void
@@ -262,7 +262,7 @@ export class LogFiles {
   private async prepareOne(): Promise<boolean> {
     const file = this.released.shift()
     if (file !== undefined) {
-      const sparesMax = Math.max(SPARES_MAX, this.options.filesMax ?? 0)
+      const sparesMax = Math.max(SPARES_MAX, this.options.sparesMax?.() ?? 0)
       await (this.spares.length < sparesMax ? this.reuse(file) : this.discard(file))
       this.noSpace = false
       return true

@@ -377,6 +377,7 @@ export class GroupLog<Target, Item> {
     this.stopWaitingForSpace()
     await this.drain()
     this.closing = true
+    await this.running
     if (this.stalled) this.logDroppedRecords()
     await this.marking
     if (this.failure === undefined) await this.mark()

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
+import { startBroker } from '../../../src/app/broker/embedded.ts'
 import { prng } from '../../../src/base/prng.ts'
 import { DirectIo } from '../../../src/io/disk/direct-io.ts'
 import { fileDisk } from '../../../src/io/disk/file-disk.ts'
@@ -54,6 +55,15 @@ function mockDirectOpen(t: TestContext, code?: string): { count: number } {
   })
   return opens
 }
+
+test('the temporary directory supports direct IO, so that the tests below use it', onLinux, (t) =>
+  withFile(async ({ file, reasons }) => {
+    const write = t.mock.method(fs, 'write')
+    await file.write([bytesOf(MIB)], 0, 'uncached')
+    if (reasons.length > 0) return t.skip(reasons[0])
+    assert.equal(write.mock.calls[0]?.arguments.at(3), MIB)
+  }),
+)
 
 test('uncached appends of any size and alignment leave exactly the bytes that were written', () =>
   withFile(async ({ file, content }) => {
@@ -136,6 +146,7 @@ test('a direct write goes to the open file, not to a new file with its name', on
 for (const [code, isPermanent] of [
   ['EINVAL', true],
   ['ENOENT', true],
+  ['EACCES', true],
   ['EMFILE', false],
 ] as const) {
   test(`when direct IO fails to open with ${code}, the page cache is used`, onLinux, (t) =>
@@ -287,3 +298,11 @@ test('closing a log file frees its buffer for the next one', onLinux, (t) =>
     assert.equal(opens.count, 10)
   }),
 )
+
+test('a broker opens its WAL with O_DIRECT unless direct_io is off', onLinux, async (t) => {
+  const opens = mockDirectOpen(t)
+  await (await startBroker({ config: { direct_io: 'off' } })).stop()
+  assert.equal(opens.count, 0)
+  await (await startBroker()).stop()
+  assert.ok(opens.count > 0)
+})

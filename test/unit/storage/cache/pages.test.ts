@@ -58,7 +58,7 @@ test('only the last 2 MiB of large batches, over all segments, keep their receiv
   const budget = new CacheBudget(64 * MIB)
   const [a, b] = [new TailCache(budget, PLACE, 0), new TailCache(budget, PLACE, 0)]
   const add = (tail: TailCache): Entry =>
-    append(budget, tail, 20_000, new Uint8Array(MIB / 2).fill(9))
+    append(budget, tail, 500_000, new Uint8Array(MIB / 2).fill(9))
   const ofA = [add(a), append(budget, a, 100), add(a), add(a)]
   const shared = (): boolean[] => ofA.map((entry) => isShared(a, entry))
   assert.deepEqual(shared(), [true, false, true, true])
@@ -84,4 +84,29 @@ test('the cache copies a huge batch only if pages are idle or its buffer is most
   for (let i = 0; i < 10; i++) add(3.1 * MIB)
   assert.ok(budget.pages.residentBytes > 14 * MIB)
   assert.ok(budget.pages.idleBytes < 8 * MIB)
+})
+
+test('the cache does not keep a frame alive for a batch that is a small part of it', () => {
+  const budget = new CacheBudget(8 * MIB)
+  const tail = new TailCache(budget, PLACE, 0)
+  assert.equal(isShared(tail, append(budget, tail, 40_000)), false)
+})
+
+test('a commit of a whole segment and a step of a scan copy a bounded number of bytes', () => {
+  const budget = new CacheBudget(256 * MIB)
+  const tail = new TailCache(budget, PLACE, 0)
+  const first = append(budget, tail, 100)
+  for (let n = 1; n <= 400; n++) {
+    const batch = new Uint8Array(MIB / 4).fill(n)
+    tail.push({ ...first, entryNumber: n, baseOffset: first.baseOffset + 2 * n, batch })
+  }
+  tail.commit(tail.end)
+  assert.ok(budget.pages.residentBytes < 34 * MIB)
+  for (let n = 1; n < tail.end; n += 3) {
+    const lastBytes = tail.scanChunk(n, tail.end).map(({ batch }) => batch.at(-1))
+    assert.deepEqual(
+      lastBytes,
+      [n, n + 1, n + 2].filter((each) => each < tail.end).map((each) => each % 256),
+    )
+  }
 })

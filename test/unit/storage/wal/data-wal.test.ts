@@ -110,6 +110,19 @@ test('a large batch is recovered whether or not its checksum was verified before
   )
 })
 
+test('a batch that is corrupted in memory after its verification fails the checksum of the WAL', async () => {
+  const w = world()
+  const wal = await open(w)
+  const corrupted = entry(0, 9000)
+  setBatchCrc(corrupted.batch)
+  assert.equal(batchCrcMatches(corrupted.batch), true)
+  corrupted.batch[5000] = 1
+  wal.append(target(4, []), corrupted)
+  await wal.sync()
+  await wal.close()
+  assert.notDeepEqual((await recover(w)).lost, [])
+})
+
 test('a WAL that is too full for entries still accepts a seal record', async () => {
   const w = world()
   w.disk.capacityBytes = 2 * 64 * 1024 + 1000

@@ -234,13 +234,16 @@ test('after the WAL file size is raised on a full disk, the smaller files are st
   await log.close()
 })
 
-test('a log keeps as many released files as it may have in use, and deletes the rest', async () => {
-  for (const [filesMax, kept] of [
+test('a log keeps eight released files, or more if it is told to, and deletes the rest', async () => {
+  for (const [sparesMax, kept] of [
     [3, 8],
     [12, 12],
   ] as const) {
     const w = world()
-    const log = await beginRecordLog(await recover(w), { ...beginOptions(w), filesMax })
+    const log = await beginRecordLog(await recover(w), {
+      ...beginOptions(w),
+      sparesMax: () => sparesMax,
+    })
     await fill(log, 15)
     log.releaseBelow(log.nextLsn)
     for (let i = 0; i < 20; i++) await settle()
