@@ -18,7 +18,7 @@ interface Rig {
   readonly file: DiskFile
   readonly reasons: string[]
   readonly path: string
-  content(): Buffer
+  readonly content: () => Buffer
 }
 
 function withFile(body: (rig: Rig) => Promise<void>): Promise<void> {

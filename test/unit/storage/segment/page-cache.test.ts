@@ -60,7 +60,7 @@ test('blocks bypass the page cache, except in a range whose consumer lately read
   await fill(r, create({ range: 1 }))
   assert.deepEqual(kinds(calls), ['write uncached'], 'another range')
 
-  await r.clock.advance(10_000)
+  r.clock.advance(10_000)
   await fill(r, segment, model)
   assert.deepEqual(kinds(calls), ['write uncached'], 'the consumer has stopped')
   await r.engine.close()
