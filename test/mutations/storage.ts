@@ -24,8 +24,8 @@ export const STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
   {
     name: 'skip fdatasync',
     file: 'src/storage/wal/files.js',
-    find: "{ mode: 'write', durable: true }",
-    replace: "{ mode: 'write' }",
+    find: "{ mode: 'write', durable: true, padded: true }",
+    replace: "{ mode: 'write', padded: true }",
   },
   {
     name: 'acknowledge before the sync',
