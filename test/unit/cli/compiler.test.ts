@@ -9,9 +9,10 @@ function flagsSet(nodeFlags: string[], version: string, counts: number[]): strin
   return flags
 }
 
-test("V8's optimisation threshold is raised once, and only for many topics on Node 20", () => {
-  assert.deepEqual(flagsSet([], '20.19.0', [0, 499]), [])
-  assert.deepEqual(flagsSet([], '20.19.0', [500, 501]), ['--interrupt-budget=524288'])
+test("V8's optimisation threshold is raised on Node 20, and once more for many topics", () => {
+  const [few, many] = ['--interrupt-budget=196608', '--interrupt-budget=524288']
+  assert.deepEqual(flagsSet([], '20.19.0', [0, 499]), [few])
+  assert.deepEqual(flagsSet([], '20.19.0', [500, 501]), [few, many])
   assert.deepEqual(flagsSet([], '24.0.0', [500]), [])
   assert.deepEqual(flagsSet(['--interrupt-budget=9'], '20.19.0', [500]), [])
 })
