@@ -21,7 +21,7 @@ const STARTS = {
 }
 
 /** The same for every system. On two cores, the JVM and V8 both need two minutes of `platform`. */
-const WARMUP_SECONDS = { tiny: 45, bulk: 30, platform: 120 }
+const WARMUP_SECONDS = { tiny: 45, tinyAgain: 10, bulk: 30, platform: 120 }
 /** The start of `platform` is reported too, because it follows every restart. */
 const START_SECONDS = 15
 
@@ -53,6 +53,7 @@ const generator = system.generator ?? nodeGenerator(system)
 const measure = (load: () => Promise<Load>): Promise<Figures> => metered(servers, generator, load)
 /** The records in each topic of `bulk`. */
 const written = new Map<string, number>()
+let hasRunTiny = false
 
 async function createTopic(
   prefix: string,
@@ -66,7 +67,9 @@ async function createTopic(
 
 async function tiny(partitions: number): Promise<Figures> {
   const records = await createTopic('tiny', partitions, 100)
-  await generator.closedLoop(records, 256, WARMUP_SECONDS.tiny * run.warmup, Infinity)
+  const warmupSeconds = hasRunTiny ? WARMUP_SECONDS.tinyAgain : WARMUP_SECONDS.tiny
+  hasRunTiny = true
+  await generator.closedLoop(records, 256, warmupSeconds * run.warmup, Infinity)
   return measure(() => generator.closedLoop(records, 256, seconds, Infinity))
 }
 
