@@ -13,6 +13,7 @@ import type { LoginSession } from './sessions.ts'
 
 /** A throttled reader checks its grant and quota at least this often. */
 const RECHECK_MS = 1000
+const NOTHING_CHARGED = { fromOffset: 0, endOffset: 0, bytes: 0 }
 
 export class GuardedReader implements PartitionReader {
   private readonly reader: PartitionReader
@@ -21,8 +22,8 @@ export class GuardedReader implements PartitionReader {
   private readonly authorize: () => User
   /** Set when the last read was skipped: the time to wait before the next. */
   private throttledMs = 0
-  /** Bytes charged since the last `advance`. A long poll reads the same entries repeatedly. */
-  private charged = 0
+  /** The records charged since the last `advance`. A long poll reads them repeatedly. */
+  private charged = NOTHING_CHARGED
   private timer: Timer | undefined
 
   /** `authorize` throws if the caller may no longer read. */
@@ -39,8 +40,9 @@ export class GuardedReader implements PartitionReader {
     this.throttledMs = 0
     if (rate === 0) return this.reader.next(maxBytes)
     const delayMs = this.session.usage.consumed.delayMs(rate, this.clock.monotonic())
-    if (delayMs === 0 || this.charged > 0) {
-      const read = this.reader.next(Math.min(maxBytes, delayMs === 0 ? rate : this.charged))
+    const paidBytes = this.offset < this.charged.endOffset ? this.charged.bytes : 0
+    if (delayMs === 0 || paidBytes > 0) {
+      const read = this.reader.next(Math.min(maxBytes, paidBytes + (delayMs === 0 ? rate : 0)))
       return read instanceof Promise
         ? read.then((entries) => this.charge(entries, rate))
         : this.charge(read, rate)
@@ -54,10 +56,16 @@ export class GuardedReader implements PartitionReader {
   }
 
   private charge(entries: readonly Entry[], rate: number): readonly Entry[] {
-    const bytes = entries.reduce((sum, { batch }) => sum + batch.length, 0)
-    if (bytes > this.charged) {
-      this.session.usage.consumed.charge(bytes - this.charged, rate, this.clock.monotonic())
-      this.charged = bytes
+    let { fromOffset, endOffset, bytes } = this.charged
+    if (bytes === 0) fromOffset = this.offset
+    for (const { baseOffset, recordCount, batch } of entries) {
+      if (baseOffset + recordCount <= endOffset) continue
+      endOffset = baseOffset + recordCount
+      bytes += batch.length
+    }
+    if (bytes > this.charged.bytes) {
+      this.session.usage.consumed.charge(bytes - this.charged.bytes, rate, this.clock.monotonic())
+      this.charged = { fromOffset, endOffset, bytes }
     }
     return entries
   }
@@ -68,7 +76,7 @@ export class GuardedReader implements PartitionReader {
   }
 
   advance(entries: readonly Entry[]): void {
-    this.charged = 0
+    this.charged = NOTHING_CHARGED
     this.reader.advance(entries)
   }
 
@@ -98,7 +106,8 @@ export class GuardedReader implements PartitionReader {
     return this.reader.offset
   }
   seek(offset: number): void {
-    this.charged = 0
+    const { fromOffset, endOffset } = this.charged
+    if (offset < fromOffset || offset > endOffset) this.charged = NOTHING_CHARGED
     this.reader.seek(offset)
   }
   get logStart(): number {

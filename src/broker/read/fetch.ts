@@ -41,7 +41,21 @@ export interface FetchLimits {
   readonly memory?: Charge | undefined
 }
 
+interface Read {
+  readonly partitions: readonly FetchedPartition[]
+  readonly bytes: number
+  readonly blocked: boolean
+}
+
+/** The records that a waiting fetch has counted: their size, and the next offset of each part. */
+interface Counted {
+  readonly bytes: number
+  readonly ends: readonly number[]
+}
+
 const NO_ENTRIES: readonly Entry[] = []
+/** Fewer bytes are simply read again at each wake-up. */
+const COUNTED_BYTES_MIN = 64 * 1024
 
 export class Fetch implements Watcher {
   /** When the latest read began. Earlier time was spent waiting for records. */
@@ -59,6 +73,7 @@ export class Fetch implements Watcher {
   private usedBytes = 0
   /** Set when entries did not fit: the memory to wait for if the read returns no others. */
   private missingBytes = 0
+  private counted: Counted | undefined
 
   constructor(
     clock: Clock,
@@ -105,6 +120,12 @@ export class Fetch implements Watcher {
       this.rerun = false
       this.release()
       this.readStartMs = this.clock.monotonic()
+      if (this.counted !== undefined && this.readStartMs < this.deadline) {
+        const isWaiting = await this.countNewRecords(this.counted)
+        if (this.completed) return
+        if (isWaiting) continue
+      }
+      this.counted = undefined
       const read = await this.readAll()
       if (this.completed) return
       const { memory, maxWaitMs, minBytes } = this.limits
@@ -117,14 +138,44 @@ export class Fetch implements Watcher {
         if (this.rerun) continue
       }
       if (last || read.bytes >= minBytes || read.blocked || lacksMemory) {
-        this.completed = true
-        this.done(read.partitions)
-        return
+        return this.complete(read.partitions)
       }
       memory?.release()
+      if (read.bytes >= COUNTED_BYTES_MIN)
+        this.counted = {
+          bytes: read.bytes,
+          ends: read.partitions.map((each) => endOf(each.entries)),
+        }
       this.wait(read.partitions)
     } while (this.rerun)
     this.running = false
+  }
+
+  private complete(partitions: readonly FetchedPartition[]): void {
+    this.completed = true
+    for (const [i, { entries }] of partitions.entries()) {
+      if (entries.length > 0) (this.parts[i]?.cursor as PartitionReader).advance(entries)
+    }
+    this.done(partitions)
+  }
+
+  /** Reads only what follows the counted records. Waits again and returns true if that is too little. */
+  private async countNewRecords(counted: Counted): Promise<boolean> {
+    // A part without a reader has an error, which ends the fetch before it waits.
+    const cursors = this.parts.map(({ cursor }) => cursor as PartitionReader)
+    const offsets = cursors.map(({ offset }) => offset)
+    const advanced = [...counted.ends.keys()].filter((i) => counted.ends[i] !== 0)
+    for (const i of advanced) cursors[i]?.seek(counted.ends[i] as number)
+    const read = await this.readAll()
+    for (const i of advanced) cursors[i]?.seek(offsets[i] as number)
+    if (this.completed) return false
+    this.limits.memory?.release()
+    const bytes = counted.bytes + read.bytes
+    if (bytes >= this.limits.minBytes || read.blocked || this.missingBytes > 0) return false
+    const ends = read.partitions.map(({ entries }, i) => endOf(entries) || (counted.ends[i] ?? 0))
+    this.counted = { bytes, ends }
+    this.wait(read.partitions)
+    return true
   }
 
   private wait(read: readonly FetchedPartition[]): void {
@@ -152,11 +203,7 @@ export class Fetch implements Watcher {
     }
   }
 
-  private async readAll(): Promise<{
-    partitions: FetchedPartition[]
-    bytes: number
-    blocked: boolean
-  }> {
+  private async readAll(): Promise<Read> {
     const partitions: FetchedPartition[] = []
     let bytes = 0
     let blocked = false
@@ -208,7 +255,7 @@ export class Fetch implements Watcher {
     while (this.wantsMore(partition, otherBytes, offset)) {
       const bytesRead = bytesOf(partition.entries)
       const needsRecord = mayLackRecords(partition.entries, offset)
-      cursor.advance(partition.entries)
+      cursor.seek(endOf(partition.entries))
       const next = await this.readPartition(cursor, needsRecord ? 1 : maxBytes - bytesRead)
       const { entries, error } = next
       if (error !== undefined && this.limits.skipsGaps === true && !hasRecords(partition))

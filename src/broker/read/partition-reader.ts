@@ -25,7 +25,7 @@ export interface PartitionReader {
    */
   next(maxBytes: number): readonly Entry[] | Promise<readonly Entry[]>
   seek(offset: number): void
-  /** Advances `offset` past the entries. */
+  /** Advances `offset` past the entries, and counts them as consumed. */
   advance(entries: readonly Entry[]): void
   /** Wakes `watcher` once, when records are committed or the partition changes state. */
   watch(watcher: Watcher): void

@@ -73,7 +73,11 @@ export async function readFrom(
       continue
     }
     const last = records.at(-1)
-    if (last !== undefined) return { records, nextOffset: last.offset + 1 }
+    if (last !== undefined) {
+      const nextOffset = last.offset + 1
+      reader.advance(entries.filter((each) => each.baseOffset + each.recordCount <= nextOffset))
+      return { records, nextOffset }
+    }
     reader.advance(entries)
     offset = reader.offset
   }

@@ -226,6 +226,21 @@ clusterTest(
   },
 )
 
+clusterTest(
+  'a fetch counts its records as consumed once, however often it reads them',
+  async (cluster, machine) => {
+    await cluster.start(0, undefined)
+    const client = cluster.client()
+    const { topicId } = await client.admin().createTopic('orders')
+    const partitions = [{ topicId, partition: 0, offset: 0, maxBytes: 1e6 }]
+    const request = { partitions, maxWaitMs: 5000, minBytes: 1e6, maxBytes: 1e6 }
+    const response = cluster.connection().request(fetch, request, 9000)
+    for (let i = 0; i < 3; i++) await produce(client, 5)
+    await response
+    assert.match(await machine(0).metrics.render(), /consumed_records_total\{topic="orders"\} 15\n/)
+  },
+)
+
 clusterTest('fetch latency excludes the wait for records', async (cluster, machine) => {
   await cluster.start(0, undefined)
   const { topicId } = await cluster.client().admin().createTopic('orders')

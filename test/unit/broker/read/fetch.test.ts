@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { setImmediate as turn } from 'node:timers/promises'
 import { Fetch } from '../../../../src/broker/read/fetch.ts'
 import type { PartitionReader } from '../../../../src/broker/read/partition-reader.ts'
+import type { Entry } from '../../../../src/model/segment/entry.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
 import { clientMemory } from '../../../support/broker/memory.ts'
 import { Model } from '../../storage/segment/harness.ts'
@@ -18,6 +20,7 @@ test('of fetches that run together, each is charged for its cached records befor
       chargedAtRead.push(charges.filter(({ bytes }) => bytes > 100_000).length)
       return [entry]
     },
+    advance: () => {},
     unwatch: () => {},
   } as unknown as PartitionReader
   const limits = { minBytes: 1, maxBytes: 1 << 20, maxWaitMs: 0 }
@@ -31,4 +34,61 @@ test('of fetches that run together, each is charged for its cached records befor
     ),
   )
   assert.deepEqual(chargedAtRead, [0, 1, 2])
+})
+
+/** A fetch that waits for `minBytes` of an empty partition, to which entries of 10 kB are added. */
+function waitingFetch(minBytes: number) {
+  const [clock, model] = [new SimClock(), new Model()]
+  const entries: Entry[] = []
+  const end = () => entries.reduce((sum, { recordCount }) => sum + recordCount, 0)
+  const seen = { entriesRead: 0, results: [] as (readonly Entry[] | undefined)[] }
+  const cursor = {
+    offset: 0,
+    logStart: 0,
+    highWatermark: end,
+    committedEnd: end,
+    next() {
+      const read = entries.filter(({ baseOffset }) => baseOffset >= cursor.offset)
+      seen.entriesRead += read.length
+      return read
+    },
+    seek(offset: number) {
+      cursor.offset = offset
+    },
+    advance: () => {},
+    watch: () => {},
+    unwatch: () => {},
+  }
+  const maxBytes = 4 << 20
+  const parts = [{ cursor: cursor as unknown as PartitionReader, maxBytes }]
+  const limits = { minBytes, maxBytes, maxWaitMs: 1000, memory: clientMemory().charge('responses') }
+  const fetch = new Fetch(clock, parts, limits, ([only]) => seen.results.push(only?.entries))
+  fetch.start()
+  async function commit(count: number) {
+    for (let i = 0; i < count; i++) {
+      entries.push({ ...model.make(0, 10_000), baseOffset: end() })
+      fetch.wake()
+      await turn()
+    }
+  }
+  return { fetch, cursor, entries, seen, commit, memory: limits.memory }
+}
+
+test('a fetch that waits for many bytes reads each entry a few times, not once per commit', async () => {
+  const { entries, seen, commit, cursor, memory } = waitingFetch(1_000_000)
+  await commit(1)
+  const needed = Math.ceil(1_000_000 / (entries[0] as Entry).batch.length)
+  await commit(needed - 2)
+  assert.deepEqual([seen.results, memory.bytes], [[], 0])
+  await commit(1)
+  assert.deepEqual([seen.results, cursor.offset], [[entries], 0])
+  assert.ok(seen.entriesRead <= 3 * needed, `${seen.entriesRead} reads of ${needed} entries`)
+})
+
+test('a fetch that stops waiting returns the entries that it has only counted so far', async () => {
+  const { fetch, entries, seen, commit } = waitingFetch(1_000_000)
+  await commit(30)
+  fetch.finish()
+  await turn()
+  assert.deepEqual(seen.results, [entries])
 })
