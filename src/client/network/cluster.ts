@@ -12,9 +12,9 @@ import type { Address } from '../../ports/streams.ts'
 import { describeCluster } from '../../wire/native/cluster.ts'
 import { describeTopics, type TopicDescription } from '../../wire/native/describe-topics.ts'
 import type { Message } from '../../wire/native/message.ts'
-import { OPERATION } from '../../wire/native/operations.ts'
 import type { ClientPorts } from '../ports.ts'
 import { CallOptionsReader } from '../validation/call-options.ts'
+import { BrokerConnections } from './broker-connections.ts'
 import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from './connection.ts'
 import { mostInformative, retriesTimedOut } from './failures.ts'
 import { LookupBatcher } from './lookup-batcher.ts'
@@ -84,15 +84,6 @@ const TRY_NEXT_BROKER: ReadonlySet<ErrorCode> = new Set([
   'NOT_READY',
 ])
 
-/** A broker stops reading a connection while its produce requests wait, which these cannot afford. */
-const GROUP_OPERATIONS: ReadonlySet<number> = new Set([
-  OPERATION.GROUP_PUBLISH,
-  OPERATION.GROUP_WATCH,
-  OPERATION.CLAIM_OFFSETS,
-  OPERATION.COMMIT_OFFSETS,
-  OPERATION.FETCH_OFFSETS,
-])
-
 export class Cluster {
   /** Shared by the client's consumers. */
   readonly decompression: DecompressionBudget = new DecompressionBudget()
@@ -104,7 +95,7 @@ export class Cluster {
   /** From the latest topic lookup. */
   private membership: Membership | undefined
   private readonly identity: ClusterIdentity = { clusterId: undefined }
-  private readonly connections = new Map<string, BrokerConnection>()
+  private readonly connections = new Map<string, BrokerConnections>()
   private readonly routes = new Map<string, KnownRoute>()
   private readonly lookups = new Map<string, Lookup>()
   private readonly batcher: LookupBatcher<Lookup>
@@ -143,32 +134,39 @@ export class Cluster {
 
   /** The connection to `address`, or without one to the broker currently used for metadata. */
   at(address: Address | undefined): BrokerConnection {
-    const known = address ?? this.seedAddress()
-    return this.connectionNamed(addressName(known), known)
+    return this.connectionsTo(address).shared
   }
 
   /** Like `at`, but heartbeats and commits do not share a connection with produce requests. */
   connectionFor(operation: number, address: Address | undefined): BrokerConnection {
-    const shared = this.at(address)
-    if (!shared.isUsedForProduce || !GROUP_OPERATIONS.has(operation)) return shared
-    return this.connectionNamed(`${shared.name} for groups`, shared.address)
+    return this.connectionsTo(address).for(operation)
   }
 
-  private connectionNamed(name: string, address: Address): BrokerConnection {
-    let connection = this.connections.get(name)
-    if (connection === undefined) {
-      connection = new BrokerConnection(address, this.ports, this.settings, this.identity)
-      connection.keepProcessAlive(this.keepsProcessAlive)
-      if (this.closed) connection.close()
-      this.connections.set(name, connection)
+  private connectionsTo(address: Address = this.seedAddress()): BrokerConnections {
+    const name = addressName(address)
+    let connections = this.connections.get(name)
+    if (connections === undefined) {
+      connections = new BrokerConnections(this.ports.clock, () => this.newConnection(address))
+      this.connections.set(name, connections)
     }
+    return connections
+  }
+
+  private newConnection(address: Address): BrokerConnection {
+    const connection = new BrokerConnection(address, this.ports, this.settings, this.identity)
+    connection.keepProcessAlive(this.keepsProcessAlive)
+    if (this.closed) connection.close()
     return connection
+  }
+
+  private get allConnections(): readonly BrokerConnection[] {
+    return [...this.connections.values()].flatMap(({ all }) => all)
   }
 
   keepProcessAlive(keeps: boolean): void {
     if (keeps === this.keepsProcessAlive) return
     this.keepsProcessAlive = keeps
-    for (const connection of this.connections.values()) connection.keepProcessAlive(keeps)
+    for (const connection of this.allConnections) connection.keepProcessAlive(keeps)
   }
 
   /** Sends a request to any broker. Retries retriable errors until the deadline, or `onRetry` throws. */
@@ -305,7 +303,7 @@ export class Cluster {
   close(): void {
     this.closed = true
     this.seedCheck.close()
-    for (const connection of this.connections.values()) connection.close()
+    for (const connection of this.allConnections) connection.close()
     this.batcher.close()
   }
 

@@ -58,7 +58,6 @@ export class BrokerConnection {
   readonly address: Address
   /** The broker's latest handshake response. */
   hello: HelloResponse | undefined
-  isUsedForProduce = false
   private readonly ports: ClientPorts
   private readonly settings: ConnectionSettings
   private readonly cluster: ClusterIdentity
@@ -146,8 +145,13 @@ export class BrokerConnection {
       this.calls.take(requestId)
       const message = `${this.waiting.limit} requests wait for ${this.name}`
       reply.onFailure(new EastGuardError('TOO_MANY_REQUESTS', message), false)
-    } else if (this.state === 'idle') this.scheduleOpen()
+    } else this.connect()
     return requestId
+  }
+
+  /** Starts to connect, unless the connection is open, opening or closed for good. */
+  connect(): void {
+    if (this.state === 'idle') this.scheduleOpen()
   }
 
   /** `call` as a promise of the decoded answer. */

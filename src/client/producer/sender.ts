@@ -8,7 +8,7 @@ import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 import type { Acks } from '../../model/topic/policy.ts'
 import { redirectError } from '../../model/topic/redirect.ts'
 import type { Timer } from '../../ports/clock.ts'
-import { VERSION_MAX } from '../../wire/native/operations.ts'
+import { OPERATION, VERSION_MAX } from '../../wire/native/operations.ts'
 import {
   ACKS_ALL,
   type ProduceResult,
@@ -149,8 +149,7 @@ export class Sender {
   private add(drafts: RequestDraft[], lane: Lane, batch: ProducerBatch): void {
     const { acks } = lane.topic
     const { address, segment } = targetOf(lane)
-    const connection = this.cluster.at(address)
-    connection.isUsedForProduce = true
+    const connection = this.cluster.connectionFor(OPERATION.PRODUCE, address)
     const size = lane.queue.bytesOf(batch).length
     let draft = drafts.find(
       (d) =>

@@ -73,3 +73,19 @@ test('a member keeps its partitions and commits while other clients overload the
 
 test("a member keeps its partitions and commits while its own client's producer is held up", () =>
   withGroups((rig) => commitThroughOverload(rig, [rig.client])))
+
+test('a member that also produces keeps working if its second connection is refused', () =>
+  withGroups(async (rig) => {
+    await rig.startBroker(undefined, { connectionsMax: 1 })
+    await rig.create('t', 1, 1)
+    const consumer = rig.client.consumer({ group: 'g', topic: 't', autoCommit: false })
+    void consumer.run({ eachBatch: () => {} })
+    await rig.until(() => consumer.assignment().length === 1, 5000)
+    for (let offset = 1; offset <= 15; offset++) {
+      await rig.write('t', 1, 1)
+      await consumer.commit([{ topic: 't', partition: 0, offset }])
+      await rig.pause(1000)
+    }
+    assert.equal(consumer.assignment().length, 1)
+    await consumer.close()
+  }))
