@@ -46,7 +46,7 @@ export function makeContext(
     timing: options.segmentTiming,
     hwStaleMs: options.hwStaleMs,
     produceBudget: new ProduceQueueBudget(options.queuedProduceBytesMax),
-    systemProduceBudget: new ProduceQueueBudget(options.queuedProduceBytesMax),
+    systemProduceBudget: new ProduceQueueBudget(options.queuedProduceBytesMax / 4),
     blockedLeaders: new BlockedLeaders(),
     ticker: new LeaderTicker(
       clock,

@@ -163,7 +163,7 @@ export class Segment implements StoredSegment {
     assert(highWatermark <= this.durableEnd, 'only durable entries are committed')
     if (highWatermark <= this.highWatermark || this.retired) return
     this.highWatermark = highWatermark
-    this.tail.commit(highWatermark)
+    this.tail.commit(highWatermark, this.flushedEnd)
     if (highWatermark === this.end) this.stalled = false
     this.mayFlush(highWatermark)
   }

@@ -89,7 +89,10 @@ export function batchCrcMatches(b: Uint8Array): boolean {
   return true
 }
 
-/** The CRC32C of all of `b`. For a large batch that was verified, it follows from the batch's own. */
+/**
+ * The CRC32C of all of `b`. For a large batch that was verified, it follows from the batch's own. It then
+ * covers the bytes as they were verified, so a later change in memory makes the enclosing frame invalid.
+ */
 export function crc32cOfBatch(b: Uint8Array, seed: number): number {
   if (!verifiedBatches.has(b)) return crc32cOf(b, 0, b.length, seed)
   return crc32cJoined(crc32cOf(b, 0, CRC_FROM, seed), getU32(b, CRC_AT), b.length - CRC_FROM)

@@ -1,12 +1,10 @@
 // The cached entries of one segment, by entry number. They are indexed by rows in a typed array, and
 // committed ones move to pooled pages, so the garbage collector has nothing to trace per entry.
 // Receive buffers then die young, which spares the full collections that retaining them would cause.
-// A batch stays in its own buffer only if copying would block the event loop: it is huge, or part of
-// a whole segment that commits at once, such as the output of a compaction.
+// A huge batch stays in its own buffer, because copying it would block the event loop.
 
 import { Deque } from '../../base/deque.ts'
 import { allocTransient } from '../../base/slab.ts'
-import { IN_FLIGHT_BYTES_MAX } from '../../model/limits.ts'
 import { EncodedEntry, putEntry } from '../../model/segment/encoded-entry.ts'
 import {
   ENVELOPE_BYTES,
@@ -62,6 +60,10 @@ export class CachedEntries {
     return this.start + this.committed.size + this.pending.size
   }
 
+  get committedEnd(): number {
+    return this.start + this.committed.size
+  }
+
   push(entry: Entry): void {
     if (this.rowOf(this.end) === this.rows.length) this.resize()
     const { rows } = this
@@ -74,13 +76,12 @@ export class CachedEntries {
 
   /** Entries below `end` can no longer be popped. */
   commit(end: number): void {
-    const from = this.bytes.end
-    for (let n = this.start + this.committed.size; n < end; n++) {
+    for (let n = this.committedEnd; n < end; n++) {
       const entry = this.pending.shift()
       if (entry === undefined) return
       const { batch } = entry
       this.rows[this.rowOf(n) + POSITION] = this.bytes.end
-      if (this.staysInBuffer(batch, this.bytes.end - from)) {
+      if (this.staysInBuffer(batch)) {
         this.committed.push(entry)
         continue
       }
@@ -92,11 +93,9 @@ export class CachedEntries {
     }
   }
 
-  private staysInBuffer(batch: Uint8Array, copiedBytes: number): boolean {
-    const { length } = batch
-    if (length < LARGE_BATCH_BYTES || !fillsBuffer(batch)) return false
-    if (copiedBytes > IN_FLIGHT_BYTES_MAX) return true
-    return length >= HUGE_BATCH_BYTES && this.pool.idleBytes <= length + IDLE_BYTES_MAX
+  private staysInBuffer(batch: Uint8Array): boolean {
+    if (batch.length < HUGE_BATCH_BYTES || !fillsBuffer(batch)) return false
+    return this.pool.idleBytes <= batch.length + IDLE_BYTES_MAX
   }
 
   forgetRecent(n: number): void {

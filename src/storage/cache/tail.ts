@@ -72,8 +72,15 @@ export class TailCache {
     return entries
   }
 
-  /** Entries below `end` are committed, so they will not be dropped. */
-  commit(end: number): void {
+  /**
+   * Entries below `end` are committed, so they will not be dropped. Those that are in the file already
+   * are evicted instead of copied to pages: they may be a whole segment, such as a compaction's output.
+   */
+  commit(end: number, flushedEnd: number): void {
+    const evictEnd = Math.min(end, flushedEnd)
+    if (this.entries.committedEnd < evictEnd) {
+      while (this.start < evictEnd) this.budget.onDropped(this.evictOne(evictEnd), 0)
+    }
     this.entries.commit(end)
   }
 

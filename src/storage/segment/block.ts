@@ -1,6 +1,6 @@
 // Encodes entries as a block for one vectored write. Envelopes and most batches are copied into
 // one slab; the source may pass a large batch by reference. Yields to the event loop every few hundred
-// entries.
+// entries or few MiB.
 
 import { maxTimestamp } from '../../model/batch/header.ts'
 import { inlineBytes, putEntry } from '../../model/segment/encoded-entry.ts'
@@ -16,6 +16,7 @@ import {
 } from './format.ts'
 
 const TURN_ENTRIES = 256
+const TURN_BYTES = 2 * 1024 * 1024
 
 export interface BuiltBlock {
   readonly header: BlockHeader
@@ -80,13 +81,15 @@ export async function buildBlockFrom(
   const pieces: Piece[] = []
   let at = headerBytes.length
   let sinceTurn = 0
+  let turnAt = at
   for (const numbers of groups) {
     const piece = body.addPiece(numbers, at)
     pieces.push(piece)
     at += piece.bytes
     sinceTurn += numbers.length
-    if (sinceTurn < TURN_ENTRIES) continue
+    if (sinceTurn < TURN_ENTRIES && at - turnAt < TURN_BYTES) continue
     sinceTurn = 0
+    turnAt = at
     await options.turn()
   }
   const header: BlockHeader = {

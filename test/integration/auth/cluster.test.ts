@@ -192,12 +192,12 @@ test('a fetch that waits for many bytes uses the quota once for each record', ()
   secured(1, async (c) => {
     const { topicId } = await c.admin.admin().createTopic('t', SMALL)
     await c.user('app', topicGrant('consume', 't'))
-    await c.access.setQuota('app', { consumeBytesPerSecond: 150_000 })
+    await c.access.setQuota('app', { consumeBytesPerSecond: 110_000 })
     const partitions = [{ topicId, partition: 0, offset: 0, maxBytes: 1e6 }]
     const request = { maxWaitMs: 30_000, minBytes: 400_000, maxBytes: 1e6, partitions }
     const response = c.connection(login('app')).request(fetch, request, 40_000)
     const producer = c.admin.producer()
-    // Two thirds of the quota.
+    // Just under the quota.
     for (let i = 0; i < 40; i++) {
       await producer.send({ topic: 't', partition: 0, value: ' '.repeat(10_000) })
       await c.pause(100)

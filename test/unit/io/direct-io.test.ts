@@ -42,12 +42,13 @@ function systemError(code: string): Error {
 }
 
 /** Direct transfers open /proc/self/fd/N. With `code`, that fails; otherwise the flag is dropped. */
-function mockDirectOpen(t: TestContext, code?: string): { count: number } {
-  const opens = { count: 0 }
+function mockDirectOpen(t: TestContext, code?: string): { count: number; durable: number } {
+  const opens = { count: 0, durable: 0 }
   const { open } = fs
   t.mock.method(fs, 'open', (path: string, flags: number, ...rest: never[]) => {
     if ((flags & fs.constants.O_DIRECT) !== 0) {
       opens.count++
+      if ((flags & fs.constants.O_DSYNC) !== 0) opens.durable++
       if (code !== undefined)
         return (rest.at(-1) as unknown as (e: Error) => void)(systemError(code))
     }
@@ -304,5 +305,5 @@ test('a broker opens its WAL with O_DIRECT unless direct_io is off', onLinux, as
   await (await startBroker({ config: { direct_io: 'off' } })).stop()
   assert.equal(opens.count, 0)
   await (await startBroker()).stop()
-  assert.ok(opens.count > 0)
+  assert.equal(opens.durable, 2, 'the WAL and the journal')
 })

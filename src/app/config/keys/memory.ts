@@ -42,7 +42,8 @@ export const MEMORY_KEYS = {
     most: 268_435_456,
     section: 'Memory and flushing',
     what: 'The target size of a block in a segment file. Within a block, entries are grouped by partition.',
-    raising: 'makes single-partition reads more sequential; more data stays unflushed',
+    raising:
+      'makes single-partition reads more sequential; more data stays unflushed, and two blocks at a time are assembled in memory beside the cache',
     lowering: 'keeps less data unflushed; single-partition reads are more scattered',
   },
   flush_age_ms: {

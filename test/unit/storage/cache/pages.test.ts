@@ -21,7 +21,7 @@ function append(budget: CacheBudget, tail: TailCache, bytes: number, buffer = PA
   }
   const entry = { ...position, ...fields, batch: buffer.subarray(n, n + bytes) }
   tail.push(entry)
-  tail.commit(n + 1)
+  tail.commit(n + 1, n)
   budget.onFlushed(tail, n + 1, budget.unflushedBytes)
   return entry
 }
@@ -92,7 +92,8 @@ test('the cache does not keep a frame alive for a batch that is a small part of 
   assert.equal(isShared(tail, append(budget, tail, 40_000)), false)
 })
 
-test('a commit of a whole segment and a step of a scan copy a bounded number of bytes', () => {
+/** One small committed entry, and 100 MiB that are not committed. */
+function wholeSegment() {
   const budget = new CacheBudget(256 * MIB)
   const tail = new TailCache(budget, PLACE, 0)
   const first = append(budget, tail, 100)
@@ -100,8 +101,22 @@ test('a commit of a whole segment and a step of a scan copy a bounded number of 
     const batch = new Uint8Array(MIB / 4).fill(n)
     tail.push({ ...first, entryNumber: n, baseOffset: first.baseOffset + 2 * n, batch })
   }
-  tail.commit(tail.end)
-  assert.ok(budget.pages.residentBytes < 34 * MIB)
+  return { budget, tail }
+}
+
+test('a segment that commits at once keeps only its unflushed entries in memory', () => {
+  const { budget, tail } = wholeSegment()
+  budget.onFlushed(tail, 397, (budget.unflushedBytes / 400) * 396)
+  tail.commit(tail.end, 397)
+  assert.deepEqual([tail.start, budget.bytes], [397, budget.unflushedBytes])
+  assert.ok(budget.pages.residentBytes < 2 * MIB)
+  assert.equal(tail.read(3, 2 ** 40, MIB, tail.end), undefined)
+  assert.equal(tail.read(3, 2 ** 40 + 2 * 397, 2 * MIB, tail.end)?.length, 4)
+})
+
+test('a step of a scan copies a bounded number of bytes', () => {
+  const { tail } = wholeSegment()
+  tail.commit(tail.end, 1)
   for (let n = 1; n < tail.end; n += 3) {
     const lastBytes = tail.scanChunk(n, tail.end).map(({ batch }) => batch.at(-1))
     assert.deepEqual(
