@@ -72,6 +72,8 @@ export class PartitionQueue {
   open: ProducerBatch | undefined
   /** True during the back-off after a failure. */
   backingOff = false
+  /** The latest rejection since a batch was stored. It also holds up the batches behind its own. */
+  private rejection: EastGuardError | undefined
   private readonly options: PartitionQueueOptions
   private readonly closed: ProducerBatch[] = []
   private retries: ProducerBatch[] = []
@@ -169,6 +171,7 @@ export class PartitionQueue {
 
   onStored(batch: ProducerBatch, baseOffset: number): void {
     if (!this.leaveFlight(batch)) return
+    this.rejection = undefined
     batch.stored(this.partition, baseOffset)
     this.options.settled(batch)
   }
@@ -179,11 +182,14 @@ export class PartitionQueue {
       this.onStored(batch, -1)
       return false
     }
-    batch.lastError = error
+    const isOutOfSequence =
+      error.code === 'OUT_OF_ORDER_SEQUENCE' || error.code === 'UNKNOWN_PRODUCER_ID'
+    if (!isOutOfSequence && error.retriable) this.rejection = error
+    batch.lastError = isOutOfSequence ? (this.rejection ?? error) : error
     if (!NOT_STORED_CODES.has(error.code)) batch.inDoubt = true
     const wasFirst = this.isFirst(batch)
     if (!this.leaveFlight(batch)) return false
-    if (error.code === 'OUT_OF_ORDER_SEQUENCE' || error.code === 'UNKNOWN_PRODUCER_ID') {
+    if (isOutOfSequence) {
       if (wasFirst && batch.restarts >= RESTARTS_MAX) return this.abandon(batch, error)
       if (wasFirst) this.hasSequenceGap = true
       return this.requeue(batch)
@@ -195,13 +201,16 @@ export class PartitionQueue {
   /** Handles a request without a response. `maybeArrived`: the broker may have received it. */
   onNoResponse(batch: ProducerBatch, error: EastGuardError, maybeArrived: boolean): boolean {
     if (maybeArrived) batch.inDoubt = true
+    this.rejection = undefined
     batch.lastError = error
     if (!this.leaveFlight(batch)) return false
     return error.retriable ? this.requeue(batch) : this.abandon(batch, error)
   }
 
   /** Fails batches past their deadline. In-flight ones stay tracked until their request ends. */
-  expire(nowMs: number, errorOf: (batch: ProducerBatch) => EastGuardError): void {
+  expire(nowMs: number, timeoutError: (cause?: EastGuardError) => EastGuardError): void {
+    const errorOf = ({ lastError }: ProducerBatch): EastGuardError =>
+      timeoutError(lastError ?? this.rejection)
     for (const batch of this.inFlight) {
       if (batch.deadlineMs <= nowMs && !batch.settled)
         batch.failed(withMaybeStored(errorOf(batch), true))

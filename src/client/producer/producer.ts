@@ -452,9 +452,7 @@ export class BatchingProducer implements Producer {
       const { queue, topic } = lane
       const lastError = this.sender.producerIdErrorOf(lane)
       if (lastError !== undefined) topic.stallReporter.onFailure(queue.partition, () => lastError)
-      queue.expire(nowMs, (batch) =>
-        this.timeoutError(queue.topic, batch.lastError ?? lastError, lane),
-      )
+      queue.expire(nowMs, (cause) => this.timeoutError(queue.topic, cause ?? lastError, lane))
       this.sender.ready(lane)
     }
     for (const [name, { waiting, startedMs }] of this.lookups) {

@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
 import type { Producer } from '../../../src/client/api.ts'
+import { baseSequence } from '../../../src/model/batch/header.ts'
 import { code } from './support/error-code.ts'
 import { clusterWorld } from './support/world.ts'
 
@@ -249,6 +250,20 @@ test('a full disk on the leader does not cause repeated leader lookups', async (
   broker.refuse = () => undefined
   await w.until(sent)
   assert.deepEqual(w.cluster.values(0), ['0', '1'])
+  await w.until(w.client.close())
+})
+
+test('batches that wait behind one that a full disk refuses fail with STORAGE_FULL too', async () => {
+  const w = await clusterWorld(SHAPE)
+  const { broker } = w.cluster.member(0)
+  const producer = w.client.producer({ maxBatchRecords: 1, deliveryTimeoutMs: 5000 })
+  await w.until(producer.send({ topic: 't', value: '0' }))
+  // Like a broker, it checks the sequence before the free space.
+  broker.refuse = (batch) => (baseSequence(batch) <= 1 ? 'STORAGE_FULL' : undefined)
+  const sends = Array.from({ length: 20 }, () =>
+    producer.send({ topic: 't', value: 'x' }).catch((error: EastGuardError) => error.code),
+  )
+  assert.deepEqual(await w.until(Promise.all(sends)), Array(20).fill('STORAGE_FULL'))
   await w.until(w.client.close())
 })
 
