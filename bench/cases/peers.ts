@@ -23,6 +23,10 @@ const SYSTEMS = [
   'valkey:sync',
 ]
 
+const HELP = `
+Each system takes about five minutes per round. Peers are installed into BENCH_PEERS_DIR.
+docs/internals/performance.md describes the systems and the workloads.`
+
 interface Options extends Omit<Run, 'system' | 'nodes'> {
   readonly systems: readonly string[]
   readonly brokers: string
@@ -40,6 +44,7 @@ export async function peers(args: readonly string[]): Promise<void> {
     .option('--warmup <factor>', 'scales the warm-up times', positive, 1)
     .option('--dir <path>', 'a directory on the disk to measure', '.')
     .option('--json', 'one JSON object per run and workload; the table goes to standard error')
+    .addHelpText('after', HELP)
     .parse(args, { from: 'user' })
     .opts<Options>()
   const nodes = Number(options.brokers)

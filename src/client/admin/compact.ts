@@ -39,7 +39,7 @@ export async function compactAndWait(
     if (clock.monotonic() >= idle.atMs) {
       throw new EastGuardError(
         'TIMEOUT',
-        `${what} is waiting for a replica or for another topic's compaction`,
+        `${what} has not started: it may be waiting for a replica, a restarted broker or another topic's compaction`,
         {
           hint: 'it continues in the background; describe-cluster shows brokers that are down',
         },

@@ -62,7 +62,7 @@ export const MEMORY_KEYS = {
     choices: ['on', 'off'],
     aliases: { true: 'on', false: 'off' },
     section: 'Memory and flushing',
-    what: 'Whether the write-ahead log and large blocks of segment files bypass the page cache, which saves CPU. Turn it off if disk bandwidth is scarcer than CPU and memory. Durability is the same.',
+    what: 'Whether the write-ahead log and large blocks of segment files bypass the page cache, which saves CPU. Turn it off if disk bandwidth is scarcer than CPU and memory. Durability is the same. It needs Linux. If the file system refuses it, the broker logs "direct IO is not available" and uses the page cache.',
   },
   reserve_bytes: {
     kind: 'size',
