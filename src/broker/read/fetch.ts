@@ -153,8 +153,8 @@ export class Fetch implements Watcher {
 
   private complete(partitions: readonly FetchedPartition[]): void {
     this.completed = true
-    for (const [i, { entries }] of partitions.entries()) {
-      if (entries.length > 0) (this.parts[i]?.cursor as PartitionReader).advance(entries)
+    for (const [i, { cursor }] of this.parts.entries()) {
+      if (!(cursor instanceof EastGuardError)) cursor.advance(partitions[i]?.entries ?? NO_ENTRIES)
     }
     this.done(partitions)
   }
