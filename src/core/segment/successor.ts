@@ -70,17 +70,32 @@ export function planSuccessor(input: SuccessorInput): SuccessorPlan {
     replicas = pick()
   }
   if (replicas.length < min) {
-    const full = fullReplicas(input, alive)
-    const others = fullReplicas(input, candidates.fullBrokers?.() ?? [])
-      .filter((node) => !full.includes(node))
-      .slice(0, Math.max(0, min - full.length - replicas.length))
-    const all = [...full, ...others, ...replicas].slice(0, replicationFactor)
+    // A broker that has crashed still counts as alive and full for some seconds.
+    const usable = replicas.filter((node) => !without.has(node))
+    const healthy = withFullDisks(input, usable, (node) => !without.has(node))
+    const all = healthy.length >= min ? healthy : withFullDisks(input, replicas, () => true)
     if (all.length < min) return { tooFew: replicas.length }
     return { holder, end, why, tailFrom, replicas: all, hasFullDisks: true }
   }
   if (distrusted && replicas[0] === leader)
     replicas = [...replicas.slice(1), ...replicas.slice(0, 1)]
   return { holder, end, why, tailFrom, replicas: withBalancedLeader(input, replicas) }
+}
+
+/** Adds the segment's full replicas, and other full brokers up to the minimum. */
+function withFullDisks(
+  input: SuccessorInput,
+  replicas: readonly NodeId[],
+  isUsable: (node: NodeId) => boolean,
+): readonly NodeId[] {
+  const { view, candidates } = input
+  const { replicationFactor, minInsyncReplicas } = view.policy
+  const alive = view.segment.replicas.filter((node) => candidates.alive(node))
+  const full = fullReplicas(input, alive).filter(isUsable)
+  const others = fullReplicas(input, candidates.fullBrokers?.() ?? [])
+    .filter((node) => isUsable(node) && !full.includes(node))
+    .slice(0, Math.max(0, Math.max(1, minInsyncReplicas) - full.length - replicas.length))
+  return [...full, ...others, ...replicas].slice(0, replicationFactor)
 }
 
 function withBalancedLeader(

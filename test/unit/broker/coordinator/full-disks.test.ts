@@ -43,7 +43,25 @@ test('with two of three disks full, a full broker leads the next segment so that
   const given = { attempt: 0, end: END, highWatermark: 4, failed, why: 'follower-failed' } as const
   world.machine(1).control?.hooks.onEndProposed(key, given)
   await endsOnce(world, key)
+  assert.deepEqual(world.replicasOf(key.topicId), [2, 1])
+})
+
+test('a full follower that has failed is used again only to reach the minimum', async () => {
+  const [world, key] = await filled([1, 2, 3], [2, 3])
+  const failed = [2, 3].map((number) => ({ node: node(number), why: 'full' }))
+  const given = { attempt: 0, end: END, highWatermark: 4, failed, why: 'follower-failed' } as const
+  world.machine(1).control?.hooks.onEndProposed(key, given)
+  await endsOnce(world, key)
   assert.deepEqual(world.replicasOf(key.topicId), [3, 2, 1])
+})
+
+test('with all disks full, the next segment does not wait for a follower that has crashed', async () => {
+  const [world, key] = await filled([1, 2, 3], [1, 2, 3])
+  const failed = [{ node: node(3), why: 'its connection is closed' }]
+  const given = { attempt: 0, end: END, highWatermark: 4, failed, why: 'follower-failed' } as const
+  world.machine(1).control?.hooks.onEndProposed(key, given)
+  await endsOnce(world, key)
+  assert.deepEqual(world.replicasOf(key.topicId), [1, 2])
 })
 
 test('without space for staging, the roll is cancelled and no replica is fenced', async () => {
