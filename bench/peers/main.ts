@@ -62,7 +62,15 @@ async function createTopic(
 ): Promise<Records> {
   const topic = `${prefix}-${partitions}`
   await system.create(topic, partitions)
-  return { topics: [topic], valueBytes, keyed: partitions > 1 }
+  const records = { topics: [topic], valueBytes, keyed: partitions > 1 }
+  if (records.keyed) await waitForLeaders(records, 200)
+  return records
+}
+
+/** A Java producer that starts before Kafka's new partitions have leaders can stall until it fails. */
+async function waitForLeaders(records: Records, sends: number): Promise<void> {
+  const send = sender(system, records)
+  await Promise.all(Array.from({ length: sends }, (_, n) => servers.retry(() => send(n))))
 }
 
 async function tiny(partitions: number): Promise<Figures> {
@@ -98,9 +106,7 @@ async function platform(): Promise<Figures> {
   const topics = Array.from({ length: 40 }, (_, i) => `platform-${i}`)
   const records = { topics, valueBytes: 800, keyed: true }
   await Promise.all(topics.map((topic, i) => system.create(topic, i < 20 ? 11 : 10)))
-  // Waits until every partition has a leader and the generator knows it.
-  const send = sender(system, records)
-  await Promise.all(Array.from({ length: 2000 }, (_, n) => servers.retry(() => send(n))))
+  await waitForLeaders(records, 2000)
   await generator.closedLoop(records, 400, seconds, 2000)
   const start = await generator.fixedRate(records, 3500, START_SECONDS)
   const warmupSeconds = WARMUP_SECONDS.platform * run.warmup - START_SECONDS
