@@ -3,6 +3,7 @@
 // from this file.
 
 import { STARTUP_ERRORS } from './startup-errors.ts'
+import { TRANSACTION_ERRORS } from './transaction-errors.ts'
 
 export interface ErrorKind {
   readonly number: number
@@ -429,8 +430,9 @@ const REQUEST_ERRORS = {
   },
 } as const
 
-export const ERRORS: typeof REQUEST_ERRORS & typeof STARTUP_ERRORS = {
+export const ERRORS: typeof REQUEST_ERRORS & typeof TRANSACTION_ERRORS & typeof STARTUP_ERRORS = {
   ...REQUEST_ERRORS,
+  ...TRANSACTION_ERRORS,
   ...STARTUP_ERRORS,
 }
 

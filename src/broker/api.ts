@@ -14,6 +14,7 @@ import type { LoginApi } from './api/login.ts'
 import type { OffsetsApi } from './api/offsets.ts'
 import type { RecordsApi } from './api/records.ts'
 import type { TopicsApi } from './api/topics.ts'
+import type { TransactionsApi } from './api/transactions.ts'
 import type { MemoryBudget } from './memory/budget.ts'
 
 export interface BrokerApi {
@@ -28,6 +29,7 @@ export interface BrokerApi {
   readonly offsets: OffsetsApi
   readonly groups: GroupsApi
   readonly kafkaGroups: KafkaGroupsApi
+  readonly transactions: TransactionsApi
   readonly cluster: ClusterApi
   readonly login: LoginApi
   readonly access: AccessApi
@@ -44,7 +46,14 @@ export * from './api/request-context.ts'
 export type * from './api/topics.ts'
 export { msUntilAlignedTick } from './common/aligned-tick.ts'
 export { toEastGuardError } from './common/errors.ts'
-export { ACKS_ALL, ACKS_LEADER, ACKS_NONE, KEY_HASH_MAX, type ProduceSink } from './common/sinks.ts'
+export {
+  ACKS_ALL,
+  ACKS_LEADER,
+  ACKS_NONE,
+  KEY_HASH_MAX,
+  type ProduceSink,
+  type TransactionalWrite,
+} from './common/sinks.ts'
 export type { MemoryBudget } from './memory/budget.ts'
 export {
   type BuildKind,
@@ -56,6 +65,7 @@ export {
 export type { Charge } from './memory/pool.ts'
 export * from './memory/request-cost.ts'
 export type { TopicRef } from './metadata/types.ts'
+export { hasTransactions } from './read/committed.ts'
 export type { FetchedPartition } from './read/fetch.ts'
 export type { PartitionReader } from './read/partition-reader.ts'
 export { memoryOf } from './read/response-memory.ts'

@@ -11,13 +11,14 @@ import { makeContext } from './context.ts'
 import { LocalReplicas } from './control/local-replicas.ts'
 import { DataPlane } from './data-plane.ts'
 import { Router } from './forwarding/router.ts'
+import { TransactionOutcomes } from './forwarding/transaction-outcomes.ts'
 import { registerGauges } from './gauges.ts'
 import { GroupService } from './groups/group-log.ts'
 import { KafkaGroupCoordinator } from './groups/kafka/coordinator.ts'
 import { OffsetCoordinator } from './groups/offset-coordinator.ts'
 import { nativeMembers, offsetsApi } from './groups/offset-service.ts'
 import { SystemTopics } from './groups/system-topics.ts'
-import { MaintenanceScheduler } from './maintenance/maintenance-scheduler.ts'
+import { isAlone, MaintenanceScheduler } from './maintenance/maintenance-scheduler.ts'
 import { StorageGarbageCollector } from './maintenance/storage-garbage-collector.ts'
 import { SystemMaintenance } from './maintenance/system-maintenance.ts'
 import { exportMetrics } from './monitoring/exporter.ts'
@@ -39,12 +40,14 @@ import { type Services, secureApi } from './secure-api.ts'
 import { clusterApi } from './service/cluster-service.ts'
 import type { ServiceDeps } from './service/dependencies.ts'
 import { LocalPartitions } from './service/local-partitions.ts'
+import { ProducerIds } from './service/producer-ids.ts'
 import { recordsApi } from './service/record-service.ts'
 import { TopicCreator } from './service/topic-creator.ts'
 import { TopicList } from './service/topic-list.ts'
 import { topicsApi } from './service/topic-service.ts'
 import { Stager } from './staging/stager.ts'
 import { TopicLifecycle } from './topic-lifecycle.ts'
+import { Transactions } from './transactions/transactions.ts'
 import { NO_PEERS } from './transport/data/types.ts'
 
 export class Broker {
@@ -61,6 +64,7 @@ export class Broker {
   private readonly context: RangeContext
   private readonly kafkaGroups: KafkaGroupCoordinator
   private readonly groups: GroupService
+  private readonly transactions: Transactions
   private readonly stager: Stager
   private readonly collector: StorageGarbageCollector
   private readonly staleWatch: StaleReplicaMonitor
@@ -130,7 +134,9 @@ export class Broker {
     this.kafkaGroups = new KafkaGroupCoordinator(parts.ports, offsets, systemTopics)
     this.systemMaintenance = new SystemMaintenance({ ...parts, options, systemTopics, offsets })
     this.lifecycle.start()
-    this.compactor = new Compactor(options, parts, context, runtimes, calls)
+    const router = new Router(calls, clock)
+    const outcomes = new TransactionOutcomes(router, runtimes)
+    this.compactor = new Compactor(options, { ...parts, outcomes }, context, runtimes, calls)
     this.unlisten = parts.metadata.onChange((changed) => {
       for (const topicId of changed) {
         this.lifecycle.onTopicChanged(topicId)
@@ -142,10 +148,31 @@ export class Broker {
     // Limits file reads across all clients.
     const reads = new FileReads(parts.memory.limits.fileReadBytes)
     const local = { ...parts, options, runtimes, reads, isStopped: () => this.stopped }
-    this.partitions = new LocalPartitions({ ...local, context })
-    const router = new Router(calls, clock)
+    const producerIds = new ProducerIds(parts.metadata)
+    this.transactions = new Transactions({
+      ...local,
+      router,
+      systemTopics,
+      offsets,
+      kafkaGroups: this.kafkaGroups,
+      transactionalLeaders: context.transactionalLeaders,
+      now: () => parts.wallClocks.now(isAlone(parts.metadata, options)),
+      allocateProducerId: () => producerIds.allocate(),
+      commit: () => {
+        if (!this.stopped) parts.store.commit()
+      },
+    })
+    const { verifier } = this.transactions
+    this.partitions = new LocalPartitions({ ...local, context, outcomes, verifier })
     const { produceBudget } = context
-    const records = recordsApi({ ...local, partitions: this.partitions, produceBudget, router })
+    const records = recordsApi({
+      ...local,
+      partitions: this.partitions,
+      produceBudget,
+      router,
+      producerIds,
+      outcomes,
+    })
     const totals = new TopicTotals(parts.metadata)
     const shared = { ...parts, options, context, control: this.control, records, totals }
     this.monitor = new Monitor({ ...shared, runtimes, offsets })
@@ -168,6 +195,7 @@ export class Broker {
       offsets: offsetsApi({ systemTopics, calls }, offsets),
       groups: this.groups.api,
       kafkaGroups: this.kafkaGroups.api,
+      transactions: this.transactions.api,
       cluster: clusterApi(deps),
     }
     this.audit = new AuditLog(parts.auth?.auditLog ?? parts.ports.log, clock)
@@ -217,6 +245,7 @@ export class Broker {
     this.monitor.stop()
     this.kafkaGroups.stop()
     this.groups.stop()
+    this.transactions.stop()
     this.systemMaintenance.stop()
     // The tasks awaited below may be waiting for a segment to be sealed.
     this.parts.store.stopWaitingForSpace()

@@ -48,6 +48,7 @@ export function makeContext(
     produceBudget: new ProduceQueueBudget(options.queuedProduceBytesMax),
     systemProduceBudget: new ProduceQueueBudget(options.queuedProduceBytesMax / 4),
     blockedLeaders: new BlockedLeaders(),
+    transactionalLeaders: new Set(),
     ticker: new LeaderTicker(
       clock,
       detector,

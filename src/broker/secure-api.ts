@@ -9,6 +9,7 @@ import { Guard } from './auth/guard.ts'
 import { loginApi } from './auth/login.ts'
 import type { Rules } from './auth/rule.ts'
 import { CLUSTER_RULES, RECORD_RULES, TOPIC_RULES } from './auth/rules.ts'
+import { TRANSACTION_RULES } from './auth/transaction-rules.ts'
 import type { BrokerParts } from './parts.ts'
 import type { TopicRuntimes } from './range/topic-runtimes.ts'
 
@@ -26,6 +27,7 @@ const RULES: { readonly [Area in keyof Guarded]-?: Rules<Guarded[Area]> } = {
   offsets: OFFSET_RULES,
   records: RECORD_RULES,
   topics: TOPIC_RULES,
+  transactions: TRANSACTION_RULES,
 }
 
 export function secureApi(
@@ -36,7 +38,7 @@ export function secureApi(
 ): BrokerApi {
   if (auth === undefined) return { ...services, login: DISABLED_LOGIN, access: DISABLED_ACCESS }
   const deps = { auth, metadata, ports }
-  const guard = new Guard(deps, runtimes, services.offsets, audit)
+  const guard = new Guard(deps, runtimes, services, audit)
   const access = accessApi(deps, wallClocks)
   const areas = (Object.keys(RULES) as (keyof Guarded)[]).map((area) => [
     area,

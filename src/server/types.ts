@@ -60,6 +60,7 @@ export interface ServerSettings
       | 'defaultReplicationFactor'
       | 'retentionCheckMs'
       | 'offsetsRetentionMs'
+      | 'transactions'
       | 'metricsNames'
       | 'scrub'
       | 'compaction'

@@ -159,6 +159,10 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     autoBalance: config.autoBalance === 'on',
     metricsNames: config.metricsNames === 'auto' ? undefined : config.metricsNames === 'on',
     offsetsRetentionMs: config.offsetsRetentionMs,
+    transactions: {
+      timeoutMsMax: config.transactionMaxTimeoutMs,
+      idExpiryMs: config.transactionalIdExpiryMs,
+    },
     retentionCheckMs: config.retentionCheckMs,
     compaction: {
       memoryBytes: config.compactionMemoryBytes,

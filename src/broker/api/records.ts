@@ -3,7 +3,10 @@
 import type { EastGuardError } from '../../base/errors.ts'
 import type { ProducerStatus } from '../../core/producers/types.ts'
 import type { TopicId } from '../../model/ids.ts'
+import type { Entry } from '../../model/segment/entry.ts'
+import type { Isolation } from '../../model/transaction/types.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
+import type { EntriesWithAborts, Outcomes } from '../read/committed.ts'
 import type { ReadState } from '../read/file-reads.ts'
 import type { PartitionReader } from '../read/partition-reader.ts'
 import type { FoundOffset } from '../read/time-search.ts'
@@ -13,6 +16,8 @@ export interface ReadPosition {
   readonly topicId: TopicId
   readonly partition: number
   readonly offset: number
+  /** Default: `committed`. */
+  readonly isolation?: Isolation | undefined
 }
 
 export interface OffsetQuery {
@@ -22,6 +27,8 @@ export interface OffsetQuery {
   readonly at: 'earliest' | 'latest' | number
   /** Resumes a timestamp search at the segment named by another broker's NOT_REPLICA. */
   readonly fromSegment?: number
+  /** Unless `uncommitted`, the log ends at the last stable offset. */
+  readonly isolation?: Isolation | undefined
 }
 
 /** Stands for a client that is not known yet, or for several that share a connection. */
@@ -73,6 +80,13 @@ export interface RecordsApi {
   ): Promise<readonly ProducerStatus[]>
   /** Returns the error instead of throwing it, because it affects only this partition. */
   openReader(context: RequestContext, position: ReadPosition): PartitionReader | EastGuardError
+  /** For a partition that the caller has just read. Undefined if it has had no transaction. */
+  transactionBounds(
+    topicId: TopicId,
+    partition: number,
+  ): Pick<Outcomes, 'stableOffset' | 'highWatermark'> | undefined
+  /** Finds the aborts of entries that the caller has just read with the isolation `stable`. */
+  findAborts(topicId: TopicId, entries: readonly Entry[]): Promise<EntriesWithAborts>
   /** While paused, no file read starts for this caller. Once closed, its reads fail. */
   setReadState(context: RequestContext, state: ReadState): void
   /** Adds a fetch to the request metrics. `startFetch` calls it. */

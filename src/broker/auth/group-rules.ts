@@ -19,7 +19,7 @@ import {
   requiresCurrent,
 } from './rule.ts'
 
-function consuming(group: string, partitions: readonly TopicPartition[]): Permission[] {
+export function consuming(group: string, partitions: readonly TopicPartition[]): Permission[] {
   const topicIds = new Set(partitions.map(({ topicId }) => topicId))
   return [
     onGroup('consume', group),

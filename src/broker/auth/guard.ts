@@ -6,10 +6,12 @@ import { explain, findGrant } from '../../model/access/grants.ts'
 import type { AccessOperation, Action, User } from '../../model/access/types.ts'
 import { GROUP_NAME_MAX } from '../../model/group/name.ts'
 import type { TopicId } from '../../model/ids.ts'
+import { isSystemTopic } from '../../model/topic/name.ts'
 import type { Tier } from '../../model/topic/policy.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
 import type { RequestContext } from '../api/request-context.ts'
+import type { TransactionsApi } from '../api/transactions.ts'
 import type { TopicRef } from '../metadata/types.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { AuditLog } from './audit.ts'
@@ -29,6 +31,7 @@ export class Guard {
   readonly runtimes: TopicRuntimes
   /** Without authorisation. */
   readonly offsets: OffsetsApi
+  readonly transactions: TransactionsApi
   private readonly deps: AuthDependencies
   /** Users and topics are immutable, so a change to either one misses this cache. */
   private readonly allowed = {
@@ -39,10 +42,11 @@ export class Guard {
   constructor(
     deps: AuthDependencies,
     runtimes: TopicRuntimes,
-    offsets: OffsetsApi,
+    services: Pick<Guard, 'offsets' | 'transactions'>,
     audit: AuditLog,
   ) {
-    this.offsets = offsets
+    this.offsets = services.offsets
+    this.transactions = services.transactions
     this.deps = deps
     this.runtimes = runtimes
     this.audit = audit
@@ -142,6 +146,12 @@ export class Guard {
     if (!('topicId' in permission)) return permission
     const topic = this.deps.metadata.state.topics.get(permission.topicId)
     return topic && { operation: permission.operation, resource: 'topic', name: topic.name }
+  }
+
+  /** System topics are critical too, but brokers write them. */
+  isCritical(topicId: TopicId): boolean {
+    const topic = this.deps.metadata.state.topics.get(topicId)
+    return topic?.policy.tier === 'critical' && !isSystemTopic(topic.name)
   }
 
   private tierOf({ name }: Action): Tier | undefined {

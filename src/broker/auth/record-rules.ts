@@ -8,7 +8,7 @@ import type { RecordsApi } from '../api/records.ts'
 import type { ProduceSink } from '../common/sinks.ts'
 import { sessionOf } from './guard.ts'
 import { GuardedReader } from './guarded-reader.ts'
-import { onTopic, type Rule } from './rule.ts'
+import { onTopic, onTransactionalId, type Rule } from './rule.ts'
 
 /** A producer further over its quota than this is refused instead of delayed. */
 const DELAY_MS_MAX = 2000
@@ -23,6 +23,12 @@ export const produceRule: Rule<RecordsApi['produce']> =
     if (!session || !user || !topic || !guard.mayTransfer(user, 'produce', topic)) {
       const topicId = toHex(topicIdBytes.subarray(topicIdAt, topicIdAt + 16)) as TopicId
       const { code, message } = guard.denial(context, name, onTopic('produce', { topicId }))
+      return sink.refused(slot, code, message)
+    }
+    const onId =
+      request.transaction && onTransactionalId('produce', request.transaction.transactionalId)
+    if (onId !== undefined && !guard.allows(context, onId)) {
+      const { code, message } = guard.denial(context, name, onId)
       return sink.refused(slot, code, message)
     }
     const rate = user.quota.produceBytesPerSecond

@@ -30,6 +30,10 @@ export function onGroup(operation: AccessOperation, name: string): Action {
   return { operation, resource: 'group', name }
 }
 
+export function onTransactionalId(operation: AccessOperation, name: string): Action {
+  return { operation, resource: 'transactional-id', name }
+}
+
 /** For calls that reveal nothing and change nothing of another client. */
 export function unrestricted<Call>(call: Call): Call {
   return call

@@ -34,6 +34,9 @@ export const RECORD_RULES: Rules<RecordsApi> = {
   commit: unrestricted,
   allocateProducerId: requires(() => []),
   openReader: openReaderRule,
+  // Listeners call these two only after a read that was allowed.
+  transactionBounds: unrestricted,
+  findAborts: unrestricted,
   setReadState: unrestricted,
   observeFetch: unrestricted,
   findOffsets: findOffsetsRule,

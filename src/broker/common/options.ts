@@ -85,6 +85,8 @@ export interface BrokerOptions extends ReplicationOptions {
   readonly retentionCheckMs: number
   /** Absent: committed offsets never expire. */
   readonly offsetsRetentionMs?: number | undefined
+  /** Absent: Kafka's defaults. */
+  readonly transactions?: { readonly timeoutMsMax: number; readonly idExpiryMs: number } | undefined
   /** Absent: no background scrub, and no rate limit for requested ones. */
   readonly scrub?: { readonly intervalMs: number; readonly bytesPerSecond: number } | undefined
   /** Absent: a small key map and no rate limit. */

@@ -31,6 +31,16 @@ export interface ProduceRequest {
   /** Quotas and metrics replace it with a sink that wraps it. */
   sink: ProduceSink
   readonly slot: number
+  /** Required for a transactional batch. */
+  readonly transaction?: TransactionalWrite
+  /** Set by the broker for a marker: the serial of the transaction that it ends. */
+  readonly markerSerial?: number
+}
+
+export interface TransactionalWrite {
+  readonly transactionalId: string
+  /** Whether the write adds its partition to the transaction. Otherwise the producer has. */
+  readonly addsPartition: boolean
 }
 
 export const KEY_HASH_MAX = 0xffffffff

@@ -2,6 +2,7 @@
 // partition.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import { firstDirtyOffset } from '../../core/metadata/compaction.ts'
 import { lastSegment } from '../../core/metadata/topic.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -9,8 +10,10 @@ import {
   type CompactionProgress,
   overlap,
   type PartitionSpan,
+  partitionsOf,
 } from '../../model/topic/compaction.ts'
 import { compactionLagLimit, isCompacted, MIB } from '../../model/topic/policy.ts'
+import { TRANSACTIONS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import { toEastGuardError } from '../common/errors.ts'
@@ -27,12 +30,12 @@ import { lagDeadline } from './lag-deadline.ts'
 import { type CompactionRequest, IS_COMPACTING, REQUEST, STATUS_MS } from './methods.ts'
 import { OnDemandWorker } from './on-demand-worker.ts'
 import {
-  firstDirtyOffset,
   hasPendingWork,
   inputsOf,
   isDirty,
   openReplicasOf,
   type Plan,
+  type PlanOptions,
   planJobs,
   totalBytes,
 } from './plan.ts'
@@ -78,7 +81,7 @@ export class Compactor {
 
   constructor(
     options: BrokerOptions,
-    parts: Pick<JobDeps, 'memory' | 'metadata' | 'ports' | 'wallClocks'>,
+    parts: Pick<JobDeps, 'memory' | 'metadata' | 'outcomes' | 'ports' | 'wallClocks'>,
     context: RangeContext,
     runtimes: TopicRuntimes,
     calls: PeerCalls,
@@ -88,7 +91,16 @@ export class Compactor {
     const pacer = new ScrubPacer(clock, bytesPerSecond)
     const replica = new CompactionReplica(context, calls, pacer)
     const worker = new OnDemandWorker(clock, parts.ports.compactionWorker)
-    this.deps = { ...parts, calls, pacer, replica, worker, buffer: new ChunkBuffer(), memoryBytes }
+    this.deps = {
+      ...parts,
+      runtimes,
+      calls,
+      pacer,
+      replica,
+      worker,
+      buffer: new ChunkBuffer(),
+      memoryBytes,
+    }
     this.options = options
     this.runtimes = runtimes
     this.completed = metrics.counter('eastguard_compactions_total', 'Completed compaction jobs')
@@ -141,9 +153,9 @@ export class Compactor {
     return openReplicasOf(topic, span)[0] === this.options.nodeId
   }
 
-  private plans(topic: Topic | undefined, assumeSettled?: boolean): Plan[] {
+  private plans(topic: Topic | undefined, options?: PlanOptions): Plan[] {
     if (topic === undefined || !isCompacted(topic.policy)) return []
-    return planJobs(topic, this.now(), assumeSettled)
+    return planJobs(topic, this.now(), options)
   }
 
   private now(): ClusterTime {
@@ -211,13 +223,17 @@ export class Compactor {
     const { requested, failures } = tracked
     const topic = this.topic(topicId)
     const isLeader = topic?.active.some((range) => this.leads(topic, range)) === true
-    const due = (isLeader ? this.plans(topic) : []).filter(
-      (plan) =>
-        this.leads(plan.topic, plan) &&
-        (isDirty(plan) ||
-          hasPendingWork(plan, requested) ||
-          lagDeadline(plan.topic, plan.ranges, plan.now).dueInMs <= 0),
-    )
+    const isDue = (plan: Plan): boolean =>
+      this.leads(plan.topic, plan) &&
+      (isDirty(plan) ||
+        hasPendingWork(plan, requested) ||
+        lagDeadline(plan.topic, plan.ranges, plan.now).dueInMs <= 0)
+    let due = (isLeader ? this.plans(topic) : []).filter(isDue)
+    if (due.length > 0 && this.deps.metadata.state.topicsByName.has(TRANSACTIONS_TOPIC)) {
+      const stableOffsets = await this.stableOffsets(due)
+      const stable = this.plans(topic, { stableOffsets }).filter(isDue)
+      due = stable.filter((plan) => partitionsOf(plan).every((each) => stableOffsets.has(each)))
+    }
     for (const partition of failures.keys()) {
       if (!due.some((plan) => plan.firstPartition === partition)) failures.delete(partition)
     }
@@ -229,6 +245,20 @@ export class Compactor {
       if (this.deps.pacer.stopped) return
       await this.abortOrphans(topicId)
     }
+  }
+
+  /** Leaves out the ranges that cannot be reached. */
+  private async stableOffsets(plans: readonly Plan[]): Promise<ReadonlyMap<number, number>> {
+    const lookups = plans.flatMap((plan) => {
+      const runtime = this.runtimes.get(plan.topic.topicId)
+      return plan.topic.active.flatMap((range) =>
+        runtime !== undefined && overlap(range, plan)
+          ? this.deps.outcomes.stableOffsets({ runtime, partition: range.firstPartition })
+          : [],
+      )
+    })
+    const results = await Promise.allSettled(lookups)
+    return new Map(results.flatMap((each) => (each.status === 'fulfilled' ? [...each.value] : [])))
   }
 
   /** Aborts jobs that have failed or lost their broker, which deletes their outputs. */
@@ -307,7 +337,7 @@ export class Compactor {
     this.checkSoon(topicId)
     const isPending =
       unrolled.length > 0 ||
-      this.plans(topic, true).some((plan) => hasPendingWork(plan, endOffsets))
+      this.plans(topic, { assumeSettled: true }).some((plan) => hasPendingWork(plan, endOffsets))
     if (!isPending) {
       const isClean = endOffsets.every(
         (end, partition) => firstDirtyOffset(topic, partition) >= end,

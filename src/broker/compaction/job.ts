@@ -2,10 +2,15 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { CompactedSegment, Replacement } from '../../core/metadata/commands.ts'
-import { checkpointOf, departedReplica, replicasNeeded } from '../../core/metadata/compaction.ts'
+import {
+  checkpointOf,
+  departedReplica,
+  firstDirtyOffset,
+  replicasNeeded,
+} from '../../core/metadata/compaction.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import { type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
-import type { Topic } from '../../core/metadata/types.ts'
+import type { Range, Topic } from '../../core/metadata/types.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Entry } from '../../model/segment/entry.ts'
@@ -16,8 +21,11 @@ import { entriesBytes } from '../../wire/data/entries.ts'
 import type { FilterRequest, FilterResponse, FilterState } from '../common/filter-messages.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
+import type { TransactionOutcomes } from '../forwarding/transaction-outcomes.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+import type { TopicRuntimes } from '../range/topic-runtimes.ts'
+import { committedEntries, endOf, hasTransactions } from '../read/committed.ts'
 import type { ScrubPacer } from '../repair/scrub-pacer.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import type { ChunkBuffer } from './chunk-buffer.ts'
@@ -26,7 +34,6 @@ import { CALL_MS, type InputPosition, READ_INPUT } from './methods.ts'
 import type { OnDemandWorker } from './on-demand-worker.ts'
 import { OutputWriter } from './output.ts'
 import {
-  firstDirtyOffset,
   firstFrom,
   hasTombstoneDeadline,
   inputsOf,
@@ -46,6 +53,8 @@ export interface JobDeps {
   readonly ports: BrokerPorts
   readonly wallClocks: WallClocks
   readonly calls: PeerCalls
+  readonly runtimes: TopicRuntimes
+  readonly outcomes: TransactionOutcomes
   readonly pacer: ScrubPacer
   readonly replica: CompactionReplica
   readonly worker: OnDemandWorker<FilterRequest, FilterResponse>
@@ -55,6 +64,21 @@ export interface JobDeps {
 }
 
 type Chain = readonly SegmentOfPartition[]
+
+/** An output that is being written. */
+interface Target {
+  readonly fields: { segment: number; generation: number; firstOffsets: number[] }
+  readonly belowSegment: number
+  readonly writer: OutputWriter
+  readonly isFirst: boolean
+  openedAtMs: number | undefined
+}
+
+interface Rewrite {
+  readonly range: Range
+  readonly targets: readonly Target[]
+  readonly replacement: Replacement & { readonly outputs: CompactedSegment[] }
+}
 
 export class Job {
   readonly plan: Plan
@@ -87,17 +111,20 @@ export class Job {
     const { metadata, wallClocks } = this.deps
     const { plan } = this
     await this.begin()
-    const replacements: Replacement[] = []
+    const ranges = plan.ranges.toSorted((a, b) => a.range.range - b.range.range)
+    const rewrites = ranges.map((rangePlan) => this.prepare(rangePlan))
     await this.deps.worker.use(async (worker) => {
-      for (const rangePlan of plan.ranges) {
-        const inputs = rangePlan.inputs.map(({ segment }) => segment)
-        replacements.push({
-          range: rangePlan.range.range,
-          inputs,
-          outputs: await this.rewrite(rangePlan, worker),
-        })
+      for (const partition of partitionsOf(plan)) {
+        const holders = rewrites.filter(
+          ({ range }) => range.firstPartition <= partition && partition < range.endPartition,
+        )
+        await this.rewrite(partition, holders, worker)
+        for (const rewrite of holders) {
+          if (rewrite.range.endPartition === partition + 1) await this.finish(rewrite)
+        }
       }
     })
+    const replacements = rewrites.map(({ replacement }) => replacement)
     await metadata.readBarrier({ topicId: plan.topic.topicId })
     if (departedReplica(this.currentTopic(), replacements) !== undefined) throw replicaLeft()
     const nowMs = wallClocks.latest()
@@ -138,44 +165,53 @@ export class Job {
     if (!isCurrent) throw new EastGuardError('METADATA_CONFLICT', 'the segments have changed')
   }
 
-  private async rewrite(
-    { range, outputs }: RangePlan,
-    worker: FilterWorker,
-  ): Promise<CompactedSegment[]> {
+  private prepare({ range, inputs, outputs }: RangePlan): Rewrite {
     const { topic } = this.plan
-    const last = outputs.at(-1)
-    if (last === undefined) return []
-    const targets = outputs.map(({ segment, belowSegment }) => {
+    const targets = outputs.map(({ segment, belowSegment }, index) => {
       const generation = this.generation + this.nextOutput++
-      const fields = { segment, generation, firstOffsets: [] as number[], openedAtMs: 0 }
+      const fields = { segment, generation, firstOffsets: [] }
       const key = { topicId: topic.topicId, range: range.range, segment: storageNumber(fields) }
-      return {
-        fields,
-        belowSegment,
-        writer: new OutputWriter(this.deps.calls, key, openReplicasOf(topic, range)),
-      }
+      const writer = new OutputWriter(this.deps.calls, key, openReplicasOf(topic, range))
+      return { fields, belowSegment, writer, isFirst: index === 0, openedAtMs: undefined }
     })
-    for (const partition of partitionsOf(range)) {
-      await this.pause(0)
-      const chain = segmentsOf(topic, partition)
-      const dirtyEnd = firstFrom(chain, last.belowSegment).firstOffset
-      const cleaner = this.cleaner(worker, partition, chain, dirtyEnd)
-      this.addProgress(await cleaner.mapKeys())
-      for (const { fields, belowSegment, writer } of targets) {
-        const { firstOffset, segment } = firstFrom(chain, fields.segment)
-        fields.firstOffsets.push(firstOffset)
-        // Retention takes this as the time when the previous output was sealed.
-        fields.openedAtMs = Math.max(fields.openedAtMs, segment.openedAtMs)
-        const next = firstFrom(chain, belowSegment)
-        await cleaner.copy(firstOffset, next.firstOffset, next.segment.segment - 1, writer)
-      }
-      this.cleaned.set(partition, cleaner.state)
+    const numbers = inputs.map(({ segment }) => segment)
+    return { range, targets, replacement: { range: range.range, inputs: numbers, outputs: [] } }
+  }
+
+  /** `holders` are the partition's ranges, oldest first. */
+  private async rewrite(
+    partition: number,
+    holders: readonly Rewrite[],
+    worker: FilterWorker,
+  ): Promise<void> {
+    const targets = holders.flatMap((holder) => holder.targets)
+    const last = targets.at(-1)
+    if (last === undefined) return
+    await this.pause(0)
+    const chain = segmentsOf(this.plan.topic, partition)
+    const dirtyEnd = firstFrom(chain, last.belowSegment).firstOffset
+    const cleaner = this.cleaner(worker, partition, chain, dirtyEnd)
+    this.addProgress(await cleaner.mapKeys())
+    for (const target of targets) {
+      const { fields, belowSegment, writer } = target
+      const { firstOffset, segment } = firstFrom(chain, fields.segment)
+      fields.firstOffsets.push(firstOffset)
+      // Retention takes this as the time when the previous output was sealed. Without a previous
+      // one, it takes it as the age of the oldest record.
+      const choose = target.isFirst ? Math.min : Math.max
+      target.openedAtMs = choose(target.openedAtMs ?? segment.openedAtMs, segment.openedAtMs)
+      const next = firstFrom(chain, belowSegment)
+      await cleaner.copy(firstOffset, next.firstOffset, next.segment.segment - 1, writer)
     }
-    const segments: CompactedSegment[] = []
-    for (const { fields, writer } of targets)
-      segments.push({ ...fields, ...(await writer.finish()) })
-    for (const { bytes } of segments) this.bytesWritten += bytes
-    return segments
+    this.cleaned.set(partition, cleaner.state)
+  }
+
+  private async finish({ targets, replacement }: Rewrite): Promise<void> {
+    for (const { fields, openedAtMs = 0, writer } of targets) {
+      const output = { ...fields, openedAtMs, ...(await writer.finish()) }
+      replacement.outputs.push(output)
+      this.bytesWritten += output.bytes
+    }
   }
 
   private cleaner(
@@ -220,17 +256,30 @@ export class Job {
     const { range, segment } = source
     const { topicId } = this.plan.topic
     const key = { topicId, range: range.range, segment: storageNumber(segment) }
-    const entries = await this.read({ key, partition, offset: from }, segment.replicas)
-    await this.pause(entriesBytes(entries))
-    const batches: Uint8Array[] = []
+    const read = await this.read({ key, partition, offset: from }, segment.replicas)
+    await this.pause(entriesBytes(read))
+    const entries = read.filter(({ recordCount }) => recordCount > 0)
     let offset = from
-    for (const { batch, baseOffset, recordCount } of entries) {
-      if (recordCount === 0) continue
+    for (const { baseOffset, recordCount } of entries) {
       if (baseOffset > offset) throw missing(partition, offset)
       offset = baseOffset + recordCount
-      batches.push(batch)
     }
-    return batches
+    return (await this.withoutAborted(partition, entries)).map(({ batch }) => batch)
+  }
+
+  /** Aborted records must not replace a key's value. Outputs hold no markers and no producer ids. */
+  private async withoutAborted(
+    partition: number,
+    entries: readonly Entry[],
+  ): Promise<readonly Entry[]> {
+    if (!hasTransactions(entries)) return entries
+    const runtime = this.deps.runtimes.get(this.plan.topic.topicId)
+    if (runtime === undefined) throw new EastGuardError('UNKNOWN_TOPIC', 'the topic was deleted')
+    const [from, to] = [(entries[0] as Entry).baseOffset, endOf(entries)]
+    const outcomes = await this.deps.outcomes.find({ runtime, partition }, from, to)
+    const committed = committedEntries(entries, outcomes)
+    if (endOf(committed) === to) return committed
+    throw new EastGuardError('NOT_READY', `partition ${partition} has an open transaction`)
   }
 
   private async read(at: InputPosition, replicas: readonly NodeId[]): Promise<readonly Entry[]> {

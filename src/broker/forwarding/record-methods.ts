@@ -4,6 +4,8 @@ import * as z from 'zod'
 import * as s from '../../base/schema.ts'
 import { TOPIC_ID } from '../../model/id-bytes.ts'
 import type { Entry } from '../../model/segment/entry.ts'
+import { ABORT } from '../../model/transaction/marker.ts'
+import { ISOLATIONS } from '../../model/transaction/types.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 import { ERROR_CODEC } from '../rpc/method.ts'
 
@@ -33,7 +35,9 @@ const ENTRY: s.Schema<Entry> = {
 }
 
 const PARTITION = z.object({ topicId: JSON_TOPIC_ID, partition: z.number() })
-const POSITION = PARTITION.extend({ offset: z.number() })
+/** Release 0.1.0 neither sends nor reads it. */
+const ISOLATION = { isolation: z.enum(ISOLATIONS).optional() }
+const POSITION = PARTITION.extend({ offset: z.number(), ...ISOLATION })
 
 /** Reads without waiting. With `maxBytes` 0 it only checks the offset and reports the end. */
 export const READ = {
@@ -52,9 +56,30 @@ export const FIND_OFFSET = {
     PARTITION.extend({
       at: z.union([z.enum(['earliest', 'latest']), z.number()]),
       fromSegment: z.number().exactOptional(),
+      ...ISOLATION,
     }),
   ),
   response: json(z.object({ offset: z.number(), timestamp: z.number() })),
+}
+
+/** From a replica of the open segment: where to find the aborts of [from, to). Needs feature level 2. */
+export const ABORT_INDEX = {
+  name: 'records.abortIndex',
+  request: json(PARTITION.extend({ from: z.number(), to: z.number() })),
+  response: s.struct({
+    stableOffset: s.u53,
+    highWatermark: s.u53,
+    floor: s.u53,
+    recent: s.list(ABORT),
+    pages: s.list(s.u53),
+  }),
+}
+
+/** From a replica of the open segment: the last stable offsets of a range. Needs feature level 2. */
+export const STABLE_OFFSETS = {
+  name: 'records.stableOffsets',
+  request: json(PARTITION),
+  response: s.struct({ firstPartition: s.u32, offsets: s.list(s.u53) }),
 }
 
 export const PRODUCE = {

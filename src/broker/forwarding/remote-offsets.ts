@@ -16,7 +16,7 @@ const LOOKUP_MS = 10_000
 export async function findRemoteOffset(
   router: Router,
   ref: PartitionRef,
-  query: Required<OffsetQuery>,
+  query: OffsetQuery & { readonly fromSegment: number },
 ): Promise<FoundOffset> {
   const { at, fromSegment } = query
   const outcome = await router.run<FoundOffset | number>({

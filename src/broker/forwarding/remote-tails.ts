@@ -2,6 +2,7 @@
 // offset share one poll, so abandoned fetches do not accumulate calls on the other broker.
 
 import { sleep } from '../../base/timing.ts'
+import type { Isolation } from '../../model/transaction/types.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import { openReplicas, type PartitionRef } from './locations.ts'
 import { WAIT } from './record-methods.ts'
@@ -11,6 +12,7 @@ const POLL_TIMEOUT_MS = 4000
 /** The shortest duration of a poll that brings no records. */
 const RETRY_MS = 50
 
+type Tail = PartitionRef & { readonly isolation: Isolation }
 type TailListener = (end: number) => void
 
 export class RemoteTails {
@@ -22,12 +24,12 @@ export class RemoteTails {
   }
 
   /** Whether a poll is still waiting for a record at `offset`. */
-  isWaiting(ref: PartitionRef, offset: number): boolean {
+  isWaiting(ref: Tail, offset: number): boolean {
     return this.polls.has(keyOf(ref, offset))
   }
 
   /** Calls `listener` once, when the poll ends for any reason. Returns a function that cancels. */
-  watch(ref: PartitionRef, offset: number, listener: TailListener): () => void {
+  watch(ref: Tail, offset: number, listener: TailListener): () => void {
     const key = keyOf(ref, offset)
     const listeners = this.polls.get(key) ?? new Set()
     if (!this.polls.has(key)) {
@@ -42,10 +44,11 @@ export class RemoteTails {
   }
 
   /** Errors are left for the next read to report. */
-  private async poll(ref: PartitionRef, offset: number): Promise<number> {
+  private async poll(ref: Tail, offset: number): Promise<number> {
     const { router } = this
     const earliest = router.clock.monotonic() + RETRY_MS
-    const position = { topicId: ref.runtime.topic.topicId, partition: ref.partition, offset }
+    const { partition, isolation } = ref
+    const position = { topicId: ref.runtime.topic.topicId, partition, offset, isolation }
     const node = ref.runtime.deleted
       ? undefined
       : openReplicas(ref).find((other) => !router.isSkipped(other))
@@ -62,6 +65,6 @@ export class RemoteTails {
   }
 }
 
-function keyOf({ runtime, partition }: PartitionRef, offset: number): string {
-  return `${runtime.topic.topicId}/${partition}/${offset}`
+function keyOf({ runtime, partition, isolation }: Tail, offset: number): string {
+  return `${runtime.topic.topicId}/${partition}/${offset}/${isolation}`
 }

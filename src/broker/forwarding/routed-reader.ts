@@ -8,6 +8,7 @@ import type { Entry } from '../../model/segment/entry.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { Watcher } from '../common/sinks.ts'
+import { endOf } from '../read/committed.ts'
 import type { Cursor } from '../read/cursor.ts'
 import type { FileReads, ReadAccount } from '../read/file-reads.ts'
 import type { PartitionReader } from '../read/partition-reader.ts'
@@ -165,17 +166,24 @@ export class RoutedReader implements PartitionReader {
         const entries = await budget.run(this.account, this, bytes + this.batchBytesMax, () =>
           this.readFrom(node, bytes, timeoutMs),
         )
-        if (entries.length > 0 || offset >= end) return entries
+        if (entries.length > 0 || offset >= end || (await this.isBlocked())) return entries
         throw new EastGuardError('NOT_REPLICA', `the replica on broker ${node} is behind`)
       },
     })
   }
 
+  private async isBlocked(): Promise<boolean> {
+    // A broker of release 0.1.0 cannot be asked.
+    return await this.cursor.isBlocked().catch(() => false)
+  }
+
   private async readFrom(node: NodeId, maxBytes: number, timeoutMs: number): Promise<Entries> {
-    const { runtime, partition, offset } = this.cursor
-    const request = { topicId: runtime.topic.topicId, partition, offset, maxBytes }
+    const { runtime, partition, offset, isolation } = this.cursor
+    const request = { topicId: runtime.topic.topicId, partition, offset, isolation, maxBytes }
     const { end, entries } = await this.remote.router.calls.call(node, READ, request, timeoutMs)
-    this.remoteEnd = Math.max(this.remoteEnd, end)
+    // Only the replicas of the open segment know the last stable offset.
+    const knowsEnd = isolation === 'uncommitted' || openReplicas(this.cursor).includes(node)
+    this.remoteEnd = Math.max(this.remoteEnd, knowsEnd ? end : endOf(entries))
     return entries
   }
 }

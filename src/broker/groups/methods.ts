@@ -6,6 +6,7 @@ import {
   GROUP_OFFSETS,
   type KafkaGroupOffsets,
   NO_LEADER_EPOCH,
+  TOPIC_PARTITION,
   withLeaderEpoch,
 } from '../../model/group/offsets.ts'
 import { GROUP_KINDS } from '../../model/group/summary.ts'
@@ -57,23 +58,32 @@ export const FETCH = {
   response: s.optional(GROUP_OFFSETS),
 }
 
-/** FETCH with the leader epoch of each offset. Needs feature level 2. */
+/** FETCH with leader epochs and unstable partitions. Needs feature level 2. */
 export const FETCH_WITH_EPOCHS = {
   name: 'offsets.fetchWithEpochs',
   request: json(GROUP),
   response: s.optional(
-    s.convert(s.struct({ found: GROUP_OFFSETS, leaderEpochs: s.list(s.i64) }), {
-      encode: (found: KafkaGroupOffsets) => ({
-        found,
-        leaderEpochs: found.offsets.map(({ leaderEpoch }) => leaderEpoch ?? NO_LEADER_EPOCH),
+    s.convert(
+      s.struct({
+        found: GROUP_OFFSETS,
+        leaderEpochs: s.list(s.i64),
+        unstable: s.list(s.struct(TOPIC_PARTITION)),
       }),
-      decode: ({ found, leaderEpochs }): KafkaGroupOffsets => ({
-        ...found,
-        offsets: found.offsets.map((each, at) =>
-          withLeaderEpoch(each, leaderEpochs[at] ?? NO_LEADER_EPOCH),
-        ),
-      }),
-    }),
+      {
+        encode: (found: KafkaGroupOffsets) => ({
+          found,
+          unstable: found.unstable ?? [],
+          leaderEpochs: found.offsets.map(({ leaderEpoch }) => leaderEpoch ?? NO_LEADER_EPOCH),
+        }),
+        decode: ({ found, leaderEpochs, unstable }): KafkaGroupOffsets => ({
+          ...found,
+          ...(unstable.length > 0 && { unstable }),
+          offsets: found.offsets.map((each, at) =>
+            withLeaderEpoch(each, leaderEpochs[at] ?? NO_LEADER_EPOCH),
+          ),
+        }),
+      },
+    ),
   ),
 }
 

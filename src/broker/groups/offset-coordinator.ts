@@ -8,7 +8,12 @@ import { EastGuardError } from '../../base/errors.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { encodeCommand, type OffsetCommand } from '../../core/offsets/commands.ts'
-import { checkSize, GROUP_BYTES_MAX, OFFSETS_SECTION } from '../../core/offsets/offset-store.ts'
+import {
+  checkSize,
+  GROUP_BYTES_MAX,
+  OFFSETS_SECTION,
+  type OffsetStore,
+} from '../../core/offsets/offset-store.ts'
 import {
   type GroupState,
   groupActive,
@@ -45,7 +50,7 @@ import type { WallClocks } from '../common/wall-clocks.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { subscribedTopics } from './kafka/record.ts'
 import { forNative, fromKafka } from './negative-offsets.ts'
-import type { SystemTopics } from './system-topics.ts'
+import type { SystemTopics, TransactionalAppend } from './system-topics.ts'
 
 interface Dependencies {
   readonly systemTopics: SystemTopics
@@ -61,7 +66,10 @@ interface Dependencies {
 type Sender = 'native' | 'kafka'
 
 /** A write, with the user towards whose share it counts. */
-type ByUser<Request> = Request & { readonly user?: string | undefined }
+type ByUser<Request> = Request & {
+  readonly user?: string | undefined
+  readonly transaction?: TransactionalAppend
+}
 
 export class OffsetCoordinator {
   private readonly deps: Dependencies
@@ -79,8 +87,9 @@ export class OffsetCoordinator {
     if (hasOnlyResets(await this.load(request.group))) await this.markUnread(request)
     // Reading first would miss a commit of the previous owner that lands before the claim.
     await this.append({ ...request, type: 'claim' })
-    return this.read(request.group, (state) => {
+    return this.read(request.group, (state, store) => {
       if (state === undefined) throw unknownGroup(request.group)
+      checkStable(request, store.unstable(request.group))
       const offsets = request.partitions.map((claimed) =>
         forNative(withoutEpoch(positionOf(state, claimed)), this.deps.metadata.state),
       )
@@ -91,6 +100,14 @@ export class OffsetCoordinator {
   async commit(request: ByUser<CommitRequest>, sender: Sender = 'native'): Promise<void> {
     const offsets = await this.toStored(request.offsets, sender)
     await this.append({ ...request, offsets, type: 'commit' })
+  }
+
+  /** A Kafka producer's commit that names no member. It is not fenced by the group. */
+  async put(request: ByUser<Pick<ResetRequest, 'group' | 'offsets'>>): Promise<void> {
+    const offsets = await this.toStored(request.offsets, 'kafka')
+    if ((await this.load(request.group))?.kind === 'native')
+      await this.inactiveVersion(request.group)
+    await this.append({ ...request, offsets, type: 'put' })
   }
 
   async reset(request: ByUser<ResetRequest>, sender: Sender = 'native'): Promise<void> {
@@ -188,9 +205,9 @@ export class OffsetCoordinator {
     const isCheck = checker !== undefined && isProducerGroup(group)
     const owner = isCheck && checker.user !== undefined ? await this.lastWriter(group) : undefined
     const renews = isCheck && (owner === undefined || owner === checker.user)
-    const [header, positions] = await this.read(group, (state) => {
+    const [header, positions, unstable] = await this.read(group, (state, store) => {
       if (state !== undefined && renews) this.checkedNames.add(state)
-      return [state?.header, [...(state?.positions.values() ?? [])]] as const
+      return [state?.header, [...(state?.positions.values() ?? [])], store.unstable(group)] as const
     })
     if (header === undefined) return undefined
     const topics = await this.topicsOf(positions)
@@ -202,7 +219,7 @@ export class OffsetCoordinator {
         position.leaderEpoch ?? NO_LEADER_EPOCH,
       )
     })
-    return { ...header, offsets }
+    return { ...header, offsets, ...(unstable.length > 0 && { unstable }) }
   }
 
   /** The result of `fetch` for anyone but a Kafka client. Works on any broker. */
@@ -274,11 +291,12 @@ export class OffsetCoordinator {
   }
 
   async append(command: ByUser<OffsetCommand>): Promise<void> {
-    const { group, user } = command
+    const { group, user, transaction } = command
     const value = encodeCommand(command, Math.floor(this.deps.wallClocks.latest()))
     checkSize(`a request for group '${group}'`, value.length, GROUP_BYTES_MAX)
     await this.deps.systemTopics.append(OFFSETS_TOPIC, groupPartition(group), utf8(group), value, {
       user,
+      transaction,
     })
   }
 
@@ -302,13 +320,16 @@ export class OffsetCoordinator {
     return header.version
   }
 
-  private async read<T>(group: string, view: (state: GroupState | undefined) => T): Promise<T> {
+  private async read<T>(
+    group: string,
+    view: (state: GroupState | undefined, store: OffsetStore) => T,
+  ): Promise<T> {
     checkGroupName(group)
     return await this.deps.systemTopics.read(
       OFFSETS_TOPIC,
       groupPartition(group),
       OFFSETS_SECTION,
-      (store) => view(store.groups.get(group)),
+      (store) => view(store.groups.get(group), store),
     )
   }
 
@@ -339,7 +360,8 @@ export class OffsetCoordinator {
     await this.checkPartitions(offsets)
   }
 
-  private async checkPartitions(partitions: readonly TopicPartition[]): Promise<void> {
+  /** Rejects with UNKNOWN_TOPIC or UNKNOWN_PARTITION. */
+  async checkPartitions(partitions: readonly TopicPartition[]): Promise<void> {
     const topics = await this.topicsOf(partitions)
     for (const { topicId, partition } of partitions) {
       const topic = topics.get(topicId)
@@ -354,6 +376,16 @@ export class OffsetCoordinator {
       }
     }
   }
+}
+
+/** The previous owner's transaction may still move the offsets. Clients retry this error. */
+function checkStable(
+  { group, partitions }: ClaimRequest,
+  unstable: readonly TopicPartition[],
+): void {
+  const pending = new Set(unstable.map(positionKey))
+  if (pending.size === 0 || !partitions.some((each) => pending.has(positionKey(each)))) return
+  throw new EastGuardError('NOT_READY', `an open transaction has offsets of group '${group}'`)
 }
 
 function hasOnlyResets(header: StoredGroup | undefined): boolean {

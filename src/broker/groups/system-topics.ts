@@ -8,8 +8,8 @@ import { sleep } from '../../base/timing.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import { activeRange, openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
-import { BatchBuilder, recordBytesMax } from '../../model/batch/encode.ts'
-import { BATCH_HEADER_BYTES } from '../../model/batch/header.ts'
+import { BatchBuilder, type BatchFinish, recordBytesMax } from '../../model/batch/encode.ts'
+import { BATCH_HEADER_BYTES, TRANSACTIONAL } from '../../model/batch/header.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import { USER_HEADER } from '../../model/group/shares.ts'
 import {
@@ -20,6 +20,7 @@ import {
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import { type Redirect, redirectError } from '../../model/topic/redirect.ts'
 import { SYSTEM_POLICY } from '../../model/topic/system-policy.ts'
+import type { TransactionalProducer } from '../../model/transaction/types.ts'
 import { ACKS_ALL, type ProduceSink } from '../common/sinks.ts'
 import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import type { RangeContext } from '../range/context.ts'
@@ -38,7 +39,15 @@ interface TopicCreator {
   createSystem(name: string, policy: Partial<TopicPolicy>): Promise<Topic>
 }
 
+/** Makes a record part of a transaction. */
+export interface TransactionalAppend {
+  readonly producer: TransactionalProducer
+  /** Lets the leader accept the transaction's batches, or rejects. */
+  verify(leader: RangeLeader, partition: number): Promise<void>
+}
+
 interface AppendOptions {
+  readonly transaction?: TransactionalAppend | undefined
   readonly user?: string | undefined
   readonly timeMs?: number
 }
@@ -116,14 +125,17 @@ export class SystemTopics {
     partition: number,
     key: Uint8Array,
     value: Uint8Array,
-    { user, timeMs = this.context.clock.wall() }: AppendOptions = {},
+    { user, transaction, timeMs = this.context.clock.wall() }: AppendOptions = {},
   ): Promise<number> {
-    const leader = this.localLeader(await this.ensure(name), partition)
+    const topic = await this.ensure(name)
+    if (transaction !== undefined)
+      await transaction.verify(this.localLeader(topic, partition), partition)
+    const leader = this.localLeader(topic, partition)
     const headers =
       user !== undefined && this.hasLevel2 ? [{ key: USER_KEY, value: utf8(user) }] : []
     const builder = new BatchBuilder(BATCH_HEADER_BYTES + recordBytesMax(key, value, headers))
     builder.append(key, value, headers, timeMs)
-    const batch = builder.finish()
+    const batch = builder.finish(transaction && transactionalHeader(transaction.producer))
     const level = batchLevel(sectionTypesOf(leader.replica.topic), batch)
     requireFeatureLevel(this.context.metadata, { feature: `this record of ${name}`, level })
     const hash = xxh32(key)
@@ -150,6 +162,7 @@ export class SystemTopics {
         deadline: 0,
         sink,
         slot: 0,
+        ...(transaction && { transaction: { ...transaction.producer, addsPartition: false } }),
       })
       this.context.store.commit()
     })
@@ -205,4 +218,8 @@ export class SystemTopics {
     }
     return { segment: open.segment, brokers: this.context.reachable(open.replicas.slice(0, 1)) }
   }
+}
+
+function transactionalHeader({ producerId, epoch }: TransactionalProducer): BatchFinish {
+  return { producerId, producerEpoch: epoch, baseSequence: -1, flags: TRANSACTIONAL }
 }

@@ -25,6 +25,7 @@ export type AlertName =
   | 'RepairStalled'
   | 'CompactionFailing'
   | 'CompactionOverdue'
+  | 'TransactionStalled'
   | 'LagGrowing'
 
 interface Rule extends Pick<Alert, 'severity' | 'scope' | 'hint'> {
@@ -99,6 +100,12 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     forMs: 15_000,
     hint: 'start any broker that is down; if the jobs are too slow, raise compaction_bytes_per_second',
   },
+  TransactionStalled: {
+    severity: 'critical',
+    scope: 'broker',
+    forMs: 0,
+    hint: "start any broker that is down; search the broker's log for 'transaction is stalled'",
+  },
   LagGrowing: {
     severity: 'warning',
     scope: 'group',
@@ -124,6 +131,8 @@ export interface BrokerState {
   readonly failingCompactions: number
   /** How far a segment is past its `max_compaction_lag_ms`. */
   readonly compactionDelaySeconds: number
+  /** Partitions whose oldest transaction has outlived every time-out. */
+  readonly stalledPartitions: number
 }
 
 export function* clusterConditions(cluster: ClusterState): Generator<Condition> {
@@ -183,6 +192,10 @@ export function* brokerConditions(broker: BrokerState): Generator<Condition> {
   if (compactionDelaySeconds > 0) {
     const message = `a segment on broker ${subject} is ${Math.ceil(compactionDelaySeconds)} s past max_compaction_lag_ms`
     yield { name: 'CompactionOverdue', subject, message }
+  }
+  if (broker.stalledPartitions > 0) {
+    const message = `partitions on broker ${subject} whose last stable offset is stalled: ${broker.stalledPartitions}`
+    yield { name: 'TransactionStalled', subject, message }
   }
 }
 

@@ -49,6 +49,13 @@ export class DuplicateBatchWaiters {
       case 'CORRUPT_BATCH':
         sink.refused(slot, verdict, 'the pipeline batch has no valid source position')
         return
+      case 'INVALID_TRANSACTION_STATE':
+        sink.refused(slot, verdict, 'the producer has another open transaction in this partition')
+        return
+      case 'TRANSACTION_LIMIT':
+        sink.refused(slot, verdict, 'the partition has too many open or aborted transactions')
+        return
+      case 'CONCURRENT_TRANSACTIONS':
       case 'PARTIAL_DUPLICATE':
       case 'TOO_MANY_SOURCES':
         sink.refused(slot, verdict, ERRORS[verdict].meaning)

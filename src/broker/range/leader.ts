@@ -11,17 +11,18 @@
 // producers in entry order and wakes each waiting reader once. The hot path allocates only the
 // request and the entry: no promise, closure or map entry.
 
+import type { RangeState } from '../../core/producers/range-state.ts'
+import type { Verdict } from '../../core/producers/types.ts'
 import { backoffDelayMs } from '../../core/segment/broker-backoff.ts'
 import { SegmentLeader } from '../../core/segment/leader.ts'
 import type { EndReason } from '../../core/segment/types.ts'
-import { type BatchFault, placeBatch, producerId, recordCount } from '../../model/batch/header.ts'
-import { setLogAppendTime, validateProducedBatch } from '../../model/batch/validate.ts'
+import { isTransactional, placeBatch, recordCount } from '../../model/batch/header.ts'
+import { setLogAppendTime } from '../../model/batch/validate.ts'
 import { isPipelineBatch } from '../../model/group/source-span.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { IN_FLIGHT_BYTES_MAX } from '../../model/limits.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/segment/entry.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
-import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { LogStore, SegmentLog } from '../../storage/types.ts'
@@ -29,6 +30,7 @@ import { ACKS_ALL, type ProduceRequest, type ProduceSink } from '../common/sinks
 import { DuplicateBatchWaiters } from './duplicate-batch-waiters.ts'
 import type { PartitionMeter } from './partition-meter.ts'
 import { PendingRoll, type RollDeps } from './pending-roll.ts'
+import { producedBatchFault, replicaShortage } from './produce-checks.ts'
 import { type BlockedLeaders, ProduceQueue, type ProduceQueueBudget } from './produce-queue.ts'
 import type { Fault, RangeReplica, RangeRole } from './range-replica.ts'
 import type { ReplicaIndex } from './replica-index.ts'
@@ -39,6 +41,7 @@ import {
   SMALL_SEGMENT_BYTES,
   segmentLimits,
 } from './segment-limits.ts'
+import { VerifiedTransactions } from './verified-transactions.ts'
 
 export interface LeaderDeps extends RollDeps {
   readonly store: LogStore
@@ -46,6 +49,8 @@ export interface LeaderDeps extends RollDeps {
   /** Separate, so that producers cannot have heartbeats and commits refused. */
   readonly systemProduceBudget: ProduceQueueBudget
   readonly blockedLeaders: BlockedLeaders
+  /** The leaders whose ranges may have open transactions. */
+  readonly transactionalLeaders: Set<RangeLeader>
   readonly replicators: ReplicatorFactory
   readonly partitionMeter: PartitionMeter
   readonly replicaIndex: Pick<ReplicaIndex, 'writes' | 'onProducerBlocked'>
@@ -74,6 +79,7 @@ export class RangeLeader implements RangeRole {
   private readonly duplicateWaiters = new DuplicateBatchWaiters()
   private readonly pendingRoll: PendingRoll
   private readonly replicator: Replicator
+  private verified: VerifiedTransactions | undefined
   private logTimeBase = 0
   private logTimeAnchor = 0
   /** Monotonic time at which the lease was last found valid, or the segment opened. */
@@ -106,6 +112,7 @@ export class RangeLeader implements RangeRole {
   onSegmentOpened(): void {
     const { replica } = this
     this.pendingRoll.clear()
+    this.verified?.onSegmentOpened()
     this.refusal = undefined
     this.cancelledRolls = 0
     this.rollAfterMs = 0
@@ -127,19 +134,19 @@ export class RangeLeader implements RangeRole {
     this.logTimeBase =
       state !== undefined && state.logTimeMs > 0 ? state.logTimeMs : open.openedAtMs
     this.logTimeAnchor = this.context.clock.monotonic()
+    if (state?.hasTransactions === true) this.context.transactionalLeaders.add(this)
   }
 
   produce(request: ProduceRequest): void {
-    const { batch, acks, sink, slot } = request
+    const { batch, sink, slot } = request
+    const { policy } = this.replica.topic
     const fault =
-      validateProducedBatch(batch, this.replica.topic.policy.maxMessageBytes) ??
-      idempotenceFault(this.replica.topic.policy, batch, acks === ACKS_ALL)
+      request.markerSerial === undefined ? producedBatchFault(policy, request) : undefined
     if (fault !== undefined) {
       sink.refused(slot, fault.code, fault.message)
       return
     }
-    if (this.replica.topic.policy.timestampType === 'log_append')
-      setLogAppendTime(batch, this.context.clock.wall())
+    if (policy.timestampType === 'log_append') setLogAppendTime(batch, this.context.clock.wall())
     if (this.queue.size === 0 && this.tryAppend(request)) return
     request.deadline = this.context.clock.monotonic() + request.timeoutMs
     this.enqueue(request)
@@ -147,25 +154,26 @@ export class RangeLeader implements RangeRole {
 
   /** Appends or answers a validated batch. Returns false if the batch must be queued. */
   private tryAppend(request: ProduceRequest): boolean {
-    const { partition, batch, acks, sink, slot } = request
+    const { partition, batch, acks, sink, slot, markerSerial } = request
     const { replica, segment, context } = this
     const { state } = replica
     // The range state may still be loading from the staged snapshot.
     if (state === undefined || segment === undefined || !segment.mayAppend) return false
-    if (acks === ACKS_ALL && this.hasTooFewReplicas()) {
-      sink.refused(slot, 'NOT_ENOUGH_REPLICAS', this.tooFewReplicasMessage())
+    const shortage = acks === ACKS_ALL ? replicaShortage(replica) : undefined
+    if (shortage !== undefined) {
+      sink.refused(slot, 'NOT_ENOUGH_REPLICAS', shortage)
       return true
     }
     if (!context.leased(replica.key)) return false
-    const verdict = isPipelineBatch(batch)
-      ? state.sources.check(partition, batch, replica.topic.policy.partitions)
-      : state.check(partition, batch, sink.allowsAnyFirstSequence?.(slot))
+    const verdict = this.check(request, state)
     if (verdict !== 'accept') {
       this.duplicateWaiters.answer(verdict, this.logTime(), sink, slot)
       return true
     }
     if (replica.pending.bytes > IN_FLIGHT_BYTES_MAX) return false
-    const capacity = context.store.capacity(batch.length + ENVELOPE_BYTES, replica.isSystem)
+    // Markers may use the reserve, so that a full disk does not keep transactions open.
+    const usesReserve = replica.isSystem || markerSerial !== undefined
+    const capacity = context.store.capacity(batch.length + ENVELOPE_BYTES, usesReserve)
     if (capacity === 'wait') return false
     if (capacity === 'full') {
       sink.refused(slot, 'STORAGE_FULL', 'the disk of the broker is full')
@@ -187,6 +195,7 @@ export class RangeLeader implements RangeRole {
       batch,
     }
     replica.append(entry, sink, slot, acks)
+    if (markerSerial !== undefined) this.transactions.onMarkerAppended(request, markerSerial)
     segment.onAppended(now)
     // Start the ticker before the local sync ends, so that it sees a stall of this broker.
     if (replica.pending.size === 1) this.pendingRoll.onProgress()
@@ -201,15 +210,16 @@ export class RangeLeader implements RangeRole {
     return true
   }
 
-  private hasTooFewReplicas(): boolean {
-    const { open, topic } = this.replica
-    return open.replicas.length < topic.policy.minInsyncReplicas
+  private check(request: ProduceRequest, state: RangeState): Verdict {
+    const { partition, batch, sink, slot } = request
+    if (isTransactional(batch)) return this.transactions.check(request, state)
+    return isPipelineBatch(batch)
+      ? state.sources.check(partition, batch, this.replica.topic.policy.partitions)
+      : state.check(partition, batch, sink.allowsAnyFirstSequence?.(slot))
   }
 
-  private tooFewReplicasMessage(): string {
-    const { open, topic } = this.replica
-    const { minInsyncReplicas } = topic.policy
-    return `${this.replica.name} has ${open.replicas.length} replicas, min_insync_replicas is ${minInsyncReplicas}`
+  get transactions(): VerifiedTransactions {
+    return (this.verified ??= new VerifiedTransactions(this.replica))
   }
 
   private reachesRecordLimit(entry: Entry, now: number): boolean {
@@ -232,7 +242,7 @@ export class RangeLeader implements RangeRole {
   }
 
   /** The range's log time in whole milliseconds. Only the monotonic clock advances it. */
-  private logTime(now: number = this.context.clock.monotonic()): number {
+  logTime(now: number = this.context.clock.monotonic()): number {
     return this.logTimeBase + Math.floor(now - this.logTimeAnchor)
   }
 
@@ -461,6 +471,7 @@ export class RangeLeader implements RangeRole {
     this.pendingRoll.clear()
     this.ageTimer?.cancel()
     this.replicator.close()
+    this.context.transactionalLeaders.delete(this)
     this.duplicateWaiters.clear((sink, slot) => sink.refused(slot, code, message, redirect))
     this.failQueued(fault)
   }
@@ -476,19 +487,5 @@ export class RangeLeader implements RangeRole {
     // Entry numbers restart in the next segment, so the remaining waiters cannot carry over.
     const message = `${this.replica.name} was sealed before the batch had been replicated`
     this.duplicateWaiters.clear((sink, slot) => sink.refused(slot, 'NOT_LEADER', message))
-  }
-}
-
-/** Enforces the topic policy `idempotence: required`. */
-function idempotenceFault(
-  policy: TopicPolicy,
-  batch: Uint8Array,
-  acksAll: boolean,
-): BatchFault | undefined {
-  if (policy.idempotence !== 'required') return undefined
-  if (acksAll && (producerId(batch) >= 0 || isPipelineBatch(batch))) return undefined
-  return {
-    code: 'IDEMPOTENCE_REQUIRED',
-    message: "the topic accepts only idempotent writes with acks 'all'",
   }
 }

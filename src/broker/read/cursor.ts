@@ -18,6 +18,7 @@ import type { Entry } from '../../model/segment/entry.ts'
 import { GENERATION_BASE, storageNumber } from '../../model/segment/key.ts'
 import { isCompacted } from '../../model/topic/policy.ts'
 import { redirectError } from '../../model/topic/redirect.ts'
+import type { Isolation } from '../../model/transaction/types.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { Watcher } from '../common/sinks.ts'
 import type { RangeContext } from '../range/context.ts'
@@ -41,6 +42,7 @@ const NO_ENTRIES: readonly Entry[] = []
 const READ_AHEAD_BYTES = 1024 * 1024
 
 export class Cursor implements PartitionReader {
+  readonly isolation: Isolation = 'uncommitted'
   readonly runtime: TopicRuntime
   readonly partition: number
   offset: number
@@ -115,8 +117,17 @@ export class Cursor implements PartitionReader {
     return redirectError('NOT_LEADER', leader, { segment: open.segment, brokers })
   }
 
-  /** Without a loaded replica of the open segment, this is the end of the sealed segments. */
   committedEnd(): number {
+    return this.logEnd()
+  }
+
+  /** Whether an open transaction keeps this reader from going on. It may ask another broker. */
+  isBlocked(): Promise<boolean> {
+    return Promise.resolve(false)
+  }
+
+  /** Without a loaded replica of the open segment, this is the end of the sealed segments. */
+  logEnd(): number {
     const replica = this.replica()
     if (replica === undefined) return this.firstOffset(this.openSegment())
     return replica.state === undefined
@@ -125,7 +136,7 @@ export class Cursor implements PartitionReader {
   }
 
   offsetError(): EastGuardError | undefined {
-    const end = this.committedEnd()
+    const end = this.logEnd()
     if (this.offset < this.logStart) return this.outOfRange(end)
     if (this.offset <= end || !this.hasAuthoritativeEnd || this.mayBeSealed) return undefined
     return this.outOfRange(end)
@@ -339,7 +350,7 @@ export class Cursor implements PartitionReader {
   }
 
   /** A NOT_REPLICA redirect to the segment's other replicas. */
-  private redirectToReplicas({ segment, replicas }: Segment): EastGuardError {
+  protected redirectToReplicas({ segment, replicas }: Segment): EastGuardError {
     const others = replicas.filter((node) => node !== this.context.nodeId)
     const message = `topic ${this.runtime.topic.name}, partition ${this.partition}: this broker cannot read segment ${segment}; try another replica`
     return redirectError('NOT_REPLICA', message, {
@@ -370,7 +381,7 @@ export class Cursor implements PartitionReader {
     )
   }
 
-  private openSegment(): Segment {
+  protected openSegment(): Segment {
     const { runtime, partition } = this
     const open = runtime.openSegment(partition)
     if (open !== undefined) return open

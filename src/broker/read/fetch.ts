@@ -3,14 +3,13 @@
 // scarce, it returns fewer records, or waits for the memory of the first ones.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { batchEndOffset } from '../../model/batch/decode.ts'
 import { recordCount } from '../../model/batch/header.ts'
-import { emptyBatch } from '../../model/batch/sparse.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { Watcher } from '../common/sinks.ts'
 import type { Charge } from '../memory/pool.ts'
+import { endOf, gapEntry } from './committed.ts'
 import type { PartitionReader } from './partition-reader.ts'
 import { bytesToWaitFor, coveredEntries, memoryOf, readableBytes } from './response-memory.ts'
 
@@ -56,6 +55,8 @@ interface Counted {
 const NO_ENTRIES: readonly Entry[] = []
 /** Fewer bytes are simply read again at each wake-up. */
 const COUNTED_BYTES_MIN = 64 * 1024
+/** The reads that one fetch spends on looking for a record after a gap. */
+const GAP_READS_MAX = 64
 
 export class Fetch implements Watcher {
   /** When the latest read began. Earlier time was spent waiting for records. */
@@ -252,9 +253,14 @@ export class Fetch implements Watcher {
     const { offset } = cursor
     let partition = first
     let blocked = false
-    while (this.wantsMore(partition, otherBytes, offset)) {
+    for (let reads = 0; this.wantsMore(partition, otherBytes, offset); reads++) {
       const bytesRead = bytesOf(partition.entries)
       const needsRecord = mayLackRecords(partition.entries, offset)
+      // Aborted transactions can be of any length. These clients continue after a gap.
+      if (needsRecord && reads >= GAP_READS_MAX && this.limits.skipsGaps !== true) {
+        blocked = true
+        break
+      }
       cursor.seek(endOf(partition.entries))
       const next = await this.readPartition(cursor, needsRecord ? 1 : maxBytes - bytesRead)
       const { entries, error } = next
@@ -292,7 +298,9 @@ export class Fetch implements Watcher {
       const { end, nextOffset } = known.detail
       const isSkipped = known.code === 'RECORDS_LOST' && this.limits.skipsGaps === true
       if (isSkipped && typeof nextOffset === 'number')
-        return withEntries(cursor, highWatermark, [gapEntry(cursor, nextOffset)])
+        return withEntries(cursor, highWatermark, [
+          gapEntry(cursor.partition, cursor.offset, nextOffset),
+        ])
       return failure(known, typeof end === 'number' ? end : -1, cursor.logStart)
     }
   }
@@ -317,28 +325,8 @@ function withEntries(
   return { error: undefined, highWatermark: Math.max(knownEnd, endOf(entries)), logStart, entries }
 }
 
-function gapEntry({ partition, offset }: PartitionReader, nextOffset: number): Entry {
-  const batch = emptyBatch(offset, nextOffset)
-  return {
-    entryNumber: 0,
-    partition,
-    baseOffset: offset,
-    recordCount: batchEndOffset(batch) - offset,
-    logTimeMs: 0,
-    highWatermark: 0,
-    leastKeyHash: 0,
-    greatestKeyHash: 0,
-    batch,
-  }
-}
-
 function hasRecords({ entries }: FetchedPartition): boolean {
   return entries.some(({ batch }) => recordCount(batch) > 0)
-}
-
-function endOf(entries: readonly Entry[]): number {
-  const last = entries.at(-1)
-  return last === undefined ? 0 : last.baseOffset + last.recordCount
 }
 
 function bytesOf(entries: readonly Entry[]): number {

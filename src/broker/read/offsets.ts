@@ -50,7 +50,9 @@ export async function offsetByTime(
       const found = await cursor.withReadBudget(0, () =>
         firstInSegment(search, cursor, log, timestamp, isRepeated),
       )
-      if (found !== undefined) return found
+      const end = cursor.committedEnd()
+      const isUnstable = found !== undefined && found.offset >= end && end < cursor.logEnd()
+      if (found !== undefined) return isUnstable ? { offset: end, timestamp: -1 } : found
     } catch (error) {
       const failure = cursor.readError(log, error)
       if (failure !== undefined) throw failure

@@ -3,21 +3,27 @@
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { ProducerStatus } from '../../core/producers/types.ts'
+import { BATCH_HEADER_BYTES, batchFault, isTransactional } from '../../model/batch/header.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { redirectError, redirectIn } from '../../model/topic/redirect.ts'
+import type { Isolation } from '../../model/transaction/types.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
-import type { ProduceRequest } from '../common/sinks.ts'
+import { ACKS_ALL, type ProduceRequest } from '../common/sinks.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { reachable } from '../monitoring/describe-cluster.ts'
+import type { RangeLeader } from '../range/leader.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
+import type { OutcomeSource } from '../read/committed.ts'
 import { Cursor, type CursorDeps } from '../read/cursor.ts'
 import { FileReads, newReadAccount, type ReadAccount } from '../read/file-reads.ts'
+import { IsolatedCursor } from '../read/isolated-cursor.ts'
 import { earliestOffset, latestOffset, offsetByTime } from '../read/offsets.ts'
 import { type FoundOffset, TimeSearch } from '../read/time-search.ts'
+import type { BatchVerifier } from '../transactions/batch-verifier.ts'
 import { RecordChecker } from './record-checker.ts'
 
 interface Dependencies {
@@ -28,6 +34,8 @@ interface Dependencies {
   readonly context: CursorDeps
   readonly reads: FileReads
   readonly memory: MemoryBudget
+  readonly outcomes: OutcomeSource
+  readonly verifier: Pick<BatchVerifier, 'admit'>
   isStopped(): boolean
 }
 
@@ -67,19 +75,42 @@ export class LocalPartitions {
       return
     }
     if (this.checker.applies(runtime.topic, partition)) this.produceChecked(runtime, request)
-    else leader.produce(request)
+    else this.append(runtime, leader, request)
+  }
+
+  private append(runtime: TopicRuntime, leader: RangeLeader, request: ProduceRequest): void {
+    const { batch, partition, sink, slot } = request
+    if (batch.length < BATCH_HEADER_BYTES || !isTransactional(batch)) return leader.produce(request)
+    // A damaged batch must not add its partition to a transaction.
+    const fault = batchFault(batch, runtime.topic.policy.maxMessageBytes)
+    if (fault !== undefined) return sink.refused(slot, fault.code, fault.message)
+    this.deps.verifier.admit(leader, request, (refusal) => {
+      if (refusal !== undefined) return sink.refused(slot, refusal.code, refusal.message)
+      // A commit must not include a batch that a fail-over can lose.
+      this.leaderAfterWait(runtime, partition, request)?.produce({ ...request, acks: ACKS_ALL })
+    })
+  }
+
+  /** Leadership may have moved. The request is then refused. */
+  private leaderAfterWait(
+    runtime: TopicRuntime,
+    partition: number,
+    { sink, slot }: ProduceRequest,
+  ): RangeLeader | undefined {
+    const leader =
+      runtime.deleted || this.deps.isStopped() ? undefined : runtime.leaderOf(partition)
+    if (leader !== undefined) return leader
+    const error = this.routingError(runtime, partition)
+    sink.refused(slot, error.code, error.message, redirectIn(error))
+    return undefined
   }
 
   private produceChecked(runtime: TopicRuntime, request: ProduceRequest): void {
     const { partition, sink, slot } = request
     this.checker.check(runtime.topic, request, (fault) => {
       if (fault !== undefined) return sink.refused(slot, fault.code, fault.message)
-      // Leadership may have moved during the check.
-      const leader =
-        runtime.deleted || this.deps.isStopped() ? undefined : runtime.leaderOf(partition)
-      if (leader !== undefined) return leader.produce(request)
-      const error = this.routingError(runtime, partition)
-      sink.refused(slot, error.code, error.message, redirectIn(error))
+      const leader = this.leaderAfterWait(runtime, partition, request)
+      if (leader !== undefined) this.append(runtime, leader, request)
     })
   }
 
@@ -103,6 +134,7 @@ export class LocalPartitions {
     partition: number,
     offset: number,
     client: ReadAccount = newReadAccount(),
+    isolation: Isolation = 'uncommitted',
     reads: FileReads = this.deps.reads,
   ): Cursor | EastGuardError {
     if (this.deps.isStopped()) return new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
@@ -111,7 +143,10 @@ export class LocalPartitions {
       return this.unknownTopic(topicId)
     }
     if (runtime.openSegment(partition) === undefined) return this.routingError(runtime, partition)
-    return new Cursor(this.deps.context, reads, runtime, partition, offset, client)
+    const { context, outcomes } = this.deps
+    return isolation === 'uncommitted'
+      ? new Cursor(context, reads, runtime, partition, offset, client)
+      : new IsolatedCursor(isolation, outcomes, context, reads, runtime, partition, offset, client)
   }
 
   /** Share one among the lookups of a request, so that they have one decompression limit. */
@@ -127,8 +162,9 @@ export class LocalPartitions {
     client: ReadAccount = newReadAccount(),
     fromSegment: number = 0,
     search: TimeSearch = this.timeSearch(),
+    isolation: Isolation = 'stable',
   ): Promise<FoundOffset> {
-    const cursor = this.cursor(topicId, partition, 0, client, this.seeks)
+    const cursor = this.cursor(topicId, partition, 0, client, isolation, this.seeks)
     if (cursor instanceof EastGuardError) throw cursor
     try {
       if (at === 'earliest') return await earliestOffset(cursor)

@@ -4,6 +4,7 @@
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { nextTurn } from '../../base/timing.ts'
+import { isTransactional } from '../../model/batch/header.ts'
 import { ID_BYTES } from '../../model/id-bytes.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
@@ -26,13 +27,11 @@ import { disconnected } from '../memory/client-memory.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { ProduceQueueBudget } from '../range/produce-queue.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
+import { endOf, type OutcomeSource, withAborts } from '../read/committed.ts'
 import { FileReads, newReadAccount, type ReadAccount } from '../read/file-reads.ts'
 import type { FoundOffset } from '../read/time-search.ts'
 import type { LocalPartitions } from './local-partitions.ts'
-import { refused } from './topic-lookup.ts'
-
-/** Producer ids that a broker reserves at a time. */
-const PRODUCER_IDS_BLOCK = 1000
+import type { ProducerIds } from './producer-ids.ts'
 
 interface Dependencies {
   readonly options: BrokerOptions
@@ -42,14 +41,15 @@ interface Dependencies {
   readonly store: LogStore
   readonly produceBudget: ProduceQueueBudget
   readonly router: Router
+  readonly producerIds: ProducerIds
+  readonly outcomes: OutcomeSource
   readonly reads: FileReads
   readonly memory: MemoryBudget
   isStopped(): boolean
 }
 
 export function recordsApi(deps: Dependencies): RecordsApi {
-  const { partitions, store, router } = deps
-  const producerIds = new ProducerIds(deps.metadata)
+  const { partitions, store, router, producerIds } = deps
   const forwarder = new Forwarder(router, new ProducerPool(() => producerIds.allocate()))
   const ordered = orderedWrites(deps)
   const records: RecordsApi = {
@@ -73,6 +73,7 @@ export function recordsApi(deps: Dependencies): RecordsApi {
     // RequestMeter replaces this for clients; the broker's own reads are not measured.
     observeFetch: () => {},
     ...readCalls(deps, ordered),
+    ...transactionCalls(deps),
   }
   serveRecords(router.calls, records, router.clock)
   return records
@@ -107,8 +108,8 @@ function readCalls(
   const accountOf = separateAccounts()
   const seekAccountOf = separateAccounts()
   return {
-    openReader(context, { topicId, partition, offset }) {
-      const cursor = partitions.cursor(topicId, partition, offset, context.reads)
+    openReader(context, { topicId, partition, offset, isolation = 'committed' }) {
+      const cursor = partitions.cursor(topicId, partition, offset, context.reads, isolation)
       if (context.routing === undefined || cursor instanceof EastGuardError) return cursor
       return new RoutedReader(remote, cursor, accountOf(context))
     },
@@ -122,9 +123,17 @@ function readCalls(
     async findOffsets(context, queries) {
       const search = partitions.timeSearch()
       const find = async (query: OffsetQuery): Promise<FoundOffset | EastGuardError> => {
-        const { topicId, partition, at } = query
+        const { topicId, partition, at, isolation } = query
         const result = await partitions
-          .findOffset(topicId, partition, at, seekAccountOf(context), query.fromSegment, search)
+          .findOffset(
+            topicId,
+            partition,
+            at,
+            seekAccountOf(context),
+            query.fromSegment,
+            search,
+            isolation,
+          )
           .catch(toEastGuardError)
         const isElsewhere = result instanceof EastGuardError && redirects(result.code)
         if (context.routing === undefined || !isElsewhere) return result
@@ -146,6 +155,31 @@ function readCalls(
   }
 }
 
+function transactionCalls({
+  runtimes,
+  outcomes,
+}: Dependencies): Pick<RecordsApi, 'transactionBounds' | 'findAborts'> {
+  return {
+    transactionBounds(topicId, partition) {
+      const state = runtimes.get(topicId)?.replicaOf(partition)?.state
+      if (state?.transactionsOf(partition) === undefined) return undefined
+      const highWatermark = state.committedOffset(partition)
+      return { stableOffset: state.stableOffset(partition), highWatermark }
+    },
+    async findAborts(topicId, entries) {
+      const runtime = runtimes.get(topicId)
+      if (runtime === undefined) throw new EastGuardError('UNKNOWN_TOPIC', 'the topic was deleted')
+      const first = entries.find(({ batch }) => isTransactional(batch))
+      if (first === undefined) return { entries, aborts: [] }
+      const { partition, baseOffset } = first
+      return withAborts(
+        entries,
+        await outcomes.find({ runtime, partition }, baseOffset, endOf(entries)),
+      )
+    },
+  }
+}
+
 /** A repeated query is answered once. */
 function eachOnce<T>(
   queries: readonly OffsetQuery[],
@@ -154,7 +188,7 @@ function eachOnce<T>(
   const results = new Map<string, Promise<T>>()
   return Promise.all(
     queries.map((query) => {
-      const key = `${query.topicId}/${query.partition}/${query.at}/${query.fromSegment}`
+      const key = `${query.topicId}/${query.partition}/${query.at}/${query.fromSegment}/${query.isolation}`
       const result = results.get(key) ?? find(query)
       results.set(key, result)
       return result
@@ -169,38 +203,5 @@ function separateAccounts(): (context: RequestContext) => ReadAccount {
     const account = accounts.get(reads) ?? newReadAccount()
     accounts.set(reads, account)
     return account
-  }
-}
-
-class ProducerIds {
-  private readonly metadata: MetadataLog
-  private next = 0
-  private left = 0
-  private allocating: Promise<void> | undefined
-
-  constructor(metadata: MetadataLog) {
-    this.metadata = metadata
-  }
-
-  /** Never reuses an id: after a restart, the rest of the reserved block is skipped. */
-  async allocate(): Promise<number> {
-    while (this.left === 0) {
-      this.allocating ??= this.allocateBlock().finally(() => {
-        this.allocating = undefined
-      })
-      await this.allocating
-    }
-    this.left--
-    return this.next++
-  }
-
-  private async allocateBlock(): Promise<void> {
-    const result = await this.metadata.propose({
-      kind: 'AllocateProducerIds',
-      count: PRODUCER_IDS_BLOCK,
-    })
-    if (!result.ok) throw refused(result)
-    this.next = result.answer.first
-    this.left = result.answer.count
   }
 }

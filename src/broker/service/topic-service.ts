@@ -177,7 +177,7 @@ async function deleteRecords(
   const { topicId, name } = await findFresh(metadata, ref)
   const ends = await records.findOffsets(
     { ...context, routing: 'remote-reads' },
-    before.map(({ partition }) => ({ topicId, partition, at: 'latest' })),
+    before.map(({ partition }) => ({ topicId, partition, at: 'latest', isolation: 'uncommitted' })),
   )
   const starts = before.map(({ partition, offset }, i) => {
     const found = ends[i] as (typeof ends)[number]

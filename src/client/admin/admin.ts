@@ -12,7 +12,11 @@ import type { CompactionProgress } from '../../model/topic/compaction.ts'
 import type { NodeRole, RangeView, TopicView } from '../../model/topic/metadata.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import type { ResizeRequest } from '../../model/topic/resize.ts'
-import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
+import {
+  ASSIGNMENTS_TOPIC,
+  OFFSETS_TOPIC,
+  TRANSACTIONS_TOPIC,
+} from '../../model/topic/system-topics.ts'
 import {
   describeCluster,
   describeUsage,
@@ -205,7 +209,7 @@ export class ClusterAdmin implements Admin {
     ])
     const deadline = this.deadlineOf(input)
     if (!flagArgument('internal', input['internal'])) return this.names(deadline)
-    const request = { names: [ASSIGNMENTS_TOPIC, OFFSETS_TOPIC], brief: true }
+    const request = { names: [ASSIGNMENTS_TOPIC, OFFSETS_TOPIC, TRANSACTIONS_TOPIC], brief: true }
     const { topics } = await this.cluster.call('listing topics', describeTopics, request, deadline)
     const system = topics.flatMap((item) => ('error' in item ? [] : item.topic.name))
     return [...system, ...(await this.names(deadline))].sort()

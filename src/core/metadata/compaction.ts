@@ -23,6 +23,11 @@ export function checkpointOf(topic: Topic, partition: number): CleanerCheckpoint
   return topic.compaction?.checkpoints[partition] ?? NEVER_COMPACTED
 }
 
+/** The partition's first offset that is neither compacted nor deleted. */
+export function firstDirtyOffset(topic: Topic, partition: number): number {
+  return Math.max(checkpointOf(topic, partition).cleanOffset, topic.logStartOffsets[partition] ?? 0)
+}
+
 /** The number of replicas that outputs need so that redundancy does not drop. */
 export function replicasNeeded({ policy }: Topic, inputs: readonly Segment[]): number {
   const maxReplicas = inputs.reduce((count, { replicas }) => Math.max(count, replicas.length), 1)

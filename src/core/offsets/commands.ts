@@ -2,8 +2,10 @@
 //
 //   u8 format (1), u8 command type, i64 wall time in ms, the command's fields
 //
-// Format 2 needs feature level 2. It is a commit or reset, followed by an i32 leader epoch for each
-// of its offsets, -1 for none.
+// Format 2 needs feature level 2. It is a command with offsets, followed by an i32 leader epoch for
+// each of them, -1 for none.
+//
+// In a transactional batch, the offsets stay pending until the transaction's marker.
 
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
@@ -13,6 +15,7 @@ import {
   COMMIT_REQUEST,
   groupPartitionList,
   NO_LEADER_EPOCH,
+  OFFSET_COMMIT,
   type OffsetCommit,
   RESET_REQUEST,
   SAVE_GROUP_REQUEST,
@@ -38,6 +41,8 @@ const COMMANDS = {
   delete: s.variant(6, { group: s.text, version: s.u53 }),
   touch: s.variant(7, { group: s.text }),
   expire: s.variant(8, { group: s.text, activeAtMs: s.i64 }),
+  /** Only in a transaction: a Kafka producer's commit that names no member. */
+  put: s.variant(9, { group: s.text, offsets: groupPartitionList(OFFSET_COMMIT) }),
 }
 const { variantOf } = s.union('type', COMMANDS)
 export type OffsetCommand = s.Union<'type', typeof COMMANDS>
@@ -75,6 +80,7 @@ export function decodeCommand(bytes: Uint8Array): { command: OffsetCommand; time
 function readLeaderEpochs(r: ByteReader, command: OffsetCommand): OffsetCommand {
   const read = <T extends OffsetCommit>(commit: T): T => withLeaderEpoch(commit, r.i32())
   if (command.type === 'commit') return { ...command, offsets: command.offsets.map(read) }
-  if (command.type === 'reset') return { ...command, offsets: command.offsets.map(read) }
+  if (command.type === 'reset' || command.type === 'put')
+    return { ...command, offsets: command.offsets.map(read) }
   throw new Truncated(`a ${command.type} command has no leader epochs`)
 }

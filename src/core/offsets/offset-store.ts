@@ -3,7 +3,8 @@
 //   u32 groups, then each: group header, i64 last active time, list { offset, i64 epoch }
 //
 // Version 2 adds each group's user: see model/group/shares.ts. It may also set the top bit of a
-// position's partition, and then follows the position with an i32 leader epoch.
+// position's partition, and then follows the position with an i32 leader epoch. The offsets of open
+// transactions follow the last group.
 
 import { EMPTY } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
@@ -12,8 +13,16 @@ import { EastGuardError } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
 import type { Steps } from '../../base/steps.ts'
 import { RecordReader } from '../../model/batch/decode.ts'
+import { isTransactional, producerId } from '../../model/batch/header.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
-import { OFFSET_COMMIT, STORED_GROUP } from '../../model/group/offsets.ts'
+import {
+  NO_LEADER_EPOCH,
+  OFFSET_COMMIT,
+  STORED_GROUP,
+  type StoredGroup,
+  type TopicPartition,
+  withLeaderEpoch,
+} from '../../model/group/offsets.ts'
 import { SHARE_LEVELS, Shares, userOf } from '../../model/group/shares.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import {
@@ -22,8 +31,17 @@ import {
   type StateSection,
 } from '../../model/segment/state-section.ts'
 import { MIB } from '../../model/topic/policy.ts'
+import { decodeMarker, isMarker } from '../../model/transaction/marker.ts'
 import { decodeCommand, hasLeaderEpochs } from './commands.ts'
-import { type Change, decide, type GroupState, type Position, positionKey } from './rules.ts'
+import { type PendingOffset, PendingOffsets } from './pending-offsets.ts'
+import {
+  type Change,
+  decide,
+  type GroupState,
+  type Position,
+  positionKey,
+  positionOf,
+} from './rules.ts'
 
 /** Keeps one group from filling a partition that it shares with others. */
 export const GROUP_BYTES_MAX: number = 2 * MIB
@@ -54,6 +72,13 @@ interface Totals {
   hash: number
 }
 
+/** The bytes that pending offsets will add to their group, and that they take until then. */
+interface Room {
+  readonly group: number
+  readonly partition: number
+}
+const NO_ROOM: Room = { group: 0, partition: 0 }
+
 interface Group extends GroupState, Totals {
   readonly positions: Map<string, Position>
 }
@@ -65,14 +90,16 @@ export class OffsetStore implements StateSection {
   private leaderEpochs = 0
   private readonly byName = new Map<string, Group>()
   private readonly shares = new Shares()
+  private readonly pending = new PendingOffsets()
 
   get encodedBytes(): number {
     const users = this.shares.encodedBytes(this.byName.size)
-    return this.bytes + (this.leaderEpochs === 0 ? users : Math.max(users, 4 * this.byName.size))
+    const least = this.level === FEATURE_LEVEL_2 ? 4 * this.byName.size : 0
+    return this.bytes + this.pending.bytes + Math.max(users, least)
   }
 
   get level(): number {
-    return this.leaderEpochs === 0 ? this.shares.level : FEATURE_LEVEL_2
+    return this.leaderEpochs + this.pending.bytes === 0 ? this.shares.level : FEATURE_LEVEL_2
   }
 
   /** The user that last wrote to the group, if that was recorded. */
@@ -84,18 +111,39 @@ export class OffsetStore implements StateSection {
     return this.byName
   }
 
+  /** The partitions whose offsets an open transaction may still change. */
+  unstable(group: string): TopicPartition[] {
+    return Array.from(this.pending.of(group), ({ topicId, partition }) => ({ topicId, partition }))
+  }
+
   apply({ batch, baseOffset }: Entry): EastGuardError | undefined {
+    if (isMarker(batch)) return this.endTransaction(batch)
+    const serial = baseOffset + 1
     try {
       const record = new RecordReader(batch).next()
       const { command, timeMs } = decodeCommand(record?.value ?? EMPTY)
       const group = this.byName.get(command.group)
-      const change = decide(group, command, baseOffset + 1)
+      const change = decide(group, command, serial)
+      const rewind = command.type === 'commit' ? command.rewind : command.type !== 'claim'
       if (change === 'delete') {
         this.bytes -= group?.bytes ?? 0
         for (const position of group?.positions.values() ?? []) this.countEpoch(position, -1)
         this.byName.delete(command.group)
         this.shares.delete(command.group)
-      } else this.update(change, timeMs, userOf(record))
+        this.pending.discard(command.group, serial)
+      } else if (isTransactional(batch)) {
+        const common = { group: command.group, producerId: producerId(batch), rewind, serial }
+        const offsets = (change.put ?? []).map((put) => ({
+          leaderEpoch: undefined,
+          ...put,
+          ...common,
+        }))
+        this.stage(change.header, offsets, timeMs, userOf(record))
+      } else {
+        this.update(change, timeMs, userOf(record))
+        // As in Kafka, the later record wins.
+        if (rewind) this.pending.discard(command.group, serial, change.put ?? change.remove ?? [])
+      }
       return undefined
     } catch (error) {
       if (error instanceof EastGuardError) return error
@@ -104,11 +152,49 @@ export class OffsetStore implements StateSection {
     }
   }
 
-  /** Throws OFFSETS_TOO_LARGE before changing anything. */
+  /** Reserves the room for the offsets now, because the marker cannot be refused. */
+  private stage(
+    header: StoredGroup,
+    offsets: readonly PendingOffset[],
+    timeMs: number,
+    user: string | undefined,
+  ): void {
+    const positions = this.byName.get(header.group)?.positions
+    const reserved = { group: 0, partition: 0 }
+    for (const offset of offsets) {
+      const bytes = PendingOffsets.bytesOf(offset)
+      reserved.partition += bytes
+      if (positions?.get(positionKey(offset))?.metadata.length !== offset.metadata.length)
+        reserved.group += bytes
+    }
+    this.update({ header }, timeMs, user, reserved)
+    for (const offset of offsets) this.pending.add(offset)
+  }
+
+  private endTransaction(marker: Uint8Array): undefined {
+    const taken = this.pending.take(producerId(marker))
+    if (!decodeMarker(marker).commit) return
+    for (const [name, offsets] of taken) {
+      const group = this.byName.get(name)
+      if (group === undefined) continue
+      const put = offsets.flatMap((pending) => {
+        const { topicId, partition, offset, metadata, leaderEpoch = NO_LEADER_EPOCH } = pending
+        const current = positionOf(group, pending)
+        if (!pending.rewind && offset < current.offset) return []
+        this.pending.discard(name, pending.serial, [pending])
+        const epoch = Math.max(current.epoch, pending.epoch)
+        return withLeaderEpoch({ topicId, partition, offset, metadata, epoch }, leaderEpoch)
+      })
+      this.update({ header: group.header, put }, group.activeAtMs, undefined, 'reserved')
+    }
+  }
+
+  /** Throws OFFSETS_TOO_LARGE before changing anything, unless the room is already `reserved`. */
   private update(
     { header, put = [], remove = [] }: Change,
     activeAtMs: number,
     user: string | undefined,
+    extra: Room | 'reserved' = NO_ROOM,
   ): void {
     const old = this.byName.get(header.group)
     const {
@@ -124,16 +210,7 @@ export class OffsetStore implements StateSection {
     for (const [key, next] of changes) recount(group, POSITION, positions.get(key), next)
     const before = old?.bytes ?? 0
     const total = this.bytes + group.bytes - before
-    checkSize(`group '${header.group}'`, group.bytes, GROUP_BYTES_MAX)
-    checkSize(`the offsets partition of group '${header.group}'`, total, SECTION_BYTES_MAX)
-    const free = SECTION_BYTES_MAX - this.bytes
-    const refusal = this.shares.refusal(user, {
-      group: header.group,
-      before,
-      after: group.bytes,
-      free,
-    })
-    if (refusal !== undefined) throw new EastGuardError('OFFSETS_TOO_LARGE', refusal)
+    if (extra !== 'reserved') this.checkRoom(header.group, user, before, group.bytes, extra)
     for (const [key, next] of changes) {
       this.countEpoch(positions.get(key), -1)
       this.countEpoch(next, 1)
@@ -145,12 +222,29 @@ export class OffsetStore implements StateSection {
     this.byName.set(header.group, group)
   }
 
+  private checkRoom(
+    group: string,
+    user: string | undefined,
+    before: number,
+    bytes: number,
+    extra: Room,
+  ): void {
+    if (bytes <= before && extra.partition === 0) return
+    const used = this.bytes + this.pending.bytes
+    const total = used + bytes - before + extra.partition
+    checkSize(`group '${group}'`, bytes + extra.group, GROUP_BYTES_MAX)
+    checkSize(`the offsets partition of group '${group}'`, total, SECTION_BYTES_MAX)
+    const growth = { group, before, after: bytes + extra.group, free: SECTION_BYTES_MAX - used }
+    const refusal = this.shares.refusal(user, growth)
+    if (refusal !== undefined) throw new EastGuardError('OFFSETS_TOO_LARGE', refusal)
+  }
+
   private countEpoch(position: Position | undefined, change: number): void {
     if (position?.leaderEpoch !== undefined) this.leaderEpochs += change
   }
 
   digest(): number {
-    let digest = this.shares.hash
+    let digest = this.shares.hash ^ this.pending.hash
     for (const { hash, activeAtMs } of this.byName.values()) {
       digest = Math.imul(digest ^ hash, 0x9e3779b1) ^ activeAtMs
     }
@@ -170,6 +264,7 @@ export class OffsetStore implements StateSection {
       }
       writeUser(header.group)
     }
+    this.pending.encode(w)
   }
 
   static *decode(r: ByteReader, version: number): Steps<OffsetStore> {
@@ -192,6 +287,7 @@ export class OffsetStore implements StateSection {
       store.bytes += group.bytes
       readUser(header.group, group.bytes)
     }
+    if (version > 1) store.pending.decode(r)
     return store
   }
 }

@@ -72,6 +72,11 @@ export function decide(
   if (command.type === 'commit') return commit(state, command)
   if (command.type === 'advance') return advance(state, command, serial)
   if (command.type === 'save') return save(state, command, serial)
+  if (command.type === 'put') {
+    const header = state?.header ?? newHeader(group, 'kafka', serial)
+    if (header.kind === 'cursor') throw groupActive(group)
+    return { header, put: command.offsets.map((next) => ({ epoch: UNCLAIMED, ...next })) }
+  }
   if (command.type === 'reset') {
     const header = state?.header ?? newHeader(group, command.kind, serial)
     // The old leader epoch must go: with the new offset, it could look like a truncated log.

@@ -154,16 +154,23 @@ export class ProducerTable {
 
   /**
    * Expires producers last used by `timeMs` or over the limit. Returns the maximum of their ids and
-   * `greatest`.
+   * `greatest`. A producer that `isKept` counts as used now instead.
    */
-  expire(timeMs: number, greatest: number): number {
+  expire(timeMs: number, greatest: number, isKept?: (producer: Producer) => boolean): number {
     let max = greatest
+    const last = this.newest
     let producer = this.oldest
     while (producer !== undefined) {
       if (producer.lastTimeMs > timeMs && this.committed <= this.capacity) break
-      max = Math.max(max, producer.id)
-      const newer = producer.newer
-      this.forget(producer)
+      const newer = producer === last ? undefined : producer.newer
+      if (isKept?.(producer) === true) {
+        producer.lastTimeMs = last?.lastTimeMs ?? producer.lastTimeMs
+        this.count(producer, hashOf(producer))
+        this.moveToNewest(producer)
+      } else {
+        max = Math.max(max, producer.id)
+        this.forget(producer)
+      }
       producer = newer
     }
     return max

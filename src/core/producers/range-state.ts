@@ -20,6 +20,7 @@ import type { EastGuardError } from '../../base/errors.ts'
 import { runStepsSync, type Steps } from '../../base/steps.ts'
 import {
   baseSequence,
+  isTransactional,
   NO_PRODUCER,
   producerEpoch,
   producerId,
@@ -34,6 +35,10 @@ import {
   SYSTEM_PARTITIONS,
 } from '../../model/segment/state-section.ts'
 import { PARTITIONS_MAX } from '../../model/topic/policy.ts'
+import {
+  PARTITION_TRANSACTIONS_SECTION,
+  type PartitionTransactions,
+} from './partition-transactions.ts'
 import { mix, type Producer, ProducerTable, WINDOW_STRIDE } from './producer-table.ts'
 import { Sections } from './sections.ts'
 import { SourceChecker } from './source-positions.ts'
@@ -87,6 +92,8 @@ export class RangeState {
   private waiting = 0
   /** The number of the oldest pending entry, or of the next one when none is. */
   private commitEntry = 0
+  private readonly isInTransaction = ({ partition, id }: Producer): boolean =>
+    this.transactionsOf(this.firstPartition + partition)?.open.has(id) === true
 
   /** `expiryMs` is the producer idle limit in log time. It must match on all replicas. */
   constructor(
@@ -139,13 +146,32 @@ export class RangeState {
   }
 
   producersOf(partition: number): ProducerStatus[] {
-    return this.producers.describe(this.at(partition))
+    const open = this.transactionsOf(partition)?.open
+    return this.producers
+      .describe(this.at(partition))
+      .map((status) => ({ transactionOffset: open?.get(status.id)?.firstOffset, ...status }))
+  }
+
+  get hasTransactions(): boolean {
+    return this.sections.ofType(PARTITION_TRANSACTIONS_SECTION).size > 0
+  }
+
+  /** The committed state. Undefined if the partition has never had a transaction. */
+  transactionsOf(partition: number): PartitionTransactions | undefined {
+    return this.sections.find(PARTITION_TRANSACTIONS_SECTION, partition)
+  }
+
+  /** The offset below which every transaction has ended. It may lie below the log start. */
+  stableOffset(partition: number): number {
+    return this.transactionsOf(partition)?.oldest?.firstOffset ?? this.committedOffset(partition)
   }
 
   /** Checks a batch. Allocates only for a duplicate. */
   check(partition: number, batch: Uint8Array, anyFirstSequence: boolean = false): Verdict {
     const id = producerId(batch)
     if (id < 0) return 'accept'
+    if (!isTransactional(batch) && this.transactionsOf(partition)?.open.has(id) === true)
+      return 'INVALID_TRANSACTION_STATE'
     const count = recordCount(batch)
     const at = this.at(partition)
     const epoch = producerEpoch(batch)
@@ -171,7 +197,8 @@ export class RangeState {
       this.sources.onAppended(entry)
     }
     const id = producerId(batch)
-    if (id >= 0) {
+    // Markers and transactional offsets have no sequence.
+    if (id >= 0 && baseSequence(batch) >= 0) {
       const epoch = producerEpoch(batch)
       const first = baseSequence(batch)
       const { baseOffset, entryNumber } = entry
@@ -232,7 +259,8 @@ export class RangeState {
       this.sources.onCommitted(entry.source)
     }
     entry.source = undefined
-    this.greatestExpired = producers.expire(time - this.expiryMs, this.greatestExpired)
+    const { expiryMs, greatestExpired, isInTransaction } = this
+    this.greatestExpired = producers.expire(time - expiryMs, greatestExpired, isInTransaction)
     return rejection
   }
 
@@ -375,7 +403,8 @@ export class RangeState {
     }
     const expired = Math.max(left.greatestExpired, right.greatestExpired)
     // The merged table may exceed the producer limit.
-    joined.passed(joined.producers.expire(time - left.expiryMs, expired), time)
+    const { producers, isInTransaction } = joined
+    joined.passed(producers.expire(time - left.expiryMs, expired, isInTransaction), time)
     return joined
   }
 

@@ -27,7 +27,17 @@ export class Sections {
 
   /** The committed state of a partition. Callers must not modify it. */
   get<S extends StateSection>(type: SectionType<S>, partition: number): S {
-    return (this.byType.get(type)?.get(partition) as S | undefined) ?? type.create()
+    return this.find(type, partition) ?? type.create()
+  }
+
+  /** Undefined if no entry of the partition has concerned this type. */
+  find<S extends StateSection>(type: SectionType<S>, partition: number): S | undefined {
+    return this.byType.get(type)?.get(partition) as S | undefined
+  }
+
+  /** The sections of one type, by partition. */
+  ofType<S extends StateSection>(type: SectionType<S>): ReadonlyMap<number, S> {
+    return (this.byType.get(type) as Map<number, S> | undefined) ?? new Map()
   }
 
   appliesTo(batch: Uint8Array): boolean {

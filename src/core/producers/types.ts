@@ -25,6 +25,9 @@ export type Verdict =
       | 'CORRUPT_BATCH'
       | 'PARTIAL_DUPLICATE'
       | 'TOO_MANY_SOURCES'
+      | 'CONCURRENT_TRANSACTIONS'
+      | 'INVALID_TRANSACTION_STATE'
+      | 'TRANSACTION_LIMIT'
     >
 
 /** The last committed batch of an idempotent producer in one partition. */
@@ -34,4 +37,6 @@ export interface ProducerStatus {
   readonly lastSequence: number
   /** Log time. */
   readonly lastTimeMs: number
+  /** The first offset of its open transaction, if it has one. */
+  readonly transactionOffset?: number | undefined
 }

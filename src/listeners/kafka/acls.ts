@@ -20,7 +20,12 @@ export type AclFilter = RequestOf<typeof DESCRIBE_ACLS>
 const ANY = 1
 const ALLOW = 3
 const PATTERN = { MATCH: 2, LITERAL: 3, PREFIXED: 4 } as const
-const RESOURCE: Readonly<Record<ResourceType, number>> = { topic: 2, group: 3, cluster: 4 }
+const RESOURCE: Readonly<Record<ResourceType, number>> = {
+  topic: 2,
+  group: 3,
+  cluster: 4,
+  'transactional-id': 5,
+}
 export const OPERATION = {
   ALL: 2,
   READ: 3,
@@ -76,7 +81,7 @@ export function grantsOf(acl: Creation): { readonly user: string; readonly grant
   if (acl.host !== WILDCARD) refuse("an ACL cannot be limited to a host; use '*'")
   const resource =
     RESOURCE_TYPES.find((each) => RESOURCE[each] === acl.resourceType) ??
-    refuse('only topics, groups and the cluster have ACLs')
+    refuse('only topics, groups, transactional ids and the cluster have ACLs')
   const pattern = patternOf(resource, acl)
   const operations = OPERATIONS_OF[resource].filter((each) => covers(acl.operation, each))
   if (operations.length === 0 && !(resource === 'cluster' && IMPLICIT.has(acl.operation))) {

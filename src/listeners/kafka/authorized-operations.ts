@@ -8,11 +8,13 @@ import type { KafkaClientSession } from './handler.ts'
 /** `login` needs no grant. No grant allows `unrestricted`, so only a caller without a user has it. */
 type Need = AccessOperation | Action | 'login' | 'unrestricted'
 
+type Resource = Exclude<ResourceType, 'transactional-id'>
+
 /** Only a wildcard grant matches the empty name. */
 const CREATE_ANY_TOPIC: Action = { operation: 'create', resource: 'topic', name: '' }
 
 /** The operations that Kafka has for each kind of resource. */
-const NEEDS: Readonly<Record<ResourceType, readonly (readonly [number, Need])[]>> = {
+const NEEDS: Readonly<Record<Resource, readonly (readonly [number, Need])[]>> = {
   topic: [
     [OPERATION.READ, 'consume'],
     [OPERATION.WRITE, 'produce'],
@@ -43,7 +45,7 @@ const NEEDS: Readonly<Record<ResourceType, readonly (readonly [number, Need])[]>
 
 export function authorizedOperations(
   { broker, context }: KafkaClientSession,
-  resource: ResourceType,
+  resource: Resource,
   name: string = '',
 ): number {
   const isAllowed = (need: Need): boolean => {

@@ -4,7 +4,12 @@
 import { fromHex } from '../../base/bytes.ts'
 import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
 import { nextTurn } from '../../base/timing.ts'
-import { type Charge, KEY_HASH_MAX, type ProduceSink } from '../../broker/api.ts'
+import {
+  type Charge,
+  KEY_HASH_MAX,
+  type ProduceSink,
+  type TransactionalWrite,
+} from '../../broker/api.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import {
@@ -48,6 +53,7 @@ interface WriteOptions {
   readonly acks: number
   readonly timeoutMs: number
   readonly version: number
+  readonly transaction: TransactionalWrite | undefined
 }
 
 /** The state that the batches of one request share. */
@@ -126,7 +132,7 @@ export class ProducePipeline {
 
   private submit(
     writes: readonly PartitionWrite[],
-    { acks, timeoutMs }: WriteOptions,
+    { acks, timeoutMs, transaction }: WriteOptions,
   ): Promise<void> {
     const { broker, context } = this.session
     return new Promise((resolve) => {
@@ -150,21 +156,24 @@ export class ProducePipeline {
         allowsAnyFirstSequence: (slot) => !this.gaps.isAfterGap(at(slot), this.now()),
       }
       for (const [slot, { view, failed, partition, batch }] of writes.entries()) {
-        if (view === undefined || failed !== undefined) settle(slot, failed)
-        else
-          broker.records.produce(context, {
-            topicIdBytes: fromHex(view.topicId),
-            topicIdAt: 0,
-            partition,
-            batch,
-            leastKeyHash: 0,
-            greatestKeyHash: KEY_HASH_MAX,
-            acks,
-            timeoutMs,
-            deadline: 0,
-            sink,
-            slot,
-          })
+        if (view === undefined || failed !== undefined) {
+          settle(slot, failed)
+          continue
+        }
+        const request = {
+          topicIdBytes: fromHex(view.topicId),
+          topicIdAt: 0,
+          partition,
+          batch,
+          leastKeyHash: 0,
+          greatestKeyHash: KEY_HASH_MAX,
+          acks,
+          timeoutMs,
+          deadline: 0,
+          sink,
+          slot,
+        }
+        broker.records.produce(context, transaction ? { transaction, ...request } : request)
       }
     })
   }

@@ -14,7 +14,7 @@ export const ACCESS_OPERATIONS = [
   'admin',
 ] as const
 export type AccessOperation = (typeof ACCESS_OPERATIONS)[number]
-export const RESOURCE_TYPES = ['topic', 'group', 'cluster'] as const
+export const RESOURCE_TYPES = ['topic', 'group', 'cluster', 'transactional-id'] as const
 export type ResourceType = (typeof RESOURCE_TYPES)[number]
 export const SCRAM_MECHANISMS = ['SCRAM-SHA-256', 'SCRAM-SHA-512'] as const
 export type ScramMechanism = (typeof SCRAM_MECHANISMS)[number]
@@ -23,6 +23,7 @@ export const OPERATIONS_OF: Readonly<Record<ResourceType, readonly AccessOperati
   topic: ['describe', 'consume', 'produce', 'create', 'reshape', 'delete'],
   group: ['describe', 'consume', 'delete'],
   cluster: ['admin'],
+  'transactional-id': ['describe', 'produce'],
 }
 
 /** An operation on one resource. The cluster's name is empty. */

@@ -38,7 +38,8 @@ export function grantFault({ operation, resource, name, prefix }: Grant): string
   if (resource === 'cluster') return name === '' && !prefix ? undefined : 'the cluster has no name'
   if (name === '') return prefix ? undefined : `the ${resource} name is empty`
   if (resource === 'topic') return topicNameFault(name)
-  return name.length > TEXT_MAX ? `a group name has at most ${TEXT_MAX} characters` : undefined
+  const what = resource === 'group' ? 'a group name' : 'a transactional id in a grant'
+  return name.length > TEXT_MAX ? `${what} has at most ${TEXT_MAX} characters` : undefined
 }
 
 function credentialFault(credential: ScramCredential): string | undefined {

@@ -37,6 +37,8 @@ export interface BatchFinish {
   /** The codec of `compressedRecords`; ignored if those are absent. */
   readonly codec?: Codec
   readonly compressedRecords?: Uint8Array
+  /** Attribute bits besides the codec, such as TRANSACTIONAL. */
+  readonly flags?: number
 }
 
 export const NOT_IDEMPOTENT: BatchFinish = {
@@ -145,7 +147,7 @@ export class BatchBuilder {
     putU32(batch, 8, batch.length - BATCH_PREFIX_BYTES)
     putU32(batch, 12, 0)
     batch[16] = MAGIC
-    putU16(batch, 21, codec)
+    putU16(batch, 21, codec | (options.flags ?? 0))
     putU32(batch, 23, this.records_ - 1)
     putI64(batch, 27, this.baseTimestamp)
     putI64(batch, 35, this.maxTimestamp)

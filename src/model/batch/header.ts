@@ -32,8 +32,10 @@ const RECORD_BYTES_MIN = 7
 const CRC_AT = 17
 const CRC_FROM = 21
 const CODEC_MASK = 0x07
-/** Timestamp type and codec are the only attributes that a producer may set. */
-const ATTRIBUTES_ALLOWED = 0x0f
+export const TRANSACTIONAL = 0x10
+export const CONTROL = 0x20
+/** A producer may set the codec, the timestamp type and TRANSACTIONAL. */
+const ATTRIBUTES_ALLOWED = 0x1f
 
 export const NO_PRODUCER = -1
 
@@ -52,6 +54,10 @@ export function attributes(b: Uint8Array): number {
 /** Undefined when the attribute bits name a codec that does not exist. */
 export function batchCodec(b: Uint8Array): Codec | undefined {
   return CODECS[attributes(b) & CODEC_MASK]
+}
+/** True for the batches of a transaction, and for the marker that ends it. */
+export function isTransactional(b: Uint8Array): boolean {
+  return (attributes(b) & TRANSACTIONAL) !== 0
 }
 export function recordCount(b: Uint8Array): number {
   return getI32(b, 57)

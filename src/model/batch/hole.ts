@@ -1,15 +1,22 @@
 // A hole is an empty batch for entries whose loss an operator has accepted. It keeps entry
 // numbers and offsets contiguous by declaring the lost record count. It is marked as a control
-// batch, which producers cannot write. Reading it fails with RECORDS_LOST.
+// batch, which producers cannot write, and unlike a transaction marker it is not transactional.
+// Reading it fails with RECORDS_LOST.
 
 import { putI64, putU16, putU32 } from '../../base/bytes.ts'
-import { attributes, BATCH_HEADER_BYTES, BATCH_PREFIX_BYTES, setBatchCrc } from './header.ts'
+import {
+  attributes,
+  BATCH_HEADER_BYTES,
+  BATCH_PREFIX_BYTES,
+  CONTROL,
+  setBatchCrc,
+  TRANSACTIONAL,
+} from './header.ts'
 
 const MAGIC = 2
-const CONTROL = 0x20
 
 export function isHole(batch: Uint8Array): boolean {
-  return (attributes(batch) & CONTROL) !== 0
+  return (attributes(batch) & (CONTROL | TRANSACTIONAL)) === CONTROL
 }
 
 /** Creates a hole covering `records` offsets; 0 if the lost entry's offsets are unknown. */

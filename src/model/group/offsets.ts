@@ -74,6 +74,8 @@ export type CommittedOffset = GroupOffsets['offsets'][number] & OffsetCommit
 
 export interface KafkaGroupOffsets extends GroupOffsets {
   readonly offsets: readonly CommittedOffset[]
+  /** The partitions whose offsets an open transaction may still change. */
+  readonly unstable?: readonly TopicPartition[]
 }
 
 export const CLAIM_REQUEST = {

@@ -34,7 +34,10 @@ export interface StateSection {
 }
 
 export interface SectionType<S extends StateSection = StateSection> {
-  /** Stored on disk and never reused: 1 committed offsets, 2 group membership, 3 pipelines. */
+  /**
+   * Stored on disk and never reused: 1 committed offsets, 2 group membership, 3 pipelines, 4 the
+   * transactions of a partition, 5 transactional ids.
+   */
   readonly id: number
   /** The feature level of each format version, from version 1 on. */
   readonly levels: readonly number[]

@@ -116,6 +116,7 @@ function brokerOptions(
     defaultReplicationFactor: settings.defaultReplicationFactor,
     metricsNames: settings.metricsNames,
     offsetsRetentionMs: settings.offsetsRetentionMs,
+    transactions: settings.transactions,
     retentionCheckMs: settings.retentionCheckMs,
     compaction: settings.compaction,
     scrub: settings.scrub,

@@ -31,6 +31,27 @@ export const MAINTENANCE_KEYS = {
     raising: 'lets a stopped group resume later; abandoned groups use memory for longer',
     lowering: 'frees memory sooner; a group stopped for longer loses its position',
   },
+  transaction_max_timeout_ms: {
+    kind: 'duration',
+    default: '15m',
+    least: 1000,
+    most: 604_800_000,
+    section: 'Maintenance',
+    what: 'The longest time-out that a producer may ask for its transactions.',
+    raising:
+      "allows longer transactions, such as Flink's; a dead producer can block readers for longer",
+    lowering: 'limits how long readers wait; a producer with a longer time-out cannot start',
+  },
+  transactional_id_expiry_ms: {
+    kind: 'duration',
+    default: '7d',
+    least: 60_000,
+    most: 315_360_000_000,
+    section: 'Maintenance',
+    what: 'How long a transactional id without an open transaction is kept.',
+    raising: 'lets an idle producer go on later; abandoned ids use memory for longer',
+    lowering: 'frees memory sooner; a producer idle for longer must initialise its id again',
+  },
   scrub_interval_ms: {
     kind: 'duration',
     default: '1d',

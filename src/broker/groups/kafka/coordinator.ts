@@ -18,7 +18,7 @@ import type { KafkaGroupListing, KafkaGroupsApi } from '../../api/kafka-groups.t
 import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import type { OffsetCoordinator } from '../offset-coordinator.ts'
-import type { SystemTopics } from '../system-topics.ts'
+import type { SystemTopics, TransactionalAppend } from '../system-topics.ts'
 import { LoadedGroup, type Operation } from './loaded-group.ts'
 import { fromNative, fromStored } from './record.ts'
 
@@ -32,7 +32,7 @@ const ID_PREFIX_CHARS_MAX = 64
 
 export type GroupStore = Pick<
   OffsetCoordinator,
-  'load' | 'save' | 'commit' | 'reset' | 'groupsIn' | 'localGroups' | 'membersOf'
+  'load' | 'save' | 'commit' | 'put' | 'reset' | 'groupsIn' | 'localGroups' | 'membersOf'
 >
 type Ports = Pick<BrokerPorts, 'clock' | 'log' | 'metrics' | 'random'>
 
@@ -207,6 +207,41 @@ export class KafkaGroupCoordinator {
       const code = error instanceof EastGuardError ? error.code : undefined
       if (code === 'GROUP_ACTIVE') return 'UNKNOWN_MEMBER_ID'
       if (code === 'STALE_EPOCH') return 'REBALANCE_IN_PROGRESS'
+      throw error
+    }
+  }
+
+  /** Unlike `commit`, it is accepted while the group waits for its assignment. */
+  async commitInTransaction(
+    request: MemberRequest & { readonly offsets: readonly OffsetCommit[] },
+    transaction: TransactionalAppend,
+    user: string | undefined,
+  ): Promise<GroupStatus> {
+    const { group, generationId: epoch, memberId, groupInstanceId } = request
+    try {
+      const stored = await this.read(group)
+      const namesMember = memberId !== '' || groupInstanceId !== null
+      if (epoch < 0 && !(namesMember && (stored?.members.length ?? 0) > 0)) {
+        await this.store.put({ group, offsets: request.offsets, user, transaction })
+        return 'NONE'
+      }
+      if (stored === undefined) return 'ILLEGAL_GENERATION'
+      const status = await this.open(group, stored).run<GroupStatus>(
+        (core, now, reply) => reply(core.checkCommit(request, now)),
+        false,
+      )
+      if (status !== 'NONE' && status !== 'REBALANCE_IN_PROGRESS') return status
+      const offsets = request.offsets.map((commit) => ({ ...commit, epoch }))
+      const { incarnation } = stored
+      await this.store.commit(
+        { group, incarnation, rewind: true, offsets, user, transaction },
+        'kafka',
+      )
+      return 'NONE'
+    } catch (error) {
+      const code = error instanceof EastGuardError ? error.code : undefined
+      if (code === 'GROUP_ACTIVE') return 'UNKNOWN_MEMBER_ID'
+      if (code === 'STALE_EPOCH') return 'ILLEGAL_GENERATION'
       throw error
     }
   }

@@ -1,12 +1,14 @@
-import { BASE_FEATURE_LEVEL } from '../../../model/cluster/versions.ts'
+import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_2 } from '../../../model/cluster/versions.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { encodeResponse, type RequestHeader } from '../../../wire/kafka/frame.ts'
 import { API_VERSIONS } from '../../../wire/kafka/messages/api-versions.ts'
 import type { ApiSchema, Item, ResponseOf } from '../../../wire/kafka/schema.ts'
 import { type Handler, handler } from '../handler.ts'
 
-/** The cluster's feature level. Kafka's own features, such as metadata.version, do not apply. */
+/** The cluster's feature level. Kafka's metadata.version does not apply. */
 const FEATURE = 'eastguard.version'
+/** Version 2 raises the epoch with every transaction (KIP-890). */
+const TRANSACTIONS = { name: 'transaction.version', version: 2 }
 
 function versionRange({
   key,
@@ -19,12 +21,21 @@ export function apiVersions(others: readonly Handler[]): Handler {
   const apis = [API_VERSIONS, ...others.map(({ api }) => api)].sort((a, b) => a.key - b.key)
   return handler(API_VERSIONS, (_request, { broker, context }) => {
     const { current, supported } = broker.cluster.featureLevels(context)
+    const { name, version } = TRANSACTIONS
     return {
       apiKeys: apis.map(versionRange),
-      supportedFeatures: [{ name: FEATURE, minVersion: BASE_FEATURE_LEVEL, maxVersion: supported }],
+      supportedFeatures: [
+        { name: FEATURE, minVersion: BASE_FEATURE_LEVEL, maxVersion: supported },
+        ...(supported >= FEATURE_LEVEL_2 ? [{ name, minVersion: 1, maxVersion: version }] : []),
+      ],
       // The level never falls, so it orders the responses of different brokers.
       finalizedFeaturesEpoch: current,
-      finalizedFeatures: [{ name: FEATURE, minVersionLevel: current, maxVersionLevel: current }],
+      finalizedFeatures: [
+        { name: FEATURE, minVersionLevel: current, maxVersionLevel: current },
+        ...(current >= FEATURE_LEVEL_2
+          ? [{ name, minVersionLevel: version, maxVersionLevel: version }]
+          : []),
+      ],
     }
   })
 }

@@ -22,12 +22,15 @@ export const describeProducers: Handler = handler(DESCRIBE_PRODUCERS, async (req
           if ('errorCode' in topic) return { partitionIndex, ...topic }
           try {
             const producers = await broker.records.producers(context, topic.topicId, partitionIndex)
-            const activeProducers = producers.map(({ id, epoch, lastSequence, lastTimeMs }) => ({
-              producerId: id,
-              producerEpoch: epoch,
-              lastSequence,
-              lastTimestamp: lastTimeMs,
-            }))
+            const activeProducers = producers.map(
+              ({ id, epoch, lastSequence, lastTimeMs, transactionOffset }) => ({
+                producerId: id,
+                producerEpoch: epoch,
+                lastSequence,
+                lastTimestamp: lastTimeMs,
+                currentTxnStartOffset: transactionOffset,
+              }),
+            )
             return { partitionIndex, activeProducers }
           } catch (error) {
             return { partitionIndex, ...failureOf(error, 'NOT_LEADER_OR_FOLLOWER') }

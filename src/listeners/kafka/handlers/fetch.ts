@@ -1,9 +1,15 @@
 // Fetch without sessions: the session id is always 0, so clients send every partition each time.
 
-import { disconnected, type FetchedPartition, startFetch } from '../../../broker/api.ts'
+import {
+  disconnected,
+  type FetchedPartition,
+  hasTransactions,
+  startFetch,
+} from '../../../broker/api.ts'
 import { batchCodec } from '../../../model/batch/header.ts'
 import { type TopicId, topicId } from '../../../model/ids.ts'
 import type { SegmentView } from '../../../model/topic/metadata.ts'
+import type { Isolation } from '../../../model/transaction/types.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { FETCH } from '../../../wire/kafka/messages/fetch.ts'
 import { totalBytes } from '../../../wire/kafka/primitives.ts'
@@ -16,6 +22,7 @@ import {
 import { Brokers } from '../brokers.ts'
 import { withLeaderEpochs, withoutEmptyBatches } from '../fetched-batches.ts'
 import { type Handler, handler, type KafkaClientSession, perSession } from '../handler.ts'
+import { isolationOf } from '../isolation.ts'
 import { mapInChunks } from '../items.ts'
 import { checkRole, findTopicAt } from '../leader-check.ts'
 import { localTopic, openSegment, type TopicRef, topicFailure } from '../topics.ts'
@@ -23,7 +30,6 @@ import { localTopic, openSegment, type TopicRef, topicFailure } from '../topics.
 type Request = RequestOf<typeof FETCH>
 type PartitionResponse = Item<Item<ResponseOf<typeof FETCH>['responses']>['partitions']>
 
-const READ_COMMITTED = 1
 const ZSTD_VERSION = 10
 const FOLLOWER_VERSION = 11
 const TOPIC_ID_VERSION = 13
@@ -33,6 +39,7 @@ interface PartitionRead {
   readonly topicId: TopicId
   readonly partition: number
   readonly offset: number
+  readonly isolation: Isolation
   readonly maxBytes: number
   /** The replica in the client's rack, which serves the records instead of this broker. */
   readonly preferredReadReplica: number | undefined
@@ -46,6 +53,7 @@ export const fetchRecords: Handler = handler(FETCH, async (request, session, { v
   if (request.sessionId !== 0 && request.sessionEpoch > 0)
     return { errorCode: KAFKA_ERROR.FETCH_SESSION_ID_NOT_FOUND }
   const brokers = new Brokers(session)
+  const isolation = isolationOf(request)
   const role = version >= FOLLOWER_VERSION ? 'replica' : 'leader'
   const topics = await mapInChunks(session, request.topics, async (asked) => {
     const ref =
@@ -63,6 +71,7 @@ export const fetchRecords: Handler = handler(FETCH, async (request, session, { v
         topicId: id,
         partition,
         offset: requested.fetchOffset,
+        isolation,
         maxBytes: preferredReadReplica === undefined ? Math.max(1, requested.partitionMaxBytes) : 0,
         preferredReadReplica,
         response: errorCode === KAFKA_ERROR.NONE ? undefined : { errorCode },
@@ -83,8 +92,7 @@ export const fetchRecords: Handler = handler(FETCH, async (request, session, { v
       partitionIndex: partition,
       highWatermark: -1,
       lastStableOffset: response?.highWatermark,
-      abortedTransactions:
-        request.isolationLevel === READ_COMMITTED && !response?.errorCode ? [] : null,
+      abortedTransactions: isolation === 'stable' && !response?.errorCode ? [] : null,
       records: [],
       currentLeader: brokers.currentLeader(ref, partition, response?.errorCode ?? KAFKA_ERROR.NONE),
       ...response,
@@ -142,13 +150,53 @@ async function readAll(
   let bytes = 0
   for (const [index, fetched] of result.entries()) {
     const read = partitions[index] as PartitionRead
-    const response = responseTo(session, read, fetched, version)
+    const response =
+      read.isolation === 'stable' && hasTransactions(fetched.entries)
+        ? await responseWithAborts(session, read, fetched, version)
+        : responseTo(session, read, fetched, version)
     const size = totalBytes(response.records ?? [])
     // Only the first batch of a response may exceed the client's limit.
     const fits = bytes === 0 || bytes + size <= request.maxBytes
     if (fits) bytes += size
-    read.response = fits ? response : { ...response, records: [] }
+    read.response = withBounds(session, read, fits ? response : { ...response, records: [] })
   }
+}
+
+async function responseWithAborts(
+  session: KafkaClientSession,
+  read: PartitionRead,
+  fetched: FetchedPartition,
+  version: number,
+): Promise<PartitionResponse> {
+  try {
+    const { entries, aborts } = await session.broker.records.findAborts(
+      read.topicId,
+      fetched.entries,
+    )
+    const response = responseTo(session, read, { ...fetched, entries }, version)
+    return response.errorCode ? response : { abortedTransactions: aborts, ...response }
+  } catch (error) {
+    return topicFailure(read.ref, error, 'NOT_LEADER_OR_FOLLOWER')
+  }
+}
+
+/** A read reports only the end at which it stopped: the high watermark or the last stable offset. */
+function withBounds(
+  { broker }: KafkaClientSession,
+  { topicId: id, partition, isolation }: PartitionRead,
+  response: PartitionResponse,
+): PartitionResponse {
+  const { highWatermark: end, logStartOffset = 0 } = response
+  const bounds = end === undefined ? undefined : broker.records.transactionBounds(id, partition)
+  if (end === undefined || bounds === undefined) return response
+  if (isolation === 'stable')
+    return {
+      ...response,
+      lastStableOffset: end,
+      highWatermark: Math.max(end, bounds.highWatermark),
+    }
+  const lastStableOffset = Math.min(end, Math.max(logStartOffset, bounds.stableOffset))
+  return { ...response, lastStableOffset }
 }
 
 function responseTo(

@@ -5,6 +5,7 @@ import { type Failure, failure } from '../errors.ts'
 import { groupFailure } from '../groups.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
+import { transactionFailure } from '../transactions.ts'
 
 const GROUP_KEY = 0
 const TRANSACTION_KEY = 1
@@ -28,24 +29,22 @@ async function find(
   { broker, context }: KafkaClientSession,
   brokers: Brokers,
   keyType: number,
-  group: string,
+  key: string,
 ): Promise<KafkaNode | Failure> {
-  // Clients treat this code as fatal instead of retrying.
-  if (keyType === TRANSACTION_KEY)
-    return failure(
-      'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
-      'EastGuard does not support transactions; remove transactional.id',
-    )
-  if (keyType !== GROUP_KEY)
+  if (keyType !== GROUP_KEY && keyType !== TRANSACTION_KEY)
     return failure('INVALID_REQUEST', `key type ${keyType} is not supported`)
+  const isGroup = keyType === GROUP_KEY
   try {
-    const { nodeId } = await broker.offsets.findCoordinator(context, group)
+    const { nodeId } = await (isGroup ? broker.offsets : broker.transactions).findCoordinator(
+      context,
+      key,
+    )
     return (
       brokers.node(nodeId) ??
       failure('COORDINATOR_NOT_AVAILABLE', 'the coordinator is down or has no kafka_port')
     )
   } catch (error) {
-    const failed = groupFailure(error)
+    const failed = isGroup ? groupFailure(error) : transactionFailure(error)
     return failed.errorCode === KAFKA_ERROR.NOT_COORDINATOR
       ? failure('COORDINATOR_NOT_AVAILABLE', failed.errorMessage)
       : failed

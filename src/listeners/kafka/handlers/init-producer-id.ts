@@ -2,18 +2,32 @@ import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { INIT_PRODUCER_ID } from '../../../wire/kafka/messages/init-producer-id.ts'
 import { failureOf } from '../errors.ts'
 import { type Handler, handler } from '../handler.ts'
+import { producerOf, transactionFailure, WITHOUT_PRODUCER_FENCED } from '../transactions.ts'
+
+const PRODUCER_FENCED_VERSION = 4
 
 export const initProducerId: Handler = handler(
   INIT_PRODUCER_ID,
-  async ({ transactionalId, producerId, producerEpoch }, { broker, context }) => {
-    // Transactions are not supported, and clients treat this code as fatal instead of retrying.
-    if (transactionalId) return refusal(KAFKA_ERROR.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
+  async (request, { broker, context }, { version }) => {
+    const { transactionalId, producerId, producerEpoch } = request
     if (transactionalId === '' || (producerId === -1) !== (producerEpoch === -1))
       return refusal(KAFKA_ERROR.INVALID_REQUEST)
+    if (transactionalId === null) {
+      return await broker.records.allocateProducerId(context).then(
+        (id) => ({ producerId: id, producerEpoch: 0 }),
+        (error: unknown) => refusal(failureOf(error, 'COORDINATOR_LOAD_IN_PROGRESS').errorCode),
+      )
+    }
     try {
-      return { producerId: await broker.records.allocateProducerId(context), producerEpoch: 0 }
+      const next = await broker.transactions.init(context, {
+        transactionalId,
+        timeoutMs: Math.max(0, request.transactionTimeoutMs),
+        resume: producerId === -1 ? undefined : producerOf({ ...request, transactionalId }),
+      })
+      return { producerId: next.producerId, producerEpoch: next.epoch }
     } catch (error) {
-      return refusal(failureOf(error, 'COORDINATOR_LOAD_IN_PROGRESS').errorCode)
+      const overrides = version < PRODUCER_FENCED_VERSION ? WITHOUT_PRODUCER_FENCED : {}
+      return refusal(transactionFailure(error, overrides).errorCode)
     }
   },
 )

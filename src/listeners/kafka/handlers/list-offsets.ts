@@ -1,5 +1,6 @@
 import type { OffsetQuery } from '../../../broker/api.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
+import type { Isolation } from '../../../model/transaction/types.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { LIST_OFFSETS } from '../../../wire/kafka/messages/list-offsets.ts'
 import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
@@ -7,6 +8,7 @@ import { epochAt } from '../epochs.ts'
 import { failureOf } from '../errors.ts'
 import { findOffset, type TimedOffset } from '../find-offset.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
+import { isolationOf } from '../isolation.ts'
 import { mapInChunks } from '../items.ts'
 import { checkRole, findTopicAt } from '../leader-check.ts'
 import { findTopic } from '../topics.ts'
@@ -37,7 +39,7 @@ export const listOffsets: Handler = handler(LIST_OFFSETS, async (request, sessio
           if (asked.timestamp < leastTimestamp)
             return { partitionIndex, errorCode: KAFKA_ERROR.UNSUPPORTED_VERSION }
           if ('errorCode' in topic) return { partitionIndex, ...topic }
-          return { partitionIndex, ...(await lookUp(session, topic, asked)) }
+          return { partitionIndex, ...(await lookUp(session, topic, asked, isolationOf(request))) }
         }),
       }
     }),
@@ -62,12 +64,13 @@ async function lookUp(
   session: KafkaClientSession,
   topic: TopicView,
   { partitionIndex: partition, currentLeaderEpoch, timestamp }: PartitionRequest,
+  isolation: Isolation,
 ): Promise<PartitionResponse> {
   const errorCode = checkRole(session, topic, { partition, currentLeaderEpoch }, 'leader')
   if (errorCode !== KAFKA_ERROR.NONE) return { errorCode }
   try {
     const found = await search(
-      (at) => findOffset(session, { topicId: topic.topicId, partition, at }),
+      (at) => findOffset(session, { topicId: topic.topicId, partition, at, isolation }),
       timestamp,
     )
     if (found === undefined) return {}

@@ -11,12 +11,12 @@ type GroupRequest = Pick<RequestOf<typeof OFFSET_FETCH>, 'groupId' | 'topics'>
 type GroupResponse = Pick<ResponseOf<typeof OFFSET_FETCH>, 'errorCode' | 'topics'>
 
 export const offsetFetch: Handler = handler(OFFSET_FETCH, async (request, session, { version }) => {
-  if (version < 8) return fetchGroup(session, request)
+  if (version < 8) return fetchGroup(session, request, request.requireStable)
   const groups = distinct(request.groups, ({ groupId }) => groupId)
   return {
     groups: await mapInChunks(session, groups, async (group) => ({
       groupId: group.groupId,
-      ...(await fetchGroup(session, group)),
+      ...(await fetchGroup(session, group, request.requireStable)),
     })),
   }
 })
@@ -25,12 +25,19 @@ export const offsetFetch: Handler = handler(OFFSET_FETCH, async (request, sessio
 async function fetchGroup(
   session: KafkaClientSession,
   { groupId, topics }: GroupRequest,
+  requireStable: boolean,
 ): Promise<GroupResponse> {
   const { broker, context } = session
   const commits = new Map<string, Map<number, CommittedOffset>>()
   let errorCode: number = KAFKA_ERROR.NONE
+  const unstable = new Set<string>()
   try {
-    for (const commit of (await broker.offsets.fetchForKafka(context, groupId))?.offsets ?? []) {
+    const found = await broker.offsets.fetchForKafka(context, groupId)
+    for (const { topicId, partition } of requireStable ? (found?.unstable ?? []) : []) {
+      const topic = localTopic(session, { topicId })
+      if (topic !== undefined && 'name' in topic) unstable.add(`${partition} ${topic.name}`)
+    }
+    for (const commit of found?.offsets ?? []) {
       const ofTopic = commits.get(commit.topic) ?? new Map<number, CommittedOffset>()
       commits.set(commit.topic, ofTopic.set(commit.partition, commit))
     }
@@ -45,6 +52,13 @@ async function fetchGroup(
       return {
         name,
         partitions: Array.from(partitions.keys(), (partitionIndex) => {
+          if (unstable.has(`${partitionIndex} ${name}`))
+            return {
+              partitionIndex,
+              committedOffset: NO_OFFSET,
+              metadata: '',
+              errorCode: KAFKA_ERROR.UNSTABLE_OFFSET_COMMIT,
+            }
           const {
             offset = NO_OFFSET,
             metadata = '',

@@ -52,6 +52,7 @@ async function lookUp(
       topicId: topic.topicId,
       partition,
       at: 'latest',
+      isolation: 'uncommitted',
     })
     return { leaderEpoch: open?.segment, endOffset: offset }
   } catch (error) {

@@ -4,17 +4,19 @@ import {
   BATCH_HEADER_BYTES,
   baseOffset as baseOffsetOf,
   baseSequence,
+  isTransactional,
   maxTimestamp,
   NO_PRODUCER,
   producerId,
 } from '../../../model/batch/header.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { topicNameFault } from '../../../model/topic/name.ts'
+import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { PRODUCE } from '../../../wire/kafka/messages/produce.ts'
 import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
 import { Brokers } from '../brokers.ts'
 import { type Failure, failure } from '../errors.ts'
-import { type Handler, handler, perSession } from '../handler.ts'
+import { type Handler, handler, type KafkaClientSession, perSession } from '../handler.ts'
 import { type PartitionWrite, ProducePipeline } from '../produce-pipeline.ts'
 import { addRecordErrors } from '../record-errors.ts'
 import { localTopic } from '../topics.ts'
@@ -26,14 +28,18 @@ type PartitionResponse = Item<Item<ResponseOf<typeof PRODUCE>['responses']>['par
 const VERSION_MIN = 3
 const NO_BATCH = failure('INVALID_RECORD', 'a partition needs exactly one record batch v2')
 const NO_PARTITION = failure('UNKNOWN_TOPIC_OR_PARTITION', 'there is no such partition')
-const NO_TRANSACTIONS = failure(
+const ABORTABLE_VERSION = 11
+/** Clients send it under `transaction.version=2`, without AddPartitionsToTxn. */
+const IMPLICIT_ADD_VERSION = 12
+const NO_TRANSACTIONAL_ID = failure(
   'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
-  'transactions are not supported',
+  'a transactional batch needs a transactional id',
 )
 
 const pipelineOf = perSession((session) => new ProducePipeline(session))
 
 export const produce: Handler = handler(PRODUCE, async (request, session, { version }) => {
+  const { transactionalId } = request
   const rejected = checkRequest(request, version)
   const topics = request.topicData.map(({ name, partitionData }) => {
     const found = localTopic(session, { name }) ?? checkName(name)
@@ -57,7 +63,16 @@ export const produce: Handler = handler(PRODUCE, async (request, session, { vers
   const bytes = all.reduce((sum, { batch }) => sum + batch.length, 0)
   const throttleTimeMs = session.broker.records.chargeQuota(session.context, bytes)
   session.onProduce(request.acks, all.every(isIdempotent))
-  await pipelineOf(session).run(all, { acks, timeoutMs: Math.max(0, request.timeoutMs), version })
+  const transaction =
+    transactionalId === null
+      ? undefined
+      : { transactionalId, addsPartition: version >= IMPLICIT_ADD_VERSION }
+  const timeoutMs = Math.max(0, request.timeoutMs)
+  await pipelineOf(session).run(all, { acks, timeoutMs, version, transaction })
+  if (transactionalId !== null) {
+    for (const write of all)
+      write.failed &&= transactionalFailure(session, transactionalId, write.failed, version)
+  }
   const firstFailure = all.find(({ failed }) => failed !== undefined)?.failed
   if (request.acks === 0) {
     // Closing the connection is the only way to make this client refresh its metadata.
@@ -80,11 +95,34 @@ export const produce: Handler = handler(PRODUCE, async (request, session, { vers
   return { responses, throttleTimeMs, nodeEndpoints: hasMoved ? brokers.nodes() : undefined }
 })
 
-function checkRequest({ acks, transactionalId }: Request, version: number): Failure | undefined {
+function transactionalFailure(
+  { broker, context }: KafkaClientSession,
+  name: string,
+  failed: Failure,
+  version: number,
+): Failure {
+  const { errorCode, errorMessage } = failed
+  if (errorCode === KAFKA_ERROR.INVALID_TXN_STATE && version >= ABORTABLE_VERSION)
+    return failure('TRANSACTION_ABORTABLE', errorMessage)
+  const action = { operation: 'produce', resource: 'transactional-id', name } as const
+  return errorCode === KAFKA_ERROR.TOPIC_AUTHORIZATION_FAILED &&
+    !broker.access.allows(context, action)
+    ? failure('TRANSACTIONAL_ID_AUTHORIZATION_FAILED', errorMessage)
+    : failed
+}
+
+function checkRequest(request: Request, version: number): Failure | undefined {
+  const { acks, transactionalId, topicData } = request
   if (version < VERSION_MIN)
     return failure('UNSUPPORTED_VERSION', 'Produce needs version 3 or later')
   if (Math.abs(acks) > 1) return failure('INVALID_REQUIRED_ACKS', `acks is ${acks}, not -1, 0 or 1`)
-  return transactionalId ? NO_TRANSACTIONS : undefined
+  if (transactionalId !== null) return undefined
+  for (const { partitionData } of topicData) {
+    for (const { records } of partitionData)
+      if (records && records.length >= BATCH_HEADER_BYTES && isTransactional(records))
+        return NO_TRANSACTIONAL_ID
+  }
+  return undefined
 }
 
 function isIdempotent({ batch }: PartitionWrite): boolean {
@@ -104,7 +142,7 @@ function checkWrite(
   batch: Uint8Array,
 ): Failure | undefined {
   const failed = rejected ?? (partition < 0 ? NO_PARTITION : checkHeader(batch))
-  if (failed === undefined || failed === NO_TRANSACTIONS) return failed
+  if (failed === undefined || failed === NO_TRANSACTIONAL_ID) return failed
   return partition >= 0 && partition < (view?.policy.partitions ?? 0) ? failed : NO_PARTITION
 }
 

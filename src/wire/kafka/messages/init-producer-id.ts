@@ -1,7 +1,7 @@
 export const INIT_PRODUCER_ID = {
   name: 'InitProducerId',
   key: 22,
-  versions: [0, 4],
+  versions: [0, 5],
   flexibleFrom: 2,
   request: {
     transactionalId: 'string?',

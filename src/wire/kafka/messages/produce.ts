@@ -1,7 +1,7 @@
 export const PRODUCE = {
   name: 'Produce',
   key: 0,
-  versions: [0, 10],
+  versions: [0, 12],
   flexibleFrom: 9,
   request: {
     transactionalId: 'string? 3+',

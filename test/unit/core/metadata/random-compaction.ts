@@ -36,7 +36,7 @@ export function dropOf(
 export function randomCompaction(topic: Topic, nodes: readonly NodeId[], chance: Prng): Command {
   const { topicId, compaction } = topic
   const job = compaction?.jobs[0]
-  const plans = planJobs(topic, NOW, true)
+  const plans = planJobs(topic, NOW, { assumeSettled: true })
   const plan = plans.find((one) => one.firstPartition === job?.firstPartition) ?? plans[0]
   if (plan === undefined || chance.below(10) === 0)
     return { kind: 'AbortCompaction', topicId, generation: job?.generation ?? 1 }

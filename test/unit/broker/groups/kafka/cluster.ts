@@ -94,6 +94,7 @@ export class SimulatedCluster {
         await write({ ...request, type: 'commit' })
       },
       reset: () => Promise.reject(new Error('members do not reset offsets')),
+      put: () => Promise.reject(new Error('members do not use transactions')),
       groupsIn: groups,
       localGroups: groups,
       membersOf: async ({ members }) => members,

@@ -1,0 +1,29 @@
+// The checks of a produced batch that need only the topic's metadata.
+
+import { type BatchFault, producerId } from '../../model/batch/header.ts'
+import { validateProducedBatch } from '../../model/batch/validate.ts'
+import { isPipelineBatch } from '../../model/group/source-span.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
+import { ACKS_ALL, type ProduceRequest } from '../common/sinks.ts'
+import type { RangeReplica } from './range-replica.ts'
+
+export function producedBatchFault(
+  policy: TopicPolicy,
+  { batch, acks }: ProduceRequest,
+): BatchFault | undefined {
+  const fault = validateProducedBatch(batch, policy.maxMessageBytes)
+  if (fault !== undefined || policy.idempotence !== 'required') return fault
+  if (acks === ACKS_ALL && (producerId(batch) >= 0 || isPipelineBatch(batch))) return undefined
+  return {
+    code: 'IDEMPOTENCE_REQUIRED',
+    message: "the topic accepts only idempotent writes with acks 'all'",
+  }
+}
+
+/** Why the open segment cannot take a write with acks=all, if it cannot. */
+export function replicaShortage(replica: RangeReplica): string | undefined {
+  const { length } = replica.open.replicas
+  const { minInsyncReplicas } = replica.topic.policy
+  if (length >= minInsyncReplicas) return undefined
+  return `${replica.name} has ${length} replicas, min_insync_replicas is ${minInsyncReplicas}`
+}

@@ -1,0 +1,73 @@
+// A cursor that stops at the last stable offset and can hide aborted records. Its `highWatermark` and
+// `committedEnd` are that offset, so fetches, streams and clients wait there as at the end of the log.
+
+import { isTransactional } from '../../model/batch/header.ts'
+import type { Entry } from '../../model/segment/entry.ts'
+import type { Isolation } from '../../model/transaction/types.ts'
+import {
+  committedEntries,
+  endOf,
+  hasTransactions,
+  type OutcomeSource,
+  type Outcomes,
+} from './committed.ts'
+import { Cursor } from './cursor.ts'
+
+type Entries = readonly Entry[]
+
+export class IsolatedCursor extends Cursor {
+  override readonly isolation: Isolation
+  private readonly outcomes: OutcomeSource
+  /** Where the last read met an open transaction. Only needed without the range state. */
+  private blockedAt = Infinity
+
+  constructor(
+    isolation: Exclude<Isolation, 'uncommitted'>,
+    outcomes: OutcomeSource,
+    ...cursor: ConstructorParameters<typeof Cursor>
+  ) {
+    super(...cursor)
+    this.isolation = isolation
+    this.outcomes = outcomes
+  }
+
+  override committedEnd(): number {
+    const stable = this.runtime.replicaOf(this.partition)?.state?.stableOffset(this.partition)
+    // Retention and delete-records may have removed the start of an open transaction.
+    return Math.min(this.logEnd(), Math.max(stable ?? this.blockedAt, this.logStart))
+  }
+
+  override next(maxBytes: number): Entries | Promise<Entries> {
+    this.blockedAt = Infinity
+    const read = super.next(maxBytes)
+    return read instanceof Promise ? read.then((all) => this.isolate(all)) : this.isolate(read)
+  }
+
+  override async isBlocked(): Promise<boolean> {
+    const { offset } = this
+    const { stableOffset, highWatermark } = await this.outcomes.find(this, offset, offset)
+    if (stableOffset > offset || stableOffset === highWatermark) return false
+    this.blockedAt = offset
+    return true
+  }
+
+  private isolate(all: Entries): Entries | Promise<Entries> {
+    if (all.length === 0) return all
+    const end = this.committedEnd()
+    const entries = endOf(all) <= end ? all : all.filter(({ baseOffset }) => baseOffset < end)
+    if (this.isolation === 'stable' || !hasTransactions(entries)) return entries
+    const from = (entries.find(({ batch }) => isTransactional(batch)) as Entry).baseOffset
+    const found = this.outcomes.find(this, from, endOf(entries))
+    return found instanceof Promise
+      ? found.then((outcomes) => this.hideAborted(entries, outcomes))
+      : this.hideAborted(entries, found)
+  }
+
+  private hideAborted(entries: Entries, outcomes: Outcomes): Entries {
+    const visible = committedEntries(entries, outcomes)
+    if (visible.length > 0) return visible
+    // A replica of the open segment can wait for the transaction's end.
+    this.blockedAt = this.offset
+    throw this.redirectToReplicas(this.openSegment())
+  }
+}

@@ -1,0 +1,221 @@
+// Serves the transactional ids whose partition of the transaction log this broker leads. Other ids
+// get NOT_LEADER. core/transactions decides; a command is tried here first, to save useless records.
+
+import { utf8 } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import { waitAtMost } from '../../base/timing.ts'
+import { encodeCommand, type TransactionCommand } from '../../core/transactions/commands.ts'
+import {
+  checkProducer,
+  commits,
+  concurrent,
+  decide,
+  type Header,
+  needsProducerId,
+  notOpen,
+  producerOf,
+  type TransactionState,
+  unknownTransactionalId,
+  verify,
+} from '../../core/transactions/rules.ts'
+import {
+  TRANSACTIONS_SECTION,
+  type TransactionTable,
+} from '../../core/transactions/transaction-table.ts'
+import type { TopicPartition } from '../../model/group/offsets.ts'
+import { groupPartition, TRANSACTIONS_TOPIC } from '../../model/topic/system-topics.ts'
+import {
+  type EndRequest,
+  type InitRequest,
+  isEnding,
+  type ProducerEpoch,
+  type TransactionalProducer,
+} from '../../model/transaction/types.ts'
+import type { Log } from '../../ports/log.ts'
+import type { Counter } from '../../ports/metrics.ts'
+import type { WallClocks } from '../common/wall-clocks.ts'
+import type { SystemTopics } from '../groups/system-topics.ts'
+import { type MarkerSenderDeps, sendMarkers } from './marker-sender.ts'
+
+/** How long a request waits for the markers of the id's previous transaction. */
+const MARKERS_WAIT_MS = 1500
+
+export interface CoordinatorDeps extends MarkerSenderDeps {
+  readonly systemTopics: SystemTopics
+  readonly wallClocks: Pick<WallClocks, 'latest'>
+  readonly log: Log
+  readonly timeoutMsMax: number
+  readonly committed: Counter
+  readonly aborted: Counter
+  allocateProducerId(): Promise<number>
+}
+
+/** The end of a transaction whose outcome is fixed. Neither promise rejects. */
+interface Ending {
+  readonly serial: number
+  /** The markers are stored and `complete` is on its way, so a further record may follow it. */
+  readonly marked: Promise<unknown>
+  readonly completed: Promise<unknown>
+}
+
+export class TransactionCoordinator {
+  private readonly deps: CoordinatorDeps
+  private readonly endings = new Map<string, Ending>()
+  private isStopped = false
+
+  constructor(deps: CoordinatorDeps) {
+    this.deps = deps
+  }
+
+  stop(): void {
+    this.isStopped = true
+  }
+
+  async init(request: InitRequest & { readonly user: string | undefined }): Promise<ProducerEpoch> {
+    const { transactionalId, timeoutMs, user } = request
+    const { timeoutMsMax } = this.deps
+    if (timeoutMs < 1 || timeoutMs > timeoutMsMax) {
+      const message = `the transaction time-out is ${timeoutMs} ms; it must be from 1 to ${timeoutMsMax}`
+      throw new EastGuardError('INVALID_TRANSACTION_TIMEOUT', message)
+    }
+    // The first round may only abort the previous producer's transaction.
+    for (let round = 0; round < 2; round++) {
+      const state = await this.afterEnding(transactionalId)
+      const version = state?.header.version ?? 0
+      const spareProducerId = await this.spareProducerId(state)
+      const header = await this.run(
+        state,
+        { type: 'init', ...request, version, spareProducerId },
+        user,
+      )
+      if (!isEnding(header.phase)) return producerOf(header)
+    }
+    throw concurrent(transactionalId)
+  }
+
+  /** Returns the serial of the open transaction that has the partitions. */
+  async join(
+    producer: TransactionalProducer,
+    partitions: readonly TopicPartition[],
+    adds: boolean,
+  ): Promise<number> {
+    const state = await this.load(producer.transactionalId)
+    if (!adds || state === undefined) return verify(state, producer, partitions)
+    const command = { type: 'add', ...producer, partitions } as const
+    if (isEnding(state.header.phase)) {
+      checkProducer(state.header, producer)
+      await this.waitFor(this.finish(state).marked)
+      await this.append(command)
+    } else await this.run(state, command)
+    return verify(await this.load(producer.transactionalId), producer, partitions)
+  }
+
+  async end(request: EndRequest, awaitsMarkers: boolean): Promise<ProducerEpoch> {
+    const { transactionalId, raisesEpoch } = request
+    let state = await this.load(transactionalId)
+    const isNext = state !== undefined && raisesEpoch && request.epoch === state.header.epoch
+    if (isNext) state = await this.afterEnding(transactionalId)
+    const spareProducerId = raisesEpoch && state ? await this.spareProducerId(state) : undefined
+    const command = { type: 'end', ...request, spareProducerId } as const
+    const expected = await this.run(state, command)
+    // Another record may have come first. Repeating the command tells what became of this one.
+    const after = await this.load(transactionalId)
+    if (after === undefined) throw unknownTransactionalId(transactionalId)
+    if (isEnding(after.header.phase)) {
+      const { marked } = this.finish(after)
+      if (awaitsMarkers) await this.waitFor(marked)
+    }
+    if (!raisesEpoch) return producerOf(expected)
+    if (decide(after, command, after.header) !== undefined) throw concurrent(transactionalId)
+    return producerOf(after.header)
+  }
+
+  async abort(transactionalId: string): Promise<void> {
+    const { header } = await this.describe(transactionalId)
+    const { serial, phase } = header
+    if (phase !== 'Ongoing' && phase !== 'PrepareAbort') throw notOpen(header)
+    await this.append({ type: 'abort', transactionalId, serial })
+    const after = await this.describe(transactionalId)
+    // The producer may have committed first.
+    if (after.header.serial !== serial || commits(after.header)) throw notOpen(after.header)
+    if (isEnding(after.header.phase)) await this.waitFor(this.finish(after).marked)
+  }
+
+  async describe(transactionalId: string): Promise<TransactionState> {
+    const state = await this.load(transactionalId)
+    if (state === undefined) throw unknownTransactionalId(transactionalId)
+    return state
+  }
+
+  load(transactionalId: string): Promise<TransactionState | undefined> {
+    return this.read(groupPartition(transactionalId), ({ all }) => all.get(transactionalId))
+  }
+
+  read<T>(logPartition: number, view: (table: TransactionTable) => T): Promise<T> {
+    return this.deps.systemTopics.read(TRANSACTIONS_TOPIC, logPartition, TRANSACTIONS_SECTION, view)
+  }
+
+  async append(command: TransactionCommand, user?: string): Promise<void> {
+    const { systemTopics, wallClocks } = this.deps
+    const id = command.transactionalId
+    const value = encodeCommand(command, Math.floor(wallClocks.latest()))
+    await systemTopics.append(TRANSACTIONS_TOPIC, groupPartition(id), utf8(id), value, { user })
+  }
+
+  /** Writes the markers of a transaction that is ending, unless that is already under way. */
+  finish(state: TransactionState): Ending {
+    const { transactionalId, serial } = state.header
+    const running = this.endings.get(transactionalId)
+    if (running?.serial === serial) return running
+    const { systemTopics, log, committed, aborted } = this.deps
+    const partition = groupPartition(transactionalId)
+    const isWanted = (): boolean =>
+      !this.isStopped &&
+      systemTopics.leads(TRANSACTIONS_TOPIC, partition) &&
+      (this.endings.get(transactionalId)?.serial ?? serial) <= serial
+    const sent = sendMarkers(this.deps, state, isWanted)
+    const completed = sent
+      .then(async (isDone) => {
+        if (!isDone) return
+        await this.append({ type: 'complete', transactionalId, serial })
+        ;(commits(state.header) ? committed : aborted).add(1)
+      })
+      .catch((err: unknown) =>
+        log.debug('could not complete a transaction', { transactionalId, err }),
+      )
+      .finally(() => {
+        if (this.endings.get(transactionalId) === ending) this.endings.delete(transactionalId)
+      })
+    const ending: Ending = { serial, marked: sent.catch(() => {}), completed }
+    this.endings.set(transactionalId, ending)
+    return ending
+  }
+
+  /** The state, after a limited wait for a transaction that is ending. */
+  private async afterEnding(transactionalId: string): Promise<TransactionState | undefined> {
+    const state = await this.load(transactionalId)
+    if (state === undefined || !isEnding(state.header.phase)) return state
+    await this.waitFor(this.finish(state).completed)
+    return await this.load(transactionalId)
+  }
+
+  private waitFor(work: Promise<unknown>): Promise<void> {
+    return waitAtMost(this.deps.clock, MARKERS_WAIT_MS, work)
+  }
+
+  /** Appends the command if it changes `state`, and returns the header that it makes of `state`. */
+  private async run(
+    state: TransactionState | undefined,
+    command: TransactionCommand,
+    user?: string,
+  ): Promise<Header> {
+    const change = decide(state, command, { version: 0, updatedAtMs: 0 })
+    if (typeof change !== 'object') return (state as TransactionState).header
+    await this.append(command, user)
+    return change.header
+  }
+
+  private async spareProducerId(state: TransactionState | undefined): Promise<number | undefined> {
+    return needsProducerId(state) ? await this.deps.allocateProducerId() : undefined
+  }
+}

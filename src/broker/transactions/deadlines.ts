@@ -1,0 +1,121 @@
+// A coordinator's periodic work: it aborts transactions that have timed out, finishes those that an
+// earlier coordinator began to end, and removes idle transactional ids.
+
+import { forEachConcurrently } from '../../base/concurrently.ts'
+import type { Header, TransactionState } from '../../core/transactions/rules.ts'
+import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
+import { TRANSACTIONS_TOPIC } from '../../model/topic/system-topics.ts'
+import { isEnding, isOpen } from '../../model/transaction/types.ts'
+import type { Timer } from '../../ports/clock.ts'
+import { msUntilAlignedTick } from '../common/aligned-tick.ts'
+import type { BrokerPorts } from '../common/options.ts'
+import type { ClusterTime } from '../common/wall-clocks.ts'
+import type { SystemTopics } from '../groups/system-topics.ts'
+import type { TransactionCoordinator } from './coordinator.ts'
+
+const CHECK_MS = 1000
+const EXPIRY_CHECK_MS_MAX = 600_000
+const CONCURRENT_RECORDS = 64
+
+interface Dependencies {
+  readonly ports: Pick<BrokerPorts, 'clock' | 'log'>
+  readonly systemTopics: Pick<SystemTopics, 'leads'>
+  readonly coordinator: TransactionCoordinator
+  readonly idExpiryMs: number
+  now(): ClusterTime
+}
+
+interface LogPartition {
+  isBusy: boolean
+  /** Monotonic. */
+  expiryCheckAtMs: number
+  /** When each open transaction was first seen here, by serial. Wall clocks may be wrong. */
+  seenAtMs: Map<number, number>
+}
+
+export class TransactionDeadlines {
+  private readonly deps: Dependencies
+  private readonly led = new Map<number, LogPartition>()
+  private timer: Timer
+
+  constructor(deps: Dependencies) {
+    this.deps = deps
+    this.timer = this.schedule()
+  }
+
+  stop(): void {
+    this.timer.cancel()
+  }
+
+  private schedule(): Timer {
+    const { clock } = this.deps.ports
+    return clock.after(msUntilAlignedTick(clock, CHECK_MS), () => {
+      this.timer = this.schedule()
+      for (let partition = 0; partition < SYSTEM_PARTITIONS; partition++) {
+        if (this.deps.systemTopics.leads(TRANSACTIONS_TOPIC, partition)) void this.check(partition)
+        else this.led.delete(partition)
+      }
+    })
+  }
+
+  private async check(partition: number): Promise<void> {
+    const { clock, log } = this.deps.ports
+    // After an outage, producers get one interval to use their ids again.
+    const expiryCheckAtMs = clock.monotonic() + Math.min(EXPIRY_CHECK_MS_MAX, this.deps.idExpiryMs)
+    const led = this.led.get(partition) ?? { isBusy: false, expiryCheckAtMs, seenAtMs: new Map() }
+    this.led.set(partition, led)
+    if (led.isBusy) return
+    led.isBusy = true
+    try {
+      await this.endOverdue(partition, led)
+      if (clock.monotonic() >= led.expiryCheckAtMs) {
+        led.expiryCheckAtMs = expiryCheckAtMs
+        await this.expireIds(partition)
+      }
+    } catch (err) {
+      log.debug('could not check transactions; retrying', { partition, err })
+    }
+    led.isBusy = false
+  }
+
+  private async endOverdue(partition: number, led: LogPartition): Promise<void> {
+    const { coordinator, ports } = this.deps
+    const open = await coordinator.read(partition, (table) => [...table.open.values()])
+    const nowMs = ports.clock.monotonic()
+    const seenAt = ({ header }: TransactionState): number =>
+      led.seenAtMs.get(header.serial) ?? nowMs
+    led.seenAtMs = new Map(open.map((state) => [state.header.serial, seenAt(state)]))
+    const { earliestMs } = this.deps.now()
+    const overdue: Header[] = []
+    for (const state of open) {
+      const { phase, startedAtMs, timeoutMs } = state.header
+      if (isEnding(phase)) coordinator.finish(state)
+      else if (Math.max(earliestMs - startedAtMs, nowMs - seenAt(state)) >= timeoutMs)
+        overdue.push(state.header)
+    }
+    await forEachConcurrently(overdue, CONCURRENT_RECORDS, async (header) => {
+      const { transactionalId, serial, timeoutMs } = header
+      await coordinator.append({ type: 'abort', transactionalId, serial })
+      const state = await coordinator.describe(transactionalId)
+      if (state.header.serial !== serial || state.header.phase !== 'PrepareAbort') return
+      ports.log.info('aborting a transaction that timed out', { transactionalId, timeoutMs })
+      coordinator.finish(state)
+    })
+  }
+
+  private async expireIds(partition: number): Promise<void> {
+    const { coordinator, idExpiryMs } = this.deps
+    const idleSinceMs = this.deps.now().earliestMs - idExpiryMs
+    const idle = await coordinator.read(partition, ({ all }) =>
+      [...all.values()].filter(
+        ({ header }) => !isOpen(header.phase) && header.updatedAtMs <= idleSinceMs,
+      ),
+    )
+    await forEachConcurrently(
+      idle,
+      CONCURRENT_RECORDS,
+      ({ header: { transactionalId, version } }) =>
+        coordinator.append({ type: 'expire', transactionalId, version }),
+    )
+  }
+}

@@ -1,0 +1,72 @@
+// Sends a transaction's markers, with one call per broker, until every partition has stored one.
+
+import { backoffMs, sleep } from '../../base/timing.ts'
+import { activeRange, openOf } from '../../core/metadata/lookup.ts'
+import { commits, type TransactionState } from '../../core/transactions/rules.ts'
+import type { TopicPartition } from '../../model/group/offsets.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { MetadataLog } from '../metadata/types.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
+import { WRITE_MARKERS } from './methods.ts'
+
+const CALL_MS = 3000
+const BACKOFF_MS_MIN = 5
+const BACKOFF_MS_MAX = 500
+
+export interface MarkerSenderDeps {
+  readonly clock: Clock
+  readonly metadata: MetadataLog
+  readonly calls: PeerCalls
+}
+
+/** Resolves with false if it gave up because `isWanted` no longer holds. */
+export async function sendMarkers(
+  deps: MarkerSenderDeps,
+  { header, partitions }: TransactionState,
+  isWanted: () => boolean,
+): Promise<boolean> {
+  const { transactionalId, marked, serial } = header
+  const marker = { transactionalId, ...marked, serial, commit: commits(header) }
+  const left = new Set(partitions.values())
+  for (let round = 1; isWanted(); round++) {
+    const sends = [...byLeader(deps.metadata, left)].map(async ([node, led]) => {
+      const stored =
+        node === undefined
+          ? await areDeleted(deps.metadata, led)
+          : await deps.calls.call(node, WRITE_MARKERS, { ...marker, partitions: led }, CALL_MS)
+      for (const [at, partition] of led.entries()) if (stored[at] === true) left.delete(partition)
+    })
+    await Promise.allSettled(sends)
+    if (left.size === 0) return true
+    await sleep(deps.clock, backoffMs(round, BACKOFF_MS_MIN, BACKOFF_MS_MAX))
+  }
+  return false
+}
+
+/** The partitions that this broker does not know are listed under undefined. */
+function byLeader(
+  { state }: MetadataLog,
+  partitions: Iterable<TopicPartition>,
+): Map<NodeId | undefined, TopicPartition[]> {
+  const found = new Map<NodeId | undefined, TopicPartition[]>()
+  for (const each of partitions) {
+    const topic = state.topics.get(each.topicId)
+    const range = topic && activeRange(topic, each.partition)
+    const leader = range && openOf(range)?.replicas[0]
+    const led = found.get(leader) ?? []
+    led.push(each)
+    found.set(leader, led)
+  }
+  return found
+}
+
+/** A topic that is missing locally may only be new. */
+async function areDeleted(
+  metadata: MetadataLog,
+  partitions: readonly TopicPartition[],
+): Promise<boolean[]> {
+  const topicIds = new Set(partitions.map(({ topicId }) => topicId))
+  await Promise.all([...topicIds].map((topicId) => metadata.readBarrier({ topicId })))
+  return partitions.map(({ topicId }) => !metadata.state.topics.has(topicId))
+}

@@ -1,0 +1,208 @@
+// Wires a broker's part in transactions together, and implements TransactionsApi.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { checkGroupName } from '../../model/group/name.ts'
+import type { TopicPartition } from '../../model/group/offsets.ts'
+import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
+import { isSystemTopic } from '../../model/topic/name.ts'
+import {
+  groupPartition,
+  OFFSETS_TOPIC,
+  TRANSACTIONS_TOPIC,
+} from '../../model/topic/system-topics.ts'
+import { checkTransactionalId, type TransactionalProducer } from '../../model/transaction/types.ts'
+import type { TransactionsApi } from '../api/transactions.ts'
+import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
+import type { ClusterTime, WallClocks } from '../common/wall-clocks.ts'
+import { openReplicas } from '../forwarding/locations.ts'
+import type { Router } from '../forwarding/router.ts'
+import type { KafkaGroupCoordinator } from '../groups/kafka/coordinator.ts'
+import { findLeader, leaderCall } from '../groups/leader-call.ts'
+import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
+import type { SystemTopics, TransactionalAppend } from '../groups/system-topics.ts'
+import type { MetadataLog } from '../metadata/types.ts'
+import type { RangeLeader } from '../range/leader.ts'
+import type { TopicRuntimes } from '../range/topic-runtimes.ts'
+import { BatchVerifier } from './batch-verifier.ts'
+import { TransactionCoordinator } from './coordinator.ts'
+import { type CoordinatorCalls, coordinatorCalls } from './coordinator-calls.ts'
+import { TransactionDeadlines } from './deadlines.ts'
+import { MarkerWriter } from './marker-writer.ts'
+import { ABORT_HANGING, COMMIT_OFFSETS, WRITE_MARKERS } from './methods.ts'
+import { reportStalls } from './stalls.ts'
+
+const DEFAULTS = { timeoutMsMax: 900_000, idExpiryMs: 7 * 86_400_000 }
+const ABORT_HANGING_MS = 10_000
+
+interface Dependencies {
+  readonly options: BrokerOptions
+  readonly ports: BrokerPorts
+  readonly metadata: MetadataLog
+  readonly wallClocks: WallClocks
+  readonly runtimes: TopicRuntimes
+  readonly transactionalLeaders: Set<RangeLeader>
+  readonly router: Router
+  readonly systemTopics: SystemTopics
+  readonly offsets: OffsetCoordinator
+  readonly kafkaGroups: KafkaGroupCoordinator
+  now(): ClusterTime
+  allocateProducerId(): Promise<number>
+  /** Starts a group commit. */
+  commit(): void
+}
+
+export class Transactions {
+  readonly api: TransactionsApi
+  readonly verifier: BatchVerifier
+  private readonly deps: Dependencies
+  private readonly coordinator: TransactionCoordinator
+  private readonly coordinators: CoordinatorCalls
+  private readonly deadlines: TransactionDeadlines
+
+  constructor(deps: Dependencies) {
+    const { ports, systemTopics } = deps
+    const { clock, log, metrics } = ports
+    const { calls } = deps.router
+    const { timeoutMsMax, idExpiryMs } = deps.options.transactions ?? DEFAULTS
+    const committed = metrics.counter(
+      'eastguard_transactions_committed_total',
+      'Committed transactions',
+    )
+    const aborted = metrics.counter('eastguard_transactions_aborted_total', 'Aborted transactions')
+    const coordinator = new TransactionCoordinator({
+      ...deps,
+      clock,
+      log,
+      calls,
+      timeoutMsMax,
+      committed,
+      aborted,
+    })
+    const coordinators = coordinatorCalls({ systemTopics, calls }, coordinator)
+    const markers = new MarkerWriter({ ...deps, clock, coordinators })
+    calls.register(WRITE_MARKERS, (request) => markers.write(request))
+    calls.register(ABORT_HANGING, (partition) => markers.abortHanging(partition))
+    reportStalls(ports, deps.transactionalLeaders, timeoutMsMax)
+    this.deps = deps
+    this.coordinator = coordinator
+    this.coordinators = coordinators
+    this.verifier = new BatchVerifier({ ...deps, coordinators })
+    this.deadlines = new TransactionDeadlines({ ...deps, coordinator, idExpiryMs })
+    this.api = { ...this.producerCalls(), ...this.offsetCalls(), ...this.adminCalls() }
+  }
+
+  stop(): void {
+    this.coordinator.stop()
+    this.deadlines.stop()
+  }
+
+  private producerCalls(): Pick<
+    TransactionsApi,
+    'findCoordinator' | 'init' | 'addPartitions' | 'end'
+  > {
+    const { coordinators } = this
+    const { systemTopics } = this.deps
+    return {
+      async findCoordinator(_context, transactionalId) {
+        checkTransactionalId(transactionalId)
+        systemTopics.requireLevel2('a transaction')
+        return await findLeader(systemTopics, TRANSACTIONS_TOPIC, groupPartition(transactionalId))
+      },
+      init: ({ principal }, request) => coordinators.init({ ...request, user: principal?.name }),
+      addPartitions: async (_context, producer, partitions) => {
+        await this.checkPartitions(partitions)
+        await coordinators.join({ ...producer, partitions, adds: true })
+      },
+      end: (_context, request) => coordinators.end(request),
+    }
+  }
+
+  private offsetCalls(): Pick<
+    TransactionsApi,
+    'addGroup' | 'commitOffsets' | 'commitKafkaOffsets'
+  > {
+    const { systemTopics, offsets, kafkaGroups, router } = this.deps
+    const deps = { systemTopics, calls: router.calls }
+    const commit = leaderCall(
+      deps,
+      OFFSETS_TOPIC,
+      COMMIT_OFFSETS,
+      async ({ producer, ...request }) => {
+        await offsets.commit({ ...request, transaction: this.appendAs(producer, true) })
+        return {}
+      },
+    )
+    const check = ({ transactionalId }: TransactionalProducer, group: string): void => {
+      checkTransactionalId(transactionalId)
+      checkGroupName(group)
+      systemTopics.requireLevel2('a transaction')
+    }
+    return {
+      addGroup: async (_context, producer, group) => {
+        check(producer, group)
+        const { topicId } = await systemTopics.ensure(OFFSETS_TOPIC)
+        const partitions = [{ topicId, partition: groupPartition(group) }]
+        await this.coordinators.join({ ...producer, partitions, adds: true })
+      },
+      async commitOffsets({ principal }, producer, request) {
+        check(producer, request.group)
+        await commit(groupPartition(request.group), { ...request, producer, user: principal?.name })
+      },
+      commitKafkaOffsets: async ({ principal }, { addsPartition, ...producer }, request) => {
+        check(producer, request.group)
+        const transaction = this.appendAs(producer, addsPartition)
+        return await kafkaGroups.commitInTransaction(request, transaction, principal?.name)
+      },
+    }
+  }
+
+  private adminCalls(): Pick<
+    TransactionsApi,
+    'describe' | 'list' | 'listLocal' | 'abort' | 'abortHanging'
+  > {
+    const { coordinators } = this
+    const { systemTopics, runtimes, router, offsets } = this.deps
+    return {
+      describe: (_context, transactionalId) => coordinators.describe({ transactionalId }),
+      list: (_context, query) => coordinators.list(query),
+      async listLocal() {
+        const led = Array.from({ length: SYSTEM_PARTITIONS }, (_, partition) => partition).filter(
+          (partition) => systemTopics.leads(TRANSACTIONS_TOPIC, partition),
+        )
+        const lists = led.map((logPartition) => coordinators.list({ logPartition, all: true }))
+        return (await Promise.all(lists)).flat()
+      },
+      async abort(_context, transactionalId) {
+        await coordinators.abort({ transactionalId })
+      },
+      async abortHanging(_context, target) {
+        systemTopics.requireLevel2('aborting a transaction')
+        await offsets.checkPartitions([target])
+        const runtime = runtimes.get(target.topicId)
+        const [leader] = runtime ? openReplicas({ runtime, partition: target.partition }) : []
+        if (leader === undefined) throw new EastGuardError('UNKNOWN_TOPIC', 'the topic was deleted')
+        return await router.calls.call(leader, ABORT_HANGING, target, ABORT_HANGING_MS)
+      },
+    }
+  }
+
+  /** A partition that does not exist would never store its marker. */
+  private async checkPartitions(partitions: readonly TopicPartition[]): Promise<void> {
+    await this.deps.offsets.checkPartitions(partitions)
+    for (const { topicId } of partitions) {
+      const name = this.deps.metadata.state.topics.get(topicId)?.name ?? ''
+      if (isSystemTopic(name))
+        throw new EastGuardError(
+          'TOPIC_PROTECTED',
+          `the topic ${name} is written by the cluster itself`,
+        )
+    }
+  }
+
+  private appendAs(producer: TransactionalProducer, adds: boolean): TransactionalAppend {
+    return {
+      producer,
+      verify: (leader, partition) => this.verifier.verify(leader, partition, producer, adds),
+    }
+  }
+}
