@@ -179,6 +179,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: eastguard_transaction_stalled_partitions{job="eastguard",instance="a"}
+        values: '0 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardTransactionStalled, eval_time: 0m }
+      - { alertname: EastGuardTransactionStalled, eval_time: 2m }
+      - alertname: EastGuardTransactionStalled
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: An open transaction is holding back the readers of a partition.
+              runbook: docs/operate/alerts.md#transactionstalled
+
+  - interval: 1m
+    input_series:
       - series: eastguard_scrub_repaired_total{job="eastguard",instance="a"}
         values: '0 0 1x70'
     alert_rule_test:

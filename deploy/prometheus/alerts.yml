@@ -92,6 +92,13 @@ groups:
           summary: A topic has missed its max_compaction_lag_ms.
           runbook: docs/operate/alerts.md#compactionoverdue
 
+      - alert: EastGuardTransactionStalled
+        expr: eastguard_transaction_stalled_partitions > 0
+        labels: { severity: critical }
+        annotations:
+          summary: An open transaction is holding back the readers of a partition.
+          runbook: docs/operate/alerts.md#transactionstalled
+
       - alert: EastGuardDamageRepaired
         expr: increase(eastguard_scrub_repaired_total[1h]) > 0
         labels: { severity: warning }

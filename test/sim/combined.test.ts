@@ -23,6 +23,8 @@ const IN_SOME_RUNS = [
   'member crash',
   'member pause',
   'runs with small pools',
+  'committed transactions',
+  'aborted transactions',
 ]
 
 test('consumers miss only records that the topic policy removes, and expired data is deleted', async () => {

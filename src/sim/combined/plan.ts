@@ -41,6 +41,8 @@ export interface Setup {
 export interface CombinedPlan extends Setup {
   readonly seed: number
   readonly steps: readonly TimedStep[]
+  /** Whether tellers run transactions (bank.ts). */
+  readonly hasTransactions?: boolean
   /** Replaces the sizes of the memory pools, so that requests wait for memory. */
   readonly pools?: Readonly<Record<PoolName, number>>
 }
@@ -68,7 +70,13 @@ export function combinedPlan(seed: number): CombinedPlan {
     groups: drawGroups(rng),
   }
   const steps = drawSteps(rng, setup)
-  return { seed, ...setup, steps, ...(rng.below(3) === 0 && { pools: drawPools(rng) }) }
+  return {
+    seed,
+    ...setup,
+    steps,
+    hasTransactions: !isUpgrading,
+    ...(rng.below(3) === 0 && { pools: drawPools(rng) }),
+  }
 }
 
 function drawPools(rng: Prng): Record<PoolName, number> {

@@ -1,9 +1,10 @@
-// Combined scenario: retention, compaction, topic changes, groups and pipelines run together while
-// brokers and members fail. The checks use only the topics' policies and the clients' history.
+// Combined scenario: retention, compaction, topic changes, groups, pipelines and transactions run
+// together while brokers and members fail. The checks use only the topics' policies and the clients' history.
 
 import type { Client } from '../../client/api.ts'
 import { connect } from '../replication/client.ts'
 import { type Loop, Simulation } from '../simulation.ts'
+import { Bank } from './bank.ts'
 import { Brokers } from './brokers.ts'
 import { CompactionRace } from './compaction-race.ts'
 import { type Context, retry, type Workload } from './context.ts'
@@ -136,6 +137,7 @@ class CombinedRun extends Simulation implements Context {
       ...written.map((topic, i) => new Writer(this, writing, topic, plan.seed * 31 + i)),
       ...plan.groups.flatMap((group) => this.groupWorkloads(group, client)),
       ...written.map((topic) => new Scanner(this, scanning, topic)),
+      ...(plan.hasTransactions === true ? [new Bank(this, this.clientsOn('bank'))] : []),
     ]
   }
 
