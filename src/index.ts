@@ -7,6 +7,7 @@ export type { Codec } from './base/compression/codecs.ts'
 export { EastGuardError, ERRORS, type ErrorCode } from './base/errors.ts'
 export type { Access, CreatedToken, Credentials, GrantSpec } from './client/admin/access-api.ts'
 export type * from './client/admin/groups-api.ts'
+export type { TransactionInfo } from './client/admin/transactions-api.ts'
 export type {
   Admin,
   BrokerInfo,

@@ -26,6 +26,7 @@ import type {
   ResetOffsetsOptions,
   ResetTarget,
 } from './admin/groups-api.ts'
+import type { TransactionInfo } from './admin/transactions-api.ts'
 import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
 import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
 import type { Deserializers, Serializers } from './serialization.ts'
@@ -415,6 +416,18 @@ export interface Admin {
   ): Promise<readonly OffsetReset[]>
   /** Deletes a group's committed offsets. Rejects with GROUP_ACTIVE or UNKNOWN_GROUP. */
   deleteGroup(group: string, options?: CallOptions): Promise<void>
+  /** The open transactions, sorted by id. `all` adds the other transactional ids. */
+  listTransactions(
+    options?: CallOptions & { readonly all?: boolean },
+  ): Promise<readonly TransactionInfo[]>
+  /** Aborts like a time-out. Rejects with UNKNOWN_TRANSACTIONAL_ID or INVALID_TRANSACTION_STATE. */
+  abortTransaction(transactionalId: string, options?: CallOptions): Promise<void>
+  /** Aborts the partition's oldest open transaction if no coordinator knows it. */
+  abortHangingTransaction(
+    topic: string,
+    partition: number,
+    options?: CallOptions,
+  ): Promise<{ readonly firstOffset: number }>
   describeCluster(options?: CallOptions): Promise<ClusterInfo>
   /** Ranges led, replicas and bytes per broker. */
   describeUsage(options?: CallOptions): Promise<readonly BrokerUsage[]>

@@ -8,7 +8,8 @@ import { test } from 'node:test'
 import { EastGuard } from '../../src/index.ts'
 import { startBroker } from '../../src/testing.ts'
 import { load, type Sdk } from './checkout.ts'
-import { releases, unpack } from './fixtures.ts'
+import { PASSWORD, withSecuredBroker } from './features.ts'
+import { releases, tempDir, unpack } from './fixtures.ts'
 import { FIRST_TIMESTAMP, POLICY, verify, write } from './records.ts'
 
 type MessageName = 'hello' | 'fetch' | 'resumeSearch'
@@ -122,6 +123,23 @@ for (const release of releases()) {
       const found = await call('resumeSearch', { partitions: [search] })
       assert.equal(found.partitions?.[0]?.offset, 15)
       socket.destroy()
+    })
+  })
+}
+
+// The SDK of 0.0.1 has no users.
+for (const release of releases().filter((each) => each !== '0.0.1')) {
+  test(`the ${release} client lists a user that has a grant on a transactional id`, async () => {
+    const old = await load<Sdk>(unpack(release, 'client.json.gz', 'build'), 'client.mjs')
+    await withSecuredBroker('.', tempDir(), 'SIGTERM', async ({ seeds, client }) => {
+      const known = { operation: 'produce', resource: 'topic', name: 't', prefix: false } as const
+      await client.access().createUser('app')
+      await client.access().grant('app', [known, { ...known, resource: 'transactional-id' }])
+      await using released = new old.EastGuard({
+        seeds,
+        credentials: { user: 'admin', password: PASSWORD },
+      })
+      assert.deepEqual((await released.access().listUsers()).at(-1)?.grants, [known])
     })
   })
 }

@@ -3,7 +3,7 @@
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
 import { showGrant } from '../../model/access/grants.ts'
-import { type Grant, OPERATIONS_OF } from '../../model/access/types.ts'
+import { type Grant, OPERATIONS_OF, type ResourceType } from '../../model/access/types.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { collect } from './arguments.ts'
@@ -12,22 +12,31 @@ import { accessOf, report, usersNamed } from './users.ts'
 interface Target {
   readonly topic?: readonly string[]
   readonly group?: readonly string[]
+  readonly transactionalId?: readonly string[]
 }
 
 const OPERATIONS = 'describe, consume, produce, create, reshape, delete, or admin'
 
 function withTarget(command: Command, help: string): Command {
-  return command.option('--topic <name>', help, collect).option('--group <name>', help, collect)
+  return command
+    .option('--topic <name>', help, collect)
+    .option('--group <name>', help, collect)
+    .option('--transactional-id <name>', help, collect)
 }
 
-function grantsOf(operations: string, { topic = [], group = [] }: Target): Grant[] {
+function grantsOf(
+  operations: string,
+  { topic = [], group = [], transactionalId = [] }: Target,
+): Grant[] {
   const words = operations.split(',').map((word) => word.trim().toLowerCase())
-  if (topic.length + group.length === 0) {
+  if (topic.length + group.length + transactionalId.length === 0) {
     if (words.join() === 'admin')
       return [{ operation: 'admin', resource: 'cluster', name: '', prefix: false }]
-    throw new UsageError("give --topic or --group; only 'admin' applies to the whole cluster")
+    throw new UsageError(
+      "give --topic, --group or --transactional-id; only 'admin' applies to the whole cluster",
+    )
   }
-  const on = (resource: 'topic' | 'group', pattern: string): Grant[] => {
+  const on = (resource: ResourceType, pattern: string): Grant[] => {
     const known = OPERATIONS_OF[resource]
     const unknown = words.find((word) => word !== 'all' && !known.some((each) => each === word))
     if (unknown !== undefined)
@@ -43,6 +52,7 @@ function grantsOf(operations: string, { topic = [], group = [] }: Target): Grant
   return [
     ...topic.flatMap((name) => on('topic', name)),
     ...group.flatMap((name) => on('group', name)),
+    ...transactionalId.flatMap((name) => on('transactional-id', name)),
   ]
 }
 
@@ -54,7 +64,7 @@ export function addGrantCommands(program: Command, context: () => CommandContext
     )
       .description(
         kind === 'grant'
-          ? 'allow a user operations on topics, groups or the cluster'
+          ? 'allow a user operations on resources or the cluster'
           : 'remove grants from a user',
       )
       .argument('<user>')

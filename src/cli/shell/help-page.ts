@@ -6,6 +6,7 @@ const SUBJECTS: Readonly<Record<string, string>> = {
   'Records:': 'produce publish consume delete-records',
   'Topics:': 'list-topics describe-topic create-topic alter-topic delete-topic compact',
   'Consumer groups:': 'list-groups describe-group reset-offsets delete-group',
+  'Transactions:': 'list-transactions abort-transaction',
   'Cluster:': 'describe-cluster health drain-broker remove-broker',
   'Ranges and repair:': 'split-range merge-ranges scrub force-end',
   'Users:': 'whoami list-users create-user set-password set-quota delete-user',

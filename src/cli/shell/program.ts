@@ -17,6 +17,7 @@ import { addPublishCommand } from '../commands/publish.ts'
 import { addRangeCommands } from '../commands/ranges.ts'
 import { addScrubCommand } from '../commands/scrub.ts'
 import { addTopicCommands } from '../commands/topics.ts'
+import { addTransactionCommands } from '../commands/transactions.ts'
 import { addUserCommands } from '../commands/users.ts'
 import type { CommandContext } from '../context.ts'
 import { addCredentialFlags } from '../credentials.ts'
@@ -54,6 +55,7 @@ export function buildProgram(
   addTopicCommands(program, makeContext)
   addRangeCommands(program, makeContext)
   addGroupCommands(program, makeContext)
+  addTransactionCommands(program, makeContext)
   addClusterCommands(program, makeContext)
   addHealthCommand(program, makeContext)
   addDeleteRecordsCommand(program, makeContext)

@@ -13,7 +13,13 @@ import {
   type UserInfo,
 } from '../../model/access/types.ts'
 import { changeFault, grantFault, passwordFault } from '../../model/access/validate.ts'
-import { alterAccess, checkAccess, listUsers, whoami } from '../../wire/native/access.ts'
+import {
+  alterAccess,
+  checkAccess,
+  describeUsers,
+  listUsers,
+  whoami,
+} from '../../wire/native/access.ts'
 import type { CallOptions } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { hashesOf } from '../network/login.ts'
@@ -87,7 +93,14 @@ export function clusterAccess(cluster: Cluster, options: CallOptions): Access {
       const users: UserInfo[] = []
       for (;;) {
         const after = users.at(-1)?.name ?? ''
-        const page = await cluster.call('listing users', listUsers, { after }, until)
+        const page = await cluster
+          .call('listing users', describeUsers, { after }, until)
+          .catch((error: unknown) => {
+            // A broker of 0.1.0, whose cluster cannot have grants on transactional ids.
+            if (error instanceof EastGuardError && error.code === 'UNKNOWN_OPERATION')
+              return cluster.call('listing users', listUsers, { after }, until)
+            throw error
+          })
         users.push(...page.users)
         if (!page.more || page.users.length === 0) return users
       }

@@ -81,6 +81,8 @@ import type {
 } from './groups-api.ts'
 import { queryReplicas } from './query-replicas.ts'
 import { scrubCluster } from './scrub.ts'
+import { abortHangingTransaction, abortTransaction, listTransactions } from './transactions.ts'
+import type { TransactionInfo } from './transactions-api.ts'
 
 const TOKEN_BYTES = 16
 const CALL_OPTIONS: readonly (keyof CallOptions)[] = ['timeoutMs', 'signal']
@@ -236,6 +238,30 @@ export class ClusterAdmin implements Admin {
 
   async deleteGroup(group: string, options: CallOptions = {}): Promise<void> {
     await deleteGroup(this.cluster, group, this.deadline('deleteGroup', options))
+  }
+
+  async listTransactions(
+    options: CallOptions & { readonly all?: boolean } = {},
+  ): Promise<readonly TransactionInfo[]> {
+    const input = this.cluster.callOptions.read('listTransactions', options, [
+      ...CALL_OPTIONS,
+      'all',
+    ])
+    return listTransactions(this.cluster, flagArgument('all', input['all']), this.deadlineOf(input))
+  }
+
+  async abortTransaction(transactionalId: string, options: CallOptions = {}): Promise<void> {
+    const deadline = this.deadline('abortTransaction', options)
+    await abortTransaction(this.cluster, transactionalId, deadline)
+  }
+
+  async abortHangingTransaction(
+    topic: string,
+    partition: number,
+    options: CallOptions = {},
+  ): Promise<{ readonly firstOffset: number }> {
+    const deadline = this.deadline('abortHangingTransaction', options)
+    return abortHangingTransaction(this.cluster, { topic, partition }, deadline)
   }
 
   async describeCluster(options: CallOptions = {}): Promise<ClusterInfo> {

@@ -7,6 +7,7 @@ import { GROUP_HANDLERS } from './handlers/groups.ts'
 import type { Handler } from './handlers/handler.ts'
 import { RECORD_HANDLERS } from './handlers/records.ts'
 import { TOPIC_HANDLERS } from './handlers/topics.ts'
+import { TRANSACTION_HANDLERS } from './handlers/transactions.ts'
 
 const HANDLERS: ReadonlyMap<number, Handler> = new Map([
   ...ACCESS_HANDLERS,
@@ -14,6 +15,7 @@ const HANDLERS: ReadonlyMap<number, Handler> = new Map([
   ...GROUP_HANDLERS,
   ...RECORD_HANDLERS,
   ...TOPIC_HANDLERS,
+  ...TRANSACTION_HANDLERS,
 ])
 
 export function handlerOf(operation: number): Handler | undefined {

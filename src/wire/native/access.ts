@@ -19,11 +19,15 @@ export const alterAccess = {
   response: s.bool,
 }
 
+/** Has only the grants on topics, groups and the cluster: the SDK of 0.1.0 cannot decode others. */
 export const listUsers = {
   operation: OPERATION.LIST_USERS,
   request: s.struct({ after: s.text }),
   response: s.struct({ users: s.list(USER_INFO), more: s.bool }),
 }
+
+/** Like `listUsers`, with the grants on transactional ids too. */
+export const describeUsers = { ...listUsers, operation: OPERATION.DESCRIBE_USERS }
 
 export const whoami = {
   operation: OPERATION.WHOAMI,

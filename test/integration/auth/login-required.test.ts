@@ -63,6 +63,9 @@ test('every broker API call that accesses a resource requires a login', async ()
     'records.isCongested',
     'records.chargeQuota',
     'records.commit',
+    // They take no caller, and describe the result of a fetch that was already authorised.
+    'records.transactionBounds',
+    'records.findAborts',
     'records.setReadState',
     'records.observeFetch',
   ])

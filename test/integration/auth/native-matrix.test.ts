@@ -5,7 +5,14 @@ import { test } from 'node:test'
 import { EastGuardError, type ErrorCode } from '../../../src/base/errors.ts'
 import type { BrokerConnection } from '../../../src/client/network/connection.ts'
 import { ADMINISTER } from '../../../src/model/access/grants.ts'
-import { alterAccess, checkAccess, listUsers, whoami } from '../../../src/wire/native/access.ts'
+import { groupPartition } from '../../../src/model/topic/system-topics.ts'
+import {
+  alterAccess,
+  checkAccess,
+  describeUsers,
+  listUsers,
+  whoami,
+} from '../../../src/wire/native/access.ts'
 import {
   describeCluster,
   describeUsage,
@@ -46,13 +53,22 @@ import {
   listTopics,
   resizeRanges,
 } from '../../../src/wire/native/topics.ts'
+import {
+  abortHangingTransaction,
+  abortTransaction,
+  listTransactions,
+} from '../../../src/wire/native/transactions.ts'
 import { gzipBatch } from '../../support/batches.ts'
+import { securedKafka } from './kafka-support.ts'
 import { checkOperation, type MatrixCase, NAME, type Target } from './matrix.ts'
-import { login, outcomeOf, secured } from './support.ts'
+import { login, outcomeOf, type SecuredCluster, secured } from './support.ts'
+import { beginTransaction } from './transaction-support.ts'
 
 interface Case extends MatrixCase<BrokerConnection> {
   /** Sent by the administrator before each attempt. */
   readonly after?: OperationName
+  /** The transactional id NAME has an open transaction on the topic before each attempt. */
+  readonly inTransaction?: true
 }
 
 function raise(code: ErrorCode | undefined): void {
@@ -238,6 +254,29 @@ const CASES: Partial<Record<OperationName, Case>> = {
     after: 'RESET_OFFSETS',
   },
 
+  LIST_TRANSACTIONS: {
+    ...needing(
+      ['describe transactional-id'],
+      listTransactions,
+      () => ({ logPartition: groupPartition(NAME), all: false }),
+      ({ transactions }) => deniedUnless(transactions.length > 0),
+    ),
+    inTransaction: true,
+  },
+  ABORT_TRANSACTION: {
+    ...needing(['produce transactional-id', 'produce topic'], abortTransaction, () => ({
+      transactionalId: NAME,
+    })),
+    inTransaction: true,
+  },
+  ABORT_HANGING_TRANSACTION: {
+    ...needing(['admin cluster', 'delete topic'], abortHangingTransaction, ({ topicId }) => ({
+      topicId,
+      partition: 0,
+    })),
+    allowed: 'INVALID_TRANSACTION_STATE',
+  },
+
   ALTER_ACCESS: needing(['admin cluster'], alterAccess, () => ({
     kind: 'createUser' as const,
     user: 'new',
@@ -246,6 +285,12 @@ const CASES: Partial<Record<OperationName, Case>> = {
   LIST_USERS: needing(
     ['admin cluster'],
     listUsers,
+    () => ({ after: '' }),
+    ({ users }) => deniedUnless(users.length > 1),
+  ),
+  DESCRIBE_USERS: needing(
+    ['admin cluster'],
+    describeUsers,
     () => ({ after: '' }),
     ({ users }) => deniedUnless(users.length > 1),
   ),
@@ -268,8 +313,10 @@ const WITHOUT_RESOURCE: readonly OperationName[] = [
 
 for (const operation of Object.keys(OPERATION) as OperationName[]) {
   if (WITHOUT_RESOURCE.includes(operation)) continue
+  const start = (run: (cluster: SecuredCluster) => Promise<void>): Promise<void> =>
+    CASES[operation]?.inTransaction ? securedKafka(run) : secured(1, run)
   test(`${operation} is allowed only with its grants`, () =>
-    secured(1, (cluster) => {
+    start((cluster) => {
       const found = CASES[operation] ?? assert.fail(`${operation} has no case in the matrix`)
       const admin = cluster.connection(login('admin'))
       const before = found.after && CASES[found.after]
@@ -277,7 +324,9 @@ for (const operation of Object.keys(OPERATION) as OperationName[]) {
         cluster,
         (credentials) => cluster.connection(credentials),
         found,
-        before && ((target) => before.send(admin, target)),
+        found.inTransaction
+          ? () => beginTransaction(cluster, NAME, NAME)
+          : before && ((target) => before.send(admin, target)),
       )
     }))
 }

@@ -19,6 +19,7 @@ import { OPERATION, type OperationName } from '../../../src/wire/native/operatio
 import { produceFrame } from '../../../src/wire/native/produce.ts'
 import * as records from '../../../src/wire/native/records.ts'
 import * as topics from '../../../src/wire/native/topics.ts'
+import * as transactions from '../../../src/wire/native/transactions.ts'
 import { batchOf, slotOf } from '../../support/broker/raw-client.ts'
 import { type Fixture, FULL_PARTITIONS, randomBatch, WIDE_PARTITIONS } from './fixture.ts'
 import type { Load } from './flood.ts'
@@ -188,6 +189,12 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
     FETCH_OFFSETS: one(groups.fetchOffsets, () => ({ group, liveMembers: true })),
     DELETE_GROUP: one(groups.deleteGroup, () => ({ group: TEXT })),
     LIST_GROUPS: one(groups.listGroups, () => ({})),
+    LIST_TRANSACTIONS: one(transactions.listTransactions, () => ({ logPartition: 0, all: true })),
+    ABORT_TRANSACTION: one(transactions.abortTransaction, () => ({ transactionalId: TEXT })),
+    ABORT_HANGING_TRANSACTION: one(transactions.abortHangingTransaction, () => ({
+      topicId: wide,
+      partition: 0,
+    })),
     AUTHENTICATE: one(access.authenticate, () => ({
       mechanism: 'PLAIN',
       message: Buffer.from(TEXT),
@@ -207,6 +214,7 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
       ),
     })),
     LIST_USERS: one(access.listUsers, () => ({ after: '' })),
+    DESCRIBE_USERS: one(access.describeUsers, () => ({ after: '' })),
     WHOAMI: one(access.whoami, () => ({})),
     CHECK_ACCESS: one(access.checkAccess, () => ({
       user: TEXT,

@@ -185,6 +185,12 @@ export class FakeClient implements Client {
       describeGroup: (group) => Promise.reject(unknownGroup(group)),
       resetOffsets: (group) => Promise.reject(unknownGroup(group)),
       deleteGroup: (group) => Promise.reject(unknownGroup(group)),
+      listTransactions: async () => [],
+      abortTransaction: () => Promise.reject(new Error('the fake client has no transactions')),
+      abortHangingTransaction: async (name, partition) => {
+        find(name)
+        return { firstOffset: 40 + partition }
+      },
       describeCluster: async () => ({
         clusterId: '00',
         nodeId: '01',

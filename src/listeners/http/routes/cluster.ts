@@ -54,7 +54,11 @@ export const CLUSTER_ROUTES: readonly Route[] = [
       cost: PLAIN,
       query: z.strictObject({
         resource: z.enum(RESOURCE_TYPES).default('cluster'),
-        name: z.string().max(GROUP_NAME_MAX).default('').describe('Of the topic or group.'),
+        name: z
+          .string()
+          .max(GROUP_NAME_MAX)
+          .default('')
+          .describe('Of the topic, group or transactional id.'),
       }),
       response: PERMISSIONS,
     },

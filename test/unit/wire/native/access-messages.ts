@@ -11,6 +11,7 @@ import {
   alterAccess,
   authenticate,
   checkAccess,
+  describeUsers,
   listUsers,
   whoami,
 } from '../../../../src/wire/native/access.ts'
@@ -73,6 +74,12 @@ export const ACCESS_MESSAGES: readonly MessageCase[] = [
   {
     name: 'LIST_USERS',
     message: listUsers,
+    request: fc.record({ after: text }),
+    response: fc.record({ users: few(user), more: fc.boolean() }),
+  },
+  {
+    name: 'DESCRIBE_USERS',
+    message: describeUsers,
     request: fc.record({ after: text }),
     response: fc.record({ users: few(user), more: fc.boolean() }),
   },

@@ -50,6 +50,7 @@ import {
 import { ACCESS_MESSAGES } from './access-messages.ts'
 import { GROUP_LOG_MESSAGES } from './group-log-messages.ts'
 import { OFFSET_MESSAGES } from './offset-messages.ts'
+import { TRANSACTION_MESSAGES } from './transaction-messages.ts'
 
 export interface MessageCase<M = object> {
   readonly name: OperationName
@@ -167,6 +168,7 @@ export function redirecting<T extends Redirecting>(item: fc.Arbitrary<T>): fc.Ar
 export const MESSAGES = [
   ...ACCESS_MESSAGES,
   ...OFFSET_MESSAGES,
+  ...TRANSACTION_MESSAGES,
   ...GROUP_LOG_MESSAGES,
   messageCase(
     'HELLO',

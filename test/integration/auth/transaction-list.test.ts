@@ -1,0 +1,32 @@
+// Listing transactions on a secured broker.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { groupPartition } from '../../../src/model/topic/system-topics.ts'
+import { listTransactions } from '../../../src/wire/native/transactions.ts'
+import { securedKafka } from './kafka-support.ts'
+import { login, outcomeOf } from './support.ts'
+import { beginTransaction, idGrant } from './transaction-support.ts'
+
+test('the SDK lists the ids of all log partitions that the caller may describe, sorted', () =>
+  securedKafka(async (cluster) => {
+    const names = Array.from({ length: 200 }, (_, i) => `pay-${i}`)
+    const ids = [0, 7, 15].map((at) => names.findLast((id) => groupPartition(id) === at) ?? '')
+    await cluster.admin.admin().createTopic('t')
+    for (const id of [...ids, 'other']) await beginTransaction(cluster, id, 't')
+    const app = await cluster.user('app', idGrant('describe', 'pay-*'))
+    const listed = await app.admin().listTransactions()
+    assert.deepEqual(
+      listed.map(({ transactionalId }) => transactionalId),
+      ids.toSorted(),
+    )
+  }))
+
+test('LIST_TRANSACTIONS refuses a partition that the log does not have', () =>
+  securedKafka(async (cluster) => {
+    const connection = cluster.connection(login('admin'))
+    const outcomes = [15, 16, 2 ** 32 - 1].map((logPartition) =>
+      outcomeOf(connection.request(listTransactions, { logPartition, all: true }, 5000)),
+    )
+    assert.deepEqual(await Promise.all(outcomes), ['ok', 'INVALID_ARGUMENT', 'INVALID_ARGUMENT'])
+  }))
