@@ -5,6 +5,8 @@ import { test } from 'node:test'
 import type { Credentials } from '../../../src/client/admin/access-api.ts'
 import { HANDLERS } from '../../../src/listeners/kafka/requests.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
+import { ADD_OFFSETS_TO_TXN } from '../../../src/wire/kafka/messages/add-offsets-to-txn.ts'
+import { ADD_PARTITIONS_TO_TXN } from '../../../src/wire/kafka/messages/add-partitions-to-txn.ts'
 import { ALTER_CLIENT_QUOTAS } from '../../../src/wire/kafka/messages/alter-client-quotas.ts'
 import { ALTER_CONFIGS } from '../../../src/wire/kafka/messages/alter-configs.ts'
 import { ALTER_PARTITION_REASSIGNMENTS } from '../../../src/wire/kafka/messages/alter-partition-reassignments.ts'
@@ -24,8 +26,10 @@ import { DESCRIBE_GROUPS } from '../../../src/wire/kafka/messages/describe-group
 import { DESCRIBE_LOG_DIRS } from '../../../src/wire/kafka/messages/describe-log-dirs.ts'
 import { DESCRIBE_PRODUCERS } from '../../../src/wire/kafka/messages/describe-producers.ts'
 import { DESCRIBE_QUORUM } from '../../../src/wire/kafka/messages/describe-quorum.ts'
+import { DESCRIBE_TRANSACTIONS } from '../../../src/wire/kafka/messages/describe-transactions.ts'
 import { DESCRIBE_USER_SCRAM_CREDENTIALS } from '../../../src/wire/kafka/messages/describe-user-scram-credentials.ts'
 import { ELECT_LEADERS } from '../../../src/wire/kafka/messages/elect-leaders.ts'
+import { END_TXN } from '../../../src/wire/kafka/messages/end-txn.ts'
 import { FETCH } from '../../../src/wire/kafka/messages/fetch.ts'
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { HEARTBEAT } from '../../../src/wire/kafka/messages/heartbeat.ts'
@@ -36,6 +40,7 @@ import { LEAVE_GROUP } from '../../../src/wire/kafka/messages/leave-group.ts'
 import { LIST_GROUPS } from '../../../src/wire/kafka/messages/list-groups.ts'
 import { LIST_OFFSETS } from '../../../src/wire/kafka/messages/list-offsets.ts'
 import { LIST_PARTITION_REASSIGNMENTS } from '../../../src/wire/kafka/messages/list-partition-reassignments.ts'
+import { LIST_TRANSACTIONS } from '../../../src/wire/kafka/messages/list-transactions.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts'
 import { OFFSET_DELETE } from '../../../src/wire/kafka/messages/offset-delete.ts'
@@ -43,12 +48,28 @@ import { OFFSET_FETCH } from '../../../src/wire/kafka/messages/offset-fetch.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
 import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
 import { SYNC_GROUP } from '../../../src/wire/kafka/messages/sync-group.ts'
+import { TXN_OFFSET_COMMIT } from '../../../src/wire/kafka/messages/txn-offset-commit.ts'
 import type { ApiSchema, Encodable } from '../../../src/wire/kafka/schema.ts'
 import type { RawClient } from '../listeners/kafka/client.ts'
 import { batchAt } from '../listeners/kafka/partition.ts'
-import { ACL, ANY_ACL, connectKafka, errorIn, scram, securedKafka } from './kafka-support.ts'
+import {
+  errorName,
+  type ProducerIdentity,
+  RawTransaction,
+  transactionalBatch,
+} from '../listeners/kafka/raw-transaction.ts'
+import {
+  ACL,
+  ANY_ACL,
+  connectKafka,
+  errorIn,
+  loggedIn,
+  scram,
+  securedKafka,
+  singleBroker,
+} from './kafka-support.ts'
 import { checkOperation, type MatrixCase, NAME, type Target } from './matrix.ts'
-import type { SecuredCluster } from './support.ts'
+import { type SecuredCluster, topicGrant } from './support.ts'
 
 /** The protocol has no response for a caller without a login, so a disconnect stands for it. */
 type Connection = Promise<{ readonly client: RawClient; readonly ifClosed: string }>
@@ -61,6 +82,7 @@ const DENIALS = new Map<number, string>([
   [KAFKA_ERROR.TOPIC_AUTHORIZATION_FAILED, 'topic'],
   [KAFKA_ERROR.GROUP_AUTHORIZATION_FAILED, 'group'],
   [KAFKA_ERROR.CLUSTER_AUTHORIZATION_FAILED, 'cluster'],
+  [KAFKA_ERROR.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, 'transactional-id'],
 ])
 
 function needing<A extends ApiSchema>(
@@ -78,7 +100,7 @@ function needing<A extends ApiSchema>(
     if (code === 0)
       return isList && !JSON.stringify(response).includes(NAME) ? 'NOT_AUTHORIZED' : 'ok'
     if (needs.some((need) => need.split(' ')[1] === DENIALS.get(code))) return 'NOT_AUTHORIZED'
-    return Object.entries(KAFKA_ERROR).find(([, value]) => value === code)?.[0] ?? String(code)
+    return errorName(code)
   }
   return { api, needs, allowed, send }
 }
@@ -89,6 +111,8 @@ const topics = [{ name, partitions: [{}] }]
 const resources = [{ resourceType: 2, resourceName: name }]
 const member = { groupId, memberId: 'unknown' }
 const NOT_A_MEMBER = { allowed: 'UNKNOWN_MEMBER_ID' }
+/** Initialised again before each request that needs a transactional id. */
+let producer: ProducerIdentity = { transactionalId: NAME, producerId: 0, producerEpoch: 0 }
 
 const CASES: readonly Case[] = [
   needing(['produce topic'], PRODUCE, {
@@ -104,6 +128,36 @@ const CASES: readonly Case[] = [
     topics: [{ topic: name, partitions: [{}] }],
   }),
   needing([], INIT_PRODUCER_ID, {}),
+
+  needing(['describe transactional-id'], FIND_COORDINATOR, { keyType: 1, coordinatorKeys: [NAME] }),
+  needing(['produce transactional-id'], INIT_PRODUCER_ID, {
+    transactionalId: NAME,
+    transactionTimeoutMs: 60_000,
+  }),
+  needing(['produce transactional-id', 'produce topic'], ADD_PARTITIONS_TO_TXN, () => ({
+    v3AndBelowTransactionalId: NAME,
+    v3AndBelowProducerId: producer.producerId,
+    v3AndBelowProducerEpoch: producer.producerEpoch,
+    v3AndBelowTopics: [{ name, partitions: [0] }],
+  })),
+  needing(['produce transactional-id', 'produce topic'], PRODUCE, () => ({
+    transactionalId: NAME,
+    acks: -1,
+    timeoutMs: 5000,
+    topicData: [{ name, partitionData: [{ records: [transactionalBatch(producer, 0)] }] }],
+  })),
+  needing(['produce transactional-id', 'consume group'], ADD_OFFSETS_TO_TXN, () => ({
+    ...producer,
+    groupId,
+  })),
+  needing(
+    ['produce transactional-id', 'consume group', 'consume topic'],
+    TXN_OFFSET_COMMIT,
+    () => ({ ...producer, groupId, topics }),
+  ),
+  needing(['produce transactional-id'], END_TXN, () => producer),
+  needing(['describe transactional-id'], DESCRIBE_TRANSACTIONS, { transactionalIds: [NAME] }),
+  needing(['describe transactional-id'], LIST_TRANSACTIONS, {}, { isList: true }),
 
   needing(['describe group'], FIND_COORDINATOR, { coordinatorKeys: [groupId] }),
   needing(
@@ -200,21 +254,28 @@ async function connect(cluster: SecuredCluster, credentials?: Credentials): Conn
   return { client, ifClosed: 'AUTHENTICATION_FAILED' }
 }
 
+async function prepare(cluster: SecuredCluster, { needs }: Case): Promise<void> {
+  if (needs.some((need) => need.endsWith('group')))
+    await cluster.admin.admin().resetOffsets(groupId, 'earliest', { topic: name })
+  if (!needs.some((need) => need.endsWith('transactional-id'))) return
+  // Initialising aborts the previous request's transaction on the critical topic.
+  await cluster.access.grant('admin', [topicGrant('produce', name)])
+  const admin = singleBroker(cluster, await loggedIn(cluster, 'admin'), name)
+  producer = (await RawTransaction.start(admin, NAME)).identity
+}
+
 for (const { api } of HANDLERS.values()) {
   if (BEFORE_LOGIN.includes(api.name)) continue
   test(`${api.name} is allowed only with its grants`, async () => {
     const cases = CASES.filter((each) => each.api === api)
     assert.ok(cases.length > 0, `${api.name} has no case in the matrix`)
     for (const each of cases) {
-      const hasGroup = each.needs.some((need) => need.endsWith('group'))
       await securedKafka((cluster) =>
         checkOperation(
           cluster,
           (credentials) => connect(cluster, credentials),
           each,
-          hasGroup
-            ? () => cluster.admin.admin().resetOffsets(groupId, 'earliest', { topic: name })
-            : undefined,
+          () => prepare(cluster, each),
         ),
       )
     }

@@ -11,6 +11,7 @@ import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts
 import { SASL_AUTHENTICATE } from '../../../src/wire/kafka/messages/sasl-authenticate.ts'
 import { SASL_HANDSHAKE } from '../../../src/wire/kafka/messages/sasl-handshake.ts'
 import { RawClient } from '../listeners/kafka/client.ts'
+import type { Connections } from '../listeners/kafka/raw-transaction.ts'
 import { hashes, PASSWORD, REQUIRED, type SecuredCluster, secured } from './support.ts'
 
 export const MECHANISM = 'SCRAM-SHA-512'
@@ -66,9 +67,19 @@ export async function loggedIn(cluster: SecuredCluster, user: string): Promise<R
   return client
 }
 
+/** One connection serves as every coordinator and as the leader. */
+export function singleBroker(
+  cluster: SecuredCluster,
+  client: RawClient,
+  topic: string,
+): Connections {
+  const sleep = (ms: number): Promise<void> => cluster.pause(ms)
+  return { coordinator: client, leader: client, groupCoordinator: client, topic, sleep }
+}
+
 /** The first error code anywhere in a response, or 0. */
 export function errorIn(response: object): number {
-  return Number(/"errorCode":(-?[1-9]\d*)/.exec(JSON.stringify(response))?.[1] ?? 0)
+  return Number(/[eE]rrorCode":(-?[1-9]\d*)/.exec(JSON.stringify(response))?.[1] ?? 0)
 }
 
 /** Commits from outside the group, as an admin tool does. Resolves with the Kafka error code. */

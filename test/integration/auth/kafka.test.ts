@@ -147,7 +147,8 @@ test('ACLs become grants, and an ACL that grants cannot express is refused', () 
       'one host': { host: 'client-1' },
       'all users': { principal: 'User:*' },
       'an empty prefix': { resourceName: '', resourcePatternType: 4 },
-      'a transactional id': { resourceType: 5 },
+      'a delegation token': { resourceType: 6 },
+      'Read on a transactional id': { resourceType: 5 },
       'Create on the cluster': { ...onCluster, operation: 5 },
     })) {
       assert.equal(await create(changes), KAFKA_ERROR.INVALID_REQUEST, what)
@@ -160,6 +161,7 @@ test('ACLs become grants, and an ACL that grants cannot express is refused', () 
     await create({ resourceName: '*', operation: 10 })
     await create({ ...onCluster, operation: 7 })
     await create({ resourceType: 3, resourceName: 'g', operation: 2 })
+    await create({ resourceType: 5, resourceName: 'id', operation: 2 })
     const own = { ...ANY_ACL, principalFilter: 'User:app' }
     const listed = async (filter: object): Promise<string[]> => {
       const { resources } = await client.call(DESCRIBE_ACLS, { ...own, ...filter })
@@ -167,7 +169,14 @@ test('ACLs become grants, and an ACL that grants cannot express is refused', () 
         ({ resourceName, acls }) => `${resourceName} ${acls.map((acl) => acl.operation).join()}`,
       )
     }
-    assert.deepEqual(await listed({}), ['t 3', 'pay 4', '* 8', 'kafka-cluster 7', 'g 8,3,6'])
+    assert.deepEqual(await listed({}), [
+      't 3',
+      'pay 4',
+      '* 8',
+      'kafka-cluster 7',
+      'g 8,3,6',
+      'id 8,4',
+    ])
     assert.deepEqual(await listed({ patternTypeFilter: 2, resourceNameFilter: 'payments' }), [
       'pay 4',
       '* 8',
@@ -183,6 +192,8 @@ test('ACLs become grants, and an ACL that grants cannot express is refused', () 
       "produce on topic 'pay*'",
       "describe on topic '*'",
       'admin on the cluster',
+      "describe on transactional-id 'id'",
+      "produce on transactional-id 'id'",
     ])
   }))
 

@@ -25,6 +25,7 @@ import type { Load } from './flood.ts'
 
 const NAMES = /^(name|topic|topicNames|resourceName)$/
 const GROUPS = /^(groupId|groups|groupsNames|key|coordinatorKeys)$/
+const TRANSACTIONAL_IDS = /^(transactionalId|transactionalIds|v3AndBelowTransactionalId)$/
 const PARTITIONS = /^(index|partition|partitionIndex|partitions|partitionIndexes)$/
 const VALUES: Record<string, unknown> = {
   acks: -1,
@@ -65,6 +66,8 @@ function fieldValue(name: string, spec: string, { topic }: Filling, index?: numb
   const isText = spec.startsWith('string')
   if (isText && NAMES.test(name)) return index === undefined ? topic.name : `unknown-${index}`
   if (isText && GROUPS.test(name)) return index === undefined ? 'group' : `group-${index}`
+  if (TRANSACTIONAL_IDS.test(name) && !spec.startsWith('string?'))
+    return index === undefined ? 'id' : `id-${index}`
   if (PARTITIONS.test(name)) return index ?? 0
   if (name === 'topicId' && spec.includes('13+'))
     return index === undefined ? topic.id : index.toString(16).padStart(32, 'f')

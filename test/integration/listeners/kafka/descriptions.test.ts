@@ -59,10 +59,19 @@ for (const featureLevel of [1, 2]) {
       for (const client of await connectAll(cluster)) {
         const { supportedFeatures, finalizedFeatures } = await client.call(API_VERSIONS, {})
         const name = 'eastguard.version'
-        assert.deepEqual(supportedFeatures, [{ name, minVersion: 1, maxVersion: featureLevel }])
-        assert.deepEqual(finalizedFeatures, [
-          { name, maxVersionLevel: featureLevel, minVersionLevel: featureLevel },
-        ])
+        const features = featureLevel === 1 ? [name] : [name, 'transaction.version']
+        assert.deepEqual(
+          supportedFeatures,
+          features.map((each) => ({ name: each, minVersion: 1, maxVersion: featureLevel })),
+        )
+        assert.deepEqual(
+          finalizedFeatures,
+          features.map((each) => ({
+            name: each,
+            maxVersionLevel: featureLevel,
+            minVersionLevel: featureLevel,
+          })),
+        )
         const response = await client.call(DESCRIBE_QUORUM, { topics })
         const { leaderId, currentVoters, highWatermark } = first(first(response.topics).partitions)
         leaders.add(leaderId)

@@ -128,8 +128,8 @@ test('group administration and invalid group requests get the same error codes a
     const remove = async (): Promise<unknown> =>
       (await client.call(DELETE_GROUPS, { groupsNames: [groupId] })).results[0]?.errorCode
     assert.equal(
-      (await client.call(FIND_COORDINATOR, { key: 'x', keyType: 1 }, 2)).errorCode,
-      KAFKA_ERROR.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+      (await client.call(FIND_COORDINATOR, { key: 'x', keyType: 2 }, 2)).errorCode,
+      KAFKA_ERROR.INVALID_REQUEST,
     )
     assert.equal(
       (await client.call(JOIN_GROUP, { ...JOIN, groupId: '' })).errorCode,

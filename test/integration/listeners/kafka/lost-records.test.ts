@@ -47,7 +47,11 @@ async function fetchLost(...after: Uint8Array[]): Promise<number[][]> {
   const broker = {
     identity: { nodeId: 'self' },
     topics: { local: () => topic },
-    records: { openReader: () => reader, observeFetch() {} },
+    records: {
+      transactionBounds: () => undefined,
+      openReader: () => reader,
+      observeFetch() {},
+    },
   }
   const session = {
     broker,

@@ -8,7 +8,6 @@ import { batchCrcMatches } from '../../../../src/model/batch/header.ts'
 import { requestFrame } from '../../../../src/sim/combined/kafka-client.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
-import { INIT_PRODUCER_ID } from '../../../../src/wire/kafka/messages/init-producer-id.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
@@ -24,6 +23,7 @@ import {
   timestampsIn,
   withTopic,
 } from './partition.ts'
+import { transactionalBatch } from './raw-transaction.ts'
 
 test('pipelined batches keep their order across acks levels and compression', () =>
   withKafkaCluster(async (cluster) => {
@@ -55,8 +55,14 @@ test('invalid writes get their Kafka error and store nothing', () =>
     ] as const)
       assert.equal((await send(leader, batch)).errorCode, code)
     assert.equal((await send(leader, batchAt([1]), 2)).errorCode, KAFKA_ERROR.INVALID_REQUIRED_ACKS)
-    const transactional = await leader.call(INIT_PRODUCER_ID, { transactionalId: 'payments' })
-    assert.equal(transactional.errorCode, KAFKA_ERROR.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
+    const transactional = transactionalBatch(
+      { transactionalId: '', producerId: 7, producerEpoch: 0 },
+      0,
+    )
+    assert.equal(
+      (await send(leader, transactional)).errorCode,
+      KAFKA_ERROR.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+    )
 
     const follower = await cluster.connect(other)
     const moved = await send(follower, batchAt([1], 0))
