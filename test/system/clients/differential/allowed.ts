@@ -60,7 +60,8 @@ export const ALLOWED: readonly Allowed[] = [
   {
     subject: 'features',
     kafka: '`metadata.version` and others',
-    eastguard: 'only `eastguard.version`, the [feature level](operate/upgrade.md)',
+    eastguard:
+      'only `transaction.version` and `eastguard.version`, the [feature level](operate/upgrade.md)',
     matches: (d) => at(d, /^ApiVersions (supported|finalized)Features/),
   },
   {
@@ -76,12 +77,6 @@ export const ALLOWED: readonly Allowed[] = [
     kafka: 'start at 0 and rise with each election',
     eastguard: 'start at 1 and rise with each segment',
     matches: (d) => d.path.endsWith('.leaderEpoch') && d.kafka === 0 && d.eastguard === 1,
-  },
-  {
-    subject: 'transactions',
-    kafka: 'supported',
-    eastguard: '`TRANSACTIONAL_ID_AUTHORIZATION_FAILED`',
-    matches: (d) => refusedWith(d, 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED'),
   },
   {
     subject: 'fetch sessions',

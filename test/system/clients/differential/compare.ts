@@ -1,17 +1,20 @@
 // Compares two responses field by field. Ids that each broker invents are paired when they first
 // appear, and must stay paired. The wording of errors and readings of the clock are not compared.
 
-import { fromUtf8, toHex } from '../../../../src/base/bytes.ts'
+import { fromUtf8, putI64, toHex } from '../../../../src/base/bytes.ts'
 import { batchesIn, LOG_APPEND_TIME, readRecords } from '../../../../src/model/batch/decode.ts'
 import {
   attributes,
+  BATCH_HEADER_BYTES,
   baseOffset,
   baseSequence,
   batchCodec,
+  isTransactional,
   maxTimestamp,
   producerEpoch,
   producerId,
   recordCount,
+  setBatchCrc,
 } from '../../../../src/model/batch/header.ts'
 import { ZERO_UUID } from '../../../../src/wire/kafka/schema.ts'
 
@@ -26,7 +29,8 @@ export interface Mismatch {
   readonly within: readonly Struct[]
 }
 
-const ID_FIELDS = /^(topicId|memberId|leader|clusterId|producerId|host|port)$/
+const ID_FIELDS =
+  /^(topicId|memberId|leader|clusterId|producerId|v3AndBelowProducerId|producerIdFilters|host|port)$/
 const EPOCH_FIELDS = /^(leaderEpoch|currentLeaderEpoch|lastFetchedEpoch)$/
 const WORDING = /^(errorMessage|batchIndexErrorMessage|documentation)$/
 /** Kafka lists most things in hash order. */
@@ -48,6 +52,7 @@ const SORT_FIELDS = [
   'memberId',
   'errorCode',
 ]
+const PRODUCER_ID_AT = 43
 const STARTED_AT_MS = Date.now()
 const NO_ID: readonly unknown[] = ['', ZERO_UUID, null, -1]
 
@@ -74,12 +79,22 @@ export class Ids {
   /** The same request for EastGuard, whose leader epochs start at 1. */
   translate<T>(value: T, field: string = ''): T {
     if (Array.isArray(value)) return value.map((item) => this.translate(item, field)) as T
+    if (field === 'records' && value instanceof Uint8Array) return this.translateBatch(value) as T
     if (isStruct(value)) {
       const entries = Object.entries(value).map(([key, item]) => [key, this.translate(item, key)])
       return Object.fromEntries(entries) as T
     }
     if (EPOCH_FIELDS.test(field) && typeof value === 'number' && value >= 0) return (value + 1) as T
     return ID_FIELDS.test(field) ? ((this.toEastGuard.get(value) ?? value) as T) : value
+  }
+
+  /** Only transactional batches have a producer id that a broker chose. */
+  private translateBatch(batch: Uint8Array): Uint8Array {
+    if (batch.length < BATCH_HEADER_BYTES || !isTransactional(batch)) return batch
+    const copy = Uint8Array.from(batch)
+    putI64(copy, PRODUCER_ID_AT, this.translate(producerId(batch), 'producerId'))
+    setBatchCrc(copy)
+    return copy
   }
 }
 
@@ -183,11 +198,12 @@ function batchesOf(bytes: Uint8Array): Struct[] {
       attributes: attributes(batch),
       count: recordCount(batch),
       maxTimestamp: hasOwnTimes && maxTimestamp(batch),
-      producer: `${producerId(batch)} ${producerEpoch(batch)} ${baseSequence(batch)}`,
+      [isTransactional(batch) ? 'producerId' : 'chosenProducerId']: producerId(batch),
+      producer: `${producerEpoch(batch)} ${baseSequence(batch)}`,
       content: JSON.stringify(
         records.map(({ offset, timestamp, key, value, headers }) => [
           offset,
-          hasOwnTimes && timestamp,
+          hasOwnTimes && !isClockReading(timestamp) && timestamp,
           text(key),
           text(value),
           headers.map((header) => [header.key, text(header.value)]),

@@ -22,7 +22,8 @@ import { Connections } from './connection.ts'
 import { GROUP_STEPS, groupsOf, lastGroupStep } from './group-steps.ts'
 import { RECORD_STEPS } from './record-steps.ts'
 import { BROKER, type Comparison, Diverged, MARKER_TOPIC, Sequence } from './sequence.ts'
-import { createTopics, TOPIC_STEPS } from './topic-steps.ts'
+import { createTopics, type Step, TOPIC_STEPS } from './topic-steps.ts'
+import { transactions } from './transaction-steps.ts'
 
 const FIRST_SEED = Number(process.env['DIFFERENTIAL_SEED'] ?? 1)
 const SEEDS_DEFAULT = 40
@@ -71,7 +72,10 @@ async function compareWith(
     () => shared.eastguard.close(),
   )
   await prepare(shared)
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) await runSequence(shared, seed)
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
+    await runSequence(shared, seed, mixedSteps)
+    await runSequence(shared, seed, transactions)
+  }
   const { sent, unexplained, allowedSeen, versions } = shared
   console.log(
     `${[...sent.values()].reduce((sum, count) => sum + count)} requests in ${sent.size} API versions`,
@@ -94,7 +98,7 @@ async function compareWith(
   )
 }
 
-/** Learns the common versions, and waits until both brokers can coordinate groups. */
+/** Learns the common versions, and waits until both brokers can coordinate groups and transactions. */
 async function prepare(shared: Comparison): Promise<void> {
   for (const { apiKey, minVersion, maxVersion } of (await shared.kafka.call(API_VERSIONS, 0, {}))
     ?.apiKeys ?? []) {
@@ -112,11 +116,12 @@ async function prepare(shared: Comparison): Promise<void> {
   await run.until(CREATE_TOPICS, { topics }, (response) =>
     [0, 36].includes(response.topics[0]?.errorCode ?? -1),
   )
-  await run.until(
-    FIND_COORDINATOR,
-    { coordinatorKeys: ['g'] },
-    ({ coordinators }) => coordinators[0]?.nodeId === BROKER,
-  )
+  for (const keyType of [0, 1])
+    await run.until(
+      FIND_COORDINATOR,
+      { keyType, coordinatorKeys: ['g'] },
+      ({ coordinators }) => coordinators[0]?.nodeId === BROKER,
+    )
   await run.until(
     OFFSET_FETCH,
     { groups: [{ groupId: 'g' }] },
@@ -124,14 +129,18 @@ async function prepare(shared: Comparison): Promise<void> {
   )
 }
 
-async function runSequence(shared: Comparison, seed: number): Promise<void> {
+async function mixedSteps(run: Sequence): Promise<void> {
+  for (let step = 0; step < STEPS_PER_SEED; step++) {
+    while (run.topics.size < 2) await createTopics(run)
+    await run.pick(STEPS)(run)
+  }
+  await lastGroupStep(run)
+}
+
+async function runSequence(shared: Comparison, seed: number, steps: Step): Promise<void> {
   const run = new Sequence(shared, seed)
   try {
-    for (let step = 0; step < STEPS_PER_SEED; step++) {
-      while (run.topics.size < 2) await createTopics(run)
-      await run.pick(STEPS)(run)
-    }
-    await lastGroupStep(run)
+    await steps(run)
   } catch (error) {
     if (!(error instanceof Diverged)) throw error
   } finally {
@@ -149,7 +158,7 @@ async function cleanUp({ kafka, eastguard }: Comparison, run: Sequence): Promise
     const listed = (await broker.call(LIST_GROUPS, 0, {}))?.groups ?? []
     await broker.call(DELETE_GROUPS, 2, { groupsNames: listed.map(({ groupId }) => groupId) })
     await broker.call(DELETE_TOPICS, 5, {
-      topicNames: [...run.ownTopics, run.configTopic],
+      topicNames: [...run.ownTopics, run.configTopic, run.transactionTopic],
       timeoutMs: 30_000,
     })
   }

@@ -84,6 +84,10 @@ export class Sequence {
     return `s${this.seed}-configs`
   }
 
+  get transactionTopic(): string {
+    return `s${this.seed}-transactions`
+  }
+
   ownTopic(): string {
     return this.pick(this.ownTopics)
   }
@@ -98,10 +102,12 @@ export class Sequence {
     return this.mostly(this.random.below(count), count, -1, 0)
   }
 
-  /** The least used of the common versions, from `least` on. */
-  version(api: ApiSchema, least: number = 0): number {
+  /** The least used of the common versions, from `least` to `most`. */
+  version(api: ApiSchema, least: number = 0, most: number = api.versions[1]): number {
     const { versions, sent } = this.shared
-    const usable = (versions.get(api.key) ?? []).filter((version) => version >= least)
+    const usable = (versions.get(api.key) ?? []).filter(
+      (version) => version >= least && version <= most,
+    )
     return usable.find((version) => !sent.has(`${api.name} ${version}`)) ?? this.pick(usable)
   }
 
