@@ -11,6 +11,7 @@ import {
   concurrent,
   decide,
   type Header,
+  isSame,
   needsProducerId,
   notOpen,
   producerOf,
@@ -118,16 +119,14 @@ export class TransactionCoordinator {
     const spareProducerId = raisesEpoch && state ? await this.spareProducerId(state) : undefined
     const command = { type: 'end', ...request, spareProducerId } as const
     const expected = await this.run(state, command)
-    // Another record may have come first. Repeating the command tells what became of this one.
     const after = await this.load(transactionalId)
     if (after === undefined) throw unknownTransactionalId(transactionalId)
     if (isEnding(after.header.phase)) {
       const { marked } = this.finish(after)
       if (awaitsMarkers) await this.waitFor(marked)
     }
-    if (!raisesEpoch) return producerOf(expected)
-    if (decide(after, command, after.header) !== undefined) throw concurrent(transactionalId)
-    return producerOf(after.header)
+    // A repeat of this request may have come first, with another spare producer id.
+    return producerOf(raisesEpoch && isSame(request, after.header.previous) ? after.header : expected)
   }
 
   async abort(transactionalId: string): Promise<void> {

@@ -218,7 +218,7 @@ function nextProducer(
   return { producerId: spareProducerId, epoch: 0 }
 }
 
-function isSame(a: ProducerEpoch, b: ProducerEpoch | undefined): boolean {
+export function isSame(a: ProducerEpoch, b: ProducerEpoch | undefined): boolean {
   return a.producerId === b?.producerId && a.epoch === b.epoch
 }
 
