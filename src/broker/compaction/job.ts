@@ -5,7 +5,7 @@ import type { CompactedSegment, Replacement } from '../../core/metadata/commands
 import { checkpointOf, departedReplica, replicasNeeded } from '../../core/metadata/compaction.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import { type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
-import type { Topic } from '../../core/metadata/types.ts'
+import type { Range, Topic } from '../../core/metadata/types.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Entry } from '../../model/segment/entry.ts'
@@ -56,6 +56,21 @@ export interface JobDeps {
 
 type Chain = readonly SegmentOfPartition[]
 
+/** An output that is being written. */
+interface Target {
+  readonly fields: { segment: number; generation: number; firstOffsets: number[] }
+  readonly belowSegment: number
+  readonly writer: OutputWriter
+  readonly isFirst: boolean
+  openedAtMs: number | undefined
+}
+
+interface Rewrite {
+  readonly range: Range
+  readonly targets: readonly Target[]
+  readonly replacement: Replacement & { readonly outputs: CompactedSegment[] }
+}
+
 export class Job {
   readonly plan: Plan
   readonly bytesTotal: number
@@ -87,17 +102,20 @@ export class Job {
     const { metadata, wallClocks } = this.deps
     const { plan } = this
     await this.begin()
-    const replacements: Replacement[] = []
+    const ranges = plan.ranges.toSorted((a, b) => a.range.range - b.range.range)
+    const rewrites = ranges.map((rangePlan) => this.prepare(rangePlan))
     await this.deps.worker.use(async (worker) => {
-      for (const rangePlan of plan.ranges) {
-        const inputs = rangePlan.inputs.map(({ segment }) => segment)
-        replacements.push({
-          range: rangePlan.range.range,
-          inputs,
-          outputs: await this.rewrite(rangePlan, worker),
-        })
+      for (const partition of partitionsOf(plan)) {
+        const holders = rewrites.filter(
+          ({ range }) => range.firstPartition <= partition && partition < range.endPartition,
+        )
+        await this.rewrite(partition, holders, worker)
+        for (const rewrite of holders) {
+          if (rewrite.range.endPartition === partition + 1) await this.finish(rewrite)
+        }
       }
     })
+    const replacements = rewrites.map(({ replacement }) => replacement)
     await metadata.readBarrier({ topicId: plan.topic.topicId })
     if (departedReplica(this.currentTopic(), replacements) !== undefined) throw replicaLeft()
     const nowMs = wallClocks.latest()
@@ -138,44 +156,53 @@ export class Job {
     if (!isCurrent) throw new EastGuardError('METADATA_CONFLICT', 'the segments have changed')
   }
 
-  private async rewrite(
-    { range, outputs }: RangePlan,
-    worker: FilterWorker,
-  ): Promise<CompactedSegment[]> {
+  private prepare({ range, inputs, outputs }: RangePlan): Rewrite {
     const { topic } = this.plan
-    const last = outputs.at(-1)
-    if (last === undefined) return []
-    const targets = outputs.map(({ segment, belowSegment }) => {
+    const targets = outputs.map(({ segment, belowSegment }, index) => {
       const generation = this.generation + this.nextOutput++
-      const fields = { segment, generation, firstOffsets: [] as number[], openedAtMs: 0 }
+      const fields = { segment, generation, firstOffsets: [] }
       const key = { topicId: topic.topicId, range: range.range, segment: storageNumber(fields) }
-      return {
-        fields,
-        belowSegment,
-        writer: new OutputWriter(this.deps.calls, key, openReplicasOf(topic, range)),
-      }
+      const writer = new OutputWriter(this.deps.calls, key, openReplicasOf(topic, range))
+      return { fields, belowSegment, writer, isFirst: index === 0, openedAtMs: undefined }
     })
-    for (const partition of partitionsOf(range)) {
-      await this.pause(0)
-      const chain = segmentsOf(topic, partition)
-      const dirtyEnd = firstFrom(chain, last.belowSegment).firstOffset
-      const cleaner = this.cleaner(worker, partition, chain, dirtyEnd)
-      this.addProgress(await cleaner.mapKeys())
-      for (const { fields, belowSegment, writer } of targets) {
-        const { firstOffset, segment } = firstFrom(chain, fields.segment)
-        fields.firstOffsets.push(firstOffset)
-        // Retention takes this as the time when the previous output was sealed.
-        fields.openedAtMs = Math.max(fields.openedAtMs, segment.openedAtMs)
-        const next = firstFrom(chain, belowSegment)
-        await cleaner.copy(firstOffset, next.firstOffset, next.segment.segment - 1, writer)
-      }
-      this.cleaned.set(partition, cleaner.state)
+    const numbers = inputs.map(({ segment }) => segment)
+    return { range, targets, replacement: { range: range.range, inputs: numbers, outputs: [] } }
+  }
+
+  /** `holders` are the partition's ranges, oldest first. */
+  private async rewrite(
+    partition: number,
+    holders: readonly Rewrite[],
+    worker: FilterWorker,
+  ): Promise<void> {
+    const targets = holders.flatMap((holder) => holder.targets)
+    const last = targets.at(-1)
+    if (last === undefined) return
+    await this.pause(0)
+    const chain = segmentsOf(this.plan.topic, partition)
+    const dirtyEnd = firstFrom(chain, last.belowSegment).firstOffset
+    const cleaner = this.cleaner(worker, partition, chain, dirtyEnd)
+    this.addProgress(await cleaner.mapKeys())
+    for (const target of targets) {
+      const { fields, belowSegment, writer } = target
+      const { firstOffset, segment } = firstFrom(chain, fields.segment)
+      fields.firstOffsets.push(firstOffset)
+      // Retention takes this as the time when the previous output was sealed. Without a previous
+      // one, it takes it as the age of the oldest record.
+      const choose = target.isFirst ? Math.min : Math.max
+      target.openedAtMs = choose(target.openedAtMs ?? segment.openedAtMs, segment.openedAtMs)
+      const next = firstFrom(chain, belowSegment)
+      await cleaner.copy(firstOffset, next.firstOffset, next.segment.segment - 1, writer)
     }
-    const segments: CompactedSegment[] = []
-    for (const { fields, writer } of targets)
-      segments.push({ ...fields, ...(await writer.finish()) })
-    for (const { bytes } of segments) this.bytesWritten += bytes
-    return segments
+    this.cleaned.set(partition, cleaner.state)
+  }
+
+  private async finish({ targets, replacement }: Rewrite): Promise<void> {
+    for (const { fields, openedAtMs = 0, writer } of targets) {
+      const output = { ...fields, openedAtMs, ...(await writer.finish()) }
+      replacement.outputs.push(output)
+      this.bytesWritten += output.bytes
+    }
   }
 
   private cleaner(

@@ -3,6 +3,10 @@
 //
 //   range 0 [1 2 3] ─┬─ range 1 [4 5 open]      range 1 [1* open]
 //                    └─ range 2 [4 open]    =>  range 2 [1* open]
+//
+// Outputs are cut by segment number, and the numbers of two parents say nothing about which records
+// are older. Size retention must drop the oldest first. So under `retention_bytes`, the parents of a
+// merged range keep their own outputs until their records fit into one.
 
 import { checkpointOf } from '../../core/metadata/compaction.ts'
 import { activeRange, type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
@@ -34,7 +38,7 @@ interface PlannedOutput {
 export interface RangePlan {
   readonly range: Range
   readonly inputs: readonly Segment[]
-  /** Empty for an ancestor. */
+  /** Empty for an ancestor whose records move to its descendants. */
   readonly outputs: readonly PlannedOutput[]
 }
 
@@ -78,29 +82,59 @@ export function planJobs(topic: Topic, now: ClusterTime, assumeSettled: boolean 
     })
     return end < 0 ? range.segments : range.segments.slice(0, end)
   }
-  const ancestors = new Set(topic.ranges.filter((range) => eligible(range) === range.segments))
-  const isReachable = ({ parents }: Range): boolean =>
-    relatives(topic, parents).every((parent) => ancestors.has(parent))
-  // A merged range takes over both of its parents or neither.
-  for (let size = -1; size !== ancestors.size; ) {
-    size = ancestors.size
-    for (const range of ancestors) {
-      if (![range, ...relatives(topic, range.children)].every(isReachable)) ancestors.delete(range)
-    }
-  }
-  const ranges = topic.ranges.filter(isReachable).map((range): RangePlan => {
-    const inputs = eligible(range)
-    if (ancestors.has(range)) return { range, inputs, outputs: [] }
-    const sources = [...ancestors].filter((other) => overlap(other, range))
-    const sizes = [...sources, range].flatMap((source) =>
+  const complete = new Set(topic.ranges.filter((range) => eligible(range) === range.segments))
+  removeUnreachable(topic, complete)
+  const outputsOf = (sources: readonly Range[]): PlannedOutput[] => {
+    const sizes = sources.flatMap((source) =>
       eligible(source).map((input, index) => {
         const { openedMs, sealedMs = now.latestMs } = timeOf(source, index)
         return { ...input, openedAtMs: openedMs, sealedMs }
       }),
     )
-    return { range, inputs, outputs: groupInputs(topic.policy, sizes) }
-  })
+    return groupInputs(topic.policy, sizes)
+  }
+  const moved = new Set(complete)
+  const sourcesOf = (range: Range): Range[] =>
+    hasParentsIn(topic, range, moved) ? [...moved].filter((other) => overlap(other, range)) : []
+  if (topic.policy.retentionBytes >= 0) {
+    for (const range of topic.ranges) {
+      const parents = relatives(topic, range.parents)
+      if (parents.length < 2 || outputsOf(ancestorsOf(topic, range)).length < 2) continue
+      for (const parent of parents) moved.delete(parent)
+    }
+    removeUnreachable(topic, moved)
+  }
+  const ranges = topic.ranges
+    .filter((range) => hasParentsIn(topic, range, complete))
+    .map((range) => ({
+      range,
+      inputs: eligible(range),
+      outputs: moved.has(range) ? [] : outputsOf([...sourcesOf(range), range]),
+    }))
   return connect(topic, now, ranges).filter((plan) => inputsOf(plan).length > 0)
+}
+
+function hasParentsIn(topic: Topic, { parents }: Range, ranges: ReadonlySet<Range>): boolean {
+  return relatives(topic, parents).every((parent) => ranges.has(parent))
+}
+
+/** Leaves the ranges whose ancestors are all in the set, and both parents of a merge or neither. */
+function removeUnreachable(topic: Topic, ranges: Set<Range>): void {
+  for (let size = -1; size !== ranges.size; ) {
+    size = ranges.size
+    for (const range of ranges) {
+      const family = [range, ...relatives(topic, range.children)]
+      if (!family.every((member) => hasParentsIn(topic, member, ranges))) ranges.delete(range)
+    }
+  }
+}
+
+function ancestorsOf(topic: Topic, { parents }: Range): Range[] {
+  const found = new Set(relatives(topic, parents))
+  for (const ancestor of found) {
+    for (const parent of relatives(topic, ancestor.parents)) found.add(parent)
+  }
+  return [...found]
 }
 
 /** Ranges that share partitions belong to one job. */
