@@ -81,6 +81,10 @@ export class Cluster {
     this.processes[index]?.kill()
   }
 
+  async metrics(index: number): Promise<string> {
+    return (await this.processes[index]?.ports.metrics.render()) ?? ''
+  }
+
   connect(index: number): Promise<WalrusClient> {
     return WalrusClient.connect(this.ports.streams, this.address(index))
   }

@@ -14,6 +14,26 @@ test('6,000 pipelined Walrus PUTs and GETs complete within a second', () =>
     assert.ok(cluster.world.clock.monotonic() - startedAt < 1000)
   }))
 
+test('GETs count each record as consumed once, also when they read a batch in parts', () =>
+  simulated(async (cluster) => {
+    await cluster.startAll()
+    const client = await cluster.connect(0)
+    const total = async (name: string): Promise<number> => {
+      const series = new RegExp(`^eastguard_topic_${name}_total\\{topic="t"\\} (\\d+)$`, 'm')
+      const texts = await Promise.all(ALL.map((index) => cluster.metrics(index)))
+      return texts.reduce((sum, text) => sum + Number(series.exec(text)?.[1] ?? 0), 0)
+    }
+    await pipeline(client, ['REGISTER t', 'PUT t first'])
+    await pipeline(client, numbered('PUT t ', 5))
+    assert.equal(await client.request('GET t'), 'OK first')
+    assert.equal(await total('consumed_records'), 1)
+    for (const response of [...numbered('OK ', 5), 'EMPTY'])
+      assert.equal(await client.request('GET t'), response)
+    assert.equal(await total('consumed_records'), 6)
+    assert.ok((await total('consumed_bytes')) > 0)
+    assert.equal(await total('consumed_bytes'), await total('produced_bytes'))
+  }))
+
 test('concurrent GETs return each entry once, and no node is starved', () =>
   simulated(async (cluster) => {
     await cluster.startAll()
