@@ -4,7 +4,11 @@ import assert from 'node:assert/strict'
 import { afterEach, beforeEach, test } from 'node:test'
 import { type OffsetsApi, requestContext } from '../../../src/broker/api.ts'
 import type { Broker } from '../../../src/broker/broker.ts'
+import type { ProduceSink } from '../../../src/broker/common/sinks.ts'
 import type { TopicPartition } from '../../../src/model/group/offsets.ts'
+import type { TopicId } from '../../../src/model/ids.ts'
+import { produceRequest } from '../../support/broker/produce-request.ts'
+import { batchOf } from '../../support/broker/raw-client.ts'
 import { Rig } from './replication/rig.ts'
 
 const context = requestContext()
@@ -97,6 +101,34 @@ test('a commit is queued even if producers have filled the queue of its coordina
   await new Promise(setImmediate)
   rig.unleased.clear()
   await Promise.all([committed, queued])
+})
+
+test('system topics have their own queue budget, a quarter of that of producers', async () => {
+  const { nodeId, queuedProduceBytesMax } = leader.options
+  await other.claim(context, { group, partitions: [{ ...at, epoch: 1 }] })
+  const system = [...rig.metadata.state.topics.values()].find((topic) => topic !== rig.topic)
+  const led = system?.active.find(({ segments }) => segments.at(-1)?.replicas[0] === nodeId)
+  assert.ok(system && led)
+  const queue = (topicId: TopicId, partition: number, share: number) =>
+    new Promise((resolve) => {
+      const batch = batchOf(['v'.repeat(Math.floor(share * queuedProduceBytesMax))])
+      const sink: ProduceSink = {
+        produced: () => resolve('produced'),
+        refused: (_slot, code) => resolve(code),
+      }
+      const request = produceRequest(topicId, partition, batch, sink)
+      const range = leader.runtimes.get(topicId)?.leaderOf(partition) ?? assert.fail()
+      range.produce({ ...request, timeoutMs: 50 })
+    })
+  rig.unleased.add(nodeId)
+  const answers = await Promise.all([
+    queue(system.topicId, led.firstPartition, 0.12),
+    queue(system.topicId, led.firstPartition, 0.12),
+    queue(system.topicId, led.firstPartition, 0.02),
+    queue(at.topicId, 0, 0.49),
+    queue(at.topicId, 0, 0.49),
+  ])
+  assert.deepEqual(answers, ['TIMEOUT', 'TIMEOUT', 'TOO_MANY_REQUESTS', 'TIMEOUT', 'TIMEOUT'])
 })
 
 test('invalid offset requests get typed errors and create no group', async () => {
