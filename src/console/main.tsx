@@ -12,6 +12,7 @@ import { GroupsPage } from './pages/groups.tsx'
 import { LoginPage } from './pages/login.tsx'
 import { TopicPage } from './pages/topic.tsx'
 import { TopicsPage } from './pages/topics.tsx'
+import { TransactionsPage } from './pages/transactions.tsx'
 import { UserPage } from './pages/user.tsx'
 import { UsersPage } from './pages/users.tsx'
 import { useRoute } from './route.ts'
@@ -24,6 +25,7 @@ const SECTIONS = {
   brokers: 'Brokers',
   topics: 'Topics',
   groups: 'Groups',
+  transactions: 'Transactions',
   users: 'Users',
 }
 
@@ -33,6 +35,7 @@ function pageOf([section = '', name, tab = '']: readonly string[], identity: Ide
   if (section === 'topics')
     return name ? <TopicPage key={name} name={name} tab={tab || 'records'} /> : <TopicsPage />
   if (section === 'groups') return name ? <GroupPage key={name} name={name} /> : <GroupsPage />
+  if (section === 'transactions') return <TransactionsPage />
   if (section !== 'users') return <Empty title="Page not found">Choose a page from the menu.</Empty>
   if (name && identity.user) return <UserPage key={name} name={name} identity={identity} />
   return <UsersPage identity={identity} />

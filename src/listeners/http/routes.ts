@@ -8,6 +8,7 @@ import { PRODUCE_ROUTE } from './routes/produce.ts'
 import { READ_ROUTES } from './routes/read.ts'
 import { TOPIC_CHANGE_ROUTES } from './routes/topic-changes.ts'
 import { TOPIC_ROUTES } from './routes/topics.ts'
+import { TRANSACTION_ROUTES } from './routes/transactions.ts'
 import { USER_ROUTES } from './routes/users.ts'
 
 export const ROUTES: readonly Route[] = [
@@ -18,5 +19,6 @@ export const ROUTES: readonly Route[] = [
   PRODUCE_ROUTE,
   ...READ_ROUTES,
   ...GROUP_ROUTES,
+  ...TRANSACTION_ROUTES,
   ...USER_ROUTES,
 ]

@@ -3,6 +3,16 @@
 import * as z from 'zod'
 import { ACCESS_OPERATIONS, RESOURCE_TYPES } from '../../model/access/types.ts'
 import type * as Api from '../../model/http-api.ts'
+import {
+  TRANSACTION_PHASES,
+  type TransactionPhase,
+  type TransactionSummary,
+} from '../../model/transaction/types.ts'
+
+type ApiTransaction = Omit<TransactionSummary, 'phase'> & {
+  readonly state: TransactionPhase
+  readonly ageMs: number
+}
 
 const text = z.string()
 const int = z.int()
@@ -228,6 +238,18 @@ const groupStatus = z.object({
 
 export const GROUPS: z.ZodType<Api.ApiList<Api.ApiListedGroup>> = listOf(
   groupSummary.extend({ status: groupStatus.extend({ members: int }).nullable().optional() }),
+)
+
+export const TRANSACTIONS: z.ZodType<Api.ApiList<ApiTransaction>> = listOf(
+  z.object({
+    transactionalId: text,
+    state: z.enum(TRANSACTION_PHASES),
+    producerId: int,
+    epoch: int,
+    timeoutMs: int,
+    startedAtMs: int,
+    ageMs: int,
+  }),
 )
 
 export const GROUP: z.ZodType<Api.ApiGroup> = groupSummary.extend({

@@ -5,9 +5,11 @@ import { test } from 'node:test'
 import type { Credentials } from '../../../src/client/admin/access-api.ts'
 import { ROUTES } from '../../../src/listeners/http/routes.ts'
 import type { HttpRequest } from '../../../src/ports/http.ts'
-import { HttpClient, nextEvent, withHttp } from '../listeners/http/client.ts'
+import { HttpClient, nextEvent, WITH_HTTP, withHttp } from '../listeners/http/client.ts'
+import { securedKafka } from './kafka-support.ts'
 import { checkOperation, type MatrixCase, NAME } from './matrix.ts'
 import { login, outcomeOf, PASSWORD, REQUIRED, type SecuredCluster, topicGrant } from './support.ts'
+import { beginTransaction } from './transaction-support.ts'
 
 const RESET = { topic: NAME, to: 'earliest' }
 
@@ -56,6 +58,7 @@ const CASES: Record<string, HttpCase> = {
   describeGroup: { needs: ['describe group'] },
   resetOffsets: { needs: ['consume group', 'consume topic'], body: RESET },
   deleteGroup: { needs: ['delete group'] },
+  listTransactions: { needs: ['describe transactional-id'] },
   listUsers: { ...ADMIN, query: `?search=${OTHER}` },
   describeUser: ADMIN,
   'describeUser, own': { needs: [] },
@@ -90,8 +93,13 @@ for (const [title, found] of Object.entries(CASES)) {
   const { method, path } =
     ROUTES.find(({ id }) => id === title.split(/[ ,]/)[0]) ?? assert.fail(title)
   const target = path.replace(':name', found.name ?? NAME).replace(':id', '0'.repeat(16))
+  const needsTransaction = path.includes('transactions')
+  const start = (run: (cluster: SecuredCluster) => Promise<void>): Promise<void> =>
+    needsTransaction
+      ? securedKafka(run, 'required', { ...WITH_HTTP, defaultReplicationFactor: 1 })
+      : withHttp(1, REQUIRED, run)
   test(`${method} ${path} (${title}) is allowed only with its grants`, () =>
-    withHttp(1, REQUIRED, async (cluster) => {
+    start(async (cluster) => {
       const send = async (client: HttpClient): Promise<string> => {
         const line = `${method} ${target}${found.query ?? ''}`
         const reply = await client.send<{ total?: number }>(line, found.body)
@@ -100,11 +108,16 @@ for (const [title, found] of Object.entries(CASES)) {
       const createGroup = (): Promise<unknown> =>
         connect(cluster, login('admin')).ok(`POST /v1/groups/${NAME}/reset`, RESET)
       const createUser = (): Promise<string> => outcomeOf(cluster.access.createUser(OTHER))
+      const prepare = path.includes('groups')
+        ? createGroup
+        : path.includes('users')
+          ? createUser
+          : undefined
       await checkOperation(
         cluster,
         (credentials) => connect(cluster, credentials),
         { ...found, send },
-        path.includes('groups') ? createGroup : path.includes('users') ? createUser : undefined,
+        needsTransaction ? () => beginTransaction(cluster, NAME, NAME) : prepare,
       )
     }))
 }

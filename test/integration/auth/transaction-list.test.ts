@@ -2,8 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { ApiList } from '../../../src/model/http-api.ts'
 import { groupPartition } from '../../../src/model/topic/system-topics.ts'
 import { listTransactions } from '../../../src/wire/native/transactions.ts'
+import { HttpClient, WITH_HTTP } from '../listeners/http/client.ts'
 import { securedKafka } from './kafka-support.ts'
 import { login, outcomeOf } from './support.ts'
 import { beginTransaction, idGrant } from './transaction-support.ts'
@@ -30,3 +32,36 @@ test('LIST_TRANSACTIONS refuses a partition that the log does not have', () =>
     )
     assert.deepEqual(await Promise.all(outcomes), ['ok', 'INVALID_ARGUMENT', 'INVALID_ARGUMENT'])
   }))
+
+test('the HTTP API lists open transactions oldest first, with search and pages', () =>
+  securedKafka(
+    async (cluster) => {
+      const admin = cluster.admin.admin()
+      await admin.createTopic('t')
+      for (const id of ['pay-b', 'other', 'pay-a', 'pay-ended']) {
+        await beginTransaction(cluster, id, 't')
+        await cluster.pause(2000)
+      }
+      await admin.abortTransaction('pay-ended')
+      const { token } = await cluster.access.createToken('admin')
+      const http = new HttpClient(cluster, {
+        tls: {},
+        headers: { authorization: `Bearer ${token}` },
+      })
+      const list = (query: string) =>
+        http.ok<ApiList<{ transactionalId: string; ageMs: number }>>(`GET /v1/transactions${query}`)
+      const { items } = await list('')
+      assert.deepEqual(
+        items.map(({ transactionalId, ageMs }) => [transactionalId, Math.floor(ageMs / 2000)]),
+        [
+          ['pay-b', 4],
+          ['other', 3],
+          ['pay-a', 2],
+        ],
+      )
+      const page = await list('?search=pay&skip=1')
+      assert.deepEqual([page.total, page.items.map((each) => each.transactionalId)], [2, ['pay-a']])
+    },
+    'required',
+    { ...WITH_HTTP, defaultReplicationFactor: 1 },
+  ))

@@ -13,7 +13,11 @@ test('readers get only committed records of old segments, before and after compa
   const client = new EastGuard({ seeds: [...cluster.seeds] })
   const kafka = new Kafka({ brokers: [...cluster.kafkaBrokers], logLevel: logLevel.NOTHING })
   const [producer, blocker] = ['main', 'blocker'].map((transactionalId) =>
-    kafka.producer({ transactionalId, maxInFlightRequests: 1, createPartitioner: Partitioners.DefaultPartitioner }),
+    kafka.producer({
+      transactionalId,
+      maxInFlightRequests: 1,
+      createPartitioner: Partitioners.DefaultPartitioner,
+    }),
   )
   assert.ok(producer !== undefined && blocker !== undefined)
   t.after(async () => {

@@ -85,6 +85,10 @@ async function userSteps(t: TestContext, ui: Operator, root: EastGuard): Promise
       await ui.see('away from dana')
       await ui.screenshot('revoke')
       await ui.confirm('Revoke grant', 'The grant was revoked')
+      await ui.review('Add grant', { resource: 'transactional-id', name: 'tx*', produce: true })
+      await ui.confirm('Confirm', 'The grant was added')
+      await ui.press("Revoke produce on transactional-id 'tx*'")
+      await ui.confirm('Revoke grant', 'The grant was revoked')
       assert.deepEqual((await dana())?.grants, [topicGrant('describe', 'pay*')])
     },
   )

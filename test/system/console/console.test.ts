@@ -10,6 +10,7 @@ import { clusterSteps } from './cluster-steps.ts'
 import { groupSteps } from './group-steps.ts'
 import { recordSteps } from './record-steps.ts'
 import { topicSteps } from './topic-steps.ts'
+import { transactionSteps } from './transaction-steps.ts'
 
 test('the console', NEEDS_CHROMIUM, async (t) => {
   const ui = new Operator(await openPage(t))
@@ -20,5 +21,6 @@ test('the console', NEEDS_CHROMIUM, async (t) => {
     for (const steps of [topicSteps, recordSteps, groupSteps, clusterSteps])
       await steps(t, { ui, cluster, client })
   }
+  await transactionSteps(t, ui)
   await accessSteps(t, ui)
 })

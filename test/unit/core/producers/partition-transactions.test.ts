@@ -31,7 +31,13 @@ function dataBatch(producerId: number, baseSequence: number, flags = TRANSACTION
 function fold(state: RangeState, batch: Uint8Array, logTimeMs = 0): number {
   const baseOffset = state.nextOffset(0)
   placeBatch(batch, baseOffset, 1)
-  const fixed = { partition: 0, recordCount: 1, highWatermark: 0, leastKeyHash: 0, greatestKeyHash: 0 }
+  const fixed = {
+    partition: 0,
+    recordCount: 1,
+    highWatermark: 0,
+    leastKeyHash: 0,
+    greatestKeyHash: 0,
+  }
   state.fold({ ...fixed, entryNumber: state.nextEntry, baseOffset, logTimeMs, batch })
   return baseOffset
 }
@@ -55,7 +61,10 @@ test('the index finds exactly the aborted batches, through pages, snapshots, spl
       // Producer 0 has long transactions, which span many pages.
       if (rng.below(producerId === 0 ? 20 : 2) > 0) {
         log.push(dataBatch(producerId, step))
-        open.set(producerId, [...(open.get(producerId) ?? []), fold(state, log.at(-1) as Uint8Array)])
+        open.set(producerId, [
+          ...(open.get(producerId) ?? []),
+          fold(state, log.at(-1) as Uint8Array),
+        ])
       } else {
         const commit = rng.below(3) === 0
         if (rng.below(40) === 0) floor += rng.below(Math.ceil((log.length - floor) / 4) + 1)
@@ -77,7 +86,8 @@ test('the index finds exactly the aborted batches, through pages, snapshots, spl
       const batch = log[offset] as Uint8Array
       assert.equal(isHole(batch), false)
       if (isMarker(batch)) continue
-      const { recent = [], pages = [] } = state.transactionsOf(0)?.abortsIn(offset, offset + 1) ?? {}
+      const { recent = [], pages = [] } =
+        state.transactionsOf(0)?.abortsIn(offset, offset + 1) ?? {}
       const paged = pages.flatMap((at) => decodeMarker(log[at] as Uint8Array).index?.page ?? [])
       pagesRead += pages.length
       const found = abortFinder([...recent, ...overlapping(paged, offset, offset + 1)])(batch)

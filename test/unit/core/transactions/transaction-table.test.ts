@@ -2,7 +2,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ByteReader, ByteWriter } from '../../../../src/base/cursor.ts'
 import { runStepsSync } from '../../../../src/base/steps.ts'
-import { encodeCommand, type TransactionCommand } from '../../../../src/core/transactions/commands.ts'
+import {
+  encodeCommand,
+  type TransactionCommand,
+} from '../../../../src/core/transactions/commands.ts'
 import { TransactionTable } from '../../../../src/core/transactions/transaction-table.ts'
 import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
 import { topicId } from '../../../../src/model/ids.ts'
@@ -37,7 +40,14 @@ class Log {
   init(resume?: ProducerEpoch, id = transactionalId) {
     const version = this.table.all.get(id)?.header.version ?? 0
     const spareProducerId = this.spare++
-    return this.apply({ type: 'init', transactionalId: id, timeoutMs: 1000, resume, version, spareProducerId })
+    return this.apply({
+      type: 'init',
+      transactionalId: id,
+      timeoutMs: 1000,
+      resume,
+      version,
+      spareProducerId,
+    })
   }
 
   add(producer: ProducerEpoch, partitions = [partition(0)]) {
@@ -46,7 +56,14 @@ class Log {
 
   end(producer: ProducerEpoch, commit: boolean, raisesEpoch = false) {
     const spareProducerId = this.spare++
-    return this.apply({ type: 'end', transactionalId, ...producer, commit, raisesEpoch, spareProducerId })
+    return this.apply({
+      type: 'end',
+      transactionalId,
+      ...producer,
+      commit,
+      raisesEpoch,
+      spareProducerId,
+    })
   }
 
   step(type: 'abort' | 'complete', serial = this.header.serial) {
