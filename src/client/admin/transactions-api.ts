@@ -1,10 +1,14 @@
 // Public types of transaction administration.
 
-import type { TransactionPhase } from '../../model/transaction/types.ts'
-
 export interface TransactionInfo {
   readonly transactionalId: string
-  readonly state: TransactionPhase
+  readonly state:
+    | 'Empty'
+    | 'Ongoing'
+    | 'PrepareCommit'
+    | 'PrepareAbort'
+    | 'CompleteCommit'
+    | 'CompleteAbort'
   readonly producerId: number
   readonly epoch: number
   readonly timeoutMs: number
