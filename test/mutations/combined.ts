@@ -1,4 +1,4 @@
-// Bugs in how retention, compaction and groups interact. The first four were in release 0.1.0.
+// Bugs in how retention, compaction and groups interact, and in transactions. The first four were in release 0.1.0.
 
 import type { Mutation } from './storage.ts'
 
@@ -26,5 +26,23 @@ export const COMBINED_MUTATIONS: readonly Mutation[] = [
     file: 'src/client/group/topic-reader.js',
     find: 'this.consumer !== consumer || reading === undefined',
     replace: 'true',
+  },
+  {
+    name: "a leader does not check that a first batch's partition is in the transaction",
+    file: 'src/broker/transactions/coordinator.js',
+    find: 'return verify(state, producer, partitions);',
+    replace: 'return (state?.header.version ?? 0) + 1;',
+  },
+  {
+    name: 'compaction keeps aborted records',
+    file: 'src/broker/compaction/job.js',
+    find: 'committedEntries(entries, outcomes)',
+    replace: 'committedEntries(entries, { ...outcomes, aborts: [] })',
+  },
+  {
+    name: 'a split drops open transactions and aborts',
+    file: 'src/core/producers/sections.js',
+    find: 'if (partition < from || partition >= to)\n                continue;',
+    replace: 'if (partition < from || partition >= to || type.id === 4) continue;',
   },
 ]

@@ -109,6 +109,9 @@ test('a produce request with valid and invalid batches gets a separate result fo
   const control = batchOf(['x'])
   control[22] = 0x20
   setBatchCrc(control)
+  const transactional = batchOf(['x'])
+  transactional[22] = 0x10
+  setBatchCrc(transactional)
   const magic = batchOf(['x'])
   magic[16] = 1
   const results = await client.produce([
@@ -117,6 +120,7 @@ test('a produce request with valid and invalid batches gets a separate result fo
     slotOf(topic, 0, codec),
     slotOf(topic, 0, count),
     slotOf(topic, 0, control),
+    slotOf(topic, 0, transactional),
     slotOf(topic, 0, magic),
     slotOf(topic, 0, batchOf(['x'.repeat(2000)])),
     slotOf(topic, 3, batchOf(['x'])),
@@ -130,6 +134,7 @@ test('a produce request with valid and invalid batches gets a separate result fo
       'CORRUPT_BATCH',
       'UNSUPPORTED_BATCH',
       'CORRUPT_BATCH',
+      'UNSUPPORTED_BATCH',
       'UNSUPPORTED_BATCH',
       'UNSUPPORTED_BATCH',
       'BATCH_TOO_LARGE',
