@@ -44,7 +44,7 @@ export function hasTransactions(entries: readonly Entry[]): boolean {
 }
 
 /** The entries before the first whose transaction may be open. Throws NOT_REPLICA if they are outdated. */
-export function stableEntries(entries: readonly Entry[], outcomes: Outcomes): readonly Entry[] {
+function stableEntries(entries: readonly Entry[], outcomes: Outcomes): readonly Entry[] {
   const first = entries.find(({ batch }) => isTransactional(batch))
   if (first !== undefined && first.baseOffset + first.recordCount <= outcomes.floor) {
     const message = `offset ${first.baseOffset} was compacted or deleted while it was being read`

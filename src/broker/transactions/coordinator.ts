@@ -126,7 +126,9 @@ export class TransactionCoordinator {
       if (awaitsMarkers) await this.waitFor(marked)
     }
     // A repeat of this request may have come first, with another spare producer id.
-    return producerOf(raisesEpoch && isSame(request, after.header.previous) ? after.header : expected)
+    return producerOf(
+      raisesEpoch && isSame(request, after.header.previous) ? after.header : expected,
+    )
   }
 
   async abort(transactionalId: string): Promise<void> {

@@ -7,7 +7,6 @@ import {
   GRANTS_PER_USER_MAX,
   type Grant,
   OPERATIONS_OF,
-  RESOURCE_TYPES,
   type ScramCredential,
   type Token,
   type User,
@@ -21,8 +20,10 @@ const USERS_MAX = 10_000
 const TOKENS_PER_USER_MAX = 100
 const FIRST_USER = 'admin'
 
+/** Release 0.1.0 applies BootstrapAdmin too, and knows no other resources. */
+const FIRST_RESOURCES = ['topic', 'group', 'cluster'] as const
 /** Wildcards, so even the first user has to name a critical topic before changing it. */
-const FIRST_GRANTS: readonly Grant[] = RESOURCE_TYPES.flatMap((resource) =>
+const FIRST_GRANTS: readonly Grant[] = FIRST_RESOURCES.flatMap((resource) =>
   OPERATIONS_OF[resource].map((operation) => ({
     operation,
     resource,

@@ -5,7 +5,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
 import { TOPIC_PARTITION } from '../group/offsets.ts'
 
-export const TRANSACTIONAL_ID_MAX = 512
+const TRANSACTIONAL_ID_MAX = 512
 /** The partitions of one transaction. Each group whose offsets it commits counts as one. */
 export const TRANSACTION_PARTITIONS_MAX = 10_000
 
