@@ -24,9 +24,13 @@ export function errorName(code: number): string {
   return Object.entries(KAFKA_ERROR).find(([, value]) => value === code)?.[0] ?? String(code)
 }
 
-export function transactionalBatch(producer: ProducerIdentity, baseSequence: number): Uint8Array {
+export function transactionalBatch(
+  producer: ProducerIdentity,
+  baseSequence: number,
+  timestamp: number = 1,
+): Uint8Array {
   const builder = new BatchBuilder()
-  builder.append(null, utf8('value'), [], 1)
+  builder.append(null, utf8('value'), [], timestamp)
   return builder.finish({ ...producer, baseSequence, flags: TRANSACTIONAL })
 }
 

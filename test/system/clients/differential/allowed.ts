@@ -69,14 +69,26 @@ export const ALLOWED: readonly Allowed[] = [
     kafka: '`__consumer_offsets` and others',
     eastguard: '`__eastguard_*`, in a format of their own',
     matches: (d) =>
-      at(d, /^(Metadata topics|ElectLeaders replicaElectionResults)$/) &&
-      onlyItem(d).startsWith('__'),
+      at(
+        d,
+        /^(Metadata topics|ElectLeaders replicaElectionResults|DescribeTransactions .*topics)$/,
+      ) && onlyItem(d).startsWith('__'),
   },
   {
     subject: 'leader epochs',
     kafka: 'start at 0 and rise with each election',
     eastguard: 'start at 1 and rise with each segment',
     matches: (d) => d.path.endsWith('.leaderEpoch') && d.kafka === 0 && d.eastguard === 1,
+  },
+  {
+    subject: 'a write to an open transaction under another transactional id',
+    kafka: 'accepted',
+    eastguard: '`INVALID_PRODUCER_ID_MAPPING`',
+    matches: (d) =>
+      d.api === 'Produce' &&
+      d.request['transactionalId'] === 'unknown' &&
+      d.kafka === 0 &&
+      refusedWith(d, 'INVALID_PRODUCER_ID_MAPPING'),
   },
   {
     subject: 'fetch sessions',
@@ -190,9 +202,17 @@ export const ALLOWED: readonly Allowed[] = [
   },
   {
     subject: 'DescribeProducers',
-    kafka: "the timestamp of a producer's last record",
-    eastguard: 'the time of its last write',
-    matches: (d) => at(d, /^DescribeProducers .*lastTimestamp$/),
+    kafka: "the timestamp of a producer's last record, and its coordinator's epoch",
+    eastguard: 'the time of its last write, and -1',
+    matches: (d) => at(d, /^DescribeProducers .*(lastTimestamp|coordinatorEpoch)$/),
+  },
+  {
+    subject: 'DescribeProducers after a transaction marker',
+    kafka: "the marker's epoch; if that is new, the last sequence is -1",
+    eastguard: "the epoch and sequence of the producer's last batch",
+    matches: (d) =>
+      at(d, /^DescribeProducers .*activeProducers(\.producerEpoch|\.lastSequence)?$/) &&
+      [d.within[0], d.kafka as Struct | undefined].some((each) => each?.['lastSequence'] === -1),
   },
   {
     subject: 'DescribeQuorum',

@@ -161,20 +161,24 @@ function align(
   kafka: readonly unknown[],
   eastguard: readonly unknown[],
 ): [unknown, unknown][] {
-  const keyOf = (item: unknown, fields: readonly string[]): string =>
-    isStruct(item) ? JSON.stringify(fields.map((field) => ids.inKafka(field, item[field]))) : ''
+  const keyOf = (item: unknown, fields: readonly string[], isOurs: boolean): string => {
+    if (!isStruct(item)) return ''
+    // A transaction's producer id may not be paired yet.
+    const values = fields.map((field) => (isOurs ? ids.inKafka(field, item[field]) : item[field]))
+    return JSON.stringify(item['transactionalId'] ?? values)
+  }
   const pairs: [unknown, unknown][] = []
   let [left, right] = [[...kafka], [...eastguard]]
   for (const dropped of [0, 1, 3]) {
     const fields = SORT_FIELDS.slice(0, SORT_FIELDS.length - dropped)
     const candidates = new Map<string, number[]>()
     for (const [at, item] of right.entries()) {
-      const key = keyOf(item, fields)
+      const key = keyOf(item, fields, true)
       candidates.set(key, [...(candidates.get(key) ?? []), at])
     }
     const taken = new Set<number>()
     left = left.filter((item) => {
-      const at = candidates.get(keyOf(item, fields))?.shift()
+      const at = candidates.get(keyOf(item, fields, false))?.shift()
       if (at === undefined) return true
       pairs.push([item, right[at]])
       taken.add(at)

@@ -23,6 +23,8 @@ import type { Sequence } from './sequence.ts'
 
 const STEPS = 40
 const TIMEOUT_MS = 600_000
+/** Kafka would start a new segment, which ends a fetch, between an old record and its marker. */
+const RECENT_MS = Date.now() - 60_000
 
 export async function transactions(run: Sequence): Promise<void> {
   const name = run.transactionTopic
@@ -43,6 +45,7 @@ export async function transactions(run: Sequence): Promise<void> {
     () => (run.chance(0.5) ? producer.fence() : producer.badInit()),
   ]
   for (let step = 0; step < STEPS; step++) await run.pick(steps)()
+  await producer.writeUnderAnotherId()
 }
 
 class Producer {
@@ -85,10 +88,21 @@ class Producer {
         v3AndBelowTopics: [{ name, partitions: run.mostly([0], [0, 1]) }],
       })
     }
-    const sender = this.sender()
-    const partitionData = [{ records: [transactionalBatch(sender, this.sequence)] }]
+    await this.produce(this.writer(), this.version(PRODUCE, 12))
+  }
+
+  /** Only Kafka stores the second batch, so this comes last. */
+  async writeUnderAnotherId(): Promise<void> {
+    await this.fence()
+    await this.produce(this.current, 12)
+    await this.produce({ ...this.current, transactionalId: 'unknown' }, 12)
+  }
+
+  private async produce(sender: ProducerIdentity, version: number): Promise<void> {
+    const { run, name } = this
+    const partitionData = [{ records: [transactionalBatch(sender, this.sequence, RECENT_MS)] }]
     const request = { ...sender, acks: -1, timeoutMs: 30_000, topicData: [{ name, partitionData }] }
-    const response = await run.ask(PRODUCE, request, this.version(PRODUCE, 12))
+    const response = await run.ask(PRODUCE, request, version)
     if (response?.responses[0]?.partitionResponses[0]?.errorCode === 0) this.sequence++
   }
 
@@ -97,7 +111,7 @@ class Producer {
     if (!this.isVersion2 && run.chance(0.85))
       await run.ask(ADD_OFFSETS_TO_TXN, { ...this.sender(), groupId: name })
     const topics = [{ name, partitions: [{ committedOffset: run.random.below(100) }] }]
-    const request = { ...this.sender(), groupId: name, topics }
+    const request = { ...this.writer(), groupId: name, topics }
     await run.ask(TXN_OFFSET_COMMIT, request, this.version(TXN_OFFSET_COMMIT, 5))
   }
 
@@ -132,11 +146,15 @@ class Producer {
     await run.ask(DESCRIBE_PRODUCERS, { topics: [{ name, partitionIndexes: [0] }] })
   }
 
-  /** Mostly the current producer, and sometimes a fenced or unknown one. */
-  private sender(): ProducerIdentity {
+  /** Mostly the current producer, and sometimes a fenced one. */
+  private writer(): ProducerIdentity {
     const { current } = this
     const fenced = { ...current, producerEpoch: Math.max(0, current.producerEpoch - 1) }
-    return this.run.mostly(current, fenced, { ...current, transactionalId: 'unknown' })
+    return this.run.mostly(current, fenced)
+  }
+
+  private sender(): ProducerIdentity {
+    return this.run.mostly(this.writer(), { ...this.current, transactionalId: 'unknown' })
   }
 
   private version(api: ApiSchema, firstOfVersion2: number): number {
