@@ -10,6 +10,7 @@ import { SegmentFollower } from '../../core/segment/follower.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentRef } from '../../model/segment/entry.ts'
 import { segmentRefOf } from '../../model/segment/key.ts'
+import { isMarker } from '../../model/transaction/marker.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LogStore } from '../../storage/types.ts'
 import { ACKS_NONE } from '../common/sinks.ts'
@@ -149,7 +150,7 @@ export class RangeFollower implements RangeRole {
     }
     const capacity = this.context.store.capacity(
       entry.batch.length + ENVELOPE_BYTES,
-      replica.isSystem,
+      replica.isSystem || isMarker(entry.batch),
     )
     if (capacity === 'wait') return 'wait'
     if (capacity === 'full') return 'its disk is full'

@@ -80,14 +80,16 @@ export function committedEntries(entries: readonly Entry[], outcomes: Outcomes):
 /** The stable entries, and the aborts that a Kafka client needs to skip their aborted batches. */
 export function withAborts(all: readonly Entry[], outcomes: Outcomes): EntriesWithAborts {
   const stable = stableEntries(all, outcomes)
-  const abortOf = abortFinder(outcomes.aborts)
+  // Pages may overlap, and librdkafka uses up one listed abort per marker.
+  const distinct = [...new Map(outcomes.aborts.map((each) => [each.markerOffset, each])).values()]
+  const abortOf = abortFinder(distinct)
   const markers = new Set<number>()
   const met = new Set<Abort | undefined>()
   for (const { batch, baseOffset } of stable) {
     if (isMarker(batch)) markers.add(baseOffset)
     else if (isTransactional(batch)) met.add(abortOf(batch))
   }
-  const aborts = outcomes.aborts.filter((each) => met.has(each) || markers.has(each.markerOffset))
+  const aborts = distinct.filter((each) => met.has(each) || markers.has(each.markerOffset))
   // If a marker is lost or compacted, the client would skip that producer's later batches too.
   const end = aborts.reduce(
     (least, { markerOffset }) =>

@@ -160,7 +160,7 @@ export class OffsetStore implements StateSection {
     user: string | undefined,
   ): void {
     const positions = this.byName.get(header.group)?.positions
-    const reserved = { group: 0, partition: 0 }
+    const reserved = { group: this.pending.bytesIn(header.group), partition: 0 }
     for (const offset of offsets) {
       const bytes = PendingOffsets.bytesOf(offset)
       reserved.partition += bytes

@@ -29,10 +29,15 @@ export class PendingOffsets {
   hash = 0
   /** By group, then by producer id, then by `positionKey`. */
   private readonly byGroup = new Map<string, Map<number, Offsets>>()
+  private readonly groupBytes = new Map<string, number>()
   private readonly groupsOf = new Map<number, Set<string>>()
 
   static bytesOf(offset: PendingOffset): number {
     return encoded(offset).length
+  }
+
+  bytesIn(group: string): number {
+    return this.groupBytes.get(group) ?? 0
   }
 
   *of(group: string): Generator<PendingOffset> {
@@ -86,6 +91,9 @@ export class PendingOffsets {
     const bytes = encoded(offset)
     this.bytes += sign * bytes.length
     this.hash ^= xxh32(bytes)
+    const inGroup = this.bytesIn(offset.group) + sign * bytes.length
+    if (inGroup === 0) this.groupBytes.delete(offset.group)
+    else this.groupBytes.set(offset.group, inGroup)
   }
 
   /** The offsets, one after the other, up to the end of the section. */

@@ -82,7 +82,7 @@ export class TransactionTable implements StateSection {
     const old = this.byId.get(id)
     const partitions = old !== undefined && isOpen(header.phase) ? old.partitions : new Map()
     const next = measured(header, partitions, partitions.size + added.length)
-    this.checkRoom(id, old?.bytes ?? 0, next.bytes, user)
+    this.checkRoom(id, old?.bytes ?? 0, next.bytes, user ?? this.shares.userOf(id))
     for (const partition of added) partitions.set(partitionKey(partition), partition)
     this.replace(id, next)
     this.shares.set(id, user, next.bytes)

@@ -259,7 +259,10 @@ async function prepare(cluster: SecuredCluster, { needs }: Case): Promise<void> 
     await cluster.admin.admin().resetOffsets(groupId, 'earliest', { topic: name })
   if (!needs.some((need) => need.endsWith('transactional-id'))) return
   // Initialising aborts the previous request's transaction on the critical topic.
-  await cluster.access.grant('admin', [topicGrant('produce', name)])
+  await cluster.access.grant('admin', [
+    topicGrant('produce', name),
+    { operation: 'produce', resource: 'transactional-id', name: NAME },
+  ])
   const admin = singleBroker(cluster, await loggedIn(cluster, 'admin'), name)
   producer = (await RawTransaction.start(admin, NAME)).identity
 }

@@ -39,7 +39,7 @@ const NO_TRANSACTIONAL_ID = failure(
 const pipelineOf = perSession((session) => new ProducePipeline(session))
 
 export const produce: Handler = handler(PRODUCE, async (request, session, { version }) => {
-  const { transactionalId } = request
+  const transactionalId = request.transactionalId || null
   const rejected = checkRequest(request, version)
   const topics = request.topicData.map(({ name, partitionData }) => {
     const found = localTopic(session, { name }) ?? checkName(name)
@@ -116,7 +116,7 @@ function checkRequest(request: Request, version: number): Failure | undefined {
   if (version < VERSION_MIN)
     return failure('UNSUPPORTED_VERSION', 'Produce needs version 3 or later')
   if (Math.abs(acks) > 1) return failure('INVALID_REQUIRED_ACKS', `acks is ${acks}, not -1, 0 or 1`)
-  if (transactionalId !== null) return undefined
+  if (transactionalId) return undefined
   for (const { partitionData } of topicData) {
     for (const { records } of partitionData)
       if (records && records.length >= BATCH_HEADER_BYTES && isTransactional(records))
