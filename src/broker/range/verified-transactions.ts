@@ -18,7 +18,7 @@ const ALREADY_ENDED: Verdict = { baseOffset: -1, pendingEntry: undefined }
 
 export interface Verified {
   readonly serial: number
-  /** Who may write. Undefined if only the marker is left to append. */
+  /** The producer that may write. Undefined if only the marker is left to append. */
   readonly writer?: { readonly transactionalId: string; readonly epoch: number }
 }
 

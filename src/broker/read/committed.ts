@@ -1,4 +1,4 @@
-// What readers may see of transactions (docs/internals/transactions.md).
+// Filters entries by the outcomes of their transactions (docs/internals/transactions.md).
 
 import { EastGuardError } from '../../base/errors.ts'
 import { batchEndOffset } from '../../model/batch/decode.ts'

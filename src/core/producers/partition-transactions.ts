@@ -132,7 +132,7 @@ export class PartitionTransactions implements StateSection {
     this.pages.splice(0, this.firstPageFrom(this.floor))
   }
 
-  /** What the next marker should do to the index, if anything. See IndexUpdate for `floor`. */
+  /** The index update for the next marker, if one is due. See IndexUpdate for `floor`. */
   indexUpdate(topicPartitions: number, floor: number): IndexUpdate | undefined {
     const share = (TOPIC_BYTES_MAX * RECENT_SHARE) / topicPartitions / ABORT.minBytes
     const size = Math.max(2, Math.min(PAGE_ABORTS_MAX, Math.floor(share)))
