@@ -29,7 +29,8 @@ export const TRANSACTION_ERRORS = {
   TRANSACTION_ABORTED: {
     number: 94,
     retriable: false,
-    meaning: 'the transaction was aborted because it timed out, or by abort-transaction',
+    meaning:
+      'the transaction was aborted by its time-out, by abort-transaction, or because its consumer lost a partition',
     hint: 'run it again; if it needs more time, raise transactionTimeoutMs',
   },
   TRANSACTION_LIMIT: {

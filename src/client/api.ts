@@ -32,6 +32,7 @@ import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
 import type { Deserializers, Serializers } from './serialization.ts'
 import type { Table, TableOptions } from './table/api.ts'
 import type { TlsOptions } from './tls-options.ts'
+import type { Transactional, TransactionalOptions } from './transaction/api.ts'
 
 /** Options common to all admin calls. */
 export interface CallOptions {
@@ -114,7 +115,7 @@ export type Partitioner = (
   partitions: number,
 ) => number | undefined
 
-export interface ProducerOptions {
+export interface ProducerOptions extends TransactionalOptions {
   /** From its first send, fences earlier producers of this name. Implies idempotence. */
   readonly name?: string
   /** Called for records without a `partition`. */
@@ -317,7 +318,7 @@ export interface Client extends AsyncDisposable {
   close(): Promise<void>
 }
 
-export interface Producer<K = Data, V = Data> extends AsyncDisposable {
+export interface Producer<K = Data, V = Data> extends Transactional<K, V>, AsyncDisposable {
   /**
    * Resolves when the record is acknowledged according to `acks`. Waits while the buffer is full.
    * Calls may overlap; records of one partition are stored in call order. The record is copied,

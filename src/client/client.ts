@@ -31,12 +31,13 @@ import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
 import { ExactlyOncePipeline } from './pipeline/pipeline.ts'
 import type { ClientPorts } from './ports.ts'
 import { BatchingProducer } from './producer/producer.ts'
-import { producerSettings } from './producer/settings.ts'
+import { isTransactional, producerSettings } from './producer/settings.ts'
 import { deserializing } from './record-conversion.ts'
 import { RunningConsumer } from './run/running-consumer.ts'
 import type { Deserializers, Serializers } from './serialization.ts'
 import type { Table, TableOptions } from './table/api.ts'
 import { TopicTable } from './table/table.ts'
+import { TransactionalProducer } from './transaction/transactional-producer.ts'
 import { hasFields, TEXT_LENGTH_MAX } from './validation/arguments.ts'
 import { explainMissingRun } from './validation/equivalents.ts'
 import { checkOptions, milliseconds, text } from './validation/options.ts'
@@ -101,9 +102,10 @@ export class EastGuardClient implements Client {
   producer(options: ProducerOptions = {}): Producer {
     this.checkOpen()
     const settings = producerSettings(options)
-    const producer: Producer = new BatchingProducer(this.cluster, settings, () =>
-      this.untrack(producer),
-    )
+    const onClosed = (): void => this.untrack(producer)
+    const producer: Producer = isTransactional(settings)
+      ? new TransactionalProducer(this.cluster, settings, onClosed)
+      : new BatchingProducer(this.cluster, settings, onClosed)
     return this.track(producer)
   }
 

@@ -32,7 +32,7 @@ export interface ProduceRequest {
   sink: ProduceSink
   readonly slot: number
   /** Required for a transactional batch. */
-  readonly transaction?: TransactionalWrite
+  readonly transaction?: TransactionalWrite | undefined
   /** Set by the broker for a marker: the serial of the transaction that it ends. */
   readonly markerSerial?: number
 }

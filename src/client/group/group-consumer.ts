@@ -9,6 +9,7 @@ import type { Clock } from '../../ports/clock.ts'
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { KeyedQueue } from '../run/keyed-queue.ts'
+import type { InputConsumer } from '../transaction/consumed-records.ts'
 import {
   objectArgument,
   optionalList,
@@ -129,8 +130,34 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
 
   seek(to: TopicPartitionOffset): void {
     const { owned, offset } = this.offsetArgument(to)
+    this.seekOwned(owned, offset)
+  }
+
+  private seekOwned(owned: OwnedPartition, offset: number): void {
     owned.seek(offset)
     this.readers.get(owned.topicId)?.reset()
+  }
+
+  asTransactionInput(): InputConsumer {
+    const { group, autoCommit } = this.settings
+    if (autoCommit)
+      throw new EastGuardError(
+        'INVALID_ARGUMENT',
+        `the consumer of group '${group}' commits by itself`,
+        {
+          hint: 'create it with autoCommit: false to commit its offsets in transactions',
+        },
+      )
+    return {
+      group,
+      isRunning: this.tasks !== undefined,
+      ownedOf: (partition) => this.assigned.get(nameOf(partition)),
+      seek: (owned, offset) => this.seekOwned(owned, offset),
+      release: (partitions) => {
+        for (const owned of partitions) owned.fenced = owned.assigned
+        this.member.rebalancer?.reconcile()
+      },
+    }
   }
 
   /** Unlike `seek`, leaves earlier unfinished records unfinished. */

@@ -222,7 +222,7 @@ export class MemberOffsets {
   }
 }
 
-function isFenced(error: unknown): boolean {
+export function isFenced(error: unknown): boolean {
   return (
     error instanceof EastGuardError &&
     (error.code === 'STALE_EPOCH' || error.code === 'PARTITION_NOT_OWNED')

@@ -11,8 +11,9 @@ import { putI64, putU16, putU32 } from '../../base/bytes.ts'
 import type { Codec } from '../../base/compression/codecs.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import type { BatchBuilder } from '../../model/batch/encode.ts'
-import { NO_PRODUCER, setBatchCrc } from '../../model/batch/header.ts'
+import { NO_PRODUCER, setBatchCrc, TRANSACTIONAL } from '../../model/batch/header.ts'
 import type { RecordPlace } from '../api.ts'
+import type { ClientPorts } from '../ports.ts'
 import type { FlushRound } from './flush-tracker.ts'
 
 /** Callbacks for the outcome of one record. Exactly one is called, once. */
@@ -27,6 +28,8 @@ export interface Completion {
 export interface ProducerIdentity {
   readonly producerId: number
   readonly epoch: number
+  /** Makes its batches transactional. */
+  readonly transactionalId?: string
 }
 
 const NO_SEQUENCE = -1
@@ -61,7 +64,7 @@ export class ProducerBatch {
   restarts = 0
   /** Being compressed; not to be sent yet. */
   compressing = false
-  compressed: Uint8Array | undefined
+  private compressed: Uint8Array | undefined
   private encoded: Uint8Array | undefined
 
   constructor(builder: BatchBuilder, codec: Codec, dueMs: number, deadlineMs: number) {
@@ -86,6 +89,20 @@ export class ProducerBatch {
     if (keyHash > this.greatestKeyHash) this.greatestKeyHash = keyHash
   }
 
+  /** Compresses the closed batch off the event loop. After a failure, it is sent uncompressed. */
+  compress({ compute, log }: Pick<ClientPorts, 'compute' | 'log'>, onDone: () => void): void {
+    const done = (compressed?: Uint8Array): void => {
+      this.compressed = compressed
+      this.compressing = false
+      onDone()
+    }
+    this.compressing = true
+    compute.compress(this.codec, this.builder.records()).then(done, (err: unknown) => {
+      log.warn('a batch could not be compressed', { err })
+      done()
+    })
+  }
+
   /** The batch's bytes; the first call makes them final. */
   bytes(identity: ProducerIdentity | undefined): Uint8Array {
     if (this.encoded === undefined) {
@@ -98,6 +115,7 @@ export class ProducerBatch {
         producerId: identity?.producerId ?? NO_PRODUCER,
         producerEpoch: identity?.epoch ?? -1,
         baseSequence: this.sequence,
+        flags: identity?.transactionalId === undefined ? 0 : TRANSACTIONAL,
         ...(packed === undefined ? {} : { codec: this.codec, compressedRecords: packed }),
       })
       this.compressed = undefined

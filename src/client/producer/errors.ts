@@ -1,4 +1,4 @@
-// Errors for records that are too large or have run out of time.
+// Errors for records that are too large or have run out of time, and for misuse.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -39,4 +39,14 @@ export function tooLarge(size: number, max: number, who: string): EastGuardError
   return new EastGuardError('RECORD_TOO_LARGE', `a record of ${size} bytes; ${who} ${max}`, {
     detail: { sizeBytes: size, mostBytes: max, maybeStored: false },
   })
+}
+
+export function notTransactional(): EastGuardError {
+  return new EastGuardError(
+    'INVALID_ARGUMENT',
+    'transaction() needs a producer with a transactionalId',
+    {
+      hint: "create it with client.producer({ transactionalId: 'NAME' }), and give each running producer its own id",
+    },
+  )
 }

@@ -45,6 +45,7 @@ const NOT_STORED_CODES: ReadonlySet<string> = new Set([
   'STORAGE_FULL',
   'TOO_MANY_REQUESTS',
   'TOPIC_PROTECTED',
+  'TRANSACTION_ABORTED',
   'UNKNOWN_OPERATION',
   'UNKNOWN_PARTITION',
   'UNKNOWN_PRODUCER_ID',
@@ -57,7 +58,7 @@ export interface PartitionQueueOptions {
   readonly topic: string
   readonly partition: number
   readonly idempotent: boolean
-  /** A named producer must register a new epoch, or it would share one with its successor. */
+  /** A named or transactional producer must not raise its epoch, or it would share one with its successor. */
   readonly named?: boolean
   /** Maximum batches in flight. */
   readonly window: number

@@ -14,11 +14,12 @@ import type { Cluster } from '../network/cluster.ts'
 import { claimOffsets, commitOffsets, fetchOffsets } from '../offsets/committed.ts'
 import type { ProducerIdentity } from './batch.ts'
 import { EPOCH_MAX } from './partition-queue.ts'
+import type { FencedIdentity } from './sender.ts'
 
 /** A generation is a round number times this, plus a random part that breaks ties. */
 const ROUND = 2 ** 28
 
-export class ProducerName {
+export class ProducerName implements FencedIdentity {
   private readonly cluster: Cluster
   private readonly name: string
   private readonly group: string

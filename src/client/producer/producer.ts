@@ -21,7 +21,7 @@ import { serializeRecord } from '../record-conversion.ts'
 import { signalOption } from '../validation/call-options.ts'
 import { ProducerBatch } from './batch.ts'
 import { BusyLanes } from './busy-lanes.ts'
-import { deliveryTimeout, tooLarge } from './errors.ts'
+import { deliveryTimeout, notTransactional, tooLarge } from './errors.ts'
 import { FlushTracker } from './flush-tracker.ts'
 import { type Linger, lingerOf } from './linger.ts'
 import { LookupWarning } from './lookup-warning.ts'
@@ -32,8 +32,9 @@ import {
   type RecordBytes,
   type WaitingRecord,
 } from './pending-send.ts'
+import { ProducerName } from './producer-name.ts'
 import { capture, encodeRecord, recordSize, recordsArgument } from './record.ts'
-import { type Lane, Sender } from './sender.ts'
+import { type FencedIdentity, type Lane, Sender } from './sender.ts'
 import { BATCH_OVERHEAD_BYTES, type ProducerSettings } from './settings.ts'
 import { idempotenceError, laneOf, type Topic, topicOf } from './topic.ts'
 
@@ -75,7 +76,12 @@ export class BatchingProducer implements Producer {
   private unsettled = 0
   private closing: Promise<void> | undefined
 
-  constructor(cluster: Cluster, settings: ProducerSettings, onClosed: () => void) {
+  constructor(
+    cluster: Cluster,
+    settings: ProducerSettings,
+    onClosed: () => void,
+    fenced?: FencedIdentity,
+  ) {
     this.cluster = cluster
     this.settings = settings
     this.onClosed = onClosed
@@ -89,7 +95,7 @@ export class BatchingProducer implements Producer {
         closeBatch: (lane) => this.closeBatch(lane),
         onTopicDeleted: (topic, error) => this.onTopicDeleted(topic as Topic, error),
       },
-      settings.name,
+      settings.name === undefined ? fenced : new ProducerName(cluster, settings.name),
     )
   }
 
@@ -113,6 +119,10 @@ export class BatchingProducer implements Producer {
         this.accept(record, signal, (place) => group.stored(slot, place), failed)
       }
     })
+  }
+
+  transaction(): Promise<never> {
+    return Promise.reject(notTransactional())
   }
 
   flush(): Promise<void> {
@@ -361,25 +371,8 @@ export class BatchingProducer implements Producer {
     // Preallocate the next batch at this size, to avoid copying as it grows.
     lane.sizeHint = batch.builder.size
     if (topic.sticky % topic.route.view.policy.partitions === lane.queue.partition) topic.sticky++
-    if (batch.codec !== 'none') this.compress(lane, batch)
+    if (batch.codec !== 'none') batch.compress(this.cluster.ports, () => this.sender.ready(lane))
     this.sender.ready(lane)
-  }
-
-  private compress(lane: Lane, batch: ProducerBatch): void {
-    batch.compressing = true
-    this.cluster.ports.compute.compress(batch.codec, batch.builder.records()).then(
-      (compressed) => {
-        batch.compressed = compressed
-        batch.compressing = false
-        this.sender.ready(lane)
-      },
-      (error: unknown) => {
-        // Send the batch uncompressed.
-        this.cluster.ports.log.warn('a batch could not be compressed', { err: error })
-        batch.compressing = false
-        this.sender.ready(lane)
-      },
-    )
   }
 
   private onTopicDeleted(topic: Topic, error: EastGuardError): void {

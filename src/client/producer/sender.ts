@@ -4,6 +4,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { Backoff, deadlineIn } from '../../base/timing.ts'
+import type { TopicId } from '../../model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 import type { Acks } from '../../model/topic/policy.ts'
 import { redirectError } from '../../model/topic/redirect.ts'
@@ -24,7 +25,6 @@ import { unreachableError } from '../network/unreachable-error.ts'
 import type { ProducerBatch, ProducerIdentity } from './batch.ts'
 import { type InFlightRequest, InFlightRequests, SentBatch } from './in-flight-requests.ts'
 import type { PartitionQueue } from './partition-queue.ts'
-import { ProducerName } from './producer-name.ts'
 import { RequestBuffers } from './request-buffers.ts'
 import { follow, hasMoved, type Redirected, type Target, targetOf } from './target.ts'
 
@@ -68,6 +68,15 @@ export interface SenderHooks {
   onTopicDeleted(topic: ProducerTopic, error: EastGuardError): void
 }
 
+/** The identity of a producer that a successor can fence: a named or a transactional one. */
+export interface FencedIdentity {
+  readonly transactionalId?: string
+  /** `renew` asks for a new epoch, after a sequence gap. */
+  identity(topicId: TopicId, renew: boolean): Promise<ProducerIdentity>
+  /** Precedes every request, and rejects if it must not be sent. Calls settle in order. */
+  confirm(): Promise<unknown>
+}
+
 /** Size limit for combining batches in a request. A larger batch is sent alone. */
 const FRAME_BYTES_TARGET: number = 4 * 1024 * 1024
 /** Interval between route refreshes during a back-off. */
@@ -90,10 +99,10 @@ export class Sender {
   private producerIdError: EastGuardError | undefined
   private readonly buffers = new RequestBuffers()
   private readonly flights: InFlightRequests
-  private readonly name: ProducerName | undefined
+  private readonly fenced: FencedIdentity | undefined
 
-  constructor(cluster: Cluster, hooks: SenderHooks, name?: string) {
-    this.name = name === undefined ? undefined : new ProducerName(cluster, name)
+  constructor(cluster: Cluster, hooks: SenderHooks, fenced?: FencedIdentity) {
+    this.fenced = fenced
     this.cluster = cluster
     this.hooks = hooks
     this.flights = new InFlightRequests(cluster.ports.clock, {
@@ -175,8 +184,8 @@ export class Sender {
   }
 
   private sendUnlessFenced(draft: RequestDraft): void {
-    if (this.name === undefined) return this.send(draft)
-    this.name.confirm().then(
+    if (this.fenced === undefined) return this.send(draft)
+    this.fenced.confirm().then(
       () => this.send(draft),
       (cause: unknown) => {
         const error =
@@ -202,7 +211,8 @@ export class Sender {
     }))
     const acks = draft.acks === 'all' ? ACKS_ALL : Number(draft.acks)
     const allocate = (bytes: number): Uint8Array => (draft.buffer = this.buffers.take(bytes))
-    const frame = produceFrame(VERSION_MAX, 0, acks, requestTimeoutMs, slots, allocate)
+    const id = this.fenced?.transactionalId
+    const frame = produceFrame(VERSION_MAX, 0, acks, requestTimeoutMs, slots, allocate, id)
     const reply = {
       onResponse: (payload: Uint8Array) => this.onResponse(draft, payload),
       onFailure: (error: EastGuardError, maybeArrived: boolean) =>
@@ -363,11 +373,11 @@ export class Sender {
   private identify(lane: Lane): void {
     if (lane.identifying) return
     // Registering takes the name, so an idle lane must not do it.
-    if (this.name !== undefined && (lane.queue.empty || lane.queue.backingOff)) return
+    if (this.fenced !== undefined && (lane.queue.empty || lane.queue.backingOff)) return
     lane.identifying = true
     // Lanes share one producer id. A lane that is fenced or out of epochs requests a new one.
-    if (this.name !== undefined) {
-      this.identity = this.name.identity(lane.topic.route.view.topicId, lane.identifiedBefore)
+    if (this.fenced !== undefined) {
+      this.identity = this.fenced.identity(lane.topic.route.view.topicId, lane.identifiedBefore)
     } else if (this.identity === undefined || lane.identifiedBefore) {
       const deadline = deadlineIn(this.cluster.ports.clock, this.cluster.settings.requestTimeoutMs)
       const what = 'getting a producer id'

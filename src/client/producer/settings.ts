@@ -6,6 +6,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { BATCH_HEADER_BYTES } from '../../model/batch/header.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { ACKS, type Acks, MIB } from '../../model/topic/policy.ts'
+import { checkTransactionalId } from '../../model/transaction/types.ts'
 import type { Partitioner, ProducerOptions } from '../api.ts'
 import { type AnySerializers, SERIALIZER_OPTIONS } from '../record-conversion.ts'
 import {
@@ -20,6 +21,8 @@ import {
 
 export interface ProducerSettings extends AnySerializers {
   readonly name?: string | undefined
+  readonly transactionalId?: string | undefined
+  readonly transactionTimeoutMs?: number | undefined
   readonly partitioner?: Partitioner | undefined
   /** Undefined: use each topic's default. */
   readonly acks?: Acks | undefined
@@ -33,6 +36,17 @@ export interface ProducerSettings extends AnySerializers {
   readonly bufferBytes: number
   readonly deliveryTimeoutMs: number
 }
+
+export interface TransactionalSettings extends ProducerSettings {
+  readonly transactionalId: string
+  readonly transactionTimeoutMs: number
+}
+
+export function isTransactional(settings: ProducerSettings): settings is TransactionalSettings {
+  return settings.transactionalId !== undefined
+}
+
+const TRANSACTION_TIMEOUT_MS = 60_000
 
 export const BATCH_OVERHEAD_BYTES: number = BATCH_HEADER_BYTES
 
@@ -56,6 +70,8 @@ const OPTIONS = z.object({
       '1 to 250 printable characters are allowed',
     )
     .optional(),
+  transactionalId: text().optional(),
+  transactionTimeoutMs: milliseconds(1).optional(),
   partitioner: callback<Partitioner>().optional(),
   ...SERIALIZER_OPTIONS,
 })
@@ -66,10 +82,23 @@ export function producerSettings(options: ProducerOptions): ProducerSettings {
   if (settings.idempotent === true && settings.acks !== undefined && settings.acks !== 'all') {
     throw invalid(`idempotent needs acks 'all', not '${settings.acks}'`)
   }
-  if (settings.name === undefined) return settings
+  const { name, transactionalId, transactionTimeoutMs } = settings
+  if (transactionalId === undefined && transactionTimeoutMs !== undefined)
+    throw invalid('transactionTimeoutMs needs a transactionalId')
+  if ((name ?? transactionalId) === undefined) return settings
   if (settings.idempotent === false || (settings.acks ?? 'all') !== 'all')
-    throw invalid("a named producer needs idempotence and acks 'all'")
-  return { ...settings, acks: 'all' }
+    throw invalid(
+      `a ${name === undefined ? 'transactional' : 'named'} producer needs idempotence and acks 'all'`,
+    )
+  if (transactionalId === undefined) return { ...settings, acks: 'all' }
+  if (name !== undefined)
+    throw invalid('a transactionalId fences earlier producers by itself; omit the name')
+  checkTransactionalId(transactionalId)
+  return {
+    ...settings,
+    acks: 'all',
+    transactionTimeoutMs: Math.ceil(transactionTimeoutMs ?? TRANSACTION_TIMEOUT_MS),
+  }
 }
 
 function invalid(message: string): EastGuardError {

@@ -27,7 +27,7 @@ export function topicOf(route: TopicRoute, settings: ProducerSettings, cluster: 
     route,
     acks,
     idempotent: acks === 'all' && settings.idempotent !== false,
-    named: settings.name !== undefined,
+    named: (settings.name ?? settings.transactionalId) !== undefined,
     refreshing: undefined,
     deleted: false,
     stallReporter: new StallReporter(cluster, name, 'written'),

@@ -10,10 +10,13 @@ import {
   type BrokerApi,
   type ProduceSink,
   type RequestContext,
+  type TransactionalWrite,
 } from '../../broker/api.ts'
 import type { Redirect } from '../../model/topic/redirect.ts'
+import { checkTransactionalId } from '../../model/transaction/types.ts'
 import { requestIdOf } from '../../wire/native/header.ts'
 import {
+  ACKS_TRANSACTION,
   PRODUCE_ONE_BYTES,
   PRODUCE_SLOTS_AT,
   type ProduceResult,
@@ -21,6 +24,7 @@ import {
   produceCount,
   producedFrame,
   produceTimeoutMs,
+  produceTransactionalId,
   putProducedOne,
   SLOT_HEAD_BYTES,
   slotBatchLength,
@@ -70,7 +74,9 @@ export class ProduceHandler implements ProduceSink {
    */
   handle({ records }: BrokerApi, context: RequestContext, frame: Uint8Array): void {
     const count = produceCount(frame)
-    const acks = produceAcks(frame)
+    const transaction =
+      produceAcks(frame) === ACKS_TRANSACTION ? transactionOf(frame, count) : undefined
+    const acks = transaction === undefined ? produceAcks(frame) : ACKS_ALL
     if (acks !== ACKS_ALL && acks !== ACKS_LEADER && acks !== ACKS_NONE) {
       throw new EastGuardError('INVALID_ACKS', `acks is ${acks}; it must be 0, 1 or 255 (all)`)
     }
@@ -97,6 +103,7 @@ export class ProduceHandler implements ProduceSink {
         deadline: 0,
         sink: this,
         slot,
+        transaction,
       })
       at = end
     }
@@ -172,4 +179,10 @@ export class ProduceHandler implements ProduceSink {
       this.writer.push(producedFrame(requestId, several.results))
     }
   }
+}
+
+function transactionOf(frame: Uint8Array, count: number): TransactionalWrite {
+  const transactionalId = produceTransactionalId(frame, count)
+  checkTransactionalId(transactionalId)
+  return { transactionalId, addsPartition: true }
 }

@@ -5,13 +5,15 @@
 //   slot      16B topic id │ u32 partition │ u32 least key hash │ u32 greatest key hash │ u32 length │ batch
 //   response  u16 count │ count x { u16 status │ i64 base offset │ i64 log append ms │ text message (status != 0) │ redirect }
 //
+// In a transaction, acks is 254 and the slots are followed by: text transactional id
+//
 // Results are in slot order; only NOT_LEADER has a redirect. A malformed frame stores nothing.
 //
 // This is the hottest path, so the broker reads requests in place instead of decoding objects.
 
 import { assert } from '../../base/assert.ts'
 import { getU16, getU32, putHex, putI64, putU16, putU32 } from '../../base/bytes.ts'
-import { ByteWriter } from '../../base/cursor.ts'
+import { ByteReader, ByteWriter } from '../../base/cursor.ts'
 import { EastGuardError, ERRORS, errorCodeOf } from '../../base/errors.ts'
 import { allocBytes } from '../../base/slab.ts'
 import { LENGTH_BYTES } from '../../model/frame-reader.ts'
@@ -28,6 +30,8 @@ import { OPERATION } from './operations.ts'
 import { type Redirecting, readRedirect, writeRedirect } from './redirect.ts'
 
 export const ACKS_ALL = 255
+/** As ACKS_ALL, and the batches add their partitions to a transaction. */
+export const ACKS_TRANSACTION = 254
 const HEAD_BYTES = 7
 export const SLOT_HEAD_BYTES = 32
 
@@ -53,9 +57,12 @@ export function produceFrame(
   timeoutMs: number,
   slots: readonly ProduceSlot[],
   allocate: (bytes: number) => Uint8Array = (bytes) => Buffer.allocUnsafe(bytes),
+  transactionalId?: string,
 ): Uint8Array[] {
   assert(slots.length <= REQUEST_PARTITIONS_MAX, 'a PRODUCE request is within the batch limit')
-  let length = REQUEST_HEADER_BYTES - LENGTH_BYTES + HEAD_BYTES
+  const tail =
+    transactionalId === undefined ? NOTHING : new ByteWriter().text(transactionalId).finish()
+  let length = REQUEST_HEADER_BYTES - LENGTH_BYTES + HEAD_BYTES + tail.length
   let copied = 0
   for (const { batch } of slots) {
     length += SLOT_HEAD_BYTES + batch.length
@@ -68,7 +75,7 @@ export function produceFrame(
   heads[4] = OPERATION.PRODUCE
   heads[5] = version
   putU32(heads, 6, requestId)
-  heads[10] = acks
+  heads[10] = tail === NOTHING ? acks : ACKS_TRANSACTION
   putU32(heads, 11, timeoutMs)
   putU16(heads, 15, slots.length)
   const parts: Uint8Array[] = []
@@ -90,6 +97,7 @@ export function produceFrame(
     }
   }
   if (from < at) parts.push(from === 0 ? heads : heads.subarray(from, at))
+  if (tail !== NOTHING) parts.push(tail)
   return parts
 }
 
@@ -118,10 +126,23 @@ export function produceCount(frame: Uint8Array): number {
     if (at + SLOT_HEAD_BYTES > frame.length) throw malformed(`slot ${i} is cut off`)
     at += SLOT_HEAD_BYTES + slotBatchLength(frame, at)
   }
+  if (produceAcks(frame) === ACKS_TRANSACTION && at + 2 <= frame.length) at += 2 + getU16(frame, at)
+  else if (produceAcks(frame) === ACKS_TRANSACTION) throw malformed('it has no transactional id')
   if (at !== frame.length)
     throw malformed(`its ${count} slots end at ${at} of ${frame.length} bytes`)
   if (count === 0) throw malformed('it has no batch')
   return count
+}
+
+/** For a frame with ACKS_TRANSACTION and the `count` that `produceCount` has returned. */
+export function produceTransactionalId(frame: Uint8Array, count: number): string {
+  let at = PRODUCE_SLOTS_AT
+  for (let i = 0; i < count; i++) at += SLOT_HEAD_BYTES + slotBatchLength(frame, at)
+  try {
+    return new ByteReader(frame, at).text()
+  } catch {
+    throw malformed('its transactional id is not UTF-8')
+  }
 }
 
 function malformed(why: string): EastGuardError {

@@ -1,9 +1,35 @@
-// Listing and aborting transactions.
+// A transactional producer's calls, and listing and aborting transactions.
 
 import * as s from '../../base/schema.ts'
-import { TOPIC_PARTITION } from '../../model/group/offsets.ts'
-import { TRANSACTION_SUMMARY } from '../../model/transaction/types.ts'
+import { COMMIT_REQUEST, TOPIC_PARTITION } from '../../model/group/offsets.ts'
+import {
+  INIT_REQUEST,
+  PRODUCER_EPOCH,
+  TRANSACTION_SUMMARY,
+  TRANSACTIONAL_PRODUCER,
+} from '../../model/transaction/types.ts'
 import { OPERATION } from './operations.ts'
+
+/** Fences the id's earlier producers, and aborts their transaction. */
+export const initTransactions = {
+  operation: OPERATION.INIT_TRANSACTIONS,
+  request: s.struct(INIT_REQUEST),
+  response: s.struct(PRODUCER_EPOCH),
+}
+
+/** Like COMMIT_OFFSETS, taking effect with the transaction. */
+export const commitTransactionOffsets = {
+  operation: OPERATION.COMMIT_TRANSACTION_OFFSETS,
+  request: s.struct({ producer: s.struct(TRANSACTIONAL_PRODUCER), ...COMMIT_REQUEST }),
+  response: s.empty,
+}
+
+/** Returns the producer id and epoch for the next transaction. */
+export const endTransaction = {
+  operation: OPERATION.END_TRANSACTION,
+  request: s.struct({ ...TRANSACTIONAL_PRODUCER, commit: s.bool }),
+  response: s.struct(PRODUCER_EPOCH),
+}
 
 /** The ids in one partition of the transaction log. Without `all`, only those with an open transaction. */
 export const listTransactions = {

@@ -56,6 +56,9 @@ import {
 import {
   abortHangingTransaction,
   abortTransaction,
+  commitTransactionOffsets,
+  endTransaction,
+  initTransactions,
   listTransactions,
 } from '../../../src/wire/native/transactions.ts'
 import { gzipBatch } from '../../support/batches.ts'
@@ -127,6 +130,8 @@ function produce(connection: BrokerConnection, { topicId }: Target): Promise<str
     ),
   )
 }
+
+const UNKNOWN_PRODUCER = { transactionalId: NAME, producerId: 2 ** 50, epoch: 0 }
 
 const CASES: Partial<Record<OperationName, Case>> = {
   CREATE_TOPIC: {
@@ -254,6 +259,33 @@ const CASES: Partial<Record<OperationName, Case>> = {
     after: 'RESET_OFFSETS',
   },
 
+  INIT_TRANSACTIONS: {
+    ...needing(['produce transactional-id', 'produce topic'], initTransactions, () => ({
+      transactionalId: NAME,
+      timeoutMs: 1000,
+      resume: undefined,
+    })),
+    inTransaction: true,
+  },
+  COMMIT_TRANSACTION_OFFSETS: {
+    ...needing([...MEMBER, 'produce transactional-id'], commitTransactionOffsets, (t) => ({
+      producer: UNKNOWN_PRODUCER,
+      group,
+      incarnation: 99,
+      rewind: false,
+      offsets: first(t),
+    })),
+    allowed: 'UNKNOWN_TRANSACTIONAL_ID',
+    after: 'CLAIM_OFFSETS',
+  },
+  END_TRANSACTION: {
+    ...needing(['produce transactional-id', 'produce topic'], endTransaction, () => ({
+      ...UNKNOWN_PRODUCER,
+      commit: true,
+    })),
+    allowed: 'UNKNOWN_TRANSACTIONAL_ID',
+    inTransaction: true,
+  },
   LIST_TRANSACTIONS: {
     ...needing(
       ['describe transactional-id'],

@@ -189,6 +189,24 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
     FETCH_OFFSETS: one(groups.fetchOffsets, () => ({ group, liveMembers: true })),
     DELETE_GROUP: one(groups.deleteGroup, () => ({ group: TEXT })),
     LIST_GROUPS: one(groups.listGroups, () => ({})),
+    INIT_TRANSACTIONS: one(transactions.initTransactions, () => ({
+      transactionalId: TEXT,
+      timeoutMs: 1,
+      resume: undefined,
+    })),
+    COMMIT_TRANSACTION_OFFSETS: one(transactions.commitTransactionOffsets, () => ({
+      producer: { transactionalId: 'id', producerId: 1, epoch: 0 },
+      group,
+      incarnation: 1,
+      rewind: true,
+      offsets: commits(PARTITIONS_MAX, ''),
+    })),
+    END_TRANSACTION: one(transactions.endTransaction, () => ({
+      transactionalId: TEXT,
+      producerId: 1,
+      epoch: 0,
+      commit: true,
+    })),
     LIST_TRANSACTIONS: one(transactions.listTransactions, () => ({ logPartition: 0, all: true })),
     ABORT_TRANSACTION: one(transactions.abortTransaction, () => ({ transactionalId: TEXT })),
     ABORT_HANGING_TRANSACTION: one(transactions.abortHangingTransaction, () => ({

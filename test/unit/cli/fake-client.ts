@@ -80,6 +80,7 @@ export class FakeClient implements Client {
     return {
       send: async (record) => store(record),
       sendBatch: async (records) => records.map(store),
+      transaction: () => Promise.reject(new Error('the CLI runs no transactions')),
       flush: async () => {},
       close: async () => {},
       [Symbol.asyncDispose]: async () => {},

@@ -1,4 +1,4 @@
-// Generators for the messages that list and abort transactions.
+// Generators for the messages that run, list and abort transactions.
 
 import fc from 'fast-check'
 import { TRANSACTION_PHASES } from '../../../../src/model/transaction/types.ts'
@@ -6,16 +6,54 @@ import * as wire from '../../../../src/wire/native/transactions.ts'
 import type { MessageCase } from './messages.ts'
 
 const transactionalId = fc.string({ unit: 'binary', maxLength: 8 })
+const topicId = fc.stringMatching(/^[0-9a-f]{32}$/)
+const producerEpoch = { producerId: fc.maxSafeNat(), epoch: fc.nat(0xffff) }
 const summary = fc.record({
   transactionalId,
-  producerId: fc.maxSafeNat(),
-  epoch: fc.nat(0xffff),
+  ...producerEpoch,
   phase: fc.constantFrom(...TRANSACTION_PHASES),
   timeoutMs: fc.nat(),
   startedAtMs: fc.maxSafeInteger(),
 })
 
 export const TRANSACTION_MESSAGES: readonly MessageCase[] = [
+  {
+    name: 'INIT_TRANSACTIONS',
+    message: wire.initTransactions,
+    request: fc.record({
+      transactionalId,
+      timeoutMs: fc.nat(),
+      resume: fc.option(fc.record(producerEpoch), { nil: undefined }),
+    }),
+    response: fc.record(producerEpoch),
+  },
+  {
+    name: 'COMMIT_TRANSACTION_OFFSETS',
+    message: wire.commitTransactionOffsets,
+    request: fc.record({
+      producer: fc.record({ transactionalId, ...producerEpoch }),
+      group: transactionalId,
+      incarnation: fc.maxSafeNat(),
+      rewind: fc.boolean(),
+      offsets: fc.array(
+        fc.record({
+          topicId,
+          partition: fc.nat(),
+          offset: fc.maxSafeNat(),
+          metadata: transactionalId,
+          epoch: fc.maxSafeNat(),
+        }),
+        { maxLength: 2 },
+      ),
+    }),
+    response: fc.constant({}),
+  },
+  {
+    name: 'END_TRANSACTION',
+    message: wire.endTransaction,
+    request: fc.record({ transactionalId, ...producerEpoch, commit: fc.boolean() }),
+    response: fc.record(producerEpoch),
+  },
   {
     name: 'LIST_TRANSACTIONS',
     message: wire.listTransactions,
@@ -31,7 +69,7 @@ export const TRANSACTION_MESSAGES: readonly MessageCase[] = [
   {
     name: 'ABORT_HANGING_TRANSACTION',
     message: wire.abortHangingTransaction,
-    request: fc.record({ topicId: fc.stringMatching(/^[0-9a-f]{32}$/), partition: fc.nat() }),
+    request: fc.record({ topicId, partition: fc.nat() }),
     response: fc.record({ firstOffset: fc.maxSafeNat() }),
   },
 ]

@@ -1,0 +1,178 @@
+// The input of a transaction. Committing it must neither repeat nor skip a record, so in each
+// partition it has to start at or after the committed offset, with no unfinished record before it.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { CommitRequest } from '../../model/group/offsets.ts'
+import type { TopicPartition } from '../group/api.ts'
+import { isFenced } from '../group/member-offsets.ts'
+import { groupBy, type OwnedPartition } from '../group/owned-partition.ts'
+import { inRequests } from '../network/route.ts'
+import {
+  invalidType,
+  objectArgument,
+  topicArgument,
+  wholeArgument,
+} from '../validation/arguments.ts'
+
+/** What a group consumer provides to a transaction. */
+export interface InputConsumer {
+  readonly group: string
+  /** With `run`, a handler's failure is retried or dead-lettered instead of delivered again. */
+  readonly isRunning: boolean
+  ownedOf(partition: TopicPartition): OwnedPartition | undefined
+  seek(owned: OwnedPartition, offset: number): void
+  /** Gives the partitions up, so that their next owner starts at the stored offsets. */
+  release(partitions: readonly OwnedPartition[]): void
+}
+
+interface Span extends TopicPartition {
+  readonly owned: OwnedPartition | undefined
+  /** `owned.seeks` when the transaction was requested. */
+  readonly seeks: number
+  first: number
+  next: number
+  /** A partition that is assigned anew delivers its uncommitted records again. */
+  hasRepeats: boolean
+}
+
+export class ConsumedRecords {
+  private readonly consumer: InputConsumer
+  private readonly spans: readonly Span[]
+  /** The transaction failed because of its input, so repeating it with these records cannot help. */
+  private isStale = false
+
+  /** Throws INVALID_ARGUMENT. */
+  constructor(consumer: InputConsumer, records: unknown) {
+    this.consumer = consumer
+    this.spans = spansOf(consumer, records)
+  }
+
+  get isEmpty(): boolean {
+    return this.spans.length === 0
+  }
+
+  /** Throws TRANSACTION_ABORTED or INVALID_ARGUMENT if the records cannot be committed now. */
+  check(): void {
+    for (const span of this.spans) {
+      const reason = staleReason(span)
+      if (reason !== undefined)
+        throw this.stale(`partition ${span.partition} of '${span.topic}' ${reason}`)
+      if ((span.owned?.finished ?? 0) >= span.first) continue
+      const message = `a transaction cannot commit offset ${span.first} of ${span.topic}/${span.partition} while earlier records are being processed`
+      throw new EastGuardError('INVALID_ARGUMENT', message, {
+        hint: "process each partition in order: use run()'s eachBatch, or concurrency 1",
+      })
+    }
+  }
+
+  /** Adds the offsets to the transaction. */
+  async send(commit: (request: CommitRequest) => Promise<void>): Promise<void> {
+    const { group } = this.consumer
+    const keyOf = ({ owned }: { owned: OwnedPartition }): string =>
+      `${owned.incarnation} ${hasUncommittedSeek(owned)}`
+    for (const spans of groupBy(this.owned(), keyOf)) {
+      const { incarnation } = spans[0].owned
+      const rewind = hasUncommittedSeek(spans[0].owned)
+      for (const batch of inRequests(spans)) {
+        const offsets = batch.map(({ owned: { topicId, partition, epoch, metadata }, next }) => {
+          return { topicId, partition, epoch, metadata, offset: next }
+        })
+        await commit({ group, incarnation, rewind, offsets }).catch((error: unknown) => {
+          if (!isFenced(error)) throw error
+          this.consumer.release(batch.map(({ owned }) => owned))
+          throw this.stale('a partition has passed to another member', error)
+        })
+      }
+    }
+  }
+
+  onCommitted(): void {
+    for (const { owned, seeks, next } of this.owned()) {
+      owned.committed = next
+      owned.committedSeeks = seeks
+      // The application has repeated an aborted transaction by itself.
+      if (owned.seeks === seeks && owned.position < next) this.moveTo(owned, next)
+    }
+  }
+
+  onAborted(): void {
+    if (this.consumer.isRunning && !this.isStale) return
+    for (const { owned, seeks, first } of this.owned()) {
+      if (owned.seeks !== seeks) continue
+      const from = Math.min(first, owned.finished)
+      this.moveTo(owned, hasUncommittedSeek(owned) ? from : Math.max(from, owned.committed))
+    }
+  }
+
+  /** Only the offset store knows whether the records were committed. */
+  onUnknownOutcome(): void {
+    this.consumer.release(this.owned().map(({ owned }) => owned))
+  }
+
+  /** Unlike the application's seek, it does not let the next commit move backwards. */
+  private moveTo(owned: OwnedPartition, offset: number): void {
+    const mayRewind = hasUncommittedSeek(owned)
+    this.consumer.seek(owned, offset)
+    if (!mayRewind) owned.committedSeeks = owned.seeks
+  }
+
+  private owned(): (Span & { readonly owned: OwnedPartition })[] {
+    return this.spans.flatMap(({ owned, ...span }) => (owned ? { ...span, owned } : []))
+  }
+
+  private stale(reason: string, cause?: unknown): EastGuardError {
+    this.isStale = true
+    const message = `the transaction was aborted: in group '${this.consumer.group}', ${reason}`
+    const hint = 'go on consuming; the group delivers the uncommitted records again'
+    return new EastGuardError('TRANSACTION_ABORTED', message, { cause, hint })
+  }
+}
+
+function hasUncommittedSeek({ seeks, committedSeeks }: OwnedPartition): boolean {
+  return seeks > committedSeeks
+}
+
+function staleReason({ owned, seeks, first, hasRepeats }: Span): string | undefined {
+  if (owned?.assigned !== true || owned.fenced) return 'is no longer assigned to this member'
+  if (owned.seeks !== seeks || owned.position < first) return 'has been moved to another offset'
+  if (hasRepeats) return 'has records that are repeated or out of order'
+  if (first < owned.committed && !hasUncommittedSeek(owned))
+    return `is already committed up to offset ${owned.committed}`
+  return undefined
+}
+
+function spansOf(consumer: InputConsumer, records: unknown): Span[] {
+  if (!Array.isArray(records))
+    throw invalidType('records', records, 'a list of the consumed records is needed')
+  const spans = new Map<string, Span>()
+  let span: Span | undefined
+  for (const input of records) {
+    const record = objectArgument('a consumed record', input)
+    const offset = wholeArgument('offset', record['offset'], Number.MAX_SAFE_INTEGER)
+    if (
+      span === undefined ||
+      span.topic !== record['topic'] ||
+      span.partition !== record['partition']
+    ) {
+      const topic = topicArgument(record['topic'])
+      const partition = wholeArgument('partition', record['partition'])
+      const owned = consumer.ownedOf({ topic, partition })
+      const seeks = owned?.seeks ?? 0
+      const key = `${topic}:${partition}`
+      span = spans.get(key) ?? {
+        topic,
+        partition,
+        owned,
+        seeks,
+        first: offset,
+        next: 0,
+        hasRepeats: false,
+      }
+      spans.set(key, span)
+    }
+    span.hasRepeats ||= offset < span.next
+    span.first = Math.min(span.first, offset)
+    span.next = Math.max(span.next, offset + 1)
+  }
+  return [...spans.values()]
+}

@@ -1,0 +1,87 @@
+// The sends of one transaction. Each transaction has its own epoch and starts its sequence numbers
+// at 0, so it gets its own batching producer.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { TransactionalProducer } from '../../model/transaction/types.ts'
+import type { Cluster } from '../network/cluster.ts'
+import { BatchingProducer } from '../producer/producer.ts'
+import type { FencedIdentity } from '../producer/sender.ts'
+import type { ProducerSettings } from '../producer/settings.ts'
+import type { Transaction } from './api.ts'
+
+export class TransactionWriter {
+  /** Whether a broker may have opened the transaction. */
+  hasWritten = false
+  readonly transaction: Transaction
+  private readonly producer: BatchingProducer
+  private failure: { readonly error: unknown } | undefined
+  private isOpen = true
+
+  constructor(cluster: Cluster, settings: ProducerSettings, identity: TransactionalProducer) {
+    const fenced: FencedIdentity = {
+      transactionalId: identity.transactionalId,
+      identity: async (_topicId, renew) => {
+        this.throwIfFailed()
+        if (renew) throw new EastGuardError('TRANSACTION_ABORTED', 'a partition has lost a batch')
+        return identity
+      },
+      confirm: async () => {
+        this.throwIfFailed()
+        this.hasWritten = true
+      },
+    }
+    const producer = new BatchingProducer(cluster, settings, () => {}, fenced)
+    this.producer = producer
+    this.transaction = {
+      send: (record, options) => this.watch(() => producer.send(record, options)),
+      sendBatch: (records, options) => this.watch(() => producer.sendBatch(records, options)),
+    }
+  }
+
+  flush(): Promise<void> {
+    return this.producer.flush()
+  }
+
+  /** Refuses further sends, and rejects with the first failure once all have settled. */
+  async finish(): Promise<void> {
+    this.isOpen = false
+    await this.producer.close()
+    this.throwIfFailed()
+  }
+
+  /** Refuses further sends, and fails the buffered ones instead of sending them. */
+  discard(): void {
+    this.isOpen = false
+    const error = new EastGuardError('TRANSACTION_ABORTED', 'the transaction was aborted')
+    this.failure ??= { error }
+    void this.producer.close()
+  }
+
+  hasFailedWith(error: unknown): boolean {
+    return this.failure?.error === error
+  }
+
+  /** Handles a rejection, so that a send which is not awaited fails only the transaction. */
+  private watch<T>(send: () => Promise<T>): Promise<T> {
+    if (!this.isOpen) return this.refuse()
+    const sent = send()
+    sent.catch((error: unknown) => {
+      this.failure ??= { error }
+    })
+    return sent
+  }
+
+  private refuse(): Promise<never> {
+    const hint = 'await every step of the function that is given to transaction()'
+    const refused = Promise.reject(
+      new EastGuardError('INVALID_TRANSACTION_STATE', 'the transaction has ended', { hint }),
+    )
+    // After an abort, the caller has the cause already.
+    if (this.failure !== undefined) refused.catch(() => {})
+    return refused
+  }
+
+  private throwIfFailed(): void {
+    if (this.failure !== undefined) throw this.failure.error
+  }
+}

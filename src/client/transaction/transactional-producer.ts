@@ -1,0 +1,211 @@
+// A producer with a transactional id. Runs its transactions in call order, and ends each.
+
+import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import { deadlineIn, within } from '../../base/timing.ts'
+import type { TransactionalProducer as Identity } from '../../model/transaction/types.ts'
+import type { Producer } from '../api.ts'
+import { GroupLogConsumer } from '../group/group-consumer.ts'
+import type { Cluster } from '../network/cluster.ts'
+import type { TransactionalSettings } from '../producer/settings.ts'
+import { invalidType, objectArgument } from '../validation/arguments.ts'
+import type { Transaction, TransactionInput } from './api.ts'
+import { ConsumedRecords } from './consumed-records.ts'
+import { CoordinatorSession } from './coordinator-session.ts'
+import { TransactionWriter } from './transaction-writer.ts'
+
+const QUEUED_MAX = 10_000
+
+type Work<T> = (tx: Transaction) => T | Promise<T>
+
+export class TransactionalProducer implements Producer {
+  private readonly cluster: Cluster
+  private readonly settings: TransactionalSettings
+  private readonly onClosed: () => void
+  private readonly session: CoordinatorSession
+  private writer: TransactionWriter | undefined
+  /** Resolves when every transaction requested so far has ended. */
+  private ended: Promise<unknown> = Promise.resolve()
+  private queued = 0
+  private closing: Promise<void> | undefined
+
+  constructor(cluster: Cluster, settings: TransactionalSettings, onClosed: () => void) {
+    this.cluster = cluster
+    this.settings = settings
+    this.onClosed = onClosed
+    this.session = new CoordinatorSession(cluster, settings)
+  }
+
+  async transaction<T>(work: Work<T>, input?: TransactionInput): Promise<T> {
+    if (typeof work !== 'function')
+      throw invalidType(
+        'the argument of transaction',
+        work,
+        'a function such as async (tx) => { … } is needed',
+      )
+    const consumed = input === undefined ? undefined : consumedOf(input)
+    const earlier = this.ended
+    const result = this.waitForTurn(earlier).then(
+      () => this.run(work, consumed),
+      (error: unknown) => {
+        consumed?.onAborted()
+        throw error
+      },
+    )
+    this.ended = result.then(
+      () => {},
+      () => earlier,
+    )
+    return await result
+  }
+
+  send(): Promise<never> {
+    return Promise.reject(outsideTransaction())
+  }
+
+  sendBatch(): Promise<never> {
+    return Promise.reject(outsideTransaction())
+  }
+
+  async flush(): Promise<void> {
+    await this.writer?.flush()
+  }
+
+  close(): Promise<void> {
+    this.closing ??= this.ended.then(this.onClosed)
+    return this.closing
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  private async waitForTurn(earlier: Promise<unknown>): Promise<void> {
+    if (this.closing !== undefined) throw new EastGuardError('CLOSED', 'the producer is closed')
+    const hint =
+      'a producer runs one transaction at a time: do not nest them, or use more producers'
+    if (this.queued >= QUEUED_MAX)
+      throw new EastGuardError('BUFFER_FULL', `${QUEUED_MAX} transactions are waiting`, { hint })
+    const { clock } = this.cluster.ports
+    const { deliveryTimeoutMs } = this.settings
+    this.queued++
+    try {
+      await within(clock, deadlineIn(clock, deliveryTimeoutMs), 'a transaction', earlier)
+    } catch {
+      const message = `a transaction did not start within deliveryTimeoutMs (${deliveryTimeoutMs} ms), because an earlier one is still running`
+      throw new EastGuardError('TIMEOUT', message, { hint })
+    } finally {
+      this.queued--
+    }
+  }
+
+  private async run<T>(work: Work<T>, consumed: ConsumedRecords | undefined): Promise<T> {
+    const { result, toCommit } = await this.write(work, consumed).catch((error: unknown) => {
+      consumed?.onAborted()
+      throw error
+    })
+    try {
+      if (toCommit !== undefined) await this.session.commit(toCommit)
+    } catch (error) {
+      if (!(error instanceof EastGuardError)) throw error
+      // Any other refusal may be the answer to a repeat of a request that took effect.
+      const maybeCommitted = error.code !== 'TRANSACTION_ABORTED'
+      if (maybeCommitted) consumed?.onUnknownOutcome()
+      else consumed?.onAborted()
+      throw maybeCommitted ? unknownOutcome(error) : error
+    }
+    consumed?.onCommitted()
+    return result
+  }
+
+  /** Stores the records and offsets, or aborts. An empty transaction needs no commit. */
+  private async write<T>(
+    work: Work<T>,
+    consumed: ConsumedRecords | undefined,
+  ): Promise<{ readonly result: T; readonly toCommit: Identity | undefined }> {
+    const identity = await this.session.begin()
+    consumed?.check()
+    const writer = new TransactionWriter(this.cluster, this.settings, identity)
+    let hasOffsets = false
+    let hasReturned = false
+    this.writer = writer
+    try {
+      const result = await work(writer.transaction)
+      hasReturned = true
+      consumed?.check()
+      hasOffsets = consumed?.isEmpty === false
+      const offsets = consumed?.send((request) => this.session.commitOffsets(identity, request))
+      await Promise.all([writer.finish(), offsets])
+      return { result, toCommit: hasOffsets || writer.hasWritten ? identity : undefined }
+    } catch (error) {
+      writer.discard()
+      // An error of the application, for example from another producer, is passed on as it is.
+      const isOwn = hasReturned || writer.hasFailedWith(error)
+      if (!hasOffsets && !writer.hasWritten) throw error
+      const refusal = await this.abort(identity)
+      throw isOwn ? explained(this.settings, error, refusal) : error
+    } finally {
+      this.writer = undefined
+    }
+  }
+
+  /** Returns the error, if the abort fails. */
+  private async abort(identity: Identity): Promise<unknown> {
+    try {
+      return await this.session.abort(identity)
+    } catch (err) {
+      const { transactionalId } = identity
+      if (!hasCode(err, 'PRODUCER_FENCED') && !hasCode(err, 'UNKNOWN_TRANSACTIONAL_ID'))
+        this.cluster.ports.log.warn('could not abort a transaction; it will time out', {
+          transactionalId,
+          err,
+        })
+      return err
+    }
+  }
+}
+
+/** Reports the failures after which the producer can go on as TRANSACTION_ABORTED. */
+function explained(settings: TransactionalSettings, cause: unknown, abortError: unknown): unknown {
+  const aborted = (reason: string): EastGuardError => {
+    const message = `the transaction of '${settings.transactionalId}' was aborted ${reason}`
+    return new EastGuardError('TRANSACTION_ABORTED', message, { cause })
+  }
+  if (hasCode(cause, 'UNKNOWN_TRANSACTIONAL_ID')) return aborted('because the id had expired')
+  // A partition sees only a newer epoch. The abort would have failed if a successor had raised it.
+  if (hasCode(cause, 'PRODUCER_FENCED') && !hasCode(abortError, 'PRODUCER_FENCED'))
+    return aborted(`by its time-out of ${settings.transactionTimeoutMs} ms or by an operator`)
+  return cause
+}
+
+function consumedOf(input: unknown): ConsumedRecords {
+  const { consumer, records } = objectArgument('the input of a transaction', input)
+  if (!(consumer instanceof GroupLogConsumer))
+    throw invalidType('consumer', consumer, 'a consumer with a group is needed')
+  return new ConsumedRecords(consumer.asTransactionInput(), records)
+}
+
+function hasCode(error: unknown, code: ErrorCode): boolean {
+  return error instanceof EastGuardError && error.code === code
+}
+
+function unknownOutcome(cause: EastGuardError): EastGuardError {
+  const message = `the transaction may or may not be committed: ${cause.message}`
+  const hint =
+    'before you repeat it, look for its records; a consumer continues at the right offset by itself'
+  return new EastGuardError(cause.code, message, {
+    cause,
+    hint: cause.code === 'PRODUCER_FENCED' ? cause.hint : hint,
+    retriable: false,
+    detail: { maybeCommitted: true },
+  })
+}
+
+function outsideTransaction(): EastGuardError {
+  return new EastGuardError(
+    'INVALID_ARGUMENT',
+    'a producer with a transactionalId sends only in transactions',
+    {
+      hint: 'use tx.send in producer.transaction(async (tx) => { … }), or another producer',
+    },
+  )
+}

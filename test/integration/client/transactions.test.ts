@@ -1,0 +1,216 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Transaction } from '../../../src/client/transaction/api.ts'
+import { numbers, readText } from '../groups/records.ts'
+import { type GroupRig, withGroups } from '../groups/support.ts'
+
+const ID = { transactionalId: 'id' }
+
+async function values(rig: GroupRig, topic: string): Promise<string[]> {
+  return (await readText(rig.client, topic)).map(({ value }) => String(value))
+}
+
+function sending(value: string): (tx: Transaction) => Promise<unknown> {
+  return (tx) => tx.send({ topic: 't', value })
+}
+
+test('a transaction commits on return and aborts on a throw, in all its topics', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 3)
+    await rig.create('u', 1)
+    const producer = rig.client.producer({ ...ID, codec: 'gzip' })
+    const write = async (tx: Transaction, value: string): Promise<void> => {
+      await tx.sendBatch(numbers(3).map((partition) => ({ topic: 't', partition, value })))
+      await tx.send({ topic: 'u', value })
+    }
+    const result = await producer.transaction(async (tx) => {
+      await write(tx, 'a')
+      assert.deepEqual(await values(rig, 'u'), [])
+      return 7
+    })
+    assert.equal(result, 7)
+    const thrown = new Error('no funds')
+    await assert.rejects(
+      producer.transaction((tx) => write(tx, 'b').then(() => Promise.reject(thrown))),
+      (error) => error === thrown,
+    )
+    await producer.transaction((tx) => write(tx, 'd'))
+    assert.deepEqual((await values(rig, 't')).sort().join(''), 'aaaddd')
+    assert.deepEqual(await values(rig, 'u'), ['a', 'd'])
+    assert.deepEqual(await rig.client.admin().listTransactions(), [])
+  }))
+
+test('a failed send aborts its transaction, even if it is caught or not awaited', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1)
+    const producer = rig.client.producer(ID)
+    await assert.rejects(
+      producer.transaction(async (tx) => {
+        await sending('a')(tx)
+        void tx.send({ topic: 'missing', value: 'b' })
+      }),
+      { code: 'UNKNOWN_TOPIC' },
+    )
+    await assert.rejects(
+      producer.transaction(async (tx) => {
+        await sending('c')(tx)
+        await sending('x'.repeat(2 << 20))(tx).catch(() => {})
+      }),
+      { code: 'RECORD_TOO_LARGE' },
+    )
+    await producer.transaction((tx) => void sending('d')(tx))
+    assert.deepEqual(await values(rig, 't'), ['d'])
+  }))
+
+test('buffered records of an aborted transaction do not join the next one', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1)
+    const producer = rig.client.producer({ ...ID, lingerMs: 100 })
+    let leaked: Transaction | undefined
+    const failing = producer.transaction((tx) => {
+      leaked = tx
+      void sending('aborted')(tx)
+      throw new Error('stop')
+    })
+    await assert.rejects(failing, { message: 'stop' })
+    await producer.transaction(async (tx) => {
+      await assert.rejects(sending('late')(leaked ?? tx), { code: 'INVALID_TRANSACTION_STATE' })
+      await sending('kept')(tx)
+    })
+    assert.deepEqual(await values(rig, 't'), ['kept'])
+  }))
+
+test('overlapping transactions run in call order, and close waits for them', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1)
+    const producer = rig.client.producer(ID)
+    const all = numbers(20).map((i) => producer.transaction(sending(String(i))))
+    all.push(
+      producer.transaction(() => {}),
+      producer.transaction((tx) => tx.sendBatch([])),
+    )
+    await producer.close()
+    assert.deepEqual(await values(rig, 't'), numbers(20).map(String))
+    await Promise.all(all)
+    await assert.rejects(producer.transaction(sending('late')), { code: 'CLOSED' })
+  }))
+
+test('a nested transaction times out and commits nothing', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1)
+    const producer = rig.client.producer({ ...ID, deliveryTimeoutMs: 2000 })
+    await assert.rejects(
+      producer.transaction(() => producer.transaction(sending('nested'))),
+      { code: 'TIMEOUT', hint: /do not nest/ },
+    )
+    await producer.transaction(sending('next'))
+    assert.deepEqual(await values(rig, 't'), ['next'])
+  }))
+
+test('a newer producer fences the older one and aborts its transaction', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1)
+    const [old, next] = [rig.client.producer(ID), rig.client.producer(ID)]
+    const interrupted = old.transaction(async (tx) => {
+      await sending('old')(tx)
+      await next.transaction(sending('new'))
+      await sending('old')(tx)
+    })
+    await assert.rejects(interrupted, { code: 'PRODUCER_FENCED' })
+    await assert.rejects(old.transaction(sending('old')), { code: 'PRODUCER_FENCED' })
+    await next.transaction(sending('new'))
+    assert.deepEqual(await values(rig, 't'), ['new', 'new'])
+  }))
+
+for (const after of ['commits', 'sends'])
+  test(`a producer that ${after} after the time-out gets TRANSACTION_ABORTED and can go on`, () =>
+    withGroups(async (rig) => {
+      await rig.create('t', 1)
+      const producer = rig.client.producer({ ...ID, transactionTimeoutMs: 1000 })
+      const slow = producer.transaction(async (tx) => {
+        await sending('slow')(tx)
+        await rig.pause(4000)
+        if (after === 'sends') await sending('slow')(tx)
+      })
+      const detail = after === 'sends' ? { maybeStored: false } : {}
+      await assert.rejects(slow, { code: 'TRANSACTION_ABORTED', message: /1000 ms/, detail })
+      await producer.transaction(sending('next'))
+      assert.deepEqual(await values(rig, 't'), ['next'])
+    }))
+
+test('a producer whose id has expired gets TRANSACTION_ABORTED once', () =>
+  withGroups(async (rig) => {
+    await rig.startBroker(undefined, { transactions: { timeoutMsMax: 60_000, idExpiryMs: 1000 } })
+    await rig.create('t', 1)
+    const producer = rig.client.producer(ID)
+    await producer.transaction(sending('a'))
+    while ((await rig.client.admin().listTransactions({ all: true })).length > 0)
+      await rig.pause(1000)
+    await assert.rejects(producer.transaction(sending('b')), { code: 'TRANSACTION_ABORTED' })
+    await producer.transaction(sending('c'))
+    assert.deepEqual(await values(rig, 't'), ['a', 'c'])
+  }))
+
+for (const lost of ['request', 'response'])
+  test(`a commit whose ${lost} is lost is reported as unknown, and the producer goes on`, () =>
+    withGroups(async (rig) => {
+      await rig.create('t', 1)
+      const { network } = rig.world
+      const producer = rig
+        .connect(rig.world.process('app'))
+        .producer({ ...ID, deliveryTimeoutMs: 3000 })
+      const link = lost === 'request' ? (['app', 'broker'] as const) : (['broker', 'app'] as const)
+      const unanswered = producer.transaction(async (tx) => {
+        await sending('a')(tx)
+        network.cut(link[0], link[1])
+      })
+      await assert.rejects(unanswered, {
+        code: 'TIMEOUT',
+        retriable: false,
+        detail: { maybeCommitted: true },
+      })
+      await rig.startBroker()
+      network.heal(link[0], link[1])
+      await producer.transaction(sending('b'))
+      assert.deepEqual(await values(rig, 't'), lost === 'request' ? ['b'] : ['a', 'b'])
+    }))
+
+test('misuse of transactions gets an error that names the cause', () =>
+  withGroups(async (rig) => {
+    const { client } = rig
+    await rig.create('t', 1)
+    for (const [options, message] of [
+      [{ transactionalId: '' }, /1 to 512 characters/],
+      [{ ...ID, acks: 1 }, /acks 'all'/],
+      [{ ...ID, name: 'n' }, /omit the name/],
+      [{ transactionTimeoutMs: 5 }, /needs a transactionalId/],
+    ] as const)
+      assert.throws(() => client.producer(options), { code: 'INVALID_ARGUMENT', message })
+    const producer = client.producer(ID)
+    const work = sending('v')
+    const input = (consumer: unknown, records: unknown): never => ({ consumer, records }) as never
+    const manual = client.consumer({ group: 'g', topic: 't', autoCommit: false })
+    for (const [call, message] of [
+      [() => client.producer().transaction(work), /needs a producer with a transactionalId/],
+      [() => producer.send({ topic: 't', value: 'v' }), /only in transactions/],
+      [() => producer.transaction(undefined as never), /a function such as/],
+      [
+        () => producer.transaction(work, input(client.consumer({ topic: 't' }), [])),
+        /with a group/,
+      ],
+      [
+        () => producer.transaction(work, input(client.consumer({ group: 'g', topic: 't' }), [])),
+        /commits by itself/,
+      ],
+      [() => producer.transaction(work, input(manual, {})), /a list of the consumed records/],
+      [() => producer.transaction(work, input(manual, [{ topic: 't', partition: 0 }])), /offset/],
+    ] as const)
+      await assert.rejects(call(), { code: 'INVALID_ARGUMENT', message })
+    await assert.rejects(
+      client.producer({ ...ID, transactionTimeoutMs: 900_001 }).transaction(work),
+      {
+        code: 'INVALID_TRANSACTION_TIMEOUT',
+      },
+    )
+    assert.deepEqual(await values(rig, 't'), [])
+  }))

@@ -1,0 +1,253 @@
+// Transactions of the SDK that commit a group's offsets.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EastGuardError } from '../../../src/base/errors.ts'
+import { prng } from '../../../src/base/prng.ts'
+import { sleep } from '../../../src/base/timing.ts'
+import type { Client, ConsumerRecord, Producer } from '../../../src/client/api.ts'
+import type { GroupConsumer } from '../../../src/client/group/api.ts'
+import type { SimProcess } from '../../../src/sim/process.ts'
+import { seedCount } from '../../support/seed-count.ts'
+import { numbers, readText } from './records.ts'
+import { type GroupRig, withGroups } from './support.ts'
+
+const INPUT = { group: 'g', topic: 't', autoCommit: false }
+const ABORTED = { code: 'TRANSACTION_ABORTED' }
+
+function copy(
+  producer: Producer,
+  consumer: GroupConsumer,
+  records: readonly ConsumerRecord[],
+  afterSends?: () => unknown,
+): Promise<void> {
+  const output = records.map(({ partition, offset }) => ({
+    topic: 'out',
+    key: `${partition}`,
+    value: `${partition}:${offset}`,
+  }))
+  return producer.transaction(
+    async (tx) => {
+      await tx.sendBatch(output)
+      await afterSends?.()
+    },
+    { consumer, records },
+  )
+}
+
+/** Copies the rest of the input. Then each record must have been output once, in order. */
+async function assertCopiedOnce(rig: GroupRig, partitions: number, records: number): Promise<void> {
+  const producer = rig.client.producer({ transactionalId: 'last' })
+  const consumer = rig.client.consumer({ ...INPUT, stopAtEnd: true })
+  for await (const batch of consumer.batches()) await copy(producer, consumer, batch.records)
+  while ((await rig.client.admin().listTransactions()).length > 0) await rig.pause(500)
+  const values = (await readText(rig.client, 'out')).map(({ value }) => String(value))
+  for (const partition of numbers(partitions))
+    assert.deepEqual(
+      values.filter((value) => value.startsWith(`${partition}:`)),
+      numbers(records).map((offset) => `${partition}:${offset}`),
+    )
+}
+
+async function setUp(rig: GroupRig, client: Client = rig.client) {
+  await rig.create('t', 1, 6)
+  await rig.create('out', 2)
+  const producer = client.producer({
+    transactionalId: 'id',
+    deliveryTimeoutMs: 2000,
+    transactionTimeoutMs: 5000,
+  })
+  const consumer = client.consumer(INPUT)
+  const iterator = consumer[Symbol.asyncIterator]()
+  const take = async (count: number): Promise<ConsumerRecord[]> => {
+    const records: ConsumerRecord[] = []
+    while (records.length < count) records.push((await iterator.next()).value)
+    return records
+  }
+  return { producer, consumer, take }
+}
+
+function isExpected(error: unknown): boolean {
+  if (!(error instanceof EastGuardError)) return String(error) === 'Error: failed'
+  return ['TRANSACTION_ABORTED', 'TIMEOUT', 'CONNECTION_FAILED'].includes(error.code)
+}
+
+function fail(): never {
+  throw new Error('failed')
+}
+
+test('the records of an aborted transaction are delivered again', () =>
+  withGroups(async (rig) => {
+    const { producer, consumer, take } = await setUp(rig)
+    await copy(producer, consumer, await take(2))
+    await assert.rejects(copy(producer, consumer, await take(2), fail), { message: 'failed' })
+    const again = await take(3)
+    assert.equal(again[0]?.offset, 2)
+    await copy(producer, consumer, again)
+    await consumer.close()
+    await assertCopiedOnce(rig, 1, 6)
+  }))
+
+test('an aborted transaction can be repeated with the same records, but a committed one cannot', () =>
+  withGroups(async (rig) => {
+    const { producer, consumer, take } = await setUp(rig)
+    const records = await take(2)
+    await assert.rejects(copy(producer, consumer, records, fail))
+    await copy(producer, consumer, records)
+    for (const _ of [1, 2]) await assert.rejects(copy(producer, consumer, records), ABORTED)
+    assert.equal((await take(1))[0]?.offset, 2)
+    await consumer.close()
+    await assertCopiedOnce(rig, 1, 6)
+  }))
+
+test('a transaction that is queued behind an aborted one does not commit past its records', () =>
+  withGroups(async (rig) => {
+    const { producer, consumer, take } = await setUp(rig)
+    const [first, second] = [await take(2), await take(2)]
+    const failed = copy(producer, consumer, first, fail)
+    const queued = copy(producer, consumer, second)
+    await assert.rejects(failed)
+    await assert.rejects(queued, ABORTED)
+    await consumer.close()
+    await assertCopiedOnce(rig, 1, 6)
+  }))
+
+test('records that were delivered twice are refused', () =>
+  withGroups(async (rig) => {
+    const { producer, consumer, take } = await setUp(rig)
+    const before = await take(2)
+    consumer.seek({ topic: 't', partition: 0, offset: 0 })
+    await assert.rejects(copy(producer, consumer, [...before, ...(await take(3))]), ABORTED)
+    assert.equal((await take(1))[0]?.offset, 0)
+  }))
+
+test("a transaction after the application's seek moves the committed offset back", () =>
+  withGroups(async (rig) => {
+    const { producer, consumer, take } = await setUp(rig)
+    await copy(producer, consumer, await take(5))
+    consumer.seek({ topic: 't', partition: 0, offset: 1 })
+    await copy(producer, consumer, await take(2))
+    await consumer.close()
+    assert.deepEqual(await rig.uncommitted(), ['t:0:3', 't:0:4', 't:0:5'])
+  }))
+
+test('a transaction is refused while an earlier record of its partition is unfinished', () =>
+  withGroups(async (rig) => {
+    const { producer, consumer, take } = await setUp(rig)
+    await take(1)
+    consumer.defer()
+    await assert.rejects(copy(producer, consumer, await take(1)), {
+      code: 'INVALID_ARGUMENT',
+      message: /earlier records/,
+    })
+  }))
+
+test('a paused worker commits nothing after another member has taken its partition', () =>
+  withGroups(async (rig) => {
+    const process = rig.world.process('worker')
+    const { producer, consumer, take } = await setUp(rig, rig.connect(process))
+    const paused = copy(producer, consumer, await take(3), () => process.pause())
+    await rig.until(() => process.paused)
+    const other = rig.client.consumer({ ...INPUT, stopAtEnd: true })
+    const successor = rig.client.producer({ transactionalId: 'successor' })
+    for await (const { records } of other.batches()) await copy(successor, other, records)
+    process.resume()
+    await assert.rejects(paused, ABORTED)
+    await consumer.close()
+    await assertCopiedOnce(rig, 1, 6)
+  }))
+
+test('run retries a failed transaction, and dead-letters only the record that keeps failing', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 8)
+    for (const topic of ['out', 'dead']) await rig.create(topic, 1)
+    const producer = rig.client.producer({ transactionalId: 'id' })
+    const consumer = rig.client.consumer({ ...INPUT, stopAtEnd: true })
+    await consumer.run({
+      deadLetterTopic: 'dead',
+      retry: { attempts: 2 },
+      eachBatch: ({ records }) =>
+        copy(
+          producer,
+          consumer,
+          records,
+          () => records.some(({ offset }) => offset === 5) && fail(),
+        ),
+    })
+    const output = (await readText(rig.client, 'out')).map(({ value }) => value)
+    assert.deepEqual(
+      output,
+      [0, 1, 2, 3, 4, 6, 7].map((offset) => `0:${offset}`),
+    )
+    assert.deepEqual(
+      (await readText(rig.client, 'dead')).map(({ value }) => value),
+      ['v5'],
+    )
+    assert.deepEqual(await rig.uncommitted(), [])
+  }))
+
+for (const seed of numbers(seedCount(60, 4)))
+  test(`workers copy each record once through crashes, pauses, lost links and splits (seed ${seed})`, () =>
+    withGroups(async (rig) => {
+      const random = prng(seed)
+      const pick = (count: number): number => Math.floor(random.float() * count)
+      const { network } = rig.world
+      await rig.create('t', 4)
+      await rig.client.admin().createTopic('out', { policy: { partitions: 4, segmentEntries: 20 } })
+      const unexpected: unknown[] = []
+      const hosts: string[] = []
+      let [started, commits] = [0, 0]
+      const start = (slot: number): SimProcess => {
+        hosts[slot] = `worker${started++}`
+        const process = rig.world.process(hosts[slot])
+        const client = rig.connect(process)
+        const producer = client.producer({
+          transactionalId: `w${slot}`,
+          deliveryTimeoutMs: 1500,
+          transactionTimeoutMs: 3000,
+        })
+        const consumer = client.consumer(INPUT)
+        const afterSends = (): unknown =>
+          pick(8) === 0 ? fail() : sleep(process.ports.clock, pick(100))
+        const handle = (records: readonly ConsumerRecord[]): Promise<unknown> =>
+          copy(producer, consumer, records, afterSends).then(() => commits++)
+        const loop = async (): Promise<void> => {
+          let records: ConsumerRecord[] = []
+          for await (const record of consumer) {
+            if (records.push(record) < 1 + pick(6)) continue
+            await handle(records).catch((error: unknown) => {
+              if (!isExpected(error)) throw error
+            })
+            records = []
+          }
+        }
+        loop().catch((error: unknown) => unexpected.push(error))
+        return process
+      }
+      const workers = numbers(2).map(start)
+      for (const round of numbers(12)) {
+        await rig.write('t', 4, 10)
+        await rig.pause(pick(600))
+        const slot = pick(2)
+        const worker = workers[slot] ?? assert.fail()
+        const host = hosts[slot] ?? assert.fail()
+        const fault = pick(5)
+        if (fault === 0) {
+          worker.kill()
+          workers[slot] = start(slot)
+        } else if (fault === 1) await rig.startBroker()
+        else if (fault === 2) worker.pause()
+        else if (fault === 3) network.cut('broker', host)
+        else network.cut(host, 'broker')
+        if (round === 5) await rig.client.admin().splitRange('out', 0)
+        await rig.pause(pick(5000))
+        if (fault === 2) worker.resume()
+        network.heal('broker', host)
+        network.heal(host, 'broker')
+      }
+      await rig.pause(5000)
+      for (const worker of workers) worker.kill()
+      assert.deepEqual(unexpected, [])
+      assert.ok(commits > 20, `${commits} commits`)
+      await assertCopiedOnce(rig, 4, 120)
+    }))
