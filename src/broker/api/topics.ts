@@ -87,6 +87,13 @@ export interface TopicsApi {
    * leader or quorum. A request for n topics may get figures that are n milliseconds old.
    */
   usage(context: RequestContext, topicIds: readonly TopicId[]): Promise<readonly TopicUsage[]>
-  /** By partition, for display. Unlike `findOffsets`, it gives null instead of waiting for a leader. */
-  endOffsets(context: RequestContext, topicId: TopicId): Promise<readonly (number | null)[]>
+  /**
+   * By partition, for display. Unlike `findOffsets`, it gives null instead of waiting for a leader.
+   * `forLag` leaves out open transactions and trailing markers.
+   */
+  endOffsets(
+    context: RequestContext,
+    topicId: TopicId,
+    options?: { readonly forLag: boolean },
+  ): Promise<readonly (number | null)[]>
 }

@@ -59,7 +59,9 @@ export const FIND_OFFSET = {
       ...ISOLATION,
     }),
   ),
-  response: json(z.object({ offset: z.number(), timestamp: z.number() })),
+  response: json(
+    z.object({ offset: z.number(), timestamp: z.number(), recordsEnd: z.number().exactOptional() }),
+  ),
 }
 
 /** From a replica of the open segment: where to find the aborts of [from, to). Needs feature level 2. */

@@ -74,7 +74,7 @@ export class GroupLagMeter {
       for (const [at, { offset }] of chunk.entries()) {
         const end = ends[at]
         if (end === undefined || end instanceof EastGuardError) return undefined
-        lag += Math.max(0, end.offset - offset)
+        lag += Math.max(0, (end.recordsEnd ?? end.offset) - offset)
       }
     }
     return lag

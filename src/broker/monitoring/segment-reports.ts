@@ -26,10 +26,14 @@ const REPORT = z.object({
 })
 export type SegmentReport = z.infer<typeof REPORT>
 
+/** `records` gives each partition's end before its open transactions and trailing markers. */
+const ENDS = z.enum(['each', 'records', 'sum'])
+export type EndsWanted = z.infer<typeof ENDS>
+
 const KEY = z.object({ topicId: JSON_TOPIC_ID, range: z.number(), segment: z.number() })
 const SEGMENTS = {
   name: 'monitor.segments',
-  request: json(z.object({ keys: z.array(KEY), ends: z.enum(['each', 'sum']) })),
+  request: json(z.object({ keys: z.array(KEY), ends: ENDS })),
   response: json(z.array(REPORT.nullable())),
 }
 
@@ -52,8 +56,8 @@ export class SegmentReports {
     this.deps = deps
     deps.calls.register(SEGMENTS, ({ keys, ends }) =>
       keys.map((key) => {
-        const report = this.localReport(key)
-        if (report?.ends === undefined || ends === 'each') return report ?? null
+        const report = this.localReport(key, ends)
+        if (report?.ends === undefined || ends !== 'sum') return report ?? null
         return { bytes: report.bytes, ends: [report.ends.reduce((sum, end) => sum + end, 0)] }
       }),
     )
@@ -62,7 +66,7 @@ export class SegmentReports {
   /** Leaves out the segments that no broker could report. */
   async collect(
     wanted: readonly WantedSegment[],
-    ends: 'each' | 'sum',
+    ends: EndsWanted,
   ): Promise<ReadonlyMap<Segment, SegmentReport>> {
     const byNode = new Map(this.reporters().map((node) => [node, [] as WantedSegment[]]))
     for (const each of wanted) {
@@ -98,18 +102,23 @@ export class SegmentReports {
       .filter((node) => recordedLevel(context.metadata, node) >= FEATURE_LEVEL_2)
   }
 
-  private localReport(key: SegmentKey): SegmentReport | undefined {
+  private localReport(key: SegmentKey, wanted: EndsWanted): SegmentReport | undefined {
     const { context, runtimes } = this.deps
     const topic = runtimes.topicOf(key.topicId)
     const range = topic && rangeByNumber(topic, key.range)
     const segment = range && segmentByNumber(range, key.segment)
     const log = context.store.find(key)
-    if (segment === undefined || log?.damage !== undefined) return undefined
+    if (range === undefined || segment === undefined || log?.damage !== undefined) return undefined
     if (segment.state === 'sealed')
       return log !== undefined && log.end === segment.endEntry ? { bytes: log.bytes } : undefined
     const replica = runtimes.get(key.topicId)?.replicaOfRange(key.range)
     if (replica === undefined || !this.knowsEnd(replica)) return undefined
-    const ends = log === undefined ? segment.firstOffsets : replica.state?.committedOffsets()
+    const { state } = replica
+    const all = log === undefined ? segment.firstOffsets : state?.committedOffsets()
+    const ends =
+      wanted === 'records'
+        ? all?.map((end, i) => state?.recordsEnd(range.firstPartition + i) ?? end)
+        : all
     return ends && { bytes: log?.bytes ?? 0, ends }
   }
 

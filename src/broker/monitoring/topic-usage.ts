@@ -11,7 +11,7 @@ import { storageNumber } from '../../model/segment/key.ts'
 import type { TopicUsage } from '../../model/topic/usage.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import type { SegmentReport, SegmentReports, WantedSegment } from './segment-reports.ts'
+import type { EndsWanted, SegmentReport, SegmentReports, WantedSegment } from './segment-reports.ts'
 
 /** A request for more topics accepts older figures, which bounds the work per second. */
 const AGE_MS_PER_TOPIC = 1
@@ -77,9 +77,9 @@ export class TopicUsageMeter {
     return topicIds.map((id) => this.measured.get(id)?.usage ?? UNKNOWN)
   }
 
-  async endOffsets(topic: Topic): Promise<(number | null)[]> {
+  async endOffsets(topic: Topic, ends: Exclude<EndsWanted, 'sum'>): Promise<(number | null)[]> {
     const open = unrecordedSegments(topic).filter(({ segment }) => segment.state === 'open')
-    const reports = await this.reports.collect(open, 'each')
+    const reports = await this.reports.collect(open, ends)
     return topic.active.flatMap((range): readonly (number | null)[] => {
       const segment = openOf(range) as Segment
       return reports.get(segment)?.ends ?? segment.firstOffsets.map(() => null)

@@ -13,7 +13,10 @@ export async function latestOffset(cursor: Cursor): Promise<FoundOffset> {
   const offset = await cursor.highWatermark()
   const { latestOffsetError } = cursor
   if (latestOffsetError !== undefined) throw latestOffsetError
-  return { offset, timestamp: -1 }
+  const { runtime, partition } = cursor
+  const transactions = runtime.replicaOf(partition)?.state?.transactionsOf(partition)
+  const recordsEnd = transactions?.beforeMarkers(offset) ?? offset
+  return { offset, timestamp: -1, ...(recordsEnd < offset && { recordsEnd }) }
 }
 
 export async function earliestOffset(cursor: Cursor): Promise<FoundOffset> {

@@ -19,6 +19,8 @@ export interface FoundOffset {
   readonly offset: number
   /** The record's timestamp for a lookup by time; otherwise -1. */
   readonly timestamp: number
+  /** For the latest offset, if transaction markers precede it: the first of them. Lag counts up to here. */
+  readonly recordsEnd?: number
 }
 
 interface SearchPorts {

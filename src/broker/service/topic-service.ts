@@ -67,8 +67,11 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
     resolvePolicy: (_context, policy) => creator.policyOf(policy),
     list: (_context, page) => deps.topicList.read(page),
     usage: (_context, topicIds) => deps.topicUsage.usage(topicIds),
-    endOffsets: async (_context, topicId) =>
-      await deps.topicUsage.endOffsets(findKnown(metadata, { topicId })),
+    endOffsets: async (_context, topicId, options) =>
+      await deps.topicUsage.endOffsets(
+        findKnown(metadata, { topicId }),
+        options?.forLag ? 'records' : 'each',
+      ),
   }
 }
 

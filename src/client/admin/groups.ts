@@ -4,9 +4,11 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/timing.ts'
 import { groupActive, positionKey, unknownGroup } from '../../core/offsets/rules.ts'
 import { checkGroupName } from '../../model/group/name.ts'
-import type { CommittedOffset, GroupOffsets } from '../../model/group/offsets.ts'
+import type { CommittedOffset, GroupOffsets, TopicPartition } from '../../model/group/offsets.ts'
 import * as wire from '../../wire/native/groups.ts'
+import { listRecordEnds } from '../../wire/native/records.ts'
 import type { Cluster } from '../network/cluster.ts'
+import { inRequests } from '../network/route.ts'
 import { fetchOffsets } from '../offsets/committed.ts'
 import { offsetsAt, outOfRange } from '../offsets/lookup.ts'
 import {
@@ -55,16 +57,51 @@ async function progress(
     .then((route) => offsetsAt(cluster, route, partitions, 'latest', deadline))
     .catch((error: unknown) => {
       // One unavailable topic must not hide the rest of the group.
-      if (error instanceof EastGuardError && !['ABORTED', 'CLOSED'].includes(error.code)) return []
+      if (isPartial(error)) return []
       throw error
     })
+  const behind = partitions.flatMap((partition, i) => {
+    const commit = commits.get(partition)
+    return commit !== undefined && commit.offset < (ends[i]?.offset ?? 0) ? commit : []
+  })
+  const recordEnds = await recordEndsOf(cluster, behind, deadline)
   return partitions.map((partition, i) => {
     const { offset: committed = null, metadata = '' } = commits.get(partition) ?? {}
     const end = ends[i]?.offset ?? null
-    const lag = committed === null || end === null ? null : Math.max(0, end - committed)
+    const lag =
+      committed === null || end === null
+        ? null
+        : Math.max(0, Math.min(end, recordEnds.get(partition) ?? end) - committed)
     const memberId = owners.get(partition) ?? null
     return { topic, partition, committed, metadata, end, lag, memberId }
   })
+}
+
+/** By partition: the end before trailing transaction markers, where a broker can tell. */
+async function recordEndsOf(
+  cluster: Cluster,
+  all: readonly TopicPartition[],
+  deadline: Deadline,
+): Promise<Map<number, number>> {
+  const ends = new Map<number, number>()
+  try {
+    for (const partitions of inRequests(all)) {
+      const found = await cluster.call('measuring lag', listRecordEnds, { partitions }, deadline)
+      for (const [i, { partition }] of partitions.entries()) {
+        const end = found.partitions[i]
+        if (end !== undefined && end.error === undefined) ends.set(partition, end.offset)
+      }
+    }
+  } catch (error) {
+    // A broker of 0.1.0 lacks the operation, and its cluster has no markers.
+    if (!isPartial(error)) throw error
+  }
+  return ends
+}
+
+/** Whether the rest of a description can still be returned. */
+function isPartial(error: unknown): boolean {
+  return error instanceof EastGuardError && !['ABORTED', 'CLOSED'].includes(error.code)
 }
 
 export async function resetOffsets(

@@ -1,6 +1,7 @@
 // Metadata lookups: a partition's active range and the segment that holds an offset. An offset
 // before a range's first segment is looked up in its parent range [I11].
 
+import { countWhere } from '../../base/binary-search.ts'
 import { GENERATION_BASE, type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import type { Range, Segment, Topic } from './types.ts'
 
@@ -126,16 +127,4 @@ function parentOf(topic: Topic, range: Range, partition: number): Range | undefi
     if (partition >= parent.firstPartition && partition < parent.endPartition) return parent
   }
   return undefined
-}
-
-/** Binary search for the first index at which `before` is false, or `length`. */
-function countWhere(length: number, before: (index: number) => boolean): number {
-  let low = 0
-  let high = length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (before(middle)) low = middle + 1
-    else high = middle
-  }
-  return low
 }

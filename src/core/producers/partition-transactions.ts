@@ -4,8 +4,9 @@
 // is kept, so the section grows by 16 bytes per page. Finding the aborts of any records needs this
 // section and the few pages that it names.
 //
-//   i64 floor, list of open transactions, list of recent aborts, list of pages
+//   i64 floor, span of the latest markers, list of open transactions, list of recent aborts, list of pages
 
+import { countWhere } from '../../base/binary-search.ts'
 import type { ByteWriter } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
 import type { Steps } from '../../base/steps.ts'
@@ -45,6 +46,7 @@ type Page = s.ValueOf<typeof PAGE>
 
 const SECTION = s.struct({
   floor: s.u53,
+  markers: s.struct({ from: s.u53, to: s.u53 }),
   open: s.list(OPEN),
   recent: s.list(ABORT),
   pages: s.list(PAGE),
@@ -61,6 +63,8 @@ export interface AbortIndex {
 
 export class PartitionTransactions implements StateSection {
   private floor = 0
+  /** The offsets of the latest consecutive markers. */
+  private markers = { from: 0, to: 0 }
   /** By producer id, oldest first. */
   private readonly byProducer = new Map<number, OpenTransaction>()
   private recent: Abort[] = []
@@ -69,6 +73,7 @@ export class PartitionTransactions implements StateSection {
   constructor(stored?: s.ValueOf<typeof SECTION>) {
     if (stored === undefined) return
     this.floor = stored.floor
+    this.markers = stored.markers
     for (const open of stored.open) this.byProducer.set(open.producerId, open)
     this.recent = [...stored.recent]
     this.pages = [...stored.pages]
@@ -81,6 +86,12 @@ export class PartitionTransactions implements StateSection {
   /** The transaction that sets the last stable offset. */
   get oldest(): OpenTransaction | undefined {
     return this.byProducer.size === 0 ? undefined : this.byProducer.values().next().value
+  }
+
+  /** `end`, moved back over the markers that precede it. */
+  beforeMarkers(end: number): number {
+    const { from, to } = this.markers
+    return end > from && end <= to ? from : end
   }
 
   get encodedBytes(): number {
@@ -105,6 +116,7 @@ export class PartitionTransactions implements StateSection {
     if (isMarker(batch)) {
       const { commit, index } = decodeMarker(batch)
       this.byProducer.delete(id)
+      this.markers = { from: this.beforeMarkers(baseOffset), to: baseOffset + 1 }
       if (open !== undefined && !commit)
         this.recent.push({
           producerId: id,
@@ -153,17 +165,12 @@ export class PartitionTransactions implements StateSection {
   }
 
   private firstPageFrom(offset: number): number {
-    let [low, high] = [0, this.pages.length]
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if ((this.pages[middle] as Page).offset < offset) low = middle + 1
-      else high = middle
-    }
-    return low
+    return countWhere(this.pages.length, (i) => (this.pages[i] as Page).offset < offset)
   }
 
   digest(): number {
     let hash = mix(mix(mix(0, this.floor), this.pages.length), this.pages.at(-1)?.offset ?? 0)
+    hash = mix(mix(hash, this.markers.from), this.markers.to)
     for (const open of this.byProducer.values())
       hash = mix(mix(hash, open.producerId), open.firstOffset)
     for (const abort of this.recent) hash = mix(mix(hash, abort.firstOffset), abort.markerOffset)
@@ -171,8 +178,8 @@ export class PartitionTransactions implements StateSection {
   }
 
   *encode(w: ByteWriter): Steps<void> {
-    const { floor, recent, pages } = this
-    SECTION.write(w, { floor, open: [...this.byProducer.values()], recent, pages })
+    const { floor, markers, recent, pages } = this
+    SECTION.write(w, { floor, markers, open: [...this.byProducer.values()], recent, pages })
     if (this.encodedBytes > STEP_BYTES) yield
   }
 }

@@ -166,6 +166,12 @@ export class RangeState {
     return this.transactionsOf(partition)?.oldest?.firstOffset ?? this.committedOffset(partition)
   }
 
+  /** The stable offset, moved back over the markers that precede it. */
+  recordsEnd(partition: number): number {
+    const end = this.stableOffset(partition)
+    return this.transactionsOf(partition)?.beforeMarkers(end) ?? end
+  }
+
   /** Checks a batch. Allocates only for a duplicate. */
   check(partition: number, batch: Uint8Array, anyFirstSequence: boolean = false): Verdict {
     const id = producerId(batch)

@@ -12,6 +12,8 @@ interface TopicEnds {
   readonly topic: TopicView
   /** By partition. */
   readonly ends: readonly (number | null)[]
+  /** Where lag ends, if that is earlier: before trailing transaction markers. */
+  readonly recordEnds?: readonly (number | undefined)[]
 }
 
 /** Undefined for a deleted topic, or one that the caller may not see. An assignment can name both. */
@@ -34,6 +36,9 @@ export function currentEnds({ api, context }: Call): EndLookup {
     return {
       topic,
       ends: found.map((each) => (each instanceof EastGuardError ? null : each.offset)),
+      recordEnds: found.map((each) =>
+        each instanceof EastGuardError ? undefined : each.recordsEnd,
+      ),
     }
   }
 }
@@ -44,7 +49,12 @@ export function reportedEnds({ api, context }: Call): EndLookup {
   const lookUp: EndLookup = async (name) => {
     if (!api.access.allows(context, { operation: 'describe', resource: 'topic', name })) return
     const topic = api.topics.local(context, { name })
-    return topic && { topic, ends: await api.topics.endOffsets(context, topic.topicId) }
+    return (
+      topic && {
+        topic,
+        ends: await api.topics.endOffsets(context, topic.topicId, { forLag: true }),
+      }
+    )
   }
   return (name) => {
     const result = known.get(name) ?? lookUp(name)
@@ -58,7 +68,10 @@ export function commitsOf(group: GroupOffsets | undefined, name: string): Map<nu
   return new Map(commits?.map(({ partition, offset }) => [partition, offset]))
 }
 
-function partitionsIn(group: GroupOffsets, { topic, ends }: TopicEnds): ApiGroupPartition[] {
+function partitionsIn(
+  group: GroupOffsets,
+  { topic, ends, recordEnds }: TopicEnds,
+): ApiGroupPartition[] {
   const commits = commitsOf(group, topic.name)
   const owners = new Map<number, string>()
   for (const { memberId, assignment } of group.members) {
@@ -76,7 +89,10 @@ function partitionsIn(group: GroupOffsets, { topic, ends }: TopicEnds): ApiGroup
       committed,
       start: topic.logStartOffsets[partition] ?? 0,
       end,
-      lag: hasLag && end !== null && committed !== null ? Math.max(0, end - committed) : null,
+      lag:
+        hasLag && end !== null && committed !== null
+          ? Math.max(0, (recordEnds?.[partition] ?? end) - committed)
+          : null,
       memberId: owners.get(partition) ?? null,
     }
   })

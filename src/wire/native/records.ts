@@ -37,6 +37,13 @@ export const resumeSearch = {
   response: listOffsets.response,
 }
 
+/** The latest offsets before trailing transaction markers, or -1 after an error. Any broker answers. */
+export const listRecordEnds = {
+  operation: OPERATION.LIST_RECORD_ENDS,
+  request: s.struct({ partitions: partitionList({ topicId: TOPIC_ID, partition: s.u32 }) }),
+  response: s.struct({ partitions: s.list(s.struct({ error: STATUS, offset: s.i64 })) }),
+}
+
 /** The stored batches of an unanswered PRODUCE on the same connection. */
 export const produceProgress = {
   operation: OPERATION.PRODUCE_PROGRESS,

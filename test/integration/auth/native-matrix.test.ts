@@ -43,6 +43,7 @@ import {
   compactTopic,
   deleteRecords,
   listOffsets,
+  listRecordEnds,
   resumeSearch,
 } from '../../../src/wire/native/records.ts'
 import {
@@ -187,6 +188,12 @@ const CASES: Partial<Record<OperationName, Case>> = {
   LIST_OFFSETS: needing(
     ['describe topic'],
     listOffsets,
+    (t) => ({ partitions: first(t) }),
+    partitionError,
+  ),
+  LIST_RECORD_ENDS: needing(
+    ['describe topic'],
+    listRecordEnds,
     (t) => ({ partitions: first(t) }),
     partitionError,
   ),

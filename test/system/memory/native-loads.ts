@@ -99,6 +99,9 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
       compressed: () => frame(records.listOffsets, { partitions: seeks(bomb) }),
       headers: () => frame(records.listOffsets, { partitions: seeks(headers) }),
     },
+    LIST_RECORD_ENDS: one(records.listRecordEnds, () => ({
+      partitions: times(REQUEST_PARTITIONS_MAX, () => ({ topicId: wide, partition: 0 })),
+    })),
     RESUME_SEARCH: one(records.resumeSearch, () => ({
       partitions: unread.map((position) => ({ ...position, at: 0, fromSegment: 2 ** 40 })),
     })),

@@ -10,6 +10,7 @@ import {
   deleteRecords,
   type ListedOffset,
   listOffsets,
+  listRecordEnds,
   resumeSearch,
 } from '../../../wire/native/records.ts'
 import { statusOf } from '../../../wire/native/redirect.ts'
@@ -18,6 +19,17 @@ import { type HandlerEntry, handler } from './handler.ts'
 export const RECORD_HANDLERS: readonly HandlerEntry[] = [
   handler(listOffsets, (api, context, { partitions }) => findOffsets(api, context, partitions)),
   handler(resumeSearch, (api, context, { partitions }) => findOffsets(api, context, partitions)),
+  handler(listRecordEnds, async (api, context, { partitions }) => {
+    const queries = partitions.map((each): OffsetQuery => ({ ...each, at: 'latest' }))
+    const found = await api.records.findOffsets({ ...context, routing: 'remote-reads' }, queries)
+    return {
+      partitions: found.map((end) =>
+        end instanceof EastGuardError
+          ? { error: end.code, offset: -1 }
+          : { error: undefined, offset: end.recordsEnd ?? end.offset },
+      ),
+    }
+  }),
   handler(deleteRecords, async (api, context, { topicId, partitions }) => ({
     partitions: await api.topics.deleteRecords(context, { topicId }, partitions),
   })),

@@ -2,6 +2,7 @@
 
 import fc from 'fast-check'
 import { TRANSACTION_PHASES } from '../../../../src/model/transaction/types.ts'
+import { listRecordEnds } from '../../../../src/wire/native/records.ts'
 import * as wire from '../../../../src/wire/native/transactions.ts'
 import type { MessageCase } from './messages.ts'
 
@@ -17,6 +18,22 @@ const summary = fc.record({
 })
 
 export const TRANSACTION_MESSAGES: readonly MessageCase[] = [
+  {
+    name: 'LIST_RECORD_ENDS',
+    message: listRecordEnds,
+    request: fc.record({
+      partitions: fc.array(fc.record({ topicId, partition: fc.nat() }), { maxLength: 2 }),
+    }),
+    response: fc.record({
+      partitions: fc.array(
+        fc.record({
+          error: fc.constantFrom(undefined, 'UNKNOWN_TOPIC'),
+          offset: fc.maxSafeInteger(),
+        }),
+        { maxLength: 2 },
+      ),
+    }),
+  },
   {
     name: 'INIT_TRANSACTIONS',
     message: wire.initTransactions,

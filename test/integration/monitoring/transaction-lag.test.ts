@@ -1,0 +1,49 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { ApiGroup, ApiGroupStatus } from '../../../src/model/http-api.ts'
+import { driven } from '../../unit/ports/support.ts'
+import { SecuredCluster } from '../auth/support.ts'
+import { HttpClient, WITH_HTTP } from '../listeners/http/client.ts'
+
+test('markers at the end of a partition are not lag, in the SDK, over HTTP and in the metric', async (t) => {
+  const cluster = new SecuredCluster()
+  const { mock } = t.mock.method(cluster.world, 'process')
+  await driven(cluster.world.clock, async () => {
+    await Promise.all([0, 1, 2].map((i) => cluster.start(i, undefined, WITH_HTTP)))
+    const client = cluster.client()
+    const admin = client.admin()
+    await admin.createTopic('t', { policy: { partitions: 2 } })
+    const lags = async (): Promise<unknown[]> => {
+      await cluster.pause(30_000)
+      const texts = await Promise.all(
+        mock.calls.map(async ({ result }) => await result?.ports.metrics.render()),
+      )
+      const found: unknown[] = [
+        (await admin.describeGroup('g')).lag,
+        Number(/group_lag_records\{group="g"\} (\d+)/.exec(texts.join())?.[1]),
+      ]
+      for (const broker of [0, 1, 2]) {
+        const http = new HttpClient(cluster, {}, broker)
+        const { items } = await http.ok<{ items: { status?: ApiGroupStatus }[] }>(
+          'GET /v1/groups?status=true',
+        )
+        found.push(items[0]?.status?.lag, (await http.ok<ApiGroup>('GET /v1/groups/g')).lag)
+      }
+      return [...new Set(found)]
+    }
+    const record = { topic: 't', partition: 1, value: 'v' }
+    const [outer, inner] = ['a', 'b'].map((transactionalId) => client.producer({ transactionalId }))
+    await outer?.transaction(async (tx) => {
+      await tx.send(record)
+      await inner?.transaction((other) => other.send(record))
+    })
+    await admin.resetOffsets('g', { offset: 2 }, { topic: 't', partitions: [1] })
+    assert.equal((await admin.describeGroup('g')).partitions[0]?.end, 4)
+    assert.deepEqual(await lags(), [0])
+    await admin.splitRange('t', 0)
+    await admin.resetOffsets('g', { offset: 1 }, { topic: 't', partitions: [1] })
+    assert.deepEqual(await lags(), [1])
+    await client.producer().send(record)
+    assert.deepEqual(await lags(), [4])
+  })
+})
