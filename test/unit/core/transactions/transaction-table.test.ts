@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { utf8 } from '../../../../src/base/bytes.ts'
 import { ByteReader, ByteWriter } from '../../../../src/base/cursor.ts'
 import { runStepsSync } from '../../../../src/base/steps.ts'
 import {
@@ -8,6 +9,7 @@ import {
 } from '../../../../src/core/transactions/commands.ts'
 import { TransactionTable } from '../../../../src/core/transactions/transaction-table.ts'
 import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
+import { USER_HEADER } from '../../../../src/model/group/shares.ts'
 import { topicId } from '../../../../src/model/ids.ts'
 import type { Entry } from '../../../../src/model/segment/entry.ts'
 import type { ProducerEpoch } from '../../../../src/model/transaction/types.ts'
@@ -31,23 +33,27 @@ class Log {
     return { producerId: this.header.producerId, epoch: this.header.epoch }
   }
 
-  apply(command: TransactionCommand) {
+  apply(command: TransactionCommand, user?: string) {
     const builder = new BatchBuilder()
-    builder.append(null, encodeCommand(command, 0))
+    const headers = user === undefined ? [] : [{ key: utf8(USER_HEADER), value: utf8(user) }]
+    builder.append(null, encodeCommand(command, 0), headers)
     return this.table.apply({ batch: builder.finish(), baseOffset: this.offset++ } as Entry)?.code
   }
 
-  init(resume?: ProducerEpoch, id = transactionalId) {
+  init(resume?: ProducerEpoch, id = transactionalId, user?: string) {
     const version = this.table.all.get(id)?.header.version ?? 0
     const spareProducerId = this.spare++
-    return this.apply({
-      type: 'init',
-      transactionalId: id,
-      timeoutMs: 1000,
-      resume,
-      version,
-      spareProducerId,
-    })
+    return this.apply(
+      {
+        type: 'init',
+        transactionalId: id,
+        timeoutMs: 1000,
+        resume,
+        version,
+        spareProducerId,
+      },
+      user,
+    )
   }
 
   add(producer: ProducerEpoch, partitions = [partition(0)]) {
@@ -154,4 +160,19 @@ test('a full table refuses new ids, lets its transactions run, and survives a sn
   assert.equal(log.table.digest(), digest)
   assert.equal(log.table.open.get(transactionalId)?.partitions.size, 10_000)
   assert.equal(log.end(producer, true, true), undefined)
+})
+
+test("added partitions count towards the share of the id's user, and leave room for others", () => {
+  const log = new Log()
+  const most = Array.from({ length: 10_000 }, (_, number) => partition(number))
+  const addMost = (id: string) => {
+    const { producerId, epoch } = log.table.all.get(id)?.header ?? assert.fail()
+    return log.apply({ type: 'add', transactionalId: id, producerId, epoch, partitions: most })
+  }
+  // Each transaction takes 200 kB, and the share is two thirds of 6 MiB.
+  const ids = Array.from({ length: 21 }, (_, number) => `greedy-${number}`)
+  for (const id of ids) assert.equal(log.init(undefined, id, 'greedy'), undefined)
+  assert.deepEqual(ids.map(addMost), [...Array.from({ length: 20 }), 'TRANSACTION_LIMIT'])
+  assert.equal(log.init(undefined, 'modest', 'modest'), undefined)
+  assert.equal(addMost('modest'), undefined)
 })
