@@ -29,20 +29,94 @@ export const COMBINED_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: "a leader does not check that a first batch's partition is in the transaction",
+    seed: 1,
     file: 'src/broker/transactions/coordinator.js',
     find: 'return verify(state, producer, partitions);',
     replace: 'return (state?.header.version ?? 0) + 1;',
   },
   {
     name: 'compaction keeps aborted records',
+    seed: 1,
     file: 'src/broker/compaction/job.js',
     find: 'committedEntries(entries, outcomes)',
     replace: 'committedEntries(entries, { ...outcomes, aborts: [] })',
   },
   {
     name: 'a split drops open transactions and aborts',
+    seed: 1,
     file: 'src/core/producers/sections.js',
     find: 'if (partition < from || partition >= to)\n                continue;',
     replace: 'if (partition < from || partition >= to || type.id === 4) continue;',
+  },
+  {
+    name: 'markers are sent before the prepare record commits',
+    seed: 2,
+    file: 'src/broker/transactions/coordinator.js',
+    find: 'await this.append(command, user);',
+    replace: `let isFirstRound = command.type === 'end';
+      const once = () => [isFirstRound, (isFirstRound = false)][0];
+      const header = { ...change.header, serial: state?.header.serial };
+      void sendMarkers(this.deps, { partitions: new Map(), ...state, header }, once);
+      await this.append(command, user);`,
+  },
+  {
+    name: 'a new coordinator completes a transaction without resending its markers',
+    seed: 1,
+    file: 'src/broker/transactions/deadlines.js',
+    find: 'if (isEnding(phase))\n                coordinator.finish(state);',
+    replace: `if (isEnding(phase)) {
+        const { transactionalId, serial } = state.header;
+        if (!coordinator.endings.has(transactionalId))
+          await coordinator.append({ type: 'complete', transactionalId, serial });
+      }`,
+  },
+  {
+    name: 'a new coordinator resends markers only when the id is used again',
+    seed: 1,
+    file: 'src/broker/transactions/deadlines.js',
+    find: 'if (isEnding(phase))\n                coordinator.finish(state);',
+    replace: 'if (isEnding(phase)) continue;',
+  },
+  {
+    name: 'a fetch does not list an abort whose marker is in a later segment or fetch',
+    seed: 1,
+    file: 'src/broker/read/committed.js',
+    find: 'met.has(each) || markers.has(each.markerOffset)',
+    replace: 'markers.has(each.markerOffset)',
+  },
+  {
+    name: "a listed abort covers the producer's earlier transactions too",
+    seed: 1,
+    file: 'src/broker/read/committed.js',
+    find: 'aborts: aborts.sort(',
+    replace: 'aborts: aborts.map((each) => ({ ...each, firstOffset: 0 })).sort(',
+  },
+  {
+    name: 'an abort two pages after its records is not listed',
+    seed: 10,
+    file: 'src/core/producers/partition-transactions.js',
+    find: '(this.pages[at - 1]?.laterFrom ?? 0) >= to',
+    replace: '(this.pages[at - 1]?.offset ?? 0) >= to',
+  },
+  {
+    name: 'an abort in a page after its records is not listed',
+    seed: 2,
+    file: 'src/core/producers/partition-transactions.js',
+    find: '(this.pages[at - 1]?.laterFrom ?? 0) >= to',
+    replace: 'this.pages[at].offset >= to',
+  },
+  {
+    name: 'a group with pending offsets is served as stable',
+    seed: 1,
+    file: 'src/core/offsets/offset-store.js',
+    find: 'Array.from(this.pending.of(group), ',
+    replace: 'Array.from([], ',
+  },
+  {
+    name: "an old epoch's EndTxn is accepted",
+    seed: 1,
+    file: 'src/core/transactions/rules.js',
+    find: 'checkProducer(header, command);\n    const prepared',
+    replace: 'const prepared',
   },
 ]

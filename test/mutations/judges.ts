@@ -59,6 +59,7 @@ export async function findIn(
   dir: string,
   judge: Judge,
   seeds?: number,
+  recordedSeed?: number,
 ): Promise<Finding | undefined> {
   if ('file' in judge) {
     const flags = ['--test-reporter=tap', `--test-name-pattern=${judge.test}`]
@@ -66,7 +67,10 @@ export async function findIn(
     const failed = await firstFailure([...flags, join(dir, judge.file)], FAILED_TEST)
     return failed && { by: judge.file, what: failed[0].trim() }
   }
-  const failed = await firstFailure(seedsOf(dir, judge, 1, seeds ?? judge.seeds), FAILED_SEED)
+  const search = (first: number, count: number): Promise<RegExpExecArray | undefined> =>
+    firstFailure(seedsOf(dir, judge, first, count), FAILED_SEED)
+  const recorded = recordedSeed === undefined ? undefined : await search(recordedSeed, 1)
+  const failed = recorded ?? (await search(1, seeds ?? judge.seeds))
   if (failed === undefined) return undefined
   const seed = Number(failed[1])
   await mustPass(seedsOf(UNCHANGED, judge, seed, 1), FAILED_SEED)

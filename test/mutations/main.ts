@@ -28,7 +28,7 @@ async function tryIn(
     const path = join(dir, edit.file)
     await writeFile(path, mutate(await readFile(path, 'utf8'), edit, mutation.name))
   }
-  const found = await findIn(dir, mutation.judge, seeds)
+  const found = await findIn(dir, mutation.judge, seeds, mutation.seed)
   for (const { file } of edits) await cp(join('build', file), join(dir, file))
   return found
 }

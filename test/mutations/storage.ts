@@ -14,6 +14,8 @@ export interface Mutation extends Edit {
   readonly name: string
   /** For a rule that stands in several places. */
   readonly also?: Edit | readonly Edit[]
+  /** A seed with which its simulator has found it. It is tried before the others. */
+  readonly seed?: number
 }
 
 export interface JudgedMutation extends Mutation {

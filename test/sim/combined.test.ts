@@ -25,6 +25,11 @@ const IN_SOME_RUNS = [
   'runs with small pools',
   'committed transactions',
   'aborted transactions',
+  'skipped aborted batches',
+  'fetched pages of aborts',
+  'unstable offsets',
+  'commits that race with a successor',
+  'commits that race with a crash',
 ]
 
 test('consumers miss only records that the topic policy removes, and expired data is deleted', async () => {

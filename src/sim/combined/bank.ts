@@ -1,20 +1,23 @@
 // Transactions in the combined scenario. Tellers move money between two topics while successors fence
 // them, and readers check what is visible against the tellers' history.
 
-import { fromUtf8 } from '../../base/bytes.ts'
 import { type Prng, prng } from '../../base/prng.ts'
 import type { Admin, Client } from '../../client/api.ts'
 import { TRANSACTIONS_TOPIC } from '../../model/topic/system-topics.ts'
+import type { Brokers } from './brokers.ts'
+import { CommittedConsumer, type Pair, pairOf } from './committed-consumer.ts'
 import { type Context, expected, retry, type Workload } from './context.ts'
 import { Resizer } from './resizer.ts'
+import type { Step } from './step.ts'
 import {
   BANK_PARTITIONS,
+  BANK_TOPICS,
   LATEST_TOPIC,
-  LEDGERS,
   Teller,
   type TellerPlan,
   type Transfer,
 } from './teller.ts'
+import { TransactionRaces } from './transaction-races.ts'
 
 const TELLERS: readonly TellerPlan[] = [
   { name: 'north', raisesEpoch: false },
@@ -22,11 +25,12 @@ const TELLERS: readonly TellerPlan[] = [
   { name: 'east', raisesEpoch: true },
 ]
 const POLICY = { partitions: BANK_PARTITIONS, retentionMs: -1, segmentEntries: 40 }
+const POLL_MS_MAX = 400
+const REREAD_MS = 5000
 const PROCESS_MS_MAX = 15_000
 /** Written after the tellers have stopped. An open transaction would hide it. */
 const END_KEY = 'end'
-
-type Pair = readonly [key: string, value: string]
+const NATIVE = 'a native reader'
 
 export class Bank implements Workload {
   private readonly context: Context
@@ -36,29 +40,62 @@ export class Bank implements Workload {
   private readonly transfers: Transfer[] = []
   private readonly tellers: Teller[] = []
   private readonly running: Promise<unknown>[] = []
+  private readonly races: TransactionRaces
+  /** Follows the end of each partition. */
+  private readonly follower: CommittedConsumer
+  /** Reads from the start, again and again. */
+  private readonly rereader: CommittedConsumer
   private opened: Promise<void> | undefined
   private scans = 0
   private isStopped = false
 
-  constructor(context: Context, clients: readonly Client[]) {
+  constructor(context: Context, brokers: Brokers, clients: readonly Client[]) {
     this.context = context
     this.clients = clients
     this.admin = (clients[0] as Client).admin()
     this.rng = prng(context.plan.seed ^ 0x7a11e7)
+    this.races = new TransactionRaces(context, brokers, this.newRng(), (plan) =>
+      this.newTeller(plan),
+    )
+    this.follower = this.newConsumer('kafka-follower')
+    this.rereader = this.newConsumer('kafka-rereader')
   }
 
   start(): void {
     this.opened = this.open()
   }
 
+  take(step: Step): void {
+    if (step.kind !== 'fence' && step.kind !== 'crash' && step.kind !== 'aborts') return
+    this.running.push(Promise.resolve(this.opened).then(() => this.races.run(step)))
+  }
+
+  private newRng(): Prng {
+    return prng(this.rng.below(2 ** 30))
+  }
+
+  private newTeller(plan: TellerPlan): Teller {
+    const teller = new Teller(this.context, plan, this.newRng(), this.transfers)
+    teller.isStopped = this.isStopped
+    this.tellers.push(teller)
+    return teller
+  }
+
+  private newConsumer(name: string): CommittedConsumer {
+    return new CommittedConsumer(this.context, name, this.newRng(), (topic, pair) =>
+      this.checkRecord(name, topic, pair),
+    )
+  }
+
   private async open(): Promise<void> {
     const { context, admin } = this
     const compacted = { ...POLICY, cleanupPolicy: 'compact', minCleanableRatio: 0.1 } as const
-    for (const name of [...LEDGERS, LATEST_TOPIC]) {
+    for (const name of BANK_TOPICS) {
       const policy = name === LATEST_TOPIC ? compacted : POLICY
       await retry(context, () => admin.createTopic(name, { policy, ifNotExists: true }))
     }
     this.running.push(...TELLERS.map((plan) => this.employ(plan)), this.resize(), this.watch())
+    this.running.push(this.follow(), this.reread())
   }
 
   async stop(): Promise<void> {
@@ -68,7 +105,7 @@ export class Bank implements Workload {
     // A teller's loop may add its last process to the list.
     for (const running of this.running) await running
     const producer = (this.clients[0] as Client).producer()
-    for (const topic of [...LEDGERS, LATEST_TOPIC]) {
+    for (const topic of BANK_TOPICS) {
       for (let partition = 0; partition < BANK_PARTITIONS; partition++)
         await retry(this.context, () =>
           producer.send({ topic, partition, key: END_KEY, value: `${partition}` }),
@@ -82,13 +119,12 @@ export class Bank implements Workload {
     const { context, rng } = this
     const initialised: Teller[] = []
     while (!this.isStopped) {
-      const teller = new Teller(context, plan, prng(rng.below(2 ** 30)), this.transfers)
+      const teller = this.newTeller(plan)
       const predecessors = [...initialised]
       const ended = teller.run(() => {
         for (const predecessor of predecessors) predecessor.isReplaced = true
         initialised.push(teller)
       })
-      this.tellers.push(teller)
       this.running.push(ended)
       await Promise.race([ended, context.sleep(rng.below(PROCESS_MS_MAX))])
       await context.sleep(rng.below(500))
@@ -98,7 +134,7 @@ export class Bank implements Workload {
   private async resize(): Promise<void> {
     const { context, rng } = this
     const resizer = new Resizer(context, this.admin)
-    const topics = [...LEDGERS, LATEST_TOPIC, TRANSACTIONS_TOPIC]
+    const topics = [...BANK_TOPICS, TRANSACTIONS_TOPIC]
     while (!this.isStopped) {
       const topic = topics[rng.below(topics.length)] as string
       resizer.take({ kind: rng.below(3) === 0 ? 'merge' : 'split', topic, share: rng.float() })
@@ -109,11 +145,35 @@ export class Bank implements Workload {
   private async watch(): Promise<void> {
     for (let round = 0; !this.isStopped; round++) {
       await this.context.sleep(2000)
-      await this.scan([...LEDGERS, LATEST_TOPIC][round % 3] as string)
+      await this.scan(BANK_TOPICS[round % 3] as string)
     }
   }
 
-  /** Undefined if the scan failed. No record may belong to an aborted transaction. */
+  private async follow(): Promise<void> {
+    while (!this.isStopped) {
+      await this.follower.poll()
+      await this.context.sleep(this.rng.below(POLL_MS_MAX))
+    }
+  }
+
+  private async reread(): Promise<void> {
+    const { context, rereader } = this
+    while (!this.isStopped) {
+      await context.sleep(REREAD_MS)
+      rereader.rewind()
+      await rereader.catchUp(context.nowMs() + REREAD_MS)
+    }
+    rereader.rewind()
+  }
+
+  private checkRecord(reader: string, topic: string, [key, value]: Pair): void {
+    if (key === END_KEY) return
+    const number = Number(topic === LATEST_TOPIC ? value : key)
+    if (this.transfers[number]?.outcome === 'aborted')
+      this.context.violation(`${topic} shows ${reader} transfer ${number}, which was not committed`)
+  }
+
+  /** Undefined if the scan failed. */
   private async scan(topic: string): Promise<Pair[] | undefined> {
     const client = this.clients[this.scans++ % this.clients.length] as Client
     const read: Pair[] = []
@@ -123,14 +183,9 @@ export class Bank implements Workload {
         stopAtEnd: true,
         unavailableTimeoutMs: 4000,
       })) {
-        const [key = '', value = ''] = [record.key, record.value].map((bytes) =>
-          bytes ? fromUtf8(bytes) : '',
-        )
-        read.push([key, value])
-        if (key === END_KEY) continue
-        const number = Number(topic === LATEST_TOPIC ? value : key)
-        if (this.transfers[number]?.outcome === 'aborted')
-          this.context.violation(`${topic} shows transfer ${number}, which was not committed`)
+        const pair = pairOf(record)
+        read.push(pair)
+        this.checkRecord(NATIVE, topic, pair)
       }
     } catch (error) {
       expected(error)
@@ -141,47 +196,81 @@ export class Bank implements Workload {
 
   async pending(): Promise<string | undefined> {
     const scans: Pair[][] = []
-    for (const topic of [...LEDGERS, LATEST_TOPIC]) {
-      const read = await this.scan(topic)
-      const ends = new Set(read?.flatMap(([key, value]) => (key === END_KEY ? value : [])))
-      if (read === undefined || ends.size < BANK_PARTITIONS)
-        return `the last stable offset of ${topic} has not reached its end`
-      scans.push(read.filter(([key]) => key !== END_KEY))
+    for (const topic of BANK_TOPICS) scans.push((await this.scan(topic)) ?? [])
+    const [debits = []] = scans
+    let wrong = this.wrongView(NATIVE, scans, debits)
+    for (const consumer of [this.follower, this.rereader]) {
+      if (wrong !== undefined) return wrong
+      await consumer.catchUp(this.context.nowMs() + REREAD_MS)
+      const view = BANK_TOPICS.map((topic) => consumer.recordsOf(topic))
+      wrong = this.wrongView(consumer.name, view, debits)
     }
-    const [debits = [], credits = [], latest = []] = scans
-    return this.wrongTransfer(debits, credits) ?? (await this.wrongLatest(debits, new Map(latest)))
+    return wrong ?? (await this.wrongOffset(debits))
   }
 
-  private wrongTransfer(debits: readonly Pair[], credits: readonly Pair[]): string | undefined {
+  /** `view` has a reader's records of each topic. All readers must agree with `nativeDebits`. */
+  private wrongView(
+    reader: string,
+    view: readonly (readonly Pair[])[],
+    nativeDebits: readonly Pair[],
+  ): string | undefined {
+    for (const [i, read] of view.entries()) {
+      const ends = new Set(read.flatMap(([key, value]) => (key === END_KEY ? value : [])))
+      if (ends.size < BANK_PARTITIONS)
+        return `for ${reader}, the last stable offset of ${BANK_TOPICS[i]} has not reached its end`
+    }
+    const [debits = [], credits = [], latest = []] = view
+    const visible = new Set(nativeDebits.map(([key]) => key))
+    const wrong =
+      this.wrongTransfer(debits, credits, visible) ?? this.wrongLatest(debits, new Map(latest))
+    return wrong && `for ${reader}, ${wrong}`
+  }
+
+  private wrongTransfer(
+    debits: readonly Pair[],
+    credits: readonly Pair[],
+    visible: ReadonlySet<string>,
+  ): string | undefined {
     for (const { number, outcome } of this.transfers) {
+      const name = `${number}`
       const [out = [], into = []] = [debits, credits].map((pairs) =>
-        pairs.flatMap(([key, value]) => (key === `${number}` ? Number(value) : [])),
+        pairs.flatMap(([key, value]) => (key === name ? Number(value) : [])),
       )
       const isWhole = out.length === 1 && into.length === 1 && out[0] === -(into[0] as number)
       const isAbsent = out.length + into.length === 0
-      if (!isWhole && !(isAbsent && outcome !== 'committed'))
+      const isCommitted = outcome === 'unknown' ? visible.has(name) : outcome === 'committed'
+      if (!(isCommitted ? isWhole : isAbsent))
         return `transfer ${number} (${outcome}) has the debits [${out.join()}] and the credits [${into.join()}]`
     }
     return undefined
   }
 
-  /** The compacted topic and the committed offset must name each teller's last visible transfer. */
-  private async wrongLatest(
+  /** The number of each teller's last visible transfer. */
+  private lastTransfers(debits: readonly Pair[]): Map<string, number | undefined> {
+    const visible = new Set(debits.map(([key]) => Number(key)))
+    const last = new Map<string, number | undefined>()
+    for (const { number, teller } of this.transfers)
+      last.set(teller, visible.has(number) ? number : last.get(teller))
+    return last
+  }
+
+  private wrongLatest(
     debits: readonly Pair[],
     latest: ReadonlyMap<string, string>,
-  ): Promise<string | undefined> {
-    const visible = new Set(debits.map(([key]) => Number(key)))
-    for (const { name } of TELLERS) {
-      const last = this.transfers.findLast(
-        ({ number, teller }) => teller === name && visible.has(number),
-      )
-      if (last === undefined && !latest.has(name)) continue
-      if (latest.get(name) !== `${last?.number}`)
-        return `${LATEST_TOPIC} has ${latest.get(name)} for ${name}, not ${last?.number}`
+  ): string | undefined {
+    for (const [name, last] of this.lastTransfers(debits)) {
+      if (latest.get(name) !== last?.toString())
+        return `${LATEST_TOPIC} has ${latest.get(name)} for ${name}, not ${last}`
+    }
+    return undefined
+  }
+
+  private async wrongOffset(debits: readonly Pair[]): Promise<string | undefined> {
+    for (const [name, last] of this.lastTransfers(debits)) {
+      if (last === undefined) continue
       const { partitions } = await retry(this.context, () => this.admin.describeGroup(name))
       const offset = partitions.find(({ partition }) => partition === 0)?.committed
-      if (offset !== last?.number)
-        return `group ${name} is at offset ${offset}, not ${last?.number}`
+      if (offset !== last) return `group ${name} is at offset ${offset}, not ${last}`
     }
     return undefined
   }

@@ -1,6 +1,7 @@
 // The brokers of the combined scenario, each with a Kafka listener, and their faults.
 
 import { CAPABILITIES } from '../../broker/capabilities.ts'
+import { activeRange, openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { SEGMENT_TIMING } from '../../core/segment/types.ts'
 import { DEFAULT_MEMORY_BYTES, memoryLimits } from '../../model/memory-limits.ts'
@@ -81,6 +82,15 @@ export class Brokers implements Workload {
       }
     }
     return newest
+  }
+
+  /** The index of the broker that leads a partition. For aiming faults. */
+  leaderOf(name: string, partition: number): number | undefined {
+    const topic = this.metadataOf(name)
+    const range = topic && activeRange(topic, partition)
+    const leader = range && openOf(range)?.replicas[0]
+    const broker = this.machines.findIndex(({ nodeId }) => nodeId === leader)
+    return leader === undefined || broker < 0 ? undefined : broker
   }
 
   take(step: Step): void {

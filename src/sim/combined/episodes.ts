@@ -142,6 +142,16 @@ export function drawSteps(rng: Prng, setup: Setup): TimedStep[] {
     .sort((a, b) => a.atMs - b.atMs)
 }
 
+export function drawTransactionSteps(rng: Prng): TimedStep[] {
+  const races = (['fence', 'fence', 'fence', 'crash'] as const).map((kind) => ({
+    atMs: rng.below(FAULTS_END_MS - 4000),
+    kind,
+    raisesEpoch: rng.below(2) === 0,
+  }))
+  const aborts = { atMs: rng.below(10_000), kind: 'aborts', count: 300 + rng.below(400) } as const
+  return rng.below(6) === 0 ? [...races, aborts] : races
+}
+
 function members(
   { name }: GroupPlan,
   action: MemberStep['action'],

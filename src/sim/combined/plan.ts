@@ -4,7 +4,7 @@ import { type Prng, prng } from '../../base/prng.ts'
 import { POOL_NAMES, type PoolName } from '../../model/memory-limits.ts'
 import { MIB, type TopicPolicy } from '../../model/topic/policy.ts'
 import { type ClockPlan, drawnClock } from '../ports/machine-clock.ts'
-import { drawSteps, oneOf } from './episodes.ts'
+import { drawSteps, drawTransactionSteps, oneOf } from './episodes.ts'
 import type { Cleanup, TimedStep } from './step.ts'
 
 export interface TopicPlan {
@@ -70,13 +70,10 @@ export function combinedPlan(seed: number): CombinedPlan {
     groups: drawGroups(rng),
   }
   const steps = drawSteps(rng, setup)
-  return {
-    seed,
-    ...setup,
-    steps,
-    hasTransactions: !isUpgrading,
-    ...(rng.below(3) === 0 && { pools: drawPools(rng) }),
-  }
+  const pools = rng.below(3) === 0 && { pools: drawPools(rng) }
+  if (!isUpgrading) steps.push(...drawTransactionSteps(rng))
+  steps.sort((a, b) => a.atMs - b.atMs)
+  return { seed, ...setup, steps, hasTransactions: !isUpgrading, ...pools }
 }
 
 function drawPools(rng: Prng): Record<PoolName, number> {

@@ -137,7 +137,7 @@ class CombinedRun extends Simulation implements Context {
       ...written.map((topic, i) => new Writer(this, writing, topic, plan.seed * 31 + i)),
       ...plan.groups.flatMap((group) => this.groupWorkloads(group, client)),
       ...written.map((topic) => new Scanner(this, scanning, topic)),
-      ...(plan.hasTransactions === true ? [new Bank(this, this.clientsOn('bank'))] : []),
+      ...(plan.hasTransactions === true ? [new Bank(this, brokers, this.clientsOn('bank'))] : []),
     ]
   }
 

@@ -38,7 +38,13 @@ type BrokerStep =
   /** The wall clock of one broker, the same throughout a run, is wrong by `byMs`. */
   | { readonly kind: 'wrong-clock'; readonly byMs: number; readonly forMs: number }
 
-export type Step = TopicStep | MemberStep | BrokerStep
+export type TransactionStep =
+  /** See transaction-races.ts. */
+  | { readonly kind: 'fence' | 'crash'; readonly raisesEpoch: boolean }
+  /** Aborts transactions in one partition, so that its index of aborts gets pages. */
+  | { readonly kind: 'aborts'; readonly count: number }
+
+export type Step = TopicStep | MemberStep | BrokerStep | TransactionStep
 
 /** `atMs` counts from the start of the workload. */
 export type TimedStep = Step & { readonly atMs: number }
