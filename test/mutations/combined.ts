@@ -5,24 +5,28 @@ import type { Mutation } from './storage.ts'
 export const COMBINED_MUTATIONS: readonly Mutation[] = [
   {
     name: 'size retention drops segments until the topic is below its limit',
+    seed: 1,
     file: 'src/broker/maintenance/retention.js',
     find: 'newerBytes(range, index) >= retentionBytes',
     replace: 'newerBytes(range, index - 1) > retentionBytes',
   },
   {
     name: 'retention deletes a compacted segment that its proposer did not see',
+    seed: 4,
     file: 'src/core/metadata/retention.js',
     find: 'named?.has(storageNumber(segment)) === false',
     replace: 'false',
   },
   {
     name: "each member resolves from: 'latest' for itself",
+    seed: 3,
     file: 'src/client/group/group-start.js',
     find: 'const started = await this.startOnce(topic, deadline);',
     replace: 'const started = false;',
   },
   {
     name: 'a position that moves without a delivery is forgotten',
+    seed: 18,
     file: 'src/client/group/topic-reader.js',
     find: 'this.consumer !== consumer || reading === undefined',
     replace: 'true',
