@@ -131,7 +131,7 @@ export class Broker {
       kafkaGroupSaved: (group) => this.kafkaGroups.whenSaved(group),
     })
     const { offsets } = this
-    this.kafkaGroups = new KafkaGroupCoordinator(parts.ports, offsets, systemTopics)
+    this.kafkaGroups = new KafkaGroupCoordinator(parts.ports, offsets, systemTopics, parts.metadata)
     this.systemMaintenance = new SystemMaintenance({ ...parts, options, systemTopics, offsets })
     this.lifecycle.start()
     const router = new Router(calls, clock)

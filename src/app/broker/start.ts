@@ -140,6 +140,10 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
         advertisePort: config.advertiseKafkaPort,
         requestBytesMax: config.kafkaMaxRequestBytes,
         initialRebalanceDelayMs: config.kafkaInitialRebalanceDelayMs,
+        consumerTiming: {
+          sessionTimeoutMs: config.kafkaConsumerSessionTimeoutMs,
+          heartbeatIntervalMs: config.kafkaConsumerHeartbeatIntervalMs,
+        },
         autoCreateTopics: config.kafkaAutoCreateTopics === 'true',
       },
     }),

@@ -289,6 +289,11 @@ function relationFaults(config: ResolvedConfig): string[] {
       faults.push(`join_seed_nodes has '${seed}': ${ADDRESS_FORM} is needed`)
     }
   }
+  if (config.kafkaConsumerSessionTimeoutMs < 2 * config.kafkaConsumerHeartbeatIntervalMs) {
+    faults.push(
+      `kafka_consumer_session_timeout_ms is ${config.kafkaConsumerSessionTimeoutMs}: it must be at least twice kafka_consumer_heartbeat_interval_ms, ${config.kafkaConsumerHeartbeatIntervalMs}`,
+    )
+  }
   if (!isShardCount(config.metadataShards)) {
     faults.push(`metadata_shards is ${config.metadataShards}: it must be a power of two`)
   }

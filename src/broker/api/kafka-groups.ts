@@ -1,20 +1,34 @@
-// The calls of BrokerApi for Kafka's classic group protocol.
+// The calls of BrokerApi for Kafka's group protocols.
 
 import type {
-  GroupSnapshot,
+  AnyGroupSnapshot,
+  ConsumerGroupPhase,
+  ConsumerHeartbeat,
+  HeartbeatResult,
+} from '../../model/group/consumer-group.ts'
+import type {
+  GroupPhase,
   GroupStatus,
   JoinRequest,
   JoinResult,
+  MemberCommit,
   MemberIdentity,
   MemberRequest,
   SyncRequest,
   SyncResult,
 } from '../../model/group/kafka-group.ts'
-import type { OffsetCommit } from '../../model/group/offsets.ts'
 import type { RequestContext } from './request-context.ts'
 
-export interface KafkaGroupListing extends Pick<GroupSnapshot, 'phase' | 'protocolType'> {
+export interface KafkaGroupListing {
   readonly group: string
+  readonly type: 'classic' | 'consumer'
+  readonly phase: GroupPhase | ConsumerGroupPhase
+  readonly protocolType: string
+}
+
+export interface ViewedHeartbeat extends ConsumerHeartbeat {
+  /** Set by authorisation. Limits the topics that a pattern selects. */
+  readonly mayDescribe?: (topic: string) => boolean
 }
 
 /**
@@ -33,12 +47,16 @@ export interface KafkaGroupsApi {
     request: { readonly group: string; readonly members: readonly MemberIdentity[] },
   ): Promise<readonly GroupStatus[]>
   /** A negative generation commits from outside the group, which must then have no members. */
-  commit(
+  commit(context: RequestContext, request: MemberCommit): Promise<GroupStatus>
+  /** An empty member id joins under a new one. Rejects with UNSUPPORTED_VERSION below feature level 2. */
+  consumerHeartbeat(context: RequestContext, request: ViewedHeartbeat): Promise<HeartbeatResult>
+  /** Whether a member may fetch offsets with this epoch. Only a consumer group checks it. */
+  checkFetch(
     context: RequestContext,
-    request: MemberRequest & { readonly offsets: readonly OffsetCommit[] },
+    request: Omit<MemberRequest, 'groupInstanceId'>,
   ): Promise<GroupStatus>
   /** Also describes native groups. Undefined for an unknown group. */
-  describe(context: RequestContext, group: string): Promise<GroupSnapshot | undefined>
+  describe(context: RequestContext, group: string): Promise<AnyGroupSnapshot | undefined>
   /** The groups that this broker coordinates. */
   listLocal(context: RequestContext): Promise<readonly KafkaGroupListing[]>
 }

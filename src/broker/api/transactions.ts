@@ -1,7 +1,7 @@
 // The transaction calls of BrokerApi (docs/internals/transactions.md).
 
-import type { GroupStatus, MemberRequest } from '../../model/group/kafka-group.ts'
-import type { CommitRequest, OffsetCommit, TopicPartition } from '../../model/group/offsets.ts'
+import type { GroupStatus, MemberCommit } from '../../model/group/kafka-group.ts'
+import type { CommitRequest, TopicPartition } from '../../model/group/offsets.ts'
 import type { RedirectBroker } from '../../model/topic/redirect.ts'
 import type {
   EndRequest,
@@ -38,7 +38,7 @@ export interface TransactionsApi {
   commitKafkaOffsets(
     context: RequestContext,
     producer: TransactionalProducer & { readonly addsPartition: boolean },
-    request: MemberRequest & { readonly offsets: readonly OffsetCommit[] },
+    request: MemberCommit,
   ): Promise<GroupStatus>
   /**
    * Resolves with the producer's next epoch once the outcome is fixed. With `awaitsMarkers`, it first

@@ -1,5 +1,6 @@
 // The permissions for groups and their committed offsets.
 
+import { JOIN_EPOCH } from '../../model/group/consumer-group.ts'
 import { isProducerGroup } from '../../model/group/name.ts'
 import type { GroupOffsets, TopicPartition } from '../../model/group/offsets.ts'
 import type { GroupsApi } from '../api/groups.ts'
@@ -146,6 +147,21 @@ export const KAFKA_GROUP_RULES: Rules<KafkaGroupsApi> = {
       isRoutine: true,
     }),
   ),
+  consumerHeartbeat: inOrder(
+    requires(([{ group, topics }]) => [
+      onGroup('consume', group),
+      ...(topics ?? []).map((name) => onTopic('describe', name)),
+    ]),
+    protectsNames(([{ group, memberEpoch }]) =>
+      memberEpoch === JOIN_EPOCH ? { group, topics: [] } : undefined,
+    ),
+    (call, guard) => (context, request) =>
+      call(context, {
+        ...request,
+        mayDescribe: (name) => guard.allows(context, onTopic('describe', name)),
+      }),
+  ),
+  checkFetch: requires(([{ group }]) => [onGroup('describe', group)]),
   describe: requires(([group]) => [onGroup('describe', group)]),
   listLocal: filtered(({ group }) => onGroup('describe', group)),
 }

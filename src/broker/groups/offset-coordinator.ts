@@ -48,7 +48,7 @@ import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import { groupPartition, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import { subscribedTopics } from './kafka/record.ts'
+import { topicsInUse } from './kafka/record.ts'
 import { forNative, fromKafka } from './negative-offsets.ts'
 import type { SystemTopics, TransactionalAppend } from './system-topics.ts'
 
@@ -68,7 +68,8 @@ type Sender = 'native' | 'kafka'
 /** A write, with the user towards whose share it counts. */
 type ByUser<Request> = Request & {
   readonly user?: string | undefined
-  readonly transaction?: TransactionalAppend
+  readonly transaction?: TransactionalAppend | undefined
+  readonly precondition?: (() => void) | undefined
 }
 
 export class OffsetCoordinator {
@@ -246,7 +247,7 @@ export class OffsetCoordinator {
     for (const { assignment } of await this.membersOf(header)) {
       if (assignment.some(({ topic }) => names.has(topic))) throw groupActive(group)
     }
-    if (subscribedTopics(header).some((topic) => names.has(topic))) throw groupActive(group)
+    if (topicsInUse(header).some((topic) => names.has(topic))) throw groupActive(group)
     await this.append({ type: 'remove', group, version: header.version, partitions })
   }
 
@@ -291,12 +292,13 @@ export class OffsetCoordinator {
   }
 
   async append(command: ByUser<OffsetCommand>): Promise<void> {
-    const { group, user, transaction } = command
+    const { group, user, transaction, precondition } = command
     const value = encodeCommand(command, Math.floor(this.deps.wallClocks.latest()))
     checkSize(`a request for group '${group}'`, value.length, GROUP_BYTES_MAX)
     await this.deps.systemTopics.append(OFFSETS_TOPIC, groupPartition(group), utf8(group), value, {
       user,
       transaction,
+      precondition,
     })
   }
 

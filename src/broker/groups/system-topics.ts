@@ -49,6 +49,8 @@ export interface TransactionalAppend {
 interface AppendOptions {
   readonly transaction?: TransactionalAppend | undefined
   readonly user?: string | undefined
+  /** Runs at the moment of the append, and throws to prevent it. */
+  readonly precondition?: (() => void) | undefined
   readonly timeMs?: number
 }
 
@@ -125,7 +127,7 @@ export class SystemTopics {
     partition: number,
     key: Uint8Array,
     value: Uint8Array,
-    { user, transaction, timeMs = this.context.clock.wall() }: AppendOptions = {},
+    { user, transaction, precondition, timeMs = this.context.clock.wall() }: AppendOptions = {},
   ): Promise<number> {
     const topic = await this.ensure(name)
     if (transaction !== undefined)
@@ -138,6 +140,7 @@ export class SystemTopics {
     const batch = builder.finish(transaction && transactionalHeader(transaction.producer))
     const level = batchLevel(sectionTypesOf(leader.replica.topic), batch)
     requireFeatureLevel(this.context.metadata, { feature: `this record of ${name}`, level })
+    precondition?.()
     const hash = xxh32(key)
     return new Promise((resolve, reject) => {
       const sink: ProduceSink = {

@@ -15,7 +15,6 @@ import {
   type JoinRequest,
   type JoinResult,
   type MemberIdentity,
-  type MemberProfile,
   type MemberRequest,
   metadataFor,
   type SyncRequest,
@@ -27,13 +26,12 @@ import {
   MEMBERS_MAX,
   type Member,
   Members,
+  type OnRemoved,
+  type RemovalReason,
   type Reply,
   sameProtocols,
   sessionDeadline,
 } from './members.ts'
-
-type RemovalReason = 'left' | 'session timeout' | 'rebalance timeout' | 'flapping'
-type OnRemoved = (member: MemberProfile, reason: RemovalReason) => void
 
 export class ClassicGroup {
   revision: number = 0
@@ -139,6 +137,11 @@ export class ClassicGroup {
     })
     this.tryCompleteJoin(now)
     return statuses
+  }
+
+  /** Ends this form of the group. Members with a waiting join or sync are told to join again. */
+  interruptRequests(): void {
+    for (const member of this.members.all()) this.members.delete(member, 'REBALANCE_IN_PROGRESS')
   }
 
   /** When to call `tick`. Heartbeats and commits never make it earlier. */

@@ -15,9 +15,12 @@ const SESSION_MS_MIN = 6000
 const SESSION_MS_MAX = 1_800_000
 const PROTOCOLS_MAX = 32
 /** Half of a stored group's limit; the rest is for assignments and offsets. */
-const PROFILE_BYTES_MAX = 2 ** 20
+export const PROFILE_BYTES_MAX: number = 2 ** 20
 
 export type Reply<Result> = (result: Result) => void
+
+export type RemovalReason = 'left' | 'session timeout' | 'rebalance timeout' | 'flapping'
+export type OnRemoved = (member: MemberProfile, reason: RemovalReason) => void
 
 export interface Member {
   profile: MemberProfile
@@ -79,35 +82,46 @@ export class Members {
 
   /** Why the profile cannot be added, or replace that of the same member. */
   admissionError(profile: MemberProfile): GroupError | undefined {
-    const { sessionTimeoutMs, protocols } = profile
-    if (sessionTimeoutMs < SESSION_MS_MIN || sessionTimeoutMs > SESSION_MS_MAX)
-      return 'INVALID_SESSION_TIMEOUT'
+    const error = settingsError(profile)
+    if (error !== undefined) return error
     const self = this.instance(profile.groupInstanceId) ?? this.byId.get(profile.memberId)
-    const others = this.all().filter((member) => member !== self)
-    if (protocols.length > PROTOCOLS_MAX || !protocols.some(({ name }) => allSupport(others, name)))
+    const others = this.all().flatMap((member) => (member === self ? [] : member.profile))
+    if (!profile.protocols.some(({ name }) => allSupport(others, name)))
       return 'INCONSISTENT_GROUP_PROTOCOL'
-    const bytes = others.reduce((sum, other) => sum + sizeOf(other.profile), sizeOf(profile))
+    const bytes = others.reduce((sum, other) => sum + profileBytes(other), profileBytes(profile))
     return others.length >= MEMBERS_MAX || bytes > PROFILE_BYTES_MAX
       ? 'GROUP_MAX_SIZE_REACHED'
       : undefined
   }
 
-  /** Each member votes for its first choice among the protocols that all support. */
   selectProtocol(): string {
-    const all = this.all()
-    const common = all[0]?.profile.protocols.filter(({ name }) => allSupport(all, name)) ?? []
-    const votes = new Map(common.map(({ name }) => [name, 0]))
-    for (const { profile } of all) {
-      const choice = profile.protocols.find(({ name }) => votes.has(name))?.name ?? ''
-      votes.set(choice, (votes.get(choice) ?? 0) + 1)
-    }
-    // Ties go by name, so that replacing a static member does not change the result.
-    return [...votes].sort((a, b) => b[1] - a[1] || (a[0] < b[0] ? -1 : 1))[0]?.[0] ?? ''
+    return selectProtocol(this.all().map(({ profile }) => profile))
   }
 
   rebalanceTimeoutMs(): number {
     return Math.max(0, ...this.all().map(({ profile }) => profile.rebalanceTimeoutMs))
   }
+}
+
+export function settingsError({
+  sessionTimeoutMs,
+  protocols,
+}: MemberProfile): GroupError | undefined {
+  if (sessionTimeoutMs < SESSION_MS_MIN || sessionTimeoutMs > SESSION_MS_MAX)
+    return 'INVALID_SESSION_TIMEOUT'
+  return protocols.length > PROTOCOLS_MAX ? 'INCONSISTENT_GROUP_PROTOCOL' : undefined
+}
+
+/** Each member votes for its first choice among the protocols that all support. */
+export function selectProtocol(profiles: readonly MemberProfile[]): string {
+  const common = profiles[0]?.protocols.filter(({ name }) => allSupport(profiles, name)) ?? []
+  const votes = new Map(common.map(({ name }) => [name, 0]))
+  for (const { protocols } of profiles) {
+    const choice = protocols.find(({ name }) => votes.has(name))?.name ?? ''
+    votes.set(choice, (votes.get(choice) ?? 0) + 1)
+  }
+  // Ties go by name, so that replacing a static member does not change the result.
+  return [...votes].sort((a, b) => b[1] - a[1] || (a[0] < b[0] ? -1 : 1))[0]?.[0] ?? ''
 }
 
 export function sessionDeadline({ joining, syncing, seenAt, profile }: Member): number {
@@ -122,7 +136,16 @@ export function copyProfile(request: MemberProfile, memberId: string): MemberPro
     name,
     metadata: new Uint8Array(metadata),
   }))
-  return { ...request, memberId, protocols }
+  const { groupInstanceId, clientId, clientHost, sessionTimeoutMs, rebalanceTimeoutMs } = request
+  return {
+    memberId,
+    groupInstanceId,
+    clientId,
+    clientHost,
+    sessionTimeoutMs,
+    rebalanceTimeoutMs,
+    protocols,
+  }
 }
 
 export function sameProtocols(a: MemberProfile, b: MemberProfile): boolean {
@@ -135,11 +158,11 @@ export function sameProtocols(a: MemberProfile, b: MemberProfile): boolean {
   )
 }
 
-function allSupport(members: readonly Member[], name: string): boolean {
-  return members.every(({ profile }) => metadataFor(profile, name) !== undefined)
+function allSupport(profiles: readonly MemberProfile[], name: string): boolean {
+  return profiles.every((profile) => metadataFor(profile, name) !== undefined)
 }
 
-function sizeOf({ protocols, clientId, groupInstanceId }: MemberProfile): number {
+export function profileBytes({ protocols, clientId, groupInstanceId }: MemberProfile): number {
   const names = clientId.length + (groupInstanceId?.length ?? 0)
   return protocols.reduce((sum, { name, metadata }) => sum + name.length + metadata.length, names)
 }

@@ -28,6 +28,8 @@ const KAFKA_COSTS: Readonly<Record<string, RequestCost>> = {
   SyncGroup: REBALANCE,
   Heartbeat: SMALL,
   LeaveGroup: SMALL,
+  ConsumerGroupHeartbeat: { ...SMALL, build: 'encode' },
+  ConsumerGroupDescribe: QUERY,
   DescribeGroups: QUERY,
   ListGroups: QUERY,
   DeleteGroups: ITEMS,

@@ -58,3 +58,8 @@ export function partitionError(topic: TopicView | Failure, partition: number): n
   const exists = partition >= 0 && partition < topic.policy.partitions
   return exists ? undefined : KAFKA_ERROR.UNKNOWN_TOPIC_OR_PARTITION
 }
+
+/** As Java prints an address. Tools strip the slash. */
+export function javaAddress(host: string): string {
+  return host && `/${host}`
+}

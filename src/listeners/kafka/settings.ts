@@ -11,7 +11,11 @@ export interface KafkaSettings {
   readonly autoCreateTopics: boolean
   /** Absent: no delay. */
   readonly initialRebalanceDelayMs?: number
+  /** For members of the consumer group protocol. */
+  readonly consumerTiming?: typeof CONSUMER_TIMING
 }
+
+export const CONSUMER_TIMING = { sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5000 }
 
 /** The limits that the listener has in common with the native one. */
 export interface RequestLimits extends ConnectionLimits {

@@ -1,16 +1,24 @@
 // Requests and results of Kafka's classic group protocol.
 
+import type { OffsetCommit } from './offsets.ts'
+import type { GroupMember } from './summary.ts'
+
+export const CONSUMER_PROTOCOL_TYPE = 'consumer'
+
 /** Named after the Kafka error codes. */
 export type GroupError =
   | 'COORDINATOR_LOAD_IN_PROGRESS'
   | 'FENCED_INSTANCE_ID'
+  | 'GROUP_ID_NOT_FOUND'
   | 'GROUP_MAX_SIZE_REACHED'
   | 'ILLEGAL_GENERATION'
   | 'INCONSISTENT_GROUP_PROTOCOL'
   | 'INVALID_SESSION_TIMEOUT'
   | 'MEMBER_ID_REQUIRED'
   | 'REBALANCE_IN_PROGRESS'
+  | 'STALE_MEMBER_EPOCH'
   | 'UNKNOWN_MEMBER_ID'
+  | 'UNSUPPORTED_VERSION'
 export type GroupStatus = GroupError | 'NONE'
 
 /** Stored by index. */
@@ -67,6 +75,27 @@ export type JoinResult = Joined | { readonly status: GroupError; readonly member
 export interface MemberRequest extends MemberIdentity {
   readonly group: string
   readonly generationId: number
+}
+
+/** For a member of a consumer group, `generationId` is its epoch. */
+export interface MemberCommit extends MemberRequest {
+  readonly offsets: readonly OffsetCommit[]
+  /** Whether the request's version is one that members of the consumer protocol may use. */
+  readonly mayHaveMemberEpoch?: boolean
+}
+
+/** What a classic consumer sends as the metadata of a protocol. */
+export interface EmbeddedSubscription {
+  readonly topics: readonly string[]
+  /** Empty unless it rebalances cooperatively. */
+  readonly owned: GroupMember['assignment']
+  readonly rackId: string | null
+}
+
+export interface EmbeddedAssignment {
+  readonly topics: GroupMember['assignment']
+  /** A custom assignor has added data of its own. */
+  readonly hasUserData: boolean
 }
 
 export interface SyncRequest extends MemberRequest {

@@ -6,10 +6,10 @@ import { EMPTY } from '../../base/bytes.ts'
 import { sleep } from '../../base/timing.ts'
 import { batchEndOffset, batchesIn, readRecords, recordsSection } from '../../model/batch/decode.ts'
 import { batchCodec, leaderEpoch } from '../../model/batch/header.ts'
+import { CONSUMER_PROTOCOL_TYPE } from '../../model/group/kafka-group.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import {
-  CONSUMER_PROTOCOL_TYPE,
-  decodeAssignment,
+  assignedTopics,
   encodeAssignment,
   encodeSubscription,
 } from '../../wire/kafka/consumer-protocol.ts'
@@ -143,7 +143,7 @@ export class KafkaMember implements Member {
     }
   }
 
-  private async join(): Promise<ReturnType<typeof decodeAssignment>> {
+  private async join(): Promise<ReturnType<typeof assignedTopics>> {
     const { client, groupId } = this
     await this.refreshMetadata()
     const found = await client.call(this.anyBroker, FIND_COORDINATOR, 3, { key: groupId })
@@ -176,12 +176,10 @@ export class KafkaMember implements Member {
     const sync = { groupId, memberId, generationId, assignments }
     const synced = await client.call(found.host, SYNC_GROUP, 3, sync, SESSION_MS)
     this.check(SYNC_GROUP, synced.errorCode)
-    return decodeAssignment(synced.assignment)
+    return assignedTopics(synced.assignment)
   }
 
-  private async committedOffsets(
-    assignment: ReturnType<typeof decodeAssignment>,
-  ): Promise<Owned[]> {
+  private async committedOffsets(assignment: ReturnType<typeof assignedTopics>): Promise<Owned[]> {
     const { errorCode, topics } = await this.client.call(this.coordinator, OFFSET_FETCH, 7, {
       groupId: this.groupId,
       topics: assignment.map(({ topic, partitions }) => ({

@@ -148,6 +148,22 @@ function arrayCodec(element: Codec): Codec<readonly unknown[] | null> {
   }
 }
 
+/** A nullable struct starts with -1 or 1. */
+function nullableCodec(struct: Codec): Codec {
+  const isPresent = (r: KafkaReader): boolean => r.u8() < 0x80
+  return {
+    empty: struct.empty,
+    read: (r) => (isPresent(r) ? struct.read(r) : null),
+    skip(r) {
+      if (isPresent(r)) struct.skip(r)
+    },
+    write(w, value) {
+      w.u8(value === null ? 0xff : 1)
+      if (value !== null) struct.write(w, value)
+    },
+  }
+}
+
 function rejectNull(name: string): never {
   throw new Truncated(`${name} is null`)
 }
@@ -171,7 +187,13 @@ function compileField(name: string, schema: FieldSchema, version: number): Field
   } = groups
   const element = struct === undefined ? PRIMITIVES[type] : structCodec(struct, version)
   assert(element !== undefined, `the field ${name} has an unknown type: ${type}`)
-  const codec = array === undefined ? element : arrayCodec(element)
+  const isNullableStruct = struct !== undefined && nullable !== undefined
+  const codec =
+    array === undefined
+      ? isNullableStruct
+        ? nullableCodec(element)
+        : element
+      : arrayCodec(element)
   const empty = nullable === undefined ? codec.empty : null
   return {
     name,

@@ -11,6 +11,8 @@ import { ALTER_CLIENT_QUOTAS } from '../../../src/wire/kafka/messages/alter-clie
 import { ALTER_CONFIGS } from '../../../src/wire/kafka/messages/alter-configs.ts'
 import { ALTER_PARTITION_REASSIGNMENTS } from '../../../src/wire/kafka/messages/alter-partition-reassignments.ts'
 import { ALTER_USER_SCRAM_CREDENTIALS } from '../../../src/wire/kafka/messages/alter-user-scram-credentials.ts'
+import { CONSUMER_GROUP_DESCRIBE } from '../../../src/wire/kafka/messages/consumer-group-describe.ts'
+import { CONSUMER_GROUP_HEARTBEAT } from '../../../src/wire/kafka/messages/consumer-group-heartbeat.ts'
 import { CREATE_ACLS } from '../../../src/wire/kafka/messages/create-acls.ts'
 import { CREATE_PARTITIONS } from '../../../src/wire/kafka/messages/create-partitions.ts'
 import { CREATE_TOPICS } from '../../../src/wire/kafka/messages/create-topics.ts'
@@ -174,6 +176,18 @@ const CASES: readonly Case[] = [
   ),
   needing(['consume group'], HEARTBEAT, member, NOT_A_MEMBER),
   needing(['consume group'], LEAVE_GROUP, { groupId, members: [member] }, NOT_A_MEMBER),
+  needing(
+    ['consume group', 'describe topic'],
+    CONSUMER_GROUP_HEARTBEAT,
+    { groupId, memberId: 'm', memberEpoch: 1, subscribedTopicNames: [name] },
+    { allowed: 'GROUP_ID_NOT_FOUND' },
+  ),
+  needing(
+    ['describe group'],
+    CONSUMER_GROUP_DESCRIBE,
+    { groupIds: [groupId] },
+    { allowed: 'GROUP_ID_NOT_FOUND' },
+  ),
   needing(['describe group'], DESCRIBE_GROUPS, { groups: [groupId] }),
   needing(['describe group'], LIST_GROUPS, {}, { isList: true }),
   needing(['delete group'], DELETE_GROUPS, { groupsNames: [groupId] }),

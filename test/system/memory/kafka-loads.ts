@@ -24,7 +24,7 @@ import {
 import type { Load } from './flood.ts'
 
 const NAMES = /^(name|topic|topicNames|resourceName)$/
-const GROUPS = /^(groupId|groups|groupsNames|key|coordinatorKeys)$/
+const GROUPS = /^(groupId|groupIds|groups|groupsNames|key|coordinatorKeys)$/
 const TRANSACTIONAL_IDS = /^(transactionalId|transactionalIds|v3AndBelowTransactionalId)$/
 const PARTITIONS = /^(index|partition|partitionIndex|partitions|partitionIndexes)$/
 const VALUES: Record<string, unknown> = {

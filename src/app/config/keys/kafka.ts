@@ -49,4 +49,25 @@ export const KAFKA_KEYS = {
     raising: 'saves rebalances when many consumers start together; the first record arrives later',
     lowering: 'starts consumers sooner; more rebalances at start-up',
   },
+  kafka_consumer_session_timeout_ms: {
+    kind: 'duration',
+    default: '45s',
+    least: 1000,
+    most: 1_800_000,
+    section: 'Kafka',
+    what: 'A Kafka consumer with group.protocol=consumer is removed from its group after this long without a heartbeat. It must be at least twice the heartbeat interval.',
+    raising:
+      "tolerates longer pauses and restarts of static members; a crashed consumer's partitions wait longer",
+    lowering: 'reassigns the partitions of a crashed consumer sooner',
+  },
+  kafka_consumer_heartbeat_interval_ms: {
+    kind: 'duration',
+    default: '5s',
+    least: 50,
+    most: 60_000,
+    section: 'Kafka',
+    what: 'How often a Kafka consumer with group.protocol=consumer sends a heartbeat, and so how soon it learns of a new assignment.',
+    raising: 'means fewer requests, and slower rebalances',
+    lowering: 'speeds up rebalances',
+  },
 } as const

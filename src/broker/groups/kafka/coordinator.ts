@@ -4,23 +4,33 @@
 import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
-import type {
-  GroupSnapshot,
-  GroupStatus,
-  JoinRequest,
-  MemberRequest,
+import { checkFetch } from '../../../core/kafka-group/consumer/offset-checks.ts'
+import {
+  type AnyGroupSnapshot,
+  type HeartbeatResult,
+  isConsumerGroup,
+  phaseOf,
+} from '../../../model/group/consumer-group.ts'
+import {
+  CONSUMER_PROTOCOL_TYPE,
+  type GroupStatus,
+  type JoinRequest,
+  type MemberCommit,
 } from '../../../model/group/kafka-group.ts'
-import type { OffsetCommit, StoredGroup } from '../../../model/group/offsets.ts'
+import type { StoredGroup } from '../../../model/group/offsets.ts'
 import { SYSTEM_PARTITIONS } from '../../../model/segment/state-section.ts'
 import { groupPartition, OFFSETS_TOPIC } from '../../../model/topic/system-topics.ts'
 import type { Timer } from '../../../ports/clock.ts'
-import type { KafkaGroupListing, KafkaGroupsApi } from '../../api/kafka-groups.ts'
+import type { KafkaGroupListing, KafkaGroupsApi, ViewedHeartbeat } from '../../api/kafka-groups.ts'
 import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import type { OffsetCoordinator } from '../offset-coordinator.ts'
 import type { SystemTopics, TransactionalAppend } from '../system-topics.ts'
+import { type CommitDeps, commitOffsets } from './commits.ts'
 import { LoadedGroup, type Operation } from './loaded-group.ts'
 import { fromNative, fromStored } from './record.ts'
+import { SubscriptionResolver } from './subscription-resolver.ts'
+import type { TopicSource } from './topic-changes.ts'
 
 const LEADERSHIP_CHECK_MS = 1000
 /** Covers leadership that moved away and back between two checks. */
@@ -34,6 +44,7 @@ export type GroupStore = Pick<
   OffsetCoordinator,
   'load' | 'save' | 'commit' | 'put' | 'reset' | 'groupsIn' | 'localGroups' | 'membersOf'
 >
+type Topics = Pick<SystemTopics, 'leads' | 'requireLevel2'>
 type Ports = Pick<BrokerPorts, 'clock' | 'log' | 'metrics' | 'random'>
 
 export class KafkaGroupCoordinator {
@@ -50,13 +61,24 @@ export class KafkaGroupCoordinator {
       this.run(request.group, (core, now, reply) => reply(core.heartbeat(request, now)), false),
     leave: (_context, { group, members }) =>
       this.run(group, (core, now, reply) => reply(core.leave(members, now))),
-    commit: ({ principal }, request) => this.commit(request, request.offsets, principal?.name),
+    commit: ({ principal }, request) =>
+      commitOffsets(this.commitDeps, request, { user: principal?.name }),
+    consumerHeartbeat: ({ principal }, request) => this.consumerHeartbeat(request, principal?.name),
+    checkFetch: (_context, { group, memberId, generationId }) =>
+      this.run(
+        group,
+        ({ consumer }, _now, reply) =>
+          reply(consumer ? checkFetch(consumer, memberId, generationId) : 'NONE'),
+        false,
+      ),
     describe: async (_context, group) => this.describe(group, await this.read(group)),
     listLocal: () => this.list(),
   }
   private readonly ports: Ports
   private readonly store: GroupStore
-  private readonly topics: Pick<SystemTopics, 'leads'>
+  private readonly topics: Topics
+  private readonly resolver: SubscriptionResolver
+  private readonly commitDeps: CommitDeps
   private readonly loaded = new Map<string, LoadedGroup>()
   /** How many of the loaded groups each user's requests have loaded. */
   private readonly loadedByUser = new Map<string, number>()
@@ -66,16 +88,23 @@ export class KafkaGroupCoordinator {
   private timer: Timer
   private isStopped = false
 
-  constructor(ports: Ports, store: GroupStore, topics: Pick<SystemTopics, 'leads'>) {
+  constructor(ports: Ports, store: GroupStore, topics: Topics, metadata: TopicSource) {
     this.ports = ports
     this.store = store
     this.topics = topics
+    this.resolver = new SubscriptionResolver(metadata, ports.clock)
+    this.commitDeps = {
+      store,
+      read: (group) => this.read(group),
+      open: (group, stored) => this.open(group, stored),
+    }
     this.timer = this.scheduleCheck()
   }
 
   stop(): void {
     this.isStopped = true
     this.timer.cancel()
+    this.resolver.changes.stop()
     for (const loaded of this.loaded.values()) loaded.unload()
   }
 
@@ -132,6 +161,7 @@ export class KafkaGroupCoordinator {
     const loaded = new LoadedGroup(group, stored, {
       ports: this.ports,
       store: this.store,
+      lookUp: (name) => this.resolver.changes.lookUp(name),
       onSaveFailed: (error) => this.onSaveFailed(group, error),
       onUnloaded,
     })
@@ -168,92 +198,60 @@ export class KafkaGroupCoordinator {
     if (suppressed !== undefined) log.warn(message, { group, err, suppressed })
   }
 
-  private newMemberId({ groupInstanceId, clientId }: JoinRequest): string {
+  private newMemberId({
+    groupInstanceId,
+    clientId,
+  }: Pick<JoinRequest, 'groupInstanceId' | 'clientId'>): string {
     const prefix = (groupInstanceId ?? clientId)
       .slice(0, ID_PREFIX_CHARS_MAX)
       .replace(/[^\w.-]/g, '_')
     return `${prefix}-${toHex(this.ports.random.bytes(16))}`
   }
 
-  private async commit(
-    request: MemberRequest,
-    commits: readonly OffsetCommit[],
-    user: string | undefined,
-  ): Promise<GroupStatus> {
-    const { group, generationId: epoch } = request
-    try {
-      const isFromMember = request.memberId !== '' || request.groupInstanceId !== null
-      if (epoch < 0 && !(isFromMember && (await this.hasMembers(group)))) {
-        // A request without a valid offset is only checked, so that it creates no group.
-        if (commits.length === 0)
-          return (await this.hasMembers(group)) ? 'UNKNOWN_MEMBER_ID' : 'NONE'
-        await this.store.reset({ group, kind: 'kafka', offsets: commits, user }, 'kafka')
-        return 'NONE'
-      }
-      const stored = await this.read(group)
-      if (stored === undefined) return 'ILLEGAL_GENERATION'
-      const status = await this.open(group, stored).run<GroupStatus>(
-        (core, now, reply) => reply(core.checkCommit(request, now)),
-        false,
-      )
-      if (status !== 'NONE') return status
-      const offsets = commits.map((commit) => ({ ...commit, epoch }))
-      await this.store.commit(
-        { group, incarnation: stored.incarnation, rewind: true, offsets, user },
-        'kafka',
-      )
-      return 'NONE'
-    } catch (error) {
-      const code = error instanceof EastGuardError ? error.code : undefined
-      if (code === 'GROUP_ACTIVE') return 'UNKNOWN_MEMBER_ID'
-      if (code === 'STALE_EPOCH') return 'REBALANCE_IN_PROGRESS'
-      throw error
-    }
-  }
-
-  /** Unlike `commit`, it is accepted while the group waits for its assignment. */
-  async commitInTransaction(
-    request: MemberRequest & { readonly offsets: readonly OffsetCommit[] },
+  commitInTransaction(
+    request: MemberCommit,
     transaction: TransactionalAppend,
     user: string | undefined,
   ): Promise<GroupStatus> {
-    const { group, generationId: epoch, memberId, groupInstanceId } = request
-    try {
-      const stored = await this.read(group)
-      const namesMember = memberId !== '' || groupInstanceId !== null
-      if (epoch < 0 && !(namesMember && (stored?.members.length ?? 0) > 0)) {
-        await this.store.put({ group, offsets: request.offsets, user, transaction })
-        return 'NONE'
-      }
-      if (stored === undefined) return 'ILLEGAL_GENERATION'
-      const status = await this.open(group, stored).run<GroupStatus>(
-        (core, now, reply) => reply(core.checkCommit(request, now)),
-        false,
-      )
-      if (status !== 'NONE' && status !== 'REBALANCE_IN_PROGRESS') return status
-      const offsets = request.offsets.map((commit) => ({ ...commit, epoch }))
-      const { incarnation } = stored
-      await this.store.commit(
-        { group, incarnation, rewind: true, offsets, user, transaction },
-        'kafka',
-      )
-      return 'NONE'
-    } catch (error) {
-      const code = error instanceof EastGuardError ? error.code : undefined
-      if (code === 'GROUP_ACTIVE') return 'UNKNOWN_MEMBER_ID'
-      if (code === 'STALE_EPOCH') return 'ILLEGAL_GENERATION'
-      throw error
-    }
+    return commitOffsets(
+      this.commitDeps,
+      { ...request, mayHaveMemberEpoch: true },
+      { user, transaction },
+    )
   }
 
-  private async hasMembers(group: string): Promise<boolean> {
-    return ((await this.read(group))?.members.length ?? 0) > 0
+  private async consumerHeartbeat(
+    request: ViewedHeartbeat,
+    user: string | undefined,
+  ): Promise<HeartbeatResult> {
+    const { group, mayDescribe = () => true } = request
+    this.topics.requireLevel2("Kafka's consumer group protocol")
+    let stored = await this.read(group)
+    const lookups = this.resolver.prepare(request, stored, this.loaded.get(group))
+    if (lookups !== undefined) {
+      if ('status' in lookups) return lookups
+      await lookups
+      stored = await this.read(group)
+    }
+    const viewer = { user: user ?? '', mayDescribe }
+    const resolved = {
+      ...request,
+      memberId: request.memberId || this.newMemberId(request),
+      user: viewer.user,
+      matchesOf: (pattern: string) => this.resolver.matchesOf(pattern, viewer),
+    }
+    const loaded = this.open(group, stored, user)
+    loaded.user = user
+    return await loaded.run(
+      (core, now, reply) => reply(core.consumerHeartbeat(resolved, now)),
+      true,
+    )
   }
 
   private async describe(
     group: string,
     stored: StoredGroup | undefined,
-  ): Promise<GroupSnapshot | undefined> {
+  ): Promise<AnyGroupSnapshot | undefined> {
     if (stored?.kind === 'native') return fromNative(await this.store.membersOf(stored))
     return this.loaded.get(group)?.core.snapshot(true) ?? (stored && fromStored(stored))
   }
@@ -265,8 +263,12 @@ export class KafkaGroupCoordinator {
     const listings: KafkaGroupListing[] = []
     for (const group of new Set([...stored.keys(), ...this.loaded.keys()])) {
       const found = await this.describe(group, stored.get(group))
-      if (found !== undefined)
-        listings.push({ group, phase: found.phase, protocolType: found.protocolType })
+      if (found === undefined) continue
+      listings.push(
+        isConsumerGroup(found)
+          ? { group, type: 'consumer', phase: phaseOf(found), protocolType: CONSUMER_PROTOCOL_TYPE }
+          : { group, type: 'classic', phase: found.phase, protocolType: found.protocolType },
+      )
     }
     return listings
   }

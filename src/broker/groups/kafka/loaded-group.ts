@@ -1,11 +1,17 @@
-// Runs one ClassicGroup: sets its timer, saves its state and releases results once they are durable.
+// Runs one KafkaGroup: sets its timer, saves its state and releases results once they are durable.
 // A failed save has an unknown outcome, so the group is unloaded and read again on the next request.
 
 import { EastGuardError } from '../../../base/errors.ts'
-import { ClassicGroup } from '../../../core/kafka-group/classic-group.ts'
+import type { TopicLookup } from '../../../core/kafka-group/consumer/subscriptions.ts'
+import { KafkaGroup } from '../../../core/kafka-group/kafka-group.ts'
 import type { Reply } from '../../../core/kafka-group/members.ts'
 import type { StoredGroup } from '../../../model/group/offsets.ts'
 import type { Timer } from '../../../ports/clock.ts'
+import {
+  decodeAssignment,
+  decodeSubscription,
+  encodeAssignment,
+} from '../../../wire/kafka/consumer-protocol.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import { timeoutCounter } from '../../common/timeouts.ts'
 import type { OffsetCoordinator } from '../offset-coordinator.ts'
@@ -14,18 +20,20 @@ import { fromStored, toStored } from './record.ts'
 /** Clients choose the timeouts, which may exceed the range of a timer. */
 const TIMER_MS_MAX = 60_000
 
-export type Operation<Result> = (core: ClassicGroup, now: number, reply: Reply<Result>) => void
+export type Operation<Result> = (core: KafkaGroup, now: number, reply: Reply<Result>) => void
 
 interface Dependencies {
   readonly ports: Pick<BrokerPorts, 'clock' | 'log' | 'metrics'>
   readonly store: Pick<OffsetCoordinator, 'save'>
+  readonly lookUp: TopicLookup
   onSaveFailed(error: unknown): void
   onUnloaded(): void
 }
 
 export class LoadedGroup {
-  readonly core: ClassicGroup
-  /** The user of the latest join or sync, towards whose share the saved state counts. */
+  readonly core: KafkaGroup
+  isUnloaded = false
+  /** The user of the latest request that can make the group grow, towards whose share the saved state counts. */
   user: string | undefined
   private readonly group: string
   private readonly deps: Dependencies
@@ -35,7 +43,6 @@ export class LoadedGroup {
   private version: number
   private savedRevision = 0
   private isSaving = false
-  private isUnloaded = false
   private timer: Timer | undefined
 
   constructor(group: string, stored: StoredGroup | undefined, deps: Dependencies) {
@@ -43,16 +50,20 @@ export class LoadedGroup {
     this.deps = deps
     this.version = stored?.version ?? 0
     const { clock, log, metrics } = deps.ports
-    this.core = new ClassicGroup(
-      fromStored(stored),
-      clock.monotonic(),
-      ({ memberId, clientHost }, reason) => {
+    this.core = new KafkaGroup(fromStored(stored), clock.monotonic(), {
+      lookUp: deps.lookUp,
+      codec: { decodeSubscription, decodeAssignment, encodeAssignment },
+      onRemoved({ memberId, clientHost }, reason) {
         if (reason === 'session timeout') timeoutCounter(metrics)('kafka_session')
         if (reason === 'rebalance timeout') timeoutCounter(metrics)('kafka_rebalance')
         const level = reason === 'left' ? 'debug' : 'warn'
         log[level](`removed a member of a Kafka group: ${reason}`, { group, memberId, clientHost })
       },
-    )
+    })
+  }
+
+  now(): number {
+    return this.deps.ports.clock.monotonic()
   }
 
   /** Whether another writer has changed the group. A save in flight detects that by failing. */
@@ -62,14 +73,16 @@ export class LoadedGroup {
 
   run<Result>(operation: Operation<Result>, movesDeadline: boolean): Promise<Result> {
     return new Promise((resolve, reject) => {
+      // In a consumer group, any request can start a time-out.
+      const isConsumer = this.core.consumer !== undefined
       this.waiting.add(reject)
-      operation(this.core, this.deps.ports.clock.monotonic(), (result) => {
+      operation(this.core, this.now(), (result) => {
         this.awaitingSave.push(() => {
           this.waiting.delete(reject)
           resolve(result)
         })
       })
-      if (movesDeadline || this.timer === undefined) this.schedule()
+      if (movesDeadline || isConsumer || this.timer === undefined) this.schedule()
       this.flush()
     })
   }

@@ -1,21 +1,28 @@
 // Converts between a Kafka group's snapshot and its entry in the offset store.
 
 import { assert } from '../../../base/assert.ts'
-import { GROUP_PHASES, type GroupSnapshot, NEW_GROUP } from '../../../model/group/kafka-group.ts'
+import { type AnyGroupSnapshot, isConsumerGroup } from '../../../model/group/consumer-group.ts'
+import {
+  CONSUMER_PROTOCOL_TYPE,
+  GROUP_PHASES,
+  type GroupSnapshot,
+  NEW_GROUP,
+} from '../../../model/group/kafka-group.ts'
 import type { SaveGroupRequest, StoredGroup } from '../../../model/group/offsets.ts'
 import type { GroupMember } from '../../../model/group/summary.ts'
 import { decode, encode } from '../../../wire/kafka/codec.ts'
 import {
-  CONSUMER_PROTOCOL_TYPE,
-  decodeAssignment,
-  decodeSubscription,
+  assignedTopics,
   encodeAssignment,
   encodeSubscription,
+  subscribedTopics,
 } from '../../../wire/kafka/consumer-protocol.ts'
 import { KafkaReader, KafkaWriter } from '../../../wire/kafka/primitives.ts'
+import { consumerMembers, readConsumerGroup, writeConsumerGroup } from './consumer-record.ts'
 
 /** The first byte of a stored record. */
 const FORMAT_VERSION = 1
+const CONSUMER_FORMAT = 2
 const RECORD = {
   phase: 'int8',
   protocolType: 'string',
@@ -36,22 +43,33 @@ const RECORD = {
   ],
 } as const
 
-export function toStored(snapshot: GroupSnapshot): Omit<SaveGroupRequest, 'group' | 'version'> {
+export function toStored(snapshot: AnyGroupSnapshot): Omit<SaveGroupRequest, 'group' | 'version'> {
+  if (isConsumerGroup(snapshot)) {
+    const w = new KafkaWriter().u8(CONSUMER_FORMAT)
+    writeConsumerGroup(w, snapshot)
+    return {
+      generation: snapshot.assignmentEpoch,
+      members: consumerMembers(snapshot),
+      record: w.finish(),
+    }
+  }
   const w = new KafkaWriter().u8(FORMAT_VERSION)
   encode(w, RECORD, FORMAT_VERSION, { ...snapshot, phase: GROUP_PHASES.indexOf(snapshot.phase) })
   const isConsumer = snapshot.protocolType === CONSUMER_PROTOCOL_TYPE
   const members = snapshot.members.map(({ memberId, groupInstanceId, clientId, assignment }) => ({
     memberId,
     clientId: groupInstanceId ?? clientId,
-    assignment: isConsumer ? decodeAssignment(assignment) : [],
+    assignment: isConsumer ? assignedTopics(assignment) : [],
   }))
   return { generation: snapshot.generationId, members, record: w.finish() }
 }
 
-export function fromStored(stored: StoredGroup | undefined): GroupSnapshot {
+export function fromStored(stored: StoredGroup | undefined): AnyGroupSnapshot {
   if (stored === undefined || stored.record.length === 0) return NEW_GROUP
   const r = new KafkaReader(stored.record)
-  assert(r.u8() === FORMAT_VERSION, 'a stored Kafka group has a known format')
+  const format = r.u8()
+  if (format === CONSUMER_FORMAT) return readConsumerGroup(r)
+  assert(format === FORMAT_VERSION, 'a stored Kafka group has a known format')
   const record = decode(r, RECORD, FORMAT_VERSION)
   const phase = record.members.length === 0 ? 'Empty' : GROUP_PHASES[record.phase]
   assert(phase !== undefined, 'a stored Kafka group has a known phase')
@@ -59,11 +77,13 @@ export function fromStored(stored: StoredGroup | undefined): GroupSnapshot {
 }
 
 /** The topics that the members subscribe to, whether or not they have partitions of them. */
-export function subscribedTopics(stored: StoredGroup): string[] {
-  const { protocolType, members } = stored.kind === 'kafka' ? fromStored(stored) : NEW_GROUP
+export function topicsInUse(stored: StoredGroup): string[] {
+  const snapshot = stored.kind === 'kafka' ? fromStored(stored) : NEW_GROUP
+  if (isConsumerGroup(snapshot)) return snapshot.topics.map(({ name }) => name)
+  const { protocolType, members } = snapshot
   if (protocolType !== CONSUMER_PROTOCOL_TYPE) return []
   return members.flatMap(({ protocols: [first] }) =>
-    first ? decodeSubscription(first.metadata) : [],
+    first ? subscribedTopics(first.metadata) : [],
   )
 }
 

@@ -1,7 +1,8 @@
+import { isConsumerGroup } from '../../../model/group/consumer-group.ts'
 import { metadataFor } from '../../../model/group/kafka-group.ts'
 import { DESCRIBE_GROUPS } from '../../../wire/kafka/messages/describe-groups.ts'
 import { authorizedOperations } from '../authorized-operations.ts'
-import { groupFailure } from '../groups.ts'
+import { groupFailure, javaAddress } from '../groups.ts'
 import { type Handler, handler } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
 
@@ -15,7 +16,7 @@ export const describeGroups: Handler = handler(DESCRIBE_GROUPS, async (request, 
           ? authorizedOperations(session, 'group', groupId)
           : undefined,
       }
-      if (found === undefined) return { ...group, groupState: 'Dead' }
+      if (found === undefined || isConsumerGroup(found)) return { ...group, groupState: 'Dead' }
       const { phase, protocolType, protocolName, members } = found
       const isStable = phase === 'Stable'
       return {
@@ -25,8 +26,7 @@ export const describeGroups: Handler = handler(DESCRIBE_GROUPS, async (request, 
         protocolData: isStable ? protocolName : '',
         members: members.map((member) => ({
           ...member,
-          // As Java prints an address. Tools strip the slash.
-          clientHost: member.clientHost && `/${member.clientHost}`,
+          clientHost: javaAddress(member.clientHost),
           memberMetadata: isStable ? metadataFor(member, protocolName) : undefined,
           memberAssignment: member.assignment,
         })),

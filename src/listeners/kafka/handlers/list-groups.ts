@@ -3,21 +3,18 @@ import { LIST_GROUPS } from '../../../wire/kafka/messages/list-groups.ts'
 import { groupFailure } from '../groups.ts'
 import { type Handler, handler } from '../handler.ts'
 
-const GROUP_TYPE = 'classic'
-
 export const listGroups: Handler = handler(LIST_GROUPS, async (request, { broker, context }) => {
-  if (!matcher(request.typesFilter)(GROUP_TYPE)) return {}
-  const isWanted = matcher(request.statesFilter)
+  const [hasType, hasState] = [matcher(request.typesFilter), matcher(request.statesFilter)]
   try {
-    const groups = (await broker.kafkaGroups.listLocal(context)).filter(({ phase }) =>
-      isWanted(phase),
+    const groups = (await broker.kafkaGroups.listLocal(context)).filter(
+      ({ type, phase }) => hasType(type) && hasState(phase),
     )
     return {
-      groups: groups.map(({ group, phase, protocolType }) => ({
+      groups: groups.map(({ group, type, phase, protocolType }) => ({
         groupId: group,
         groupState: phase,
         protocolType,
-        groupType: GROUP_TYPE,
+        groupType: type,
       })),
     }
   } catch (error) {

@@ -4,7 +4,9 @@ import { groupFailure } from '../groups.ts'
 import { type Handler, handler } from '../handler.ts'
 import { commitValid } from '../offset-commits.ts'
 
-export const offsetCommit: Handler = handler(OFFSET_COMMIT, (request, session) => {
+const MEMBER_EPOCH_VERSION = 9
+
+export const offsetCommit: Handler = handler(OFFSET_COMMIT, (request, session, { version }) => {
   const {
     groupId: group,
     generationIdOrMemberEpoch: generationId,
@@ -13,7 +15,14 @@ export const offsetCommit: Handler = handler(OFFSET_COMMIT, (request, session) =
   } = request
   return commitValid(session, request.topics, (offsets) =>
     session.broker.kafkaGroups
-      .commit(session.context, { group, generationId, memberId, groupInstanceId, offsets })
+      .commit(session.context, {
+        group,
+        generationId,
+        memberId,
+        groupInstanceId,
+        offsets,
+        mayHaveMemberEpoch: version >= MEMBER_EPOCH_VERSION,
+      })
       .then(
         (status) => KAFKA_ERROR[status],
         (error: unknown) =>

@@ -1,7 +1,7 @@
 import { type CommittedOffset, NO_OFFSET } from '../../../model/group/offsets.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { OFFSET_FETCH } from '../../../wire/kafka/messages/offset-fetch.ts'
-import type { RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
+import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
 import { groupFailure } from '../groups.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { distinct, mapInChunks, partitionsByTopic } from '../items.ts'
@@ -14,12 +14,30 @@ export const offsetFetch: Handler = handler(OFFSET_FETCH, async (request, sessio
   if (version < 8) return fetchGroup(session, request, request.requireStable)
   const groups = distinct(request.groups, ({ groupId }) => groupId)
   return {
-    groups: await mapInChunks(session, groups, async (group) => ({
-      groupId: group.groupId,
-      ...(await fetchGroup(session, group, request.requireStable)),
-    })),
+    groups: await mapInChunks(session, groups, async (group) => {
+      const errorCode = await memberError(session, group)
+      const result =
+        errorCode === KAFKA_ERROR.NONE
+          ? await fetchGroup(session, group, request.requireStable)
+          : { errorCode }
+      return { groupId: group.groupId, ...result }
+    }),
   }
 })
+
+/** A member of a consumer group names itself and its epoch. */
+async function memberError(
+  { broker, context }: KafkaClientSession,
+  { groupId: group, memberId, memberEpoch }: Item<RequestOf<typeof OFFSET_FETCH>['groups']>,
+): Promise<number> {
+  if (memberId === null && memberEpoch < 0) return KAFKA_ERROR.NONE
+  return await broker.kafkaGroups
+    .checkFetch(context, { group, memberId: memberId ?? '', generationId: memberEpoch })
+    .then(
+      (status) => KAFKA_ERROR[status],
+      (error: unknown) => groupFailure(error).errorCode,
+    )
+}
 
 /** An error is repeated for each partition, because version 1 has no other place for it. */
 async function fetchGroup(

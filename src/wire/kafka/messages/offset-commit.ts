@@ -1,7 +1,7 @@
 export const OFFSET_COMMIT = {
   name: 'OffsetCommit',
   key: 8,
-  versions: [1, 8],
+  versions: [1, 9],
   flexibleFrom: 8,
   request: {
     groupId: 'string',

@@ -1,7 +1,7 @@
 export const OFFSET_FETCH = {
   name: 'OffsetFetch',
   key: 9,
-  versions: [1, 8],
+  versions: [1, 9],
   flexibleFrom: 6,
   request: {
     groupId: 'string 1-7',
@@ -16,6 +16,8 @@ export const OFFSET_FETCH = {
       '[] 8+',
       {
         groupId: 'string',
+        memberId: 'string? 9+',
+        memberEpoch: 'int32 9+ default=-1',
         topics: [
           '[]?',
           {

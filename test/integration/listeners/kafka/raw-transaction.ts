@@ -20,7 +20,7 @@ export interface ProducerIdentity {
   readonly producerEpoch: number
 }
 
-export function errorName(code: number): string {
+export function errorName(code: number | undefined): string {
   return Object.entries(KAFKA_ERROR).find(([, value]) => value === code)?.[0] ?? String(code)
 }
 

@@ -13,6 +13,7 @@ import { decide, type GroupState } from '../../../../../src/core/offsets/rules.t
 import type { StoredGroup } from '../../../../../src/model/group/offsets.ts'
 import { groupPartition } from '../../../../../src/model/topic/system-topics.ts'
 import { simWorld, type World } from '../../../../../src/sim/world.ts'
+import { MemoryMetadata } from '../../../../support/broker/harness.ts'
 
 export class SimulatedCluster {
   readonly world: World
@@ -62,9 +63,15 @@ export class SimulatedCluster {
   private coordinator(node: number): KafkaGroupCoordinator {
     const coordinator =
       this.coordinators.get(node) ??
-      new KafkaGroupCoordinator(this.world.process(`broker-${node}`).ports, this.store(node), {
-        leads: (_topic, partition) => this.leader === node && partition === groupPartition('g'),
-      })
+      new KafkaGroupCoordinator(
+        this.world.process(`broker-${node}`).ports,
+        this.store(node),
+        {
+          leads: (_topic, partition) => this.leader === node && partition === groupPartition('g'),
+          requireLevel2: () => {},
+        },
+        new MemoryMetadata(),
+      )
     this.coordinators.set(node, coordinator)
     return coordinator
   }

@@ -7,13 +7,20 @@ import {
   KafkaGroupCoordinator,
 } from '../../../../../src/broker/groups/kafka/coordinator.ts'
 import { simWorld } from '../../../../../src/sim/world.ts'
+import { MemoryMetadata } from '../../../../support/broker/harness.ts'
 
 test("one user's unfinished joins leave room for the groups of others", async () => {
   const world = simWorld(1)
   const store = { load: async () => undefined, groupsIn: async () => [] } as unknown as GroupStore
-  const { api } = new KafkaGroupCoordinator(world.process('broker').ports, store, {
-    leads: () => true,
-  })
+  const { api } = new KafkaGroupCoordinator(
+    world.process('broker').ports,
+    store,
+    {
+      leads: () => true,
+      requireLevel2: () => {},
+    },
+    new MemoryMetadata(),
+  )
   const join = async (name: string, group: string): Promise<string> => {
     const principal = { name, method: 'test', tokenId: undefined, usedPassword: false }
     const { status } = await api.join(

@@ -1,0 +1,148 @@
+// Keeps the topics of this broker's consumer groups current, as their heartbeats arrive.
+
+import { EastGuardError } from '../../../base/errors.ts'
+import { waitAtMost } from '../../../base/timing.ts'
+import type { GroupState } from '../../../core/kafka-group/consumer/group-state.ts'
+import {
+  type ConsumerHeartbeat,
+  JOIN_EPOCH,
+  type Refusal,
+} from '../../../model/group/consumer-group.ts'
+import type { StoredGroup } from '../../../model/group/offsets.ts'
+import type { Clock } from '../../../ports/clock.ts'
+import type { LoadedGroup } from './loaded-group.ts'
+import { TopicChanges, type TopicSource } from './topic-changes.ts'
+import { TopicPattern, type Viewer } from './topic-pattern.ts'
+
+/** A heartbeat then goes on with what is known, and a later one gets the rest. */
+const WAIT_MS = 1000
+const PATTERN_IDLE_MS = 300_000
+/** See `TopicPattern.weight`. */
+const PATTERNS_WEIGHT_MAX = 1_000_000
+const PATTERN_BASE_WEIGHT = 40
+
+interface Progress {
+  /** In the log of changes. */
+  position?: number
+  running?: Promise<void> | undefined
+}
+
+export class SubscriptionResolver {
+  readonly changes: TopicChanges
+  private readonly clock: Clock
+  /** Least recently used first, each with its weight at that time. */
+  private readonly patterns = new Map<string, { pattern: TopicPattern; weight: number }>()
+  private weight = 0
+  private readonly progress = new WeakMap<GroupState, Progress>()
+
+  constructor(metadata: TopicSource, clock: Clock) {
+    this.changes = new TopicChanges(metadata)
+    this.clock = clock
+  }
+
+  /** Starts the lookups that a heartbeat needs. Returns undefined if it needs none. */
+  prepare(
+    request: ConsumerHeartbeat,
+    stored: StoredGroup | undefined,
+    loaded: LoadedGroup | undefined,
+  ): Promise<void> | Refusal | undefined {
+    if (request.memberEpoch < 0) return undefined
+    const group = loaded?.core.consumer
+    const text = request.pattern ?? group?.members.get(request.memberId)?.subscription.pattern ?? ''
+    const pattern = text === '' ? undefined : this.use(text)
+    if (typeof pattern === 'string') {
+      const message = `the subscription's pattern is not a valid RE2 expression: ${pattern}`
+      return { status: 'INVALID_REGULAR_EXPRESSION', message }
+    }
+    const work = [
+      pattern?.update(),
+      loaded && group && this.refresh(loaded, group),
+      group === undefined && request.memberEpoch === JOIN_EPOCH
+        ? this.findAssigned(stored)
+        : undefined,
+    ].filter((each) => each !== undefined)
+    return work.length === 0
+      ? undefined
+      : waitAtMost(this.clock, WAIT_MS, Promise.all(work.map((each) => each.catch(retryLater))))
+  }
+
+  matchesOf(pattern: string, viewer: Viewer): readonly string[] | undefined {
+    return this.patterns.get(pattern)?.pattern.topicsFor(viewer)
+  }
+
+  private use(text: string): TopicPattern | string {
+    const { patterns, clock } = this
+    const pattern = patterns.get(text)?.pattern ?? TopicPattern.compile(text, this.changes, clock)
+    if (typeof pattern === 'string') return pattern
+    this.evict(text)
+    pattern.usedAtMs = clock.monotonic()
+    for (const [oldest, entry] of patterns) {
+      const isIdle = entry.pattern.usedAtMs < pattern.usedAtMs - PATTERN_IDLE_MS
+      if (!isIdle && this.weight <= PATTERNS_WEIGHT_MAX) break
+      this.evict(oldest)
+    }
+    const weight = PATTERN_BASE_WEIGHT + pattern.weight
+    patterns.set(text, { pattern, weight })
+    this.weight += weight
+    return pattern
+  }
+
+  private evict(text: string): void {
+    this.weight -= this.patterns.get(text)?.weight ?? 0
+    this.patterns.delete(text)
+  }
+
+  /** Converting a classic group must not miss a partition that a member owns. */
+  private findAssigned(stored: StoredGroup | undefined): Promise<void> | undefined {
+    const names = stored?.members.flatMap(({ assignment }) => assignment.map(({ topic }) => topic))
+    const missing = [...new Set(names)].filter((name) => this.changes.lookUp(name) === undefined)
+    return missing.length === 0 ? undefined : this.changes.catchUp(missing)
+  }
+
+  private refresh(loaded: LoadedGroup, group: GroupState): Promise<void> | undefined {
+    const progress = this.progress.get(group) ?? {}
+    this.progress.set(group, progress)
+    // Only the heartbeat that starts a refresh waits for it.
+    if (progress.position === this.changes.position || progress.running) return undefined
+    progress.running = this.updateTopics(loaded, group, progress).finally(() => {
+      progress.running = undefined
+    })
+    return progress.running
+  }
+
+  /** This broker's metadata may be behind the previous coordinator's, so a loss is confirmed first. */
+  private async updateTopics(
+    loaded: LoadedGroup,
+    group: GroupState,
+    progress: Progress,
+  ): Promise<void> {
+    const { changes } = this
+    const { position } = changes
+    const { topics } = group.subscriptions
+    const names = changes.since(progress.position)?.filter((name) => topics.has(name)) ?? [
+      ...topics.keys(),
+    ]
+    const isLoss = (name: string): boolean => {
+      const [known, found] = [topics.get(name), changes.lookUp(name)]
+      return (
+        known !== undefined &&
+        (found?.topicId !== known.topicId || found.partitions < known.partitions)
+      )
+    }
+    const apply = async (some: readonly string[]): Promise<void> => {
+      const found = new Map(some.map((name) => [name, changes.lookUp(name)]))
+      if (found.size > 0 && !loaded.isUnloaded)
+        await loaded.run<void>((_core, _now, reply) => reply(group.updateTopics(found)), false)
+    }
+    const losses = names.filter(isLoss)
+    await apply(names.filter((name) => !isLoss(name)))
+    await changes.catchUp(losses)
+    await apply(losses)
+    progress.position = position
+  }
+}
+
+/** The next heartbeat repeats a lookup that has failed. */
+function retryLater(error: unknown): void {
+  if (!(error instanceof EastGuardError)) throw error
+}

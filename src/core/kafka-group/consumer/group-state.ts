@@ -1,0 +1,300 @@
+// The state of a consumer group, and the changes that members of both protocols make to it.
+//
+//   a member or topic changes ──> group epoch + 1 ──> new target assignment ──> each member reconciles
+
+import {
+  type ConsumerGroupSnapshot,
+  type ConsumerProfile,
+  type Refusal,
+  STATIC_LEAVE_EPOCH,
+  type SubscribedTopic,
+  selectAssignor,
+} from '../../../model/group/consumer-group.ts'
+import {
+  MEMBERS_MAX,
+  type OnRemoved,
+  PROFILE_BYTES_MAX,
+  type RemovalReason,
+  sameProtocols,
+} from '../members.ts'
+import { assign } from './assignors.ts'
+import { type ConsumerMember, ConsumerMembers, consumerProfileBytes } from './members.ts'
+import { epochsOf, grantsOf, keysOf, listOf, type PartitionKey } from './partition-keys.ts'
+import { type SharedSubscription, Subscriptions, type TopicLookup } from './subscriptions.ts'
+
+/** With their offsets, they fit a stored group. */
+export const CONSUMER_PARTITIONS_MAX = 20_000
+/** From this many partitions and members on, joins and departures share one assignment per interval. */
+const LARGE_GROUP = 1000
+const ASSIGNMENT_INTERVAL_MS = 500
+
+export interface GroupHost {
+  readonly lookUp: TopicLookup
+  readonly onRemoved: OnRemoved
+}
+
+/** What a join or a heartbeat says about its member. */
+export interface MemberUpdate {
+  readonly profile: ConsumerProfile
+  readonly subscription: SharedSubscription
+  /** The topics that the pattern selects, if they are known. */
+  readonly matches?: readonly string[] | undefined
+}
+
+export class GroupState {
+  /** Grows with each change that must be stored before a member sees it. */
+  revision = 0
+  groupEpoch: number
+  assignmentEpoch: number
+  /** No member's deadline is earlier. */
+  nextDeadline = Infinity
+  readonly members = new ConsumerMembers()
+  readonly subscriptions: Subscriptions
+  private readonly host: GroupHost
+  private assignFrom = -Infinity
+
+  /** Restored members start a full session, and a full rebalance time-out. */
+  constructor(snapshot: ConsumerGroupSnapshot, now: number, host: GroupHost) {
+    this.host = host
+    this.groupEpoch = snapshot.groupEpoch
+    this.assignmentEpoch = snapshot.assignmentEpoch
+    this.subscriptions = new Subscriptions(host.lookUp, snapshot.topics)
+    const subscriptions = snapshot.subscriptions.map((each) => this.subscriptions.restore(each))
+    for (const stored of snapshot.members) {
+      const { subscription, epoch, previousEpoch, assigned, revoking, target, ...profile } = stored
+      const isKnown = revoking.length > 0 || epoch === STATIC_LEAVE_EPOCH
+      const member = this.add({
+        ...newMember(profile, subscriptions[subscription] as SharedSubscription),
+        epoch,
+        previousEpoch,
+        unstoredEpochMax: isKnown ? 0 : this.assignmentEpoch,
+        assigned: epochsOf(assigned),
+        revoking: epochsOf(revoking),
+        target: new Set(keysOf(target)),
+      })
+      this.renewSession(member, now)
+      if (revoking.length > 0) this.startRebalanceTimeout(member, now)
+    }
+  }
+
+  snapshot(): ConsumerGroupSnapshot {
+    const entries = this.subscriptions.all()
+    const indexes = new Map(entries.map((entry, index) => [entry, index]))
+    return {
+      groupEpoch: this.groupEpoch,
+      assignmentEpoch: this.assignmentEpoch,
+      topics: this.subscriptions.existingTopics(),
+      subscriptions: entries.map(({ topics, pattern, user, matches }) => ({
+        topics,
+        pattern,
+        user,
+        matches,
+      })),
+      members: this.members.all().map((member) => ({
+        ...member.profile,
+        subscription: indexes.get(member.subscription) as number,
+        epoch: member.epoch,
+        previousEpoch: member.previousEpoch,
+        assigned: grantsOf(member.assigned),
+        revoking: grantsOf(member.revoking),
+        target: listOf(member.target),
+      })),
+    }
+  }
+
+  /** Adds a member, or updates or replaces `existing`. A refusal changes nothing. */
+  update(existing: ConsumerMember | undefined, update: MemberUpdate): ConsumerMember | Refusal {
+    const { profile, subscription, matches } = update
+    const refusal = this.sizeRefusal(existing, update)
+    if (refusal !== undefined) return refusal
+    const member = existing ?? this.add(newMember(profile, subscription))
+    const { profile: before, subscription: subscribed } = member
+    const assignor = before.assignor === profile.assignor ? undefined : this.assignor()
+    if (!isSameProfile(before, profile)) {
+      this.members.setProfile(member, profile)
+      this.revision++
+    }
+    if (subscription !== subscribed) {
+      this.subscriptions.retain(subscription)
+      member.subscription = subscription
+    }
+    const hasNewMatches =
+      matches !== undefined && this.subscriptions.setMatches(subscription, matches)
+    if (subscription !== subscribed) this.subscriptions.release(subscribed)
+    // No member may be given a topic that it has just dropped.
+    if (subscription !== subscribed) this.assignFrom = -Infinity
+    const hasNewAssignor = assignor !== undefined && assignor !== this.assignor()
+    if (existing === undefined || subscription !== subscribed || hasNewMatches || hasNewAssignor)
+      this.raiseEpoch()
+    return member
+  }
+
+  remove(members: readonly ConsumerMember[], reason: RemovalReason): void {
+    if (members.length === 0) return
+    for (const member of members) {
+      this.members.delete(member)
+      this.subscriptions.release(member.subscription)
+      this.host.onRemoved(member.profile, reason)
+    }
+    this.raiseEpoch()
+    if (this.members.size === 0) this.assignmentEpoch = this.groupEpoch
+  }
+
+  updateTopics(topics: ReadonlyMap<string, SubscribedTopic | undefined>): void {
+    const changes = [...topics].map(([name, topic]) => this.subscriptions.updateTopic(name, topic))
+    if (changes.includes(true)) this.raiseEpoch()
+  }
+
+  /** Set while topics that have grown take the group beyond its limit. */
+  get oversize(): Refusal | undefined {
+    return partitionRefusal(this.subscriptions.partitions)
+  }
+
+  assignIfDue(now: number): void {
+    if (this.assignmentEpoch === this.groupEpoch || now < this.assignFrom || this.oversize) return
+    const { subscriptions } = this
+    const topics = new Map(
+      subscriptions.all().map((entry) => [entry, subscriptions.topicsOf(entry)]),
+    )
+    const members = this.members.all()
+    const targets = assign(
+      this.assignor(),
+      members.map(({ profile: { groupInstanceId, memberId }, subscription, target }) => ({
+        // Static members come first, so that dynamic ones do not change their order.
+        name: groupInstanceId === null ? `1${memberId}` : `0${groupInstanceId}`,
+        topics: topics.get(subscription) ?? [],
+        previous: target,
+      })),
+    )
+    for (const [index, member] of members.entries()) member.target = targets[index] ?? member.target
+    this.assignmentEpoch = this.groupEpoch
+    this.revision++
+    if (subscriptions.partitions + members.length >= LARGE_GROUP)
+      this.assignFrom = now + ASSIGNMENT_INTERVAL_MS
+  }
+
+  /** Returns whether the member's partitions changed. `seenEpoch` is the epoch that it is known to have. */
+  reconcile(
+    member: ConsumerMember,
+    seenEpoch: number,
+    owned: ReadonlySet<PartitionKey> | undefined,
+    now: number,
+  ): boolean {
+    this.assignIfDue(now)
+    const { epoch } = member
+    const hasChanged = this.members.reconcile(member, this.assignmentEpoch, owned)
+    member.unstoredEpochMax = 0
+    if (hasChanged || member.epoch !== epoch) member.previousEpoch = seenEpoch
+    if (hasChanged) this.revision++
+    if (hasChanged || member.revoking.size === 0) member.rebalanceDeadline = Infinity
+    if (member.revoking.size > 0) this.startRebalanceTimeout(member, now)
+    this.renewSession(member, now)
+    return hasChanged
+  }
+
+  renewSession(member: ConsumerMember, now: number): void {
+    member.sessionDeadline = now + member.profile.sessionTimeoutMs
+    this.nextDeadline = Math.min(this.nextDeadline, member.sessionDeadline)
+  }
+
+  /** Does nothing if it is already running. */
+  startRebalanceTimeout(member: ConsumerMember, now: number): void {
+    member.rebalanceDeadline = Math.min(
+      member.rebalanceDeadline,
+      now + member.profile.rebalanceTimeoutMs,
+    )
+    this.nextDeadline = Math.min(this.nextDeadline, member.rebalanceDeadline)
+  }
+
+  tick(now: number): void {
+    this.remove(
+      this.members.all().filter(({ sessionDeadline }) => sessionDeadline <= now),
+      'session timeout',
+    )
+    this.remove(
+      this.members.all().filter(({ rebalanceDeadline }) => rebalanceDeadline <= now),
+      'rebalance timeout',
+    )
+    this.nextDeadline = Math.min(
+      ...this.members.all().map((each) => Math.min(each.sessionDeadline, each.rebalanceDeadline)),
+    )
+  }
+
+  private add(member: ConsumerMember): ConsumerMember {
+    this.members.add(member)
+    this.subscriptions.retain(member.subscription)
+    return member
+  }
+
+  private assignor(): ReturnType<typeof selectAssignor> {
+    return selectAssignor(this.members.all().map(({ profile }) => profile))
+  }
+
+  private raiseEpoch(): void {
+    this.groupEpoch++
+    this.revision++
+  }
+
+  private sizeRefusal(
+    existing: ConsumerMember | undefined,
+    update: MemberUpdate,
+  ): Refusal | undefined {
+    const { members, subscriptions } = this
+    const { profile, subscription, matches = subscription.matches } = update
+    if (existing === undefined && members.size >= MEMBERS_MAX)
+      return tooLarge(`the group already has ${MEMBERS_MAX} members`)
+    const isNew = subscription.members === 0
+    const growth =
+      consumerProfileBytes(profile) -
+      (existing ? consumerProfileBytes(existing.profile) : 0) +
+      (isNew ? subscription.key.length : 0)
+    if (growth > 0 && members.bytes + subscriptions.bytes + growth > PROFILE_BYTES_MAX)
+      return tooLarge(`the members' ids and subscriptions exceed ${PROFILE_BYTES_MAX} bytes`)
+    return partitionRefusal(
+      isNew || matches !== subscription.matches
+        ? subscriptions.partitionsWith(subscription, matches, existing?.subscription)
+        : subscriptions.partitions,
+    )
+  }
+}
+
+function newMember(profile: ConsumerProfile, subscription: SharedSubscription): ConsumerMember {
+  return {
+    profile,
+    subscription,
+    epoch: 0,
+    previousEpoch: 0,
+    unstoredEpochMax: 0,
+    assigned: new Map(),
+    revoking: new Map(),
+    target: new Set(),
+    sessionDeadline: Infinity,
+    rebalanceDeadline: Infinity,
+  }
+}
+
+const PROFILE_FIELDS = [
+  'memberId',
+  'groupInstanceId',
+  'clientId',
+  'clientHost',
+  'sessionTimeoutMs',
+  'rebalanceTimeoutMs',
+  'rackId',
+  'assignor',
+] as const
+
+function isSameProfile(a: ConsumerProfile, b: ConsumerProfile): boolean {
+  return PROFILE_FIELDS.every((field) => a[field] === b[field]) && sameProtocols(a, b)
+}
+
+function partitionRefusal(count: number): Refusal | undefined {
+  if (count <= CONSUMER_PARTITIONS_MAX) return undefined
+  return tooLarge(
+    `the subscribed topics have ${count} partitions, and a group may have ${CONSUMER_PARTITIONS_MAX}`,
+  )
+}
+
+function tooLarge(message: string): Refusal {
+  return { status: 'GROUP_MAX_SIZE_REACHED', message }
+}

@@ -1,0 +1,135 @@
+// ConsumerGroupHeartbeat: joins, leaves and reconciles a member that uses the consumer protocol.
+
+import {
+  type ConsumerHeartbeat,
+  type HeartbeatResult,
+  JOIN_EPOCH,
+  LEAVE_EPOCH,
+  type Refusal,
+  STATIC_LEAVE_EPOCH,
+} from '../../../model/group/consumer-group.ts'
+import type { GroupState, MemberUpdate } from './group-state.ts'
+import { adoptEpoch, type ConsumerMember, isClassic } from './members.ts'
+import { keysOf, listOf, type PartitionKey } from './partition-keys.ts'
+
+export interface ResolvedHeartbeat extends ConsumerHeartbeat {
+  readonly user: string
+  /** The topics of a pattern that the user may see, if they are known yet. */
+  matchesOf(pattern: string): readonly string[] | undefined
+}
+
+type Owned = ReadonlySet<PartitionKey> | undefined
+
+export function heartbeat(
+  group: GroupState,
+  request: ResolvedHeartbeat,
+  now: number,
+): HeartbeatResult {
+  const { memberId, memberEpoch, rebalanceTimeoutMs, topics, pattern } = request
+  if (memberEpoch < 0) return leave(group, request)
+  const isJoin = memberEpoch === JOIN_EPOCH
+  const owned = request.owned === null ? undefined : new Set(keysOf(request.owned))
+  const existing = isJoin ? predecessorOf(group, request) : current(group, request, owned)
+  if (existing !== undefined && 'status' in existing) return existing
+  const member = group.update(existing, updateOf(group, existing, request))
+  if ('status' in member) return member
+  // A member that returns is stored again, even if nothing else about it changes.
+  if (member.epoch === STATIC_LEAVE_EPOCH) group.revision++
+  const hasChanged = group.reconcile(member, memberEpoch, owned, now)
+  // Clients send every field after an error, when they may have missed a response.
+  const isFull = rebalanceTimeoutMs !== -1 && (topics ?? pattern) !== null && owned !== undefined
+  return {
+    status: 'NONE',
+    memberId,
+    memberEpoch: member.epoch,
+    assignment: isJoin || isFull || hasChanged ? listOf(member.assigned.keys()) : null,
+    isWaiting:
+      group.assignmentEpoch < group.groupEpoch || member.assigned.size < member.target.size,
+  }
+}
+
+/** The member whose place and partitions a joining one takes over, if any. */
+function predecessorOf(
+  group: GroupState,
+  request: ConsumerHeartbeat,
+): ConsumerMember | Refusal | undefined {
+  const sameId = group.members.get(request.memberId)
+  const sameInstance = group.members.instance(request.groupInstanceId)
+  if (sameInstance === undefined || sameInstance === sameId) return sameId
+  if (
+    sameId === undefined &&
+    (sameInstance.epoch === STATIC_LEAVE_EPOCH || isClassic(sameInstance))
+  )
+    return sameInstance
+  const message =
+    'another member has the instance id; it is free when that member leaves or its session ends'
+  return { status: 'UNRELEASED_INSTANCE_ID', message }
+}
+
+function current(
+  group: GroupState,
+  request: ConsumerHeartbeat,
+  owned: Owned,
+): ConsumerMember | Refusal {
+  const { memberEpoch } = request
+  const member = group.members.find(request)
+  if ('status' in member) return member
+  adoptEpoch(member, memberEpoch)
+  if (memberEpoch === member.epoch) return member
+  const hasMissedResponse =
+    memberEpoch === member.previousEpoch &&
+    memberEpoch < member.epoch &&
+    owned !== undefined &&
+    [...owned].every((key) => member.assigned.has(key) || member.revoking.has(key))
+  if (hasMissedResponse) return member
+  const message = `the member's epoch is ${member.epoch}, not ${memberEpoch}; it must give up its partitions and join again`
+  return { status: 'FENCED_MEMBER_EPOCH', message }
+}
+
+function updateOf(
+  group: GroupState,
+  existing: ConsumerMember | undefined,
+  request: ResolvedHeartbeat,
+): MemberUpdate {
+  const { memberId, clientId, clientHost, sessionTimeoutMs, rebalanceTimeoutMs, user } = request
+  // A join describes the whole member, so nothing of a predecessor's settings stays.
+  const { profile: before, subscription: subscribed } =
+    (request.memberEpoch !== JOIN_EPOCH && existing) || {}
+  const topics = request.topics ?? subscribed?.topics ?? []
+  const pattern = request.pattern ?? subscribed?.pattern ?? ''
+  const isUnchanged =
+    topics === subscribed?.topics &&
+    pattern === subscribed.pattern &&
+    subscribed.user === (pattern && user)
+  return {
+    profile: {
+      memberId,
+      clientId,
+      clientHost,
+      sessionTimeoutMs,
+      groupInstanceId: request.groupInstanceId ?? existing?.profile.groupInstanceId ?? null,
+      rebalanceTimeoutMs:
+        rebalanceTimeoutMs === -1 ? (before?.rebalanceTimeoutMs ?? 0) : rebalanceTimeoutMs,
+      rackId: request.rackId ?? before?.rackId ?? null,
+      assignor: request.assignor ?? before?.assignor ?? null,
+      protocols: [],
+    },
+    subscription: isUnchanged ? subscribed : group.subscriptions.find({ topics, pattern, user }),
+    matches: pattern === '' ? undefined : request.matchesOf(pattern),
+  }
+}
+
+function leave(group: GroupState, request: ConsumerHeartbeat): HeartbeatResult {
+  const { memberId, memberEpoch } = request
+  const member = group.members.find(request)
+  if ('status' in member) return member
+  if (memberEpoch === LEAVE_EPOCH) group.remove([member], 'left')
+  else {
+    group.members.releaseRevoked(member)
+    member.epoch = STATIC_LEAVE_EPOCH
+    member.unstoredEpochMax = 0
+    member.rebalanceDeadline = Infinity
+    group.revision++
+  }
+  return { status: 'NONE', memberId, memberEpoch, assignment: null, isWaiting: false }
+}

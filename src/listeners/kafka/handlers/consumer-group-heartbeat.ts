@@ -1,0 +1,80 @@
+import { ASSIGNORS, JOIN_EPOCH, STATIC_LEAVE_EPOCH } from '../../../model/group/consumer-group.ts'
+import { CONSUMER_GROUP_HEARTBEAT } from '../../../wire/kafka/messages/consumer-group-heartbeat.ts'
+import type { RequestOf } from '../../../wire/kafka/schema.ts'
+import { failure } from '../errors.ts'
+import { groupFailure } from '../groups.ts'
+import { type Handler, handler } from '../handler.ts'
+import { CONSUMER_TIMING } from '../settings.ts'
+
+/** For a member that waits for another to release partitions. */
+const WAITING_INTERVAL_MS = 500
+
+export const consumerGroupHeartbeat: Handler = handler(
+  CONSUMER_GROUP_HEARTBEAT,
+  async (request, { broker, context, settings }, { version, clientId }) => {
+    const fault = faultOf(request, version)
+    if (fault !== undefined) return failure('INVALID_REQUEST', fault)
+    const { serverAssignor } = request
+    const assignor = ASSIGNORS.find((name) => name === serverAssignor) ?? null
+    if (assignor !== serverAssignor)
+      return failure(
+        'UNSUPPORTED_ASSIGNOR',
+        `the assignors are ${ASSIGNORS.join(' and ')}; change group.remote.assignor`,
+      )
+    const { sessionTimeoutMs, heartbeatIntervalMs } = settings.consumerTiming ?? CONSUMER_TIMING
+    try {
+      const result = await broker.kafkaGroups.consumerHeartbeat(context, {
+        group: request.groupId,
+        memberId: request.memberId,
+        memberEpoch: request.memberEpoch,
+        groupInstanceId: request.instanceId,
+        clientId: clientId ?? '',
+        clientHost: context.remote?.host ?? '',
+        sessionTimeoutMs,
+        rebalanceTimeoutMs: request.rebalanceTimeoutMs,
+        rackId: request.rackId,
+        topics: request.subscribedTopicNames,
+        pattern: request.subscribedTopicRegex,
+        assignor,
+        owned: request.topicPartitions,
+      })
+      if (result.status !== 'NONE') return failure(result.status, result.message)
+      const { memberId, memberEpoch, assignment, isWaiting } = result
+      const intervalMs = Math.min(heartbeatIntervalMs, isWaiting ? WAITING_INTERVAL_MS : Infinity)
+      return {
+        memberId,
+        memberEpoch,
+        heartbeatIntervalMs: memberEpoch < 0 ? 0 : intervalMs,
+        assignment: assignment && { topicPartitions: assignment },
+      }
+    } catch (error) {
+      return groupFailure(error, {
+        GROUP_ACTIVE: 'GROUP_ID_NOT_FOUND',
+        INVALID_GROUP_NAME: 'INVALID_REQUEST',
+        UNSUPPORTED_VERSION: 'UNSUPPORTED_VERSION',
+      })
+    }
+  },
+)
+
+function faultOf(
+  request: RequestOf<typeof CONSUMER_GROUP_HEARTBEAT>,
+  version: number,
+): string | undefined {
+  const { memberId, memberEpoch, instanceId, rackId, topicPartitions } = request
+  const mayOmitId =
+    version === 0 && (memberEpoch === JOIN_EPOCH || memberEpoch === STATIC_LEAVE_EPOCH)
+  if (memberId.trim() === '' && !mayOmitId) return 'the member id is empty'
+  if ([request.groupId, instanceId, rackId].some((id) => id?.trim() === ''))
+    return 'the group id, the instance id or the rack id is empty'
+  if (memberEpoch < STATIC_LEAVE_EPOCH) return `the member epoch is ${memberEpoch}`
+  if (memberEpoch === STATIC_LEAVE_EPOCH && instanceId === null)
+    return 'a member without an instance id cannot leave temporarily'
+  if (memberEpoch !== JOIN_EPOCH) return undefined
+  if (request.rebalanceTimeoutMs === -1) return 'a joining member needs a rebalance time-out'
+  if (topicPartitions?.length !== 0)
+    return 'a joining member must report that it owns no partitions'
+  if ((request.subscribedTopicNames ?? request.subscribedTopicRegex) === null)
+    return 'a joining member needs topics or a pattern'
+  return undefined
+}

@@ -1,0 +1,96 @@
+// Kafka's consumer group protocol with grants, feature levels and transactions.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { BatchVerifier } from '../../../src/broker/transactions/batch-verifier.ts'
+import { OFFSET_FETCH } from '../../../src/wire/kafka/messages/offset-fetch.ts'
+import { TXN_OFFSET_COMMIT } from '../../../src/wire/kafka/messages/txn-offset-commit.ts'
+import { describeGroup, groupId, RawConsumer, settle } from '../listeners/kafka/raw-consumer.ts'
+import { errorName, RawTransaction } from '../listeners/kafka/raw-transaction.ts'
+import { connectKafka, errorIn, loggedIn, securedKafka, singleBroker } from './kafka-support.ts'
+import { groupGrant, LEVEL_1, topicGrant } from './support.ts'
+
+test("a pattern selects the topics that each member's user may describe, and follows its grants", () =>
+  securedKafka(async (cluster) => {
+    const ids = new Map<string, string>()
+    for (const name of ['a', 'b', 'c']) {
+      const { topicId } = await cluster.admin
+        .admin()
+        .createTopic(name, { policy: { partitions: 2 } })
+      ids.set(topicId, name)
+    }
+    const memberAs = async (user: string): Promise<RawConsumer> => {
+      await cluster.user(user, groupGrant('consume', groupId), topicGrant('consume', user))
+      return new RawConsumer(await loggedIn(cluster, user), user, {
+        subscribedTopicNames: [],
+        subscribedTopicRegex: '.*',
+      })
+    }
+    const [a, b] = [await memberAs('a'), await memberAs('b')]
+    const topics = async (): Promise<string[]> => {
+      await cluster.pause(5000)
+      await settle(a, b)
+      return [a, b].map(({ assigned }) =>
+        assigned
+          .map(({ topicId }) => ids.get(topicId) ?? '')
+          .sort()
+          .join(''),
+      )
+    }
+    assert.deepEqual(await topics(), ['a', 'b'])
+    assert.equal(errorName((await describeGroup(a.client)).errorCode), 'TOPIC_AUTHORIZATION_FAILED')
+    await cluster.access.grant('a', [topicGrant('consume', 'c')])
+    await cluster.access.revoke('b', [topicGrant('consume', 'b')])
+    assert.deepEqual(await topics(), ['ac', ''])
+  }))
+
+test('below feature level 2 the protocol is refused, and tools fall back to DescribeGroups', () =>
+  securedKafka(
+    async (cluster) => {
+      const client = await connectKafka(cluster)
+      assert.equal(await new RawConsumer(client, 'a').beat(), 'UNSUPPORTED_VERSION')
+      assert.equal(errorName((await describeGroup(client)).errorCode), 'UNSUPPORTED_VERSION')
+    },
+    'off',
+    LEVEL_1,
+  ))
+
+test('a transaction commits offsets for a current member, but not for one that leaves meanwhile', (t) =>
+  securedKafka(async (cluster) => {
+    await cluster
+      .client()
+      .admin()
+      .createTopic('t', { policy: { partitions: 2 } })
+    const [client, second] = [await connectKafka(cluster), await connectKafka(cluster)]
+    const producer = await RawTransaction.start(singleBroker(cluster, client, 't'), 'id')
+    const [member, other] = [new RawConsumer(second, 'a'), new RawConsumer(second, 'b')]
+    const commit = async (committedOffset: number, generationId: number): Promise<string> => {
+      const topics = [{ name: 't', partitions: [{ committedOffset }] }]
+      const request = { ...producer.identity, groupId, memberId: 'a', generationId, topics }
+      return errorName(errorIn(await client.call(TXN_OFFSET_COMMIT, request, 5)))
+    }
+    await member.beat()
+    const { memberEpoch } = member
+    await settle(member, other)
+    assert.equal(await commit(1, member.memberEpoch + 1), 'ILLEGAL_GENERATION')
+    assert.equal(await commit(2, memberEpoch), 'NONE')
+    assert.equal(await producer.end('commit', 5), 'NONE')
+    const verify: unknown = Reflect.get(BatchVerifier.prototype, 'verify')
+    assert.ok(typeof verify === 'function')
+    t.mock.method(
+      BatchVerifier.prototype,
+      'verify',
+      async function (this: BatchVerifier, ...args: unknown[]) {
+        await member.beat({ memberEpoch: -1 })
+        await Reflect.apply(verify, this, args)
+      },
+    )
+    assert.equal(await commit(3, member.memberEpoch), 'UNKNOWN_MEMBER_ID')
+    assert.equal(await producer.end('commit', 5), 'NONE')
+    await cluster.pause(1000)
+    const { groups } = await client.call(OFFSET_FETCH, {
+      groups: [{ groupId }],
+      requireStable: true,
+    })
+    assert.equal(groups[0]?.topics[0]?.partitions[0]?.committedOffset, 2)
+  }, 'off'))

@@ -1,0 +1,293 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { CONSUMER_GROUP_HEARTBEAT } from '../../../../src/wire/kafka/messages/consumer-group-heartbeat.ts'
+import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
+import { LIST_GROUPS } from '../../../../src/wire/kafka/messages/list-groups.ts'
+import { OFFSET_DELETE } from '../../../../src/wire/kafka/messages/offset-delete.ts'
+import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
+import { numbers } from '../../groups/records.ts'
+import { withKafkaCluster } from './client.ts'
+import {
+  commitAs,
+  coordinatorFor,
+  describeGroup,
+  groupId,
+  type Heartbeat,
+  RawConsumer,
+  settle,
+} from './raw-consumer.ts'
+import { errorName } from './raw-transaction.ts'
+
+test('a partition is granted only after its owner has released it', () =>
+  withKafkaCluster(async (cluster) => {
+    const client = await coordinatorFor(cluster)
+    const [a, b] = [new RawConsumer(client, 'a'), new RawConsumer(client, 'b')]
+    await a.beat()
+    const all = a.assigned
+    assert.deepEqual([a.memberEpoch, a.partitions], [2, [0, 1, 2, 3]])
+    await b.beat()
+    await a.beat()
+    assert.deepEqual([a.memberEpoch, a.partitions], [2, [0, 1]])
+    for (const topicPartitions of [null, all]) {
+      await a.beat({ topicPartitions })
+      await b.beat()
+      assert.deepEqual([b.memberEpoch, b.partitions], [3, []])
+    }
+    assert.equal((await b.send()).heartbeatIntervalMs, 500)
+    assert.equal((await describeGroup(client)).groupState, 'Reconciling')
+    assert.equal(await commitAs(client, a, 3), 'NONE')
+    await settle(a, b)
+    assert.deepEqual([a.memberEpoch, b.partitions], [3, [2, 3]])
+    assert.equal((await b.send()).heartbeatIntervalMs, 5000)
+    assert.equal((await describeGroup(client)).groupState, 'Stable')
+    await a.beat({ memberEpoch: -1 })
+    await b.beat()
+    assert.deepEqual(b.partitions, [0, 1, 2, 3])
+  }))
+
+test('a member that does not release in time, or falls silent, is removed', () =>
+  withKafkaCluster(async (cluster) => {
+    const client = await coordinatorFor(cluster)
+    const [slow, silent, last] = ['a', 'b', 'c'].map((id) => new RawConsumer(client, id)) as [
+      RawConsumer,
+      RawConsumer,
+      RawConsumer,
+    ]
+    await slow.beat()
+    await silent.beat()
+    await slow.beat()
+    await cluster.sleep(19_000)
+    assert.equal(await slow.beat({ topicPartitions: null }), 'NONE')
+    await cluster.sleep(2000)
+    assert.equal(await slow.beat(), 'UNKNOWN_MEMBER_ID')
+    await silent.beat()
+    assert.equal(silent.partitions.length, 4)
+    for (const expected of [0, 0, 4]) {
+      await last.beat()
+      assert.equal(last.partitions.length, expected)
+      await cluster.sleep(23_000)
+    }
+  }))
+
+test('stale epochs are refused in heartbeats, commits and fetches, but a lost response is not', () =>
+  withKafkaCluster(async (cluster) => {
+    const client = await coordinatorFor(cluster)
+    const [a, b] = [new RawConsumer(client, 'a'), new RawConsumer(client, 'b')]
+    await settle(a, b)
+    const old = { memberId: 'a', memberEpoch: a.memberEpoch }
+    await b.beat({ memberEpoch: -1 })
+    for (const _ of [1, 2]) await a.send({ topicPartitions: a.assigned })
+    assert.equal(await a.beat({ topicPartitions: null }), 'FENCED_MEMBER_EPOCH')
+    assert.equal(await a.beat({ rebalanceTimeoutMs: 20_000, subscribedTopicNames: ['t'] }), 'NONE')
+    assert.deepEqual(a.partitions, [0, 1, 2, 3])
+    for (const memberEpoch of [1, a.memberEpoch + 1])
+      assert.equal(await a.beat({ memberEpoch }), 'FENCED_MEMBER_EPOCH')
+    assert.equal(await commitAs(client, old, 0), 'NONE')
+    assert.equal(await commitAs(client, old, 3), 'STALE_MEMBER_EPOCH')
+    assert.equal(await commitAs(client, { ...old, memberEpoch: 99 }, 0), 'STALE_MEMBER_EPOCH')
+    assert.equal(await commitAs(client, { ...old, memberId: 'b' }, 3), 'UNKNOWN_MEMBER_ID')
+    assert.equal(await commitAs(client, { memberId: '', memberEpoch: -1 }, 3), 'UNKNOWN_MEMBER_ID')
+    assert.equal(await commitAs(client, a, 0, 8), 'UNSUPPORTED_VERSION')
+    for (const [member, error] of [
+      [{ memberId: 'a', memberEpoch: a.memberEpoch }, 'NONE'],
+      [{}, 'NONE'],
+      [old, 'STALE_MEMBER_EPOCH'],
+      [{ ...old, memberId: 'b' }, 'UNKNOWN_MEMBER_ID'],
+    ] as const) {
+      const { groups } = await client.call(OFFSET_FETCH, { groups: [{ groupId, ...member }] })
+      assert.equal(errorName(groups[0]?.errorCode), error)
+      assert.equal(groups[0]?.topics.length, error === 'NONE' ? 1 : 0)
+    }
+  }))
+
+test('a static member gets its partitions back after a restart, and its id cannot be shared', () =>
+  withKafkaCluster(async (cluster) => {
+    const client = await coordinatorFor(cluster)
+    const [first, second] = ['a1', 'a2'].map(
+      (id) => new RawConsumer(client, id, { instanceId: 'a' }),
+    ) as [RawConsumer, RawConsumer]
+    const other = new RawConsumer(client, 'b')
+    await settle(first, other)
+    const { partitions, memberEpoch } = first
+    assert.equal(await second.beat(), 'UNRELEASED_INSTANCE_ID')
+    await first.beat({ memberEpoch: -2 })
+    await settle(other, second)
+    assert.deepEqual(
+      [second.partitions, second.memberEpoch, other.memberEpoch],
+      [partitions, memberEpoch, memberEpoch],
+    )
+    assert.equal(await first.beat({ memberEpoch }), 'FENCED_INSTANCE_ID')
+  }))
+
+test('added partitions, and created, deleted and recreated topics are picked up', () =>
+  withKafkaCluster(async (cluster) => {
+    const client = await coordinatorFor(cluster, { t: 1, 'log-a': 1, 'blog-a': 1 })
+    const admin = cluster.native.admin()
+    const member = new RawConsumer(client, 'a', {
+      subscribedTopicNames: ['t', 'later'],
+      subscribedTopicRegex: 'log-.|__.*',
+    })
+    const expectAssigned = async (expected: Record<string, number>): Promise<void> => {
+      await cluster.sleep(500)
+      await settle(member)
+      const topics = await admin.describeTopics(Object.keys(expected))
+      assert.deepEqual(
+        new Map(member.assigned.map(({ topicId, partitions }) => [topicId, partitions.length])),
+        new Map(topics.map(({ topicId, name }) => [topicId, expected[name]])),
+      )
+    }
+    await expectAssigned({ t: 1, 'log-a': 1 })
+    await admin.addPartitions('t', 3)
+    await admin.addPartitions('log-a', 2)
+    for (const name of ['later', 'log-b', 'log-long'])
+      await admin.createTopic(name, { policy: { partitions: 1 } })
+    await expectAssigned({ t: 3, later: 1, 'log-a': 2, 'log-b': 1 })
+    for (const name of ['t', 'later', 'log-a', 'log-b']) await admin.deleteTopic(name)
+    for (const name of ['t', 'log-a']) await admin.createTopic(name, { policy: { partitions: 2 } })
+    await expectAssigned({ t: 2, 'log-a': 2 })
+    await member.beat({ subscribedTopicRegex: '' })
+    await expectAssigned({ t: 2 })
+  }))
+
+test('a new coordinator keeps every epoch and partition, and an unfinished revocation', () =>
+  withKafkaCluster(async (cluster) => {
+    const client = await coordinatorFor(cluster, { t: 3 })
+    const members = ['a', 'b', 'c', 'idle'].map(
+      (id) => new RawConsumer(client, id, { subscribedTopicNames: [], subscribedTopicRegex: 't' }),
+    )
+    await settle(...members)
+    const state = () => members.map(({ memberEpoch, partitions }) => [memberEpoch, partitions])
+    const [a, , , idle] = members as [RawConsumer, RawConsumer, RawConsumer, RawConsumer]
+    await a.beat({ subscribedTopicRegex: '' })
+    // These epochs are issued without being stored.
+    for (const member of members.slice(1)) await member.beat()
+    const before = state()
+    const old = await client.call(FIND_COORDINATOR, { key: groupId }, 0)
+    await cluster.brokers.find((broker) => broker.client.host === old.host)?.stop()
+    await cluster.sleep(5000)
+    const survivor =
+      cluster.brokers.find((broker) => broker.client.host !== old.host) ?? assert.fail()
+    const seed = await cluster.connect({ host: survivor.client.host, port: old.port })
+    const next = await cluster.connect(await seed.call(FIND_COORDINATOR, { key: groupId }, 0))
+    assert.equal(await commitAs(next, idle, 0), 'NONE')
+    for (const member of members) member.client = next
+    for (const member of [...members, idle])
+      assert.equal(await member.beat({ topicPartitions: null }), 'NONE')
+    assert.deepEqual(state(), before)
+    await settle(a, idle)
+    assert.deepEqual([a.partitions, idle.partitions], [[], [0]])
+  }))
+
+test('adding a member to a group of 100 moves only its share', () =>
+  withKafkaCluster(async (cluster) => {
+    const client = await coordinatorFor(cluster, { t: 505 })
+    const members = numbers(100).map((i) => new RawConsumer(client, `m${i}`))
+    await settle(...members)
+    const before = members.map(({ partitions }) => partitions)
+    const added = new RawConsumer(client, 'added')
+    const lost = new Set<number>()
+    for (const member of numbers(3).flatMap(() => [added, ...members])) {
+      assert.equal(await member.beat(), 'NONE')
+      for (const partition of before[members.indexOf(member)] ?? [])
+        if (!member.partitions.includes(partition)) lost.add(partition)
+    }
+    assert.equal(lost.size, 5)
+    assert.deepEqual(new Set(added.partitions), lost)
+    assert.ok(members.every(({ partitions }) => partitions.length === 5))
+  }))
+
+test("invalid requests get Kafka's errors and leave the group as it is", () =>
+  withKafkaCluster(async (cluster) => {
+    const client = await coordinatorFor(cluster, { t: 4, wide: 20_000 })
+    const member = new RawConsumer(client, 'a')
+    assert.equal(await member.beat({ memberEpoch: 5 }), 'GROUP_ID_NOT_FOUND')
+    assert.equal(errorName((await describeGroup(client)).errorCode), 'GROUP_ID_NOT_FOUND')
+    await member.beat()
+    const before = await describeGroup(client)
+    const patterns = [
+      '[',
+      '(?=a)',
+      '(a)\\1',
+      'a'.repeat(4001),
+      'a{1000}'.repeat(500),
+      `(${'a'.repeat(3000)}){1000}`,
+      '(?i)[\\x{100}-\\x{1ffff}]'.repeat(100),
+    ]
+    const cases: [Heartbeat, string][] = [
+      ...patterns.map((subscribedTopicRegex): [Heartbeat, string] => [
+        { subscribedTopicRegex },
+        'INVALID_REGULAR_EXPRESSION',
+      ]),
+      [{ serverAssignor: 'sticky' }, 'UNSUPPORTED_ASSIGNOR'],
+      [{ subscribedTopicNames: ['wide'] }, 'GROUP_MAX_SIZE_REACHED'],
+      [{ subscribedTopicRegex: '.*' }, 'GROUP_MAX_SIZE_REACHED'],
+      [
+        { subscribedTopicNames: numbers(5000).map((i) => `${i}`.padEnd(240, 'x')) },
+        'GROUP_MAX_SIZE_REACHED',
+      ],
+      [{ memberId: '' }, 'INVALID_REQUEST'],
+      [{ groupId: 'a\nb' }, 'INVALID_REQUEST'],
+      [{ memberEpoch: -2 }, 'INVALID_REQUEST'],
+      [{ memberEpoch: -3 }, 'INVALID_REQUEST'],
+      [{ rebalanceTimeoutMs: -1 }, 'INVALID_REQUEST'],
+      [{ topicPartitions: null }, 'INVALID_REQUEST'],
+      [{ subscribedTopicNames: null }, 'INVALID_REQUEST'],
+      [{ memberEpoch: 2 }, 'UNKNOWN_MEMBER_ID'],
+    ]
+    for (const [fields, error] of cases)
+      assert.equal(
+        await new RawConsumer(client, 'b').beat(fields),
+        error,
+        JSON.stringify(fields).slice(0, 80),
+      )
+    assert.deepEqual(await describeGroup(client), before)
+    const old = await client.call(
+      CONSUMER_GROUP_HEARTBEAT,
+      { groupId, rebalanceTimeoutMs: 1000, subscribedTopicNames: ['t'], topicPartitions: [] },
+      0,
+    )
+    assert.match(old.memberId ?? '', /-[0-9a-f]{32}$/)
+  }))
+
+test('the admin calls show and protect a consumer group like any other', () =>
+  withKafkaCluster(async (cluster) => {
+    const client = await coordinatorFor(cluster)
+    const admin = cluster.native.admin()
+    await cluster.native.producer().send({ topic: 't', partition: 1, value: 'v' })
+    const member = new RawConsumer(client, 'a', { serverAssignor: 'range' })
+    await member.beat()
+    await commitAs(client, member, 1)
+    assert.equal((await describeGroup(client)).assignorName, 'range')
+    const { kind, state, lag, partitions } = await admin.describeGroup(groupId)
+    assert.deepEqual(
+      [kind, state, lag, partitions.map(({ memberId }) => memberId)],
+      ['kafka', 'active', 1, ['a', 'a', 'a', 'a']],
+    )
+    for (const [typesFilter, count] of [
+      [['Consumer'], 1],
+      [['classic'], 0],
+    ] as const)
+      assert.equal(
+        (await client.call(LIST_GROUPS, { typesFilter, statesFilter: ['stable'] })).groups.length,
+        count,
+      )
+    await assert.rejects(admin.resetOffsets(groupId, 'latest'), { code: 'GROUP_ACTIVE' })
+    const deleted = await client.call(OFFSET_DELETE, {
+      groupId,
+      topics: [{ name: 't', partitions: [{ partitionIndex: 1 }] }],
+    })
+    assert.equal(
+      errorName(deleted.topics[0]?.partitions[0]?.errorCode),
+      'GROUP_SUBSCRIBED_TO_TOPIC',
+    )
+    await member.beat({ memberEpoch: -1 })
+    assert.equal((await describeGroup(client)).groupState, 'Empty')
+    await admin.resetOffsets(groupId, 'latest')
+    assert.equal((await admin.describeGroup(groupId)).lag, 0)
+    const native = cluster.native.consumer({ group: groupId, topic: 't' })
+    void native[Symbol.asyncIterator]().next()
+    await cluster.sleep(3000)
+    assert.equal(await new RawConsumer(client, 'b').beat(), 'GROUP_ID_NOT_FOUND')
+    await native.close()
+    assert.equal(await new RawConsumer(client, 'b').beat(), 'NONE')
+  }))
