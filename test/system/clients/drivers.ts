@@ -63,7 +63,7 @@ function lineDriver(
   }
 }
 
-function parseRow(line: string): Row {
+export function parseRow(line: string): Row {
   const [partition, offset, key = '', value = ''] = line.split(/\s/)
   return { partition: Number(partition), offset: Number(offset), key, value }
 }

@@ -64,8 +64,17 @@ export function go(...args: string[]): CommandLine {
 }
 
 export function java(...args: string[]): CommandLine {
+  return jvm('java', args)
+}
+
+export function flink(...args: string[]): CommandLine {
+  return jvm('flink', args)
+}
+
+/** Uses the jars and the classes of the source folder `name`, and the log settings in `java`. */
+function jvm(name: string, args: readonly string[]): CommandLine {
   const copy = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies'
-  const jars = installed('java', (dir) => [
+  const jars = installed(name, (dir) => [
     ['mvn', '-q', '-B', copy, `-DoutputDirectory=${dir}`],
     [
       'javac',
@@ -75,7 +84,7 @@ export function java(...args: string[]): CommandLine {
       `${dir}/*`,
       '-d',
       `${dir}/classes`,
-      'WordCount.java',
+      ...readdirSync(join(SOURCES, name)).filter((file) => file.endsWith('.java')),
     ],
   ])
   return ['java', ...CHEAP_JVM, '-cp', `${SOURCES}/java:${jars}/classes:${jars}/*`, ...args]

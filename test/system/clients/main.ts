@@ -18,6 +18,8 @@ import { order } from './order.ts'
 import { sasl } from './sasl.ts'
 import { streams } from './streams.ts'
 import { tools } from './tools.ts'
+import { transactions } from './transactions/scenario.ts'
+import { WORKERS } from './transactions/workers.ts'
 
 const JAVA_PARTS = [
   ['tools', "Kafka's tools manage topics, configs and groups", tools],
@@ -30,6 +32,7 @@ const PARTS = [
   ...DRIVERS.map(({ name }) => name),
   'order',
   ...JAVA_PARTS.map(([name]) => name),
+  ...new Set(WORKERS.map(({ part }) => part)),
   'differential',
   'docs',
 ]
@@ -60,6 +63,13 @@ for (const [name, title, body] of JAVA_PARTS) {
   test(`${name}: ${title}`, () => {
     java()
     return Harness.run(body)
+  })
+}
+for (const worker of WORKERS.filter(({ part }) => wanted.has(part))) {
+  test(`${worker.part}: ${worker.name} has exact totals after kills and a split`, () => {
+    kcat()
+    worker.install()
+    return Harness.run((harness) => transactions(harness, worker))
   })
 }
 if (wanted.has('differential'))

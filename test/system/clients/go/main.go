@@ -20,6 +20,8 @@ func main() {
 		produce(kgo.SeedBrokers(brokers...), os.Args[3])
 	case "consume":
 		consume(kgo.SeedBrokers(brokers...), os.Args[3], os.Args[4], os.Args[5])
+	case "copy":
+		copyInTransactions(kgo.SeedBrokers(brokers...), os.Args[3], os.Args[4], os.Args[5])
 	case "consume-kafka-go":
 		consumeWithKafkaGo(brokers, os.Args[3], os.Args[4])
 	}
@@ -29,6 +31,15 @@ func check(err error) {
 	if err != nil {
 		log.Fatal(err)
 	}
+}
+
+func checkFetch(_ string, _ int32, err error) {
+	// The client rejoins by itself when its coordinator is killed.
+	var session *kgo.ErrGroupSession
+	if !errors.As(err, &session) {
+		check(err)
+	}
+	log.Print(err)
 }
 
 func produce(seeds kgo.Opt, topic string) {
@@ -51,14 +62,7 @@ func consume(seeds kgo.Opt, topic, group, reset string) {
 	check(err)
 	for {
 		fetches := client.PollFetches(context.Background())
-		fetches.EachError(func(_ string, _ int32, err error) {
-			// The client rejoins by itself when its coordinator is killed.
-			var session *kgo.ErrGroupSession
-			if !errors.As(err, &session) {
-				check(err)
-			}
-			log.Print(err)
-		})
+		fetches.EachError(checkFetch)
 		fetches.EachRecord(func(r *kgo.Record) {
 			fmt.Printf("%d %d %s %s\n", r.Partition, r.Offset, r.Key, r.Value)
 		})
