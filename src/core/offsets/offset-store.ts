@@ -144,6 +144,7 @@ export class OffsetStore implements StateSection {
         // As in Kafka, the later record wins.
         if (rewind) this.pending.discard(command.group, serial, change.put ?? change.remove ?? [])
       }
+      this.countShare(command.group)
       return undefined
     } catch (error) {
       if (error instanceof EastGuardError) return error
@@ -173,11 +174,11 @@ export class OffsetStore implements StateSection {
 
   private endTransaction(marker: Uint8Array): undefined {
     const taken = this.pending.take(producerId(marker))
-    if (!decodeMarker(marker).commit) return
+    const { commit } = decodeMarker(marker)
     for (const [name, offsets] of taken) {
       const group = this.byName.get(name)
       if (group === undefined) continue
-      const put = offsets.flatMap((pending) => {
+      const put = (commit ? offsets : []).flatMap((pending) => {
         const { topicId, partition, offset, metadata, leaderEpoch = NO_LEADER_EPOCH } = pending
         const current = positionOf(group, pending)
         if (!pending.rewind && offset < current.offset) return []
@@ -186,7 +187,14 @@ export class OffsetStore implements StateSection {
         return withLeaderEpoch({ topicId, partition, offset, metadata, epoch }, leaderEpoch)
       })
       this.update({ header: group.header, put }, group.activeAtMs, undefined, 'reserved')
+      this.countShare(name)
     }
+  }
+
+  /** Pending offsets count towards the share of their group's user. */
+  private countShare(name: string): void {
+    const group = this.byName.get(name)
+    if (group) this.shares.set(name, undefined, group.bytes + this.pending.bytesIn(name))
   }
 
   /** Throws OFFSETS_TOO_LARGE before changing anything, unless the room is already `reserved`. */
@@ -234,7 +242,9 @@ export class OffsetStore implements StateSection {
     const total = used + bytes - before + extra.partition
     checkSize(`group '${group}'`, bytes + extra.group, GROUP_BYTES_MAX)
     checkSize(`the offsets partition of group '${group}'`, total, SECTION_BYTES_MAX)
-    const growth = { group, before, after: bytes + extra.group, free: SECTION_BYTES_MAX - used }
+    const pending = this.pending.bytesIn(group)
+    const after = bytes + pending + extra.partition
+    const growth = { group, before: before + pending, after, free: SECTION_BYTES_MAX - used }
     const refusal = this.shares.refusal(user, growth)
     if (refusal !== undefined) throw new EastGuardError('OFFSETS_TOO_LARGE', refusal)
   }
@@ -288,6 +298,7 @@ export class OffsetStore implements StateSection {
       readUser(header.group, group.bytes)
     }
     if (version > 1) store.pending.decode(r)
+    for (const name of store.pending.groups()) store.countShare(name)
     return store
   }
 }

@@ -40,6 +40,10 @@ export class PendingOffsets {
     return this.groupBytes.get(group) ?? 0
   }
 
+  groups(): Iterable<string> {
+    return this.byGroup.keys()
+  }
+
   *of(group: string): Generator<PendingOffset> {
     for (const offsets of this.byGroup.get(group)?.values() ?? []) yield* offsets.values()
   }

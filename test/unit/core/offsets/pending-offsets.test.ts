@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { utf8 } from '../../../../src/base/bytes.ts'
 import { ByteReader, ByteWriter } from '../../../../src/base/cursor.ts'
 import { runStepsSync } from '../../../../src/base/steps.ts'
 import { encodeCommand } from '../../../../src/core/offsets/commands.ts'
 import { OffsetStore } from '../../../../src/core/offsets/offset-store.ts'
 import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
 import { TRANSACTIONAL } from '../../../../src/model/batch/header.ts'
+import { USER_HEADER } from '../../../../src/model/group/shares.ts'
 import { topicId } from '../../../../src/model/ids.ts'
 import type { Entry } from '../../../../src/model/segment/entry.ts'
 import { encodeMarker } from '../../../../src/model/transaction/marker.ts'
@@ -17,7 +19,14 @@ function apply(store: OffsetStore, batch: Uint8Array) {
   return store.apply({ batch, baseOffset: baseOffset++ } as Entry)?.code
 }
 
-function put(store: OffsetStore, producerId: number, first: number, count = 1, metadata = '') {
+function put(
+  store: OffsetStore,
+  producerId: number,
+  first: number,
+  count = 1,
+  metadata = '',
+  user?: string,
+) {
   const offsets = Array.from({ length: count }, (_, i) => ({
     topicId: topicId('1'.repeat(32)),
     partition: first + i,
@@ -25,7 +34,11 @@ function put(store: OffsetStore, producerId: number, first: number, count = 1, m
     metadata,
   }))
   const builder = new BatchBuilder()
-  builder.append(null, encodeCommand({ type: 'put', group, offsets }, 0))
+  builder.append(
+    null,
+    encodeCommand({ type: 'put', group: user ? `${user}${producerId}` : group, offsets }, 0),
+    user ? [{ key: utf8(USER_HEADER), value: utf8(user) }] : [],
+  )
   const header = { producerId, producerEpoch: 0, baseSequence: -1, flags: TRANSACTIONAL }
   return apply(store, builder.finish(header))
 }
@@ -56,4 +69,19 @@ test("pending offsets count towards their group's limit", () => {
   assert.equal(put(store, 2, 300, 300, metadata), 'OFFSETS_TOO_LARGE')
   end(store, 1, false)
   assert.equal(put(store, 2, 300, 300, metadata), undefined)
+})
+
+test("pending offsets in several groups count towards their user's share, also after a snapshot", () => {
+  const before = new OffsetStore()
+  const putMegabyte = (store: OffsetStore, producerId: number, user: string) =>
+    put(store, producerId, 0, 250, 'x'.repeat(4000), user)
+  for (const producerId of [1, 2, 3]) assert.equal(putMegabyte(before, producerId, 'a'), undefined)
+  const w = new ByteWriter()
+  runStepsSync(before.encode(w, 2))
+  for (const store of [before, runStepsSync(OffsetStore.decode(new ByteReader(w.finish()), 2))]) {
+    assert.equal(putMegabyte(store, 4, 'a'), 'OFFSETS_TOO_LARGE')
+    end(store, 1, false)
+    assert.equal(putMegabyte(store, 4, 'a'), undefined)
+    assert.equal(putMegabyte(store, 5, 'b'), undefined)
+  }
 })
