@@ -5,9 +5,12 @@ import java.io.BufferedReader;
 import java.io.InputStreamReader;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.locks.LockSupport;
 import org.HdrHistogram.Histogram;
@@ -34,6 +37,7 @@ public class LoadGenerator {
                   new Sender(producer, words)
                       .closedLoop(Integer.parseInt(words[5]), Double.parseDouble(words[6]));
               case "fixed-rate" -> new Sender(producer, words).fixedRate(Integer.parseInt(words[5]));
+              case "transactions" -> transactions(config, words);
               default -> consume(config, words[1], Long.parseLong(words[2]));
             });
       }
@@ -65,6 +69,35 @@ public class LoadGenerator {
     }
   }
 
+  static final Map<Integer, KafkaProducer<byte[], byte[]>> TRANSACTIONAL = new ConcurrentHashMap<>();
+
+  static KafkaProducer<byte[], byte[]> transactional(Map<String, Object> common, int number) {
+    var config = new HashMap<>(common);
+    config.put("transactional.id", "bench-" + number);
+    var producer = new KafkaProducer<>(config, new ByteArraySerializer(), new ByteArraySerializer());
+    producer.initTransactions();
+    return producer;
+  }
+
+  static String transactions(Map<String, Object> config, String[] words) throws InterruptedException {
+    var senders = new ArrayList<Sender>();
+    var threads = new ArrayList<Thread>();
+    for (int i = 0; i < Integer.parseInt(words[5]); i++) {
+      var sender = new Sender(TRANSACTIONAL.computeIfAbsent(i, n -> transactional(config, n)), words);
+      var thread = new Thread(() -> sender.transactions(Integer.parseInt(words[6])));
+      thread.start();
+      senders.add(sender);
+      threads.add(thread);
+    }
+    for (var thread : threads) thread.join();
+    var total = senders.remove(0);
+    for (var sender : senders) {
+      total.sent += sender.sent;
+      total.latency.add(sender.latency);
+    }
+    return total.finish();
+  }
+
   static class Sender {
     final KafkaProducer<byte[], byte[]> producer;
     final String[] topics;
@@ -72,7 +105,7 @@ public class LoadGenerator {
     final int keys;
     final long beganNs = System.nanoTime();
     final long endNs;
-    /** In microseconds. Only the producer's network thread writes to it. */
+    /** In microseconds. Only one thread writes to it. */
     final Histogram latency = new Histogram(3);
 
     long sent;
@@ -104,12 +137,29 @@ public class LoadGenerator {
       return finish();
     }
 
-    void send(long sinceNs, Runnable onStored) {
+    void transactions(int size) {
+      try {
+        for (long sinceNs; (sinceNs = System.nanoTime()) < endNs; ) {
+          producer.beginTransaction();
+          for (int i = 0; i < size; i++) producer.send(next());
+          producer.commitTransaction();
+          latency.recordValue((System.nanoTime() - sinceNs) / 1000);
+        }
+      } catch (Exception error) {
+        fail(error);
+      }
+    }
+
+    ProducerRecord<byte[], byte[]> next() {
       String topic = topics[(int) (sent % topics.length)];
       byte[] key = keys == 0 ? null : ("key-" + sent * 7919 % keys).getBytes(StandardCharsets.UTF_8);
       sent++;
+      return new ProducerRecord<>(topic, key, value);
+    }
+
+    void send(long sinceNs, Runnable onStored) {
       producer.send(
-          new ProducerRecord<>(topic, key, value),
+          next(),
           (place, error) -> {
             if (error != null) fail(error);
             latency.recordValue((System.nanoTime() - sinceNs) / 1000);

@@ -33,6 +33,8 @@ export function javaGenerator(ports: readonly number[]): LoadGenerator {
       call('closed-loop', ...wordsOf(records), seconds, callers, recordsMax),
     fixedRate: (records, perSecond, seconds) =>
       call('fixed-rate', ...wordsOf(records), seconds, perSecond),
+    transactions: (records, producers, seconds, size) =>
+      call('transactions', ...wordsOf(records), seconds, producers, size),
     consume: (topic, count) => call('consume', topic, count),
     get cpuSeconds() {
       return processorUse(child.pid).seconds

@@ -21,7 +21,7 @@ const STARTS = {
 }
 
 /** The same for every system. On two cores, the JVM and V8 both need two minutes of `platform`. */
-const WARMUP_SECONDS = { tiny: 45, tinyAgain: 10, bulk: 30, platform: 120 }
+const WARMUP_SECONDS = { tiny: 45, tinyAgain: 10, bulk: 30, transactions: 60, platform: 120 }
 /** The start of `platform` is reported too, because it follows every restart. */
 const START_SECONDS = 15
 
@@ -102,6 +102,15 @@ async function consume(partitions: number): Promise<Figures> {
   return measure(() => generator.consume(topic, count))
 }
 
+/** Gives no figures for a client without transactions. */
+async function transactions(producers: number, size: number): Promise<Figures> {
+  if (generator.transactions === undefined) return {}
+  const records = await createTopic(`transactions-${producers}`, 12, 100)
+  const load = generator.transactions.bind(generator, records, producers)
+  await load(WARMUP_SECONDS.transactions * run.warmup, size)
+  return measure(() => load(seconds, size))
+}
+
 async function platform(): Promise<Figures> {
   const topics = Array.from({ length: 40 }, (_, i) => `platform-${i}`)
   const records = { topics, valueBytes: 800, keyed: true }
@@ -129,6 +138,8 @@ const workloads: Record<Workload, () => Promise<Figures>> = {
   'tiny-12': () => tiny(12),
   'bulk-12': () => bulk(12),
   'consume-12': () => consume(12),
+  transactions: () => transactions(1, 10),
+  'transactions-16': () => transactions(16, 100),
   platform,
   async idle() {
     await pause(5000)

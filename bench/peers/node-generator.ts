@@ -4,10 +4,20 @@ import { randomBytes } from 'node:crypto'
 import type { Histogram } from 'hdr-histogram-js'
 import { pause } from '../../test/support/time.ts'
 import { latencyHistogram, openLoop, recordSince } from '../open-loop.ts'
-import { KEYS, type Load, type LoadGenerator, type Records, type System } from './types.ts'
+import {
+  KEYS,
+  type Load,
+  type LoadGenerator,
+  type Records,
+  type Send,
+  type System,
+} from './types.ts'
 
 export function nodeGenerator(system: System): LoadGenerator {
+  const { transaction } = system
   return {
+    ...(transaction && { transactions: (...args) => runTransactions(transaction, ...args) }),
+
     async closedLoop(records, callers, seconds, recordsMax) {
       const send = sender(system, records)
       const latency = latencyHistogram()
@@ -43,7 +53,34 @@ export function nodeGenerator(system: System): LoadGenerator {
   }
 }
 
-export function sender(system: System, records: Records): (n: number) => Promise<unknown> {
+async function runTransactions(
+  transaction: NonNullable<System['transaction']>,
+  records: Records,
+  producers: number,
+  seconds: number,
+  size: number,
+): Promise<Load> {
+  const latency = latencyHistogram()
+  const endMs = performance.now() + seconds * 1000
+  let sent = 0
+  const work = (send: Send): void => {
+    const sendNumber = sender({ send }, records)
+    for (let left = size; left > 0; left--) void sendNumber(sent++)
+  }
+  const producer = async (_: unknown, index: number): Promise<void> => {
+    for (let nowMs = performance.now(); nowMs < endMs; nowMs = performance.now()) {
+      await transaction(index, work)
+      recordSince(latency, nowMs)
+    }
+  }
+  await Promise.all(Array.from({ length: producers }, producer))
+  return loadOf(sent, latency)
+}
+
+export function sender(
+  system: Pick<System, 'send'>,
+  records: Records,
+): (n: number) => Promise<unknown> {
   const { topics, valueBytes, keyed } = records
   const value = randomBytes(valueBytes)
   return (n) =>

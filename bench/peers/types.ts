@@ -9,6 +9,8 @@ export const WORKLOADS = [
   'tiny-12',
   'bulk-12',
   'consume-12',
+  'transactions',
+  'transactions-16',
   'platform',
   'idle',
 ] as const
@@ -57,14 +59,20 @@ export interface LoadGenerator {
   fixedRate(records: Records, perSecond: number, seconds: number): Promise<Load>
   /** Reads `count` records from the start of the topic. */
   consume(topic: string, count: number): Promise<Load>
+  /** Each producer commits one transaction of `size` records after another. Latency is per transaction. */
+  transactions?(records: Records, producers: number, seconds: number, size: number): Promise<Load>
   readonly cpuSeconds: number
 }
+
+export type Send = (topic: string, key: string | undefined, value: Buffer) => Promise<unknown>
 
 export interface System {
   /** Generates the load instead of `send` and `consume`. */
   readonly generator?: LoadGenerator
   create(topic: string, partitions: number): Promise<unknown>
-  send(topic: string, key: string | undefined, value: Buffer): Promise<unknown>
+  readonly send: Send
+  /** Runs `work` in a transaction of the producer with this number. */
+  readonly transaction?: (producer: number, work: (send: Send) => void) => Promise<unknown>
   /** Reads `count` records from the start of the topic. */
   consume(topic: string, count: number): Promise<void>
   /** Resolves when the new cluster has finished its background set-up. */

@@ -4,7 +4,7 @@
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { EastGuard } from '../../../src/index.ts'
+import { EastGuard, type Producer } from '../../../src/index.ts'
 import { HOST } from '../servers.ts'
 import type { StartSystem, System } from '../types.ts'
 import { kafkaClient } from './kafka-client.ts'
@@ -56,7 +56,16 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant) => {
 function sdkClient(seeds: string[], rangePerPartition: boolean): System {
   const client = new EastGuard({ seeds })
   const producer = client.producer({ acks: 'all' })
+  const transactional: Producer[] = []
   return {
+    transaction(number, work) {
+      const own = (transactional[number] ??= client.producer({
+        transactionalId: `bench-${number}`,
+      }))
+      return own.transaction((tx) =>
+        work((topic, key, value) => tx.send({ topic, key: key ?? null, value })),
+      )
+    },
     create(topic, partitions) {
       const ranges = rangePerPartition && { rangeMode: 'fixed' as const, ranges: partitions }
       const policy = { partitions, replicationFactor: seeds.length, ...ranges }

@@ -19,6 +19,8 @@ export const startKafka: StartSystem = async (servers, nodes, variant) => {
   const launches = ports.map(async (_, id) => {
     const args = await prepareKafkaNode(servers.dir, id, ports, {
       'min.insync.replicas': Math.max(1, nodes - 1),
+      'transaction.state.log.replication.factor': nodes,
+      'transaction.state.log.min.isr': Math.max(1, nodes - 1),
       ...(variant?.endsWith('sync') && { 'log.flush.interval.messages': 1 }),
     })
     servers.launch('java', [...JVM, ...args])
