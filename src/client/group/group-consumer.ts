@@ -148,8 +148,10 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
           hint: 'create it with autoCommit: false to commit its offsets in transactions',
         },
       )
+    this.member.offsets.commitsGaps = true
     return {
       group,
+      fail: (error) => this.fail(error),
       isRunning: this.tasks !== undefined,
       ownedOf: (partition) => this.assigned.get(nameOf(partition)),
       seek: (owned, offset) => this.seekOwned(owned, offset),

@@ -27,6 +27,8 @@ const BACKGROUND_MS = 10_000
 const RANGE_CHECK_MS = 2000
 
 export class MemberOffsets {
+  /** Transactions commit only the offsets of records, so retention could otherwise pass the commit. */
+  commitsGaps = false
   private readonly cluster: Cluster
   private readonly settings: GroupSettings
   private lastCommit: Promise<unknown> = Promise.resolve()
@@ -131,7 +133,7 @@ export class MemberOffsets {
   }
 
   /**
-   * Commits finished records, or with `autoCommit` off only resets to 'latest'. Rejects only if
+   * Commits finished records, or with `autoCommit` off only gaps and resets to 'latest'. Rejects only if
    * retrying cannot help.
    */
   async autoCommit(partitions: readonly OwnedPartition[], signal: AbortSignal): Promise<void> {
@@ -139,7 +141,10 @@ export class MemberOffsets {
     const commits = partitions
       .filter((owned) => owned.assigned && !owned.fenced)
       .flatMap((owned) => {
-        const offset = this.settings.autoCommit ? owned.finished : owned.uncommittedReset
+        const gapEnd = this.commitsGaps ? owned.uncommittedGapEnd : undefined
+        const offset = this.settings.autoCommit
+          ? owned.finished
+          : (gapEnd ?? owned.uncommittedReset)
         return offset === undefined ? [] : { owned, offset }
       })
     if (!this.settings.autoCommit && commits.length === 0) return

@@ -27,6 +27,12 @@ export class OwnedPartition implements PartitionEpoch {
   committedSeeks = 0
   /** The offset store refused a commit, so the partition must be acquired again. */
   fenced = false
+  /** The first offset delivered since the latest seek. */
+  deliveredFrom = Infinity
+  /** The offset after the highest record that has been delivered. */
+  deliveredEnd = 0
+  /** The first offsets of the transactions that were requested since the latest seek and have not ended. */
+  transactions: Set<{ readonly first: number }> = new Set()
   /** The target of the latest reset to 'latest' since the latest seek. */
   private resetTo: number | undefined
   /** Whether the application's loop is processing a record or batch of this partition. */
@@ -34,7 +40,7 @@ export class OwnedPartition implements PartitionEpoch {
   /** The first offset of that record or batch; Infinity if it does not hold back commits. */
   private processingFrom = Infinity
   /** In offset order. */
-  private deferred = new Set<{ offset: number }>()
+  private deferred = new Set<{ offset: number; readonly end: number }>()
   private running = 0
   private interrupted = new AbortController()
   private idleWaiters: (() => void)[] = []
@@ -57,6 +63,20 @@ export class OwnedPartition implements PartitionEpoch {
     return Math.min(this.position, this.processingFrom, first?.offset ?? Infinity)
   }
 
+  /** Whether a delivery or a transaction that lies before `offset` is unfinished. */
+  isBusyBefore(offset: number): boolean {
+    const [deferred] = this.deferred
+    const isInTransaction = [...this.transactions].some(({ first }) => first < offset)
+    return isInTransaction || (deferred?.end ?? Infinity) <= offset
+  }
+
+  /** The position, if only offsets without a record lie between it and the committed offset. */
+  get uncommittedGapEnd(): number | undefined {
+    const { committed, position } = this
+    const isCaughtUp = committed >= this.deliveredEnd && this.seeks === this.committedSeeks
+    return isCaughtUp && position > committed ? position : undefined
+  }
+
   /** The target of a reset to 'latest', if it can be committed and has not been. */
   get uncommittedReset(): number | undefined {
     const { resetTo } = this
@@ -75,7 +95,9 @@ export class OwnedPartition implements PartitionEpoch {
     this.resetTo = offset
   }
 
-  deliver(offset: number, nextOffset: number): void {
+  deliver(offset: number, lastOffset: number, nextOffset: number): void {
+    if (offset < this.deliveredFrom) this.deliveredFrom = offset
+    if (lastOffset >= this.deliveredEnd) this.deliveredEnd = lastOffset + 1
     this.processing = true
     this.processingFrom = offset
     this.position = nextOffset
@@ -99,11 +121,10 @@ export class OwnedPartition implements PartitionEpoch {
 
   /** Moves the delivery that is being processed to the background. */
   defer(hasLease: () => boolean): DeferredRecords {
-    const entry = { offset: this.processingFrom }
+    const entry = { offset: this.processingFrom, end: this.position }
     const { deferred } = this
     const { signal } = this.interrupted
     if (entry.offset !== Infinity) deferred.add(entry)
-    const end = this.position
     this.running++
     this.acknowledge()
     this.endDelivery()
@@ -122,7 +143,7 @@ export class OwnedPartition implements PartitionEpoch {
       },
       advance: (offset) => {
         if (!settled && Number.isInteger(offset) && offset > entry.offset)
-          entry.offset = Math.min(offset, end)
+          entry.offset = Math.min(offset, entry.end)
       },
       finish: () => settle(true),
       abandon: () => settle(false),
@@ -135,6 +156,8 @@ export class OwnedPartition implements PartitionEpoch {
     this.resetTo = undefined
     this.acknowledge()
     this.deferred = new Set()
+    this.transactions = new Set()
+    this.deliveredFrom = Infinity
     const { interrupted } = this
     if (!interrupted.signal.aborted) this.interrupted = new AbortController()
     interrupted.abort()

@@ -223,13 +223,18 @@ function withGroupHint(error: unknown, group: string): EastGuardError | undefine
 export function takeRecord(ready: ReadyBatch): ConsumerRecord {
   const { records, nextOffset } = ready.batch
   const record = records[ready.at++] as ConsumerRecord
-  ready.owned.deliver(record.offset, ready.at === records.length ? nextOffset : record.offset + 1)
+  const { offset } = record
+  ready.owned.deliver(offset, offset, ready.at === records.length ? nextOffset : offset + 1)
   return record
 }
 
 export function takeBatch(ready: ReadyBatch): ConsumerBatch {
   const { batch, at, owned } = ready
   ready.at = batch.records.length
-  owned.deliver((batch.records[at] as ConsumerRecord).offset, batch.nextOffset)
+  const [first, last] = [batch.records[at], batch.records.at(-1)] as [
+    ConsumerRecord,
+    ConsumerRecord,
+  ]
+  owned.deliver(first.offset, last.offset, batch.nextOffset)
   return at === 0 ? batch : { ...batch, records: batch.records.slice(at) }
 }

@@ -1,7 +1,7 @@
 // The input of a transaction. Committing it must neither repeat nor skip a record, so in each
 // partition it has to start at or after the committed offset, with no unfinished record before it.
 
-import { EastGuardError } from '../../base/errors.ts'
+import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import type { CommitRequest } from '../../model/group/offsets.ts'
 import type { TopicPartition } from '../group/api.ts'
 import { isFenced } from '../group/member-offsets.ts'
@@ -19,6 +19,8 @@ export interface InputConsumer {
   readonly group: string
   /** With `run`, a handler's failure is retried or dead-lettered instead of delivered again. */
   readonly isRunning: boolean
+  /** Closes the consumer with this error. */
+  fail(error: unknown): void
   ownedOf(partition: TopicPartition): OwnedPartition | undefined
   seek(owned: OwnedPartition, offset: number): void
   /** Gives the partitions up, so that their next owner starts at the stored offsets. */
@@ -35,16 +37,32 @@ interface Span extends TopicPartition {
   hasRepeats: boolean
 }
 
+/** Every record would fail alike, so `run` must not dead-letter them. */
+const PRODUCER_ERRORS: ReadonlySet<ErrorCode> = new Set([
+  'CLOSED',
+  'INVALID_TRANSACTION_TIMEOUT',
+  'NOT_AUTHORIZED',
+  'PRODUCER_FENCED',
+  'UNSUPPORTED_VERSION',
+])
+
 export class ConsumedRecords {
   private readonly consumer: InputConsumer
   private readonly spans: readonly Span[]
   /** The transaction failed because of its input, so repeating it with these records cannot help. */
   private isStale = false
+  private isOutOfOrder = false
+  /** As of the request: a redelivery may make the same offsets look current again. */
+  private readonly undelivered: Span | undefined
 
   /** Throws INVALID_ARGUMENT. */
   constructor(consumer: InputConsumer, records: unknown) {
     this.consumer = consumer
     this.spans = spansOf(consumer, records)
+    this.undelivered = this.spans.find(
+      ({ owned, first, next }) => owned && (owned.position < first || owned.deliveredEnd < next),
+    )
+    for (const span of this.spans) span.owned?.transactions.add(span)
   }
 
   get isEmpty(): boolean {
@@ -54,10 +72,14 @@ export class ConsumedRecords {
   /** Throws TRANSACTION_ABORTED or INVALID_ARGUMENT if the records cannot be committed now. */
   check(): void {
     for (const span of this.spans) {
-      const reason = staleReason(span)
+      const reason =
+        span === this.undelivered
+          ? 'has not delivered these records since it was assigned or moved'
+          : staleReason(span)
       if (reason !== undefined)
         throw this.stale(`partition ${span.partition} of '${span.topic}' ${reason}`)
-      if ((span.owned?.finished ?? 0) >= span.first) continue
+      if (span.owned?.isBusyBefore(span.first) !== true) continue
+      this.isOutOfOrder = true
       const message = `a transaction cannot commit offset ${span.first} of ${span.topic}/${span.partition} while earlier records are being processed`
       throw new EastGuardError('INVALID_ARGUMENT', message, {
         hint: "process each partition in order: use run()'s eachBatch, or concurrency 1",
@@ -78,6 +100,8 @@ export class ConsumedRecords {
           return { topicId, partition, epoch, metadata, offset: next }
         })
         await commit({ group, incarnation, rewind, offsets }).catch((error: unknown) => {
+          if (error instanceof EastGuardError && error.code === 'UNKNOWN_TOPIC')
+            throw this.stale('a topic was deleted', error)
           if (!isFenced(error)) throw error
           this.consumer.release(batch.map(({ owned }) => owned))
           throw this.stale('a partition has passed to another member', error)
@@ -87,6 +111,7 @@ export class ConsumedRecords {
   }
 
   onCommitted(): void {
+    this.end()
     for (const { owned, seeks, next } of this.owned()) {
       owned.committed = next
       owned.committedSeeks = seeks
@@ -95,18 +120,31 @@ export class ConsumedRecords {
     }
   }
 
-  onAborted(): void {
-    if (this.consumer.isRunning && !this.isStale) return
-    for (const { owned, seeks, first } of this.owned()) {
+  onAborted(error: unknown): void {
+    const { consumer } = this
+    this.end()
+    if (consumer.isRunning && !this.isStale) {
+      const isFatal =
+        this.isOutOfOrder || (error instanceof EastGuardError && PRODUCER_ERRORS.has(error.code))
+      if (isFatal) consumer.fail(error)
+      return
+    }
+    for (const { owned, seeks } of this.owned()) {
       if (owned.seeks !== seeks) continue
-      const from = Math.min(first, owned.finished)
+      // The application may hold earlier records for another transaction, and drop them now.
+      const from = Math.min(owned.deliveredFrom, owned.position)
       this.moveTo(owned, hasUncommittedSeek(owned) ? from : Math.max(from, owned.committed))
     }
   }
 
   /** Only the offset store knows whether the records were committed. */
   onUnknownOutcome(): void {
+    this.end()
     this.consumer.release(this.owned().map(({ owned }) => owned))
+  }
+
+  private end(): void {
+    for (const span of this.spans) span.owned?.transactions.delete(span)
   }
 
   /** Unlike the application's seek, it does not let the next commit move backwards. */
@@ -134,7 +172,7 @@ function hasUncommittedSeek({ seeks, committedSeeks }: OwnedPartition): boolean 
 
 function staleReason({ owned, seeks, first, hasRepeats }: Span): string | undefined {
   if (owned?.assigned !== true || owned.fenced) return 'is no longer assigned to this member'
-  if (owned.seeks !== seeks || owned.position < first) return 'has been moved to another offset'
+  if (owned.seeks !== seeks) return 'has been moved to another offset'
   if (hasRepeats) return 'has records that are repeated or out of order'
   if (first < owned.committed && !hasUncommittedSeek(owned))
     return `is already committed up to offset ${owned.committed}`

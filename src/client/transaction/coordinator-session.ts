@@ -19,6 +19,7 @@ export class CoordinatorSession {
   private current: TransactionalProducer | undefined
   /** False after a failed end: the transaction may be open, or the epoch may have been raised. */
   private isUsable = false
+  private resuming: Promise<unknown> | undefined
 
   constructor(cluster: Cluster, settings: TransactionalSettings) {
     this.cluster = cluster
@@ -27,6 +28,11 @@ export class CoordinatorSession {
 
   /** The identity for the next transaction. Rejects with PRODUCER_FENCED once there is a successor. */
   async begin(): Promise<TransactionalProducer> {
+    await this.resuming
+    return await this.initIfNeeded()
+  }
+
+  private async initIfNeeded(): Promise<TransactionalProducer> {
     const { cluster, current } = this
     if (current !== undefined && this.isUsable) return current
     const { transactionalId, transactionTimeoutMs: timeoutMs } = this.settings
@@ -66,7 +72,14 @@ export class CoordinatorSession {
   ): Promise<void> {
     const what = `${commit ? 'committing' : 'aborting'} a transaction of '${producer.transactionalId}'`
     this.isUsable = false
-    const next = await this.cluster.call(what, endTransaction, { ...producer, commit }, deadline)
+    const next = await this.cluster
+      .call(what, endTransaction, { ...producer, commit }, deadline)
+      .catch((error: unknown) => {
+        // An open transaction holds back readers, so this does not wait for the next one.
+        if (error instanceof EastGuardError && error.retriable)
+          this.resuming = this.initIfNeeded().catch(() => {})
+        throw error
+      })
     this.current = { ...producer, ...next }
     this.isUsable = true
   }

@@ -21,12 +21,12 @@ export class TransactionWriter {
     const fenced: FencedIdentity = {
       transactionalId: identity.transactionalId,
       identity: async (_topicId, renew) => {
-        this.throwIfFailed()
+        this.refuseIfFailed()
         if (renew) throw new EastGuardError('TRANSACTION_ABORTED', 'a partition has lost a batch')
         return identity
       },
       confirm: async () => {
-        this.throwIfFailed()
+        this.refuseIfFailed()
         this.hasWritten = true
       },
     }
@@ -46,7 +46,7 @@ export class TransactionWriter {
   async finish(): Promise<void> {
     this.isOpen = false
     await this.producer.close()
-    this.throwIfFailed()
+    if (this.failure !== undefined) throw this.failure.error
   }
 
   /** Refuses further sends, and fails the buffered ones instead of sending them. */
@@ -81,7 +81,10 @@ export class TransactionWriter {
     return refused
   }
 
-  private throwIfFailed(): void {
-    if (this.failure !== undefined) throw this.failure.error
+  /** The failure itself may be retriable, which would keep the batches queued. */
+  private refuseIfFailed(): void {
+    if (this.failure === undefined) return
+    const cause = this.failure.error
+    throw new EastGuardError('TRANSACTION_ABORTED', 'the transaction was aborted', { cause })
   }
 }

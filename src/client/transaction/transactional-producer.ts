@@ -47,7 +47,7 @@ export class TransactionalProducer implements Producer {
     const result = this.waitForTurn(earlier).then(
       () => this.run(work, consumed),
       (error: unknown) => {
-        consumed?.onAborted()
+        consumed?.onAborted(error)
         throw error
       },
     )
@@ -100,7 +100,7 @@ export class TransactionalProducer implements Producer {
 
   private async run<T>(work: Work<T>, consumed: ConsumedRecords | undefined): Promise<T> {
     const { result, toCommit } = await this.write(work, consumed).catch((error: unknown) => {
-      consumed?.onAborted()
+      consumed?.onAborted(error)
       throw error
     })
     try {
@@ -110,7 +110,7 @@ export class TransactionalProducer implements Producer {
       // Any other refusal may be the answer to a repeat of a request that took effect.
       const maybeCommitted = error.code !== 'TRANSACTION_ABORTED'
       if (maybeCommitted) consumed?.onUnknownOutcome()
-      else consumed?.onAborted()
+      else consumed?.onAborted(error)
       throw maybeCommitted ? unknownOutcome(error) : error
     }
     consumed?.onCommitted()

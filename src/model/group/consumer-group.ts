@@ -13,7 +13,7 @@ export const LEAVE_EPOCH = -1
 export const STATIC_LEAVE_EPOCH = -2
 
 /** Named after the Kafka error codes. */
-export type ConsumerGroupError =
+type ConsumerGroupError =
   | 'FENCED_INSTANCE_ID'
   | 'FENCED_MEMBER_EPOCH'
   | 'GROUP_ID_NOT_FOUND'
@@ -53,7 +53,7 @@ export interface ConsumerHeartbeat extends MemberIdentity {
   readonly owned: readonly TopicPartitions[] | null
 }
 
-export interface HeartbeatAccepted {
+interface HeartbeatAccepted {
   readonly status: 'NONE'
   readonly memberId: string
   readonly memberEpoch: number

@@ -17,7 +17,7 @@ import { brokerHost } from '../cluster/step.ts'
 import type { Context } from './context.ts'
 import { KafkaClient, KafkaRetry } from './kafka-client.ts'
 
-export const LEDGERS = ['checking', 'savings'] as const
+const LEDGERS = ['checking', 'savings'] as const
 export const LATEST_TOPIC = 'latest-transfers'
 export const BANK_TOPICS: readonly string[] = [...LEDGERS, LATEST_TOPIC]
 export const BANK_PARTITIONS = 3

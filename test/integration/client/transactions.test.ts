@@ -171,9 +171,30 @@ for (const lost of ['request', 'response'])
       })
       await rig.startBroker()
       network.heal(link[0], link[1])
+      await rig.pause(3000)
+      assert.deepEqual(await rig.client.admin().listTransactions(), [])
       await producer.transaction(sending('b'))
       assert.deepEqual(await values(rig, 't'), lost === 'request' ? ['b'] : ['a', 'b'])
     }))
+
+test('the sends of a transaction that timed out are not retried', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 2)
+    const producer = rig.client.producer({ ...ID, deliveryTimeoutMs: 20_000 })
+    let late: unknown
+    const failing = producer.transaction(async (tx) => {
+      await sending('a')(tx)
+      rig.broker?.kill()
+      const first = tx.send({ topic: 't', partition: 0, value: 'b' })
+      await rig.pause(19_000)
+      tx.send({ topic: 't', partition: 1, value: 'c' }).catch(
+        (error: { code: string }) => (late = error.code),
+      )
+      await first
+    })
+    await assert.rejects(failing, { code: 'TIMEOUT' })
+    assert.equal(late, 'TRANSACTION_ABORTED')
+  }))
 
 test('misuse of transactions gets an error that names the cause', () =>
   withGroups(async (rig) => {

@@ -186,6 +186,107 @@ test('run retries a failed transaction, and dead-letters only the record that ke
     assert.deepEqual(await rig.uncommitted(), [])
   }))
 
+for (const how of [
+  'times out in the queue',
+  'runs on another producer',
+  'is requested after an abort',
+])
+  test(`no record is skipped when the next transaction ${how}`, () =>
+    withGroups(async (rig) => {
+      const { producer, consumer, take } = await setUp(rig)
+      const first = copy(producer, consumer, await take(2), () => rig.pause(3000).then(fail)).catch(
+        String,
+      )
+      const records = await take(2)
+      if (how === 'is requested after an abort') {
+        await first
+        void producer.transaction(() => rig.pause(500))
+      }
+      const next =
+        how === 'runs on another producer'
+          ? rig.client.producer({ transactionalId: 'other' })
+          : producer
+      const second = assert.rejects(copy(next, consumer, records))
+      if (how === 'is requested after an abort') await take(3)
+      await Promise.all([first, second])
+      assert.equal((await take(1))[0]?.offset, 0)
+      await consumer.close()
+      await assertCopiedOnce(rig, 1, 6)
+    }))
+
+test('a batch can be split over several transactions', () =>
+  withGroups(async (rig) => {
+    const { producer, consumer } = await setUp(rig)
+    for await (const { records } of consumer.batches()) {
+      for (const record of records.slice(0, 4)) await copy(producer, consumer, [record])
+      break
+    }
+    await assertCopiedOnce(rig, 1, 6)
+  }))
+
+test('a consumer that is caught up commits past the markers of its input', () =>
+  withGroups(async (rig) => {
+    for (const topic of ['t', 'out']) await rig.create(topic, 1)
+    const producer = rig.client.producer({ transactionalId: 'id' })
+    for (const expected of [0, 2]) {
+      await producer.transaction((tx) => tx.send({ topic: 't', value: 'v' }))
+      const consumer = rig.client.consumer({ ...INPUT, stopAtEnd: true })
+      for await (const record of consumer) await copy(producer, consumer, [record])
+      assert.equal((await readText(rig.client, 'out')).at(-1)?.value, `0:${expected}`)
+      await rig.client.admin().deleteRecords('t', 'latest')
+    }
+  }))
+
+test('records that are held for a later transaction are not committed as a gap', () =>
+  withGroups(async (rig) => {
+    const { producer, consumer, take } = await setUp(rig)
+    await copy(producer, consumer, await take(2))
+    await take(3)
+    await rig.pause(3000)
+    await consumer.close()
+    await assertCopiedOnce(rig, 1, 6)
+  }))
+
+test('records of a deleted topic abort their transaction, and do not count for its successor', () =>
+  withGroups(async (rig) => {
+    const { producer, consumer, take } = await setUp(rig)
+    const records = await take(4)
+    await assert.rejects(
+      copy(producer, consumer, records, () => rig.client.admin().deleteTopic('t')),
+      ABORTED,
+    )
+    await rig.create('t', 1, 6)
+    await rig.pause(80_000)
+    await assert.rejects(copy(producer, consumer, records), ABORTED)
+    await consumer.close()
+    await assertCopiedOnce(rig, 1, 6)
+  }))
+
+for (const code of ['PRODUCER_FENCED', 'INVALID_ARGUMENT'])
+  test(`run ends with ${code} instead of dead-lettering records that are not at fault`, () =>
+    withGroups(async (rig) => {
+      for (const topic of ['t', 'out', 'dead']) await rig.create(topic, 1)
+      await rig.client
+        .producer()
+        .sendBatch(numbers(4).map((i) => ({ topic: 't', key: `${i}`, value: 'v' })))
+      const [fenced, current] = numbers(2).map(() =>
+        rig.client.producer({ transactionalId: 'id' }),
+      ) as [Producer, Producer]
+      for (const producer of [fenced, current]) await producer.transaction(() => {})
+      const consumer = rig.client.consumer({ ...INPUT, stopAtEnd: true })
+      const running = consumer.run({
+        deadLetterTopic: 'dead',
+        concurrency: code === 'PRODUCER_FENCED' ? 1 : 4,
+        async eachRecord(record) {
+          await rig.pause(record.offset === 0 ? 50 : 0)
+          await copy(code === 'PRODUCER_FENCED' ? fenced : current, consumer, [record])
+        },
+      })
+      await assert.rejects(running, { code })
+      assert.deepEqual(await readText(rig.client, 'dead'), [])
+      await assertCopiedOnce(rig, 1, 4)
+    }))
+
 for (const seed of numbers(seedCount(60, 4)))
   test(`workers copy each record once through crashes, pauses, lost links and splits (seed ${seed})`, () =>
     withGroups(async (rig) => {

@@ -23,7 +23,7 @@ import { epochsOf, grantsOf, keysOf, listOf, type PartitionKey } from './partiti
 import { type SharedSubscription, Subscriptions, type TopicLookup } from './subscriptions.ts'
 
 /** With their offsets, they fit a stored group. */
-export const CONSUMER_PARTITIONS_MAX = 20_000
+const CONSUMER_PARTITIONS_MAX = 20_000
 /** From this many partitions and members on, joins and departures share one assignment per interval. */
 const LARGE_GROUP = 1000
 const ASSIGNMENT_INTERVAL_MS = 500
