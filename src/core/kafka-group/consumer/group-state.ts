@@ -250,11 +250,12 @@ export class GroupState {
       (isNew ? subscription.key.length : 0)
     if (growth > 0 && members.bytes + subscriptions.bytes + growth > PROFILE_BYTES_MAX)
       return tooLarge(`the members' ids and subscriptions exceed ${PROFILE_BYTES_MAX} bytes`)
-    return partitionRefusal(
-      isNew || matches !== subscription.matches
-        ? subscriptions.partitionsWith(subscription, matches, existing?.subscription)
-        : subscriptions.partitions,
-    )
+    if (matches === subscription.matches && subscription === existing?.subscription)
+      return this.oversize
+    const names = [...subscription.topics, ...matches]
+    const count = subscriptions.partitionsWith(names)
+    if (count <= CONSUMER_PARTITIONS_MAX || existing === undefined) return partitionRefusal(count)
+    return partitionRefusal(count - subscriptions.partitionsFreedBy(existing.subscription, names))
   }
 }
 

@@ -60,17 +60,23 @@ export class Subscriptions {
     this.dropUnusedTopics()
   }
 
-  /** The group's partitions if `entry` with these matches took the place of `replaced`. */
-  partitionsWith(
-    entry: SharedSubscription,
-    matches: readonly string[],
-    replaced: SharedSubscription | undefined,
-  ): number {
-    const others = this.all().filter((each) => each !== replaced || each.members > 1)
-    const names = new Set([...others.flatMap(namesOf), ...entry.topics, ...matches])
-    let count = 0
-    for (const name of names) count += this.topicOf(name)?.partitions ?? 0
+  /** The group's partitions with these topics too. */
+  partitionsWith(added: readonly string[]): number {
+    let count = this.partitions
+    for (const name of new Set(added))
+      if (!this.byName.has(name)) count += this.lookUp(name)?.partitions ?? 0
     return count
+  }
+
+  /** The partitions that only this subscription's last member needs, and that `kept` does not name. */
+  partitionsFreedBy(entry: SharedSubscription, kept: readonly string[]): number {
+    if (entry.members > 1) return 0
+    const used = new Set([
+      ...kept,
+      ...this.all().flatMap((each) => (each === entry ? [] : namesOf(each))),
+    ])
+    const freed = [...new Set(namesOf(entry))].filter((name) => !used.has(name))
+    return freed.reduce((sum, name) => sum + (this.byName.get(name)?.partitions ?? 0), 0)
   }
 
   /** Returns whether they changed. A topic that is missing here stays until its deletion is confirmed. */

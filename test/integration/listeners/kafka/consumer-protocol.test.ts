@@ -241,6 +241,8 @@ test("invalid requests get Kafka's errors and leave the group as it is", () =>
         JSON.stringify(fields).slice(0, 80),
       )
     assert.deepEqual(await describeGroup(client), before)
+    for (const name of ['wide', 't'])
+      assert.equal(await member.beat({ subscribedTopicNames: [name] }), 'NONE')
     const old = await client.call(
       CONSUMER_GROUP_HEARTBEAT,
       { groupId, rebalanceTimeoutMs: 1000, subscribedTopicNames: ['t'], topicPartitions: [] },
