@@ -182,7 +182,9 @@ export class GroupState {
   ): boolean {
     this.assignIfDue(now)
     const { epoch } = member
-    const hasChanged = this.members.reconcile(member, this.assignmentEpoch, owned)
+    const subscribedIds = (): Set<string> =>
+      new Set(this.subscriptions.topicsOf(member.subscription).map(({ topicId }) => topicId))
+    const hasChanged = this.members.reconcile(member, this.assignmentEpoch, owned, subscribedIds)
     member.unstoredEpochMax = 0
     if (hasChanged || member.epoch !== epoch) member.previousEpoch = seenEpoch
     if (hasChanged) this.revision++

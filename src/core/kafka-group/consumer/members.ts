@@ -4,7 +4,7 @@
 import { type ConsumerProfile, type Refusal } from '../../../model/group/consumer-group.ts'
 import type { MemberIdentity } from '../../../model/group/kafka-group.ts'
 import { profileBytes } from '../members.ts'
-import type { PartitionKey } from './partition-keys.ts'
+import { type PartitionKey, topicIdOf } from './partition-keys.ts'
 import type { SharedSubscription } from './subscriptions.ts'
 
 export interface ConsumerMember {
@@ -92,17 +92,18 @@ export class ConsumerMembers {
     member: ConsumerMember,
     assignmentEpoch: number,
     owned: ReadonlySet<PartitionKey> | undefined,
+    subscribedIds: () => ReadonlySet<string>,
   ): boolean {
     const { assigned, revoking, target } = member
     if (member.epoch === assignmentEpoch && assigned.size === target.size) return false
     const holdsRevoked = (): boolean => [...revoking.keys()].some((key) => owned?.has(key) ?? true)
-    if (holdsRevoked()) return false
-    let hasChanged = this.releaseRevoked(member)
-    for (const [key, epoch] of assigned) {
-      if (target.has(key)) continue
-      assigned.delete(key)
-      revoking.set(key, epoch)
+    if (holdsRevoked()) {
+      // Only a topic that it has dropped is revoked before the earlier revocation has ended.
+      const topicIds = subscribedIds()
+      return revokeUnless(member, (key) => topicIds.has(topicIdOf(key)))
     }
+    let hasChanged = this.releaseRevoked(member)
+    revokeUnless(member, (key) => target.has(key))
     if (holdsRevoked()) return true
     if (this.releaseRevoked(member)) hasChanged = true
     member.epoch = assignmentEpoch
@@ -143,6 +144,20 @@ export class ConsumerMembers {
     this.byId.set(memberId, member)
     if (groupInstanceId !== null) this.byInstance.set(groupInstanceId, member)
   }
+}
+
+/** Returns whether it revoked any. */
+function revokeUnless(
+  { assigned, revoking }: ConsumerMember,
+  isKept: (key: PartitionKey) => boolean,
+): boolean {
+  const { size } = assigned
+  for (const [key, epoch] of assigned) {
+    if (isKept(key)) continue
+    assigned.delete(key)
+    revoking.set(key, epoch)
+  }
+  return assigned.size < size
 }
 
 export function consumerProfileBytes(profile: ConsumerProfile): number {

@@ -11,6 +11,10 @@ export function keyOf(topicId: string, partition: number): PartitionKey {
   return topicId + String(partition)
 }
 
+export function topicIdOf(key: PartitionKey): string {
+  return key.slice(0, ID_LENGTH)
+}
+
 export function partitionOf(key: PartitionKey): number {
   return Number(key.slice(ID_LENGTH))
 }
@@ -21,7 +25,7 @@ export function keysOf(list: readonly TopicPartitions[]): PartitionKey[] {
 
 export function listOf(keys: Iterable<PartitionKey>): TopicPartitions[] {
   const byTopic = new Map<string, number[]>()
-  for (const key of keys) appendTo(byTopic, key.slice(0, ID_LENGTH), partitionOf(key))
+  for (const key of keys) appendTo(byTopic, topicIdOf(key), partitionOf(key))
   return Array.from(byTopic, ([topicId, partitions]) => ({
     topicId,
     partitions: partitions.sort((a, b) => a - b),

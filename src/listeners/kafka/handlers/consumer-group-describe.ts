@@ -76,7 +76,7 @@ function described(group: ConsumerGroupSnapshot): Described {
       clientHost: javaAddress(member.clientHost),
       subscribedTopicNames: group.subscriptions[member.subscription]?.topics,
       subscribedTopicRegex: group.subscriptions[member.subscription]?.pattern,
-      assignment: assignmentOf(member.assigned),
+      assignment: assignmentOf([...member.assigned, ...member.revoking]),
       targetAssignment: assignmentOf(member.target),
       memberType: member.protocols.length > 0 ? MEMBER_TYPE.classic : MEMBER_TYPE.consumer,
     })),

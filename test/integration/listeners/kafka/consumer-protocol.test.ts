@@ -45,6 +45,24 @@ test('a partition is granted only after its owner has released it', () =>
     assert.deepEqual(b.partitions, [0, 1, 2, 3])
   }))
 
+test('a member that is releasing partitions is described with them, and may drop a topic', () =>
+  withKafkaCluster(async (cluster) => {
+    const client = await coordinatorFor(cluster)
+    const [a, b] = [new RawConsumer(client, 'a'), new RawConsumer(client, 'b')]
+    await a.beat()
+    const all = a.assigned
+    await b.beat()
+    await a.beat()
+    assert.deepEqual(a.partitions, [0, 1])
+    const [described] = (await describeGroup(client)).members
+    assert.deepEqual(described?.assignment.topicPartitions[0]?.partitions, [0, 1, 2, 3])
+    await a.beat({ subscribedTopicNames: [], topicPartitions: all })
+    await b.beat()
+    assert.deepEqual([a.memberEpoch, a.partitions, b.partitions], [2, [], []])
+    await settle(a, b)
+    assert.deepEqual(b.partitions, [0, 1, 2, 3])
+  }))
+
 test('a member that does not release in time, or falls silent, is removed', () =>
   withKafkaCluster(async (cluster) => {
     const client = await coordinatorFor(cluster)
