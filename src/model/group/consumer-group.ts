@@ -53,7 +53,7 @@ export interface ConsumerHeartbeat extends MemberIdentity {
   readonly owned: readonly TopicPartitions[] | null
 }
 
-interface HeartbeatAccepted {
+export interface HeartbeatAccepted {
   readonly status: 'NONE'
   readonly memberId: string
   readonly memberEpoch: number

@@ -44,7 +44,7 @@ export type GroupStore = Pick<
   OffsetCoordinator,
   'load' | 'save' | 'commit' | 'put' | 'reset' | 'groupsIn' | 'localGroups' | 'membersOf'
 >
-type Topics = Pick<SystemTopics, 'leads' | 'requireLevel2'>
+type Topics = Pick<SystemTopics, 'leads' | 'openedAtMs' | 'requireLevel2'>
 type Ports = Pick<BrokerPorts, 'clock' | 'log' | 'metrics' | 'random'>
 
 export class KafkaGroupCoordinator {
@@ -85,6 +85,8 @@ export class KafkaGroupCoordinator {
   private readonly saveWarnings = new LogRateLimiter(WARNING_INTERVAL_MS, WARNED_GROUPS_MAX)
   /** When to look for unloaded groups next, for each partition in use here. */
   private readonly scanAt = new Map<number, number>()
+  /** By group and member, its latest consumer heartbeat while that is being served. */
+  private readonly heartbeats = new Map<string, ViewedHeartbeat>()
   private timer: Timer
   private isStopped = false
 
@@ -138,6 +140,7 @@ export class KafkaGroupCoordinator {
       const stored = await this.store.load(group)
       const loaded = this.loaded.get(group)
       if (loaded?.isOutdated(stored) === true) loaded.unload()
+      else loaded?.setTerm(this.termOf(group))
       return stored
     } catch (error) {
       // Sessions must not run out while heartbeats cannot be served.
@@ -165,9 +168,14 @@ export class KafkaGroupCoordinator {
       onSaveFailed: (error) => this.onSaveFailed(group, error),
       onUnloaded,
     })
+    loaded.setTerm(this.termOf(group))
     this.loaded.set(group, loaded)
     if (!this.scanAt.has(partition)) this.scanAt.set(partition, 0)
     return loaded
+  }
+
+  private termOf(group: string): number {
+    return this.topics.openedAtMs(OFFSETS_TOPIC, groupPartition(group))
   }
 
   /** A user may load half of the groups that the others leave room for. */
@@ -220,19 +228,39 @@ export class KafkaGroupCoordinator {
     )
   }
 
+  /** A heartbeat may wait for lookups. If its member's next one overtakes it, it is out of date. */
   private async consumerHeartbeat(
     request: ViewedHeartbeat,
     user: string | undefined,
   ): Promise<HeartbeatResult> {
+    const { heartbeats } = this
+    const key = JSON.stringify([request.group, request.memberId])
+    const isLatest = (): boolean => request.memberId === '' || heartbeats.get(key) === request
+    heartbeats.set(key, request)
+    try {
+      return await this.serveHeartbeat(request, user, isLatest)
+    } finally {
+      if (isLatest()) heartbeats.delete(key)
+    }
+  }
+
+  private async serveHeartbeat(
+    request: ViewedHeartbeat,
+    user: string | undefined,
+    isLatest: () => boolean,
+  ): Promise<HeartbeatResult> {
     const { group, mayDescribe = () => true } = request
     this.topics.requireLevel2("Kafka's consumer group protocol")
     let stored = await this.read(group)
-    const lookups = this.resolver.prepare(request, stored, this.loaded.get(group))
+    const confirmed = new Set<string>()
+    const lookups = this.resolver.prepare(request, stored, this.loaded.get(group), confirmed)
     if (lookups !== undefined) {
       if ('status' in lookups) return lookups
       await lookups
       stored = await this.read(group)
     }
+    if (!isLatest()) throw new EastGuardError('NOT_READY', 'the member has sent a later heartbeat')
+    this.resolver.checkConversion(request, stored, this.loaded.get(group), confirmed)
     const viewer = { user: user ?? '', mayDescribe }
     const resolved = {
       ...request,

@@ -2,6 +2,7 @@
 // A failed save has an unknown outcome, so the group is unloaded and read again on the next request.
 
 import { EastGuardError } from '../../../base/errors.ts'
+import type { ConsumerCodec } from '../../../core/kafka-group/consumer/conversion.ts'
 import type { TopicLookup } from '../../../core/kafka-group/consumer/subscriptions.ts'
 import { KafkaGroup } from '../../../core/kafka-group/kafka-group.ts'
 import type { Reply } from '../../../core/kafka-group/members.ts'
@@ -19,6 +20,8 @@ import { fromStored, toStored } from './record.ts'
 
 /** Clients choose the timeouts, which may exceed the range of a timer. */
 const TIMER_MS_MAX = 60_000
+
+export const CODEC: ConsumerCodec = { decodeSubscription, decodeAssignment, encodeAssignment }
 
 export type Operation<Result> = (core: KafkaGroup, now: number, reply: Reply<Result>) => void
 
@@ -41,6 +44,7 @@ export class LoadedGroup {
   /** Results that wait for the next save. */
   private readonly awaitingSave: (() => void)[] = []
   private version: number
+  private term: number | undefined
   private savedRevision = 0
   private isSaving = false
   private timer: Timer | undefined
@@ -52,7 +56,7 @@ export class LoadedGroup {
     const { clock, log, metrics } = deps.ports
     this.core = new KafkaGroup(fromStored(stored), clock.monotonic(), {
       lookUp: deps.lookUp,
-      codec: { decodeSubscription, decodeAssignment, encodeAssignment },
+      codec: CODEC,
       onRemoved({ memberId, clientHost }, reason) {
         if (reason === 'session timeout') timeoutCounter(metrics)('kafka_session')
         if (reason === 'rebalance timeout') timeoutCounter(metrics)('kafka_rebalance')
@@ -69,6 +73,12 @@ export class LoadedGroup {
   /** Whether another writer has changed the group. A save in flight detects that by failing. */
   isOutdated(stored: StoredGroup | undefined): boolean {
     return !this.isSaving && (stored?.version ?? 0) !== this.version
+  }
+
+  /** `term` changes at each fail-over. Leadership can move away and back without a write to the group. */
+  setTerm(term: number): void {
+    if (term !== (this.term ?? term)) this.core.consumer?.expectUnstoredEpochs()
+    this.term = term
   }
 
   run<Result>(operation: Operation<Result>, movesDeadline: boolean): Promise<Result> {

@@ -2,15 +2,18 @@
 
 import { EastGuardError } from '../../../base/errors.ts'
 import { waitAtMost } from '../../../base/timing.ts'
+import { ownedTopics } from '../../../core/kafka-group/consumer/conversion.ts'
 import type { GroupState } from '../../../core/kafka-group/consumer/group-state.ts'
 import {
   type ConsumerHeartbeat,
+  isConsumerGroup,
   JOIN_EPOCH,
   type Refusal,
 } from '../../../model/group/consumer-group.ts'
 import type { StoredGroup } from '../../../model/group/offsets.ts'
 import type { Clock } from '../../../ports/clock.ts'
-import type { LoadedGroup } from './loaded-group.ts'
+import { CODEC, type LoadedGroup } from './loaded-group.ts'
+import { fromStored } from './record.ts'
 import { TopicChanges, type TopicSource } from './topic-changes.ts'
 import { TopicPattern, type Viewer } from './topic-pattern.ts'
 
@@ -40,11 +43,15 @@ export class SubscriptionResolver {
     this.clock = clock
   }
 
-  /** Starts the lookups that a heartbeat needs. Returns undefined if it needs none. */
+  /**
+   * Starts the lookups that a heartbeat needs. Returns undefined if it needs none. Those for a
+   * conversion add their names to `confirmed` when they succeed.
+   */
   prepare(
     request: ConsumerHeartbeat,
     stored: StoredGroup | undefined,
     loaded: LoadedGroup | undefined,
+    confirmed: Set<string>,
   ): Promise<void> | Refusal | undefined {
     if (request.memberEpoch < 0) return undefined
     const group = loaded?.core.consumer
@@ -57,13 +64,23 @@ export class SubscriptionResolver {
     const work = [
       pattern?.update(),
       loaded && group && this.refresh(loaded, group),
-      group === undefined && request.memberEpoch === JOIN_EPOCH
-        ? this.findAssigned(stored)
-        : undefined,
+      this.confirm(this.missingTopics(request, stored, loaded), confirmed),
     ].filter((each) => each !== undefined)
     return work.length === 0
       ? undefined
       : waitAtMost(this.clock, WAIT_MS, Promise.all(work.map((each) => each.catch(retryLater))))
+  }
+
+  /** Converting a classic group must not miss a partition that a member owns. Throws NOT_READY. */
+  checkConversion(
+    request: ConsumerHeartbeat,
+    stored: StoredGroup | undefined,
+    loaded: LoadedGroup | undefined,
+    confirmed: ReadonlySet<string>,
+  ): void {
+    const name = this.missingTopics(request, stored, loaded).find((each) => !confirmed.has(each))
+    if (name !== undefined)
+      throw new EastGuardError('NOT_READY', `this broker is still looking up topic '${name}'`)
   }
 
   matchesOf(pattern: string, viewer: Viewer): readonly string[] | undefined {
@@ -92,11 +109,21 @@ export class SubscriptionResolver {
     this.patterns.delete(text)
   }
 
-  /** Converting a classic group must not miss a partition that a member owns. */
-  private findAssigned(stored: StoredGroup | undefined): Promise<void> | undefined {
-    const names = stored?.members.flatMap(({ assignment }) => assignment.map(({ topic }) => topic))
-    const missing = [...new Set(names)].filter((name) => this.changes.lookUp(name) === undefined)
-    return missing.length === 0 ? undefined : this.changes.catchUp(missing)
+  /** If the request would convert a classic group, its members' topics that this broker lacks. */
+  private missingTopics(
+    { memberEpoch }: ConsumerHeartbeat,
+    stored: StoredGroup | undefined,
+    loaded: LoadedGroup | undefined,
+  ): string[] {
+    if (memberEpoch !== JOIN_EPOCH || loaded?.core.consumer !== undefined) return []
+    const snapshot = loaded?.core.snapshot() ?? fromStored(stored)
+    const names = isConsumerGroup(snapshot) ? [] : ownedTopics(snapshot, CODEC)
+    return names.filter((name) => this.changes.lookUp(name) === undefined)
+  }
+
+  private confirm(names: readonly string[], confirmed: Set<string>): Promise<void> | undefined {
+    if (names.length === 0) return undefined
+    return this.changes.catchUp(names).then(() => names.forEach((name) => confirmed.add(name)))
   }
 
   private refresh(loaded: LoadedGroup, group: GroupState): Promise<void> | undefined {

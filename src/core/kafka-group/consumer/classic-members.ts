@@ -21,6 +21,7 @@ import { ownedKeys } from './conversion.ts'
 import type { GroupState } from './group-state.ts'
 import { adoptEpoch, type ConsumerMember, isClassic } from './members.ts'
 import { listOf } from './partition-keys.ts'
+import type { TopicLookup } from './subscriptions.ts'
 
 export class ClassicMembers {
   private readonly group: GroupState
@@ -51,11 +52,16 @@ export class ClassicMembers {
       subscription: group.subscriptions.find({ topics: embedded.topics, pattern: '', user: '' }),
     })
     if ('status' in member) return { status: 'GROUP_MAX_SIZE_REACHED' }
-    const owned =
-      request.memberId === ''
-        ? []
-        : ownedKeys(embedded.owned, (name) => group.subscriptions.topicOf(name))
-    group.reconcile(member, member.epoch, new Set(owned), now)
+    const owned = request.memberId === '' ? [] : embedded.owned
+    const lookUp: TopicLookup = (name) => group.subscriptions.topicOf(name)
+    // A topic that this broker does not know yet may be the one that the member has to release.
+    const isKnown = owned.every(({ topic }) => lookUp(topic) !== undefined)
+    group.reconcile(
+      member,
+      member.epoch,
+      isKnown ? new Set(ownedKeys(owned, lookUp)) : undefined,
+      now,
+    )
     group.startRebalanceTimeout(member, now)
     return {
       status: 'NONE',

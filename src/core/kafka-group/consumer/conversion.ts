@@ -29,13 +29,22 @@ export interface ConsumerCodec {
   encodeAssignment(topics: Assignment, subscription: Uint8Array): Uint8Array
 }
 
-/** Leaves out the partitions that do not exist. */
+/** Leaves out unknown topics. A partition beyond a topic's size counts, as it may just have been added. */
 export function ownedKeys(list: Assignment, lookUp: TopicLookup): PartitionKey[] {
   return list.flatMap(({ topic: name, partitions }) => {
     const topic = lookUp(name)
-    if (topic === undefined) return []
-    return partitions.flatMap((each) => (each < topic.partitions ? keyOf(topic.topicId, each) : []))
+    return topic === undefined ? [] : partitions.map((each) => keyOf(topic.topicId, each))
   })
+}
+
+/** The topics of which a member may own partitions. */
+export function ownedTopics(classic: GroupSnapshot, codec: ConsumerCodec): string[] {
+  if (classic.protocolType !== CONSUMER_PROTOCOL_TYPE) return []
+  const lists = classic.members.flatMap(({ assignment, protocols }) => [
+    codec.decodeAssignment(assignment)?.topics ?? [],
+    ...protocols.map(({ metadata }) => codec.decodeSubscription(metadata)?.owned ?? []),
+  ])
+  return [...new Set(lists.flat().map(({ topic }) => topic))]
 }
 
 /** Returns the reason if the group cannot be converted. */

@@ -62,18 +62,25 @@ export class GroupState {
     const subscriptions = snapshot.subscriptions.map((each) => this.subscriptions.restore(each))
     for (const stored of snapshot.members) {
       const { subscription, epoch, previousEpoch, assigned, revoking, target, ...profile } = stored
-      const isKnown = revoking.length > 0 || epoch === STATIC_LEAVE_EPOCH
       const member = this.add({
         ...newMember(profile, subscriptions[subscription] as SharedSubscription),
         epoch,
         previousEpoch,
-        unstoredEpochMax: isKnown ? 0 : this.assignmentEpoch,
         assigned: epochsOf(assigned),
         revoking: epochsOf(revoking),
         target: new Set(keysOf(target)),
       })
       this.renewSession(member, now)
       if (revoking.length > 0) this.startRebalanceTimeout(member, now)
+    }
+    this.expectUnstoredEpochs()
+  }
+
+  /** For when another coordinator may have served the group. */
+  expectUnstoredEpochs(): void {
+    for (const member of this.members.all()) {
+      const isKnown = member.revoking.size > 0 || member.epoch === STATIC_LEAVE_EPOCH
+      member.unstoredEpochMax = isKnown ? 0 : this.assignmentEpoch
     }
   }
 

@@ -102,10 +102,10 @@ export class ConsumerMembers {
       const topicIds = subscribedIds()
       return revokeUnless(member, (key) => topicIds.has(topicIdOf(key)))
     }
-    let hasChanged = this.releaseRevoked(member)
     revokeUnless(member, (key) => target.has(key))
+    // Partitions pass on only together with a new epoch, which is what fences late commits of them.
     if (holdsRevoked()) return true
-    if (this.releaseRevoked(member)) hasChanged = true
+    let hasChanged = this.releaseRevoked(member)
     member.epoch = assignmentEpoch
     for (const key of target) {
       if (this.owners.has(key)) continue

@@ -68,6 +68,7 @@ export class SimulatedCluster {
         this.store(node),
         {
           leads: (_topic, partition) => this.leader === node && partition === groupPartition('g'),
+          openedAtMs: () => 0,
           requireLevel2: () => {},
         },
         new MemoryMetadata(),

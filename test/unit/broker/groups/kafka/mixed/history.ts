@@ -1,0 +1,101 @@
+// Checks what the members did. It uses their requests, the responses to them and the order of
+// their commits, and nothing of the coordinator's state.
+
+import type { OffsetCommit } from '../../../../../../src/model/group/offsets.ts'
+import type { Claim, Member } from './member.ts'
+import type { Run } from './run.ts'
+
+export class History {
+  /** Set while nothing happens that may cost a member its place. */
+  forbidsFencing = false
+  /** Set while nothing happens that may change the assignment. */
+  forbidsMoves = false
+  private readonly run: Run
+  private readonly claims: Claim[] = []
+  /** By topic id and partition: the offset after the last that any member consumed. */
+  private readonly reached = new Map<string, number>()
+  /** By topic id and partition. */
+  private readonly committed = new Map<string, Set<Claim>>()
+
+  constructor(run: Run) {
+    this.run = run
+  }
+
+  /** Returns the number by which commits name the claim. */
+  onGranted(claim: Claim): number {
+    this.onMoved(claim, 'gets')
+    return this.claims.push(claim) - 1
+  }
+
+  onMoved(claim: Claim, verb: string): void {
+    const text = `${claim.member.name} ${verb} ${describe(claim)}`
+    this.run.count('grants and releases')
+    if (this.forbidsMoves) this.run.violation(`${text}, although the group has not changed`)
+  }
+
+  onFenced(member: Member, status: string): void {
+    this.run.count('fenced members')
+    if (this.forbidsFencing || !member.hasLapsed)
+      this.run.violation(`${member.name} got ${status}, although it missed no deadline`)
+  }
+
+  /** A member that has crashed still counts, because the coordinator cannot know that it has. */
+  checkSoleOwner(claim: Claim): void {
+    if (claim.member.hasLapsed || this.isAmbiguous(claim)) return
+    for (const member of this.run.members) {
+      const other = member === claim.member ? undefined : member.claims.get(claim.key)
+      if (other !== undefined && !member.hasLapsed && !this.isAmbiguous(other))
+        this.run.violation(`${claim.member.name} and ${member.name} both own ${describe(claim)}`)
+    }
+  }
+
+  onConsumed(claim: Claim, offset: number): void {
+    const key = `${claim.topicId}/${claim.partition}`
+    const reached = this.reached.get(key) ?? 0
+    if (offset > reached)
+      this.run.violation(`${claim.member.name} skips ${describe(claim)}@${reached}`)
+    this.reached.set(key, Math.max(reached, offset + 1))
+    this.checkSoleOwner(claim)
+  }
+
+  onStored({ topicId, partition, metadata }: OffsetCommit): void {
+    const claim = this.claims[Number(metadata)] as Claim
+    if (this.isAmbiguous(claim)) return
+    const key = `${topicId}/${partition}`
+    const earlier = this.committed.get(key) ?? new Set()
+    for (const { member, grantedAtMs } of earlier) {
+      if (member !== claim.member && grantedAtMs > claim.grantedAtMs) {
+        const text = `${claim.member.name} commits ${describe(claim)}`
+        this.run.violation(`${text} after its next owner ${member.name}`)
+      }
+    }
+    this.committed.set(key, earlier.add(claim))
+    this.run.count('commits')
+  }
+
+  /** What keeps the group from being settled, if anything. */
+  unsettled(): string | undefined {
+    const members = this.run.running()
+    const topics = [...this.run.topics.current.values()]
+    let owned = 0
+    for (const { name, topicId, partitions } of topics) {
+      const subscribers = members.filter((member) => member.subscribes(name))
+      for (let partition = 0; partition < partitions && subscribers.length > 0; partition++) {
+        const owners = subscribers.filter((member) => member.consumes(topicId, partition))
+        if (owners.length !== 1) return `${name}/${partition} has ${owners.length} owners`
+        owned++
+      }
+    }
+    const surplus = members.reduce((sum, { claims }) => sum + claims.size, -owned)
+    return surplus === 0 ? undefined : `${surplus} owned partitions are deleted or not subscribed`
+  }
+
+  /** The classic protocol names topics, so it cannot tell a recreated one from its predecessor. */
+  private isAmbiguous({ member, topic }: Claim): boolean {
+    return member.isClassic && this.run.topics.deleted.has(topic)
+  }
+}
+
+function describe({ topic, partition }: Claim): string {
+  return `${topic}/${partition}`
+}

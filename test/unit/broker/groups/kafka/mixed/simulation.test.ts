@@ -1,0 +1,23 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { seedCount } from '../../../../../support/seed-count.ts'
+import { simulate } from './scenario.ts'
+
+const COVERED = [
+  "runs of kind 'faults'",
+  "runs of kind 'punctual'",
+  "runs of kind 'deploy'",
+  'commits',
+  'stale heartbeats',
+  'fenced members',
+]
+
+test('groups that mix both protocols keep one owner per partition, and settle after faults', async () => {
+  const covered = new Set<string>()
+  for (let seed = 1; seed <= seedCount(2000, 40); seed++) {
+    const { failure, counts } = await simulate(seed)
+    assert.equal(failure, undefined, `seed ${seed}: ${failure}; main.js in this folder replays it`)
+    for (const event of counts.keys()) covered.add(event)
+  }
+  for (const event of COVERED) assert.ok(covered.has(event), `no ${event}`)
+})

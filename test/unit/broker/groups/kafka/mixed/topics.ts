@@ -1,0 +1,89 @@
+// The cluster's topics, and each broker's view of them, which may be behind.
+
+import { EastGuardError } from '../../../../../../src/base/errors.ts'
+import type { TopicSource } from '../../../../../../src/broker/groups/kafka/topic-changes.ts'
+import type { TopicId } from '../../../../../../src/model/ids.ts'
+import type { Run } from './run.ts'
+
+export interface Topic {
+  readonly name: string
+  readonly topicId: TopicId
+  /** 0: deleted. */
+  readonly partitions: number
+}
+
+export class Topics {
+  readonly current = new Map<string, Topic>()
+  readonly changes: Topic[] = []
+  /** The names that have been deleted at least once. */
+  readonly deleted = new Set<string>()
+
+  /** Creates the topic, or adds to it. */
+  grow(name: string, count: number): void {
+    const newId = String(this.changes.length + 1).padStart(32, '0') as TopicId
+    const { topicId = newId, partitions = 0 } = this.current.get(name) ?? {}
+    const topic = { name, topicId, partitions: partitions + count }
+    this.current.set(name, topic)
+    this.changes.push(topic)
+  }
+
+  delete(name: string): void {
+    const topic = this.current.get(name)
+    if (topic === undefined) return
+    this.current.delete(name)
+    this.deleted.add(name)
+    this.changes.push({ ...topic, partitions: 0 })
+  }
+
+  nameOf(topicId: string): string {
+    return this.changes.find((topic) => topic.topicId === topicId)?.name ?? topicId
+  }
+}
+
+export class TopicView {
+  private readonly run: Run
+  private readonly topics = new Map<TopicId, object>()
+  private readonly topicsByName = new Map<string, object>()
+  private readonly listeners = new Set<(changed: TopicId[]) => void>()
+  private applied = 0
+
+  constructor(run: Run) {
+    this.run = run
+  }
+
+  get source(): TopicSource {
+    const { run, topics, topicsByName, listeners } = this
+    return {
+      state: { topics, topicsByName },
+      onChange(listener: (changed: TopicId[]) => void) {
+        listeners.add(listener)
+        return () => listeners.delete(listener)
+      },
+      readBarrier: async () => {
+        const { length } = run.topics.changes
+        await run.sleep(1 + run.rng.below(run.isFaulty(4) ? 3000 : 30))
+        if (run.isFaulty(4) || !run.hasMetadata)
+          throw new EastGuardError('METADATA_UNAVAILABLE', 'simulated')
+        this.applyUpTo(length)
+      },
+    } as unknown as TopicSource
+  }
+
+  applyUpTo(length: number): void {
+    for (const { name, topicId, partitions } of this.run.topics.changes.slice(
+      this.applied,
+      length,
+    )) {
+      const topic = { name, topicId, policy: { partitions } }
+      if (partitions === 0) {
+        this.topics.delete(topicId)
+        this.topicsByName.delete(name)
+      } else {
+        this.topics.set(topicId, topic)
+        this.topicsByName.set(name, topic)
+      }
+      this.applied++
+      for (const listener of this.listeners) listener([topicId])
+    }
+  }
+}
