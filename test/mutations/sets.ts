@@ -3,6 +3,7 @@
 import { CLUSTER_MUTATIONS, SHARDS_MUTATIONS } from './cluster.ts'
 import { COMBINED_MUTATIONS } from './combined.ts'
 import { COMPACTION_MUTATIONS } from './compaction.ts'
+import { CONSUMER_PROTOCOL_MUTATIONS } from './consumer-protocol.ts'
 import { ELASTIC_MUTATIONS } from './elastic.ts'
 import { EXACTLY_ONCE_MUTATIONS } from './exactly-once.ts'
 import { GROUP_MUTATIONS } from './groups.ts'
@@ -12,6 +13,7 @@ import {
   GROUPS,
   type Judge,
   MEMBERSHIP,
+  MIXED_GROUPS,
   RAFT,
   SEGMENT,
   SHARDS,
@@ -39,6 +41,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   offsets: OFFSETS_MUTATIONS,
   replication: REPLICATION_MUTATIONS,
   'kafka-groups': KAFKA_GROUP_MUTATIONS,
+  'broker/groups/kafka/mixed': judgedBy(MIXED_GROUPS, CONSUMER_PROTOCOL_MUTATIONS),
   compaction: COMPACTION_MUTATIONS,
   combined: judgedBy(COMBINED, COMBINED_MUTATIONS),
   elastic: ELASTIC_MUTATIONS,

@@ -18,6 +18,7 @@ import { DataFaults } from '../replication/data-faults.ts'
 import { brokerSettings, SMALL_FILES } from '../storage/machine.ts'
 import type { Context, Workload } from './context.ts'
 import { KAFKA_PORT } from './kafka-client.ts'
+import { SESSION_MS } from './ownership.ts'
 import { memberHost } from './plan.ts'
 import type { Step } from './step.ts'
 
@@ -173,6 +174,7 @@ export class Brokers implements Workload {
         advertisePort: 0,
         requestBytesMax: 4 * MIB,
         autoCreateTopics: false,
+        consumerTiming: { sessionTimeoutMs: SESSION_MS, heartbeatIntervalMs: 700 },
       },
     }
   }

@@ -152,6 +152,16 @@ export function drawTransactionSteps(rng: Prng): TimedStep[] {
   return rng.below(6) === 0 ? [...races, aborts] : races
 }
 
+/** A member that restarts may change its protocol. */
+export function drawMemberSteps(rng: Prng, group: GroupPlan): TimedStep[] {
+  return Array.from({ length: 10 }, () => {
+    const action = oneOf(rng, ['close', 'close', 'close', 'crash', 'pause', 'slow', 'suspend'])
+    const forMs = 200 + rng.below(action === 'suspend' ? 10_000 : 3000)
+    const step = members(group, action, rng.below(FAULTS_END_MS - 4000), forMs)
+    return { ...step, slot: rng.below(group.members) }
+  })
+}
+
 function members(
   { name }: GroupPlan,
   action: MemberStep['action'],

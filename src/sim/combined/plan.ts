@@ -4,7 +4,7 @@ import { type Prng, prng } from '../../base/prng.ts'
 import { POOL_NAMES, type PoolName } from '../../model/memory-limits.ts'
 import { MIB, type TopicPolicy } from '../../model/topic/policy.ts'
 import { type ClockPlan, drawnClock } from '../ports/machine-clock.ts'
-import { drawSteps, drawTransactionSteps, oneOf } from './episodes.ts'
+import { drawMemberSteps, drawSteps, drawTransactionSteps, oneOf } from './episodes.ts'
 import type { Cleanup, TimedStep } from './step.ts'
 
 export interface TopicPlan {
@@ -19,12 +19,14 @@ export interface TopicPlan {
 
 export interface GroupPlan {
   readonly name: string
-  readonly kind: 'native' | 'kafka' | 'pipeline'
+  readonly kind: 'native' | 'kafka' | 'mixed' | 'pipeline'
   readonly topics: readonly string[]
   readonly members: number
   readonly from: 'earliest' | 'latest'
   readonly onOffsetOutOfRange: 'earliest' | 'latest'
   readonly startMs: number
+  /** In a `mixed` Kafka group, the chance that a member starts with the classic protocol. */
+  readonly classicShare?: number
 }
 
 export interface Setup {
@@ -72,6 +74,13 @@ export function combinedPlan(seed: number): CombinedPlan {
   const steps = drawSteps(rng, setup)
   const pools = rng.below(3) === 0 && { pools: drawPools(rng) }
   if (!isUpgrading) steps.push(...drawTransactionSteps(rng))
+  // A stream of its own, so that the choices above do not depend on it.
+  const other = prng(seed * 7919 + 270)
+  if (other.below(3) > 0 && !isUpgrading) {
+    const group = drawMixedGroup(other)
+    setup.groups.push(group)
+    steps.push(...drawMemberSteps(other, group))
+  }
   steps.sort((a, b) => a.atMs - b.atMs)
   return { seed, ...setup, steps, hasTransactions: !isUpgrading, ...pools }
 }
@@ -148,6 +157,19 @@ function drawGroups(rng: Prng): GroupPlan[] {
     group('classic', 'kafka', 2),
     { ...group('copy', 'pipeline', 1), from: either() },
   ]
+}
+
+function drawMixedGroup(rng: Prng): GroupPlan {
+  return {
+    name: 'mixed',
+    kind: 'mixed',
+    topics: [...new Set(['plain', oneOf(rng, INPUTS), oneOf(rng, INPUTS)])],
+    members: 2 + rng.below(2),
+    from: 'earliest',
+    onOffsetOutOfRange: 'earliest',
+    startMs: rng.below(4000),
+    classicShare: oneOf(rng, [0, 0.3, 0.6]),
+  }
 }
 
 export function memberHost(group: string, slot: number): string {

@@ -7,11 +7,13 @@ import { type Loop, Simulation } from '../simulation.ts'
 import { Bank } from './bank.ts'
 import { Brokers } from './brokers.ts'
 import { CompactionRace } from './compaction-race.ts'
+import { ConsumerProtocolMember } from './consumer-protocol-member.ts'
 import { type Context, retry, type Workload } from './context.ts'
 import { FAULTS_END_MS } from './episodes.ts'
-import { Group } from './group.ts'
+import { Group, type Member, type MemberOptions } from './group.ts'
 import { KafkaMember } from './kafka-member.ts'
 import { NativeMember } from './native-member.ts'
+import { Ownership } from './ownership.ts'
 import { PipelineOutput } from './pipeline.ts'
 import type { CombinedPlan, GroupPlan } from './plan.ts'
 import { wrongRemoval } from './removal.ts'
@@ -145,8 +147,18 @@ class CombinedRun extends Simulation implements Context {
     switch (plan.kind) {
       case 'native':
         return [new Group(this, plan, (options) => new NativeMember(options))]
-      case 'kafka':
-        return [new Group(this, plan, (options) => new KafkaMember(options))]
+      case 'kafka': {
+        const ownership = new Ownership(this, plan)
+        return [new Group(this, plan, (options) => new KafkaMember(options, ownership))]
+      }
+      case 'mixed': {
+        const ownership = new Ownership(this, plan)
+        const create = (options: MemberOptions): Member =>
+          options.ports.random.float() < (plan.classicShare ?? 0)
+            ? new KafkaMember(options, ownership)
+            : new ConsumerProtocolMember(options, ownership)
+        return [new Group(this, plan, create), ownership]
+      }
       case 'pipeline': {
         const output = new PipelineOutput(this, client, plan)
         return [new Group(this, plan, (options) => output.member(options)), output]
