@@ -59,6 +59,15 @@ test('a rolling upgrade with a rollback loses and skips no record', async (t) =>
   }
   const limitLag = () => admin.alterTopic(COMPACTED, { maxCompactionLagMs: 4000 })
 
+  const transactional = client.producer({ transactionalId: 'upgrade' })
+  const transact = (value: string) =>
+    transactional.transaction(async (tx) => {
+      await tx.send({ topic: 'transfers', value })
+      assert.notEqual(value, 'aborted')
+    })
+  await oldClient.admin().createTopic('transfers', { policy: { partitions: 1 } })
+  await assert.rejects(transact('too early'), { code: 'UNSUPPORTED_VERSION' })
+
   // Small segments, because the previous release can keep one segment less than the limit.
   const shape = { partitions: 4, replicationFactor: 3, segmentBytes: 256 * 1024 }
   await oldClient
@@ -85,12 +94,19 @@ test('a rolling upgrade with a rollback loses and skips no record', async (t) =>
   // An upgraded broker names the feature level, and an older one does not know the key.
   await assert.rejects(limitLag(), { code: /^(UNSUPPORTED_VERSION|INVALID_POLICY)$/ })
   await restart(b, undefined, 1)
+  await assert.rejects(transact('too early'), { code: 'UNSUPPORTED_VERSION' })
   for (const topic of [COMPACTED, LIMITED]) await admin.splitRange(topic, 0)
   await admin.compactTopic(COMPACTED)
   await restart(b, previous, 1)
   await restart(c, undefined, 1)
   await restart(b, undefined, 2)
   await limitLag()
+  await assert.rejects(transact('aborted'), assert.AssertionError)
+  await transact('committed')
+  const transfers: string[] = []
+  for await (const { value } of oldClient.consumer({ topic: 'transfers', stopAtEnd: true }))
+    transfers.push(String(value))
+  assert.deepEqual(transfers, ['committed'])
   await load.progress(4000)
 
   assert.equal(await c.end('SIGTERM'), 0)

@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { groupPartition, OFFSETS_TOPIC } from '../../../../src/model/topic/system-topics.ts'
 import { CONSUMER_GROUP_HEARTBEAT } from '../../../../src/wire/kafka/messages/consumer-group-heartbeat.ts'
 import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
 import { LIST_GROUPS } from '../../../../src/wire/kafka/messages/list-groups.ts'
 import { OFFSET_DELETE } from '../../../../src/wire/kafka/messages/offset-delete.ts'
 import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
 import { numbers } from '../../groups/records.ts'
-import { withKafkaCluster } from './client.ts'
+import { WITH_RESERVE, withKafkaCluster } from './client.ts'
 import {
   commitAs,
   coordinatorFor,
@@ -195,6 +196,43 @@ test('a new coordinator keeps every epoch and partition, and an unfinished revoc
     await settle(a, idle)
     assert.deepEqual([a.partitions, idle.partitions], [[], [0]])
   }))
+
+test('a group keeps running while all disks are full, and through a split of the offsets topic', () =>
+  withKafkaCluster(
+    async (cluster) => {
+      const client = await coordinatorFor(cluster)
+      const [a, b] = [new RawConsumer(client, 'a'), new RawConsumer(client, 'b')]
+      await settle(a, b)
+      const setFull = async (isFull: boolean): Promise<void> => {
+        for (const { client: address } of cluster.brokers) cluster.setDiskFull(address.host, isFull)
+        await cluster.sleep(8000)
+      }
+      await setFull(true)
+      await assert.rejects(
+        cluster.native.producer({ deliveryTimeoutMs: 2000 }).send({ topic: 't', value: 'v' }),
+        { code: 'STORAGE_FULL' },
+      )
+      await settle(a, b)
+      assert.equal(await commitAs(client, a, 0), 'NONE')
+      await b.beat({ memberEpoch: -1 })
+      await settle(a)
+      assert.deepEqual(a.partitions, [0, 1, 2, 3])
+      await setFull(false)
+      const admin = cluster.native.admin()
+      const partition = groupPartition(groupId)
+      const { ranges } = await admin.describeTopic(OFFSETS_TOPIC)
+      const range = ranges.find(
+        (each) => each.firstPartition <= partition && partition < each.endPartition,
+      )
+      await admin.splitRange(OFFSETS_TOPIC, range?.range ?? -1)
+      const { memberEpoch } = a
+      a.client = await coordinatorFor(cluster, {})
+      await settle(a)
+      assert.deepEqual([a.memberEpoch, a.partitions], [memberEpoch, [0, 1, 2, 3]])
+    },
+    1,
+    WITH_RESERVE,
+  ))
 
 test('adding a member to a group of 100 moves only its share', () =>
   withKafkaCluster(async (cluster) => {

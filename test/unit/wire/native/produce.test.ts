@@ -21,6 +21,7 @@ import {
   producedFrame,
   produceFrame,
   produceTimeoutMs,
+  produceTransactionalId,
   putProducedOne,
   readProduced,
   SLOT_HEAD_BYTES,
@@ -195,5 +196,28 @@ describe('a PRODUCE response', () => {
       code: 'INVALID_ACKS',
       message: 'acks is 7',
     })
+  })
+})
+
+describe('a produce request in a transaction', () => {
+  it('carries its id after the slots, and is malformed if that is cut off or not UTF-8', () => {
+    fc.assert(
+      fc.property(
+        fc.array(slot, { minLength: 1, maxLength: 3 }),
+        fc.string({ minLength: 1 }),
+        (slots, id) => {
+          const frame = payload(produceFrame(1, 0, 255, 0, slots, undefined, id))
+          assert.equal(produceTransactionalId(frame, produceCount(frame)), id)
+          const malformed = { code: 'MALFORMED_REQUEST' }
+          for (const cut of [1, id.length + 1, id.length + 2])
+            assert.throws(() => produceCount(frame.subarray(0, -cut)), malformed)
+          assert.throws(
+            () => produceTransactionalId(frame.fill(0xff, frame.length - 1), slots.length),
+            malformed,
+          )
+        },
+      ),
+      { seed: 1 },
+    )
   })
 })
