@@ -8,12 +8,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { encodeCommand, type OffsetCommand } from '../../core/offsets/commands.ts'
-import {
-  checkSize,
-  GROUP_BYTES_MAX,
-  OFFSETS_SECTION,
-  type OffsetStore,
-} from '../../core/offsets/offset-store.ts'
+import { checkSize, OFFSETS_SECTION, type OffsetStore } from '../../core/offsets/offset-store.ts'
 import {
   type GroupState,
   groupActive,
@@ -30,6 +25,7 @@ import {
   type ClaimResult,
   COMMIT_METADATA_BYTES_MAX,
   type CommitRequest,
+  GROUP_BYTES_MAX,
   type GroupOffsets,
   type KafkaGroupOffsets,
   NO_LEADER_EPOCH,

@@ -16,6 +16,7 @@ import { RecordReader } from '../../model/batch/decode.ts'
 import { isTransactional, producerId } from '../../model/batch/header.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import {
+  GROUP_BYTES_MAX,
   NO_LEADER_EPOCH,
   OFFSET_COMMIT,
   STORED_GROUP,
@@ -30,7 +31,6 @@ import {
   type SectionType,
   type StateSection,
 } from '../../model/segment/state-section.ts'
-import { MIB } from '../../model/topic/policy.ts'
 import { decodeMarker, isMarker } from '../../model/transaction/marker.ts'
 import { decodeCommand, hasLeaderEpochs } from './commands.ts'
 import { type PendingOffset, PendingOffsets } from './pending-offsets.ts'
@@ -43,8 +43,6 @@ import {
   positionOf,
 } from './rules.ts'
 
-/** Keeps one group from filling a partition that it shares with others. */
-export const GROUP_BYTES_MAX: number = 2 * MIB
 /** The last active time and the position count. */
 const GROUP_FIXED_BYTES = 12
 const HEADER = s.struct(STORED_GROUP)

@@ -3,7 +3,7 @@
 
 import * as s from '../../base/schema.ts'
 import { TOPIC_ID } from '../id-bytes.ts'
-import { PARTITIONS_MAX } from '../topic/policy.ts'
+import { MIB, PARTITIONS_MAX } from '../topic/policy.ts'
 import { GROUP_KINDS, type GroupMember } from './summary.ts'
 
 export const NO_OFFSET = -1
@@ -13,6 +13,8 @@ export const NO_OFFSET = -1
  */
 export const NOT_STARTED = 'not started'
 export const COMMIT_METADATA_BYTES_MAX = 4096
+/** Keeps one group from filling a partition that it shares with others. */
+export const GROUP_BYTES_MAX: number = 2 * MIB
 
 export function groupPartitionList<F extends s.Fields>(
   fields: F,

@@ -9,6 +9,7 @@ import {
   type AnyGroupSnapshot,
   type HeartbeatResult,
   isConsumerGroup,
+  JOIN_EPOCH,
   phaseOf,
 } from '../../../model/group/consumer-group.ts'
 import {
@@ -119,9 +120,9 @@ export class KafkaGroupCoordinator {
   private async run<Result>(
     group: string,
     operation: Operation<Result>,
-    movesDeadline: boolean = true,
+    changesMembers: boolean = true,
   ): Promise<Result> {
-    return this.open(group, await this.read(group)).run(operation, movesDeadline)
+    return this.open(group, await this.read(group)).run(operation, changesMembers)
   }
 
   /** Like `run`, for a request that can make the group grow. */
@@ -272,7 +273,7 @@ export class KafkaGroupCoordinator {
     loaded.user = user
     return await loaded.run(
       (core, now, reply) => reply(core.consumerHeartbeat(resolved, now)),
-      true,
+      request.memberEpoch === JOIN_EPOCH,
     )
   }
 

@@ -3,6 +3,7 @@
 
 import { EastGuardError } from '../../../base/errors.ts'
 import type { ConsumerCodec } from '../../../core/kafka-group/consumer/conversion.ts'
+import type { GroupState } from '../../../core/kafka-group/consumer/group-state.ts'
 import type { TopicLookup } from '../../../core/kafka-group/consumer/subscriptions.ts'
 import { KafkaGroup } from '../../../core/kafka-group/kafka-group.ts'
 import type { Reply } from '../../../core/kafka-group/members.ts'
@@ -34,16 +35,17 @@ interface Dependencies {
 }
 
 export class LoadedGroup {
-  readonly core: KafkaGroup
+  core: KafkaGroup
   isUnloaded = false
   /** The user of the latest request that can make the group grow, towards whose share the saved state counts. */
   user: string | undefined
   private readonly group: string
   private readonly deps: Dependencies
-  private readonly waiting = new Set<(error: unknown) => void>()
+  /** How to reject each waiting request, and whether it changes the members. */
+  private readonly waiting = new Map<(error: unknown) => void, boolean>()
   /** Results that wait for the next save. */
   private readonly awaitingSave: (() => void)[] = []
-  private version: number
+  private stored: StoredGroup | undefined
   private term: number | undefined
   private savedRevision = 0
   private isSaving = false
@@ -52,9 +54,18 @@ export class LoadedGroup {
   constructor(group: string, stored: StoredGroup | undefined, deps: Dependencies) {
     this.group = group
     this.deps = deps
-    this.version = stored?.version ?? 0
+    this.stored = stored
+    this.core = this.restore()
+  }
+
+  private get version(): number {
+    return this.stored?.version ?? 0
+  }
+
+  private restore(): KafkaGroup {
+    const { group, deps } = this
     const { clock, log, metrics } = deps.ports
-    this.core = new KafkaGroup(fromStored(stored), clock.monotonic(), {
+    return new KafkaGroup(fromStored(this.stored), clock.monotonic(), {
       lookUp: deps.lookUp,
       codec: CODEC,
       onRemoved({ memberId, clientHost }, reason) {
@@ -81,18 +92,19 @@ export class LoadedGroup {
     this.term = term
   }
 
-  run<Result>(operation: Operation<Result>, movesDeadline: boolean): Promise<Result> {
+  /** `changesMembers` is true for a join, a sync or a leave. */
+  run<Result>(operation: Operation<Result>, changesMembers: boolean): Promise<Result> {
     return new Promise((resolve, reject) => {
       // In a consumer group, any request can start a time-out.
       const isConsumer = this.core.consumer !== undefined
-      this.waiting.add(reject)
+      this.waiting.set(reject, changesMembers)
       operation(this.core, this.now(), (result) => {
         this.awaitingSave.push(() => {
           this.waiting.delete(reject)
           resolve(result)
         })
       })
-      if (movesDeadline || isConsumer || this.timer === undefined) this.schedule()
+      if (changesMembers || isConsumer || this.timer === undefined) this.schedule()
       this.flush()
     })
   }
@@ -102,7 +114,7 @@ export class LoadedGroup {
     if (this.isUnloaded) return
     this.isUnloaded = true
     this.timer?.cancel()
-    for (const reject of this.waiting) {
+    for (const reject of this.waiting.keys()) {
       reject(
         cause ?? new EastGuardError('NOT_LEADER', `the coordinator of '${this.group}' has changed`),
       )
@@ -131,8 +143,28 @@ export class LoadedGroup {
     }
     this.save(results).catch((error: unknown) => {
       this.deps.onSaveFailed(error)
-      this.unload(error)
+      const { consumer } = this.core
+      const isRefused = error instanceof EastGuardError && error.code === 'OFFSETS_TOO_LARGE'
+      if (isRefused && consumer !== undefined && !this.isUnloaded) this.rollBack(consumer, error)
+      else this.unload(error)
     })
+  }
+
+  /** A refused save has a known outcome. Only a joining member gets the error, which clients take as fatal. */
+  private rollBack(refused: GroupState, error: EastGuardError): void {
+    const retriable = new EastGuardError(
+      'NOT_READY',
+      `a change of group '${this.group}' was refused`,
+    )
+    for (const [reject, changesMembers] of this.waiting) reject(changesMembers ? error : retriable)
+    this.waiting.clear()
+    this.awaitingSave.length = 0
+    this.core = this.restore()
+    this.core.consumer?.keepDeadlines(refused)
+    this.savedRevision = 0
+    this.isSaving = false
+    this.schedule()
+    this.flush()
   }
 
   private async save(results: readonly (() => void)[]): Promise<void> {
@@ -141,7 +173,7 @@ export class LoadedGroup {
     this.isSaving = true
     const saved = await this.deps.store.save({ group, version, user, ...toStored(core.snapshot()) })
     this.isSaving = false
-    this.version = saved.version
+    this.stored = saved
     this.savedRevision = revision
     for (const release of results) release()
     this.flush()

@@ -21,8 +21,7 @@ import { TopicPattern, type Viewer } from './topic-pattern.ts'
 const WAIT_MS = 1000
 const PATTERN_IDLE_MS = 300_000
 /** See `TopicPattern.weight`. */
-const PATTERNS_WEIGHT_MAX = 1_000_000
-const PATTERN_BASE_WEIGHT = 40
+const PATTERNS_WEIGHT_MAX = 500_000
 
 interface Progress {
   /** In the log of changes. */
@@ -98,7 +97,7 @@ export class SubscriptionResolver {
       if (!isIdle && this.weight <= PATTERNS_WEIGHT_MAX) break
       this.evict(oldest)
     }
-    const weight = PATTERN_BASE_WEIGHT + pattern.weight
+    const { weight } = pattern
     patterns.set(text, { pattern, weight })
     this.weight += weight
     return pattern

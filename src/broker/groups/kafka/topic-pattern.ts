@@ -5,6 +5,7 @@ import { RE2JS, RE2JSException } from 're2js'
 import { nextTurn } from '../../../base/timing.ts'
 import { isSystemTopic } from '../../../model/topic/name.ts'
 import type { Clock } from '../../../ports/clock.ts'
+import { compileCost } from './pattern-cost.ts'
 import type { TopicChanges } from './topic-changes.ts'
 
 const LENGTH_MAX = 4000
@@ -12,6 +13,7 @@ const LENGTH_MAX = 4000
 const INSTRUCTIONS_MAX = 4096
 /** Compiling takes about 4 µs per unit of `compileCost`. */
 const COMPILE_COST_MAX = 10_000
+const BASE_WEIGHT = 300
 const STEPS_PER_TURN = 100_000
 /** How long a change of a user's grants may go unnoticed. */
 const GRANTS_CHECK_MS = 5000
@@ -24,6 +26,7 @@ export interface Viewer {
 export class TopicPattern {
   usedAtMs = 0
   private readonly expression: RE2JS
+  private readonly cost: number
   private readonly changes: TopicChanges
   private readonly clock: Clock
   private readonly matches = new Set<string>()
@@ -36,27 +39,29 @@ export class TopicPattern {
   static compile(pattern: string, changes: TopicChanges, clock: Clock): TopicPattern | string {
     const tooComplex = 'it is too complex; shorten it, or use smaller repeat counts'
     if (pattern.length > LENGTH_MAX) return `it has more than ${LENGTH_MAX} characters`
-    if (compileCost(pattern) > COMPILE_COST_MAX) return tooComplex
+    const cost = compileCost(pattern)
+    if (cost > COMPILE_COST_MAX) return tooComplex
     try {
       const expression = RE2JS.compile(pattern)
       return expression.programSize() > INSTRUCTIONS_MAX
         ? tooComplex
-        : new TopicPattern(expression, changes, clock)
+        : new TopicPattern(expression, cost, changes, clock)
     } catch (error) {
       if (error instanceof RE2JSException) return error.message
       throw error
     }
   }
 
-  private constructor(expression: RE2JS, changes: TopicChanges, clock: Clock) {
+  private constructor(expression: RE2JS, cost: number, changes: TopicChanges, clock: Clock) {
     this.expression = expression
+    this.cost = cost
     this.changes = changes
     this.clock = clock
   }
 
-  /** Its memory, in instructions and names. */
+  /** Its memory, in units of about 50 bytes. */
   get weight(): number {
-    return this.expression.programSize() + this.matches.size * (1 + this.byUser.size)
+    return BASE_WEIGHT + this.cost + this.matches.size * (1 + this.byUser.size)
   }
 
   /** Tests the topics that have changed. Undefined if there are none. */
@@ -99,20 +104,4 @@ export class TopicPattern {
     }
     this.position = position
   }
-}
-
-/** An upper bound, taken from the text, because a short pattern can take seconds to compile. */
-function compileCost(pattern: string): number {
-  let size = pattern.length
-  let groupRepeats = 1
-  for (const [, group, least, most] of pattern.matchAll(/(\)?)\{(\d+),?(\d*)\}/g)) {
-    const count = Math.max(1, Number(least), Number(most))
-    if (group === '') size += count
-    else groupRepeats *= count
-  }
-  // A Unicode class, or a range beyond ASCII, is expanded character by character.
-  const classes = pattern.match(/\\[pP]/g)?.length ?? 0
-  const wide = pattern.match(/\\x\{|[^\p{ASCII}]/gu)?.length ?? 0
-  // RE2 refuses nested repeats of more than 1,000 in total.
-  return size * Math.min(groupRepeats, 1000) + 100 * classes + 1000 * wide
 }

@@ -10,20 +10,13 @@ import {
   type SubscribedTopic,
   selectAssignor,
 } from '../../../model/group/consumer-group.ts'
-import {
-  MEMBERS_MAX,
-  type OnRemoved,
-  PROFILE_BYTES_MAX,
-  type RemovalReason,
-  sameProtocols,
-} from '../members.ts'
+import { type OnRemoved, type RemovalReason, sameProtocols } from '../members.ts'
 import { assign } from './assignors.ts'
+import { type GroupSize, sizeRefusal } from './limits.ts'
 import { type ConsumerMember, ConsumerMembers, consumerProfileBytes } from './members.ts'
 import { epochsOf, grantsOf, keysOf, listOf, type PartitionKey } from './partition-keys.ts'
 import { type SharedSubscription, Subscriptions, type TopicLookup } from './subscriptions.ts'
 
-/** With their offsets, they fit a stored group. */
-const CONSUMER_PARTITIONS_MAX = 20_000
 /** From this many partitions and members on, joins and departures share one assignment per interval. */
 const LARGE_GROUP = 1000
 const ASSIGNMENT_INTERVAL_MS = 500
@@ -48,6 +41,8 @@ export class GroupState {
   assignmentEpoch: number
   /** No member's deadline is earlier. */
   nextDeadline = Infinity
+  /** Set while topics that have grown take the group beyond its limits. */
+  oversize: Refusal | undefined
   readonly members = new ConsumerMembers()
   readonly subscriptions: Subscriptions
   private readonly host: GroupHost
@@ -74,6 +69,7 @@ export class GroupState {
       if (revoking.length > 0) this.startRebalanceTimeout(member, now)
     }
     this.expectUnstoredEpochs()
+    this.oversize = this.refusalFor(this.size)
   }
 
   /** For when another coordinator may have served the group. */
@@ -112,8 +108,9 @@ export class GroupState {
   /** Adds a member, or updates or replaces `existing`. A refusal changes nothing. */
   update(existing: ConsumerMember | undefined, update: MemberUpdate): ConsumerMember | Refusal {
     const { profile, subscription, matches } = update
-    const refusal = this.sizeRefusal(existing, update)
+    const refusal = this.updateRefusal(existing, update)
     if (refusal !== undefined) return refusal
+    this.oversize = undefined
     const member = existing ?? this.add(newMember(profile, subscription))
     const { profile: before, subscription: subscribed } = member
     const assignor = before.assignor === profile.assignor ? undefined : this.assignor()
@@ -144,17 +141,27 @@ export class GroupState {
       this.host.onRemoved(member.profile, reason)
     }
     this.raiseEpoch()
+    this.oversize &&= this.refusalFor(this.size)
     if (this.members.size === 0) this.assignmentEpoch = this.groupEpoch
   }
 
   updateTopics(topics: ReadonlyMap<string, SubscribedTopic | undefined>): void {
     const changes = [...topics].map(([name, topic]) => this.subscriptions.updateTopic(name, topic))
-    if (changes.includes(true)) this.raiseEpoch()
+    if (!changes.includes(true)) return
+    this.raiseEpoch()
+    this.oversize = this.refusalFor(this.size)
   }
 
-  /** Set while topics that have grown take the group beyond its limit. */
-  get oversize(): Refusal | undefined {
-    return partitionRefusal(this.subscriptions.partitions)
+  /** After a rollback to the stored state, which must not extend any session. */
+  keepDeadlines(previous: GroupState): void {
+    for (const member of this.members.all()) {
+      const before = previous.members.get(member.profile.memberId)
+      if (before === undefined) continue
+      member.sessionDeadline = before.sessionDeadline
+      if (member.revoking.size > 0)
+        member.rebalanceDeadline = Math.min(member.rebalanceDeadline, before.rebalanceDeadline)
+    }
+    this.nextDeadline = Math.min(this.nextDeadline, previous.nextDeadline)
   }
 
   assignIfDue(now: number): void {
@@ -244,27 +251,40 @@ export class GroupState {
     this.revision++
   }
 
-  private sizeRefusal(
+  private get size(): GroupSize {
+    const { members, subscriptions } = this
+    return {
+      members: members.size,
+      profileBytes: members.bytes,
+      subscriptions: subscriptions.all(),
+    }
+  }
+
+  private refusalFor(size: GroupSize): Refusal | undefined {
+    return sizeRefusal(size, (name) => this.subscriptions.topicOf(name))
+  }
+
+  private updateRefusal(
     existing: ConsumerMember | undefined,
     update: MemberUpdate,
   ): Refusal | undefined {
-    const { members, subscriptions } = this
     const { profile, subscription, matches = subscription.matches } = update
-    if (existing === undefined && members.size >= MEMBERS_MAX)
-      return tooLarge(`the group already has ${MEMBERS_MAX} members`)
-    const isNew = subscription.members === 0
     const growth =
-      consumerProfileBytes(profile) -
-      (existing ? consumerProfileBytes(existing.profile) : 0) +
-      (isNew ? subscription.key.length : 0)
-    if (growth > 0 && members.bytes + subscriptions.bytes + growth > PROFILE_BYTES_MAX)
-      return tooLarge(`the members' ids and subscriptions exceed ${PROFILE_BYTES_MAX} bytes`)
-    if (matches === subscription.matches && subscription === existing?.subscription)
+      consumerProfileBytes(profile) - (existing ? consumerProfileBytes(existing.profile) : 0)
+    const left = existing?.subscription
+    if (growth <= 0 && subscription === left && matches === subscription.matches)
       return this.oversize
-    const names = [...subscription.topics, ...matches]
-    const count = subscriptions.partitionsWith(names)
-    if (count <= CONSUMER_PARTITIONS_MAX || existing === undefined) return partitionRefusal(count)
-    return partitionRefusal(count - subscriptions.partitionsFreedBy(existing.subscription, names))
+    const { members, profileBytes, subscriptions } = this.size
+    const after = [...new Set([...subscriptions, subscription])].map((each) => ({
+      ...each,
+      matches: each === subscription ? matches : each.matches,
+      members: each.members + Number(each === subscription) - Number(each === left),
+    }))
+    return this.refusalFor({
+      members: members + Number(existing === undefined),
+      profileBytes: profileBytes + growth,
+      subscriptions: after.filter((each) => each.members > 0),
+    })
   }
 }
 
@@ -296,15 +316,4 @@ const PROFILE_FIELDS = [
 
 function isSameProfile(a: ConsumerProfile, b: ConsumerProfile): boolean {
   return PROFILE_FIELDS.every((field) => a[field] === b[field]) && sameProtocols(a, b)
-}
-
-function partitionRefusal(count: number): Refusal | undefined {
-  if (count <= CONSUMER_PARTITIONS_MAX) return undefined
-  return tooLarge(
-    `the subscribed topics have ${count} partitions, and a group may have ${CONSUMER_PARTITIONS_MAX}`,
-  )
-}
-
-function tooLarge(message: string): Refusal {
-  return { status: 'GROUP_MAX_SIZE_REACHED', message }
 }

@@ -166,5 +166,9 @@ export function consumerProfileBytes(profile: ConsumerProfile): number {
 
 /** Takes the epoch of a member's first request after a fail-over, if it may have been issued. */
 export function adoptEpoch(member: ConsumerMember, epoch: number): void {
-  if (epoch > member.epoch && epoch <= member.unstoredEpochMax) member.epoch = epoch
+  if (isUnstoredEpoch(member, epoch)) member.epoch = epoch
+}
+
+export function isUnstoredEpoch(member: ConsumerMember, epoch: number): boolean {
+  return epoch > member.epoch && epoch <= member.unstoredEpochMax
 }

@@ -2,7 +2,7 @@
 
 import type { GroupStatus, MemberCommit } from '../../../model/group/kafka-group.ts'
 import type { GroupState } from './group-state.ts'
-import { adoptEpoch, type ConsumerMember, isClassic } from './members.ts'
+import { adoptEpoch, type ConsumerMember, isClassic, isUnstoredEpoch } from './members.ts'
 import { keyOf } from './partition-keys.ts'
 
 /** An older epoch is enough for partitions that the member has owned since then (KIP-1251). */
@@ -23,8 +23,8 @@ export function checkCommit(group: GroupState, request: MemberCommit): GroupStat
 export function checkFetch(group: GroupState, memberId: string, epoch: number): GroupStatus {
   const member = group.members.get(memberId)
   if (member === undefined) return 'UNKNOWN_MEMBER_ID'
-  adoptEpoch(member, epoch)
-  return checkEpoch(member, epoch)
+  // A fetch needs only the right to describe the group, so it must not change the member.
+  return isUnstoredEpoch(member, epoch) ? 'NONE' : checkEpoch(member, epoch)
 }
 
 function checkEpoch(member: ConsumerMember, epoch: number): GroupStatus {

@@ -17,8 +17,6 @@ export interface SharedSubscription extends Subscription {
 }
 
 export class Subscriptions {
-  /** The size of the distinct subscriptions. */
-  bytes = 0
   /** Of all subscribed topics. */
   partitions = 0
   private readonly lookUp: TopicLookup
@@ -49,34 +47,13 @@ export class Subscriptions {
   retain(entry: SharedSubscription): void {
     if (entry.members++ > 0) return
     this.byKey.set(entry.key, entry)
-    this.bytes += entry.key.length
     this.addTopics(namesOf(entry))
   }
 
   release(entry: SharedSubscription): void {
     if (--entry.members > 0) return
     this.byKey.delete(entry.key)
-    this.bytes -= entry.key.length
     this.dropUnusedTopics()
-  }
-
-  /** The group's partitions with these topics too. */
-  partitionsWith(added: readonly string[]): number {
-    let count = this.partitions
-    for (const name of new Set(added))
-      if (!this.byName.has(name)) count += this.lookUp(name)?.partitions ?? 0
-    return count
-  }
-
-  /** The partitions that only this subscription's last member needs, and that `kept` does not name. */
-  partitionsFreedBy(entry: SharedSubscription, kept: readonly string[]): number {
-    if (entry.members > 1) return 0
-    const used = new Set([
-      ...kept,
-      ...this.all().flatMap((each) => (each === entry ? [] : namesOf(each))),
-    ])
-    const freed = [...new Set(namesOf(entry))].filter((name) => !used.has(name))
-    return freed.reduce((sum, name) => sum + (this.byName.get(name)?.partitions ?? 0), 0)
   }
 
   /** Returns whether they changed. A topic that is missing here stays until its deletion is confirmed. */

@@ -4,6 +4,7 @@ import { groupPartition, OFFSETS_TOPIC } from '../../../../src/model/topic/syste
 import { CONSUMER_GROUP_HEARTBEAT } from '../../../../src/wire/kafka/messages/consumer-group-heartbeat.ts'
 import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
 import { LIST_GROUPS } from '../../../../src/wire/kafka/messages/list-groups.ts'
+import { OFFSET_COMMIT } from '../../../../src/wire/kafka/messages/offset-commit.ts'
 import { OFFSET_DELETE } from '../../../../src/wire/kafka/messages/offset-delete.ts'
 import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
 import { numbers } from '../../groups/records.ts'
@@ -234,6 +235,38 @@ test('a group keeps running while all disks are full, and through a split of the
     WITH_RESERVE,
   ))
 
+test('a join that the store refuses fails alone, and extends no session', () =>
+  withKafkaCluster(async (cluster) => {
+    const client = await coordinatorFor(cluster, { t: 4, wide: 500 })
+    const [live, dead] = [new RawConsumer(client, 'live'), new RawConsumer(client, 'dead')]
+    await settle(live, dead)
+    const partitions = numbers(500).map((partitionIndex) => ({
+      partitionIndex,
+      committedMetadata: 'm'.repeat(4096),
+    }))
+    const filler = {
+      groupId,
+      memberId: 'live',
+      generationIdOrMemberEpoch: live.memberEpoch,
+      topics: [{ name: 'wide', partitions }],
+    }
+    assert.equal((await client.call(OFFSET_COMMIT, filler)).topics[0]?.partitions[0]?.errorCode, 0)
+    const large = new RawConsumer(await coordinatorFor(cluster, {}), 'x'.repeat(30_000))
+    const errors = new Set<string | undefined>()
+    for (const round of numbers(12)) {
+      const [joined, beat] = await Promise.all([
+        large.beat(),
+        cluster.sleep(round / 4).then(() => live.beat()),
+      ])
+      assert.equal(joined, 'GROUP_MAX_SIZE_REACHED')
+      errors.add(beat)
+      await cluster.sleep(5000)
+    }
+    assert.deepEqual(errors, new Set(['NONE', 'NOT_COORDINATOR']))
+    await settle(live)
+    assert.deepEqual(live.partitions, [0, 1, 2, 3])
+  }))
+
 test('adding a member to a group of 100 moves only its share', () =>
   withKafkaCluster(async (cluster) => {
     const client = await coordinatorFor(cluster, { t: 505 })
@@ -266,6 +299,7 @@ test("invalid requests get Kafka's errors and leave the group as it is", () =>
       '(a)\\1',
       'a'.repeat(4001),
       'a{1000}'.repeat(500),
+      `(${'ab?'.repeat(300)})\\Q\\E{1000}`,
       `(${'a'.repeat(3000)}){1000}`,
       '(?i)[\\x{100}-\\x{1ffff}]'.repeat(100),
     ]
