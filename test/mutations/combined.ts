@@ -1,5 +1,6 @@
 // Bugs in how retention, compaction and groups interact, and in transactions. The first four were in release 0.1.0.
 
+import { EARLY_GRANT, STALE_COMMIT } from './consumer-protocol.ts'
 import type { Mutation } from './storage.ts'
 
 export const COMBINED_MUTATIONS: readonly Mutation[] = [
@@ -123,4 +124,6 @@ export const COMBINED_MUTATIONS: readonly Mutation[] = [
     find: 'checkProducer(header, command);\n    const prepared',
     replace: 'const prepared',
   },
+  { ...EARLY_GRANT, seed: 9 },
+  { ...STALE_COMMIT, seed: 9 },
 ]

@@ -8,8 +8,8 @@ const BROKER = 'src/broker/groups/kafka'
 export const EARLY_GRANT: Mutation = {
   name: 'a partition is granted before its owner has released it',
   file: `${CORE}/members.js`,
-  find: 'revoking.set(key, epoch);',
-  replace: 'revoking.set(key, epoch); this.owners.delete(key);',
+  find: 'if (this.owners.has(key))',
+  replace: 'if (this.owners.get(key)?.assigned.has(key))',
 }
 
 export const STALE_COMMIT: Mutation = {

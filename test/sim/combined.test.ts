@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SOAK, seedCount } from '../support/seed-count.ts'
 import { findNothing, sameHere, testRegressions } from './checks.ts'
+import { runSeeds } from './seeds.ts'
 
 const SEEDS = seedCount(60, 2)
 const IN_EVERY_RUN = ['acknowledged', 'native records', 'kafka records', 'pipeline outputs']
@@ -30,6 +31,8 @@ const IN_SOME_RUNS = [
   'unstable offsets',
   'commits that race with a successor',
   'commits that race with a crash',
+  'mixed records',
+  'stale commits',
 ]
 
 test('consumers miss only records that the topic policy removes, and expired data is deleted', async () => {
@@ -37,6 +40,18 @@ test('consumers miss only records that the topic policy removes, and expired dat
   for (const name of IN_EVERY_RUN) assert.ok((counts[name] ?? 0) > 100 * SEEDS, `too few ${name}`)
   for (const name of SOAK ? IN_SOME_RUNS : []) assert.ok((counts[name] ?? 0) > 0, `no ${name}`)
   if (SOAK) await sameHere('combined', digests, 1, 300)
+})
+
+// The seeds of the sample have no such group.
+test("a group with Kafka's consumer protocol has one owner per partition, and skips nothing", async () => {
+  const { failed, counts } = await runSeeds('combined', 9, 1)
+  assert.equal(
+    failed,
+    undefined,
+    'to see what happened: npm run sim -- --scenario combined --seed 9',
+  )
+  for (const name of ['mixed records', 'revocations', 'stale commits'])
+    assert.ok((counts[name] ?? 0) > 0, `no ${name}`)
 })
 
 testRegressions('combined', 'test/sim/regressions/combined')

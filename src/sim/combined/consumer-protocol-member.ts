@@ -14,6 +14,8 @@ import { KafkaConsumer, type Owned, POLL_MS } from './kafka-consumer.ts'
 import { SESSION_MS } from './ownership.ts'
 
 const LOST_SHARE = 0.08
+/** How long the application may take to give partitions up. */
+const CALLBACK_MS_MAX = 2000
 const FENCING: ReadonlySet<number> = new Set([
   KAFKA_ERROR.FENCED_MEMBER_EPOCH,
   KAFKA_ERROR.UNKNOWN_MEMBER_ID,
@@ -169,7 +171,9 @@ export class ConsumerProtocolMember extends KafkaConsumer {
   }
 
   private async release(partitions: readonly Assigned[]): Promise<void> {
-    const { context } = this.options
+    if (partitions.length === 0) return
+    const { context, ports } = this.options
+    await sleep(ports.clock, Math.ceil(ports.random.float() * CALLBACK_MS_MAX))
     const read = partitions.filter(({ position }) => position >= 0)
     if (read.length > 0) {
       context.count('revocations')

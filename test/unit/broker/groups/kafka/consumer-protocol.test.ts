@@ -1,4 +1,4 @@
-// Faults that the simulation in mixed/ has found, each in its shortest form.
+// Rare orders of events that the simulation in mixed/ needs hundreds of seeds to reach, or more.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -13,6 +13,7 @@ import {
 } from '../../../../../src/wire/kafka/consumer-protocol.ts'
 import { joinRequest } from '../../../core/kafka-group/requests.ts'
 import { driven } from '../../../ports/support.ts'
+import { subscriptionOf } from './mixed/classic-member.ts'
 import { CONTEXT } from './mixed/member.ts'
 import { Run } from './mixed/run.ts'
 
@@ -122,3 +123,27 @@ scripted("a heartbeat that its member's next one has overtaken is refused", 1, a
   await beat(run, 'first', memberEpoch, [0])
   await overtaken
 })
+
+scripted(
+  'a classic member keeps a dropped topic that the coordinator does not know yet',
+  0,
+  async (run) => {
+    const join = async (
+      memberId: string,
+      topics: string[],
+      partitions: number[],
+    ): Promise<void> => {
+      const metadata = subscriptionOf(topics, [{ topic: 'a', partitions }])
+      const protocols = [{ name: 'sticky', metadata }]
+      const { status } = await run.brokers.api.join(CONTEXT, joinRequest({ memberId, protocols }))
+      assert.equal(status, 'NONE')
+    }
+    await beat(run, 'idle', 0, [], { topics: [] })
+    run.topics.grow('a', 1)
+    run.brokers.views[0]?.applyUpTo(1)
+    await join('classic', ['a'], [])
+    run.brokers.moveTo(1)
+    await join('classic', [], [0])
+    assert.deepEqual(await grantedAfterCatchUp(run), [])
+  },
+)

@@ -25,8 +25,8 @@ interface Write {
 
 export class Brokers {
   state: GroupState | undefined
+  readonly views: readonly TopicView[]
   private readonly run: Run
-  private readonly views: readonly TopicView[]
   private readonly coordinators = new Map<number, KafkaGroupCoordinator>()
   private readonly inFlight: Write[] = []
   private leader = 0

@@ -24,6 +24,12 @@ const SUBSCRIPTION = {
 type Joined = Extract<JoinResult, { status: 'NONE' }>
 type Assignment = GroupMember['assignment']
 
+export function subscriptionOf(topics: readonly string[], owned: Assignment): Uint8Array {
+  const w = new KafkaWriter()
+  encode(w, SUBSCRIPTION, 0, { version: 1, topics, owned })
+  return w.finish()
+}
+
 export class ClassicMember extends Member {
   readonly isClassic = true
   /** Whether its latest join made it the leader, which only a classic group has. */
@@ -92,8 +98,6 @@ export class ClassicMember extends Member {
     this.joinedWith = this.subscription
     const claims = [...this.claims.values()]
     const owned = claims.map(({ topic, partition }) => ({ topic, partitions: [partition] }))
-    const w = new KafkaWriter()
-    encode(w, SUBSCRIPTION, 0, { version: 1, topics: this.subscription.topics, owned })
     const request = joinRequest({
       ...this.identity,
       clientId: this.name,
@@ -101,7 +105,7 @@ export class ClassicMember extends Member {
       rebalanceTimeoutMs: this.run.rebalanceMs,
       initialDelayMs: 300,
       requiresMemberId: true,
-      protocols: [{ name: 'sticky', metadata: w.finish() }],
+      protocols: [{ name: 'sticky', metadata: subscriptionOf(this.subscription.topics, owned) }],
     })
     const response = await this.call(
       `join [${claims.map(({ key }) => key).join(' ')}]`,

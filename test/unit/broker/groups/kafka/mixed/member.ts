@@ -113,11 +113,12 @@ export abstract class Member {
     const { run } = this
     const sentAtMs = run.nowMs()
     await run.sleep(1 + run.rng.below(run.isFaulty() ? run.delayMsMax : 20))
-    const twins = isJoin ? run.members.filter((each) => this.isTwin(each)) : []
-    for (const twin of twins) twin.replacedAtMs = run.nowMs()
-    const pending = this.deliver(what, request).finally(() => {
-      for (const twin of twins) twin.replacedAtMs = run.nowMs()
-    })
+    const replaceTwins = (): void => {
+      for (const other of isJoin ? run.members : [])
+        if (this.isTwin(other)) other.replacedAtMs = run.nowMs()
+    }
+    replaceTwins()
+    const pending = this.deliver(what, request).finally(replaceTwins)
     const result = run.isFaulty() ? undefined : await pending
     const answeredAtMs = run.nowMs()
     await this.sleep(1 + run.rng.below(20))
