@@ -348,6 +348,9 @@ export class Machine {
 
   private onLogLine({ level, message, fields }: LogLine): void {
     if (level === 'debug') return
+    // Its client sees only a closed connection, and retries.
+    if (level === 'error' && message.startsWith('a Kafka request failed'))
+      this.watcher.violation(`${this.host}: ${message}`)
     const { err, ...rest } = fields
     const reason = err instanceof Error ? `: ${err.message}` : ''
     this.trace(`${level}: ${message}${reason} ${JSON.stringify(rest)}`)
