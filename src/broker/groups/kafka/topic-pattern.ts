@@ -73,9 +73,9 @@ export class TopicPattern {
     return this.updating
   }
 
-  /** Sorted. The same list is returned until it changes. Undefined during the first scan. */
+  /** Sorted. The same list is returned until it changes. Undefined while it needs an `update`. */
   topicsFor(viewer: Viewer): readonly string[] | undefined {
-    if (this.position === undefined) return undefined
+    if (this.position !== this.changes.position) return undefined
     const nowMs = this.clock.monotonic()
     const last = this.byUser.get(viewer.user)
     if (last !== undefined && nowMs < last.checkedAtMs + GRANTS_CHECK_MS) return last.names

@@ -147,3 +147,18 @@ scripted(
     assert.deepEqual(await grantedAfterCatchUp(run), [])
   },
 )
+
+scripted("a coordinator that returns does not apply a pattern's old matches", 0, async (run) => {
+  const joined = await beat(run, 'first', 0, [], { topics: [], pattern: 'a' })
+  run.brokers.moveTo(1)
+  run.topics.grow('a', 1)
+  run.brokers.spreadTopics(0)
+  await run.sleep(10)
+  const granted = await beat(run, 'first', joined.memberEpoch, [], { topics: [], pattern: 'a' })
+  assert.deepEqual(granted.partitions, [0])
+  run.brokers.moveTo(0)
+  assert.deepEqual(
+    (await beat(run, 'first', granted.memberEpoch, [0], { topics: [] })).partitions,
+    [0],
+  )
+})

@@ -27,6 +27,10 @@ export class ConsumerMember extends Member {
     await Promise.all([this.beat(), this.consume()])
   }
 
+  private get isReleasing(): boolean {
+    return [...this.claims.values()].some(({ isRevoked }) => isRevoked)
+  }
+
   private async consume(): Promise<void> {
     while (this.state === 'running') {
       await this.poll()
@@ -36,10 +40,12 @@ export class ConsumerMember extends Member {
 
   private async beat(): Promise<void> {
     while (this.state === 'running') {
+      const wasReleasing = this.isReleasing
       const response = await this.send(this.epoch)
       const result = response?.result
       if (result?.status !== 'NONE') this.known.clear()
-      if (result?.status === 'NONE') this.onAccepted(response as Response<HeartbeatAccepted>)
+      if (result?.status === 'NONE')
+        this.onAccepted(response as Response<HeartbeatAccepted>, wasReleasing)
       else if (result !== undefined) this.onRefused(result)
       await this.sleep(result?.status === 'NONE' && !result.isWaiting ? POLL_MS : POLL_MS / 4)
     }
@@ -86,7 +92,10 @@ export class ConsumerMember extends Member {
     return before === now ? null : value
   }
 
-  private onAccepted({ result, sentAtMs, answeredAtMs }: Response<HeartbeatAccepted>): void {
+  private onAccepted(
+    { result, sentAtMs, answeredAtMs }: Response<HeartbeatAccepted>,
+    wasReleasing: boolean,
+  ): void {
     const { run, claims, epoch } = this
     if (result.memberEpoch < epoch)
       run.violation(`the epoch of ${this.name} falls from ${epoch} to ${result.memberEpoch}`)
@@ -102,7 +111,7 @@ export class ConsumerMember extends Member {
     const keys = new Set(assigned?.map(keyOf) ?? claims.keys())
     const lost = [...claims.values()].filter(({ key, isRevoked }) => !keys.has(key) && !isRevoked)
     this.release(lost).catch((error: unknown) => run.fail(error))
-    if (![...claims.values()].some(({ isRevoked }) => isRevoked)) this.settledAtMs = sentAtMs
+    if (!wasReleasing && !this.isReleasing) this.settledAtMs = sentAtMs
     const gained = assigned?.filter((each) => !claims.has(keyOf(each))) ?? []
     for (const partition of gained) this.take(partition, answeredAtMs)
     if (lost.length > 0 && run.isFaulty(8)) void this.repeatOlderThan(epoch)
