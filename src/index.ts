@@ -7,11 +7,11 @@ export type { Codec } from './base/compression/codecs.ts'
 export { EastGuardError, ERRORS, type ErrorCode } from './base/errors.ts'
 export type { Access, CreatedToken, Credentials, GrantSpec } from './client/admin/access-api.ts'
 export type * from './client/admin/groups-api.ts'
+export type { BrokerScrub, ScrubOptions, ScrubReport } from './client/admin/scrub-api.ts'
 export type { TransactionInfo } from './client/admin/transactions-api.ts'
 export type {
   Admin,
   BrokerInfo,
-  BrokerScrub,
   CallOptions,
   ClientLog,
   ClientOptions,
@@ -36,8 +36,6 @@ export type {
   ProducerRecord,
   RecordHeader,
   RecordPlace,
-  ScrubOptions,
-  ScrubReport,
   SendOptions,
   SendResult,
   UnreadableRecords,

@@ -75,7 +75,7 @@ const REQUEST_ERRORS = {
     number: 10,
     retriable: false,
     meaning: 'no grant allows this operation',
-    hint: 'ask an administrator for a grant; can-i explains the decision',
+    hint: 'an administrator can add the grant with eg-cli grant; can-i explains the decision',
   },
   LOGIN_THROTTLED: {
     number: 11,

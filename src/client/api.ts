@@ -8,7 +8,6 @@ import type { Alert } from '../model/cluster/monitoring.ts'
 import type { GroupSummary } from '../model/group/summary.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { Forceable } from '../model/segment/ends.ts'
-import type { ScrubCounts, ScrubStatus } from '../model/segment/scrub.ts'
 import type { CompactionProgress } from '../model/topic/compaction.ts'
 import type {
   BrokerView,
@@ -26,6 +25,7 @@ import type {
   ResetOffsetsOptions,
   ResetTarget,
 } from './admin/groups-api.ts'
+import type { ScrubOptions, ScrubReport } from './admin/scrub-api.ts'
 import type { TransactionInfo } from './admin/transactions-api.ts'
 import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
 import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
@@ -260,6 +260,12 @@ export interface CreateTopicOptions extends CallOptions {
 /** Which offset `listOffsets` asks for. */
 export type OffsetAt = 'earliest' | 'latest' | { readonly timestampMs: number }
 
+export interface ListOffsetsOptions extends CallOptions {
+  readonly partitions?: readonly number[]
+  /** Moves 'latest' back over the transaction markers that precede it. */
+  readonly beforeMarkers?: boolean
+}
+
 export interface PartitionOffset {
   readonly partition: number
   /** For a time beyond the last record: the end of the partition. */
@@ -476,24 +482,6 @@ export interface Admin {
   listOffsets(
     topic: string,
     at: OffsetAt,
-    options?: CallOptions & { readonly partitions?: readonly number[] },
+    options?: ListOffsetsOptions,
   ): Promise<readonly PartitionOffset[]>
-}
-
-/** `timeoutMs` limits how long a broker may fail to answer, not the whole scrub. */
-export interface ScrubOptions extends CallOptions {
-  readonly onProgress?: (report: ScrubReport) => void
-}
-
-export interface BrokerScrub extends ScrubStatus {
-  readonly nodeId: NodeId
-  readonly nodeNumber: number
-  /** Why the broker did not finish. */
-  readonly error: string | undefined
-}
-
-export interface ScrubReport extends ScrubCounts {
-  /** Every broker checked all its copies and no damage remains. */
-  readonly healthy: boolean
-  readonly brokers: readonly BrokerScrub[]
 }

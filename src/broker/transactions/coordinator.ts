@@ -41,6 +41,8 @@ import { type MarkerSenderDeps, sendMarkers } from './marker-sender.ts'
 /** How long a request waits for the markers of the id's previous transaction. */
 const MARKERS_WAIT_MS = 1500
 
+const ABORT_HINT = 'list-transactions shows the open transactions'
+
 export interface CoordinatorDeps extends MarkerSenderDeps {
   readonly systemTopics: SystemTopics
   readonly wallClocks: Pick<WallClocks, 'latest'>
@@ -134,11 +136,12 @@ export class TransactionCoordinator {
   async abort(transactionalId: string): Promise<void> {
     const { header } = await this.describe(transactionalId)
     const { serial, phase } = header
-    if (phase !== 'Ongoing' && phase !== 'PrepareAbort') throw notOpen(header)
+    if (phase !== 'Ongoing' && phase !== 'PrepareAbort') throw notOpen(header, ABORT_HINT)
     await this.append({ type: 'abort', transactionalId, serial })
     const after = await this.describe(transactionalId)
     // The producer may have committed first.
-    if (after.header.serial !== serial || commits(after.header)) throw notOpen(after.header)
+    if (after.header.serial !== serial || commits(after.header))
+      throw notOpen(after.header, ABORT_HINT)
     if (isEnding(after.header.phase)) await this.waitFor(this.finish(after).marked)
   }
 

@@ -35,14 +35,17 @@ export async function resolveWindow(
   { partition, last, until }: WindowOptions,
 ): Promise<Window> {
   const topic = before.name
-  const offsetsAt = async (at: OffsetAt): Promise<Map<number, number>> => {
+  const offsetsAt = async (
+    at: OffsetAt,
+    beforeMarkers: boolean = false,
+  ): Promise<Map<number, number>> => {
     const options = partition === undefined ? call : { ...call, partitions: [partition] }
-    const found = await client.admin().listOffsets(topic, at, options)
+    const found = await client.admin().listOffsets(topic, at, { ...options, beforeMarkers })
     return new Map(found.map((entry) => [entry.partition, entry.offset]))
   }
   const startBefore = async (end: OffsetAt): Promise<ConsumeFrom | undefined> => {
     if (last === undefined) return undefined
-    const [starts, ends] = await Promise.all([offsetsAt('earliest'), offsetsAt(end)])
+    const [starts, ends] = await Promise.all([offsetsAt('earliest'), offsetsAt(end, true)])
     const offsets: Record<number, number> = {}
     for (const [p, offset] of ends) {
       if (offset - last > (starts.get(p) ?? 0)) offsets[p] = offset - last

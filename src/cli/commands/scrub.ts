@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
-import type { ScrubReport } from '../../client/api.ts'
+import type { ScrubReport } from '../../client/admin/scrub-api.ts'
 import type { ScrubCounts } from '../../model/segment/scrub.ts'
 import type { CommandContext } from '../context.ts'
 import { type Json, type Output, type Progress, plural, showBytesCount } from '../output.ts'

@@ -45,7 +45,9 @@ async function list({ out, client, call }: CommandContext, all: boolean): Promis
     return await out.document({ transactions })
   }
   if (found.length === 0)
-    return out.note(all ? 'there are no transactional ids' : 'there are no open transactions')
+    return out.note(
+      `there are no ${all ? 'transactional ids' : 'open transactions'} that you may describe`,
+    )
   await out.table(
     ['id', 'state', 'producer id', 'epoch', 'age', 'time-out'],
     found.map((each) => {

@@ -43,14 +43,13 @@ import type {
   CreatedTopic,
   CreateTopicOptions,
   ForceableEnd,
+  ListOffsetsOptions,
   OffsetAt,
   PartitionOffset,
   PolicyChanges,
-  ScrubOptions,
-  ScrubReport,
 } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { offsetsAt } from '../offsets/lookup.ts'
+import { offsetsAt, recordEndsOf } from '../offsets/lookup.ts'
 import {
   type Fields,
   objectArgument,
@@ -81,6 +80,7 @@ import type {
 } from './groups-api.ts'
 import { queryReplicas } from './query-replicas.ts'
 import { scrubCluster } from './scrub.ts'
+import type { ScrubOptions, ScrubReport } from './scrub-api.ts'
 import { abortHangingTransaction, abortTransaction, listTransactions } from './transactions.ts'
 import type { TransactionInfo } from './transactions-api.ts'
 
@@ -386,19 +386,29 @@ export class ClusterAdmin implements Admin {
   async listOffsets(
     topic: string,
     at: OffsetAt,
-    options: CallOptions & { readonly partitions?: readonly number[] } = {},
+    options: ListOffsetsOptions = {},
   ): Promise<readonly PartitionOffset[]> {
     const input = this.cluster.callOptions.read('listOffsets', options, [
       ...CALL_OPTIONS,
       'partitions',
+      'beforeMarkers',
     ])
     const chosen = partitionsArgument(input['partitions'])
     const position = offsetAtArgument(at)
+    const beforeMarkers = flagArgument('beforeMarkers', input['beforeMarkers'])
     const deadline = this.deadlineOf(input)
     const route = await this.cluster.freshRoute(topicArgument(topic), deadline)
     const count = route.view.policy.partitions
     const partitions = chosen ?? Array.from({ length: count }, (_, i) => i)
-    return offsetsAt(this.cluster, route, partitions, position, deadline)
+    const found = await offsetsAt(this.cluster, route, partitions, position, deadline)
+    if (!beforeMarkers || position !== 'latest') return found
+    const { topicId } = route.view
+    const ends = await recordEndsOf(
+      this.cluster,
+      partitions.map((partition) => ({ topicId, partition })),
+      deadline,
+    )
+    return found.map((each) => ({ ...each, offset: ends.get(each.partition) ?? each.offset }))
   }
 
   async compactTopic(topic: string, options: CompactOptions = {}): Promise<CompactionProgress> {

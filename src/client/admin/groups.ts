@@ -4,13 +4,11 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/timing.ts'
 import { groupActive, positionKey, unknownGroup } from '../../core/offsets/rules.ts'
 import { checkGroupName } from '../../model/group/name.ts'
-import type { CommittedOffset, GroupOffsets, TopicPartition } from '../../model/group/offsets.ts'
+import type { CommittedOffset, GroupOffsets } from '../../model/group/offsets.ts'
 import * as wire from '../../wire/native/groups.ts'
-import { listRecordEnds } from '../../wire/native/records.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { inRequests } from '../network/route.ts'
 import { fetchOffsets } from '../offsets/committed.ts'
-import { offsetsAt, outOfRange } from '../offsets/lookup.ts'
+import { offsetsAt, outOfRange, recordEndsOf } from '../offsets/lookup.ts'
 import {
   type Fields,
   hasFields,
@@ -64,7 +62,10 @@ async function progress(
     const commit = commits.get(partition)
     return commit !== undefined && commit.offset < (ends[i]?.offset ?? 0) ? commit : []
   })
-  const recordEnds = await recordEndsOf(cluster, behind, deadline)
+  const recordEnds = await recordEndsOf(cluster, behind, deadline).catch((error: unknown) => {
+    if (isPartial(error)) return new Map<number, number>()
+    throw error
+  })
   return partitions.map((partition, i) => {
     const { offset: committed = null, metadata = '' } = commits.get(partition) ?? {}
     const end = ends[i]?.offset ?? null
@@ -75,28 +76,6 @@ async function progress(
     const memberId = owners.get(partition) ?? null
     return { topic, partition, committed, metadata, end, lag, memberId }
   })
-}
-
-/** By partition: the end before trailing transaction markers, where a broker can tell. */
-async function recordEndsOf(
-  cluster: Cluster,
-  all: readonly TopicPartition[],
-  deadline: Deadline,
-): Promise<Map<number, number>> {
-  const ends = new Map<number, number>()
-  try {
-    for (const partitions of inRequests(all)) {
-      const found = await cluster.call('measuring lag', listRecordEnds, { partitions }, deadline)
-      for (const [i, { partition }] of partitions.entries()) {
-        const end = found.partitions[i]
-        if (end !== undefined && end.error === undefined) ends.set(partition, end.offset)
-      }
-    }
-  } catch (error) {
-    // A broker of 0.1.0 lacks the operation, and its cluster has no markers.
-    if (!isPartial(error)) throw error
-  }
-  return ends
 }
 
 /** Whether the rest of a description can still be returned. */

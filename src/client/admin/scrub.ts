@@ -12,8 +12,8 @@ import {
   type ScrubRequest,
   scrub,
 } from '../../wire/native/cluster.ts'
-import type { BrokerScrub, ScrubOptions, ScrubReport } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
+import type { BrokerScrub, ScrubOptions, ScrubReport } from './scrub-api.ts'
 
 const POLL_MS = 200
 /** Short, so that one silent broker does not let the scrubs on the others expire unpolled. */

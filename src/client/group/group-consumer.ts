@@ -46,6 +46,8 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   /** The readers to poll, in turn. Replaced whenever it empties, for the reason in PendingCalls. */
   private pollable = new Set<TopicReader>()
   private reader: TopicReader | undefined
+  /** By `nameOf`: the highest `deliveredEnd` of earlier ownerships. Kept only without `autoCommit`. */
+  private readonly earlierEnds = new Map<string, number>()
   /** The partition of the record or batch that the loop is processing. */
   private delivered: OwnedPartition | undefined
   private pausedAll = false
@@ -153,6 +155,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
       group,
       fail: (error) => this.fail(error),
       isRunning: this.tasks !== undefined,
+      earlierEnd: (partition) => this.earlierEnds.get(nameOf(partition)) ?? 0,
       ownedOf: (partition) => this.assigned.get(nameOf(partition)),
       seek: (owned, offset) => this.seekOwned(owned, offset),
       release: (partitions) => {
@@ -320,6 +323,8 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
       const name = nameOf(owned)
       if (owned.phase === 'starting') this.assigned.set(name, owned)
       else if (!owned.assigned && this.assigned.get(name) === owned) this.assigned.delete(name)
+      if (!this.settings.autoCommit && owned.deliveredEnd > (this.earlierEnds.get(name) ?? 0))
+        this.earlierEnds.set(name, owned.deliveredEnd)
       this.updateReader(owned)
     }
   }

@@ -2,8 +2,15 @@
 
 import { EastGuardError, ERRORS, type ErrorCode } from '../../base/errors.ts'
 import { Backoff, type Deadline, sleep } from '../../base/timing.ts'
+import type { TopicPartition } from '../../model/group/offsets.ts'
 import type { Address } from '../../ports/streams.ts'
-import { AT_EARLIEST, AT_LATEST, listOffsets, resumeSearch } from '../../wire/native/records.ts'
+import {
+  AT_EARLIEST,
+  AT_LATEST,
+  listOffsets,
+  listRecordEnds,
+  resumeSearch,
+} from '../../wire/native/records.ts'
 import type { OffsetAt, PartitionOffset } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { mostInformative } from '../network/failures.ts'
@@ -21,6 +28,28 @@ export async function offsetsAt(
 ): Promise<PartitionOffset[]> {
   const offsets = await lookUpOffsets(cluster, topic, partitions, atNumber(at), deadline)
   return partitions.map((partition) => found(offsets, partition))
+}
+
+/** By partition of one topic: the end before trailing transaction markers, where a broker can tell. */
+export async function recordEndsOf(
+  cluster: Cluster,
+  all: readonly TopicPartition[],
+  deadline: Deadline,
+): Promise<Map<number, number>> {
+  const ends = new Map<number, number>()
+  try {
+    for (const partitions of inRequests(all)) {
+      const found = await cluster.call('listing offsets', listRecordEnds, { partitions }, deadline)
+      for (const [i, { partition }] of partitions.entries()) {
+        const end = found.partitions[i]
+        if (end !== undefined && end.error === undefined) ends.set(partition, end.offset)
+      }
+    }
+  } catch (error) {
+    // A broker of 0.1.0 lacks the operation, and its cluster has no markers.
+    if (!(error instanceof EastGuardError) || error.code !== 'UNKNOWN_OPERATION') throw error
+  }
+  return ends
 }
 
 export interface LogRange {

@@ -22,6 +22,8 @@ export interface InputConsumer {
   /** Closes the consumer with this error. */
   fail(error: unknown): void
   ownedOf(partition: TopicPartition): OwnedPartition | undefined
+  /** The offset after the highest record that was delivered before the current ownership. */
+  earlierEnd(partition: TopicPartition): number
   seek(owned: OwnedPartition, offset: number): void
   /** Gives the partitions up, so that their next owner starts at the stored offsets. */
   release(partitions: readonly OwnedPartition[]): void
@@ -59,6 +61,7 @@ export class ConsumedRecords {
   constructor(consumer: InputConsumer, records: unknown) {
     this.consumer = consumer
     this.spans = spansOf(consumer, records)
+    for (const span of this.spans) checkDelivered(consumer, span)
     this.undelivered = this.spans.find(
       ({ owned, first, next }) => owned && (owned.position < first || owned.deliveredEnd < next),
     )
@@ -164,6 +167,14 @@ export class ConsumedRecords {
     const hint = 'go on consuming; the group delivers the uncommitted records again'
     return new EastGuardError('TRANSACTION_ABORTED', message, { cause, hint })
   }
+}
+
+function checkDelivered(consumer: InputConsumer, span: Span): void {
+  const { topic, partition, owned, next } = span
+  if (next <= Math.max(owned?.deliveredEnd ?? 0, consumer.earlierEnd(span))) return
+  const message = `the consumer has not delivered offset ${next - 1} of ${topic}/${partition}`
+  const hint = 'pass the records as they were delivered, without adding 1 to their offsets'
+  throw new EastGuardError('INVALID_ARGUMENT', message, { hint })
 }
 
 function hasUncommittedSeek({ seeks, committedSeeks }: OwnedPartition): boolean {

@@ -9,6 +9,18 @@ import type { FencedIdentity } from '../producer/sender.ts'
 import type { ProducerSettings } from '../producer/settings.ts'
 import type { Transaction } from './api.ts'
 
+function refusing(method: string, advice: string): () => never {
+  return () => {
+    throw new EastGuardError('INVALID_ARGUMENT', `a transaction has no ${method}(): ${advice}`)
+  }
+}
+
+const KAFKAJS_METHODS = {
+  commit: refusing('commit', 'it commits when its function returns'),
+  abort: refusing('abort', 'it is aborted when its function throws'),
+  sendOffsets: refusing('sendOffsets', 'pass { consumer, records } to transaction()'),
+}
+
 export class TransactionWriter {
   /** Whether a broker may have opened the transaction. */
   hasWritten = false
@@ -33,6 +45,7 @@ export class TransactionWriter {
     const producer = new BatchingProducer(cluster, settings, () => {}, fenced)
     this.producer = producer
     this.transaction = {
+      ...KAFKAJS_METHODS,
       send: (record, options) => this.watch(() => producer.send(record, options)),
       sendBatch: (records, options) => this.watch(() => producer.sendBatch(records, options)),
     }

@@ -26,6 +26,8 @@ export class TransactionalProducer implements Producer {
   /** Resolves when every transaction requested so far has ended. */
   private ended: Promise<unknown> = Promise.resolve()
   private queued = 0
+  /** A transaction's function has been called, and has not reached its first `await`. */
+  private isInWork = false
   private closing: Promise<void> | undefined
 
   constructor(cluster: Cluster, settings: TransactionalSettings, onClosed: () => void) {
@@ -42,6 +44,10 @@ export class TransactionalProducer implements Producer {
         work,
         'a function such as async (tx) => { … } is needed',
       )
+    if (this.isInWork)
+      throw new EastGuardError('INVALID_ARGUMENT', 'transactions cannot be nested', {
+        hint: 'pass tx on instead',
+      })
     const consumed = input === undefined ? undefined : consumedOf(input)
     const earlier = this.ended
     const result = this.waitForTurn(earlier).then(
@@ -129,7 +135,7 @@ export class TransactionalProducer implements Producer {
     let hasReturned = false
     this.writer = writer
     try {
-      const result = await work(writer.transaction)
+      const result = await this.start(work, writer)
       hasReturned = true
       consumed?.check()
       hasOffsets = consumed?.isEmpty === false
@@ -145,6 +151,15 @@ export class TransactionalProducer implements Producer {
       throw isOwn ? explained(this.settings, error, refusal) : error
     } finally {
       this.writer = undefined
+    }
+  }
+
+  private start<T>(work: Work<T>, { transaction }: TransactionWriter): T | Promise<T> {
+    this.isInWork = true
+    try {
+      return work(transaction)
+    } finally {
+      this.isInWork = false
     }
   }
 

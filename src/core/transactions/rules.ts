@@ -226,8 +226,13 @@ function refusal(
   code: ErrorCode,
   { transactionalId }: Pick<Header, 'transactionalId'>,
   reason: string,
+  hint?: string,
 ): EastGuardError {
-  return new EastGuardError(code, `transactional id '${transactionalId}' ${reason}`)
+  return new EastGuardError(
+    code,
+    `transactional id '${transactionalId}' ${reason}`,
+    hint === undefined ? {} : { hint },
+  )
 }
 
 export function unknownTransactionalId(transactionalId: string): EastGuardError {
@@ -251,7 +256,7 @@ function aborted(header: Header): EastGuardError {
   return refusal('TRANSACTION_ABORTED', header, reason)
 }
 
-export function notOpen(header: Header): EastGuardError {
+export function notOpen(header: Header, hint?: string): EastGuardError {
   const reason = `has no open transaction; its state is ${header.phase}`
-  return refusal('INVALID_TRANSACTION_STATE', header, reason)
+  return refusal('INVALID_TRANSACTION_STATE', header, reason, hint)
 }

@@ -53,13 +53,17 @@ export async function offsetsAt(
   { topicId }: TopicView,
   partitions: readonly number[],
   at: OffsetQuery['at'],
+  beforeMarkers: boolean = false,
 ): Promise<Map<number, number>> {
   const queries = partitions.map((partition) => ({ topicId, partition, at }))
   const results = await api.records.findOffsets(context, queries)
   return new Map(
     results.map((result, i) => {
       if (result instanceof EastGuardError) throw result
-      return [partitions[i] as number, result.offset]
+      return [
+        partitions[i] as number,
+        (beforeMarkers ? result.recordsEnd : undefined) ?? result.offset,
+      ]
     }),
   )
 }

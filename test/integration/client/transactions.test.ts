@@ -95,12 +95,14 @@ test('overlapping transactions run in call order, and close waits for them', () 
     await assert.rejects(producer.transaction(sending('late')), { code: 'CLOSED' })
   }))
 
-test('a nested transaction times out and commits nothing', () =>
+test('a nested transaction fails and commits nothing', () =>
   withGroups(async (rig) => {
     await rig.create('t', 1)
     const producer = rig.client.producer({ ...ID, deliveryTimeoutMs: 2000 })
+    const nest = (): Promise<unknown> => producer.transaction(sending('nested'))
+    await assert.rejects(producer.transaction(nest), { message: /cannot be nested/ })
     await assert.rejects(
-      producer.transaction(() => producer.transaction(sending('nested'))),
+      producer.transaction((tx) => sending('outer')(tx).then(nest)),
       { code: 'TIMEOUT', hint: /do not nest/ },
     )
     await producer.transaction(sending('next'))
@@ -214,6 +216,14 @@ test('misuse of transactions gets an error that names the cause', () =>
     for (const [call, message] of [
       [() => client.producer().transaction(work), /needs a producer with a transactionalId/],
       [() => producer.send({ topic: 't', value: 'v' }), /only in transactions/],
+      [
+        () => producer.transaction((tx) => Reflect.get(tx, 'commit')()),
+        /commits when its function returns/,
+      ],
+      [
+        () => producer.transaction(work, input(manual, [{ topic: 't', partition: 0, offset: 0 }])),
+        /has not delivered offset 0/,
+      ],
       [() => producer.transaction(undefined as never), /a function such as/],
       [
         () => producer.transaction(work, input(client.consumer({ topic: 't' }), [])),

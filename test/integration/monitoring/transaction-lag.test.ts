@@ -40,6 +40,12 @@ test('markers at the end of a partition are not lag, in the SDK, over HTTP and i
     await admin.resetOffsets('g', { offset: 2 }, { topic: 't', partitions: [1] })
     assert.equal((await admin.describeGroup('g')).partitions[0]?.end, 4)
     assert.deepEqual(await lags(), [0])
+    const [end] = await admin.listOffsets('t', 'latest', { partitions: [1], beforeMarkers: true })
+    assert.equal(end?.offset, 2)
+    const last = await new HttpClient(cluster).ok<{ records: unknown[] }>(
+      'GET /v1/topics/t/records?last=1',
+    )
+    assert.equal(last.records.length, 1)
     await admin.splitRange('t', 0)
     await admin.resetOffsets('g', { offset: 1 }, { topic: 't', partitions: [1] })
     assert.deepEqual(await lags(), [1])

@@ -17,7 +17,7 @@ import {
 import type { BrokerPorts } from '../../common/options.ts'
 import { timeoutCounter } from '../../common/timeouts.ts'
 import type { OffsetCoordinator } from '../offset-coordinator.ts'
-import { fromStored, toStored } from './record.ts'
+import { fromStored, protocolOf, toStored } from './record.ts'
 
 /** Clients choose the timeouts, which may exceed the range of a timer. */
 const TIMER_MS_MAX = 60_000
@@ -172,6 +172,9 @@ export class LoadedGroup {
     const { revision } = core
     this.isSaving = true
     const saved = await this.deps.store.save({ group, version, user, ...toStored(core.snapshot()) })
+    const protocol = protocolOf(saved)
+    if (this.stored?.members.length && protocolOf(this.stored) !== protocol)
+      this.deps.ports.log.info('converted a Kafka group', { group, protocol })
     this.isSaving = false
     this.stored = saved
     this.savedRevision = revision

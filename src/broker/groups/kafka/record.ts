@@ -76,6 +76,10 @@ export function fromStored(stored: StoredGroup | undefined): AnyGroupSnapshot {
   return { ...record, phase, generationId: stored.generation }
 }
 
+export function protocolOf({ record }: StoredGroup): 'classic' | 'consumer' {
+  return record[0] === CONSUMER_FORMAT ? 'consumer' : 'classic'
+}
+
 /** The topics that the members subscribe to, whether or not they have partitions of them. */
 export function topicsInUse(stored: StoredGroup): string[] {
   const snapshot = stored.kind === 'kafka' ? fromStored(stored) : NEW_GROUP

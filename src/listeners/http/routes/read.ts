@@ -60,7 +60,7 @@ async function startOf(call: Call, topic: TopicView, query: Query, edge: Edge): 
     return new Map(partitions.map((partition) => [partition, offset]))
   }
   if (last === undefined) return offsetsAt(call, topic, partitions, timestamp ?? from ?? edge)
-  const positions = await offsetsAt(call, topic, partitions, 'latest')
+  const positions = await offsetsAt(call, topic, partitions, 'latest', true)
   for (const [partition, end] of positions) {
     positions.set(partition, Math.max(end - last, topic.logStartOffsets[partition] ?? 0))
   }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
-import type { ScrubReport } from '../../../../src/client/api.ts'
+import type { ScrubReport } from '../../../../src/client/admin/scrub-api.ts'
 import { inspectSegment } from '../../../../src/storage/segment/inspect.ts'
 import { type Member, metric, segmentFile, segmentFiles, VALUES, withCluster } from './cluster.ts'
 
