@@ -59,7 +59,7 @@ export const CONSUMER_PROTOCOL_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a commit is not checked again at its append',
-    seed: 42,
+    seed: 202,
     file: `${BROKER}/commits.js`,
     find: 'isConsumer ? checkAgain : undefined',
     replace: 'undefined',

@@ -75,6 +75,10 @@ export class History {
 
   /** What keeps the group from being settled, if anything. */
   unsettled(): string | undefined {
+    const closing = this.run.members.find(
+      ({ state, claims }) => state === 'closing' && claims.size > 0,
+    )
+    if (closing !== undefined) return `${closing.name} is still closing`
     const members = this.run.running()
     const topics = [...this.run.topics.current.values()]
     let owned = 0
