@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { seedCount } from '../../../../../support/seed-count.ts'
-import { simulate } from './scenario.ts'
+import { seedCount } from '../../../../support/seed-count.ts'
+import { simulate } from './mixed/scenario.ts'
 
 const COVERED = [
   "runs of kind 'faults'",
@@ -16,7 +16,7 @@ test('groups that mix both protocols keep one owner per partition, and settle af
   const covered = new Set<string>()
   for (let seed = 1; seed <= seedCount(2000, 40); seed++) {
     const { failure, counts } = await simulate(seed)
-    assert.equal(failure, undefined, `seed ${seed}: ${failure}; main.js in this folder replays it`)
+    assert.equal(failure, undefined, `seed ${seed}: ${failure}; mixed/main.js replays it`)
     for (const event of counts.keys()) covered.add(event)
   }
   for (const event of COVERED) assert.ok(covered.has(event), `no ${event}`)
