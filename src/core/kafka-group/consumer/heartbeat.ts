@@ -35,7 +35,12 @@ export function heartbeat(
   if ('status' in member) return member
   // A member that returns is stored again, even if nothing else about it changes.
   if (member.epoch === STATIC_LEAVE_EPOCH) group.revision++
-  const hasChanged = group.reconcile(member, memberEpoch, owned, now)
+  const { assigned, revoking } = member
+  const kept = revoking.size > 0 ? [...assigned.keys()] : undefined
+  // The end of a revocation does not change what the member is assigned.
+  const hasChanged =
+    group.reconcile(member, memberEpoch, owned, now) &&
+    !(kept?.length === assigned.size && kept.every((key) => assigned.has(key)))
   // Clients send every field after an error, when they may have missed a response.
   const isFull = rebalanceTimeoutMs !== -1 && (topics ?? pattern) !== null && owned !== undefined
   return {

@@ -65,6 +65,17 @@ test('a member that is releasing partitions is described with them, and may drop
     assert.deepEqual(b.partitions, [0, 1, 2, 3])
   }))
 
+test('a member that reports a release gets its new epoch without an assignment', () =>
+  withKafkaCluster(async (cluster) => {
+    const client = await coordinatorFor(cluster)
+    const a = new RawConsumer(client, 'a')
+    await a.beat()
+    await new RawConsumer(client, 'b').beat()
+    await a.beat()
+    const { memberEpoch, assignment } = await a.send({ topicPartitions: a.assigned })
+    assert.deepEqual([memberEpoch, assignment], [3, null])
+  }))
+
 test('a member that does not release in time, or falls silent, is removed', () =>
   withKafkaCluster(async (cluster) => {
     const client = await coordinatorFor(cluster)
