@@ -67,6 +67,10 @@ export function java(...args: string[]): CommandLine {
   return jvm('java', args)
 }
 
+export function javaConsumer(...args: string[]): CommandLine {
+  return jvm('java-consumer', args)
+}
+
 export function flink(...args: string[]): CommandLine {
   return jvm('flink', args)
 }

@@ -7,6 +7,8 @@ import { testPages } from '../docs/run-pages.ts'
 import { SEPARATE_PAGES } from '../docs/special-cases.ts'
 import { compacted } from './compacted.ts'
 import { connect } from './connect.ts'
+import { CLIENTS } from './consumer-protocol/members.ts'
+import { conversion } from './consumer-protocol/scenario.ts'
 import { differential } from './differential/differential.ts'
 import { DRIVERS, KAFKA_GO } from './drivers.ts'
 import { failover } from './failover.ts'
@@ -32,6 +34,7 @@ const PARTS = [
   ...DRIVERS.map(({ name }) => name),
   'order',
   ...JAVA_PARTS.map(([name]) => name),
+  ...CLIENTS.map(({ part }) => part),
   ...new Set(WORKERS.map(({ part }) => part)),
   'differential',
   'docs',
@@ -64,6 +67,14 @@ for (const [name, title, body] of JAVA_PARTS) {
     java()
     return Harness.run(body)
   })
+}
+for (const client of CLIENTS.filter(({ part }) => wanted.has(part))) {
+  for (const classic of ['eager', 'cooperative'] as const) {
+    test(`${client.part}: ${classic} members are converted and back, and outlive a coordinator`, () => {
+      client.command()
+      return Harness.run((harness) => conversion(harness, client, classic))
+    })
+  }
 }
 for (const worker of WORKERS.filter(({ part }) => wanted.has(part))) {
   test(`${worker.part}: ${worker.name} has exact totals after kills and a split`, () => {

@@ -24,7 +24,7 @@ export async function streams(harness: Harness): Promise<void> {
     )
     const app = harness.start(
       'word count',
-      java('WordCount', harness.brokers, join(harness.dir, `state-${round}`)),
+      java('WordCount', harness.brokers, join(harness.dir, `state-${round}`), 'classic'),
     )
     const lines = round * LINES
     await harness.until(

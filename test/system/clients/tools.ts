@@ -2,6 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { type Harness, readAll } from './harness.ts'
+import { java } from './install.ts'
+
+/** A client that kept retrying would need at least its default time-out of a minute. */
+const REFUSAL_MS_MAX = 45_000
 
 export async function tools(harness: Harness): Promise<void> {
   const { native } = await harness.startCluster()
@@ -33,16 +37,61 @@ export async function tools(harness: Harness): Promise<void> {
   )
   assert.equal(await harness.tool('console-consumer', consume), 'b\nc')
 
-  const unsupported = harness.start(
-    'console consumer',
-    harness.toolCommand(
-      'console-consumer',
-      `${consume} --consumer-property group.protocol=consumer`,
-    ),
-  )
-  await harness.stop(unsupported)
-  assert.match(unsupported.stderr, /UnsupportedVersionException/)
+  await consumerProtocol(harness)
+  await unsupported(harness)
 
   await harness.tool('topics', '--delete --topic orders')
   await assert.rejects(native.admin().describeTopic('orders'), { code: 'UNKNOWN_TOPIC' })
+}
+
+async function consumerProtocol(harness: Harness): Promise<void> {
+  const flags =
+    '--topic orders --group audit --from-beginning --consumer-property group.protocol=consumer'
+  const consumer = harness.start('console consumer', harness.toolCommand('console-consumer', flags))
+  await harness.until('the console consumer has read the topic', () => consumer.lines.length >= 3)
+  const groups = (more: string): Promise<string> => harness.tool('consumer-groups', more)
+  const listed = await groups('--list --type')
+  assert.match(listed, /audit +Consumer/)
+  assert.match(listed, /billing +Classic/)
+  assert.doesNotMatch(await groups('--list --type consumer'), /billing/)
+  assert.match(await groups('--describe --group audit --state'), /audit .* uniform +Stable +1/)
+  assert.match(
+    await groups('--describe --group audit --members --verbose'),
+    /console-consumer +1 +2 +orders:0 +2 +orders:0/,
+  )
+  await harness.stop(consumer, 'SIGTERM')
+  assert.deepEqual(consumer.lines, ['a', 'b', 'c'])
+  assert.match(await groups('--describe --group audit'), /audit +orders +0 +3 +3 +0 /)
+}
+
+async function unsupported(harness: Harness): Promise<void> {
+  const alter =
+    '--alter --entity-type groups --entity-name audit --add-config consumer.session.timeout.ms=50000'
+  const describe = '--describe --entity-type groups --entity-name audit'
+  const share = 'org.apache.kafka.tools.consumer.ConsoleShareConsumer'
+  for (const [name, command, error] of [
+    ['altering a group', harness.toolCommand('configs', alter), /InvalidRequestException/],
+    ['describing a group', harness.toolCommand('configs', describe), /InvalidRequestException/],
+    [
+      'a share consumer',
+      java(share, '--bootstrap-server', harness.brokers, '--topic', 'orders'),
+      /UnsupportedVersionException.*share/i,
+    ],
+    [
+      'the Streams protocol',
+      java('WordCount', harness.brokers, harness.dir, 'streams'),
+      /UnsupportedVersionException.*streams/i,
+    ],
+  ] as const) {
+    const startedAt = performance.now()
+    const program = harness.start(name, command)
+    program.mayExit = true
+    await harness.until(`${name} fails`, () => program.exit !== undefined)
+    const elapsedMs = Math.round(performance.now() - startedAt)
+    const output = [...program.lines, program.stderr].join('\n')
+    const line = output.split('\n').find((each) => error.test(each))
+    console.log(`${name} failed after ${elapsedMs} ms: ${line}`)
+    assert.match(output, error)
+    assert.ok(elapsedMs < REFUSAL_MS_MAX)
+  }
 }

@@ -37,6 +37,12 @@ function refusedWith(difference: Difference, code: keyof typeof KAFKA_ERROR): bo
   return difference.path.endsWith('errorCode') && difference.eastguard === KAFKA_ERROR[code]
 }
 
+/** Whether the request names the group in which `consumer-steps.ts` shows one difference. */
+function inGroup({ request }: Difference, name: string): boolean {
+  const [groupId] = [request['groupId'] ?? request['groupIds']].flat()
+  return String(groupId).endsWith(`-${name}`)
+}
+
 /** The name of a list's item that only one of the brokers has. */
 function onlyItem({ kafka, eastguard }: Difference): string {
   const item = (kafka === undefined ? eastguard : eastguard === undefined && kafka) as Struct
@@ -159,6 +165,100 @@ export const ALLOWED: readonly Allowed[] = [
     eastguard: 'fails, and leaves nothing',
     matches: (d) =>
       at(d, /^DescribeGroups groups.groupState$/) && d.within[0]?.['groupId'] === 'never-committed',
+  },
+  {
+    subject: 'the heartbeat interval of a member that waits for partitions',
+    kafka: 'the configured one',
+    eastguard: 'at most 500 ms',
+    matches: (d) => at(d, /^ConsumerGroupHeartbeat heartbeatIntervalMs$/) && d.eastguard === 500,
+  },
+  {
+    subject: 'a pattern subscription',
+    kafka: 'is resolved in the background, and assigned in a later heartbeat',
+    eastguard: 'is assigned in the first heartbeat',
+    matches: (d) =>
+      inGroup(d, 'pattern') &&
+      at(d, /^ConsumerGroupHeartbeat assignment.topicPartitions$/) &&
+      d.kafka === undefined,
+  },
+  {
+    subject: 'a static member that repeats its join with the same member id',
+    kafka: '`UNRELEASED_INSTANCE_ID`',
+    eastguard: 'accepted, because the first response may have been lost',
+    matches: (d) =>
+      inGroup(d, 'static-join') &&
+      d.kafka === KAFKA_ERROR.UNRELEASED_INSTANCE_ID &&
+      d.eastguard === 0,
+  },
+  {
+    subject: 'a member that joins again without a rack',
+    kafka: 'keeps its earlier rack',
+    eastguard: 'has none',
+    matches: (d) => inGroup(d, 'moved') && d.path.endsWith('.rackId') && d.eastguard === null,
+  },
+  {
+    subject: 'a member that misses several heartbeat responses in a row',
+    kafka: '`FENCED_MEMBER_EPOCH`',
+    eastguard: 'keeps its partitions',
+    matches: (d) =>
+      inGroup(d, 'missed') && d.kafka === KAFKA_ERROR.FENCED_MEMBER_EPOCH && d.eastguard === 0,
+  },
+  {
+    subject: 'a classic member of a converted group, after another member has left',
+    kafka: "is asked to rejoin once another member's request has caused a new assignment",
+    eastguard: 'is asked at its next heartbeat',
+    matches: (d) => inGroup(d, 'mixed') && d.kafka === 0 && refusedWith(d, 'REBALANCE_IN_PROGRESS'),
+  },
+  {
+    subject: 'the return of a group to the classic protocol',
+    kafka: 'when its last other member leaves',
+    eastguard: 'once its classic members have the same epoch too',
+    matches: (d) =>
+      inGroup(d, 'behind') &&
+      at(d, /^ConsumerGroupDescribe groups.errorCode$/) &&
+      d.kafka === KAFKA_ERROR.GROUP_ID_NOT_FOUND &&
+      d.eastguard === 0,
+  },
+  {
+    subject: "a static classic member that replaces a group's last other member",
+    kafka: 'the group becomes classic without a rebalance',
+    eastguard: 'it rebalances to choose a leader',
+    matches: (d) =>
+      inGroup(d, 'replaced') && d.kafka === 0 && refusedWith(d, 'REBALANCE_IN_PROGRESS'),
+  },
+  {
+    subject: 'a member that joins without topics',
+    kafka: "keeps the group's epoch",
+    eastguard: 'raises it, as every new member does',
+    matches: (d) =>
+      inGroup(d, 'idle') && d.path === 'memberEpoch' && d.eastguard === Number(d.kafka) + 1,
+  },
+  {
+    subject: 'ConsumerGroupDescribe while a topic that every member has dropped is released',
+    kafka: 'lists its partitions',
+    eastguard: 'omits them, because a group stores only its subscribed topics',
+    matches: (d) =>
+      at(d, /^ConsumerGroupDescribe groups.members.assignment.topicPartitions$/) &&
+      d.eastguard === undefined &&
+      !((d.within[2]?.['members'] ?? []) as Struct[])
+        .flatMap((member) => member['subscribedTopicNames'])
+        .includes((d.kafka as Struct)['topicName']),
+  },
+  {
+    subject: 'the conversion of a classic group that has left partitions unassigned',
+    kafka: "raises the group's epoch for the new member",
+    eastguard: 'raises it once more, so that they are assigned even if the member replaces another',
+    matches: (d) =>
+      inGroup(d, 'incomplete') && d.path === 'memberEpoch' && d.eastguard === Number(d.kafka) + 1,
+  },
+  {
+    subject: 'a member that has released partitions and must at once release more',
+    kafka: 'the first ones are passed on',
+    eastguard: 'all are passed on with its next epoch, which fences its late commits',
+    matches: (d) =>
+      inGroup(d, 'twice') &&
+      at(d, /^ConsumerGroupHeartbeat assignment.topicPartitions$/) &&
+      d.eastguard === undefined,
   },
   {
     subject: 'a null config value in CreateTopics or AlterConfigs',

@@ -33,6 +33,7 @@ const ID_FIELDS =
   /^(topicId|memberId|leader|clusterId|producerId|v3AndBelowProducerId|producerIdFilters|host|port)$/
 const EPOCH_FIELDS = /^(leaderEpoch|currentLeaderEpoch|lastFetchedEpoch)$/
 const WORDING = /^(errorMessage|batchIndexErrorMessage|documentation)$/
+const SET_FIELDS = /^(partitions|subscribedTopicNames)$/
 /** Kafka lists most things in hash order. */
 const SORT_FIELDS = [
   'name',
@@ -112,6 +113,10 @@ function isStruct(value: unknown): value is Struct {
   )
 }
 
+function isPlainList(value: unknown): value is readonly unknown[] {
+  return Array.isArray(value) && !value.some(isStruct)
+}
+
 export function compare(ids: Ids, kafka: unknown, eastguard: unknown): Mismatch[] {
   const found: Mismatch[] = []
   const walk = (
@@ -127,6 +132,8 @@ export function compare(ids: Ids, kafka: unknown, eastguard: unknown): Mismatch[
     if (a instanceof Uint8Array && b instanceof Uint8Array) {
       if (field === 'records') walk([...path, 'batches'], within, batchesOf(a), batchesOf(b))
       else if (toHex(a) !== toHex(b)) differ()
+    } else if (SET_FIELDS.test(field) && isPlainList(a) && isPlainList(b)) {
+      if (a.map(String).sort().join() !== b.map(String).sort().join()) differ()
     } else if (Array.isArray(a) && Array.isArray(b)) {
       for (const [left, right] of align(ids, field === 'responses' ? mergeTopics(a) : a, b))
         walk(path, within, left, right)

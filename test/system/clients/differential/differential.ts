@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { HANDLERS } from '../../../../src/listeners/kafka/requests.ts'
 import { startBroker } from '../../../../src/testing.ts'
 import { API_VERSIONS } from '../../../../src/wire/kafka/messages/api-versions.ts'
+import { CONSUMER_GROUP_DESCRIBE } from '../../../../src/wire/kafka/messages/consumer-group-describe.ts'
 import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
 import { DELETE_GROUPS } from '../../../../src/wire/kafka/messages/delete-groups.ts'
 import { DELETE_TOPICS } from '../../../../src/wire/kafka/messages/delete-topics.ts'
@@ -19,7 +20,8 @@ import { ALLOWED } from './allowed.ts'
 import { Ids } from './compare.ts'
 import { configs } from './config-steps.ts'
 import { Connections } from './connection.ts'
-import { GROUP_STEPS, groupsOf, lastGroupStep } from './group-steps.ts'
+import { consumerGroups } from './consumer-steps.ts'
+import { GROUP_STEPS, lastGroupStep } from './group-steps.ts'
 import { RECORD_STEPS } from './record-steps.ts'
 import { BROKER, type Comparison, Diverged, MARKER_TOPIC, Sequence } from './sequence.ts'
 import { createTopics, type Step, TOPIC_STEPS } from './topic-steps.ts'
@@ -42,6 +44,9 @@ const KAFKA_SETTINGS = {
   'offsets.retention.check.interval.ms': 86_400_000,
   'transaction.state.log.num.partitions': 1,
   'group.coordinator.append.linger.ms': 0,
+  // Each heartbeat then has the assignment that it causes.
+  'group.consumer.assignment.interval.ms': 0,
+  'group.consumer.assignor.offload.enable': false,
 }
 
 export async function differential(harness: Harness): Promise<void> {
@@ -75,6 +80,7 @@ async function compareWith(
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     await runSequence(shared, seed, mixedSteps)
     await runSequence(shared, seed, transactions)
+    await runSequence(shared, seed, consumerGroups)
   }
   const { sent, unexplained, allowedSeen, versions } = shared
   console.log(
@@ -151,12 +157,15 @@ async function runSequence(shared: Comparison, seed: number, steps: Step): Promi
 /** Removes the sequence's groups and topics, which would appear in the next one's listings. */
 async function cleanUp({ kafka, eastguard }: Comparison, run: Sequence): Promise<void> {
   for (const broker of [kafka, eastguard]) {
-    const groups = groupsOf(run)
+    const listed = (await broker.call(LIST_GROUPS, 0, {}))?.groups ?? []
+    const groups = listed.map(({ groupId }) => groupId)
+    const converted = await broker.call(CONSUMER_GROUP_DESCRIBE, 1, { groupIds: groups })
+    for (const { groupId, members } of converted?.groups ?? [])
+      await broker.call(LEAVE_GROUP, 5, { groupId, members })
     for (const { groupId, members } of (await broker.call(DESCRIBE_GROUPS, 5, { groups }))
       ?.groups ?? [])
       await broker.call(LEAVE_GROUP, 5, { groupId, members })
-    const listed = (await broker.call(LIST_GROUPS, 0, {}))?.groups ?? []
-    await broker.call(DELETE_GROUPS, 2, { groupsNames: listed.map(({ groupId }) => groupId) })
+    await broker.call(DELETE_GROUPS, 2, { groupsNames: groups })
     await broker.call(DELETE_TOPICS, 5, {
       topicNames: [...run.ownTopics, run.configTopic, run.transactionTopic],
       timeoutMs: 30_000,

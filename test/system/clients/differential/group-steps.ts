@@ -17,7 +17,7 @@ import type { Encodable } from '../../../../src/wire/kafka/schema.ts'
 import type { Sequence } from './sequence.ts'
 import { type Step, topicPartitions } from './topic-steps.ts'
 
-interface Member {
+export interface Member {
   readonly groupId: string
   readonly memberId: string
   readonly groupInstanceId: string | null
@@ -28,7 +28,7 @@ type Join = Encodable<typeof JOIN_GROUP.request>
 
 /** The first version of JoinGroup, and of LeaveGroup, with static members. */
 const STATIC_FROM = { join: 5, leave: 3 }
-const PROTOCOL = { protocolType: 'consumer', protocolName: 'range' }
+export const PROTOCOL = { protocolType: 'consumer', protocolName: 'range' }
 
 export function groupsOf(run: Sequence): string[] {
   return ['g', 'h', 'i'].map((name) => `s${run.seed}-${name}`)
@@ -150,7 +150,7 @@ async function meanwhile(run: Sequence, member: Member): Promise<void> {
   for (const request of run.some(3, () => run.pick(requests))) await request()
 }
 
-function joinOf(groupId: string, groupInstanceId: string | null, topic: string): Join {
+export function joinOf(groupId: string, groupInstanceId: string | null, topic: string): Join {
   const protocols = [{ name: 'range', metadata: consumerBytes(topic, false) }]
   return {
     groupId,
@@ -162,7 +162,7 @@ function joinOf(groupId: string, groupInstanceId: string | null, topic: string):
   }
 }
 
-async function join(run: Sequence, request: Join): Promise<Member> {
+export async function join(run: Sequence, request: Join): Promise<Member> {
   const { groupId = '', groupInstanceId = null } = request
   const version = run.version(JOIN_GROUP, groupInstanceId === null ? 0 : STATIC_FROM.join)
   let response = await run.ask(JOIN_GROUP, request, version)

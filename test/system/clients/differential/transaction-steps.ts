@@ -14,7 +14,7 @@ import { LIST_TRANSACTIONS } from '../../../../src/wire/kafka/messages/list-tran
 import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { TXN_OFFSET_COMMIT } from '../../../../src/wire/kafka/messages/txn-offset-commit.ts'
-import type { ApiSchema } from '../../../../src/wire/kafka/schema.ts'
+import type { ApiSchema, Encodable } from '../../../../src/wire/kafka/schema.ts'
 import {
   type ProducerIdentity,
   transactionalBatch,
@@ -48,7 +48,7 @@ export async function transactions(run: Sequence): Promise<void> {
   await producer.writeUnderAnotherId()
 }
 
-class Producer {
+export class Producer {
   private readonly run: Sequence
   /** Of the topic, the group and the transactional id. */
   private readonly name: string
@@ -115,9 +115,17 @@ class Producer {
     await run.ask(TXN_OFFSET_COMMIT, request, this.version(TXN_OFFSET_COMMIT, 5))
   }
 
-  async end(): Promise<void> {
+  /** A whole transaction, with one commit for a member of a group. */
+  async commitAs(commit: Encodable<typeof TXN_OFFSET_COMMIT.request>): Promise<void> {
+    const { run, current } = this
+    await run.ask(ADD_OFFSETS_TO_TXN, { ...current, groupId: commit.groupId })
+    await run.ask(TXN_OFFSET_COMMIT, { ...current, ...commit }, this.version(TXN_OFFSET_COMMIT, 5))
+    await this.end(current)
+  }
+
+  async end(sender: ProducerIdentity = this.sender()): Promise<void> {
     const { run, name } = this
-    const request = { ...this.sender(), committed: run.chance(0.6) }
+    const request = { ...sender, committed: run.chance(0.6) }
     const response = await run.ask(END_TXN, request, this.version(END_TXN, 5))
     if (response?.errorCode === 0 && this.isVersion2) this.adopt(response)
     await run.until(DESCRIBE_TRANSACTIONS, { transactionalIds: [name] }, ({ transactionStates }) =>

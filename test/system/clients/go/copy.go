@@ -14,9 +14,9 @@ import (
 
 // franz-go gives up on a request when two lookups of the coordinator in a row dial a dead broker.
 // The session cannot be used after that. Any error that a broker returns is fatal.
-func copyInTransactions(seeds kgo.Opt, input, output, group string) {
+func copyInTransactions(seeds kgo.Opt, input, output, group, mode string) {
 	for {
-		err := runSession(seeds, input, output, group)
+		err := runSession(seeds, input, output, group, mode)
 		var network *net.OpError
 		if !errors.As(err, &network) || network.Op != "dial" {
 			log.Fatal(err)
@@ -25,10 +25,11 @@ func copyInTransactions(seeds kgo.Opt, input, output, group string) {
 	}
 }
 
-func runSession(seeds kgo.Opt, input, output, group string) error {
+func runSession(seeds kgo.Opt, input, output, group, mode string) error {
 	ctx := context.Background()
 	session, err := kgo.NewGroupTransactSession(
 		seeds,
+		groupMode(mode),
 		kgo.ConsumeTopics(input),
 		kgo.ConsumerGroup(group),
 		kgo.SessionTimeout(15*time.Second),

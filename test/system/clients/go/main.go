@@ -21,7 +21,9 @@ func main() {
 	case "consume":
 		consume(kgo.SeedBrokers(brokers...), os.Args[3], os.Args[4], os.Args[5])
 	case "copy":
-		copyInTransactions(kgo.SeedBrokers(brokers...), os.Args[3], os.Args[4], os.Args[5])
+		copyInTransactions(kgo.SeedBrokers(brokers...), os.Args[3], os.Args[4], os.Args[5], os.Args[6])
+	case "member":
+		member(kgo.SeedBrokers(brokers...), os.Args[3], os.Args[4], os.Args[5])
 	case "consume-kafka-go":
 		consumeWithKafkaGo(brokers, os.Args[3], os.Args[4])
 	}

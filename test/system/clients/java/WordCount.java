@@ -1,3 +1,4 @@
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import org.apache.kafka.common.TopicPartition;
@@ -8,7 +9,7 @@ import org.apache.kafka.streams.StreamsConfig;
 import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.processor.StateRestoreListener;
 
-/** Counts the words of the topic "lines" into "counts". Arguments: brokers, state directory. */
+/** Counts the words of "lines" into "counts". Arguments: brokers, state directory, group protocol. */
 public class WordCount implements StateRestoreListener {
     public static void main(String[] args) throws Exception {
         var builder = new StreamsBuilder();
@@ -19,19 +20,20 @@ public class WordCount implements StateRestoreListener {
                 .toStream()
                 .mapValues(count -> count.toString())
                 .to("counts");
-        var config = new StreamsConfig(Map.of(
+        var config = new HashMap<String, Object>(Map.of(
                 "application.id", "wordcount",
                 "bootstrap.servers", args[0],
                 "state.dir", args[1],
-                // A static member takes over after a restart without waiting for a session timeout.
-                "main.consumer.group.instance.id", "only",
+                "group.protocol", args[2],
                 // Without a cache, every update reaches the changelog.
                 "statestore.cache.max.bytes", 0,
                 "commit.interval.ms", 1000,
                 "repartition.purge.interval.ms", 1000,
                 "default.key.serde", Serdes.StringSerde.class,
                 "default.value.serde", Serdes.StringSerde.class));
-        try (var streams = new KafkaStreams(builder.build(), config)) {
+        // A static member takes over after a restart without waiting for a session timeout.
+        if (args[2].equals("classic")) config.put("main.consumer.group.instance.id", "only");
+        try (var streams = new KafkaStreams(builder.build(), new StreamsConfig(config))) {
             streams.setGlobalStateRestoreListener(new WordCount());
             streams.setStateListener((state, previous) -> {
                 if (state == KafkaStreams.State.ERROR) Runtime.getRuntime().halt(1);

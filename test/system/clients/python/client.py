@@ -1,5 +1,9 @@
-"""confluent-kafka clients. See ../drivers.ts and ../transactions/workers.ts for the arguments."""
+"""confluent-kafka clients.
 
+See ../drivers.ts, ../transactions/workers.ts and ../consumer-protocol/members.ts for the arguments.
+"""
+
+import select
 import sys
 import time
 
@@ -50,6 +54,58 @@ def consume(brokers, topic, group, reset):
         print(message.partition(), message.offset(), key, value, flush=True)
 
 
+def group_mode(mode):
+    if mode == "consumer":
+        return {"group.protocol": "consumer"}
+    strategy = "range" if mode == "eager" else "cooperative-sticky"
+    return {
+        "partition.assignment.strategy": strategy,
+        "session.timeout.ms": 15_000,
+        "heartbeat.interval.ms": 500,
+    }
+
+
+def print_event(event, topic, partition, value=""):
+    print(time.time_ns() // 1000, event, f"{topic}:{partition}", value, flush=True)
+
+
+def print_partitions(event, delay=0):
+    def callback(_consumer, partitions):
+        time.sleep(delay if partitions else 0)
+        for each in partitions:
+            print_event(event, each.topic, each.partition)
+
+    return callback
+
+
+def member(brokers, pattern, group, mode):
+    consumer = Consumer(
+        {
+            "bootstrap.servers": brokers,
+            "group.id": group,
+            "auto.offset.reset": "earliest",
+            "auto.commit.interval.ms": 1000,
+            **group_mode(mode),
+        }
+    )
+    consumer.subscribe(
+        [pattern],
+        on_assign=print_partitions("assigned"),
+        on_revoke=print_partitions("revoked", 0.7),
+        on_lost=print_partitions("lost"),
+    )
+    while not select.select([sys.stdin], [], [], 0)[0]:
+        message = consumer.poll(0.1)
+        if message is None:
+            continue
+        error = message.error()
+        if error and error.code() == KafkaError._TRANSPORT:
+            continue
+        check(error, message)
+        print_event("record", message.topic(), message.partition(), message.value().decode())
+    consumer.close()
+
+
 def retried(call, *arguments):
     while True:
         try:
@@ -67,7 +123,7 @@ def rewind(consumer):
         consumer.seek(partition)
 
 
-def copy(brokers, source, target, group):
+def copy(brokers, source, target, group, mode):
     producer = Producer(
         {"bootstrap.servers": brokers, "transactional.id": group, "transaction.timeout.ms": 600_000}
     )
@@ -78,7 +134,7 @@ def copy(brokers, source, target, group):
             "group.id": group,
             "auto.offset.reset": "earliest",
             "enable.auto.commit": False,
-            "session.timeout.ms": 15_000,
+            **group_mode(mode),
         }
     )
     consumer.subscribe([source])
@@ -111,4 +167,5 @@ def copy(brokers, source, target, group):
             rewind(consumer)
 
 
-{"produce": produce, "consume": consume, "copy": copy}[sys.argv[1]](*sys.argv[2:])
+COMMANDS = {"produce": produce, "consume": consume, "member": member, "copy": copy}
+COMMANDS[sys.argv[1]](*sys.argv[2:])

@@ -7,6 +7,7 @@ import type { Admin, EastGuard } from '../../../../src/index.ts'
 import { groupPartition, TRANSACTIONS_TOPIC } from '../../../../src/model/topic/system-topics.ts'
 import type { TestCluster, TestClusterBroker } from '../../../../src/testing.ts'
 import { pause } from '../../../support/time.ts'
+import { CONSUMER_TIMING, stableGroup } from '../consumer-protocol/scenario.ts'
 import { parseRow } from '../drivers.ts'
 import { type Harness, type Program, type Row, readAll } from '../harness.ts'
 import { kcat } from '../install.ts'
@@ -30,12 +31,13 @@ interface Pending {
 }
 
 export async function transactions(harness: Harness, worker: Worker): Promise<void> {
-  const { cluster, native } = await harness.startCluster()
+  const { cluster, native } = await harness.startCluster({ config: CONSUMER_TIMING })
   await cluster.healthy()
   for (const topic of [INPUT, OUTPUT])
     await native.admin().createTopic(topic, { policy: { partitions: PARTITIONS } })
   const run = new Run(harness, cluster, native, worker)
   await run.untilProgress()
+  if (worker.usesConsumerProtocol) assert.equal((await stableGroup(cluster, GROUP))?.converted, 1)
   await run.killWorker('dropped')
   await run.killCoordinator()
   await run.split()

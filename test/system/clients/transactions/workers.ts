@@ -7,6 +7,7 @@
 
 import { existsSync, mkdirSync, readdirSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import type { Mode } from '../consumer-protocol/members.ts'
 import type { Harness, Program } from '../harness.ts'
 import { type CommandLine, flink, go, java, python } from '../install.ts'
 
@@ -22,6 +23,7 @@ export interface Worker {
   command(harness: Harness): CommandLine
   /** Its output is "VALUE:N" for the key's Nth input. The others write "VALUE:copied". */
   readonly counts?: true
+  readonly usesConsumerProtocol?: boolean
   /** A topic that must end up with the same records as the output. */
   readonly changelog?: string
   /** The input values whose output the next start must commit, if the program dies now. */
@@ -79,19 +81,22 @@ function flinkWorker(naming: 'INCREMENTING' | 'POOLING'): Worker {
   }
 }
 
+function loopWorker(language: 'python' | 'go', name: string, mode: Mode): Worker {
+  const program = { python, go }[language]
+  return {
+    part: `${language}-transactions`,
+    name: mode === 'consumer' ? `${name} with the consumer protocol` : name,
+    install: program,
+    command: (harness) => program('copy', ...common(harness), mode),
+    usesConsumerProtocol: mode === 'consumer',
+  }
+}
+
 export const WORKERS: readonly Worker[] = [
-  {
-    part: 'python-transactions',
-    name: 'librdkafka',
-    install: python,
-    command: (harness) => python('copy', ...common(harness)),
-  },
-  {
-    part: 'go-transactions',
-    name: 'franz-go',
-    install: go,
-    command: (harness) => go('copy', ...common(harness)),
-  },
+  loopWorker('python', 'librdkafka', 'eager'),
+  loopWorker('python', 'librdkafka', 'consumer'),
+  loopWorker('go', 'franz-go', 'cooperative'),
+  loopWorker('go', 'franz-go', 'consumer'),
   {
     part: 'streams-transactions',
     name: 'Kafka Streams with exactly_once_v2',
