@@ -30,7 +30,7 @@ type Join = Encodable<typeof JOIN_GROUP.request>
 const STATIC_FROM = { join: 5, leave: 3 }
 export const PROTOCOL = { protocolType: 'consumer', protocolName: 'range' }
 
-export function groupsOf(run: Sequence): string[] {
+function groupsOf(run: Sequence): string[] {
   return ['g', 'h', 'i'].map((name) => `s${run.seed}-${name}`)
 }
 
