@@ -14,7 +14,7 @@ import {
   wholeArgument,
 } from '../validation/arguments.ts'
 
-/** What a group consumer provides to a transaction. */
+/** The part of a group consumer that a transaction uses. */
 export interface InputConsumer {
   readonly group: string
   /** With `run`, a handler's failure is retried or dead-lettered instead of delivered again. */

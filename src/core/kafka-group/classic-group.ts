@@ -139,7 +139,7 @@ export class ClassicGroup {
     return statuses
   }
 
-  /** Ends this form of the group. Members with a waiting join or sync are told to join again. */
+  /** For a conversion: removes the members, and fails waiting requests with REBALANCE_IN_PROGRESS. */
   interruptRequests(): void {
     for (const member of this.members.all()) this.members.delete(member, 'REBALANCE_IN_PROGRESS')
   }

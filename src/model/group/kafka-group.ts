@@ -84,7 +84,7 @@ export interface MemberCommit extends MemberRequest {
   readonly mayHaveMemberEpoch?: boolean
 }
 
-/** What a classic consumer sends as the metadata of a protocol. */
+/** The protocol metadata in a classic consumer's join. */
 export interface EmbeddedSubscription {
   readonly topics: readonly string[]
   /** Empty unless it rebalances cooperatively. */

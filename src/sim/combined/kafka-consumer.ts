@@ -1,4 +1,4 @@
-// What the members of a Kafka group do under either protocol: they fetch with
+// The common part of Kafka group members of both protocols. They fetch with
 // `auto.offset.reset=earliest`, and commit. The Java client's fatal errors fail the run.
 
 import { EMPTY } from '../../base/bytes.ts'

@@ -1,4 +1,4 @@
-// Who owns the partitions of a Kafka group, according to its members.
+// The owners of a Kafka group's partitions, according to its members.
 
 import type { Context, Workload } from './context.ts'
 import type { GroupPlan } from './plan.ts'

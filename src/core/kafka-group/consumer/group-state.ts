@@ -26,7 +26,7 @@ export interface GroupHost {
   readonly onRemoved: OnRemoved
 }
 
-/** What a join or a heartbeat says about its member. */
+/** A member's settings, from a join or a heartbeat. */
 export interface MemberUpdate {
   readonly profile: ConsumerProfile
   readonly subscription: SharedSubscription
