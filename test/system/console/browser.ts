@@ -55,6 +55,9 @@ const OUT_OF_SIGHT = `[...document.querySelectorAll('td, button, input, select, 
   .filter((each) => each.getBoundingClientRect().right > innerWidth)
   .map((each) => each.outerHTML.slice(0, 100))`
 
+/** Runs in the page. Charts follow a resize through an observer, which runs late in the next frame. */
+const NEXT_FRAME = 'new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)))'
+
 /** Operates the console with the keyboard. */
 export class Operator {
   readonly page: Page
@@ -167,6 +170,7 @@ export class Operator {
     await save('light', 'light')
     await save('dark', 'dark')
     await page.setViewportSize(NARROW)
+    await page.evaluate(NEXT_FRAME)
     await save('narrow', 'light')
     assert.deepEqual(await page.evaluate(OUT_OF_SIGHT), [], name)
     await page.setViewportSize(WIDE)
