@@ -61,7 +61,7 @@ export const CONSUMER_PROTOCOL_MUTATIONS: readonly Mutation[] = [
     name: 'a commit is not checked again at its append',
     seed: 202,
     file: `${BROKER}/commits.js`,
-    find: 'isConsumer ? checkAgain : undefined',
+    find: 'isConsumer || request.groupInstanceId !== null ? checkAgain : undefined',
     replace: 'undefined',
   },
   {

@@ -69,18 +69,21 @@ async function commitAsMember(
   }
   let status = await loaded.run<GroupStatus>((_core, _now, reply) => reply(check()), false)
   if (status !== 'NONE') return status
+  const isConsumer = loaded.core.consumer !== undefined
   // The partitions may pass to another member before the record is appended.
   const checkAgain = (): void => {
     if (loaded.isUnloaded)
       throw new EastGuardError('NOT_LEADER', `the coordinator of '${group}' has changed`)
-    status = check()
-    if (status !== 'NONE')
-      throw new EastGuardError('STALE_EPOCH', 'the member has lost a partition')
+    const current = check()
+    const isReplaced = current === 'FENCED_INSTANCE_ID' || current === 'UNKNOWN_MEMBER_ID'
+    if (isConsumer ? current === 'NONE' : !isReplaced) return
+    status = current
+    throw new EastGuardError('STALE_EPOCH', 'the member has lost a partition')
   }
-  const isConsumer = loaded.core.consumer !== undefined
   const epoch = isConsumer ? ANY_GENERATION : generationId
   const offsets = request.offsets.map((commit) => ({ ...commit, epoch }))
-  const precondition = isConsumer ? checkAgain : undefined
+  // The store compares a classic group's generation, which replacing a static member does not change.
+  const precondition = isConsumer || request.groupInstanceId !== null ? checkAgain : undefined
   await deps.store
     .commit(
       { group, incarnation: stored.incarnation, rewind: true, offsets, precondition, ...by },

@@ -21,3 +21,7 @@ test('groups that mix both protocols keep one owner per partition, and settle af
   }
   for (const event of COVERED) assert.ok(covered.has(event), `no ${event}`)
 })
+
+test("a replaced static member's delayed commit does not follow its successor's", async () => {
+  assert.equal((await simulate(771_342)).failure, undefined)
+})
