@@ -88,7 +88,10 @@ export class LoadedGroup {
 
   /** `term` changes at each fail-over. Leadership can move away and back without a write to the group. */
   setTerm(term: number): void {
-    if (term !== (this.term ?? term)) this.core.consumer?.expectUnstoredEpochs()
+    if (term !== (this.term ?? term)) {
+      this.core.consumer?.expectUnstoredEpochs()
+      this.core.consumer?.restartTimeouts(this.now())
+    }
     this.term = term
   }
 

@@ -57,7 +57,7 @@ export class GroupState {
     const subscriptions = snapshot.subscriptions.map((each) => this.subscriptions.restore(each))
     for (const stored of snapshot.members) {
       const { subscription, epoch, previousEpoch, assigned, revoking, target, ...profile } = stored
-      const member = this.add({
+      this.add({
         ...newMember(profile, subscriptions[subscription] as SharedSubscription),
         epoch,
         previousEpoch,
@@ -65,11 +65,19 @@ export class GroupState {
         revoking: epochsOf(revoking),
         target: new Set(keysOf(target)),
       })
-      this.renewSession(member, now)
-      if (revoking.length > 0) this.startRebalanceTimeout(member, now)
     }
+    this.restartTimeouts(now)
     this.expectUnstoredEpochs()
     this.oversize = this.refusalFor(this.size)
+  }
+
+  /** Another coordinator may have received the heartbeats and syncs that end these time-outs. */
+  restartTimeouts(now: number): void {
+    for (const member of this.members.all()) {
+      this.renewSession(member, now)
+      member.rebalanceDeadline = Infinity
+      if (member.revoking.size > 0) this.startRebalanceTimeout(member, now)
+    }
   }
 
   /** For when another coordinator may have served the group. */
