@@ -245,3 +245,30 @@ test('misuse of transactions gets an error that names the cause', () =>
     )
     assert.deepEqual(await values(rig, 't'), [])
   }))
+
+for (const outcome of ['committed', 'aborted'])
+  test(`when retention removes the start of a transaction that is ${outcome}, its rest follows the outcome`, () =>
+    withGroups(async (rig) => {
+      const admin = rig.client.admin()
+      const policy = { partitions: 1, retentionMs: 20_000, segmentEntries: 20 }
+      await admin.createTopic('t', { policy })
+      const producer = rig.client.producer(ID)
+      const written: { value: string; offset: number }[] = []
+      const ended = await producer
+        .transaction(async (tx) => {
+          for (const value of numbers(50).map(String)) {
+            written.push({ value, offset: (await tx.send({ topic: 't', value })).offset })
+            if (value === '24') await rig.pause(30_000)
+          }
+          assert.deepEqual(await values(rig, 't'), [])
+          if (outcome === 'aborted') throw new Error('aborted')
+          return 'committed'
+        })
+        .catch((error: Error) => error.message)
+      assert.equal(ended, outcome)
+      await producer.transaction(sending('next'))
+      const [start = 0] = (await admin.describeTopic('t')).logStartOffsets
+      assert.ok(start > 0 && start <= 25, `the log starts at ${start}`)
+      const rest = outcome === 'committed' ? written.filter(({ offset }) => offset >= start) : []
+      assert.deepEqual(await values(rig, 't'), [...rest.map(({ value }) => value), 'next'])
+    }))
