@@ -37,6 +37,13 @@ export const CONSUMER_PROTOCOL_MUTATIONS: readonly Mutation[] = [
     replace: 'if (false)',
   },
   {
+    name: 'a static member is replaced although it has not left',
+    seed: 1,
+    file: `${CORE}/heartbeat.js`,
+    find: 'sameInstance.epoch === STATIC_LEAVE_EPOCH ||',
+    replace: 'true ||',
+  },
+  {
     name: 'an assignment is sent before it is stored',
     seed: 1,
     file: `${BROKER}/loaded-group.js`,

@@ -58,6 +58,7 @@ export abstract class Member {
   protected renewedAtMs = 0
   /** When it sent the latest request after which it had nothing to release and no need to rejoin. */
   protected settledAtMs = 0
+  /** The latest time at which another member's join may take its instance id. */
   private replacedAtMs = -1
 
   constructor(run: Run, name: string, instance: string | null, subscription: Subscription) {
@@ -113,12 +114,17 @@ export abstract class Member {
     const { run } = this
     const sentAtMs = run.nowMs()
     await run.sleep(1 + run.rng.below(run.isFaulty() ? run.delayMsMax : 20))
-    const replaceTwins = (): void => {
+    const replaceTwins = (withinMs: number): void => {
       for (const other of isJoin ? run.members : [])
-        if (this.isTwin(other)) other.replacedAtMs = run.nowMs()
+        if (this.mayReplace(other))
+          other.replacedAtMs = Math.max(other.replacedAtMs, run.nowMs() + withinMs)
     }
-    replaceTwins()
-    const pending = this.deliver(what, request).finally(replaceTwins)
+    replaceTwins(0)
+    const pending = this.deliver(what, request).then((answer) => {
+      // A join that the coordinator has failed may still be stored.
+      replaceTwins(answer === undefined ? run.delayMsMax : 0)
+      return answer
+    })
     const result = run.isFaulty() ? undefined : await pending
     const answeredAtMs = run.nowMs()
     await this.sleep(1 + run.rng.below(20))
@@ -184,8 +190,10 @@ export abstract class Member {
     await this.commit(active)
   }
 
-  private isTwin(other: Member): boolean {
-    return other !== this && this.instance !== null && other.instance === this.instance
+  /** As in Kafka, a join takes an instance id from its owner unless both use the consumer protocol. */
+  private mayReplace(other: Member): boolean {
+    const isTwin = other !== this && this.instance !== null && other.instance === this.instance
+    return isTwin && (this.isClassic || other.isClassic)
   }
 
   private async findPositions(): Promise<void> {
