@@ -38,7 +38,7 @@ export const CONSUMER_PROTOCOL_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a static member is replaced although it has not left',
-    seed: 1,
+    seed: 7,
     file: `${CORE}/heartbeat.js`,
     find: 'sameInstance.epoch === STATIC_LEAVE_EPOCH ||',
     replace: 'true ||',
@@ -62,6 +62,13 @@ export const CONSUMER_PROTOCOL_MUTATIONS: readonly Mutation[] = [
     seed: 2,
     file: `${CORE}/members.js`,
     find: 'epoch > member.epoch && epoch <= member.unstoredEpochMax',
+    replace: 'false',
+  },
+  {
+    name: 'a coordinator that returns goes on with what it has in memory',
+    seed: 595,
+    file: `${BROKER}/leader-changes.js`,
+    find: '!keepsLeader(before, seen, partition)',
     replace: 'false',
   },
   {

@@ -28,6 +28,7 @@ import type { BrokerPorts } from '../../common/options.ts'
 import type { OffsetCoordinator } from '../offset-coordinator.ts'
 import type { SystemTopics, TransactionalAppend } from '../system-topics.ts'
 import { type CommitDeps, commitOffsets } from './commits.ts'
+import { onLeaderChange } from './leader-changes.ts'
 import { LoadedGroup, type Operation } from './loaded-group.ts'
 import { fromNative, fromStored } from './record.ts'
 import { SubscriptionResolver } from './subscription-resolver.ts'
@@ -45,7 +46,7 @@ export type GroupStore = Pick<
   OffsetCoordinator,
   'load' | 'save' | 'commit' | 'put' | 'reset' | 'groupsIn' | 'localGroups' | 'membersOf'
 >
-type Topics = Pick<SystemTopics, 'leads' | 'openedAtMs' | 'requireLevel2'>
+type Topics = Pick<SystemTopics, 'leads' | 'requireLevel2'>
 type Ports = Pick<BrokerPorts, 'clock' | 'log' | 'metrics' | 'random'>
 
 export class KafkaGroupCoordinator {
@@ -88,6 +89,7 @@ export class KafkaGroupCoordinator {
   private readonly scanAt = new Map<number, number>()
   /** By group and member, its latest consumer heartbeat while that is being served. */
   private readonly heartbeats = new Map<string, ViewedHeartbeat>()
+  private readonly unlisten: () => void
   private timer: Timer
   private isStopped = false
 
@@ -101,12 +103,15 @@ export class KafkaGroupCoordinator {
       read: (group) => this.read(group),
       open: (group, stored) => this.open(group, stored),
     }
+    // Another coordinator may renew sessions and raise epochs without a write to the group.
+    this.unlisten = onLeaderChange(metadata, (partition) => this.unloadGroups(partition))
     this.timer = this.scheduleCheck()
   }
 
   stop(): void {
     this.isStopped = true
     this.timer.cancel()
+    this.unlisten()
     this.resolver.changes.stop()
     for (const loaded of this.loaded.values()) loaded.unload()
   }
@@ -141,7 +146,6 @@ export class KafkaGroupCoordinator {
       const stored = await this.store.load(group)
       const loaded = this.loaded.get(group)
       if (loaded?.isOutdated(stored) === true) loaded.unload()
-      else loaded?.setTerm(this.termOf(group))
       return stored
     } catch (error) {
       // Sessions must not run out while heartbeats cannot be served.
@@ -169,14 +173,9 @@ export class KafkaGroupCoordinator {
       onSaveFailed: (error) => this.onSaveFailed(group, error),
       onUnloaded,
     })
-    loaded.setTerm(this.termOf(group))
     this.loaded.set(group, loaded)
     if (!this.scanAt.has(partition)) this.scanAt.set(partition, 0)
     return loaded
-  }
-
-  private termOf(group: string): number {
-    return this.topics.openedAtMs(OFFSETS_TOPIC, groupPartition(group))
   }
 
   /** A user may load half of the groups that the others leave room for. */
@@ -320,11 +319,16 @@ export class KafkaGroupCoordinator {
         this.scanAt.set(partition, 0)
         log.debug('could not load Kafka groups; retrying', { partition, err: error })
       })
-    } else if (this.scanAt.has(partition)) {
-      for (const [group, loaded] of this.loaded)
-        if (groupPartition(group) === partition) loaded.unload()
+    } else {
+      this.unloadGroups(partition)
       this.scanAt.delete(partition)
     }
+  }
+
+  private unloadGroups(partition: number): void {
+    if (!this.scanAt.has(partition)) return
+    for (const [group, loaded] of this.loaded)
+      if (groupPartition(group) === partition) loaded.unload()
   }
 
   /** Starts the sessions of saved members, so that they expire even if no request ever arrives. */

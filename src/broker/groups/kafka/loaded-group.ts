@@ -46,7 +46,6 @@ export class LoadedGroup {
   /** Results that wait for the next save. */
   private readonly awaitingSave: (() => void)[] = []
   private stored: StoredGroup | undefined
-  private term: number | undefined
   private savedRevision = 0
   private isSaving = false
   private timer: Timer | undefined
@@ -84,15 +83,6 @@ export class LoadedGroup {
   /** Whether another writer has changed the group. A save in flight detects that by failing. */
   isOutdated(stored: StoredGroup | undefined): boolean {
     return !this.isSaving && (stored?.version ?? 0) !== this.version
-  }
-
-  /** `term` changes at each fail-over. Leadership can move away and back without a write to the group. */
-  setTerm(term: number): void {
-    if (term !== (this.term ?? term)) {
-      this.core.consumer?.expectUnstoredEpochs()
-      this.core.consumer?.restartTimeouts(this.now())
-    }
-    this.term = term
   }
 
   /** `changesMembers` is true for a join, a sync or a leave. */

@@ -57,7 +57,7 @@ export class GroupState {
     const subscriptions = snapshot.subscriptions.map((each) => this.subscriptions.restore(each))
     for (const stored of snapshot.members) {
       const { subscription, epoch, previousEpoch, assigned, revoking, target, ...profile } = stored
-      this.add({
+      const member = this.add({
         ...newMember(profile, subscriptions[subscription] as SharedSubscription),
         epoch,
         previousEpoch,
@@ -65,27 +65,11 @@ export class GroupState {
         revoking: epochsOf(revoking),
         target: new Set(keysOf(target)),
       })
-    }
-    this.restartTimeouts(now)
-    this.expectUnstoredEpochs()
-    this.oversize = this.refusalFor(this.size)
-  }
-
-  /** Another coordinator may have received the heartbeats and syncs that end these time-outs. */
-  restartTimeouts(now: number): void {
-    for (const member of this.members.all()) {
       this.renewSession(member, now)
-      member.rebalanceDeadline = Infinity
       if (member.revoking.size > 0) this.startRebalanceTimeout(member, now)
+      else if (epoch !== STATIC_LEAVE_EPOCH) member.unstoredEpochMax = this.assignmentEpoch
     }
-  }
-
-  /** For when another coordinator may have served the group. */
-  expectUnstoredEpochs(): void {
-    for (const member of this.members.all()) {
-      const isKnown = member.revoking.size > 0 || member.epoch === STATIC_LEAVE_EPOCH
-      member.unstoredEpochMax = isKnown ? 0 : this.assignmentEpoch
-    }
+    this.oversize = this.refusalFor(this.size)
   }
 
   snapshot(): ConsumerGroupSnapshot {

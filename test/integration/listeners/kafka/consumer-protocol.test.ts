@@ -246,6 +246,29 @@ test('a group keeps running while all disks are full, and through a split of the
     WITH_RESERVE,
   ))
 
+test('a roll of the offsets topic does not delay the removal of a dead member', () =>
+  withKafkaCluster(async (cluster) => {
+    const client = await coordinatorFor(cluster)
+    const admin = cluster.native.admin()
+    const openSegments = async (): Promise<unknown[]> =>
+      (await admin.describeTopic(OFFSETS_TOPIC)).ranges.map(
+        ({ segments }) => segments.at(-1)?.segment,
+      )
+    await admin.alterTopic(OFFSETS_TOPIC, { segmentEntries: 1000 })
+    const [live, dead] = [new RawConsumer(client, 'live'), new RawConsumer(client, 'dead')]
+    await settle(live, dead)
+    const sessionEnded = cluster.sleep(46_000)
+    await cluster.sleep(20_000)
+    const before = await openSegments()
+    for (const _ of numbers(1000)) assert.equal(await commitAs(client, live, 0), 'NONE')
+    await settle(live)
+    assert.notDeepEqual(await openSegments(), before)
+    assert.deepEqual(live.partitions, [0, 1])
+    await sessionEnded
+    await settle(live)
+    assert.deepEqual(live.partitions, [0, 1, 2, 3])
+  }))
+
 test('a join that the store refuses fails alone, and extends no session', () =>
   withKafkaCluster(async (cluster) => {
     const client = await coordinatorFor(cluster, { t: 4, wide: 500 })

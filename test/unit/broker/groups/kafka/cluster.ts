@@ -68,7 +68,6 @@ export class SimulatedCluster {
         this.store(node),
         {
           leads: (_topic, partition) => this.leader === node && partition === groupPartition('g'),
-          openedAtMs: () => 0,
           requireLevel2: () => {},
         },
         new MemoryMetadata(),

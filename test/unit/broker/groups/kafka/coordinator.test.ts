@@ -17,7 +17,6 @@ test("one user's unfinished joins leave room for the groups of others", async ()
     store,
     {
       leads: () => true,
-      openedAtMs: () => 0,
       requireLevel2: () => {},
     },
     new MemoryMetadata(),

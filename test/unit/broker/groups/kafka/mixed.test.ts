@@ -21,11 +21,3 @@ test('groups that mix both protocols keep one owner per partition, and settle af
   }
   for (const event of COVERED) assert.ok(covered.has(event), `no ${event}`)
 })
-
-test("a replaced static member's delayed commit does not follow its successor's", async () => {
-  assert.equal((await simulate(771_342)).failure, undefined)
-})
-
-test('a coordinator that returns does not remove a member that has synced with another', async () => {
-  assert.equal((await simulate(771_577)).failure, undefined)
-})

@@ -11,6 +11,7 @@ import type { OffsetCommand } from '../../../../../../src/core/offsets/commands.
 import { decide, type GroupState, positionKey } from '../../../../../../src/core/offsets/rules.ts'
 import type { StoredGroup } from '../../../../../../src/model/group/offsets.ts'
 import { groupPartition } from '../../../../../../src/model/topic/system-topics.ts'
+import type { LogLine } from '../../../../../../src/sim/ports/log.ts'
 import type { Run } from './run.ts'
 import { TopicView } from './topics.ts'
 
@@ -25,18 +26,23 @@ interface Write {
 
 export class Brokers {
   state: GroupState | undefined
+  /** A commit waits for this between its first check and its append. */
+  commitGate: Promise<void> | undefined
+  readonly logged: LogLine[] = []
   readonly views: readonly TopicView[]
   private readonly run: Run
   private readonly coordinators = new Map<number, KafkaGroupCoordinator>()
   private readonly inFlight: Write[] = []
   private leader = 0
-  private term = 0
+  /** The leader of each segment of the offsets partition. */
+  private readonly leaders = [0]
   private leadsFromMs = 0
   private serial = 0
 
   constructor(run: Run) {
     this.run = run
     this.views = NODES.map(() => new TopicView(run))
+    for (const view of this.views) view.applyLeaders(this.leaders)
   }
 
   get api(): KafkaGroupsApi {
@@ -64,12 +70,20 @@ export class Brokers {
     this.moveTo((this.leader + 1 + rng.below(2)) % NODES.length, leaderlessMs)
   }
 
-  /** For when no write is in flight. */
+  /** For when no write is in flight. With the current leader, it is a roll. */
   moveTo(node: number, leaderlessMs: number = 0): void {
     this.leader = node
-    this.term++
+    const count = this.leaders.push(node)
+    // The other brokers miss every second segment, as if they had caught up from a snapshot.
+    for (const [each, view] of this.views.entries())
+      if (each === node || count % 2 === 1) view.applyLeaders(this.leaders)
     this.leadsFromMs = this.run.nowMs() + leaderlessMs
     this.coordinator(this.leader)
+  }
+
+  /** The leader stays, but cannot serve for this long. */
+  loseLease(ms: number): void {
+    this.leadsFromMs = this.run.nowMs() + ms
   }
 
   private leads(node: number): boolean {
@@ -79,7 +93,9 @@ export class Brokers {
   private coordinator(node: number): KafkaGroupCoordinator {
     const known = this.coordinators.get(node)
     if (known !== undefined) return known
-    const { ports } = this.run.world.process(`broker-${node}`, undefined, ({ message, fields }) => {
+    const { ports } = this.run.world.process(`broker-${node}`, undefined, (line) => {
+      const { message, fields } = line
+      this.logged.push(line)
       if (message.startsWith('removed'))
         this.run.trace(`${message}: ${String(fields?.['memberId'])}`)
     })
@@ -88,7 +104,6 @@ export class Brokers {
       this.store(node),
       {
         leads: (_topic, partition) => this.leads(node) && partition === groupPartition(GROUP),
-        openedAtMs: () => this.term,
         requireLevel2: () => {},
       },
       (this.views[node] as TopicView).source,
@@ -109,6 +124,7 @@ export class Brokers {
       commit: async (request) => {
         // The real store may first wait for metadata, or for a transaction's coordinator.
         if (run.isFaulty(2)) await run.sleep(run.rng.below(run.delayMsMax))
+        if (this.commitGate !== undefined) await this.commitGate
         request.precondition?.()
         await this.append(node, { ...request, type: 'commit' })
       },
@@ -141,7 +157,8 @@ export class Brokers {
       const positions = new Map(this.state?.positions)
       for (const position of change.put ?? []) {
         positions.set(positionKey(position), position)
-        this.run.history.onStored(position)
+        // The commit of a scripted test names no claim.
+        if (position.metadata !== '') this.run.history.onStored(position)
       }
       this.state = { header: change.header, positions, activeAtMs: 0 }
       resolve(change.header)

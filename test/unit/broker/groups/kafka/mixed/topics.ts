@@ -3,6 +3,8 @@
 import { EastGuardError } from '../../../../../../src/base/errors.ts'
 import type { TopicSource } from '../../../../../../src/broker/groups/kafka/topic-changes.ts'
 import type { TopicId } from '../../../../../../src/model/ids.ts'
+import { SYSTEM_PARTITIONS } from '../../../../../../src/model/segment/state-section.ts'
+import { OFFSETS_TOPIC } from '../../../../../../src/model/topic/system-topics.ts'
 import type { Run } from './run.ts'
 
 export interface Topic {
@@ -67,6 +69,19 @@ export class TopicView {
         this.applyUpTo(length)
       },
     } as unknown as TopicSource
+  }
+
+  /** Gives the offsets topic one range, with a segment for each of these leaders. */
+  applyLeaders(leaders: readonly number[]): void {
+    const segments = leaders.map((leader, segment) => ({
+      segment,
+      state: segment === leaders.length - 1 ? 'open' : 'sealed',
+      replicas: [leader],
+      firstOffsets: [],
+    }))
+    const active = [{ firstPartition: 0, endPartition: SYSTEM_PARTITIONS, parents: [], segments }]
+    this.topicsByName.set(OFFSETS_TOPIC, { active, policy: { partitions: SYSTEM_PARTITIONS } })
+    for (const listener of this.listeners) listener([])
   }
 
   applyUpTo(length: number): void {
