@@ -1,6 +1,6 @@
 // The HTTP port over node:http, with limits on connections, body sizes and slow clients.
 
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
+import { createServer, type IncomingMessage, ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { Http, HttpRequest, HttpResponse } from '../../ports/http.ts'
 import type { Address, Listener } from '../../ports/streams.ts'
@@ -34,11 +34,23 @@ function serve(
 ): Promise<Listener> {
   return new Promise((resolve, reject) => {
     const connections = new HttpConnections()
+    // Unlike the 'request' event, this also sees the requests that Node refuses itself.
+    class TrackedResponse extends ServerResponse {
+      constructor(...args: ConstructorParameters<typeof ServerResponse<IncomingMessage>>) {
+        super(...args)
+        connections.begin(this)
+      }
+    }
     const server = createServer(
-      { requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS },
-      (request, response) =>
-        connections.enqueue(request.socket, () => answer(handler, request, response)),
+      {
+        requestTimeout: REQUEST_TIMEOUT_MS,
+        headersTimeout: REQUEST_TIMEOUT_MS,
+        ServerResponse: TrackedResponse as typeof ServerResponse,
+      },
+      (request, response) => void answer(handler, request, response),
     )
+    // Before `requireHttps`, which passes the TLS socket to the listeners that it finds.
+    server.on('connection', (socket) => connections.startReading(socket))
     const acceptor = tls && requireHttps(server, tls)
     server.timeout = IDLE_TIMEOUT_MS
     server.keepAliveTimeout = KEEP_ALIVE_MS
@@ -80,7 +92,6 @@ async function answer(
   } catch {
     response.destroy()
   }
-  await closed
 }
 
 async function stream(body: AsyncIterable<Uint8Array>, response: ServerResponse): Promise<void> {

@@ -7,7 +7,7 @@ import { WALRUS_COSTS } from '../../../src/listeners/walrus/costs.ts'
 import { encodeFrames, REQUEST_BYTES_MAX } from '../../../src/model/walrus-frame.ts'
 import type { Load } from './flood.ts'
 
-/** More than a few pipelined requests would only get the connection closed. */
+/** Padded, so that the head is large too. */
 function http(name: string, line: string, body: () => string = () => ''): Load {
   const requests = (): Uint8Array => {
     const text = body()
