@@ -64,7 +64,7 @@ export {
 } from './memory/client-memory.ts'
 export type { Charge } from './memory/pool.ts'
 export * from './memory/request-cost.ts'
-export type { TopicRef } from './metadata/types.ts'
+export type { TopicRef } from './metadata/topic-lookup.ts'
 export { hasTransactions } from './read/committed.ts'
 export type { FetchedPartition } from './read/fetch.ts'
 export type { PartitionReader } from './read/partition-reader.ts'

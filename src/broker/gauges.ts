@@ -1,6 +1,5 @@
 // The broker-wide gauges.
 
-import { userTopicCount } from '../model/topic/system-topics.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
 import type { SegmentRepairer } from './repair/segment-repairer.ts'
@@ -11,9 +10,6 @@ export function registerGauges(
   repairs: SegmentRepairer,
 ): void {
   const { metrics } = parts.ports
-  metrics.gauge('eastguard_topics', 'Topics', () =>
-    userTopicCount(parts.metadata.state.topicsByName),
-  )
   metrics.gauge(
     'eastguard_produce_waiting_bytes',
     'Bytes of produce requests waiting for a writable range or storage capacity',

@@ -36,7 +36,7 @@ export class TopicLifecycle {
 
   /** Opens the topics that exist at start-up. Their segments start fenced. */
   start(): void {
-    for (const topic of this.context.metadata.state.topics.values()) {
+    for (const topic of this.context.metadata.localTopics().values()) {
       this.updateRuntime(topic, true)
       this.repairs.onTopicChanged(topic, undefined)
     }
@@ -50,9 +50,10 @@ export class TopicLifecycle {
   }
 
   onTopicChanged(topicId: TopicId): void {
-    const topic = this.context.metadata.state.topics.get(topicId)
+    const topic = this.context.metadata.topic(topicId)
+    if (topic === 'unknown') return this.runtimes.remove(topicId)?.evict()
     const before = this.runtimes.topicOf(topicId)
-    if (topic === undefined) {
+    if (topic === 'absent') {
       this.collector.onTopicDeleted(topicId)
       if (before !== undefined) this.forget(before)
       return

@@ -76,7 +76,7 @@ async function scan(plain: Disk): Promise<DataDirScan> {
   const node = await readNodeFile(disk)
   if (node === undefined) return scanDataDir(disk, WAL_DIR, EMPTY_CATALOG, [])
   const { nodeId } = node
-  return scanDataDir(disk, WAL_DIR, catalogOf(state, nodeId), segmentFacts(state, nodeId))
+  return scanDataDir(disk, WAL_DIR, catalogOf(state.topics, nodeId), segmentFacts(state, nodeId))
 }
 
 async function repair(options: RepairOptions, dataDir: DataDir): Promise<void> {
@@ -91,7 +91,7 @@ async function repair(options: RepairOptions, dataDir: DataDir): Promise<void> {
   const journal = await openJournal({ ...ports, fileBytes, identity, onFailed: failed })
   try {
     const state = journaledState(journal.recovered)
-    const catalog = catalogOf(state, dataDir.nodeId)
+    const catalog = catalogOf(state.topics, dataDir.nodeId)
     await renameUnnamedTopics(disk, catalog)
     if (await unreadableDamage(disk)) await renewDamage(disk, catalog)
     const facts = segmentFacts(state, dataDir.nodeId)

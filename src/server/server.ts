@@ -172,11 +172,11 @@ async function catchUpMetadata(startup: Startup, member: MetadataOptions): Promi
   const { log, cluster } = metadata
   startup.notReady = 'the broker is waiting for a metadata quorum'
   startup.hooks.onMetadata?.({ nodeId: dataDir.nodeId, cluster, shards: log.shards })
-  const countTopics = (): void => startup.hooks.onTopicCount?.(log.state.topics.size)
+  const countTopics = (): void => startup.hooks.onTopicCount?.(log.localTopics().size)
   countTopics()
   log.onChange(countTopics)
   await startup.fatal.unlessAborted(joinMetadata(member, log))
-  await discovery.metadataLoaded(log.state)
+  await discovery.metadataLoaded(log)
   await startup.fatal.unlessAborted(ensureAdminUser(startup, log))
   return metadata
 }
@@ -245,16 +245,19 @@ async function whileLeaving(discovery: Discovery, work: () => Promise<void>): Pr
 function watchRemoval(
   { ports, hooks }: ServerOptions,
   { nodeId }: DataDir,
-  { state, shards, deferred }: ShardedLog,
+  metadata: ShardedLog,
 ): DecommissionWatcher | undefined {
   if (hooks.onRemoved === undefined) return undefined
+  const { state, shards, deferred } = metadata
   return new DecommissionWatcher({
     clock: ports.clock,
     log: ports.log,
     removed: () => state.nodes.get(nodeId)?.role === 'removed',
     assignedCount: () => {
       const remaining = shards.memberships().filter(({ members }) => members.includes(nodeId))
-      return deferred.size + remaining.length + segmentsHeld(state.topics.values(), nodeId)
+      return (
+        deferred.size + remaining.length + segmentsHeld(metadata.localTopics().values(), nodeId)
+      )
     },
     onEmpty: () => hooks.onRemoved?.(),
   })

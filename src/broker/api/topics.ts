@@ -6,7 +6,7 @@ import type { TopicView } from '../../model/topic/metadata.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { StoredChanges, StoredPolicy } from '../../model/topic/stored-policy.ts'
 import type { TopicUsage } from '../../model/topic/usage.ts'
-import type { TopicRef } from '../metadata/types.ts'
+import type { TopicRef } from '../metadata/topic-lookup.ts'
 import type { RequestContext } from './request-context.ts'
 
 export interface TopicPage {

@@ -59,7 +59,8 @@ export function accessApi(deps: AuthDependencies, wallClocks: WallClocks): Acces
       await Promise.all([catchUp(deps), catchUp(deps, { name: action.name })])
       const user = metadata.state.access.users.get(name)
       if (user === undefined) throw new EastGuardError('UNKNOWN_USER', `there is no user '${name}'`)
-      return explain(user, action, metadata.state.topicsByName.get(action.name)?.policy.tier)
+      const topic = action.resource === 'topic' ? await metadata.load(action) : undefined
+      return explain(user, action, topic?.policy.tier)
     },
   }
 }

@@ -12,7 +12,7 @@ import type { Clock } from '../../ports/clock.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import type { TransactionsApi } from '../api/transactions.ts'
-import type { TopicRef } from '../metadata/types.ts'
+import { ifPresent, missingTopic, type TopicRef } from '../metadata/topic-lookup.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { AuditLog } from './audit.ts'
 import { type AuthDependencies, catchUp } from './options.ts'
@@ -20,6 +20,9 @@ import { credentialEnded, LoginSession } from './sessions.ts'
 
 /** An action that a call needs, where a topic may be given by id. */
 export type Permission = Action | { readonly operation: AccessOperation; readonly topicId: TopicId }
+
+/** The last two are lookups of the topic, without which there is no decision. */
+type Decision = 'allowed' | 'denied' | 'absent' | 'unknown'
 
 export function sessionOf({ principal }: RequestContext): LoginSession | undefined {
   return principal instanceof LoginSession ? principal : undefined
@@ -69,13 +72,42 @@ export class Guard {
     return true
   }
 
-  /** Writes no audit record, so it suits filtering a list. */
-  allows(context: RequestContext, permission: Permission): boolean {
+  /**
+   * Writes no audit record, so it suits filtering a list. False while it depends on a topic that is
+   * unknown here, unless the caller has the topic's `tier`.
+   */
+  allows(context: RequestContext, permission: Permission, tier?: Tier): boolean {
     if (this.isExempt(context)) return true
     const user = sessionOf(context)?.currentUser()
-    const action = this.actionOf(permission)
-    if (user === undefined || action === undefined) return false
-    return findGrant(user, action, this.tierOf(action)) !== undefined
+    return user !== undefined && this.decide(user, permission, tier) === 'allowed'
+  }
+
+  private decide(user: User, permission: Permission, tier?: Tier): Decision {
+    if ('topicId' in permission) {
+      const topic = this.deps.metadata.watch(permission)
+      if (typeof topic === 'string') return topic
+      return this.decide(user, actionOn(topic, permission), tierOf(topic))
+    }
+    if (findGrant(user, permission, tier) === undefined) return 'denied'
+    if (tier !== undefined || findGrant(user, permission, 'critical') !== undefined)
+      return 'allowed'
+    const topic = this.deps.metadata.watch({ name: permission.name })
+    if (topic === 'unknown') return topic
+    return topic === 'absent' ? 'allowed' : this.decide(user, permission, tierOf(topic))
+  }
+
+  /** Waits for the topics that `allows` needs and this broker lacks. Undefined if there are none. */
+  loadTopics(
+    context: RequestContext,
+    permissions: readonly Permission[],
+  ): Promise<unknown> | undefined {
+    const user = sessionOf(context)?.currentUser()
+    if (user === undefined) return undefined
+    const refs = permissions.flatMap((permission) =>
+      this.decide(user, permission) === 'unknown' ? (topicOf(permission) ?? []) : [],
+    )
+    if (refs.length === 0) return undefined
+    return Promise.all(refs.map((ref) => this.deps.metadata.load(ref)))
   }
 
   /** Throws unless the caller is logged in and has all the permissions. */
@@ -92,13 +124,18 @@ export class Guard {
   }
 
   /** Waits briefly for a grant or topic that may just have been created through another broker. */
-  async catchUp(permission: Permission): Promise<void> {
-    const ref = topicOf(permission)
+  async catchUp(
+    context: RequestContext,
+    missing: Permission,
+    all: readonly Permission[],
+  ): Promise<void> {
+    const ref = topicOf(missing)
     await Promise.all([catchUp(this.deps), ref && catchUp(this.deps, ref)])
+    await this.loadTopics(context, all)
   }
 
   /** Makes the tier of each topic current. Rejects with METADATA_UNAVAILABLE. */
-  async refreshTiers(permissions: readonly Permission[]): Promise<void> {
+  async refreshTiers(context: RequestContext, permissions: readonly Permission[]): Promise<void> {
     const refs = permissions
       .filter(({ operation }) => operation === 'reshape' || operation === 'delete')
       .flatMap((permission) => topicOf(permission) ?? [])
@@ -106,6 +143,7 @@ export class Guard {
       catchUp(this.deps),
       ...refs.map((ref) => this.deps.metadata.readBarrier(ref)),
     ])
+    await this.loadTopics(context, permissions)
   }
 
   /** The error for a permission that `allows` has refused. */
@@ -113,17 +151,16 @@ export class Guard {
     const user = sessionOf(context)?.currentUser()
     if (user === undefined) return this.loginDenial(context, call)
     const found = this.actionOf(permission)
-    if (found === undefined) {
-      return 'topicId' in permission && this.deps.metadata.isDeferred(permission.topicId)
-        ? new EastGuardError('METADATA_UNAVAILABLE', "the topic's metadata shard has no quorum")
-        : new EastGuardError(
-            'UNKNOWN_TOPIC',
-            'there is no topic with this id; it may have been deleted',
-          )
-    }
+    const decision = this.decide(user, permission)
+    if (found === undefined || decision === 'unknown')
+      return missingTopic(
+        topicOf(permission) as TopicRef,
+        decision === 'unknown' ? decision : 'absent',
+      )
     // No valid name is longer.
     const action = { ...found, name: found.name.slice(0, GROUP_NAME_MAX) }
-    return this.deny(context, call, action, explain(user, action, this.tierOf(action)).reason)
+    const tier = ifPresent(this.deps.metadata.topicNamed(action.name))?.policy.tier
+    return this.deny(context, call, action, explain(user, action, tier).reason)
   }
 
   /** Audits a denial and returns its error. */
@@ -141,22 +178,26 @@ export class Guard {
     return error
   }
 
-  /** Undefined for an unknown topic id. */
+  /** Undefined for the id of a topic that is absent or unknown. */
   actionOf(permission: Permission): Action | undefined {
     if (!('topicId' in permission)) return permission
-    const topic = this.deps.metadata.state.topics.get(permission.topicId)
-    return topic && { operation: permission.operation, resource: 'topic', name: topic.name }
+    const topic = ifPresent(this.deps.metadata.topic(permission.topicId))
+    return topic && actionOn(topic, permission)
   }
 
-  /** System topics are critical too, but brokers write them. */
-  isCritical(topicId: TopicId): boolean {
-    const topic = this.deps.metadata.state.topics.get(topicId)
+  /** System topics are critical too, but brokers write them. Rejects with METADATA_UNAVAILABLE. */
+  async isCritical(topicId: TopicId): Promise<boolean> {
+    const topic = await this.deps.metadata.load({ topicId })
     return topic?.policy.tier === 'critical' && !isSystemTopic(topic.name)
   }
+}
 
-  private tierOf({ name }: Action): Tier | undefined {
-    return this.deps.metadata.state.topicsByName.get(name)?.policy.tier
-  }
+function actionOn({ name }: Topic, { operation }: Permission): Action {
+  return { operation, resource: 'topic', name }
+}
+
+function tierOf({ policy }: Topic): Tier {
+  return policy.tier ?? 'standard'
 }
 
 function topicOf(permission: Permission): TopicRef | undefined {

@@ -5,7 +5,8 @@ import { waitAtMost } from '../../base/timing.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { Log } from '../../ports/log.ts'
 import type { BrokerPorts } from '../common/options.ts'
-import type { MetadataLog, TopicRef } from '../metadata/types.ts'
+import { type TopicRef } from '../metadata/topic-lookup.ts'
+import type { MetadataLog } from '../metadata/types.ts'
 
 export interface AuthOptions {
   /** With `optional`, anonymous clients may do everything except manage users. */
@@ -34,6 +35,6 @@ export function catchUp(
   { metadata, ports }: AuthDependencies,
   ref: TopicRef = ACCESS_SHARD,
 ): Promise<void> {
-  const barrier = metadata.readBarrier(ref).catch(() => {})
+  const barrier = Promise.allSettled([metadata.readBarrier(ref)])
   return waitAtMost(ports.clock, CATCH_UP_MS, barrier)
 }

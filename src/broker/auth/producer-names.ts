@@ -81,6 +81,6 @@ async function firstMissing(
   const isMissing = (permission: Permission): boolean => !guard.allows(context, permission)
   const missing = permissions.find(isMissing)
   if (missing === undefined) return undefined
-  await guard.catchUp(missing)
+  await guard.catchUp(context, missing, permissions)
   return permissions.find(isMissing)
 }

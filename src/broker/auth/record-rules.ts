@@ -92,8 +92,10 @@ export const openReaderRule: Rule<RecordsApi['openReader']> =
 
 export const findOffsetsRule: Rule<RecordsApi['findOffsets']> =
   (call, guard, name) => async (context, queries) => {
-    const denials = queries.map(({ topicId }) => {
-      const permission = onTopic('describe', { topicId })
+    const permissions = queries.map(({ topicId }) => onTopic('describe', { topicId }))
+    // A topic that stays unknown gets its own error below.
+    await guard.loadTopics(context, permissions)?.catch(() => {})
+    const denials = permissions.map((permission) => {
       return guard.allows(context, permission) ? undefined : guard.denial(context, name, permission)
     })
     const found = await call(

@@ -49,7 +49,7 @@ export function requires<Args extends unknown[], Result>(
       const permissions = needs(args)
       const missing = permissions.find((permission) => !guard.allows(context, permission))
       if (missing !== undefined) {
-        await guard.catchUp(missing)
+        await guard.catchUp(context, missing, permissions)
         guard.check(context, name, permissions)
       }
       return await call(context, ...args)
@@ -75,7 +75,7 @@ export function requiresCurrent<Args extends unknown[], Result>(
     async (context, ...args) => {
       guard.check(context, name, [])
       const permissions = needs(args)
-      await guard.refreshTiers(permissions)
+      await guard.refreshTiers(context, permissions)
       guard.check(context, name, permissions)
       return await call(context, ...args)
     }

@@ -41,7 +41,8 @@ function protectsCriticalTopics<Args extends unknown[], Result>(
           throw error
         })
       const topicIds = new Set(found?.partitions.map(({ topicId }) => topicId))
-      const critical = [...topicIds].filter((topicId) => guard.isCritical(topicId))
+      const isCritical = await Promise.all(Array.from(topicIds, (id) => guard.isCritical(id)))
+      const critical = [...topicIds].filter((_, i) => isCritical[i])
       const needs = critical.map((topicId) => onTopic('produce', { topicId }))
       return await requires<Args, Result>(() => needs)(call, guard, name)(context, ...args)
     }
@@ -77,6 +78,10 @@ export const TRANSACTION_RULES: Rules<TransactionsApi> = {
       onTransactionalId('describe', id),
     ])
     const found = await checked(call, guard, name)(context, id)
+    await guard.loadTopics(
+      context,
+      found.partitions.map(({ topicId }) => onTopic('describe', { topicId })),
+    )
     const partitions = found.partitions.filter(({ topicId }) =>
       guard.allows(context, onTopic('describe', { topicId })),
     )

@@ -21,6 +21,7 @@ function noTraffic(): Traffic {
 export interface MeteredTopic {
   readonly topic: { readonly name: string }
   readonly deleted: boolean
+  readonly isEvicted?: boolean
 }
 
 export class TrafficMeter {
@@ -52,7 +53,8 @@ export class TrafficMeter {
   }
 
   forgetDeleted(): void {
-    for (const topic of this.named.keys()) if (topic.deleted) this.named.delete(topic)
+    for (const topic of this.named.keys())
+      if (topic.deleted || topic.isEvicted === true) this.named.delete(topic)
   }
 
   private of(topic: MeteredTopic): Traffic {

@@ -20,6 +20,7 @@ import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
 import { isAlone } from '../maintenance/maintenance-scheduler.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { ScrubPacer } from '../repair/scrub-pacer.ts'
@@ -122,7 +123,7 @@ export class Compactor {
     )
     calls.register(IS_COMPACTING, (topicId) => this.job?.plan.topic.topicId === topicId)
     calls.register(REQUEST, (request) => this.onRequest(request))
-    for (const topicId of parts.metadata.state.topics.keys()) this.onTopicChanged(topicId)
+    for (const topicId of parts.metadata.localTopics().keys()) this.onTopicChanged(topicId)
   }
 
   onTopicChanged(topicId: TopicId): void {
@@ -146,7 +147,7 @@ export class Compactor {
   }
 
   private topic(topicId: TopicId): Topic | undefined {
-    return this.deps.metadata.state.topics.get(topicId)
+    return ifPresent(this.deps.metadata.topic(topicId))
   }
 
   private leads(topic: Topic, span: PartitionSpan): boolean {
@@ -229,7 +230,7 @@ export class Compactor {
         hasPendingWork(plan, requested) ||
         lagDeadline(plan.topic, plan.ranges, plan.now).dueInMs <= 0)
     let due = (isLeader ? this.plans(topic) : []).filter(isDue)
-    if (due.length > 0 && this.deps.metadata.state.topicsByName.has(TRANSACTIONS_TOPIC)) {
+    if (due.length > 0 && this.deps.metadata.topicNamed(TRANSACTIONS_TOPIC) !== 'absent') {
       const stableOffsets = await this.stableOffsets(due)
       const stable = this.plans(topic, { stableOffsets }).filter(isDue)
       due = stable.filter((plan) => partitionsOf(plan).every((each) => stableOffsets.has(each)))

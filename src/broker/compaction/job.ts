@@ -23,6 +23,7 @@ import type { BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import type { TransactionOutcomes } from '../forwarding/transaction-outcomes.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { committedEntries, endOf, hasTransactions } from '../read/committed.ts'
@@ -316,7 +317,7 @@ export class Job {
   /** Throws if the job can no longer commit. */
   private currentTopic(): Topic {
     const { pacer, metadata } = this.deps
-    const topic = metadata.state.topics.get(this.plan.topic.topicId)
+    const topic = ifPresent(metadata.topic(this.plan.topic.topicId))
     const isListed = topic?.compaction?.jobs.some((job) => job.generation === this.generation)
     if (pacer.stopped || topic === undefined || isListed !== true || !isCompacted(topic.policy)) {
       throw new EastGuardError('METADATA_CONFLICT', 'the job was cancelled')

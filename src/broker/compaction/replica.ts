@@ -6,6 +6,7 @@ import type { Entry } from '../../model/segment/entry.ts'
 import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import { isPastForcedEnd } from '../range/segment-sealer.ts'
 import type { ScrubPacer } from '../repair/scrub-pacer.ts'
@@ -39,7 +40,7 @@ export class CompactionReplica {
 
   async read({ key, partition, offset }: InputPosition): Promise<readonly Entry[]> {
     const { store, metadata } = this.context
-    const topic = metadata.state.topics.get(key.topicId)
+    const topic = ifPresent(metadata.topic(key.topicId))
     const range = topic && rangeByNumber(topic, key.range)
     const end = range && segmentByNumber(range, key.segment)?.endEntry
     const log = store.find(key)
@@ -75,7 +76,7 @@ export class CompactionReplica {
 
   private async create(key: SegmentKey): Promise<void> {
     const { store, metadata } = this.context
-    const topic = metadata.state.topics.get(key.topicId)
+    const topic = await metadata.load({ topicId: key.topicId })
     if (
       topic === undefined ||
       isObsolete(topic, key) ||

@@ -174,7 +174,7 @@ export class ControlPlane implements CoordinatorClient {
   private countOpen(brokers: number = Number.POSITIVE_INFINITY): number {
     const { metadata, nodeId } = this.options
     let count = 0
-    for (const { active, policy } of metadata.state.topics.values()) {
+    for (const { active, policy } of metadata.localTopics().values()) {
       if (policy.minInsyncReplicas > brokers) continue
       for (const { segments } of active) if (segments.at(-1)?.replicas.includes(nodeId)) count++
     }

@@ -22,6 +22,7 @@ import type { LeaseRequest, SegmentMessage, ShardAt } from '../../wire/peer/segm
 import { AdaptiveTicker } from '../common/adaptive-ticker.ts'
 import { timeoutCounter } from '../common/timeouts.ts'
 import { rangeId, SegmentLoad } from '../metadata/segment-load.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import { BrokerStatusTracker } from './broker-status-tracker.ts'
 import { EffectExecutor } from './effect-executor.ts'
 import { forceEnd } from './force-end.ts'
@@ -128,7 +129,7 @@ export class Coordinator {
     const common = {
       clock: ports.clock,
       timing,
-      topic: (topicId: TopicId): Topic | undefined => metadata.state.topics.get(topicId),
+      topic: (topicId: TopicId): Topic | undefined => ifPresent(metadata.topic(topicId)),
     }
     const forAny =
       (state: 'open' | 'sealed') =>
@@ -319,12 +320,11 @@ export class Coordinator {
   }
 
   private onMetadataChanged(changed: readonly TopicId[], shard: number): void {
-    const { topics } = this.options.metadata.state
     const led = this.ledOf(shard)
     if (led === undefined) return
     this.ticker.wake()
     for (const topicId of changed) {
-      const topic = topics.get(topicId)
+      const topic = ifPresent(this.options.metadata.topic(topicId))
       const old = led.onTopicChanged(topicId, topic, this.now)
       const before = old?.policy === topic?.policy ? old : undefined
       this.ranges.onTopicChanged(topicId)
@@ -417,7 +417,7 @@ export class Coordinator {
 
   /** The number of the range's open segment. */
   private openSegment({ topicId, range }: SegmentKey): number | undefined {
-    const topic = this.options.metadata.state.topics.get(topicId)
+    const topic = ifPresent(this.options.metadata.topic(topicId))
     const found = topic?.active.find((other) => other.range === range)
     return found?.segments.at(-1)?.segment
   }

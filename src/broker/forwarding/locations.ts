@@ -1,6 +1,5 @@
 // Where a partition is stored, according to this broker's metadata.
 
-import { EastGuardError } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 
@@ -9,11 +8,9 @@ export interface PartitionRef {
   readonly partition: number
 }
 
-/** The replicas of the open segment, leader first. Throws UNKNOWN_TOPIC after a deletion. */
+/** The replicas of the open segment, leader first. Throws like `TopicRuntime.use`. */
 export function openReplicas({ runtime, partition }: PartitionRef): readonly NodeId[] {
-  if (runtime.deleted) {
-    throw new EastGuardError('UNKNOWN_TOPIC', `the topic ${runtime.topic.name} was deleted`)
-  }
+  runtime.use()
   return runtime.openSegment(partition)?.replicas ?? []
 }
 

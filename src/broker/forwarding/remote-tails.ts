@@ -34,7 +34,9 @@ export class RemoteTails {
     const listeners = this.polls.get(key) ?? new Set()
     if (!this.polls.has(key)) {
       this.polls.set(key, listeners)
+      ref.runtime.remotePolls++
       void this.poll(ref, offset).then((end) => {
+        ref.runtime.remotePolls--
         this.polls.delete(key)
         for (const notify of listeners) notify(end)
       })
@@ -49,9 +51,10 @@ export class RemoteTails {
     const earliest = router.clock.monotonic() + RETRY_MS
     const { partition, isolation } = ref
     const position = { topicId: ref.runtime.topic.topicId, partition, offset, isolation }
-    const node = ref.runtime.deleted
-      ? undefined
-      : openReplicas(ref).find((other) => !router.isSkipped(other))
+    const node =
+      ref.runtime.deleted || ref.runtime.isEvicted
+        ? undefined
+        : openReplicas(ref).find((other) => !router.isSkipped(other))
     if (node !== undefined) {
       try {
         const end = await router.calls.call(node, WAIT, position, POLL_TIMEOUT_MS)

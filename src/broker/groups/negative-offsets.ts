@@ -2,18 +2,22 @@
 // kafkajs commits -2 for the log start and -1 for its end. Such a commit is stored one lower, so
 // that it differs from NO_OFFSET. Only Kafka clients get it back.
 
-import { featureLevel } from '../../core/metadata/features.ts'
-import type { MetadataView } from '../../core/metadata/types.ts'
+import type { Topic } from '../../core/metadata/types.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import { NO_OFFSET, NOT_STARTED, type OffsetCommit } from '../../model/group/offsets.ts'
+import { type TopicId } from '../../model/ids.ts'
 
 const KAFKA_EARLIEST = -2
 
 /** Below feature level 2, a broker of release 0.1.0 could hand the value to a native member. */
-export function fromKafka<T extends OffsetCommit>(commit: T, state: MetadataView): T {
+export function fromKafka<T extends OffsetCommit>(
+  commit: T,
+  topics: ReadonlyMap<TopicId, Topic>,
+  featureLevel: number,
+): T {
   if (commit.offset >= 0) return commit
   const stored = { ...commit, offset: Math.max(commit.offset - 1, Number.MIN_SAFE_INTEGER) }
-  return featureLevel(state) >= FEATURE_LEVEL_2 ? stored : forNative(stored, state)
+  return featureLevel >= FEATURE_LEVEL_2 ? stored : forNative(stored, topics)
 }
 
 export function forKafka<T extends OffsetCommit>(stored: T): T {
@@ -21,7 +25,10 @@ export function forKafka<T extends OffsetCommit>(stored: T): T {
 }
 
 /** -2 becomes the log start. Any other negative offset leaves the start to the consumer's `from`. */
-export function forNative<T extends OffsetCommit>(stored: T, { topics }: MetadataView): T {
+export function forNative<T extends OffsetCommit>(
+  stored: T,
+  topics: ReadonlyMap<TopicId, Topic>,
+): T {
   if (stored.offset >= NO_OFFSET) return stored
   if (forKafka(stored).offset !== KAFKA_EARLIEST)
     return { ...stored, offset: NO_OFFSET, metadata: NOT_STARTED }

@@ -43,6 +43,7 @@ import type { TopicId } from '../../model/ids.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import { groupPartition, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { topicsInUse } from './kafka/record.ts'
 import { forNative, fromKafka } from './negative-offsets.ts'
@@ -80,7 +81,7 @@ export class OffsetCoordinator {
   }
 
   async claim(request: ByUser<ClaimRequest>): Promise<ClaimResult> {
-    await this.checkPartitions(request.partitions)
+    const topics = await this.checkPartitions(request.partitions)
     if (hasOnlyResets(await this.load(request.group))) await this.markUnread(request)
     // Reading first would miss a commit of the previous owner that lands before the claim.
     await this.append({ ...request, type: 'claim' })
@@ -88,7 +89,7 @@ export class OffsetCoordinator {
       if (state === undefined) throw unknownGroup(request.group)
       checkStable(request, store.unstable(request.group))
       const offsets = request.partitions.map((claimed) =>
-        forNative(withoutEpoch(positionOf(state, claimed)), this.deps.metadata.state),
+        forNative(withoutEpoch(positionOf(state, claimed)), topics),
       )
       return { incarnation: state.header.incarnation, offsets }
     })
@@ -129,11 +130,12 @@ export class OffsetCoordinator {
   }
 
   /** Marks the partitions that a topic's first reset omits, so that `from` still applies to them. */
-  private leftOut(group: string, offsets: readonly OffsetCommit[]): Promise<OffsetCommit[]> {
-    return this.read(group, (state) => {
+  private async leftOut(group: string, offsets: readonly OffsetCommit[]): Promise<OffsetCommit[]> {
+    const topics = await this.topicsOf(offsets)
+    return await this.read(group, (state) => {
       const requested = new Set(offsets.map(positionKey))
       return [...unreadTopics(state, offsets)].flatMap((topicId) => {
-        const count = this.deps.metadata.state.topics.get(topicId)?.policy.partitions ?? 0
+        const count = topics.get(topicId)?.policy.partitions ?? 0
         if (count > GROUP_PARTITIONS_MAX) return []
         return Array.from({ length: count }, (_, partition) => ({ topicId, partition }))
           .filter((id) => !requested.has(positionKey(id)))
@@ -222,10 +224,8 @@ export class OffsetCoordinator {
   /** The result of `fetch` for anyone but a Kafka client. Works on any broker. */
   async nativeView(found: GroupOffsets): Promise<GroupOffsets> {
     const negative = found.offsets.filter(({ offset }) => offset < NO_OFFSET)
-    await this.topicsOf(negative)
-    const offsets = found.offsets.map((each) =>
-      forNative(withoutLeaderEpoch(each), this.deps.metadata.state),
-    )
+    const topics = await this.topicsOf(negative)
+    const offsets = found.offsets.map((each) => forNative(withoutLeaderEpoch(each), topics))
     return { ...found, offsets: offsets.filter(({ offset }) => offset !== NO_OFFSET) }
   }
 
@@ -273,7 +273,7 @@ export class OffsetCoordinator {
 
   /** A native member claims its partitions, which gives them a position before any commit. */
   async readersIn(partition: number, topicId: TopicId): Promise<readonly GroupState[]> {
-    const name = this.deps.metadata.state.topics.get(topicId)?.name
+    const name = (await this.deps.metadata.load({ topicId }))?.name
     return (await this.groupsIn(partition)).filter(({ header, positions }) => {
       if (isProducerGroup(header.group)) return false
       for (const position of positions.values()) if (position.topicId === topicId) return true
@@ -298,17 +298,27 @@ export class OffsetCoordinator {
     })
   }
 
-  /** The topics by id, after catching up on any that lack one of these partitions locally. */
+  /**
+   * The topics by id, after catching up on any that lack one of these partitions locally. One that
+   * is left out was deleted. Rejects with METADATA_UNAVAILABLE.
+   */
   async topicsOf(partitions: readonly TopicPartition[]): Promise<ReadonlyMap<TopicId, Topic>> {
     const { metadata } = this.deps
+    const topics = new Map<TopicId, Topic>()
     const missing = new Set<TopicId>()
     for (const { topicId, partition } of partitions) {
-      const count = metadata.state.topics.get(topicId)?.policy.partitions ?? 0
-      if (partition >= count) missing.add(topicId)
+      if (missing.has(topicId)) continue
+      const topic = topics.get(topicId) ?? ifPresent(metadata.watch({ topicId }))
+      if (topic === undefined || partition >= topic.policy.partitions) missing.add(topicId)
+      else topics.set(topicId, topic)
     }
-    const onePerShard = new Map([...missing].map((id) => [metadata.shardOf(id), id]))
-    await Promise.all([...onePerShard.values()].map((topicId) => metadata.readBarrier({ topicId })))
-    return metadata.state.topics
+    const lookups = Array.from(missing, async (topicId) => {
+      const topic = await metadata.readBarrier({ topicId })
+      if (topic === undefined) topics.delete(topicId)
+      else topics.set(topicId, topic)
+    })
+    await Promise.all(lookups)
+    return topics
   }
 
   private async inactiveVersion(group: string): Promise<number> {
@@ -335,19 +345,18 @@ export class OffsetCoordinator {
     offsets: readonly T[],
     sender: Sender,
   ): Promise<readonly T[]> {
-    await this.checkOffsets(offsets, sender === 'kafka' ? -Infinity : NO_OFFSET)
+    const topics = await this.checkOffsets(offsets, sender === 'kafka' ? -Infinity : NO_OFFSET)
     if (sender === 'native') return offsets
-    const { state } = this.deps.metadata
-    const storesEpochs = featureLevel(state) >= FEATURE_LEVEL_2
+    const level = featureLevel(this.deps.metadata.state)
     return offsets.map((commit) =>
-      fromKafka(storesEpochs ? commit : withoutLeaderEpoch(commit), state),
+      fromKafka(level >= FEATURE_LEVEL_2 ? commit : withoutLeaderEpoch(commit), topics, level),
     )
   }
 
   private async checkOffsets(
     offsets: readonly OffsetCommit[],
     least: number = NO_OFFSET,
-  ): Promise<void> {
+  ): Promise<ReadonlyMap<TopicId, Topic>> {
     for (const { offset, metadata } of offsets) {
       if (!Number.isSafeInteger(offset) || offset < least) {
         throw new EastGuardError('INVALID_ARGUMENT', `${offset} is not a valid offset`)
@@ -355,11 +364,13 @@ export class OffsetCoordinator {
       if (metadata !== '')
         checkSize('commit metadata', utf8(metadata).length, COMMIT_METADATA_BYTES_MAX)
     }
-    await this.checkPartitions(offsets)
+    return await this.checkPartitions(offsets)
   }
 
-  /** Rejects with UNKNOWN_TOPIC or UNKNOWN_PARTITION. */
-  async checkPartitions(partitions: readonly TopicPartition[]): Promise<void> {
+  /** Returns the partitions' topics. Rejects with UNKNOWN_TOPIC or UNKNOWN_PARTITION. */
+  async checkPartitions(
+    partitions: readonly TopicPartition[],
+  ): Promise<ReadonlyMap<TopicId, Topic>> {
     const topics = await this.topicsOf(partitions)
     for (const { topicId, partition } of partitions) {
       const topic = topics.get(topicId)
@@ -373,6 +384,7 @@ export class OffsetCoordinator {
         throw new EastGuardError('UNKNOWN_PARTITION', message, { detail })
       }
     }
+    return topics
   }
 }
 

@@ -23,6 +23,7 @@ import { SYSTEM_POLICY } from '../../model/topic/system-policy.ts'
 import type { TransactionalProducer } from '../../model/transaction/types.ts'
 import { ACKS_ALL, type ProduceSink } from '../common/sinks.ts'
 import { requireFeatureLevel } from '../metadata/feature-level.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { RangeLeader } from '../range/leader.ts'
 import { sectionTypesOf } from '../range/section-types.ts'
@@ -203,7 +204,7 @@ export class SystemTopics {
   }
 
   private known(name: string): Topic | undefined {
-    return this.context.metadata.state.topicsByName.get(name)
+    return ifPresent(this.context.metadata.topicNamed(name))
   }
 
   private localLeader(topic: Topic, partition: number): RangeLeader {

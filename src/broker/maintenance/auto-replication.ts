@@ -3,11 +3,12 @@
 
 import { openOf } from '../../core/metadata/lookup.ts'
 import type { PolicyChanges } from '../../core/metadata/policy-codec.ts'
-import type { MetadataView, Topic } from '../../core/metadata/types.ts'
+import type { ClusterView, Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { minInsyncDefault } from '../../model/topic/policy.ts'
 import type { BrokerOptions } from '../common/options.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 
 export class AutoReplication {
@@ -28,10 +29,10 @@ export class AutoReplication {
   *due(): Generator<readonly [Topic, PolicyChanges]> {
     const { metadata, unchecked } = this
     const roles = Array.from(metadata.state.nodes.values(), ({ role }) => role).join()
-    if (roles !== this.roles) for (const id of metadata.state.topics.keys()) unchecked.add(id)
+    if (roles !== this.roles) for (const id of metadata.localTopics().keys()) unchecked.add(id)
     this.roles = roles
     for (const topicId of unchecked) {
-      const topic = metadata.state.topics.get(topicId)
+      const topic = ifPresent(metadata.topic(topicId))
       const isAuto = topic && (isSystemTopic(topic.name) || topic.policy.replicationMode === 'auto')
       const changes = isAuto && replicationChange(topic, metadata.state.nodes, this.options)
       if (changes) yield [topic, changes]
@@ -43,7 +44,7 @@ export class AutoReplication {
 /** The next change that fits the cluster's size, if any. A broker that is down still counts. */
 function replicationChange(
   { policy, active }: Topic,
-  nodes: MetadataView['nodes'],
+  nodes: ClusterView['nodes'],
   options: Pick<BrokerOptions, 'defaultPolicy' | 'defaultReplicationFactor'>,
 ): PolicyChanges | undefined {
   const replicaSets = active.map((range) => openOf(range)?.replicas ?? [])

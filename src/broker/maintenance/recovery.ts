@@ -9,6 +9,7 @@ import type { TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { BrokerPorts } from '../common/options.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 
 /** Concurrent seals share a WAL sync. After a fail-over, every open segment needs one. */
@@ -28,12 +29,11 @@ export async function finishDeletions(
   const { store, metadata, ports } = deps
   const dropped: SegmentKey[] = []
   for (const key of store.keys()) {
-    const topic = metadata.state.topics.get(key.topicId)
+    const topic = ifPresent(metadata.topic(key.topicId))
     if (topic !== undefined && includes(key.topicId) && isObsolete(topic, key)) dropped.push(key)
   }
   for (const topicId of await store.topics()) {
-    if (metadata.state.topics.has(topicId) || metadata.isDeferred(topicId) || !includes(topicId))
-      continue
+    if (metadata.topic(topicId) !== 'absent' || !includes(topicId)) continue
     ports.log.info('finishing the deletion of a topic', { topicId })
     await store.dropTopic(topicId)
   }
@@ -48,7 +48,7 @@ export async function finishDeletions(
 export async function settleRecovered(
   deps: RecoveryDeps,
   onProgress: (done: number, of: number) => void = () => {},
-  topics: ReadonlyMap<TopicId, Topic> = deps.metadata.state.topics,
+  topics: ReadonlyMap<TopicId, Topic> = deps.metadata.localTopics(),
 ): Promise<void> {
   const keys = deps.store.keys()
   await forEachConcurrently(keys, CONCURRENT_SEALS, async (key, done) => {

@@ -14,6 +14,7 @@ import { storageNumber } from '../../model/segment/key.ts'
 import { overlap } from '../../model/topic/compaction.ts'
 import { retentionLimits, type TopicPolicy } from '../../model/topic/policy.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import { relatives, type SegmentTimes, segmentTimes } from './segment-times.ts'
@@ -134,11 +135,11 @@ async function guardedDrop(
   // Older brokers cannot apply that condition. Instead, end the jobs that could commit before the
   // drop, and check the condition here.
   await metadata.readBarrier({ topicId })
-  for (const job of metadata.state.topics.get(topicId)?.compaction?.jobs ?? []) {
+  for (const job of ifPresent(metadata.topic(topicId))?.compaction?.jobs ?? []) {
     if (!overlap(job, range)) continue
     await metadata.propose({ kind: 'AbortCompaction', topicId, generation: job.generation })
   }
-  const fresh = metadata.state.topics.get(topicId)
+  const fresh = ifPresent(metadata.topic(topicId))
   if (fresh === undefined || fresh.compaction?.jobs.some((job) => overlap(job, range)))
     return undefined
   const current = basisOf(fresh.policy, rangeByNumber(fresh, range.range), belowSegment)

@@ -14,6 +14,7 @@ import type { TopicId } from '../../model/ids.ts'
 import { keyText, type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { DiskError } from '../../ports/disk.ts'
 import { changedSegments, rangeChanges } from '../metadata/changed-segments.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 
 type CollectorDeps = Pick<RangeContext, 'log' | 'metadata' | 'nodeId' | 'staged' | 'store'>
@@ -46,10 +47,10 @@ export class StorageGarbageCollector {
     const { states, tails, ranges } = await this.context.store.staged()
     for (const { key, token } of states) addStaged(this.states, key, token)
     for (const { key, token } of tails) addStaged(this.tails, key, token)
-    for (const topic of this.context.metadata.state.topics.values())
+    for (const topic of this.context.metadata.localTopics().values())
       this.onTopicChanged(topic, undefined)
     for (const { topicId, range } of ranges) {
-      const topic = this.context.metadata.state.topics.get(topicId)
+      const topic = ifPresent(this.context.metadata.topic(topicId))
       if (topic !== undefined) this.removeRangeIfDropped(topic, range)
     }
   }
@@ -60,8 +61,9 @@ export class StorageGarbageCollector {
     // The child of a split or merge has no tail.
     if (parentOfToken(token) === undefined)
       addStaged(this.tails, { ...key, segment: key.segment - 1 }, token)
-    const topic = this.context.metadata.state.topics.get(key.topicId)
-    if (topic === undefined) return this.onTopicDeleted(key.topicId)
+    const topic = this.context.metadata.topic(key.topicId)
+    if (topic === 'unknown') return
+    if (topic === 'absent') return this.onTopicDeleted(key.topicId)
     const needed = neededState(topic, key.range)
     const committed = needed !== undefined && needed.segment >= key.segment
     if (!committed && !isResizeOver(topic, token)) return
@@ -187,7 +189,7 @@ export class StorageGarbageCollector {
       this.retryTopics.add(topicId)
       return
     }
-    const topic = metadata.state.topics.get(topicId)
+    const topic = ifPresent(metadata.topic(topicId))
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
     if (segment === undefined || !this.isReassigned(segment)) return

@@ -10,6 +10,7 @@ import type { WallClocks } from '../common/wall-clocks.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
 import { expireOffsets, expiryCheckMs } from '../groups/offset-expiry.ts'
 import type { SystemTopics } from '../groups/system-topics.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { AutoReplication } from './auto-replication.ts'
 import { isAlone } from './maintenance-scheduler.ts'
@@ -65,7 +66,7 @@ export class SystemMaintenance {
   private async repairSystemTopics(): Promise<void> {
     const { metadata, ports } = this.deps
     for (const name of [OFFSETS_TOPIC, ASSIGNMENTS_TOPIC]) {
-      const topic = metadata.state.topicsByName.get(name)
+      const topic = ifPresent(metadata.topicNamed(name))
       const changes = topic && systemPolicyRepair(name, topic.policy)
       if (topic === undefined || changes === undefined) continue
       const { ok } = await metadata.propose({ kind: 'AlterTopic', topicId: topic.topicId, changes })

@@ -1,18 +1,18 @@
-import type { MetadataView } from '../../core/metadata/types.ts'
-import type { NodeId } from '../../model/ids.ts'
+import type { Topic } from '../../core/metadata/types.ts'
+import type { NodeId, TopicId } from '../../model/ids.ts'
 import { storageNumber } from '../../model/segment/key.ts'
 import type { Catalog, CatalogSegment } from '../../storage/types.ts'
 
 /** The log store's view of the metadata: the segments assigned to `node`. */
-export function catalogOf(state: MetadataView, node: NodeId): Catalog {
+export function catalogOf(topics: ReadonlyMap<TopicId, Topic>, node: NodeId): Catalog {
   return {
-    topicName: (topicId) => state.topics.get(topicId)?.name,
-    segments: () => segmentsOf(state, node),
+    topicName: (topicId) => topics.get(topicId)?.name,
+    segments: () => segmentsOf(topics.values(), node),
   }
 }
 
-function* segmentsOf(state: MetadataView, node: NodeId): Generator<CatalogSegment> {
-  for (const { topicId, ranges } of state.topics.values()) {
+function* segmentsOf(topics: Iterable<Topic>, node: NodeId): Generator<CatalogSegment> {
+  for (const { topicId, ranges } of topics) {
     for (const { range, segments } of ranges) {
       for (const segment of segments) {
         const { endEntry, replicas } = segment

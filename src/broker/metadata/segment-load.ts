@@ -2,12 +2,13 @@
 // A planned roll reserves its replicas, so that concurrent rolls do not all choose one broker.
 
 import { openOf } from '../../core/metadata/lookup.ts'
-import type { MetadataView, Segment, Topic } from '../../core/metadata/types.ts'
+import type { Segment, Topic } from '../../core/metadata/types.ts'
 import { LoadTable } from '../../core/placement/load-table.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { rangeChanges } from './changed-segments.ts'
+import { ifPresent } from './topic-lookup.ts'
 import type { MetadataLog } from './types.ts'
 
 /** A reservation ends after this long if its roll has neither committed nor been cancelled. */
@@ -29,15 +30,15 @@ export function rangeId({ topicId, range }: Pick<SegmentKey, 'topicId' | 'range'
 
 export class SegmentLoad {
   readonly table: LoadTable = new LoadTable()
-  private readonly state: MetadataView
+  private readonly metadata: MetadataLog
   private readonly open = new Map<string, OpenReplicas>()
   /** The version of each topic that the table includes. */
   private readonly topics = new Map<TopicId, Topic>()
   private readonly reservedMs = new Map<string, number>()
 
   constructor(metadata: MetadataLog) {
-    this.state = metadata.state
-    for (const topicId of this.state.topics.keys()) this.onTopicChanged(topicId)
+    this.metadata = metadata
+    for (const topicId of metadata.localTopics().keys()) this.onTopicChanged(topicId)
     metadata.onChange((changed) => {
       for (const topicId of changed) this.onTopicChanged(topicId)
     })
@@ -82,7 +83,7 @@ export class SegmentLoad {
   }
 
   private onTopicChanged(topicId: TopicId): void {
-    const topic = this.state.topics.get(topicId)
+    const topic = ifPresent(this.metadata.topic(topicId))
     const old = this.topics.get(topicId)
     if (topic === undefined) this.topics.delete(topicId)
     else this.topics.set(topicId, topic)

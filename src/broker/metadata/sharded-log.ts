@@ -4,7 +4,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { decodeCommand, encodeCommand, requirementOf } from '../../core/metadata/command-codec.ts'
 import type { Command, CommandKind, ResultOf } from '../../core/metadata/commands.ts'
-import type { MetadataView, Topic } from '../../core/metadata/types.ts'
+import type { ClusterView, Topic } from '../../core/metadata/types.ts'
 import { CLUSTER_SHARD, shardOfName, shardOfTopic } from '../../model/cluster/shards.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { Log } from '../../ports/log.ts'
@@ -14,7 +14,8 @@ import { unavailable } from './shards/proposals.ts'
 import type { ShardStateMachine } from './shards/shard-state-machine.ts'
 import { Shards } from './shards/shards.ts'
 import type { ShardsOptions } from './shards/types.ts'
-import type { MetadataListener, MetadataLog, TopicRef } from './types.ts'
+import { ifPresent, type TopicLookup, type TopicRef } from './topic-lookup.ts'
+import type { MetadataListener, MetadataLog } from './types.ts'
 
 export type ShardedLogOptions = Omit<ShardsOptions, 'isGrowing'>
 
@@ -35,7 +36,7 @@ export function openShardedLog(options: ShardedLogOptions): ShardedLog {
 
 export class ShardedLog implements MetadataLog {
   readonly shards: Shards
-  readonly state: MetadataView
+  readonly state: ClusterView
   /**
    * Shards that have not caught up since this broker started. Their local state may be older than
    * the data on disk, so their topics are left out of `state` until `activate`.
@@ -50,15 +51,12 @@ export class ShardedLog implements MetadataLog {
   constructor(options: ShardedLogOptions) {
     this.journal = options.journal
     this.log = options.ports.log
-    const { topics, topicsByName } = this
     const shards = new Shards(
       { ...options, isGrowing: (bytes) => GROWING.has(decodeCommand(bytes).kind) },
       (stateMachine, changed) => this.onShardChanged(stateMachine, changed),
     )
     this.shards = shards
     this.state = {
-      topics,
-      topicsByName,
       get nextProducerId() {
         return shards.stateMachineOf(CLUSTER_SHARD).state.nextProducerId
       },
@@ -96,16 +94,50 @@ export class ShardedLog implements MetadataLog {
     return CLUSTER_SHARD
   }
 
-  readBarrier({ name, topicId }: TopicRef): Promise<void> {
-    const { count } = this.shards
-    const shard = name !== undefined ? shardOfName(name, count) : shardOfTopic(topicId, count)
-    return this.deferred.has(shard)
-      ? Promise.reject(deferredShard(shard))
-      : this.shards.readBarrier(shard)
+  topic(topicId: TopicId): TopicLookup {
+    return this.topics.get(topicId) ?? this.missing({ topicId })
   }
 
-  isDeferred(topicId: TopicId): boolean {
-    return this.deferred.size > 0 && this.deferred.has(this.shardOf(topicId))
+  topicNamed(name: string): TopicLookup {
+    return this.topicsByName.get(name) ?? this.missing({ name })
+  }
+
+  private missing(ref: TopicRef): 'absent' | 'unknown' {
+    return this.deferred.size > 0 && this.deferred.has(this.shardOfRef(ref)) ? 'unknown' : 'absent'
+  }
+
+  localTopics(): ReadonlyMap<TopicId, Topic> {
+    return this.topics
+  }
+
+  watch(ref: TopicRef): TopicLookup {
+    return ref.name === undefined ? this.topic(ref.topicId) : this.topicNamed(ref.name)
+  }
+
+  async load(ref: TopicRef): Promise<Topic | undefined> {
+    const found = this.watch(ref)
+    if (found === 'unknown') throw deferredShard(this.shardOfRef(ref))
+    return ifPresent(found)
+  }
+
+  async whileKnown<T>(ref: TopicRef, work: () => Promise<T>): Promise<T> {
+    if (this.watch(ref) === 'unknown') await this.load(ref)
+    return await work()
+  }
+
+  async readBarrier(ref: TopicRef): Promise<Topic | undefined> {
+    const shard = this.shardOfRef(ref)
+    if (this.deferred.has(shard)) throw deferredShard(shard)
+    await this.shards.readBarrier(shard)
+    return ifPresent(this.watch(ref))
+  }
+
+  private shardOfRef({ name, topicId }: TopicRef): number {
+    return name !== undefined ? shardOfName(name, this.shards.count) : this.shardOf(topicId)
+  }
+
+  isComplete(shard: number): boolean {
+    return !this.deferred.has(shard)
   }
 
   shardOf(topicId: TopicId): number {

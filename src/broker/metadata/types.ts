@@ -1,20 +1,30 @@
 // Interface of the metadata log: propose, read and subscribe. It hides the Raft shards.
 
 import type { Command, ResultOf } from '../../core/metadata/commands.ts'
-import type { MetadataView } from '../../core/metadata/types.ts'
+import type { ClusterView, Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
+import type { TopicLookup, TopicRef } from './topic-lookup.ts'
 
 /** Called after a command was applied, before its proposer is answered. Must not throw. */
 export type MetadataListener = (changed: readonly TopicId[], shard: number) => void
 
-/** A topic by name, or by id. */
-export type TopicRef =
-  | { readonly name: string; readonly topicId?: undefined }
-  | { readonly topicId: TopicId; readonly name?: undefined }
-
 export interface MetadataLog {
-  /** Everything applied so far. Values in it are immutable; the maps change with every command. */
-  readonly state: MetadataView
+  /** The brokers, users and feature level. Values are immutable; the maps change in place. */
+  readonly state: ClusterView
+  /** A local lookup, which may be stale. A topic with a segment or files here is never unknown. */
+  topic(topicId: TopicId): TopicLookup
+  topicNamed(name: string): TopicLookup
+  /** The topics that this broker has. They include all that it holds, but not all that exist. */
+  localTopics(): ReadonlyMap<TopicId, Topic>
+  /** A lookup for a client. It keeps the topic known for a while, or starts to fetch it. */
+  watch(ref: TopicRef): TopicLookup
+  /**
+   * Like `watch`, but waits while the topic is unknown. Undefined means absent. Rejects with
+   * METADATA_UNAVAILABLE or TOO_MANY_REQUESTS.
+   */
+  load(ref: TopicRef): Promise<Topic | undefined>
+  /** Runs `work` once the topic is known, and keeps it known until then. Rejects like `load`. */
+  whileKnown<T>(ref: TopicRef, work: () => Promise<T>): Promise<T>
   /**
    * Resolves with the command's result once it is committed and applied. With `term`, it can only
    * be appended in that Raft term. Rejects with METADATA_UNAVAILABLE (not accepted), TIMEOUT
@@ -23,16 +33,16 @@ export interface MetadataLog {
    */
   propose<C extends Command>(command: C, term?: number): Promise<ResultOf<C['kind']>>
   /**
-   * Resolves when `state` includes every change to the topic acknowledged by any broker before this
-   * call. Rejects with METADATA_UNAVAILABLE on timeout.
+   * Like `load`, but includes every change to the topic that any broker acknowledged before this
+   * call. Only this proves that a topic was deleted.
    */
-  readBarrier(topic: TopicRef): Promise<void>
-  /** The topic's shard has had no quorum since start-up, so `state` cannot say if it exists. */
-  isDeferred(topicId: TopicId): boolean
+  readBarrier(ref: TopicRef): Promise<Topic | undefined>
+  /** Whether `localTopics` has all topics of the shard. True for a shard that this broker leads. */
+  isComplete(shard: number): boolean
   shardOf(topicId: TopicId): number
   /** The index up to which a shard's log is applied here. */
   appliedOf(shard: number): number
-  /** Returns an unsubscribe function. A changed topic missing from `state` was deleted. */
+  /** Returns an unsubscribe function. A changed topic that is absent was deleted. */
   onChange(listener: MetadataListener): () => void
   /** Waits briefly for pending proposals, then closes. */
   close(): Promise<void>

@@ -1,10 +1,9 @@
 // Builds this broker's view of the cluster: brokers, metadata shards and range health.
 
-import type { MetadataView } from '../../core/metadata/types.ts'
+import type { ClusterView } from '../../core/metadata/types.ts'
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { RedirectBroker } from '../../model/topic/redirect.ts'
-import { userTopicCount } from '../../model/topic/system-topics.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
 import type { BrokerOptions, PeerInfo } from '../common/options.ts'
 import { eligibleLocations } from '../coordinator/placement/new-ranges.ts'
@@ -34,7 +33,7 @@ const UNSEEN: Known = {
 
 export function describeCluster(
   options: BrokerOptions,
-  state: MetadataView,
+  state: ClusterView,
   totals: TopicTotals,
   space: DiskSpace,
   alerts: readonly RangeAlert[] = [],
@@ -43,7 +42,6 @@ export function describeCluster(
 ): DescribeClusterResponse {
   return {
     clusterId: options.clusterId,
-    topics: userTopicCount(state.topicsByName),
     shards: shards.total,
     shardsLed: shards.led,
     ...totals.read(livenessOf(options, state), alerts),
@@ -59,7 +57,7 @@ export function localDamageAlerts({ broken }: Pick<ReplicaIndex, 'broken'>): rea
   }))
 }
 
-function livenessOf(options: BrokerOptions, { nodes }: MetadataView): Liveness {
+function livenessOf(options: BrokerOptions, { nodes }: ClusterView): Liveness {
   const peers = options.others().filter(({ state }) => state === 'alive' || state === 'suspect')
   const alive = new Set([options.nodeId, ...peers.map(({ nodeId }) => nodeId)])
   return { alive, usable: eligibleLocations(options, nodes).length }
@@ -67,7 +65,7 @@ function livenessOf(options: BrokerOptions, { nodes }: MetadataView): Liveness {
 
 function describeBrokers(
   options: BrokerOptions,
-  { nodes }: MetadataView,
+  { nodes }: ClusterView,
   shards: ShardCounts,
   space: DiskSpace,
   diskFull: (node: NodeId) => boolean,
@@ -115,7 +113,7 @@ export function countShards(options: BrokerOptions): ShardCounts {
 
 function knownBrokers(
   options: BrokerOptions,
-  nodes: MetadataView['nodes'],
+  nodes: ClusterView['nodes'],
 ): ReadonlyMap<NodeId, Known> {
   const { nodeId, displayName, advertised: client, hostLabel, rackLabel } = options
   const known = new Map<NodeId, Known>()
@@ -142,6 +140,6 @@ export function reachable(
 }
 
 /** A stopped broker is still listed until an operator removes it, because it still holds shards. */
-function isDown({ nodeId, state }: PeerInfo, nodes: MetadataView['nodes']): boolean {
+function isDown({ nodeId, state }: PeerInfo, nodes: ClusterView['nodes']): boolean {
   return state === 'left' && (nodes.get(nodeId)?.role ?? 'removed') === 'removed'
 }

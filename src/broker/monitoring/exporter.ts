@@ -26,6 +26,7 @@ export function exportMetrics(metrics: Metrics, monitor: Monitor, showNames: boo
 
 function exportHealth(metrics: Metrics, monitor: Monitor): void {
   const { cluster } = monitor
+  metrics.gauge('eastguard_topics', 'Topics', () => cluster().topics)
   metrics.gauge(
     'eastguard_ranges_under_replicated',
     'Ranges of the cluster with too few live replicas',

@@ -6,9 +6,9 @@ import { NO_OFFSET } from '../../model/group/offsets.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { RecordsApi } from '../api/records.ts'
 import { type RequestContext, requestContext } from '../api/request-context.ts'
+import { toEastGuardError } from '../common/errors.ts'
 import { forNative } from '../groups/negative-offsets.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
-import type { MetadataLog } from '../metadata/types.ts'
 import { Trend } from './trend.ts'
 
 /** A round starts no further group after this many partitions; the next round continues. */
@@ -23,8 +23,7 @@ export interface GroupLag {
 
 interface Dependencies {
   readonly clock: Clock
-  readonly metadata: MetadataLog
-  readonly offsets: Pick<OffsetCoordinator, 'localGroups'>
+  readonly offsets: Pick<OffsetCoordinator, 'localGroups' | 'topicsOf'>
   readonly records: Pick<RecordsApi, 'findOffsets'>
   readonly isStopped: () => boolean
 }
@@ -60,10 +59,13 @@ export class GroupLagMeter {
 
   /** Undefined if a partition is unavailable, because a partial sum would look like progress. */
   private async lagOf({ positions }: GroupState): Promise<number | undefined> {
-    const { metadata, records } = this.deps
-    const committed = [...positions.values()]
-      .map((each) => forNative(each, metadata.state))
-      .filter(({ topicId, offset }) => offset !== NO_OFFSET && metadata.state.topics.has(topicId))
+    const { offsets, records } = this.deps
+    const all = [...positions.values()]
+    const topics = await offsets.topicsOf(all).catch(toEastGuardError)
+    if (topics instanceof EastGuardError) return undefined
+    const committed = all
+      .map((each) => forNative(each, topics))
+      .filter(({ topicId, offset }) => offset !== NO_OFFSET && topics.has(topicId))
     let lag = 0
     while (committed.length > 0) {
       const chunk = committed.splice(-CONCURRENT_LOOKUPS)

@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../ports/clock.ts'
 import type { LogStore } from '../../storage/types.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 
 /** A scan visits every segment, so a broker with more segments does it less often. */
@@ -25,7 +26,7 @@ export function storageStateOf(
     const bytesByTopic = new Map<string, number>()
     let damaged = 0
     for (const key of keys) {
-      const name = metadata.state.topics.get(key.topicId)?.name
+      const name = ifPresent(metadata.topic(key.topicId))?.name
       const log = store.find(key)
       if (name === undefined || log === undefined) continue
       bytesByTopic.set(name, (bytesByTopic.get(name) ?? 0) + log.bytes)

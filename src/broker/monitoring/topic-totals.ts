@@ -2,7 +2,7 @@
 // that changed since the last read and, if it is given a new list of alerts, those with an alert.
 // All topics are examined again only after a broker's liveness or role has changed.
 
-import type { MetadataView, Topic } from '../../core/metadata/types.ts'
+import type { Topic } from '../../core/metadata/types.ts'
 import { segmentsHeld } from '../../model/cluster/segments-held.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { RangeIssue } from '../../model/topic/metadata.ts'
@@ -14,7 +14,8 @@ import { issuesOf, type Liveness } from './health.ts'
 const ISSUES_MAX = 20
 
 interface Totals {
-  /** Active ranges and all segments, without system topics. */
+  /** Topics, active ranges and all segments, without system topics. */
+  readonly topics: number
   readonly ranges: number
   readonly segments: number
   readonly underReplicated: number
@@ -24,7 +25,7 @@ interface Totals {
 }
 
 export class TopicTotals {
-  private readonly state: MetadataView
+  private readonly topics: ReadonlyMap<TopicId, Topic>
   /** The version of each topic that the totals include. */
   private readonly counted = new Map<TopicId, Topic>()
   private readonly stale = new Set<TopicId>()
@@ -32,14 +33,15 @@ export class TopicTotals {
   private readonly underReplicated = new IssueList('under-replicated')
   private readonly segmentsByNode = new Map<NodeId, number>()
   private readonly topicsByMinInsync: number[] = []
+  private topicCount = 0
   private ranges = 0
   private segments = 0
   private livenessKey = ''
   private alerts: readonly RangeAlert[] = []
   private alerted = byTopic([])
 
-  constructor(metadata: Pick<MetadataLog, 'state' | 'onChange'>) {
-    this.state = metadata.state
+  constructor(metadata: Pick<MetadataLog, 'localTopics' | 'onChange'>) {
+    this.topics = metadata.localTopics()
     metadata.onChange((changed) => {
       for (const topicId of changed) this.stale.add(topicId)
     })
@@ -48,12 +50,13 @@ export class TopicTotals {
   read(liveness: Liveness, alerts: readonly RangeAlert[]): Totals {
     const { stale, unavailable, underReplicated } = this
     const livenessKey = `${liveness.usable} ${[...liveness.alive].sort().join()}`
-    if (livenessKey !== this.livenessKey) for (const id of this.state.topics.keys()) stale.add(id)
+    if (livenessKey !== this.livenessKey) for (const id of this.topics.keys()) stale.add(id)
     this.livenessKey = livenessKey
     if (alerts !== this.alerts) this.replaceAlerts(alerts)
     for (const topicId of stale) this.update(topicId, liveness, this.alerted.get(topicId) ?? [])
     stale.clear()
     return {
+      topics: this.topicCount,
       ranges: this.ranges,
       segments: this.segments,
       unavailable: unavailable.count,
@@ -82,7 +85,7 @@ export class TopicTotals {
   }
 
   private update(topicId: TopicId, liveness: Liveness, alerts: readonly RangeAlert[]): void {
-    const topic = this.state.topics.get(topicId)
+    const topic = this.topics.get(topicId)
     const issues = topic === undefined ? [] : issuesOf(topic, liveness, alerts)
     this.unavailable.replace(topicId, issues)
     this.underReplicated.replace(topicId, issues)
@@ -103,6 +106,7 @@ export class TopicTotals {
     if (isSystemTopic(topic.name)) return
     const { minInsyncReplicas: minInsync } = topic.policy
     this.topicsByMinInsync[minInsync] = (this.topicsByMinInsync[minInsync] ?? 0) + sign
+    this.topicCount += sign
     this.ranges += sign * topic.active.length
     for (const { segments } of topic.ranges) this.segments += sign * segments.length
   }

@@ -51,12 +51,12 @@ export class TopicUsageMeter {
     this.clock = clock
     this.reports = reports
     metadata.onChange((changed) => {
-      for (const id of changed) if (!metadata.state.topics.has(id)) this.measured.delete(id)
+      for (const id of changed) if (!metadata.localTopics().has(id)) this.measured.delete(id)
     })
   }
 
   async usage(topicIds: readonly TopicId[]): Promise<TopicUsage[]> {
-    const { topics } = this.metadata.state
+    const topics = this.metadata.localTopics()
     const atMs = this.clock.monotonic()
     const outdated: Topic[] = []
     const wanted: WantedSegment[] = []

@@ -1,13 +1,16 @@
 // The local replicas of one topic's active ranges, indexed by partition. Replicas and their roles
 // are derived from applied metadata only.
 
+import { assert } from '../../base/assert.ts'
 import { fromHex } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
 import { activeRange, openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { ProduceSink } from '../common/sinks.ts'
 import { rangeChanges } from '../metadata/changed-segments.ts'
+import { missingTopic } from '../metadata/topic-lookup.ts'
 import { type FollowerDeps, RangeFollower } from './follower.ts'
 import { type LeaderDeps, RangeLeader } from './leader.ts'
 import { LeadershipTerms } from './leadership-terms.ts'
@@ -25,6 +28,11 @@ export class TopicRuntime {
   readonly idBytes: Uint8Array
   readonly terms: LeadershipTerms
   deleted = false
+  /** This broker has stopped following the topic, so `topic` is no longer updated. */
+  isEvicted = false
+  /** Calls to other brokers that wait for the topic's records. */
+  remotePolls = 0
+  private wasUsed = false
   private readonly replicas = new Map<number, RangeReplica>()
   private readonly context: RuntimeDeps
   /** Local leaders by partition, so that a produce request needs a single lookup. */
@@ -205,6 +213,26 @@ export class TopicRuntime {
     const message = `the topic ${this.topic.name} was deleted`
     for (const replica of this.replicas.values())
       replica.stop('gone', { code: 'UNKNOWN_TOPIC', message })
+  }
+
+  /** Records a client's use. Throws UNKNOWN_TOPIC, or METADATA_UNAVAILABLE after an eviction. */
+  use(): void {
+    this.wasUsed = true
+    if (this.deleted)
+      throw new EastGuardError('UNKNOWN_TOPIC', `the topic ${this.topic.name} was deleted`)
+    if (this.isEvicted) throw missingTopic({ name: this.topic.name }, 'unknown')
+  }
+
+  /** Whether a client has used the topic since the previous call. */
+  takeUse(): boolean {
+    const { wasUsed } = this
+    this.wasUsed = false
+    return wasUsed || this.remotePolls > 0
+  }
+
+  evict(): void {
+    assert(this.replicas.size === 0, 'a topic with a local replica stays known')
+    this.isEvicted = true
   }
 
   stop(): void {

@@ -399,9 +399,7 @@ export class Cursor implements PartitionReader {
   /** Undefined when this broker has no replica of the open segment. */
   private replica(): RangeReplica | undefined {
     const { runtime, partition } = this
-    if (runtime.deleted) {
-      throw new EastGuardError('UNKNOWN_TOPIC', `the topic ${runtime.topic.name} was deleted`)
-    }
+    runtime.use()
     const replica = runtime.replicaOf(partition)
     if (replica === undefined) {
       this.openSegment()

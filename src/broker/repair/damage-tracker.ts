@@ -6,6 +6,7 @@ import type { Segment } from '../../core/metadata/types.ts'
 import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Counter, Metrics } from '../../ports/metrics.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 
 type DamageTrackerDeps = Pick<
@@ -44,7 +45,7 @@ export class DamageTracker {
     if (!this.unrepaired.has(keyText(key))) {
       this.unrepaired.set(keyText(key), key)
       this.found.add(1)
-      const topic = metadata.state.topics.get(key.topicId)?.name
+      const topic = ifPresent(metadata.topic(key.topicId))?.name
       log.error('the scrub found a damaged segment', { topic, ...key, damage })
       this.scheduleRefresh()
     }
@@ -85,7 +86,7 @@ export class DamageTracker {
 
   /** The segment's metadata, if this broker is one of its replicas. */
   private assigned(key: SegmentKey): Segment | undefined {
-    const topic = this.context.metadata.state.topics.get(key.topicId)
+    const topic = ifPresent(this.context.metadata.topic(key.topicId))
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
     return segment?.replicas.includes(this.context.nodeId) === true ? segment : undefined

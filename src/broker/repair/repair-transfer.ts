@@ -10,6 +10,7 @@ import type { Timer } from '../../ports/clock.ts'
 import { dataFrame } from '../../wire/data/codec.ts'
 import { encodeEntries, entryBytes, NO_ENTRIES } from '../../wire/data/entries.ts'
 import type { Fetch, Fetched } from '../../wire/data/messages.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { Flow, Lane } from '../transport/data/types.ts'
 
@@ -58,7 +59,7 @@ export class RepairServer {
 
   private async read({ key, token, from, below, bytesMax }: Fetch): Promise<readonly Entry[]> {
     const { store, metadata } = this.context
-    const topic = metadata.state.topics.get(key.topicId)
+    const topic = ifPresent(metadata.topic(key.topicId))
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
     const end = segment?.endEntry

@@ -105,7 +105,7 @@ export class Scrubber {
   private async run(pass: ScrubPass, topic: Topic | undefined, startAt: number): Promise<void> {
     const { metadata, log, clock } = this.env.context
     try {
-      await pass.run(topic === undefined ? [...metadata.state.topics.values()] : [topic], startAt)
+      await pass.run(topic === undefined ? [...metadata.localTopics().values()] : [topic], startAt)
     } catch (error) {
       if (!pass.cancelled) log.error('a scrub failed', { topic: topic?.name, err: error })
       pass.expiresAtMs = Number.NEGATIVE_INFINITY

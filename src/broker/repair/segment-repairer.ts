@@ -18,6 +18,7 @@ import type { Timer } from '../../ports/clock.ts'
 import type { LogFields } from '../../ports/log.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import { changedSegments } from '../metadata/changed-segments.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import { isPastForcedEnd } from '../range/segment-sealer.ts'
 import type { RepairClient } from './repair-transfer.ts'
@@ -107,7 +108,7 @@ export class SegmentRepairer {
   }
 
   private segmentOf({ topicId, range, segment }: SegmentKey): Segment | undefined {
-    const topic = this.context.metadata.state.topics.get(topicId)
+    const topic = ifPresent(this.context.metadata.topic(topicId))
     const found = topic === undefined ? undefined : rangeByNumber(topic, range)
     return found === undefined ? undefined : segmentByNumber(found, segment)
   }
@@ -127,7 +128,7 @@ export class SegmentRepairer {
     if (isComplete(log, endEntry) || this.sources(segment).length === 0) return
     const text = keyText(key)
     if (this.jobs.has(text)) return
-    const topic = this.context.metadata.state.topics.get(key.topicId)
+    const topic = ifPresent(this.context.metadata.topic(key.topicId))
     const job: RepairJob = {
       key,
       queue: isTinyCopy(segment, log, topic?.policy.maxMessageBytes) ? this.tiny : this.large,
@@ -229,7 +230,7 @@ export class SegmentRepairer {
   }
 
   private logFields(key: SegmentKey): LogFields {
-    return { topic: this.context.metadata.state.topics.get(key.topicId)?.name, ...key }
+    return { topic: ifPresent(this.context.metadata.topic(key.topicId))?.name, ...key }
   }
 
   private logRepaired({ key, reason, copied, sources }: RepairJob): void {

@@ -12,6 +12,7 @@ import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import { ACKS_ALL, type ProduceRequest } from '../common/sinks.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
+import { missingTopic } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { reachable } from '../monitoring/describe-cluster.ts'
 import type { RangeLeader } from '../range/leader.ts'
@@ -164,6 +165,8 @@ export class LocalPartitions {
     search: TimeSearch = this.timeSearch(),
     isolation: Isolation = 'stable',
   ): Promise<FoundOffset> {
+    const { metadata } = this.deps
+    if (metadata.watch({ topicId }) === 'unknown') await metadata.load({ topicId })
     const cursor = this.cursor(topicId, partition, 0, client, isolation, this.seeks)
     if (cursor instanceof EastGuardError) throw cursor
     try {
@@ -189,14 +192,7 @@ export class LocalPartitions {
   }
 
   private unknownTopic(topicId: TopicId): EastGuardError {
-    return this.deps.metadata.isDeferred(topicId)
-      ? new EastGuardError(
-          'METADATA_UNAVAILABLE',
-          `the metadata shard of topic ${topicId} has no quorum`,
-        )
-      : new EastGuardError(
-          'UNKNOWN_TOPIC',
-          `there is no topic with the id ${topicId}; it may have been deleted`,
-        )
+    const found = this.deps.metadata.watch({ topicId })
+    return missingTopic({ topicId }, found === 'absent' ? found : 'unknown')
   }
 }

@@ -29,7 +29,7 @@ import {
 import type { NodeLoad } from '../metadata/segment-load.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
-import { findFresh, findLocal, refused } from './topic-lookup.ts'
+import { findFresh, refused } from './topic-lookup.ts'
 
 export interface TopicCreatorDeps {
   readonly metadata: MetadataLog
@@ -59,7 +59,7 @@ export class TopicCreator {
 
   async create(request: CreateTopicRequest, system: boolean = false): Promise<CreatedTopic> {
     checkTopicName(request.name)
-    const isKnown = this.parts.metadata.state.topicsByName.has(request.name)
+    const isKnown = (await this.parts.metadata.load({ name: request.name })) !== undefined
     const existing = isKnown && request.ifNotExists ? await this.findExisting(request) : undefined
     if (existing !== undefined) return existing
     // An existing topic needs no space, so a retry gets its usual result on a full disk.
@@ -93,8 +93,7 @@ export class TopicCreator {
   private async findExisting(request: CreateTopicRequest): Promise<CreatedTopic | undefined> {
     const { metadata } = this.parts
     const { name, creationToken } = request
-    await metadata.readBarrier({ name })
-    const topic = findLocal(metadata, { name })
+    const topic = await metadata.readBarrier({ name })
     if (topic === undefined) return undefined
     if (creationToken !== '' && creationToken === topic.creationToken)
       return { topic, existing: false }

@@ -5,14 +5,14 @@ import { waitAtMost } from '../../base/timing.ts'
 import type { Refusal } from '../../core/metadata/commands.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { MetadataLog, TopicRef } from '../metadata/types.ts'
+import { ifPresent, missingTopic, type TopicRef } from '../metadata/topic-lookup.ts'
+import type { MetadataLog } from '../metadata/types.ts'
 
 const ROUTE_FRESH_MS = 500
 
 /** A linearizable lookup. Rejects with UNKNOWN_TOPIC or METADATA_UNAVAILABLE. */
 export async function findFresh(metadata: MetadataLog, ref: TopicRef): Promise<Topic> {
-  await metadata.readBarrier(ref)
-  return findKnown(metadata, ref)
+  return orThrow(ref, await metadata.readBarrier(ref))
 }
 
 /**
@@ -26,23 +26,17 @@ export async function findRoute(
 ): Promise<Topic> {
   const fresh = metadata.readBarrier(ref)
   await waitAtMost(clock, ROUTE_FRESH_MS, Promise.allSettled([fresh]))
-  const known = findLocal(metadata, ref)
-  if (known !== undefined) return known
-  await fresh
-  return findKnown(metadata, ref)
+  return ifPresent(metadata.watch(ref)) ?? orThrow(ref, await fresh)
 }
 
-/** Looks up local metadata, which may be stale. */
-export function findLocal({ state }: MetadataLog, ref: TopicRef): Topic | undefined {
-  return ref.name !== undefined ? state.topicsByName.get(ref.name) : state.topics.get(ref.topicId)
+/** Looks up local metadata, which may be stale. Rejects like `findFresh`. */
+export async function findKnown(metadata: MetadataLog, ref: TopicRef): Promise<Topic> {
+  return orThrow(ref, await metadata.load(ref))
 }
 
-/** Like `findLocal`, but throws UNKNOWN_TOPIC. */
-export function findKnown(metadata: MetadataLog, ref: TopicRef): Topic {
-  const topic = findLocal(metadata, ref)
-  if (topic !== undefined) return topic
-  const what = ref.name !== undefined ? `named '${ref.name}'` : `with the id ${ref.topicId}`
-  throw new EastGuardError('UNKNOWN_TOPIC', `there is no topic ${what}`)
+function orThrow(ref: TopicRef, topic: Topic | undefined): Topic {
+  if (topic === undefined) throw missingTopic(ref, 'absent')
+  return topic
 }
 
 export function refused({ code, message, detail }: Refusal, hint?: string): EastGuardError {

@@ -32,9 +32,10 @@ import { needsOperator } from '../compaction/compactor.ts'
 import { REQUEST, STATUS_MS } from '../compaction/methods.ts'
 import { openReplicasOf, totalBytes } from '../compaction/plan.ts'
 import { requireFeatureLevel } from '../metadata/feature-level.ts'
-import type { MetadataLog, TopicRef } from '../metadata/types.ts'
+import { ifPresent, type TopicRef } from '../metadata/topic-lookup.ts'
+import type { MetadataLog } from '../metadata/types.ts'
 import type { ServiceDeps } from './dependencies.ts'
-import { findFresh, findKnown, findLocal, findRoute, refused } from './topic-lookup.ts'
+import { findFresh, findKnown, findRoute, refused } from './topic-lookup.ts'
 
 export function topicsApi(deps: ServiceDeps): TopicsApi {
   const { metadata, creator } = deps
@@ -63,13 +64,13 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
       return withLocalSizes(topic, deps.store)
     },
     route: (_context, ref) => findRoute(metadata, deps.ports.clock, ref),
-    local: (_context, ref) => findLocal(metadata, ref),
+    local: (_context, ref) => ifPresent(metadata.watch(ref)),
     resolvePolicy: (_context, policy) => creator.policyOf(policy),
     list: (_context, page) => deps.topicList.read(page),
     usage: (_context, topicIds) => deps.topicUsage.usage(topicIds),
     endOffsets: async (_context, topicId, options) =>
       await deps.topicUsage.endOffsets(
-        findKnown(metadata, { topicId }),
+        await findKnown(metadata, { topicId }),
         options?.forLag ? 'records' : 'each',
       ),
   }

@@ -33,7 +33,7 @@ import type { RangeReplica } from '../range/range-replica.ts'
 import { sectionTypesOf } from '../range/section-types.ts'
 import { SnapshotMemoryBudget } from './snapshot-memory-budget.ts'
 
-export type SnapshotStoreDeps = Pick<RangeContext, 'store' | 'staged' | 'stored'>
+export type SnapshotStoreDeps = Pick<RangeContext, 'metadata' | 'store' | 'staged' | 'stored'>
 
 type StagerDeps = Pick<RangeContext, 'clock' | 'hooks' | 'log' | 'metadata' | 'nodeId' | 'store'>
 
@@ -304,7 +304,9 @@ export async function storeSnapshot(
   const of = { ...key, segment: key.segment - 1 }
   const tail = entries.length === 0 ? {} : { tail: { of, entries } }
   try {
-    await context.store.stageSnapshot(key, token, { state, ...tail })
+    await context.metadata.whileKnown({ topicId: key.topicId }, () =>
+      context.store.stageSnapshot(key, token, { state, ...tail }),
+    )
     context.staged.stored(key, token, state)
   } finally {
     // Even a failed write may leave files for the garbage collector.

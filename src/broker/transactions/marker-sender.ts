@@ -6,6 +6,7 @@ import { commits, type TransactionState } from '../../core/transactions/rules.ts
 import type { TopicPartition } from '../../model/group/offsets.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { WRITE_MARKERS } from './methods.ts'
@@ -46,12 +47,12 @@ export async function sendMarkers(
 
 /** The partitions that this broker does not know are listed under undefined. */
 function byLeader(
-  { state }: MetadataLog,
+  metadata: MetadataLog,
   partitions: Iterable<TopicPartition>,
 ): Map<NodeId | undefined, TopicPartition[]> {
   const found = new Map<NodeId | undefined, TopicPartition[]>()
   for (const each of partitions) {
-    const topic = state.topics.get(each.topicId)
+    const topic = ifPresent(metadata.watch({ topicId: each.topicId }))
     const range = topic && activeRange(topic, each.partition)
     const leader = range && openOf(range)?.replicas[0]
     const led = found.get(leader) ?? []
@@ -61,12 +62,12 @@ function byLeader(
   return found
 }
 
-/** A topic that is missing locally may only be new. */
-async function areDeleted(
+/** A topic that is missing locally may only be new, or unknown here. */
+function areDeleted(
   metadata: MetadataLog,
   partitions: readonly TopicPartition[],
 ): Promise<boolean[]> {
-  const topicIds = new Set(partitions.map(({ topicId }) => topicId))
-  await Promise.all([...topicIds].map((topicId) => metadata.readBarrier({ topicId })))
-  return partitions.map(({ topicId }) => !metadata.state.topics.has(topicId))
+  return Promise.all(
+    partitions.map(async ({ topicId }) => (await metadata.readBarrier({ topicId })) === undefined),
+  )
 }

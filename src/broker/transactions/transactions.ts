@@ -188,9 +188,7 @@ export class Transactions {
 
   /** A partition that does not exist would never store its marker. */
   private async checkPartitions(partitions: readonly TopicPartition[]): Promise<void> {
-    await this.deps.offsets.checkPartitions(partitions)
-    for (const { topicId } of partitions) {
-      const name = this.deps.metadata.state.topics.get(topicId)?.name ?? ''
+    for (const { name } of (await this.deps.offsets.checkPartitions(partitions)).values()) {
       if (isSystemTopic(name))
         throw new EastGuardError(
           'TOPIC_PROTECTED',

@@ -4,9 +4,9 @@
 import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
 import type { CommandOf, ResultOf } from './commands.ts'
 import { refuse } from './topic.ts'
-import type { MetadataState, MetadataView, NodeRecord } from './types.ts'
+import type { ClusterView, MetadataState, NodeRecord } from './types.ts'
 
-export function featureLevel({ cluster }: MetadataView): number {
+export function featureLevel({ cluster }: ClusterView): number {
   return cluster?.featureLevel ?? BASE_FEATURE_LEVEL
 }
 
@@ -15,19 +15,19 @@ export function supportedLevel(node: NodeRecord | undefined): number {
 }
 
 /** Dead and draining brokers count, because they may still read what the cluster writes. */
-function members({ nodes }: MetadataView): NodeRecord[] {
+function members({ nodes }: ClusterView): NodeRecord[] {
   return [...nodes.values()].filter(({ role }) => role !== 'removed')
 }
 
 /** The numbers of the brokers that keep the cluster below `level`. */
-export function brokersBelow(state: MetadataView, level: number): number[] {
+export function brokersBelow(state: ClusterView, level: number): number[] {
   return members(state)
     .filter((node) => supportedLevel(node) < level)
     .map(({ number }) => number)
 }
 
 /** Why a broker that supports `level` must not run in this cluster, if it must not. */
-export function levelFault(state: MetadataView, level: number): string | undefined {
+export function levelFault(state: ClusterView, level: number): string | undefined {
   return level < featureLevel(state)
     ? `the cluster is at feature level ${featureLevel(state)}, but this broker supports only level ${level}`
     : undefined

@@ -92,10 +92,8 @@ export interface AccessState {
   readonly tokenOwners: Map<string, string>
 }
 
-/** Read-only view of the state, which `apply` (machine.ts) changes in place. */
-export interface MetadataView {
-  readonly topics: ReadonlyMap<TopicId, Topic>
-  readonly topicsByName: ReadonlyMap<string, Topic>
+/** Everything but the topics. */
+export interface ClusterView {
   /** The lowest unallocated producer id. */
   readonly nextProducerId: number
   /** Set only in shard 0, once the cluster is founded. */
@@ -104,6 +102,12 @@ export interface MetadataView {
   readonly access: Readonly<AccessState>
   /** The log index of the last command applied. */
   readonly appliedIndex: number
+}
+
+/** Read-only view of the state, which `apply` (machine.ts) changes in place. */
+export interface MetadataView extends ClusterView {
+  readonly topics: ReadonlyMap<TopicId, Topic>
+  readonly topicsByName: ReadonlyMap<string, Topic>
 }
 
 export interface MetadataState extends MetadataView {

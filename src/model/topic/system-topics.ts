@@ -7,14 +7,13 @@ import { partitionOf } from './partitioner.ts'
 export const OFFSETS_TOPIC = '__eastguard_offsets'
 export const ASSIGNMENTS_TOPIC = '__eastguard_assignments'
 export const TRANSACTIONS_TOPIC = '__eastguard_transactions'
-const SYSTEM_TOPICS = [OFFSETS_TOPIC, ASSIGNMENTS_TOPIC, TRANSACTIONS_TOPIC]
+export const SYSTEM_TOPICS: readonly string[] = [
+  OFFSETS_TOPIC,
+  ASSIGNMENTS_TOPIC,
+  TRANSACTIONS_TOPIC,
+]
 
 /** The partition that holds a group, or a transactional id, in its system topic. */
 export function groupPartition(group: string): number {
   return partitionOf(utf8(group), SYSTEM_PARTITIONS)
-}
-
-/** The number of topics, not counting the system topics. */
-export function userTopicCount(byName: ReadonlyMap<string, unknown>): number {
-  return byName.size - SYSTEM_TOPICS.filter((name) => byName.has(name)).length
 }

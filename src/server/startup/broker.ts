@@ -140,10 +140,10 @@ function openStore(
     ...ports,
     identity: dataDir.identity,
     catalog: {
-      ...catalogOf(metadata.state, dataDir.nodeId),
+      ...catalogOf(metadata.localTopics(), dataDir.nodeId),
       ...(metadata.deferred.size > 0 && {
         unavailable: {
-          has: (topicId) => metadata.isDeferred(topicId),
+          has: (topicId) => metadata.topic(topicId) === 'unknown',
           waitForAll: () => fatal.unlessAborted(metadata.activateAll()),
         },
       }),

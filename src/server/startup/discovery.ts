@@ -45,7 +45,7 @@ export interface Discovery {
   /** Subscribes to gossiped shard leader hints. */
   onHint(listener: (hint: ShardHint) => void): void
   /** Called once during start-up; resolves when the start may continue. See founding.ts. */
-  metadataLoaded(metadata: MetadataLog['state']): Promise<void>
+  metadataLoaded(metadata: MetadataLog): Promise<void>
   /** Announces a graceful leave to the peers. */
   leave(): Promise<void>
   stop(): Promise<void>
@@ -171,7 +171,7 @@ async function gossipDiscovery(
       },
       metadataLoaded: (metadata) => {
         guard.metadataLoaded(metadata)
-        return options.unlessEnded(awaitBrokers(clock, metadata, members.expectedBrokers))
+        return options.unlessEnded(awaitBrokers(clock, metadata.state, members.expectedBrokers))
       },
       leave: () => members.leave(),
       stop: async () => {

@@ -33,7 +33,7 @@ export class LoneFounderGuard {
   private readonly log: Log
   private readonly seeds: readonly Address[]
   private readonly stop: (error: EastGuardError) => void
-  private metadata: MetadataLog['state'] | undefined
+  private metadata: MetadataLog | undefined
   /** A decision that waits for the metadata. */
   private deferred: (() => void) | undefined
 
@@ -45,7 +45,7 @@ export class LoneFounderGuard {
 
   onOtherCluster(own: ClusterIdentity, other: ClusterIdentity, from: Address | undefined): void {
     const isSeed = from !== undefined && this.seeds.some((seed) => sameAddress(seed, from))
-    if (isSeed || this.metadata?.topics.size === 0) {
+    if (isSeed || this.metadata?.localTopics().size === 0) {
       this.stop(foundedByMistake(own, other, from))
     } else if (this.metadata === undefined) {
       this.deferred = () => this.onOtherCluster(own, other, from)
@@ -58,7 +58,7 @@ export class LoneFounderGuard {
     }
   }
 
-  metadataLoaded(metadata: MetadataLog['state']): void {
+  metadataLoaded(metadata: MetadataLog): void {
     this.metadata = metadata
     this.deferred?.()
   }

@@ -57,7 +57,7 @@ async function written(): Promise<Written> {
     await expectedOf(running, 'young', young, 1),
   ]
   const open = new Set<string>()
-  for (const { name, active } of running.metadata.state.topics.values()) {
+  for (const { name, active } of running.metadata.localTopics().values()) {
     for (const range of active) open.add(`${name} ${openOf(range)?.segment}`)
   }
   return { image: sim.snapshot(), truth, open }
@@ -102,11 +102,11 @@ async function start(
     assert.ok(error.message.length > 20, at)
     return `refused: ${error.code}`
   }
-  const names = [...running.metadata.state.topicsByName.keys()].sort()
+  const names = Array.from(running.metadata.localTopics().values(), ({ name }) => name).sort()
   assert.deepEqual(names, ['rolled', 'young'], at)
   const damaged = new Set<string>()
   for (const { topicId, name, batches } of written.truth) {
-    const topic = running.metadata.state.topics.get(topicId)
+    const topic = running.metadata.localTopics().get(topicId)
     assert.ok(topic !== undefined)
     for (const [p, expected] of batches.entries()) {
       for (const { segment, firstOffset, endOffset } of segmentsOf(topic, p)) {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ACKS_LEADER } from '../../../src/broker/common/sinks.ts'
+import { ifPresent } from '../../../src/broker/metadata/topic-lookup.ts'
 import { batchesIn, RecordReader } from '../../../src/model/batch/decode.ts'
 import { leaderEpoch } from '../../../src/model/batch/header.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
@@ -160,7 +161,7 @@ test('segments roll under load with contiguous offsets, and fetches read across 
     )
   }
   const segments =
-    running.broker.parts.metadata.state.topicsByName.get('t')?.ranges[0]?.segments ?? []
+    ifPresent(running.broker.parts.metadata.topicNamed('t'))?.ranges[0]?.segments ?? []
   assert.ok(segments.length >= 19, `${segments.length} segments`)
   let offset = 0
   const values: string[] = []
@@ -188,7 +189,7 @@ test('a failed roll is retried while producers wait', async () => {
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t', { segmentEntries: 2 })
   const segments = (): number =>
-    running.broker.parts.metadata.state.topicsByName.get('t')?.ranges[0]?.segments.length ?? 0
+    ifPresent(running.broker.parts.metadata.topicNamed('t'))?.ranges[0]?.segments.length ?? 0
   running.store.failStage = new Error('no room for a state')
   for (let i = 0; i < 2; i++) assert.equal(await client.send(topic, 0, `${i}`), i)
   const waiting = client.send(topic, 0, '2')
@@ -211,7 +212,7 @@ test('after a restart the open segment is readable, and the first produce rolls 
   const client = await RawClient.ready(running.port)
   assert.deepEqual(valuesOf(await client.fetch(topic, 0, 0)), ['a', 'b'])
   const segments = (): number =>
-    running.broker.parts.metadata.state.topicsByName.get('t')?.ranges[0]?.segments.length ?? 0
+    ifPresent(running.broker.parts.metadata.topicNamed('t'))?.ranges[0]?.segments.length ?? 0
   assert.equal(segments(), 1)
   assert.equal(await client.send(topic, 0, 'c'), 2)
   assert.equal(segments(), 2)

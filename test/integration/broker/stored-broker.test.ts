@@ -197,7 +197,10 @@ test('range states and empty directories of a deleted topic left by a crash are 
   await disk.makeDir(`topics/empty-${'ab'.repeat(16)}`)
   const again = await openStored(disk, 2)
   assert.deepEqual(await disk.list('topics'), [])
-  assert.deepEqual([...again.metadata.state.topicsByName.keys()], ['stays'])
+  assert.deepEqual(
+    Array.from(again.metadata.localTopics().values(), ({ name }) => name),
+    ['stays'],
+  )
   await again.close()
 })
 

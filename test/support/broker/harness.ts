@@ -5,7 +5,7 @@ import { Broker } from '../../../src/broker/broker.ts'
 import { REPLICATION_DEFAULTS } from '../../../src/broker/common/options.ts'
 import { WallClocks } from '../../../src/broker/common/wall-clocks.ts'
 import { settleRecovered } from '../../../src/broker/maintenance/recovery.ts'
-import type { MetadataListener, MetadataLog } from '../../../src/broker/metadata/types.ts'
+import type { MetadataLog } from '../../../src/broker/metadata/types.ts'
 import type { Command, ResultOf } from '../../../src/core/metadata/commands.ts'
 import { apply, emptyState } from '../../../src/core/metadata/machine.ts'
 import type { MetadataState } from '../../../src/core/metadata/types.ts'
@@ -20,16 +20,14 @@ import { type SimLog, simLog } from '../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../src/sim/ports/metrics.ts'
 import { simCompactionWorker } from '../../../src/sim/ports/worker.ts'
 import { type ManualClock, manualClock } from '../../unit/storage/support/ports.ts'
+import { CompleteMetadata } from './complete-metadata.ts'
 import { defaultBudget } from './memory.ts'
 import { MemoryStore } from './memory-store.ts'
 import { controlAlone } from './single-broker-coordinator.ts'
 
-export class MemoryMetadata implements MetadataLog {
-  readonly state: MetadataState
-  private listeners = new Set<MetadataListener>()
-
+export class MemoryMetadata extends CompleteMetadata<MetadataState> implements MetadataLog {
   constructor(state: MetadataState = emptyState()) {
-    this.state = state
+    super(state)
   }
 
   async propose<C extends Command>(command: C): Promise<ResultOf<C['kind']>> {
@@ -39,23 +37,8 @@ export class MemoryMetadata implements MetadataLog {
     return result as unknown as ResultOf<C['kind']>
   }
 
-  async readBarrier(): Promise<void> {}
-
-  shardOf(): number {
-    return 0
-  }
-
-  isDeferred(): boolean {
-    return false
-  }
-
   appliedOf(): number {
     return this.state.appliedIndex
-  }
-
-  onChange(listener: MetadataListener): () => void {
-    this.listeners.add(listener)
-    return () => this.listeners.delete(listener)
   }
 
   async close(): Promise<void> {}

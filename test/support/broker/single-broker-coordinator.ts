@@ -92,7 +92,7 @@ class Alone implements ReplicaHooks {
   }
 
   private attemptOf({ topicId, range, segment }: SegmentKey): number | undefined {
-    const topic = this.parts.metadata.state.topics.get(topicId)
+    const topic = this.parts.metadata.localTopics().get(topicId)
     const open = topic === undefined ? undefined : rangeByNumber(topic, range)?.segments.at(-1)
     return open?.segment === segment ? open.attempt : undefined
   }

@@ -110,7 +110,7 @@ export async function openStored(
       disk,
       ...ports,
       identity,
-      catalog: catalogOf(metadata.state, dataDir.nodeId),
+      catalog: catalogOf(metadata.localTopics(), dataDir.nodeId),
       featureLevel: () => featureLevel,
       options: { ...SMALL, ...options },
       listener: { onCapacityAvailable: () => broker?.onCapacityAvailable(), failed: onFailed },

@@ -12,6 +12,7 @@ import type { SegmentKey } from '../../../model/segment/key.ts'
 import { isSystemTopic } from '../../../model/topic/name.ts'
 import { scalesByLoad, scalingPolicy } from '../../../model/topic/policy.ts'
 import type { PartitionBytes } from '../../../model/topic/resize.ts'
+import { ifPresent } from '../../metadata/topic-lookup.ts'
 import { REPORT_INTERVAL_MS } from '../../range/partition-meter.ts'
 import type { ControlOptions } from '../types.ts'
 import type { Resizer } from './resizer.ts'
@@ -77,7 +78,7 @@ export class Autoscaler {
     if (this.now < this.dueMs) return
     this.dueMs = this.now + REPORT_INTERVAL_MS
     for (const [topicId, tracked] of this.topics) {
-      const topic = this.options.metadata.state.topics.get(topicId)
+      const topic = ifPresent(this.options.metadata.topic(topicId))
       if (topic !== undefined && scalesByLoad(topic.policy) && this.coordinates(topicId)) {
         this.evaluate(topic, tracked)
       } else this.topics.delete(topicId)

@@ -19,6 +19,7 @@ import type { NodeId, TopicId } from '../../../model/ids.ts'
 import type { ResizeRequest } from '../../../model/topic/resize.ts'
 import type { Counter } from '../../../ports/metrics.ts'
 import type { SegmentMessage } from '../../../wire/peer/segments.ts'
+import { ifPresent } from '../../metadata/topic-lookup.ts'
 import type { ControlOptions } from '../types.ts'
 import { planResize, resizeCommand } from './resize-command.ts'
 import { validateResize } from './resize-request.ts'
@@ -110,7 +111,7 @@ export class Resizer {
   }
 
   onTopicChanged(topicId: TopicId): void {
-    if (!this.options.metadata.state.topics.has(topicId)) this.aborted.delete(topicId)
+    if (this.options.metadata.topic(topicId) === 'absent') this.aborted.delete(topicId)
     const job = this.jobs.get(topicId)
     if (job !== undefined) this.step(job)
   }
@@ -128,7 +129,7 @@ export class Resizer {
   }
 
   private step(job: Job): void {
-    const topic = this.options.metadata.state.topics.get(job.topicId)
+    const topic = ifPresent(this.options.metadata.topic(job.topicId))
     if (
       topic === undefined ||
       job.term === undefined ||
@@ -184,7 +185,7 @@ export class Resizer {
 
   /** Whether the parent is still at the planned segment and attempt, and is not rolling. */
   private isUndisturbed({ topicId }: Job, parent: Parent): boolean {
-    const topic = this.options.metadata.state.topics.get(topicId)
+    const topic = ifPresent(this.options.metadata.topic(topicId))
     const range = topic === undefined ? undefined : rangeByNumber(topic, parent.range)
     const open = range === undefined ? undefined : openOf(range)
     const same = open?.segment === parent.segment && open.attempt === parent.attempt

@@ -3,11 +3,15 @@
 
 import type { SubscribedTopic } from '../../../model/group/consumer-group.ts'
 import type { TopicId } from '../../../model/ids.ts'
+import { ifPresent } from '../../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../../metadata/types.ts'
 
 const ENTRIES_MAX = 4096
 
-export type TopicSource = Pick<MetadataLog, 'state' | 'onChange' | 'readBarrier'>
+export type TopicSource = Pick<
+  MetadataLog,
+  'topic' | 'topicNamed' | 'localTopics' | 'onChange' | 'readBarrier'
+>
 
 export class TopicChanges {
   private readonly metadata: TopicSource
@@ -37,12 +41,12 @@ export class TopicChanges {
   }
 
   lookUp(name: string): SubscribedTopic | undefined {
-    const topic = this.metadata.state.topicsByName.get(name)
+    const topic = ifPresent(this.metadata.topicNamed(name))
     return topic && { topicId: topic.topicId, partitions: topic.policy.partitions }
   }
 
   allNames(): string[] {
-    return [...this.metadata.state.topicsByName.keys()]
+    return Array.from(this.metadata.localTopics().values(), ({ name }) => name)
   }
 
   /** Makes `lookUp` current for these names. Rejects with METADATA_UNAVAILABLE. */
@@ -55,7 +59,7 @@ export class TopicChanges {
   }
 
   private start(): void {
-    for (const { topicId, name, policy } of this.metadata.state.topics.values())
+    for (const { topicId, name, policy } of this.metadata.localTopics().values())
       this.known.set(topicId, { name, partitions: policy.partitions })
     this.unlisten = this.metadata.onChange((changed) => {
       for (const topicId of changed) this.onChanged(topicId)
@@ -64,7 +68,7 @@ export class TopicChanges {
 
   private onChanged(topicId: TopicId): void {
     const before = this.known.get(topicId)
-    const topic = this.metadata.state.topics.get(topicId)
+    const topic = ifPresent(this.metadata.topic(topicId))
     const name = (topic ?? before)?.name
     if (name === undefined || before?.partitions === topic?.policy.partitions) return
     if (topic === undefined) this.known.delete(topicId)

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { mock, test } from 'node:test'
 import { ShardedLog } from '../../../../src/broker/metadata/sharded-log.ts'
+import { ifPresent } from '../../../../src/broker/metadata/topic-lookup.ts'
 import { segmentLimits } from '../../../../src/broker/range/segment-limits.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
 import { EastGuard } from '../../../../src/index.ts'
@@ -133,7 +134,7 @@ onCluster(
     for (let i = 0; i < 40; i++) await cluster.put('a=1')
     await cluster.pause(3000)
     const metadata = propose.mock.calls[0]?.this as ShardedLog
-    const segments = () => metadata.state.topicsByName.get(TOPIC)?.active[0]?.segments ?? []
+    const segments = () => ifPresent(metadata.topicNamed(TOPIC))?.active[0]?.segments ?? []
     const read = new Set<string>()
     // A binary search for the newest segments stays in the second half.
     for (const segment of segments().slice(1, 15)) {

@@ -30,7 +30,7 @@ async function aloneAndRestarted(rig: Rig): Promise<Node> {
 }
 
 /** B leads now, and has taken more. */
-async function goOnAtB(rig: Rig): Promise<void> {
+async function goOnAtB(rig: Rig): Promise<undefined> {
   rig.placement = [B]
   rig.roll(A, rig.key, 1, 1)
   await rig.until('B goes on', () => rig.segments().length === 3)

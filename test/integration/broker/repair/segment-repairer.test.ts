@@ -13,6 +13,7 @@ import type { Entry } from '../../../../src/model/segment/entry.ts'
 import type { SegmentKey } from '../../../../src/model/segment/key.ts'
 import { POLICY_DEFAULTS } from '../../../../src/model/topic/policy.ts'
 import { type SimLog, simLog } from '../../../../src/sim/ports/log.ts'
+import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
 import { MemoryStore } from '../../../support/broker/memory-store.ts'
 import { LISTENER, Model, plain, until } from '../../../unit/storage/segment/harness.ts'
 import { manualClock } from '../../../unit/storage/support/ports.ts'
@@ -65,7 +66,10 @@ function world(tailFrom?: number): World {
     log,
     rangeLog: new RangeLog({ log, clock }),
     nodeId: OWN,
-    metadata: { state: { topics: new Map([[KEY.topicId, topic]]) } },
+    metadata: new CompleteMetadata({
+      topics: new Map([[KEY.topicId, topic as Topic]]),
+      topicsByName: new Map(),
+    }),
     seals: { has: () => true },
   } as unknown as RangeContext
   const fetches = {

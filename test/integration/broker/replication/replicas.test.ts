@@ -14,10 +14,12 @@ test('a replica about to be deleted is not reported as complete, so no other is 
   assert.ok(answer.kind === 'whole')
   const { digest } = answer
   let learn = (): void => {}
-  rig.node(A).broker.parts.metadata.readBarrier = () => {
-    return new Promise((resolve) => {
+  const { metadata } = rig.node(A).broker.parts
+  metadata.readBarrier = async (ref) => {
+    await new Promise<void>((resolve) => {
       learn = resolve
     })
+    return metadata.load(ref)
   }
   await rig.metadata.propose({ kind: 'SettleSegment', ...segment, digest })
   const reassign = { kind: 'ReassignSegment', ...segment, replica: A, seen: [] } as const

@@ -10,10 +10,12 @@ import {
   SnapshotSender,
 } from '../../../../src/broker/staging/snapshot-transfer.ts'
 import type { DataLinks, FlowOptions } from '../../../../src/broker/transport/data/types.ts'
+import { emptyState } from '../../../../src/core/metadata/machine.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import { nodeId, topicId } from '../../../../src/model/ids.ts'
 import { segmentRefOf } from '../../../../src/model/segment/key.ts'
 import type { DataControlMessage, Stage } from '../../../../src/wire/data/messages.ts'
+import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
 import { Model } from '../../../unit/storage/segment/harness.ts'
 import { type ManualClock, manualClock } from '../../../unit/storage/support/ports.ts'
 
@@ -55,6 +57,7 @@ function world(): World {
   const context = {
     clock,
     timing: SEGMENT_TIMING,
+    metadata: new CompleteMetadata(emptyState()),
     staged: new StagedSnapshots(),
     stored: () => {},
     store: { stageSnapshot: () => new Promise<void>((resolve) => writes.push(resolve)) },

@@ -19,6 +19,7 @@ import { SimClock } from '../../../../src/sim/ports/clock.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import { simRandom } from '../../../../src/sim/ports/random.ts'
 import type { SegmentMessage, UnfitSegment } from '../../../../src/wire/peer/segments.ts'
+import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
 import { createTopic, node, policy } from '../../core/metadata/support.ts'
 import { settle } from '../../ports/support.ts'
 import { keptLog } from '../../storage/support/ports.ts'
@@ -339,12 +340,9 @@ export class World {
 
   private metadataOf(machine: Machine): MetadataLog {
     const listeners = this.listeners.get(machine.node) ?? new Set()
-    return {
-      state: this.state,
+    const own: Pick<MetadataLog, 'propose' | 'shardOf' | 'appliedOf' | 'onChange' | 'close'> = {
       propose: (command, term) => this.propose(machine, command, term),
-      readBarrier: () => Promise.resolve(),
       shardOf: (topicId) => shardOfTopic(topicId, SHARDS),
-      isDeferred: () => false,
       appliedOf: () => this.state.appliedIndex,
       onChange: (listener) => {
         listeners.add(listener)
@@ -352,6 +350,7 @@ export class World {
       },
       close: () => Promise.resolve(),
     }
+    return Object.assign(new CompleteMetadata(this.state), own)
   }
 
   private propose<C extends Command>(

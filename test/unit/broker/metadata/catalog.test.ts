@@ -26,7 +26,7 @@ test("a broker's catalog lists only the segments of which it is a replica", () =
   )
   assert.ok(result.ok)
   const segmentsOf = (node: (typeof nodes)[number]): number =>
-    [...catalogOf(state, node).segments()].length
+    [...catalogOf(state.topics, node).segments()].length
   assert.deepEqual(nodes.map(segmentsOf), [1, 1, 0])
-  assert.equal(catalogOf(state, nodes[2]).topicName(id), 'orders')
+  assert.equal(catalogOf(state.topics, nodes[2]).topicName(id), 'orders')
 })

@@ -122,7 +122,7 @@ test('a disk failure rejects pending and later metadata proposals and is reporte
   await assert.rejects(log.propose(create(2)), isError('DISK_FAILED'))
   assert.equal(failures.length, 1)
   assert.equal(failures[0]?.cause, cause)
-  assert.equal(log.state.topics.size, 0)
+  assert.equal(log.localTopics().size, 0)
 })
 
 test('a full disk rejects new topics but accepts changes that free space', async () => {
@@ -138,15 +138,16 @@ test('a metadata command that cannot be encoded is rejected and not applied', as
   const { log } = await open(simDisk().mount())
   await assert.rejects(log.propose({ ...create(1), timeMs: -1 }))
   await assert.rejects(log.propose({ ...create(1), creationToken: 'x'.repeat(70_000) }))
-  assert.equal(log.state.topics.size, 0)
+  assert.equal(log.localTopics().size, 0)
   await log.close()
 })
 
 function stateBytes(log: ShardedLog): Uint8Array {
-  const { topics, topicsByName, nextProducerId } = log.state
+  const { nextProducerId } = log.state
+  const topics = log.localTopics()
   const seen = {
     topics: new Map(topics),
-    topicsByName: new Map(topicsByName),
+    topicsByName: new Map(Array.from(topics.values(), (each) => [each.name, each])),
     nextProducerId,
     appliedIndex: 0,
   }
@@ -155,9 +156,9 @@ function stateBytes(log: ShardedLog): Uint8Array {
 
 /** A topic whose range rolls and drops what it sealed, so that the state stays small while the log grows. */
 async function churn(log: ShardedLog, steps: number): Promise<void> {
-  if (log.state.topics.size === 0) await log.propose(create(1))
+  if (log.localTopics().size === 0) await log.propose(create(1))
   for (let i = 0; i < steps; i++) {
-    const [one] = log.state.topics.values()
+    const [one] = log.localTopics().values()
     const range = one?.active[0]
     assert.ok(one !== undefined && range !== undefined)
     const { topicId } = one
@@ -197,7 +198,7 @@ test('acknowledged metadata changes survive a crash at any disk operation', asyn
       return true
     })
     const { log } = await open(sim.mount(), 2)
-    const { size } = log.state.topics
+    const { size } = log.localTopics()
     assert.ok(size === answered || size === answered + 1, `${size} topics, ${answered} answered`)
     if (ended === true) return
   }

@@ -7,6 +7,7 @@ import { describeCluster } from '../../../../src/broker/monitoring/describe-clus
 import { TopicTotals } from '../../../../src/broker/monitoring/topic-totals.ts'
 import { emptyState } from '../../../../src/core/metadata/machine.ts'
 import { nodeId as toNodeId } from '../../../../src/model/ids.ts'
+import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
 
 type Described = ReturnType<typeof describeCluster>
 
@@ -52,12 +53,7 @@ function describe(state: PeerInfo['state'], leader: PeerInfo['nodeId']): Describ
   } as Partial<BrokerOptions> as BrokerOptions
   const space = { totalBytes: 1, freeBytes: 1 }
   const view = { ...rest, nodes }
-  return describeCluster(
-    options,
-    view,
-    new TopicTotals({ state: view, onChange: () => () => {} }),
-    space,
-  )
+  return describeCluster(options, view, new TopicTotals(new CompleteMetadata(view)), space)
 }
 
 function other(nodeId: PeerInfo['nodeId'], state: PeerInfo['state']): PeerInfo {

@@ -7,6 +7,7 @@ import { TopicTotals } from '../../../../src/broker/monitoring/topic-totals.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import type { MetadataState } from '../../../../src/core/metadata/types.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
+import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
 import { createTopic, given, node, placement, policy, topic } from '../../core/metadata/support.ts'
 
 const [ONE, TWO, THREE] = [node(1), node(2), node(3)]
@@ -28,7 +29,7 @@ function stateWith(...placed: readonly (readonly NodeId[])[]): MetadataState {
 }
 
 function healthOf(state: MetadataState, alive: readonly NodeId[], alerts: RangeAlert[]) {
-  const totals = new TopicTotals({ state, onChange: () => () => {} })
+  const totals = new TopicTotals(new CompleteMetadata(state))
   return totals.read({ alive: new Set(alive), usable: alive.length }, alerts)
 }
 

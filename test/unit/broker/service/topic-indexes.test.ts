@@ -3,7 +3,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { prng } from '../../../../src/base/prng.ts'
-import type { MetadataListener } from '../../../../src/broker/metadata/types.ts'
 import { issuesOf } from '../../../../src/broker/monitoring/health.ts'
 import { TopicTotals } from '../../../../src/broker/monitoring/topic-totals.ts'
 import { TopicList } from '../../../../src/broker/service/topic-list.ts'
@@ -11,15 +10,12 @@ import type { Command } from '../../../../src/core/metadata/commands.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import type { MetadataState } from '../../../../src/core/metadata/types.ts'
 import { segmentsHeld } from '../../../../src/model/cluster/segments-held.ts'
+import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
 import { createTopic, given, node, placement, policy, topic } from '../../core/metadata/support.ts'
 
-class Metadata {
-  readonly state: MetadataState = emptyState()
-  private readonly listeners = new Set<MetadataListener>()
-
-  onChange(listener: MetadataListener): () => void {
-    this.listeners.add(listener)
-    return () => this.listeners.delete(listener)
+class Metadata extends CompleteMetadata<MetadataState> {
+  constructor() {
+    super(emptyState())
   }
 
   apply(command: Command): void {
@@ -76,6 +72,7 @@ test('topic totals and list pages match a full scan as topics, brokers and alert
     assert.deepEqual(
       { ...read, issues: new Set(read.issues) },
       {
+        topics: all.length,
         ranges: all.length,
         segments: all.flatMap(({ ranges }) => ranges.flatMap(({ segments }) => segments)).length,
         unavailable: issues.filter(({ kind }) => kind === 'unavailable').length,

@@ -18,7 +18,7 @@ test('the metadata feed delays only topic creations, and not to their proposer o
   assert.ok(leader && proposer?.log && holder && other)
   for (let shard = 0; shard < SHARDS; shard++) proposer.log.shards.onLeaderHint(shard, leader.id, 1)
   const { mock } = t.mock.method(RaftScheduler.prototype, 'sendLater')
-  const topicCounts = () => world.brokers.map(({ log }) => log?.state.topics.size)
+  const topicCounts = () => world.brokers.map(({ log }) => log?.localTopics().size)
   const topicId = newTopicId('t', new Uint8Array(TOPIC_ID_RANDOM_BYTES))
   const create = createTopic({ name: 't', topicId, placement: [placement('', [holder.id])] })
   await Promise.all([proposer.log.propose(create), world.run(500)])

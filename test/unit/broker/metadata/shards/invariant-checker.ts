@@ -83,11 +83,11 @@ export class InvariantChecker {
   /** The copy knows what was expected before; `there` may be under deletion since. */
   check(log: ShardedLog, { there, gone }: Expected, who: string): void {
     for (const { topicId, name, deletions } of there) {
-      if (deletions > 0 || log.state.topics.has(topicId)) continue
+      if (deletions > 0 || log.localTopics().has(topicId)) continue
       this.violated(`${who} lacks ${name} ${topicId}, which was created`)
     }
     for (const { topicId, name } of gone) {
-      if (log.state.topics.has(topicId))
+      if (log.localTopics().has(topicId))
         this.violated(`${who} has ${name} ${topicId}, which is gone`)
     }
   }

@@ -68,7 +68,7 @@ test('a learner removed without notice keeps following its shard', async () => {
   for (let i = 0; i < 5; i++) create(world, logOf(leader))
   await world.run(5000)
   assert.ok(await isFresh(world, logOf(learner)))
-  assert.deepEqual(logOf(learner).state.topics, logOf(leader).state.topics)
+  assert.deepEqual(logOf(learner).localTopics(), logOf(leader).localTopics())
 })
 
 test('a broker that needs absent peers to catch up logs that once and continues when they return', async () => {

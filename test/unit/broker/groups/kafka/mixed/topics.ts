@@ -2,9 +2,11 @@
 
 import { EastGuardError } from '../../../../../../src/base/errors.ts'
 import type { TopicSource } from '../../../../../../src/broker/groups/kafka/topic-changes.ts'
+import { type MetadataView } from '../../../../../../src/core/metadata/types.ts'
 import type { TopicId } from '../../../../../../src/model/ids.ts'
 import { SYSTEM_PARTITIONS } from '../../../../../../src/model/segment/state-section.ts'
 import { OFFSETS_TOPIC } from '../../../../../../src/model/topic/system-topics.ts'
+import { CompleteMetadata } from '../../../../../support/broker/complete-metadata.ts'
 import type { Run } from './run.ts'
 
 export interface Topic {
@@ -55,20 +57,22 @@ export class TopicView {
 
   get source(): TopicSource {
     const { run, topics, topicsByName, listeners } = this
-    return {
-      state: { topics, topicsByName },
-      onChange(listener: (changed: TopicId[]) => void) {
-        listeners.add(listener)
-        return () => listeners.delete(listener)
+    return Object.assign(
+      new CompleteMetadata({ topics, topicsByName } as unknown as MetadataView),
+      {
+        onChange(listener: (changed: TopicId[]) => void) {
+          listeners.add(listener)
+          return () => listeners.delete(listener)
+        },
+        readBarrier: async () => {
+          const { length } = run.topics.changes
+          await run.sleep(1 + run.rng.below(run.isFaulty(4) ? 3000 : 30))
+          if (run.isFaulty(4) || !run.hasMetadata)
+            throw new EastGuardError('METADATA_UNAVAILABLE', 'simulated')
+          this.applyUpTo(length)
+        },
       },
-      readBarrier: async () => {
-        const { length } = run.topics.changes
-        await run.sleep(1 + run.rng.below(run.isFaulty(4) ? 3000 : 30))
-        if (run.isFaulty(4) || !run.hasMetadata)
-          throw new EastGuardError('METADATA_UNAVAILABLE', 'simulated')
-        this.applyUpTo(length)
-      },
-    } as unknown as TopicSource
+    ) as unknown as TopicSource
   }
 
   /** Gives the offsets topic one range, with a segment for each of these leaders. */
