@@ -4,17 +4,18 @@ import { activeRange, openOf, segmentsOf } from '../../../core/metadata/lookup.t
 import type { Segment, Topic } from '../../../core/metadata/types.ts'
 import { SYSTEM_PARTITIONS } from '../../../model/segment/state-section.ts'
 import { OFFSETS_TOPIC } from '../../../model/topic/system-topics.ts'
+import { ifPresent } from '../../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../../metadata/types.ts'
 
 /** Calls `listener` for each partition that may have had another leader. Returns an unsubscribe function. */
 export function onLeaderChange(
-  metadata: Pick<MetadataLog, 'state' | 'onChange'>,
+  metadata: Pick<MetadataLog, 'topicNamed' | 'onChange'>,
   listener: (partition: number) => void,
 ): () => void {
-  let seen = metadata.state.topicsByName.get(OFFSETS_TOPIC)
+  let seen = ifPresent(metadata.topicNamed(OFFSETS_TOPIC))
   return metadata.onChange(() => {
     const before = seen
-    seen = metadata.state.topicsByName.get(OFFSETS_TOPIC)
+    seen = ifPresent(metadata.topicNamed(OFFSETS_TOPIC))
     if (before === undefined || before === seen) return
     for (let partition = 0; partition < SYSTEM_PARTITIONS; partition++)
       if (seen === undefined || !keepsLeader(before, seen, partition)) listener(partition)
