@@ -22,6 +22,8 @@ export function collectingCompute(compute: Compute): Compute {
       if (garbageBytes > GARBAGE_BYTES_MAX && getHeapStatistics().used_heap_size < HEAP_BYTES_MAX) {
         garbageBytes = 0
         collect ??= exposeCollector()
+        // The caller's frame may still refer to the previous output in this turn.
+        await new Promise(setImmediate)
         collect()
       }
       try {
