@@ -3,7 +3,7 @@
 //              ┌─ lease-answer ──────────────────> LeaseRenewer
 //   receive ───┼─ ask-end, fence, ... ───────────> CoordinatorRequestHandler ──> Replicas
 //              ├─ range-alerts ──────────────────> AlertBroadcaster
-//              ├─ load-report, move-range ───────> Placer
+//              ├─ broker-load, move-range, ... ──> Placer
 //              └─ lease-request, give-end, ... ──> Coordinator
 //   send ──> MessageBatcher ──> peers, or this broker in a later turn
 
@@ -129,10 +129,13 @@ export class ControlPlane implements CoordinatorClient {
         this.leases.onResponse(message)
         return this.options.replicas.resumeQueued()
       case 'load-report':
-        this.coordinator.brokers.markRecovered(from)
-        return this.coordinator.placer.reports.receive(from, message)
+      case 'broker-load':
+      case 'range-rates':
+      case 'ask-load':
+      case 'balance-turn':
+      case 'balance-result':
       case 'move-range':
-        return this.coordinator.placer.move(message)
+        return this.coordinator.placer.receive(from, message)
       case 'range-alerts':
         return this.alertBroadcaster.onAlerts(from, message.alerts)
       case 'ask-end':
@@ -194,9 +197,9 @@ export class ControlPlane implements CoordinatorClient {
   }
 
   usageOf(node: NodeId): BrokerUsage {
-    const { load, placer } = this.coordinator
-    const { led, held, heldRate } = load.table.of(node)
-    const storedBytes = placer.reports.of(node)?.storedBytes
+    const { cluster } = this.coordinator.placer
+    const { led, held, heldRate } = cluster.of(node)
+    const storedBytes = cluster.reportOf(node)?.storedBytes
     return {
       nodeId: node,
       rangesLed: led,
@@ -207,7 +210,8 @@ export class ControlPlane implements CoordinatorClient {
   }
 
   loadOf(node: NodeId): NodeLoad {
-    return this.coordinator.load.of(node)
+    const { held, led } = this.coordinator.placer.cluster.of(node)
+    return { held, led }
   }
 
   stop(): void {

@@ -70,11 +70,10 @@ export type Report = Extract<
 >
 
 export class Coordinator {
-  /** Open segments per broker. Topic creation uses the same counts as rolls. */
-  readonly load: SegmentLoad
   readonly placer: Placer
   readonly brokers: BrokerStatusTracker
   private readonly options: ControlOptions
+  private readonly load: SegmentLoad
   private readonly send: (to: NodeId, message: SegmentMessage) => void
   private readonly ranges: RangeReconcileQueue
   private readonly sealed: SealedReconcileQueue
@@ -375,7 +374,7 @@ export class Coordinator {
   }
 
   private isWritten(key: RangeKey): boolean {
-    return (this.load.table.get(rangeId(key))?.rate ?? 0) > 0
+    return this.load.rateOf(rangeId(key)) > 0
   }
 
   // Messages from replicas.

@@ -1,9 +1,13 @@
-// Keeps the load table in step with the metadata, incrementally so that placement needs no scan.
+// Keeps the load table in step with this broker's topics, incrementally so that placement needs no
+// scan. They include all ranges that it holds or coordinates, but not all that others hold.
+//
 // A planned roll reserves its replicas, so that concurrent rolls do not all choose one broker.
 
+import { featureLevel } from '../../core/metadata/features.ts'
 import { openOf } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
-import { LoadTable } from '../../core/placement/load-table.ts'
+import { LoadTable, LoadTotals, type RangeLoad } from '../../core/placement/load-table.ts'
+import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
@@ -28,8 +32,24 @@ export function rangeId({ topicId, range }: Pick<SegmentKey, 'topicId' | 'range'
   return `${topicId}/${range}`
 }
 
+/** Whether the broker has every topic, so that its own counts of other brokers are exact. */
+export function hasAllTopics(metadata: MetadataLog, shards: number): boolean {
+  if (featureLevel(metadata.state) < FEATURE_LEVEL_2) return true
+  for (let shard = 0; shard < shards; shard++) if (!metadata.isComplete(shard)) return false
+  return true
+}
+
+/** Called when a roll has given a range other replicas. */
+type MoveListener = (id: string, before: RangeLoad, after: RangeLoad) => void
+
 export class SegmentLoad {
+  /** Includes reservations. */
   readonly table: LoadTable = new LoadTable()
+  /** The table's totals without reservations. */
+  readonly committed: LoadTotals = new LoadTotals()
+  private readonly moveListeners: MoveListener[] = []
+  /** A rate may arrive before its range. */
+  private readonly rates = new Map<string, number>()
   private readonly metadata: MetadataLog
   private readonly open = new Map<string, OpenReplicas>()
   /** The version of each topic that the table includes. */
@@ -46,6 +66,29 @@ export class SegmentLoad {
 
   of(node: NodeId): NodeLoad {
     return this.table.of(node)
+  }
+
+  onMove(listener: MoveListener): void {
+    this.moveListeners.push(listener)
+  }
+
+  rateOf(id: string): number {
+    return this.rates.get(id) ?? 0
+  }
+
+  setRate(id: string, rate: number): void {
+    if (rate === 0) this.rates.delete(id)
+    else this.rates.set(id, rate)
+    const before = this.committedRange(id)
+    this.table.update(id, { rate })
+    this.committed.change(before, this.committedRange(id))
+  }
+
+  /** The range without its reservation. */
+  committedRange(id: string): RangeLoad | undefined {
+    const range = this.table.get(id)
+    const replicas = this.open.get(id)?.replicas
+    return range && replicas && { replicas, rate: range.rate, rotates: range.rotates }
   }
 
   /** The range's committed open segment. */
@@ -91,6 +134,7 @@ export class SegmentLoad {
     for (const { before, after } of changed) {
       if (before === undefined || after?.state === 'active') continue
       const id = rangeId({ topicId, range: before.range })
+      this.committed.change(this.committedRange(id), undefined)
       this.open.delete(id)
       this.table.delete(id)
     }
@@ -111,9 +155,14 @@ export class SegmentLoad {
     const range = this.table.get(id)
     const same = before?.key.segment === open.key.segment && before.attempt === open.attempt
     if (same && range?.rotates === rotates) return
+    const old = this.committedRange(id)
     this.open.set(id, open)
     this.reservedMs.delete(id)
     const coordinates = isSystemTopic(name) ? name : undefined
-    this.table.set(id, { replicas: open.replicas, rate: range?.rate ?? 0, rotates, coordinates })
+    const now = { replicas: open.replicas, rate: this.rateOf(id), rotates, coordinates }
+    this.table.set(id, now)
+    this.committed.change(old, now)
+    if (old === undefined || old.replicas.join() === now.replicas.join()) return
+    for (const listener of this.moveListeners) listener(id, old, now)
   }
 }

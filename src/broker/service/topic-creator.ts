@@ -3,6 +3,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import type { Placement, Topic } from '../../core/metadata/types.ts'
+import { RecentPlacements } from '../../core/placement/recent-placements.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/cluster/shards.ts'
 import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
@@ -19,14 +20,16 @@ import type { LogStore } from '../../storage/types.ts'
 import type { CreateTopicRequest } from '../api/topics.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
+import { reportIntervalMs } from '../coordinator/placement/load-reports.ts'
 import {
   type BrokerLocation,
   eligibleLocations,
   PendingPlacements,
+  placeByReports,
   placeRanges,
   placeWithDistinctLeaders,
 } from '../coordinator/placement/new-ranges.ts'
-import type { NodeLoad } from '../metadata/segment-load.ts'
+import { hasAllTopics, type NodeLoad } from '../metadata/segment-load.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 import { findFresh, refused } from './topic-lookup.ts'
@@ -50,6 +53,7 @@ export class TopicCreator {
   private readonly parts: TopicCreatorDeps
   private readonly brokers: BrokerStatus
   private readonly pending = new PendingPlacements()
+  private readonly recent = new RecentPlacements()
 
   constructor(options: BrokerOptions, parts: TopicCreatorDeps, brokers: BrokerStatus) {
     this.options = options
@@ -212,12 +216,27 @@ export class TopicCreator {
       const usable = new Set(locations.map(({ node }) => node))
       return requested.map((nodes) => placeOn(nodes, usable, policy))
     }
+    const nodes = this.placeByLoad(topicId, ranges, policy.replicationFactor, locations)
+    return nodes.map((chosen) => ({ replicas: chosen, token: '', stateDigest: '' }))
+  }
+
+  private placeByLoad(
+    topicId: TopicId,
+    ranges: number,
+    replicas: number,
+    locations: readonly BrokerLocation[],
+  ): readonly (readonly NodeId[])[] {
+    const { metadata, wallClocks } = this.parts
+    const loadOf = (node: NodeId): NodeLoad => this.brokers.loadOf(node)
+    if (!hasAllTopics(metadata, metadata.state.cluster?.shards ?? 0)) {
+      this.recent.fade(wallClocks.latest(), reportIntervalMs(metadata.state))
+      return placeByReports(ranges, replicas, locations, loadOf, topicId, this.recent)
+    }
     // Every broker sees the same loads and may be making the same choice, so a pending range counts
     // once per broker.
     const load = (node: NodeId): NodeLoad =>
-      this.pending.addTo(node, this.brokers.loadOf(node), locations.length)
-    const nodes = placeRanges(ranges, policy.replicationFactor, locations, load, topicId)
-    return nodes.map((chosen) => ({ replicas: chosen, token: '', stateDigest: '' }))
+      this.pending.addTo(node, loadOf(node), locations.length)
+    return placeRanges(ranges, replicas, locations, load, topicId)
   }
 
   /** The leaders of a system topic coordinate groups, so each broker leads a range, whatever its load. */

@@ -1,5 +1,5 @@
-// The replicas and write rate of every active range, with running totals per broker. Rates belong
-// to ranges, so a move changes the totals at once instead of after the next measurement.
+// The replicas and write rates of active ranges, with running totals per broker. Rates belong to
+// ranges, so a move changes the totals at once instead of after the next measurement.
 
 import type { NodeId } from '../../model/ids.ts'
 
@@ -24,12 +24,72 @@ export interface BrokerTotals {
   stickyLedRate: number
 }
 
-const NO_LOAD: BrokerTotals = { held: 0, heldRate: 0, led: 0, stickyLed: 0, stickyLedRate: 0 }
+export interface BrokerLoads {
+  of(node: NodeId): Readonly<BrokerTotals>
+}
 
-export class LoadTable {
+export const NO_LOAD: Readonly<BrokerTotals> = {
+  held: 0,
+  heldRate: 0,
+  led: 0,
+  stickyLed: 0,
+  stickyLedRate: 0,
+}
+
+/** `a + weight * b`. */
+export function addTotals(a: BrokerTotals, b: BrokerTotals, weight: number = 1): BrokerTotals {
+  return {
+    held: a.held + weight * b.held,
+    heldRate: a.heldRate + weight * b.heldRate,
+    led: a.led + weight * b.led,
+    stickyLed: a.stickyLed + weight * b.stickyLed,
+    stickyLedRate: a.stickyLedRate + weight * b.stickyLedRate,
+  }
+}
+
+/** Totals per broker. They are negative where more was taken away than added. */
+export class LoadTotals implements BrokerLoads {
+  private readonly totals = new Map<NodeId, BrokerTotals>()
+
+  of(node: NodeId): Readonly<BrokerTotals> {
+    return this.totals.get(node) ?? NO_LOAD
+  }
+
+  set(node: NodeId, totals: BrokerTotals): void {
+    this.totals.set(node, addTotals(NO_LOAD, totals))
+  }
+
+  scale(factor: number): void {
+    for (const [node, totals] of this.totals)
+      this.totals.set(node, addTotals(NO_LOAD, totals, factor))
+  }
+
+  /** `before` is undefined for a new range, and `after` for one that has ended. */
+  change(before: RangeLoad | undefined, after: RangeLoad | undefined): void {
+    if (before !== undefined) this.count(before, -1)
+    if (after !== undefined) this.count(after, 1)
+  }
+
+  private count(range: RangeLoad, sign: 1 | -1): void {
+    for (const [at, node] of range.replicas.entries()) {
+      const known = this.totals.get(node)
+      const totals = known ?? { ...NO_LOAD }
+      totals.held += sign
+      totals.heldRate += sign * range.rate
+      if (at === 0) totals.led += sign
+      if (at === 0 && !range.rotates) {
+        totals.stickyLed += sign
+        totals.stickyLedRate += sign * range.rate
+      }
+      if (known === undefined) this.totals.set(node, totals)
+    }
+  }
+}
+
+export class LoadTable implements BrokerLoads {
   private readonly ranges = new Map<string, RangeLoad>()
   private readonly coordinating = new Set<string>()
-  private readonly totals = new Map<NodeId, BrokerTotals>()
+  private readonly totals = new LoadTotals()
 
   get size(): number {
     return this.ranges.size
@@ -48,14 +108,13 @@ export class LoadTable {
   }
 
   of(node: NodeId): Readonly<BrokerTotals> {
-    return this.totals.get(node) ?? NO_LOAD
+    return this.totals.of(node)
   }
 
   set(id: string, range: RangeLoad): void {
-    this.count(this.ranges.get(id), -1)
+    this.totals.change(this.ranges.get(id), range)
     this.ranges.set(id, range)
     if (range.coordinates !== undefined) this.coordinating.add(id)
-    this.count(range, 1)
   }
 
   /** Does nothing for an unknown range. */
@@ -67,25 +126,8 @@ export class LoadTable {
   }
 
   delete(id: string): void {
-    this.count(this.ranges.get(id), -1)
+    this.totals.change(this.ranges.get(id), undefined)
     this.ranges.delete(id)
     this.coordinating.delete(id)
-  }
-
-  private count(range: RangeLoad | undefined, sign: 1 | -1): void {
-    if (range === undefined) return
-    for (const [at, node] of range.replicas.entries()) {
-      const known = this.totals.get(node)
-      const totals = known ?? { ...NO_LOAD }
-      totals.held += sign
-      totals.heldRate += sign * range.rate
-      if (at === 0) totals.led += sign
-      if (at === 0 && !range.rotates) {
-        totals.stickyLed += sign
-        totals.stickyLedRate += sign * range.rate
-      }
-      if (totals.held === 0) this.totals.delete(node)
-      else if (known === undefined) this.totals.set(node, totals)
-    }
   }
 }

@@ -1,5 +1,5 @@
-// Chooses the ranges to roll early. Each round examines and moves a bounded number of ranges, and
-// the next round continues where it stopped.
+// Chooses the ranges to roll early from a table of all ranges, which exists below feature level 2.
+// Each round examines and moves a bounded number of ranges, and the next continues where it stopped.
 //
 // After the brokers have changed, it evens the load out. From then on a range moves only for an
 // imbalance that is large and lasts, because clients notice every move.
@@ -7,17 +7,8 @@
 import type { NodeId } from '../../model/ids.ts'
 import { coordinatorMoves, type Move } from './coordinator-moves.ts'
 import type { LoadTable } from './load-table.ts'
+import { COOLDOWN_MS, EXAMINED_MAX, LASTING_MS, movesPerRound } from './move-limits.ts'
 import { type StripeBroker, Striping } from './striping.ts'
-
-const EXAMINED_MAX = 256
-/** A round moves this fraction of all ranges, within the bounds below. */
-const MOVED_FRACTION = 0.05
-const MOVES_MIN = 2
-const MOVES_MAX = 32
-/** Minimum time between two moves of one range. */
-const COOLDOWN_MS = 20_000
-
-const LASTING_MS = 30_000
 
 export class MovePlanner {
   private readonly table: LoadTable
@@ -57,7 +48,7 @@ export class MovePlanner {
       return []
     }
     if (this.examinedSinceMove >= table.size) this.isEveningOut = false
-    const limit = Math.min(MOVES_MAX, Math.max(MOVES_MIN, table.size * MOVED_FRACTION))
+    const limit = movesPerRound(table.size)
     const moves: Move[] = []
     for (let left = Math.min(EXAMINED_MAX, table.size); left > 0 && moves.length < limit; left--) {
       const id = this.nextId()

@@ -78,6 +78,6 @@ function compareByHash(a: PlacedBroker, b: PlacedBroker, salt: string): number {
   return tieBreakHash(salt, a.node) - tieBreakHash(salt, b.node) || (a.node < b.node ? -1 : 1)
 }
 
-function tieBreakHash(salt: string, node: NodeId): number {
+export function tieBreakHash(salt: string, node: NodeId): number {
   return xxh32(utf8(`${salt}/${node}`))
 }

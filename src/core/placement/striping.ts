@@ -6,7 +6,7 @@
 // the imbalance, and moves cannot form a cycle under steady load.
 
 import type { NodeId } from '../../model/ids.ts'
-import type { BrokerTotals, LoadTable, RangeLoad } from './load-table.ts'
+import type { BrokerLoads, BrokerTotals, RangeLoad } from './load-table.ts'
 import { type PlacedBroker, placeSegment } from './segment-placement.ts'
 
 /** Differences below these fractions of the mean do not justify an early roll. */
@@ -26,6 +26,9 @@ const CAPACITY_MIN = 0.05
 /** Small enough that free space decides only between about equally loaded brokers. */
 const FREE_SPACE_BIAS = 0.01
 
+const LOADS = ['held', 'heldRate', 'stickyLed', 'stickyLedRate'] as const
+type Load = (typeof LOADS)[number]
+
 export interface StripeBroker extends Pick<PlacedBroker, 'node' | 'host' | 'rack'> {
   /** Undefined if not reported yet. */
   readonly freeBytes: number | undefined
@@ -40,11 +43,11 @@ interface SizedBroker extends Pick<PlacedBroker, 'node' | 'host' | 'rack'> {
 
 /** A short-lived view of the eligible brokers. It follows moves recorded in the table. */
 export class Striping {
-  private readonly table: LoadTable
+  private readonly table: BrokerLoads
   private readonly brokers: readonly SizedBroker[]
   private readonly mean: Omit<BrokerTotals, 'led'>
 
-  constructor(table: LoadTable, brokers: readonly StripeBroker[]) {
+  constructor(table: BrokerLoads, brokers: readonly StripeBroker[]) {
     this.table = table
     const meanFree = meanOf(brokers.flatMap(({ freeBytes }) => freeBytes ?? []))
     this.brokers = brokers.map(({ node, host, rack, freeBytes = meanFree }) => {
@@ -117,47 +120,58 @@ export class Striping {
     const on = (nodes: readonly NodeId[]): readonly SizedBroker[] =>
       this.brokers.filter(({ node }) => nodes.includes(node))
     if (spreadGain(on(replicas), on(current)) > 0) return true
-    const narrows = (
-      load: keyof Striping['mean'],
-      from: readonly NodeId[],
-      to: readonly NodeId[],
-      min: number,
-    ): boolean => {
-      const isHeld = load === 'held' || load === 'heldRate'
+    const narrows = (load: Load, from: readonly NodeId[], to: readonly NodeId[]): boolean => {
       const loads = (nodes: readonly NodeId[], others: readonly NodeId[]): number[] =>
-        on(nodes.filter((node) => !others.includes(node))).map(
-          ({ node, capacity }) => this.table.of(node)[load] / (isHeld ? capacity : 1),
-        )
-      const gap = Math.max(...loads(from, to)) - Math.min(...loads(to, from))
-      return gap > Math.max(min, LARGE_GAP * this.mean[load])
+        on(nodes.filter((node) => !others.includes(node))).map((one) => this.loadOf(one, load))
+      return this.isLarge(load, Math.max(...loads(from, to)) - Math.min(...loads(to, from)))
     }
     const [leader, next] = [current.slice(0, 1), replicas.slice(0, 1)]
-    if (
-      narrows('held', current, replicas, LARGE_COUNT_MIN) ||
-      narrows('stickyLed', leader, next, LARGE_COUNT_MIN)
-    )
-      return true
+    if (narrows('held', current, replicas) || narrows('stickyLed', leader, next)) return true
     if (rate === 0) return false
-    return (
-      narrows('heldRate', current, replicas, LARGE_RATE_MIN) ||
-      narrows('stickyLedRate', leader, next, LARGE_RATE_MIN)
-    )
+    return narrows('heldRate', current, replicas) || narrows('stickyLedRate', leader, next)
   }
 
   /** Whether all loads are within their margins, so that no range needs to be examined. */
   isEven(): boolean {
-    const excess = (load: keyof Striping['mean'], margin: number, bySpace: boolean): number => {
-      const loads = this.brokers.map(
-        ({ node, capacity }) => this.table.of(node)[load] / (bySpace ? capacity : 1),
-      )
+    const excess = (load: Load, margin: number): number => {
+      const loads = this.brokers.map((broker) => this.loadOf(broker, load))
       return Math.max(...loads) - Math.min(...loads) - margin * this.mean[load]
     }
     return (
-      excess('held', COUNT_MARGIN, true) <= 1 &&
-      excess('stickyLed', COUNT_MARGIN, false) <= 1 &&
-      excess('heldRate', RATE_MARGIN, true) <= 0 &&
-      excess('stickyLedRate', RATE_MARGIN, false) <= 0
+      excess('held', COUNT_MARGIN) <= 1 &&
+      excess('stickyLed', COUNT_MARGIN) <= 1 &&
+      excess('heldRate', RATE_MARGIN) <= 0 &&
+      excess('stickyLedRate', RATE_MARGIN) <= 0
     )
+  }
+
+  /** The brokers by their widest gap to the least loaded one, widest first. */
+  gaps(): readonly { readonly node: NodeId; readonly isLarge: boolean }[] {
+    const floors = LOADS.map((load) => {
+      return { load, least: Math.min(...this.brokers.map((one) => this.loadOf(one, load))) }
+    })
+    return this.brokers
+      .map((broker) => {
+        const gaps = floors.map(({ load, least }) => {
+          return { load, gap: this.loadOf(broker, load) - least }
+        })
+        return {
+          node: broker.node,
+          width: Math.max(...gaps.map(({ load, gap }) => gap / this.mean[load])),
+          isLarge: gaps.some(({ load, gap }) => this.isLarge(load, gap)),
+        }
+      })
+      .sort((a, b) => b.width - a.width)
+  }
+
+  /** Replicas weigh more on a broker that is low on space. */
+  private loadOf({ node, capacity }: SizedBroker, load: Load): number {
+    return this.table.of(node)[load] / (load === 'held' || load === 'heldRate' ? capacity : 1)
+  }
+
+  private isLarge(load: Load, gap: number): boolean {
+    const min = load === 'held' || load === 'stickyLed' ? LARGE_COUNT_MIN : LARGE_RATE_MIN
+    return gap > Math.max(min, LARGE_GAP * this.mean[load])
   }
 
   /** The next broker in node id order, wrapping around. */

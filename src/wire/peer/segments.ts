@@ -121,6 +121,16 @@ export type RangeRate = s.ValueOf<typeof RANGE_RATE>
 const DISK_USAGE = { freeBytes: VARINT, storedBytes: VARINT }
 export type DiskUsage = s.Struct<typeof DISK_USAGE>
 
+/** A broker's open segments and their write rates. See core/placement/load-table.ts. */
+const TOTALS = s.struct({
+  held: VARINT,
+  heldRate: VARINT,
+  led: VARINT,
+  stickyLed: VARINT,
+  stickyLedRate: VARINT,
+})
+const BROKER_TOTALS = s.struct({ node: NODE_ID, totals: TOTALS })
+
 export const SEGMENT_MESSAGES = {
   /** Renews a broker's leases for all shards of one coordinator. */
   'lease-request': s.variant(9, {
@@ -171,7 +181,7 @@ export const SEGMENT_MESSAGES = {
   'inspect-answer': s.variant(19, { key: KEY, boot: VARINT, answer: INSPECT_ANSWER }),
   /** A coordinator's current alerts, sent to every broker. Replaces its previous list. */
   'range-alerts': s.variant(20, { alerts: s.list(RANGE_ALERT) }),
-  /** Sent to every broker. Replaces the sender's previous report. */
+  /** Sent to every broker below feature level 2. Replaces the sender's previous report. */
   'load-report': s.variant(21, { ...DISK_USAGE, rates: s.list(RANGE_RATE) }),
   /** The balancer asks a coordinator to roll an open segment onto `replicas`, leader first. */
   'move-range': s.variant(22, { key: KEY, replicas: NODE_IDS }),
@@ -180,6 +190,40 @@ export const SEGMENT_MESSAGES = {
     key: KEY,
     written: s.list(s.struct({ partition: VARINT, bytes: VARINT })),
   }),
+
+  // From version 4, at feature level 2.
+
+  /** Sent to every broker. Replaces the sender's previous report. */
+  'broker-load': s.variant(30, {
+    ...DISK_USAGE,
+    totals: TOTALS,
+    /** Only of ranges that the recipient holds or coordinates. */
+    rates: s.list(RANGE_RATE),
+    /** What brokers that do not report still hold in the shards that the sender leads. */
+    silent: s.list(BROKER_TOTALS),
+  }),
+  /** Adds to the sender's last report, for ranges that have just rolled onto the recipient. */
+  'range-rates': s.variant(31, { rates: s.list(RANGE_RATE) }),
+  /** The balancer asks for a `broker-load` now, because ranges have moved. */
+  'ask-load': s.variant(32, {}),
+  /** The balancer lets a busy broker move some of its ranges. */
+  'balance-turn': s.variant(33, {
+    seq: VARINT,
+    movesMax: VARINT,
+    /** The brokers that may hold replicas. */
+    brokers: s.list(BROKER_TOTALS),
+    /** If set, a move must relieve one of these brokers and narrow a large gap. */
+    overloaded: s.optional(s.list(NODE_ID)),
+    /** Ranges that moved too recently to move again. */
+    cooling: s.list(KEY),
+  }),
+  /** Sent once the moves of a turn have committed or timed out. */
+  'balance-result': s.variant(34, {
+    seq: VARINT,
+    examined: VARINT,
+    failed: VARINT,
+    moves: s.list(s.struct({ key: KEY, from: NODE_IDS, to: NODE_IDS })),
+  }),
 }
 
 export type SegmentMessage = s.Union<'kind', typeof SEGMENT_MESSAGES>
@@ -187,4 +231,7 @@ export type LeaseRequest = Extract<SegmentMessage, { kind: 'lease-request' }>
 export type LeaseAnswer = Extract<SegmentMessage, { kind: 'lease-answer' }>
 export type StageOrder = Extract<SegmentMessage, { kind: 'stage-order' }>
 export type LoadReport = Extract<SegmentMessage, { kind: 'load-report' }>
+export type BrokerLoad = Extract<SegmentMessage, { kind: 'broker-load' }>
+export type BalanceTurn = Extract<SegmentMessage, { kind: 'balance-turn' }>
+export type BalanceResult = Extract<SegmentMessage, { kind: 'balance-result' }>
 export type MoveRange = Extract<SegmentMessage, { kind: 'move-range' }>

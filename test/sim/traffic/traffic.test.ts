@@ -11,10 +11,10 @@ test('three brokers settle quickly, and then send messages per peer rather than 
   assert.equal(Math.round(idle.get('leases')?.messages ?? 0), every(400))
   assert.equal(Math.round(active.get('leases')?.messages ?? 0), every(100))
   assert.deepEqual([...idle.keys()].sort(), [
+    'broker-load',
     'heartbeats',
     'keep-alive',
     'leases',
-    'load-report',
     'swim',
     'watermarks',
   ])

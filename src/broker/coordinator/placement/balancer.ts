@@ -1,45 +1,79 @@
-// Asks coordinators to roll ranges early while leaders or load are uneven.
+// Has ranges rolled early while leaders or load are uneven.
 //
-// Only the leader of metadata shard 0 plans moves, because independent planners would all choose
-// the same idle broker and overload it. The balancer stores nothing and no request waits for it.
+//   balancer ── balance-turn ──> busy broker ── move-range ──> coordinators
+//            <─ balance-result ──┘
+//            ── ask-load ──> the brokers that gained or lost a range
+//
+// Only the leader of metadata shard 0 gives turns, because independent planners would all choose
+// the same idle broker and overload it. It moves the system topics' ranges itself, and below
+// feature level 2 all ranges. The balancer stores nothing and no request waits for it.
 
 import { backoffMs } from '../../../base/timing.ts'
+import { featureLevel } from '../../../core/metadata/features.ts'
+import { coordinatorMoves, type Move } from '../../../core/placement/coordinator-moves.ts'
+import { COOLDOWN_MS } from '../../../core/placement/move-limits.ts'
 import { MovePlanner } from '../../../core/placement/move-planner.ts'
 import type { StripeBroker } from '../../../core/placement/striping.ts'
-import { shardOfTopic } from '../../../model/cluster/shards.ts'
+import { TurnPlanner } from '../../../core/placement/turn-planner.ts'
+import { FEATURE_LEVEL_2 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { MoveRange } from '../../../wire/peer/segments.ts'
-import { rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
+import type { BalanceResult, SegmentMessage } from '../../../wire/peer/segments.ts'
+import type { SegmentLoad } from '../../metadata/segment-load.ts'
 import type { ControlOptions } from '../types.ts'
+import type { ClusterLoad } from './cluster-load.ts'
+import { MOVE_TIMEOUT_MS, type MoveOutcome, RangeMover } from './range-mover.ts'
 
 const ROUND_MS = 1000
 /** How long the eligible brokers must stay the same before ranges move. */
 const STABLE_MS = 10_000
-const MOVE_TIMEOUT_MS = 10_000
+const TURN_TIMEOUT_MS = MOVE_TIMEOUT_MS + 2000
 /** Back-off after a round with a failed move, which may have paused producers. */
 const BACKOFF_MIN_MS = 5000
 const BACKOFF_MAX_MS = 600_000
 
-type Send = (to: NodeId, move: MoveRange) => void
+type Send = (to: NodeId, message: SegmentMessage) => void
+
+type Round =
+  | { readonly step: 'idle' }
+  /** This broker's own moves are under way. */
+  | { readonly step: 'moving' }
+  | { readonly step: 'turn'; readonly node: NodeId; readonly startedMs: number }
+  /** Moves have changed the totals of `nodes`. A tick passes, so that they see the moves too. */
+  | { readonly step: 'moved'; readonly nodes: readonly NodeId[] }
+  | { readonly step: 'asked'; readonly nodes: readonly NodeId[]; readonly askedMs: number }
+
+const IDLE: Round = { step: 'idle' }
 
 export class Balancer {
   private readonly options: ControlOptions
   private readonly load: SegmentLoad
+  private readonly cluster: ClusterLoad
   private readonly send: Send
-  private readonly planner: MovePlanner
-  private moves: readonly MoveRange[] = []
-  private plannedMs = 0
+  private readonly mover: RangeMover
+  private readonly turns = new TurnPlanner()
+  private readonly levelOnePlanner: MovePlanner
+  private round = IDLE
+  private seq = 0
+  private cooling: readonly (MoveOutcome['moves'][number] & { readonly atMs: number })[] = []
+  private isSpreadingCoordinators = true
   private nextRoundMs = 0
   private failedRounds = 0
   private members = ''
 
-  constructor(options: ControlOptions, load: SegmentLoad, send: Send) {
+  constructor(options: ControlOptions, load: SegmentLoad, cluster: ClusterLoad, send: Send) {
     this.options = options
     this.load = load
+    this.cluster = cluster
     this.send = send
-    this.planner = new MovePlanner(load.table)
+    this.mover = new RangeMover(options, load, send)
+    this.levelOnePlanner = new MovePlanner(load.table)
   }
 
+  private get givesTurns(): boolean {
+    return featureLevel(this.options.metadata.state) >= FEATURE_LEVEL_2
+  }
+
+  /** `brokers` is empty unless the balancer runs here. */
   tick(brokers: readonly StripeBroker[], nowMs: number): void {
     const members = brokers
       .map(({ node }) => node)
@@ -47,42 +81,95 @@ export class Balancer {
       .join()
     if (members !== this.members) {
       this.members = members
-      this.moves = []
-      this.planner.onBrokersChanged()
+      this.round = IDLE
+      this.isSpreadingCoordinators = true
+      this.turns.onBrokersChanged()
+      this.levelOnePlanner.onBrokersChanged()
       this.nextRoundMs = nowMs + STABLE_MS
     }
-    if (this.moves.length > 0) this.checkMoves(nowMs)
-    if (this.moves.length > 0 || nowMs < this.nextRoundMs) return
+    this.advance(nowMs)
+    if (brokers.length === 0 || this.round.step !== 'idle' || nowMs < this.nextRoundMs) return
     this.nextRoundMs = nowMs + ROUND_MS
-    this.plannedMs = nowMs
-    this.moves = this.planner
-      .plan(brokers, nowMs)
-      .flatMap(({ id, replicas }) => this.request(id, replicas, nowMs) ?? [])
+    if (!this.givesTurns) return this.move(this.levelOnePlanner.plan(brokers, nowMs), nowMs)
+    const spread = this.isSpreadingCoordinators ? coordinatorMoves(this.load.table, brokers) : []
+    this.isSpreadingCoordinators = spread.length > 0
+    if (spread.length > 0) this.move(spread, nowMs)
+    else this.giveTurn(brokers, nowMs)
   }
 
-  private request(id: string, replicas: readonly NodeId[], nowMs: number): MoveRange | undefined {
-    const { shards } = this.options
-    const key = this.load.openSegment(id)?.key
-    if (key === undefined) return undefined
-    this.load.reserve(id, replicas, nowMs)
-    const coordinator = shards.leaderOf(shardOfTopic(key.topicId, shards.count))
-    if (coordinator === undefined) return undefined
-    const move: MoveRange = { kind: 'move-range', key, replicas }
-    this.send(coordinator.node, move)
-    return move
-  }
-
-  /** Ends the round once every move has committed or timed out. */
-  private checkMoves(nowMs: number): void {
-    let failed = 0
-    for (const { key, replicas } of this.moves) {
-      const open = this.load.openSegment(rangeId(key))
-      // The outcome is unknown if the range is gone or has rolled again.
-      if (open === undefined || open.key.segment > key.segment + 1) continue
-      if (open.key.segment === key.segment && nowMs - this.plannedMs < MOVE_TIMEOUT_MS) return
-      if (open.replicas.join() !== replicas.join()) failed++
+  onResult(from: NodeId, result: BalanceResult, nowMs: number): void {
+    if (this.round.step !== 'turn' || this.round.node !== from || result.seq !== this.seq) return
+    if (result.moves.length > 0) {
+      this.turns.onMoved(from, nowMs)
+      this.cooling = [...this.cooling, ...result.moves.map((move) => ({ atMs: nowMs, ...move }))]
+      return this.endMoves(result, nowMs)
     }
-    this.moves = []
+    this.turns.onNothingMoved(from, result.examined > 0 ? result.examined : undefined)
+    this.round = IDLE
+    this.nextRoundMs = nowMs
+  }
+
+  private move(moves: readonly Move[], nowMs: number): void {
+    if (moves.length === 0) return
+    this.mover.start(moves, nowMs)
+    this.round = { step: 'moving' }
+  }
+
+  private giveTurn(brokers: readonly StripeBroker[], nowMs: number): void {
+    const { cluster } = this
+    if (brokers.some(({ node }) => cluster.reportOf(node)?.totals === undefined)) return
+    this.cooling = this.cooling.filter(({ atMs }) => nowMs - atMs < COOLDOWN_MS)
+    const turn = this.turns.next(cluster, brokers, nowMs)
+    if (turn === undefined) return
+    const { node: busy, movesMax, overloaded } = turn
+    this.round = { step: 'turn', node: busy, startedMs: nowMs }
+    this.send(busy, {
+      kind: 'balance-turn',
+      seq: ++this.seq,
+      movesMax,
+      brokers: brokers.map(({ node }) => ({ node, totals: cluster.of(node) })),
+      overloaded,
+      cooling: this.cooling.flatMap(({ key, from, to }) =>
+        from.includes(busy) || to.includes(busy) ? key : [],
+      ),
+    })
+  }
+
+  private advance(nowMs: number): void {
+    const { round } = this
+    switch (round.step) {
+      case 'idle':
+        return
+      case 'moving': {
+        const outcome = this.mover.outcome(nowMs)
+        if (outcome !== undefined) this.endMoves(outcome, nowMs)
+        return
+      }
+      case 'turn':
+        if (nowMs - round.startedMs < TURN_TIMEOUT_MS) return
+        this.turns.onNothingMoved(round.node)
+        return this.endMoves({ moves: [], failed: 1 }, nowMs)
+      case 'moved':
+        for (const node of round.nodes) this.send(node, { kind: 'ask-load' })
+        this.round = { step: 'asked', nodes: round.nodes, askedMs: nowMs }
+        return
+      case 'asked': {
+        // If a request is lost, the periodic report answers it or the last one expires.
+        const isCurrent = (node: NodeId): boolean =>
+          (this.cluster.reportOf(node)?.atMs ?? nowMs) >= round.askedMs
+        if (round.nodes.every(isCurrent)) this.round = IDLE
+      }
+    }
+  }
+
+  private endMoves({ moves, failed }: MoveOutcome, nowMs: number): void {
+    const changed = moves.flatMap(({ from, to }) =>
+      [...from, ...to].filter(
+        (node) =>
+          from.includes(node) !== to.includes(node) || (node === from[0]) !== (node === to[0]),
+      ),
+    )
+    this.round = this.givesTurns ? { step: 'moved', nodes: [...new Set(changed)] } : IDLE
     this.failedRounds = failed === 0 ? 0 : this.failedRounds + 1
     if (failed === 0) return
     const delayMs = backoffMs(this.failedRounds, BACKOFF_MIN_MS, BACKOFF_MAX_MS)

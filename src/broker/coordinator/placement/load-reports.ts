@@ -1,77 +1,150 @@
-// Exchanges write rates and disk usage between all brokers. Reports only guide placement, so a
-// lost or stale one cannot affect safety.
+// Sends this broker's load and disk usage to all brokers, and the write rate of each range that it
+// leads to the range's replicas and coordinator. Reports only guide placement, so a lost or stale
+// one cannot affect safety.
+//
+// All brokers report at about the same wall-clock time. While load grows, totals of different ages
+// would make the broker with the oldest look idle.
 
-import type { LoadTable } from '../../../core/placement/load-table.ts'
+import { featureLevel } from '../../../core/metadata/features.ts'
+import type { ClusterView } from '../../../core/metadata/types.ts'
+import { LoadTotals } from '../../../core/placement/load-table.ts'
+import { shardOfTopic } from '../../../model/cluster/shards.ts'
+import { FEATURE_LEVEL_2 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { LogStore } from '../../../storage/types.ts'
-import type { DiskUsage, LoadReport } from '../../../wire/peer/segments.ts'
-import { rangeId } from '../../metadata/segment-load.ts'
+import type {
+  BrokerLoad,
+  DiskUsage,
+  RangeRate,
+  SegmentMessage,
+} from '../../../wire/peer/segments.ts'
+import { rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
 import type { ControlOptions } from '../types.ts'
+import { type ClusterLoad, RATES_MAX } from './cluster-load.ts'
 
-const EVERY_MS = 2000
-const EXPIRY_MS = 5000
-/** Ranges per report. Less busy ones count as idle. */
-const RATES_MAX = 1024
+const SAMPLE_MS = 2000
+/** 25 reports a second. */
+const PEERS_PER_SAMPLE = 50
+const EXPIRY_INTERVALS = 2.5
 
-type Send = (to: NodeId, report: LoadReport) => void
+type Send = (to: NodeId, message: SegmentMessage) => void
+
+/** The time between a broker's reports. */
+export function reportIntervalMs(state: ClusterView): number {
+  if (featureLevel(state) < FEATURE_LEVEL_2) return SAMPLE_MS
+  let peers = -1
+  for (const { role } of state.nodes.values()) if (role !== 'removed') peers++
+  return SAMPLE_MS * Math.max(1, Math.ceil(peers / PEERS_PER_SAMPLE))
+}
 
 export class LoadReports {
   private readonly options: ControlOptions
-  private readonly table: LoadTable
+  private readonly load: SegmentLoad
+  private readonly cluster: ClusterLoad
   private readonly send: Send
-  private readonly reports = new Map<NodeId, LoadReport & { readonly atMs: number }>()
-  private rates = new Map<string, number>()
+  /** The last sample, highest first. */
+  private rates = new Map<string, RangeRate>()
+  private silent: BrokerLoad['silent'] = []
   private sampledMs: number
+  private nextSampleMs: number
+  private reportedPeriod: number | undefined
 
-  constructor(options: ControlOptions, table: LoadTable, send: Send) {
+  constructor(options: ControlOptions, load: SegmentLoad, cluster: ClusterLoad, send: Send) {
     this.options = options
-    this.table = table
+    this.load = load
+    this.cluster = cluster
     this.send = send
     this.sampledMs = options.ports.clock.monotonic()
+    this.nextSampleMs = this.sampledMs + SAMPLE_MS
+    load.onMove((id, before, after) => this.onMove(id, before.replicas, after.replicas))
   }
 
-  /** The broker's latest report, unless it has expired. */
-  of(node: NodeId): LoadReport | undefined {
-    return this.reports.get(node)
-  }
-
-  receive(from: NodeId, report: LoadReport): void {
-    const atMs = this.options.ports.clock.monotonic()
-    if (!this.options.metadata.state.nodes.has(from)) return
-    this.reports.set(from, { ...report, rates: report.rates.slice(0, RATES_MAX), atMs })
+  private get sendsTotals(): boolean {
+    return featureLevel(this.options.metadata.state) >= FEATURE_LEVEL_2
   }
 
   tick(nowMs: number): void {
-    for (const [node, { atMs }] of this.reports) {
-      if (nowMs - atMs >= EXPIRY_MS) this.reports.delete(node)
-    }
-    if (nowMs - this.sampledMs < EVERY_MS) return
-    const rates = this.options.replicas.sampleRates(nowMs - this.sampledMs)
+    const { metadata, replicas, ports } = this.options
+    const intervalMs = reportIntervalMs(metadata.state)
+    this.cluster.tick(nowMs, EXPIRY_INTERVALS * intervalMs)
+    if (nowMs < this.nextSampleMs) return
+    const rates = replicas.sampleRates(nowMs - this.sampledMs)
     this.sampledMs = nowMs
-    this.applyRates()
-    this.broadcast(rates.slice(0, RATES_MAX))
+    this.nextSampleMs = nowMs + SAMPLE_MS
+    if (!this.sendsTotals) return this.broadcastAllRates(rates)
+    this.rates = new Map(rates.map((rate) => [rangeId(rate.key), rate]))
+    const wallMs = ports.clock.wall()
+    const dueMs = Math.round(wallMs / SAMPLE_MS) * SAMPLE_MS
+    this.nextSampleMs += dueMs - wallMs
+    const period = Math.floor(dueMs / intervalMs)
+    if (period === this.reportedPeriod && intervalMs > SAMPLE_MS) return
+    this.reportedPeriod = period
+    this.silent = this.countSilent()
+    this.report(this.liveBrokers())
   }
 
-  private applyRates(): void {
-    const sums = new Map<string, number>()
-    for (const { rates } of this.reports.values()) {
-      for (const { key, rate } of rates) {
-        const id = rangeId(key)
-        sums.set(id, (sums.get(id) ?? 0) + rate)
+  report(recipients: readonly NodeId[]): void {
+    if (this.isStalled()) return
+    const { nodeId, shards } = this.options
+    const ratesFor = new Map(recipients.map((node): [NodeId, RangeRate[]] => [node, []]))
+    for (const [id, rate] of this.rates) {
+      const coordinator = shards.leaderOf(shardOfTopic(rate.key.topicId, shards.count))?.node
+      for (const node of new Set([coordinator, ...(this.load.openSegment(id)?.replicas ?? [])])) {
+        const rates = node && ratesFor.get(node)
+        if (rates !== undefined && rates.length < RATES_MAX) rates.push(rate)
       }
     }
-    for (const id of this.rates.keys()) if (!sums.has(id)) this.table.update(id, { rate: 0 })
-    for (const [id, rate] of sums) this.table.update(id, { rate })
-    this.rates = sums
+    const { silent } = this
+    const totals = { ...this.load.committed.of(nodeId) }
+    const usage = this.options.diskUsage()
+    for (const [node, rates] of ratesFor)
+      this.send(node, { kind: 'broker-load', ...usage, totals, rates, silent })
+  }
+
+  /** A new replica needs the rate at once, or its next report would make it look idle. */
+  private onMove(id: string, before: readonly NodeId[], after: readonly NodeId[]): void {
+    const rate = this.rates.get(id)
+    if (rate === undefined) return
+    for (const node of after)
+      if (!before.includes(node)) this.send(node, { kind: 'range-rates', rates: [rate] })
+  }
+
+  /** The open segments, in the shards led here, of brokers that are down or stalled. */
+  private countSilent(): BrokerLoad['silent'] {
+    const { load } = this
+    const { metadata, shards } = this.options
+    const nodes = [...metadata.state.nodes.keys()].filter(
+      (node) => this.cluster.reportOf(node) === undefined && load.committed.of(node).held > 0,
+    )
+    if (nodes.length === 0) return []
+    const totals = new LoadTotals()
+    for (const id of load.table.ids()) {
+      const open = load.openSegment(id)
+      if (open?.replicas.some((node) => nodes.includes(node)) !== true) continue
+      if (shards.leads(shardOfTopic(open.key.topicId, shards.count)) !== undefined)
+        totals.change(undefined, load.committedRange(id))
+    }
+    return nodes.flatMap((node) =>
+      totals.of(node).held > 0 ? { node, totals: totals.of(node) } : [],
+    )
+  }
+
+  /** Below feature level 2, every broker sums the rates of all ranges itself. */
+  private broadcastAllRates(sampled: readonly RangeRate[]): void {
+    if (this.isStalled()) return
+    const rates = sampled.slice(0, RATES_MAX)
+    const report = { kind: 'load-report', ...this.options.diskUsage(), rates } as const
+    for (const node of this.liveBrokers()) this.send(node, report)
   }
 
   /** A broker with a stalled disk sends no report, so that no range moves to it. */
-  private broadcast(rates: LoadReport['rates']): void {
-    const { options } = this
-    if (options.oldestSyncMs() >= options.timing.replicaAckTimeoutMs) return
-    const report: LoadReport = { kind: 'load-report', ...options.diskUsage(), rates }
-    for (const { node, alive } of options.brokers()) if (alive) this.send(node, report)
+  private isStalled(): boolean {
+    return this.options.oldestSyncMs() >= this.options.timing.replicaAckTimeoutMs
+  }
+
+  private liveBrokers(): readonly NodeId[] {
+    return this.options.brokers().flatMap(({ node, alive }) => (alive ? node : []))
   }
 }
 

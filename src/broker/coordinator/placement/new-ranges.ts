@@ -1,6 +1,8 @@
 // Initial replica placement for new ranges. The algorithm is in core/placement.
 
 import type { Placement } from '../../../core/metadata/types.ts'
+import { NO_LOAD } from '../../../core/placement/load-table.ts'
+import type { RecentPlacements } from '../../../core/placement/recent-placements.ts'
 import { placeSegment } from '../../../core/placement/segment-placement.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { NodeRole } from '../../../model/topic/metadata.ts'
@@ -32,8 +34,8 @@ export function eligibleLocations(
 }
 
 /**
- * Chooses replicas, leader first, for each new range. Each choice adds to the load seen by the
- * next.
+ * Chooses replicas, leader first, for each new range. Each choice adds `weight` to the load seen by
+ * the next.
  */
 export function placeRanges(
   ranges: number,
@@ -41,6 +43,7 @@ export function placeRanges(
   locations: readonly BrokerLocation[],
   loadOf: (node: NodeId) => NodeLoad,
   salt: string,
+  weight: number = 1,
 ): readonly (readonly NodeId[])[] {
   const brokers = new Map(
     locations.map(({ node, hostLabel: host, rackLabel: rack }) => [
@@ -53,11 +56,35 @@ export function placeRanges(
     for (const [at, node] of nodes.entries()) {
       const broker = brokers.get(node)
       if (broker === undefined) continue
-      const led = broker.led + (at === 0 ? 1 : 0)
-      brokers.set(node, { ...broker, held: broker.held + 1, led })
+      const led = broker.led + (at === 0 ? weight : 0)
+      brokers.set(node, { ...broker, held: broker.held + weight, led })
     }
     return nodes
   })
+}
+
+/** Like `placeRanges`, where `loadOf` is only as recent as the brokers' reports. */
+export function placeByReports(
+  ranges: number,
+  replicas: number,
+  locations: readonly BrokerLocation[],
+  loadOf: (node: NodeId) => NodeLoad,
+  salt: string,
+  recent: RecentPlacements,
+): readonly (readonly NodeId[])[] {
+  const nodes = locations.map(({ node }) => node)
+  const loads = recent.adjust({ of: (node) => ({ ...NO_LOAD, ...loadOf(node) }) }, nodes, salt)
+  const placed = placeRanges(
+    ranges,
+    replicas,
+    locations,
+    (node) => loads.of(node),
+    salt,
+    nodes.length,
+  )
+  for (const chosen of placed)
+    recent.record(undefined, { replicas: chosen, rate: 0, rotates: false })
+  return placed
 }
 
 /** Like `placeRanges`, for at most one range per broker. */

@@ -1,5 +1,7 @@
 // Chooses replicas for the coordinator's reconcilers and carries out the balancer's moves.
 
+import type { BrokerLoads, RangeLoad } from '../../../core/placement/load-table.ts'
+import { RecentPlacements } from '../../../core/placement/recent-placements.ts'
 import { placeSegment } from '../../../core/placement/segment-placement.ts'
 import { type StripeBroker, Striping } from '../../../core/placement/striping.ts'
 import type { Candidates, ReconcilerView } from '../../../core/segment/reconciler-types.ts'
@@ -11,21 +13,40 @@ import { rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
 import type { BrokerStatusTracker } from '../broker-status-tracker.ts'
 import type { ControlOptions } from '../types.ts'
 import { Balancer } from './balancer.ts'
+import { ClusterLoad } from './cluster-load.ts'
 import { eligibleBrokers } from './eligibility.ts'
-import { LoadReports } from './load-reports.ts'
+import { LoadReports, reportIntervalMs } from './load-reports.ts'
+import { TurnTaker } from './turn-taker.ts'
 
 /** How long planned rolls add no replicas to a broker after it failed in any range. */
 const AVOID_MS = 30_000
 
 type Send = (to: NodeId, message: SegmentMessage) => void
 
+type PlacerMessage = Extract<
+  SegmentMessage,
+  {
+    readonly kind:
+      | 'load-report'
+      | 'broker-load'
+      | 'range-rates'
+      | 'ask-load'
+      | 'balance-turn'
+      | 'balance-result'
+      | 'move-range'
+  }
+>
+
 export class Placer {
-  readonly reports: LoadReports
+  readonly cluster: ClusterLoad
+  private readonly reports: LoadReports
   private readonly options: ControlOptions
   private readonly brokers: BrokerStatusTracker
   private readonly load: SegmentLoad
   private readonly send: Send
   private readonly balancer: Balancer
+  private readonly turnTaker: TurnTaker
+  private readonly recent = new RecentPlacements()
   private readonly avoidedUntilMs = new Map<NodeId, number>()
 
   constructor(
@@ -38,8 +59,11 @@ export class Placer {
     this.brokers = brokers
     this.load = load
     this.send = send
-    this.reports = new LoadReports(options, load.table, send)
-    this.balancer = new Balancer(options, load, send)
+    this.cluster = new ClusterLoad(options, load)
+    this.reports = new LoadReports(options, load, this.cluster, send)
+    this.balancer = new Balancer(options, load, this.cluster, send)
+    this.turnTaker = new TurnTaker(options, load, send)
+    load.onMove((id, before, after) => this.onMove(id, before, after))
   }
 
   private get now(): number {
@@ -47,14 +71,35 @@ export class Placer {
   }
 
   tick(): void {
-    const { autoBalance, shards } = this.options
+    const { autoBalance, shards, metadata } = this.options
     this.load.expireReservations(this.now)
     this.reports.tick(this.now)
+    this.recent.fade(this.now, reportIntervalMs(metadata.state))
+    this.turnTaker.tick(this.now)
     const brokers = autoBalance && shards.leads(0) !== undefined ? this.eligible([]) : []
     this.balancer.tick(
-      brokers.filter(({ node }) => this.reports.of(node) !== undefined),
+      brokers.filter(({ node }) => this.cluster.reportOf(node) !== undefined),
       this.now,
     )
+  }
+
+  receive(from: NodeId, message: PlacerMessage): void {
+    switch (message.kind) {
+      case 'load-report':
+      case 'broker-load':
+        this.brokers.markRecovered(from)
+        return this.cluster.onReport(from, message)
+      case 'range-rates':
+        return this.cluster.onRates(from, message.rates)
+      case 'ask-load':
+        return this.reports.report([from])
+      case 'balance-turn':
+        return this.turnTaker.take(from, message, this.eligible([]), this.now)
+      case 'balance-result':
+        return this.balancer.onResult(from, message, this.now)
+      case 'move-range':
+        return this.move(message)
+    }
   }
 
   /** `salt` breaks ties, so that ranges spread over equally loaded brokers. */
@@ -73,12 +118,13 @@ export class Placer {
       deadSince: (node) => brokers.deadSince(node),
       pick: (count, keep, first, without) => {
         const usable = this.eligible(keep, state).filter(({ node }) => without?.has(node) !== true)
+        const loads = this.loadsOf(usable, salt)
         // Costs matter only if some brokers are left out.
         const weighted =
           usable.length > count
-            ? new Striping(this.load.table, usable).weighted()
+            ? new Striping(loads, usable).weighted()
             : usable.map(({ node, host, rack }) => {
-                const { held, led } = this.load.of(node)
+                const { held, led } = loads.of(node)
                 return { node, host, rack, held, led }
               })
         return placeSegment(weighted, { count, keep, first, salt })
@@ -89,13 +135,29 @@ export class Placer {
     }
   }
 
+  /** The loads by which to place a range on some of `brokers`. */
+  private loadsOf(brokers: readonly StripeBroker[], salt: string): BrokerLoads {
+    if (this.cluster.isExact) return this.cluster
+    const nodes = brokers.map(({ node }) => node)
+    return this.recent.adjust(this.cluster, nodes, salt)
+  }
+
+  /** Counts the rolls that this broker decided, as coordinator. */
+  private onMove(id: string, before: RangeLoad, after: RangeLoad): void {
+    const { shards } = this.options
+    const topicId = this.load.openSegment(id)?.key.topicId
+    if (topicId && shards.leads(shardOfTopic(topicId, shards.count)) !== undefined)
+      this.recent.record(before, after)
+  }
+
   private balanceLeader(id: string, replicas: readonly NodeId[], added: NodeId): readonly NodeId[] {
     const { load } = this
     const [leader = added] = replicas
     load.release(id)
+    const loads = this.loadsOf(this.eligible(replicas), id)
     // A returning broker gets its share of the group coordinators back, whatever else it leads.
     const led = (node: NodeId): number =>
-      load.table.get(id)?.coordinates === undefined ? load.of(node).led : load.ledOfTopic(id, node)
+      load.table.get(id)?.coordinates === undefined ? loads.of(node).led : load.ledOfTopic(id, node)
     if (!this.options.autoBalance || led(leader) - led(added) <= 1) return replicas
     const balanced = [added, ...replicas.filter((node) => node !== added)]
     load.reserve(id, balanced, this.now)
@@ -103,7 +165,7 @@ export class Placer {
   }
 
   /** Starts the roll that the balancer asked for, unless the request is outdated. */
-  move({ key, replicas }: MoveRange): void {
+  private move({ key, replicas }: MoveRange): void {
     const { shards } = this.options
     const id = rangeId(key)
     const open = this.load.openSegment(id)
@@ -143,10 +205,11 @@ export class Placer {
     // After a cancelled roll, do not risk a second pause on an untried broker.
     const mayJoin = (node: NodeId): boolean =>
       attempt === 0 &&
-      this.reports.of(node) !== undefined &&
+      this.cluster.reportOf(node) !== undefined &&
       now >= (this.avoidedUntilMs.get(node) ?? now)
     const brokers = usable.filter(({ node }) => current.includes(node) || mayJoin(node))
-    const replicas = new Striping(load.table, brokers).next(range, count, `${id}/${segment}`)
+    const salt = `${id}/${segment}`
+    const replicas = new Striping(this.loadsOf(brokers, salt), brokers).next(range, count, salt)
     load.reserve(id, replicas, now)
     return replicas
   }
@@ -157,7 +220,7 @@ export class Placer {
         node,
         host,
         rack,
-        freeBytes: this.reports.of(node)?.freeBytes,
+        freeBytes: this.cluster.reportOf(node)?.freeBytes,
       }),
     )
   }

@@ -177,6 +177,13 @@ const SHARD: {
   'feed-end': fc.record({ kind: fc.constant('feed-end'), shard, leader }),
 }
 
+const totals = fc.record({
+  held: whole,
+  heldRate: whole,
+  led: whole,
+  stickyLed: whole,
+  stickyLedRate: whole,
+})
 const key: fc.Arbitrary<SegmentKey> = fc.record({
   topicId: fc.stringMatching(/^[0-9a-f]{32}$/) as fc.Arbitrary<TopicId>,
   range: whole,
@@ -268,6 +275,34 @@ const SEGMENT: {
     freeBytes: whole,
     storedBytes: whole,
     rates: fc.array(fc.record({ key, rate: whole }), few),
+  }),
+  'broker-load': fc.record({
+    kind: fc.constant('broker-load'),
+    freeBytes: whole,
+    storedBytes: whole,
+    totals,
+    rates: fc.array(fc.record({ key, rate: whole }), few),
+    silent: fc.array(fc.record({ node, totals }), few),
+  }),
+  'range-rates': fc.record({
+    kind: fc.constant('range-rates'),
+    rates: fc.array(fc.record({ key, rate: whole }), few),
+  }),
+  'ask-load': fc.record({ kind: fc.constant('ask-load') }),
+  'balance-turn': fc.record({
+    kind: fc.constant('balance-turn'),
+    seq: whole,
+    movesMax: whole,
+    brokers: fc.array(fc.record({ node, totals }), few),
+    overloaded: fc.option(fc.array(node, few), { nil: undefined }),
+    cooling: fc.array(key, few),
+  }),
+  'balance-result': fc.record({
+    kind: fc.constant('balance-result'),
+    seq: whole,
+    examined: whole,
+    failed: whole,
+    moves: fc.array(fc.record({ key, from: fc.array(node, few), to: fc.array(node, few) }), few),
   }),
   'move-range': fc.record({ kind: fc.constant('move-range'), key, replicas: fc.array(node, few) }),
   'range-alerts': fc.record({

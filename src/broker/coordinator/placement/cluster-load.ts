@@ -1,0 +1,110 @@
+// What this broker knows of every broker's load: its last report, plus the rolls that this broker
+// has seen or reserved since. A broker that has every topic counts the segments itself.
+
+import {
+  addTotals,
+  type BrokerLoads,
+  type BrokerTotals,
+  LoadTotals,
+  NO_LOAD,
+} from '../../../core/placement/load-table.ts'
+import type { NodeId } from '../../../model/ids.ts'
+import type { BrokerLoad, LoadReport, RangeRate } from '../../../wire/peer/segments.ts'
+import { hasAllTopics, rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
+import type { ControlOptions } from '../types.ts'
+
+/** Ranges per report. Less busy ones count as idle. */
+export const RATES_MAX = 1024
+
+interface Report {
+  readonly atMs: number
+  readonly freeBytes: number
+  readonly storedBytes: number
+  /** Undefined below feature level 2. */
+  readonly totals: BrokerTotals | undefined
+  readonly silent: BrokerLoad['silent']
+  readonly rates: Map<string, number>
+}
+
+export class ClusterLoad implements BrokerLoads {
+  /** Whether the counts are current. Otherwise they are as old as the reports. */
+  isExact: boolean
+  private readonly options: ControlOptions
+  private readonly load: SegmentLoad
+  private readonly reports = new Map<NodeId, Report>()
+  private readonly sinceReport = new LoadTotals()
+  /** The sum of all reports' `silent` lists. */
+  private readonly silent = new LoadTotals()
+
+  constructor(options: ControlOptions, load: SegmentLoad) {
+    this.options = options
+    this.load = load
+    this.isExact = hasAllTopics(options.metadata, options.shards.count)
+    load.onMove((_id, before, after) => this.sinceReport.change(before, after))
+  }
+
+  /** The broker's latest report, unless it has expired. */
+  reportOf(node: NodeId): Omit<Report, 'rates' | 'silent'> | undefined {
+    return this.reports.get(node)
+  }
+
+  of(node: NodeId): Readonly<BrokerTotals> {
+    const local = this.load.table.of(node)
+    const reported = this.reports.get(node)?.totals
+    if (reported === undefined) return this.isExact ? local : this.silent.of(node)
+    const reserved = addTotals(local, this.load.committed.of(node), -1)
+    const sum = addTotals(addTotals(reported, this.sinceReport.of(node)), reserved)
+    const counts = this.isExact ? local : sum
+    // A report may already include a roll that is seen here after it.
+    return {
+      held: Math.max(0, counts.held),
+      heldRate: Math.max(0, sum.heldRate),
+      led: Math.max(0, counts.led),
+      stickyLed: Math.max(0, counts.stickyLed),
+      stickyLedRate: Math.max(0, sum.stickyLedRate),
+    }
+  }
+
+  onReport(from: NodeId, report: LoadReport | BrokerLoad): void {
+    if (!this.options.metadata.state.nodes.has(from)) return
+    this.forget(from)
+    const { freeBytes, storedBytes } = report
+    const { totals, silent = [] } = report.kind === 'broker-load' ? report : {}
+    const atMs = this.options.ports.clock.monotonic()
+    this.reports.set(from, { atMs, freeBytes, storedBytes, totals, silent, rates: new Map() })
+    this.sinceReport.set(from, NO_LOAD)
+    this.countSilent(silent, 1)
+    this.onRates(from, report.rates)
+  }
+
+  /** A range's rate is the sum over its senders; see write-meter.ts. */
+  onRates(from: NodeId, rates: readonly RangeRate[]): void {
+    const known = this.reports.get(from)?.rates
+    if (known === undefined) return
+    for (const { key, rate } of rates) {
+      if (known.size >= RATES_MAX) return
+      const id = rangeId(key)
+      this.load.setRate(id, this.load.rateOf(id) - (known.get(id) ?? 0) + rate)
+      known.set(id, rate)
+    }
+  }
+
+  tick(nowMs: number, expiryMs: number): void {
+    this.isExact = hasAllTopics(this.options.metadata, this.options.shards.count)
+    for (const [node, { atMs }] of this.reports) if (nowMs - atMs >= expiryMs) this.forget(node)
+  }
+
+  private forget(node: NodeId): void {
+    const report = this.reports.get(node)
+    if (report === undefined) return
+    this.reports.delete(node)
+    this.countSilent(report.silent, -1)
+    for (const [id, rate] of report.rates) this.load.setRate(id, this.load.rateOf(id) - rate)
+  }
+
+  private countSilent(silent: BrokerLoad['silent'], sign: 1 | -1): void {
+    for (const { node, totals } of silent) {
+      this.silent.set(node, addTotals(this.silent.of(node), totals, sign))
+    }
+  }
+}
