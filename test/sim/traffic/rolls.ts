@@ -17,9 +17,12 @@ export interface RollCosts {
   readonly diskOperations: ReadonlyMap<string, number>
 }
 
-export function measureRolls<T>(script: (run: RollRun) => Promise<T>): Promise<T> {
+export function measureRolls<T>(
+  script: (run: RollRun) => Promise<T>,
+  seed: number = 1,
+): Promise<T> {
   return watched((loop) => {
-    const run = new RollRun(1, loop)
+    const run = new RollRun(seed, loop)
     return run.finish(script(run), 600_000)
   })
 }
