@@ -1,5 +1,8 @@
 // What this broker knows of every broker's load: its last report, plus the rolls that this broker
 // has seen or reserved since. A broker that has every topic counts the segments itself.
+//
+// The coordinators count the segments of a broker that does not report. If most of them still get
+// its reports, that sum is incomplete, and its last report is the better estimate.
 
 import {
   addTotals,
@@ -35,6 +38,10 @@ export class ClusterLoad implements BrokerLoads {
   private readonly sinceReport = new LoadTotals()
   /** The sum of all reports' `silent` lists. */
   private readonly silent = new LoadTotals()
+  /** How many of those lists name each broker. */
+  private readonly missedBy = new Map<NodeId, number>()
+  /** The last totals of live brokers whose report has expired. */
+  private readonly expired = new Map<NodeId, BrokerTotals>()
 
   constructor(options: ControlOptions, load: SegmentLoad) {
     this.options = options
@@ -48,10 +55,15 @@ export class ClusterLoad implements BrokerLoads {
     return this.reports.get(node)
   }
 
+  /** Whether the broker is alive but its reports have stopped arriving. */
+  hasExpired(node: NodeId): boolean {
+    return this.expired.has(node)
+  }
+
   of(node: NodeId): Readonly<BrokerTotals> {
     const local = this.load.table.of(node)
     const reported = this.reports.get(node)?.totals
-    if (reported === undefined) return this.isExact ? local : this.silent.of(node)
+    if (reported === undefined) return this.isExact ? local : this.unreported(node)
     const reserved = addTotals(local, this.load.committed.of(node), -1)
     const sum = addTotals(addTotals(reported, this.sinceReport.of(node)), reserved)
     const counts = this.isExact ? local : sum
@@ -68,6 +80,7 @@ export class ClusterLoad implements BrokerLoads {
   onReport(from: NodeId, report: LoadReport | BrokerLoad): void {
     if (!this.options.metadata.state.nodes.has(from)) return
     this.forget(from)
+    this.expired.delete(from)
     const { freeBytes, storedBytes } = report
     const { totals, silent = [] } = report.kind === 'broker-load' ? report : {}
     const atMs = this.options.ports.clock.monotonic()
@@ -91,7 +104,19 @@ export class ClusterLoad implements BrokerLoads {
 
   tick(nowMs: number, expiryMs: number): void {
     this.isExact = hasAllTopics(this.options.metadata, this.options.shards.count)
-    for (const [node, { atMs }] of this.reports) if (nowMs - atMs >= expiryMs) this.forget(node)
+    for (const [node, { atMs, totals }] of this.reports) {
+      if (nowMs - atMs < expiryMs) continue
+      this.forget(node)
+      if (totals !== undefined) this.expired.set(node, totals)
+    }
+    if (this.expired.size === 0) return
+    const live = new Set(this.options.brokers().flatMap(({ node, alive }) => (alive ? node : [])))
+    for (const node of this.expired.keys()) if (!live.has(node)) this.expired.delete(node)
+  }
+
+  private unreported(node: NodeId): Readonly<BrokerTotals> {
+    const isMissedByMost = 2 * (this.missedBy.get(node) ?? 0) > this.reports.size
+    return (isMissedByMost ? undefined : this.expired.get(node)) ?? this.silent.of(node)
   }
 
   private forget(node: NodeId): void {
@@ -105,6 +130,7 @@ export class ClusterLoad implements BrokerLoads {
   private countSilent(silent: BrokerLoad['silent'], sign: 1 | -1): void {
     for (const { node, totals } of silent) {
       this.silent.set(node, addTotals(this.silent.of(node), totals, sign))
+      this.missedBy.set(node, (this.missedBy.get(node) ?? 0) + sign)
     }
   }
 }

@@ -110,12 +110,14 @@ export class LoadReports {
       if (!before.includes(node)) this.send(node, { kind: 'range-rates', rates: [rate] })
   }
 
-  /** The open segments, in the shards led here, of brokers that are down or stalled. */
+  /** The open segments, in the shards led here, of brokers whose totals do not arrive. */
   private countSilent(): BrokerLoad['silent'] {
-    const { load } = this
+    const { load, cluster } = this
     const { metadata, shards } = this.options
     const nodes = [...metadata.state.nodes.keys()].filter(
-      (node) => this.cluster.reportOf(node) === undefined && load.committed.of(node).held > 0,
+      (node) =>
+        cluster.hasExpired(node) ||
+        (cluster.reportOf(node)?.totals === undefined && load.committed.of(node).held > 0),
     )
     if (nodes.length === 0) return []
     const totals = new LoadTotals()
@@ -126,7 +128,7 @@ export class LoadReports {
         totals.change(undefined, load.committedRange(id))
     }
     return nodes.flatMap((node) =>
-      totals.of(node).held > 0 ? { node, totals: totals.of(node) } : [],
+      totals.of(node).held > 0 || cluster.hasExpired(node) ? { node, totals: totals.of(node) } : [],
     )
   }
 

@@ -25,12 +25,20 @@ const RATE = 100_000
 
 class Cluster {
   readonly dead = new Set<NodeId>()
+  /** Brokers with a stalled disk, which send no reports. */
+  readonly stalled = new Set<NodeId>()
+  /** Brokers that are at feature level 1, and so have every topic. */
+  readonly levelOne = new Set<NodeId>()
+  readonly kinds = new Set<string>()
   readonly nodes: readonly NodeId[]
+  /** Called for each message. It is lost if the result is false. */
+  passes: (from: NodeId, to: NodeId, message: SegmentMessage) => boolean = () => true
   readonly brokers: ReturnType<Cluster['start']>[]
   readonly open = new Map<TopicId, { segment: number; replicas: readonly NodeId[] }>()
   sent = { messages: 0, bytes: 0 }
   moves = 0
   private nowMs = 0
+  private firstCoordinator = node(1)
   private readonly queue: [NodeId, NodeId, SegmentMessage][] = []
   private readonly chance = prng(1)
 
@@ -40,8 +48,15 @@ class Cluster {
   }
 
   /** The last broker coordinates nothing, so that it can be down. */
-  private coordinator(shard: number): NodeId {
-    return node(1 + (shard % (this.nodes.length - 1)))
+  coordinator(shard: number): NodeId {
+    const at = shard % (this.nodes.length - 1)
+    return at === 0 ? this.firstCoordinator : node(1 + at)
+  }
+
+  /** Gives the first broker's shards, including shard 0, to another. */
+  failOver(to: NodeId): void {
+    this.firstCoordinator = to
+    for (const topicId of this.open.keys()) this.publish(topicId, [])
   }
 
   private seen() {
@@ -55,11 +70,17 @@ class Cluster {
     const listeners: ((changed: TopicId[]) => void)[] = []
     const nodes = new Map(this.nodes.map((id, number) => [id, { number, role: 'member' as const }]))
     const isComplete = (shard: number) => this.coordinator(shard) === nodeId
+    const level = () => (this.levelOne.has(nodeId) ? 1 : 2)
+    const cluster = {
+      get featureLevel() {
+        return level()
+      },
+    }
     const options = {
       nodeId,
       ports: { clock: { monotonic: () => this.nowMs, wall: () => this.nowMs }, log: keptLog() },
       metadata: {
-        state: { nodes, cluster: { featureLevel: 2 } },
+        state: { nodes, cluster },
         localTopics: () => topics,
         topic: (topicId: TopicId) => topics.get(topicId) ?? 'unknown',
         isComplete,
@@ -72,7 +93,7 @@ class Cluster {
       },
       timing: { replicaAckTimeoutMs: 1000 },
       brokers: () => this.seen(),
-      oldestSyncMs: () => 0,
+      oldestSyncMs: () => (this.stalled.has(nodeId) ? 1000 : 0),
       diskUsage: () => ({ freeBytes: 2 ** 30, storedBytes: 1 }),
       autoBalance: true,
       replicas: {
@@ -98,16 +119,21 @@ class Cluster {
     return this.brokers[Number(nodeId) - 1] ?? assert.fail()
   }
 
-  private roll(topicId: TopicId, replicas: readonly NodeId[]): void {
+  roll(topicId: TopicId, replicas: readonly NodeId[]): void {
     const old = this.open.get(topicId)
     const segment = (old?.segment ?? 0) + 1
     this.open.set(topicId, { segment, replicas })
+    this.publish(topicId, old?.replicas ?? [])
+  }
+
+  private publish(topicId: TopicId, previous: readonly NodeId[]): void {
+    const { segment, replicas } = this.open.get(topicId) ?? assert.fail()
     const segments = [{ segment, attempt: 0, replicas, state: 'open' }]
     const ranges = [{ range: 0, state: 'active', segments }]
     const topic = { topicId, name: 't', policy: policy(), ranges, active: ranges }
     const coordinator = this.coordinator(shardOfTopic(topicId, SHARDS))
     for (const { nodeId, topics, listeners } of this.brokers) {
-      if (![coordinator, ...replicas, ...(old?.replicas ?? [])].includes(nodeId)) {
+      if (![coordinator, ...replicas, ...previous, ...this.levelOne].includes(nodeId)) {
         if (!topics.delete(topicId)) continue
       } else topics.set(topicId, topic as unknown as Topic)
       for (const listener of listeners) listener([topicId])
@@ -139,6 +165,8 @@ class Cluster {
   }
 
   private deliver(from: NodeId, to: NodeId, message: SegmentMessage): void {
+    if (!this.passes(from, to, message) || this.dead.has(to)) return
+    this.kinds.add(message.kind)
     const w = new ByteWriter()
     writeMessage(w, message)
     if (from !== to) this.sent.messages++
@@ -153,6 +181,11 @@ class Cluster {
   shares(places: number): number[] {
     const all = [...this.open.values()].flatMap(({ replicas }) => replicas.slice(0, places))
     return this.nodes.map((nodeId) => all.filter((one) => one === nodeId).length)
+  }
+
+  /** The replicas per broker, as `observer` sees them. */
+  sharesSeenBy(observer: NodeId): number[] {
+    return this.nodes.map((nodeId) => this.broker(observer).placer.cluster.of(nodeId).held)
   }
 
   gap(places: number): number {
@@ -214,3 +247,126 @@ for (const size of [10, 50]) {
     }
   })
 }
+
+/** Has 20 ranges per broker, and none on the last, which has just started. */
+function grown(size: number, prepare?: (cluster: Cluster) => void): Cluster {
+  const cluster = new Cluster(size)
+  prepare?.(cluster)
+  cluster.dead.add(node(size))
+  cluster.run(3000)
+  cluster.create(20 * size, size - 1)
+  cluster.run(9000)
+  cluster.dead.clear()
+  return cluster
+}
+
+function assertEven(cluster: Cluster): void {
+  assert.ok(cluster.gap(3) <= 6 && cluster.gap(1) <= 2, cluster.shares(3).join())
+}
+
+test('at feature level 1 the balancer uses only the messages of release 0.1.0', () => {
+  const cluster = grown(10, ({ nodes, levelOne }) => {
+    for (const nodeId of nodes) levelOne.add(nodeId)
+  })
+  cluster.run(60_000)
+  assertEven(cluster)
+  assert.deepEqual([...cluster.kinds].sort(), ['ask-end', 'load-report', 'move-range'])
+})
+
+test('a broker that has not reached feature level 2 yet does not look idle', () => {
+  const cluster = grown(10, ({ levelOne }) => levelOne.add(node(5)))
+  cluster.run(20_000)
+  // The other coordinators count its segments, which leaves out the shards that it leads itself.
+  const counted = [...cluster.open].filter(
+    ([topicId, { replicas }]) =>
+      replicas.includes(node(5)) && cluster.coordinator(shardOfTopic(topicId, SHARDS)) !== node(5),
+  )
+  assert.ok(counted.length > 50)
+  assert.equal(cluster.sharesSeenBy(node(2))[4], counted.length)
+  assert.equal(cluster.moves, 0)
+  cluster.levelOne.clear()
+  cluster.run(60_000)
+  assertEven(cluster)
+})
+
+test('a broker that never reports gets no moves, and does not look idle', () => {
+  const cluster = grown(10)
+  cluster.stalled.add(node(10))
+  cluster.run(60_000)
+  assert.equal(cluster.shares(3).at(-1), 0)
+  for (let i = 0; i < 30; i++) {
+    cluster.create(20, 9)
+    cluster.run(1000)
+  }
+  assert.ok(cluster.gap(3) <= 40, cluster.shares(3).join())
+  cluster.run(60_000)
+  assert.deepEqual(cluster.sharesSeenBy(node(1)), cluster.shares(3))
+})
+
+test('a broker whose reports are lost on the way to one broker does not look idle there', () => {
+  const cluster = new Cluster(10)
+  cluster.run(3000)
+  cluster.create(2000, 10)
+  cluster.run(3000)
+  cluster.passes = (from, to) => from !== node(10) || to !== node(2)
+  cluster.run(9000)
+  assert.deepEqual(cluster.sharesSeenBy(node(2)), cluster.shares(3))
+})
+
+test('the counts of a stalled broker fall to zero as its ranges fail over', () => {
+  const cluster = new Cluster(10)
+  cluster.run(3000)
+  cluster.create(200, 10)
+  cluster.run(3000)
+  cluster.stalled.add(node(10))
+  cluster.run(9000)
+  for (const [topicId, { replicas }] of cluster.open)
+    cluster.roll(
+      topicId,
+      replicas.filter((one) => one !== node(10)),
+    )
+  cluster.run(3000)
+  assert.equal(cluster.sharesSeenBy(node(2)).at(-1), 0)
+})
+
+test('balancing continues when shard 0 changes its leader during a turn', () => {
+  const cluster = grown(10)
+  while (!cluster.kinds.has('balance-turn')) cluster.run(200)
+  cluster.failOver(node(4))
+  assert.ok(cluster.gap(3) > 6)
+  cluster.run(60_000)
+  assertEven(cluster)
+})
+
+test('the other brokers get their turns if one never answers', () => {
+  const cluster = grown(10)
+  let deaf: NodeId | undefined
+  cluster.passes = (_from, to, { kind }) => {
+    if (kind !== 'balance-turn') return true
+    deaf ??= to
+    return to !== deaf
+  }
+  cluster.run(90_000)
+  assert.ok((cluster.shares(3).at(-1) ?? 0) >= 54, cluster.shares(3).join())
+})
+
+test('50 brokers that place by the same stale totals do not overload an empty broker', () => {
+  const cluster = grown(50)
+  cluster.run(4000)
+  cluster.create(1000, 50)
+  const shares = cluster.shares(3)
+  const last = shares.pop() ?? 0
+  // The mean is 120. Without a preference it would get 60, and as everyone's choice 1,000.
+  assert.ok(last >= 90 && last <= 150, `${last} replicas; the others have ${shares.join()}`)
+})
+
+test('with 120 brokers, each gets at most 25 reports a second, and none expires', () => {
+  const cluster = new Cluster(120)
+  cluster.run(12_000)
+  cluster.sent = { messages: 0, bytes: 0 }
+  for (let second = 0; second < 12; second++) {
+    cluster.run(1000)
+    for (const { placer } of cluster.brokers) assert.ok(placer.cluster.reportOf(node(1)))
+  }
+  assert.ok(cluster.sent.messages / 120 / 12 <= 25)
+})
