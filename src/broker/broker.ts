@@ -1,6 +1,6 @@
 // Wires the broker's components together and stops them in order. Listeners use only `api`.
 
-import type { NodeId } from '../model/ids.ts'
+import type { NodeId, TopicId } from '../model/ids.ts'
 import type { DataMessage } from '../wire/data/messages.ts'
 import type { ShardAt } from '../wire/peer/segments.ts'
 import type { BrokerApi } from './api.ts'
@@ -24,6 +24,7 @@ import { SystemMaintenance } from './maintenance/system-maintenance.ts'
 import { exportMetrics } from './monitoring/exporter.ts'
 import { Monitor } from './monitoring/monitor.ts'
 import { SegmentReports } from './monitoring/segment-reports.ts'
+import { serveShardTotals } from './monitoring/shard-reports.ts'
 import { TopicTotals } from './monitoring/topic-totals.ts'
 import { TopicUsageMeter } from './monitoring/topic-usage.ts'
 import type { BrokerParts } from './parts.ts'
@@ -175,6 +176,7 @@ export class Broker {
     })
     const totals = new TopicTotals(parts.metadata)
     const shared = { ...parts, options, context, control: this.control, records, totals }
+    serveShardTotals(shared)
     this.monitor = new Monitor({ ...shared, runtimes, offsets })
     const reports = new SegmentReports({ options, context, runtimes, calls })
     const deps: ServiceDeps = {
@@ -215,6 +217,11 @@ export class Broker {
         err: error,
       })
     })
+  }
+
+  /** Whether the metadata of a topic must stay here, even if no segment of it is assigned here. */
+  needsTopic(topicId: TopicId): boolean {
+    return this.runtimes.takeUse(topicId) || this.parts.store.hasFiles(topicId)
   }
 
   whileRecovering(publish: () => void): void {

@@ -87,19 +87,22 @@ export class TopicLifecycle {
 
   private forget({ topicId, name }: Topic): void {
     this.runtimes.remove(topicId)?.delete()
-    const dropped = this.context.store.dropTopic(topicId, name).then(
-      () => {
-        this.dropping.delete(topicId)
-      },
-      (error: unknown) => {
-        this.context.log.error('the data of a deleted topic could not be removed', {
-          topic: name,
-          topicId,
-          err: error,
-        })
-        throw error
-      },
-    )
+    const { metadata, store } = this.context
+    const dropped = metadata
+      .whileKnown({ topicId }, () => store.dropTopic(topicId, name))
+      .then(
+        () => {
+          this.dropping.delete(topicId)
+        },
+        (error: unknown) => {
+          this.context.log.error('the data of a deleted topic could not be removed', {
+            topic: name,
+            topicId,
+            err: error,
+          })
+          throw error
+        },
+      )
     // The delete request reports the failure, and the next boot retries the removal.
     dropped.catch(() => {})
     this.dropping.set(topicId, dropped)

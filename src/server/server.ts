@@ -192,6 +192,7 @@ async function finishRecovery(
   // Sweep after the Broker has subscribed to deletions, and before peers can stage segments that
   // the local metadata does not list yet.
   await finishDeletions(broker.parts)
+  metadata.log.finishRecovery((topicId) => broker.needsTopic(topicId))
   shutdown.add(
     activateDeferredShards(metadata.log, broker.parts, broker, (error) =>
       fatal.onDiskFailed(error),

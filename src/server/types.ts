@@ -11,7 +11,7 @@ import type {
 import type { MembersOptions } from '../broker/membership/types.ts'
 import type { MemoryBudget } from '../broker/memory/budget.ts'
 import type { Shards } from '../broker/metadata/shards/shards.ts'
-import type { ShardTiming } from '../broker/metadata/shards/types.ts'
+import type { ShardTiming, WatchLimits } from '../broker/metadata/shards/types.ts'
 import type { HttpApiSettings } from '../listeners/http/http-api.ts'
 import type { KafkaSettings } from '../listeners/kafka/settings.ts'
 import type { NativeListenerSettings } from '../listeners/native/settings.ts'
@@ -96,6 +96,10 @@ export interface ServerSettings
   readonly metadataTiming: ShardTiming
   /** Raft log entries per shard that stay in memory after a snapshot. */
   readonly metadataEntriesKept?: number
+  /** Whether a non-member keeps all topics of a shard, or only those it needs. Default: filtered. */
+  readonly metadataFeed?: 'filtered' | 'full'
+  /** Default: WATCH_LIMITS. */
+  readonly watchLimits?: WatchLimits
   /** Lets tests run a broker as another release. Default: CAPABILITIES. */
   readonly capabilities?: Capabilities
   /** Gossip membership. If absent, the broker uses `cluster` or runs stand-alone. */
@@ -137,7 +141,16 @@ interface ClusterSettings {
 /** The shard operations exposed to the caller of `startServer`. */
 type ShardsControl = Pick<
   Shards,
-  'count' | 'view' | 'leaderOf' | 'change' | 'transferLeadership' | 'stateMachineOf' | 'committed'
+  | 'count'
+  | 'view'
+  | 'leaderOf'
+  | 'change'
+  | 'transferLeadership'
+  | 'stateMachineOf'
+  | 'committed'
+  | 'copies'
+  | 'hasPartialView'
+  | 'appliedOf'
 >
 
 export interface BrokerHooks {

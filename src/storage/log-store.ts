@@ -26,6 +26,7 @@ import { FreeSpace } from './free-space.ts'
 import { checkAgainstInventory, loadInventory } from './inventory/check.ts'
 import { InventoryWriter } from './inventory/writer.ts'
 import { PackedDisk } from './pack/packed-disk.ts'
+import { PendingRemovals } from './pending-removals.ts'
 import { discardsCommitted, Quarantine } from './quarantine.ts'
 import { forgetSegmentDamage, rememberDamage } from './recovery/damage-file.ts'
 import { DATA_EXTENSIONS, listTopics } from './recovery/on-disk.ts'
@@ -107,8 +108,7 @@ class Store implements LogStore {
   private readonly inventory: InventoryWriter
   private readonly quarantined: Quarantine
   private readonly segments = new SegmentMap()
-  /** Segments whose files are being removed. */
-  private readonly pendingRemovals = new Map<string, Promise<unknown>>()
+  private readonly pendingRemovals = new PendingRemovals()
   private readonly durableDirs: DurableDirs
   private wal: DataWal | undefined
   private readonly space: FreeSpace
@@ -171,7 +171,7 @@ class Store implements LogStore {
     const { recovering } = this.env.listener
     const recovery = { disk, log, catalog, engine: this.engine, recovering }
     const expected = await loadInventory(disk, found)
-    await catalog.load(disk, found, expected)
+    await catalog.load(disk, found, expected, this.stagedLog.topicIds())
     const recovered = await recoverSegments(recovery, found)
     const unsealed = checkAgainstInventory(recovery, recovered, expected)
     // Persist damage before the old WAL is reused, or the next boot could not detect the loss.
@@ -247,8 +247,8 @@ class Store implements LogStore {
   }
 
   create(key: SegmentKey, listener: SegmentListener): SegmentLog {
-    const ofRange = this.pendingRemovals.get(keyText({ ...key, segment: WHOLE_RANGE }))
-    const pathFree = ofRange ?? this.pendingRemovals.get(keyText(key))
+    const ofRange = this.pendingRemovals.get({ ...key, segment: WHOLE_RANGE })
+    const pathFree = ofRange ?? this.pendingRemovals.get(key)
     const segment = this.engine.create(key, listener, pathFree)
     this.segments.set(segment)
     this.inventory.track(segment)
@@ -267,6 +267,12 @@ class Store implements LogStore {
   async topics(): Promise<ReadonlySet<TopicId>> {
     const withDirs = await listTopics(this.env.disk)
     return new Set([...withDirs, ...this.segments.topics(), ...this.stagedLog.topicIds()])
+  }
+
+  hasFiles(topicId: TopicId): boolean {
+    if (this.segments.hasTopic(topicId) || this.stagedLog.hasTopic(topicId)) return true
+    // A removal finds its files by the topic's name.
+    return this.pendingRemovals.hasTopic(topicId) || this.stagedFiles.mayHaveTopic(topicId)
   }
 
   async flush(): Promise<void> {
@@ -338,22 +344,11 @@ class Store implements LogStore {
   }
 
   dropSegments(keys: readonly SegmentKey[]): Promise<void> {
-    return this.failOnDiskError(this.removing(keys, this.removeSegments(keys)))
+    return this.failOnDiskError(this.pendingRemovals.track(keys, this.removeSegments(keys)))
   }
 
   replaceSegment(key: SegmentKey): Promise<void> {
-    return this.failOnDiskError(this.removing([key], this.removeDamaged(key)))
-  }
-
-  /** Tracks a removal, so that a segment recreated under the same key waits to create its file. */
-  private removing(keys: readonly SegmentKey[], work: Promise<void>): Promise<void> {
-    for (const text of keys.map(keyText)) {
-      const over = Promise.allSettled([this.pendingRemovals.get(text), work]).then(() => {
-        if (this.pendingRemovals.get(text) === over) this.pendingRemovals.delete(text)
-      })
-      this.pendingRemovals.set(text, over)
-    }
-    return work
+    return this.failOnDiskError(this.pendingRemovals.track([key], this.removeDamaged(key)))
   }
 
   private async removeDamaged(key: SegmentKey): Promise<void> {
@@ -403,13 +398,13 @@ class Store implements LogStore {
 
   dropRange(topicId: TopicId, range: number): Promise<void> {
     const key = { topicId, range, segment: WHOLE_RANGE }
-    return this.failOnDiskError(this.removing([key], this.removeRange(key)))
+    return this.failOnDiskError(this.pendingRemovals.track([key], this.removeRange(key)))
   }
 
   private async removeRange(key: SegmentKey): Promise<void> {
     this.stagedLog.dropWhere(key, () => true)
     const keys = this.keys(key.topicId).filter(({ range }) => range === key.range)
-    await Promise.all([...this.pendingRemovals.values(), this.removeSegments(keys)])
+    await Promise.all([...this.pendingRemovals.ofTopic(key.topicId), this.removeSegments(keys)])
     const name = this.env.catalog.topicName(key.topicId)
     if (name === undefined) return
     await this.trash.remove([rangeDir(name, key)])

@@ -28,6 +28,10 @@ export class SegmentMap {
     return [...(this.byTopic.get(topicId)?.values() ?? [])]
   }
 
+  hasTopic(topicId: TopicId): boolean {
+    return this.byTopic.has(topicId)
+  }
+
   topics(): Iterable<TopicId> {
     return this.byTopic.keys()
   }

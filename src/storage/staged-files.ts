@@ -67,6 +67,10 @@ export class StagedFiles {
     return !this.isListed || this.names.get(topicId)?.has(range) === true
   }
 
+  mayHaveTopic(topicId: TopicId): boolean {
+    return !this.isListed || this.writing.has(topicId) || (this.names.get(topicId)?.size ?? 0) > 0
+  }
+
   /** Not synced. */
   async remove({ topicId, range }: SegmentKey, path: string): Promise<void> {
     const ranges = this.names.get(topicId)

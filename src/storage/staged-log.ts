@@ -112,6 +112,10 @@ export class StagedLog {
     for (const ranges of this.topics.values()) for (const records of ranges.values()) yield* records
   }
 
+  hasTopic(topicId: TopicId): boolean {
+    return this.topics.has(topicId)
+  }
+
   topicIds(): Iterable<TopicId> {
     return this.topics.keys()
   }

@@ -158,6 +158,8 @@ export interface LogStore {
   keys(of?: TopicId): readonly SegmentKey[]
   /** Every topic with local data, even if that is only a directory or a range state. */
   topics(): Promise<ReadonlySet<TopicId>>
+  /** Whether the topic may have a segment or staged data here. Empty directories do not count. */
+  hasFiles(topicId: TopicId): boolean
   /** Flushes all entries below the high watermark to segment files and syncs them. */
   flush(): Promise<void>
 
@@ -258,8 +260,20 @@ export interface Catalog {
    * deleted from missing segments, and to find those that a WAL loss may affect.
    */
   segments(): Iterable<CatalogSegment>
-  /** Set if the metadata of some topics is unavailable at start-up. The members above omit them. */
-  readonly unavailable?: { has(topicId: TopicId): boolean; waitForAll(): Promise<void> }
+  /** Set if the catalog may lack topics that exist. The members above omit them. */
+  readonly unavailable?: UnavailableTopics | undefined
+}
+
+export interface UnavailableTopics {
+  /** False while the catalog has every topic. */
+  hasAny(): boolean
+  has(topicId: TopicId): boolean
+  /** Fetches the topics that were on disk at start-up. Those of silent shards stay unavailable. */
+  loadRecovered(topicIds: Iterable<TopicId>): Promise<void>
+  /** Rejects if the topic stays unavailable. */
+  load(topicId: TopicId): Promise<void>
+  /** Resolves when those topics, and all with a segment on this broker, are available. */
+  waitForAll(): Promise<void>
 }
 
 export interface CatalogSegment {

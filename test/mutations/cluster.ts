@@ -26,9 +26,9 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
       'return this.proposals.onResponse(message);',
     also: {
       file: 'src/broker/metadata/shards/shards.js',
-      find: "import { ShardStateMachine } from './shard-state-machine.js';",
+      find: "import { ShardCopies } from './shard-copies.js';",
       replace:
-        "import { ShardStateMachine } from './shard-state-machine.js';\n" +
+        "import { ShardCopies } from './shard-copies.js';\n" +
         "import { decodeCommand } from '../../../core/metadata/command-codec.js';\n" +
         "import { apply } from '../../../core/metadata/machine.js';\n" +
         "import { decodeSnapshot, encodeSnapshot } from '../../../core/metadata/snapshot.js';",

@@ -164,7 +164,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     name: 'act as coordinator before applying an entry of the current term',
     judge: SHARDS,
     file: 'src/broker/metadata/shards/raft-groups.js',
-    find: 'this.host.stateMachineOf(shard).appliedTerm === raft.term ? raft.term : undefined',
+    find: 'view === undefined && full.appliedTerm === raft.term ? raft.term : undefined',
     replace: 'raft.term',
   },
   ofSegments('drop the old replica before the new one is verified'),

@@ -13,6 +13,7 @@ interface Part {
   readonly stateMachine: ShardStateMachine
   view: () => ShardView | undefined
   stateMachineOf: () => ShardStateMachine
+  hasPartialView: () => boolean
   committed: (shard: number, from: number) => readonly Entry[]
 }
 
@@ -24,6 +25,7 @@ function started(): Part {
     stateMachine,
     view: () => undefined,
     stateMachineOf: () => stateMachine,
+    hasPartialView: () => false,
     committed: () => [],
   }
 }

@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto'
 import { type ClusterPlan, clusterPlan } from '../../src/sim/cluster/plan.ts'
 import { runCluster } from '../../src/sim/cluster/scenario.ts'
-import { type CombinedPlan, combinedPlan } from '../../src/sim/combined/plan.ts'
+import { type CombinedPlan, combinedPlan, widePlan } from '../../src/sim/combined/plan.ts'
 import { runCombined } from '../../src/sim/combined/scenario.ts'
 import {
   type CompactionPlan,
@@ -104,6 +104,10 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   },
   combined: {
     planOf: combinedPlan,
+    run: (plan) => watched((loop) => runCombined(plan as CombinedPlan, loop)),
+  },
+  wide: {
+    planOf: widePlan,
     run: (plan) => watched((loop) => runCombined(plan as CombinedPlan, loop)),
   },
   elastic: { ...replication, planOf: elasticPlan },

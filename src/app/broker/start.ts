@@ -160,6 +160,7 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     displayName: config.displayName,
     hostLabel: config.hostLabel,
     defaultReplicationFactor: config.defaultReplicationFactor,
+    metadataFeed: config.metadataFeed,
     autoBalance: config.autoBalance === 'on',
     metricsNames: config.metricsNames === 'auto' ? undefined : config.metricsNames === 'on',
     offsetsRetentionMs: config.offsetsRetentionMs,

@@ -97,14 +97,9 @@ export class LeaseRenewer {
 
   /** Whether this broker holds a valid lease to accept writes for the segment. */
   hasLease(key: SegmentKey): boolean {
-    const { shards, ports } = this.options
+    const { metadata, ports } = this.options
     const shard = this.shardOf(key)
-    return this.table.hasLease(
-      shard,
-      key,
-      shards.stateMachineOf(shard).appliedIndex,
-      ports.clock.monotonic(),
-    )
+    return this.table.hasLease(shard, key, metadata.appliedOf(shard), ports.clock.monotonic())
   }
 
   hasAllLeases(): boolean {

@@ -3,17 +3,25 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { decodeCommand, encodeCommand, requirementOf } from '../../core/metadata/command-codec.ts'
-import type { Command, CommandKind, ResultOf } from '../../core/metadata/commands.ts'
+import type { Command, CommandKind, Result, ResultOf } from '../../core/metadata/commands.ts'
 import type { ClusterView, Topic } from '../../core/metadata/types.ts'
-import { CLUSTER_SHARD, shardOfName, shardOfTopic } from '../../model/cluster/shards.ts'
+import {
+  CLUSTER_SHARD,
+  hashOfName,
+  hashOfTopic,
+  shardOfHash,
+  shardOfTopic,
+} from '../../model/cluster/shards.ts'
 import type { TopicId } from '../../model/ids.ts'
+import { SYSTEM_TOPICS } from '../../model/topic/system-topics.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import { requireFeatureLevel } from './feature-level.ts'
 import { unavailable } from './shards/proposals.ts'
-import type { ShardStateMachine } from './shards/shard-state-machine.ts'
+import type { AppliedShard } from './shards/shard-state-machine.ts'
 import { Shards } from './shards/shards.ts'
 import type { ShardsOptions } from './shards/types.ts'
+import { tooManyWatches, type Watches } from './shards/views/watches.ts'
 import { ifPresent, type TopicLookup, type TopicRef } from './topic-lookup.ts'
 import type { MetadataListener, MetadataLog } from './types.ts'
 
@@ -29,6 +37,19 @@ function deferredShard(shard: number): EastGuardError {
   return unavailable(shard, 'it has had no quorum since this broker started')
 }
 
+function isUnavailable(error: unknown): error is EastGuardError {
+  return error instanceof EastGuardError && error.code === 'METADATA_UNAVAILABLE'
+}
+
+function hashOfRef(ref: TopicRef | Topic): number {
+  return ref.topicId === undefined ? hashOfName(ref.name) : hashOfTopic(ref.topicId)
+}
+
+function hashOfCommand(command: Command): number | undefined {
+  if (command.kind === 'CreateTopic') return hashOfName(command.name)
+  return 'topicId' in command ? hashOfTopic(command.topicId) : undefined
+}
+
 /** Throws DAMAGED if the journal cannot be decoded. */
 export function openShardedLog(options: ShardedLogOptions): ShardedLog {
   return new ShardedLog(options)
@@ -37,6 +58,7 @@ export function openShardedLog(options: ShardedLogOptions): ShardedLog {
 export class ShardedLog implements MetadataLog {
   readonly shards: Shards
   readonly state: ClusterView
+  readonly shardCount: number
   /**
    * Shards that have not caught up since this broker started. Their local state may be older than
    * the data on disk, so their topics are left out of `state` until `activate`.
@@ -44,6 +66,9 @@ export class ShardedLog implements MetadataLog {
   readonly deferred: Set<number> = new Set()
   private readonly journal: Journal
   private readonly log: Log
+  private readonly watches: Watches
+  /** By shard, the hashes of the topics that were on disk at start-up, while they are pinned. */
+  private readonly recovered = new Map<number, Set<number>>()
   private readonly topics = new Map<TopicId, Topic>()
   private readonly topicsByName = new Map<string, Topic>()
   private readonly listeners = new Set<MetadataListener>()
@@ -53,9 +78,17 @@ export class ShardedLog implements MetadataLog {
     this.log = options.ports.log
     const shards = new Shards(
       { ...options, isGrowing: (bytes) => GROWING.has(decodeCommand(bytes).kind) },
-      (stateMachine, changed) => this.onShardChanged(stateMachine, changed),
+      (copy, changed) => this.onShardChanged(copy, changed),
     )
     this.shards = shards
+    this.shardCount = shards.count
+    this.watches = shards.copies.watches
+    for (const name of SYSTEM_TOPICS) this.watches.pin(hashOfName(name))
+    options.ports.metrics.gauge(
+      'eastguard_metadata_topics_in_memory',
+      'Topics whose metadata this broker keeps',
+      () => this.topics.size,
+    )
     this.state = {
       get nextProducerId() {
         return shards.stateMachineOf(CLUSTER_SHARD).state.nextProducerId
@@ -80,18 +113,26 @@ export class ShardedLog implements MetadataLog {
     const bytes = encodeCommand(command)
     // Decode first, so that a command that replicas could not read never reaches the log.
     const exact = decodeCommand(bytes)
-    const shard = this.shardOfCommand(exact)
+    const hash = hashOfCommand(exact)
+    const shard = hash === undefined ? CLUSTER_SHARD : this.shardOfHash(hash)
     if ('topicId' in exact && this.deferred.has(shard)) throw deferredShard(shard)
-    const result = await this.shards.propose(shard, bytes, term)
+    const propose = (): Promise<Result> => this.shards.propose(shard, bytes, term)
+    // The result comes from applying the command here, so a view must cover its topic.
+    const result = await (hash === undefined ? propose() : this.whileCovered(hash, propose))
     // `apply` always returns the result type that matches the command's kind.
     return result as ResultOf<C['kind']>
   }
 
-  private shardOfCommand(command: Command): number {
-    const { count } = this.shards
-    if (command.kind === 'CreateTopic') return shardOfName(command.name, count)
-    if ('topicId' in command) return shardOfTopic(command.topicId, count)
-    return CLUSTER_SHARD
+  private async whileCovered<T>(hash: number, work: () => Promise<T>): Promise<T> {
+    const { watches } = this
+    if (!watches.watch(hash)) throw tooManyWatches()
+    watches.pin(hash)
+    try {
+      if (!watches.covers(hash)) await watches.whenCovered(hash)
+      return await work()
+    } finally {
+      watches.unpin(hash)
+    }
   }
 
   topic(topicId: TopicId): TopicLookup {
@@ -103,7 +144,15 @@ export class ShardedLog implements MetadataLog {
   }
 
   private missing(ref: TopicRef): 'absent' | 'unknown' {
-    return this.deferred.size > 0 && this.deferred.has(this.shardOfRef(ref)) ? 'unknown' : 'absent'
+    if (!this.mayLackTopics) return 'absent'
+    const hash = hashOfRef(ref)
+    const isKnown = this.watches.covers(hash) && !this.deferred.has(this.shardOfHash(hash))
+    return isKnown ? 'absent' : 'unknown'
+  }
+
+  /** Whether some shard is deferred, or is a partial view. */
+  get mayLackTopics(): boolean {
+    return this.deferred.size > 0 || this.shards.copies.viewCount > 0
   }
 
   localTopics(): ReadonlyMap<TopicId, Topic> {
@@ -111,41 +160,57 @@ export class ShardedLog implements MetadataLog {
   }
 
   watch(ref: TopicRef): TopicLookup {
+    const found = this.lookUp(ref)
+    if (this.shards.copies.viewCount > 0) this.watches.watch(hashOfRef(ifPresent(found) ?? ref))
+    return found
+  }
+
+  private lookUp(ref: TopicRef): TopicLookup {
     return ref.name === undefined ? this.topic(ref.topicId) : this.topicNamed(ref.name)
   }
 
   async load(ref: TopicRef): Promise<Topic | undefined> {
     const found = this.watch(ref)
-    if (found === 'unknown') throw deferredShard(this.shardOfRef(ref))
-    return ifPresent(found)
+    if (found !== 'unknown') return ifPresent(found)
+    return await this.whileKnown(ref, async () => ifPresent(this.lookUp(ref)))
   }
 
   async whileKnown<T>(ref: TopicRef, work: () => Promise<T>): Promise<T> {
-    if (this.watch(ref) === 'unknown') await this.load(ref)
-    return await work()
-  }
-
-  async readBarrier(ref: TopicRef): Promise<Topic | undefined> {
-    const shard = this.shardOfRef(ref)
+    const hash = hashOfRef(ref)
+    const shard = this.shardOfHash(hash)
     if (this.deferred.has(shard)) throw deferredShard(shard)
-    await this.shards.readBarrier(shard)
-    return ifPresent(this.watch(ref))
+    return await this.whileCovered(hash, work)
   }
 
-  private shardOfRef({ name, topicId }: TopicRef): number {
-    return name !== undefined ? shardOfName(name, this.shards.count) : this.shardOf(topicId)
+  readBarrier(ref: TopicRef): Promise<Topic | undefined> {
+    return this.whileKnown(ref, async () => {
+      await this.shards.readBarrier(this.shardOfHash(hashOfRef(ref)))
+      return ifPresent(this.lookUp(ref))
+    })
   }
 
   isComplete(shard: number): boolean {
-    return !this.deferred.has(shard)
+    return !this.deferred.has(shard) && !this.shards.hasPartialView(shard)
+  }
+
+  reportedTotals(shard: number): Uint8Array | undefined {
+    return this.shards.copies.reportedTotals(shard)
+  }
+
+  serveTotals(totalsOf: (shard: number) => Uint8Array | undefined): void {
+    this.shards.copies.totalsSource = totalsOf
+  }
+
+  private shardOfHash(hash: number): number {
+    return shardOfHash(hash, this.shardCount)
   }
 
   shardOf(topicId: TopicId): number {
-    return shardOfTopic(topicId, this.shards.count)
+    return shardOfTopic(topicId, this.shardCount)
   }
 
   appliedOf(shard: number): number {
-    return this.shards.stateMachineOf(shard).appliedIndex
+    return this.shards.appliedOf(shard)
   }
 
   /**
@@ -153,14 +218,14 @@ export class ShardedLog implements MetadataLog {
    * some shards have and the others still have no quorum; those are then `deferred`.
    */
   async catchUpAll(mayDefer: boolean = false): Promise<void> {
-    let waiting = Array.from({ length: this.shards.count }, (_, shard) => shard)
+    let waiting = Array.from({ length: this.shardCount }, (_, shard) => shard)
     for (let round = 0, partialRounds = 0; ; round++) {
       const failures = await Promise.all(waiting.map((shard) => this.tryCatchUp(shard)))
       waiting = waiting.filter((_, i) => failures[i] !== undefined)
       const failure = failures.find((error) => error !== undefined)
       if (failure === undefined) return
       if (round === 0) this.log.warn(`waiting for metadata: ${failure.message}`)
-      if (waiting.length < this.shards.count) partialRounds++
+      if (waiting.length < this.shardCount) partialRounds++
       if (mayDefer && partialRounds >= ROUNDS_BEFORE_DEFERRING) return this.defer(waiting)
     }
   }
@@ -173,18 +238,64 @@ export class ShardedLog implements MetadataLog {
   private async tryCatchUp(shard: number): Promise<EastGuardError | undefined> {
     try {
       await this.shards.readBarrier(shard)
+      if (shard === CLUSTER_SHARD) this.shards.copies.onLevelKnown()
+      await this.whenRecoveredAreCovered(shard)
       return undefined
     } catch (error) {
-      if (error instanceof EastGuardError && error.code === 'METADATA_UNAVAILABLE') return error
+      if (isUnavailable(error)) return error
       throw error
     }
+  }
+
+  /**
+   * Makes the topics that are on disk known, and defers the shards that do not answer. They stay
+   * known until `finishRecovery`.
+   */
+  async loadRecovered(topicIds: Iterable<TopicId>): Promise<void> {
+    for (const topicId of topicIds) {
+      const hash = hashOfTopic(topicId)
+      const hashes = this.recovered.get(this.shardOf(topicId)) ?? new Set<number>()
+      if (!hashes.has(hash)) this.watches.pin(hash)
+      this.recovered.set(this.shardOf(topicId), hashes.add(hash))
+    }
+    const silent: number[] = []
+    const load = (shard: number): Promise<void> =>
+      this.whenRecoveredAreCovered(shard).catch((error: unknown) => {
+        if (!isUnavailable(error)) throw error
+        silent.push(shard)
+      })
+    await Promise.all([...this.recovered.keys()].filter((at) => !this.deferred.has(at)).map(load))
+    if (silent.length > 0) this.defer(silent)
+  }
+
+  private async whenRecoveredAreCovered(shard: number): Promise<void> {
+    const missing = [...(this.recovered.get(shard) ?? [])].filter((at) => !this.watches.covers(at))
+    await Promise.all(missing.map((hash) => this.watches.whenCovered(hash)))
+  }
+
+  /**
+   * Lets the topics of the shards that are not deferred leave memory, unless this broker holds them
+   * or `isNeeded` says otherwise.
+   */
+  finishRecovery(isNeeded: (topicId: TopicId) => boolean): void {
+    this.watches.startEvicting(isNeeded)
+    for (const [shard, hashes] of this.recovered) {
+      if (this.deferred.has(shard)) continue
+      this.recovered.delete(shard)
+      for (const hash of hashes) this.watches.unpin(hash)
+    }
+  }
+
+  /** The topics that this broker has of a shard, even if it is deferred. */
+  topicsOf(shard: number): ReadonlyMap<TopicId, Topic> {
+    return this.shards.copies.of(shard).current.topics
   }
 
   private defer(shards: readonly number[]): void {
     this.log.warn('starting without the topics of metadata shards that have no quorum', { shards })
     for (const shard of shards) {
       this.deferred.add(shard)
-      for (const { topicId, name } of this.shards.stateMachineOf(shard).state.topics.values()) {
+      for (const { topicId, name } of this.topicsOf(shard).values()) {
         this.topics.delete(topicId)
         this.topicsByName.delete(name)
       }
@@ -194,12 +305,13 @@ export class ShardedLog implements MetadataLog {
   /** Adds the topics of a deferred shard to `state`. `catchUp` must have resolved. */
   activate(shard: number): void {
     this.deferred.delete(shard)
-    const machine = this.shards.stateMachineOf(shard)
-    this.onShardChanged(machine, [...machine.state.topics.keys()])
+    const { current } = this.shards.copies.of(shard)
+    this.onShardChanged(current, [...current.topics.keys()])
   }
 
   async activateAll(): Promise<void> {
     const shards = [...this.deferred]
+    if (shards.length === 0) return
     this.log.warn('the data directory is damaged; recovery waits for all metadata shards', {
       shards,
     })
@@ -207,11 +319,11 @@ export class ShardedLog implements MetadataLog {
     for (const shard of shards) this.activate(shard)
   }
 
-  private onShardChanged({ shard, state }: ShardStateMachine, changed: readonly TopicId[]): void {
+  private onShardChanged({ shard, topics }: AppliedShard, changed: readonly TopicId[]): void {
     if (this.deferred.has(shard)) return
     for (const topicId of changed) {
       const before = this.topics.get(topicId)
-      const topic = state.topics.get(topicId)
+      const topic = topics.get(topicId)
       if (topic !== undefined) {
         this.topics.set(topicId, topic)
         this.topicsByName.set(topic.name, topic)

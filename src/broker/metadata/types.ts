@@ -11,6 +11,7 @@ export type MetadataListener = (changed: readonly TopicId[], shard: number) => v
 export interface MetadataLog {
   /** The brokers, users and feature level. Values are immutable; the maps change in place. */
   readonly state: ClusterView
+  readonly shardCount: number
   /** A local lookup, which may be stale. A topic with a segment or files here is never unknown. */
   topic(topicId: TopicId): TopicLookup
   topicNamed(name: string): TopicLookup
@@ -39,6 +40,10 @@ export interface MetadataLog {
   readBarrier(ref: TopicRef): Promise<Topic | undefined>
   /** Whether `localTopics` has all topics of the shard. True for a shard that this broker leads. */
   isComplete(shard: number): boolean
+  /** The SHARD_TOTALS of a shard that is not complete. Undefined if they are missing or stale. */
+  reportedTotals(shard: number): Uint8Array | undefined
+  /** Supplies them to other brokers. The array must stay the same until the totals change. */
+  serveTotals(totalsOf: (shard: number) => Uint8Array | undefined): void
   shardOf(topicId: TopicId): number
   /** The index up to which a shard's log is applied here. */
   appliedOf(shard: number): number

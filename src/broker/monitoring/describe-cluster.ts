@@ -17,7 +17,8 @@ type Known = Pick<PeerInfo, 'displayName' | 'client' | 'state' | 'hostLabel' | '
 
 interface ShardCounts {
   readonly total: number
-  readonly led: number
+  /** The shards that have a leader. */
+  readonly led: readonly number[]
   readonly heldBy: ReadonlyMap<NodeId, number>
   readonly ledBy: ReadonlyMap<NodeId, number>
 }
@@ -40,11 +41,13 @@ export function describeCluster(
   diskFull: (node: NodeId) => boolean = () => false,
   shards: ShardCounts = countShards(options),
 ): DescribeClusterResponse {
+  const health = totals.read(livenessOf(options, state), alerts)
   return {
     clusterId: options.clusterId,
     shards: shards.total,
-    shardsLed: shards.led,
-    ...totals.read(livenessOf(options, state), alerts),
+    // A shard whose ranges are missing from the totals must not let the cluster seem healthy.
+    shardsLed: shards.led.filter((shard) => !totals.unreported.has(shard)).length,
+    ...health,
     brokers: describeBrokers(options, state, shards, space, diskFull),
   }
 }
@@ -57,7 +60,7 @@ export function localDamageAlerts({ broken }: Pick<ReplicaIndex, 'broken'>): rea
   }))
 }
 
-function livenessOf(options: BrokerOptions, { nodes }: ClusterView): Liveness {
+export function livenessOf(options: BrokerOptions, { nodes }: ClusterView): Liveness {
   const peers = options.others().filter(({ state }) => state === 'alive' || state === 'suspect')
   const alive = new Set([options.nodeId, ...peers.map(({ nodeId }) => nodeId)])
   return { alive, usable: eligibleLocations(options, nodes).length }
@@ -101,12 +104,12 @@ export function countShards(options: BrokerOptions): ShardCounts {
   const shards = options.shards()
   const heldBy = new Map<NodeId, number>()
   const ledBy = new Map<NodeId, number>()
-  let led = 0
-  for (const { members, leader } of shards) {
+  const led: number[] = []
+  for (const [shard, { members, leader }] of shards.entries()) {
     for (const node of members) heldBy.set(node, (heldBy.get(node) ?? 0) + 1)
     if (leader === undefined || silent.has(leader)) continue
     ledBy.set(leader, (ledBy.get(leader) ?? 0) + 1)
-    led++
+    led.push(shard)
   }
   return { total: shards.length, led, heldBy, ledBy }
 }

@@ -1,17 +1,24 @@
-// Cluster-wide range counts and health, maintained incrementally. A read examines only the topics
-// that changed since the last read and, if it is given a new list of alerts, those with an alert.
-// All topics are examined again only after a broker's liveness or role has changed.
+// Cluster-wide range counts and health. A shard of which this broker has all topics is counted here.
+// The totals of the others come from their members, with the updates of the partial views.
+//
+// A read examines only the topics that changed since the last read and, if it is given a new list
+// of alerts, those with an alert. All local topics are examined again only after a broker's
+// liveness or role has changed.
 
-import type { Topic } from '../../core/metadata/types.ts'
-import { segmentsHeld } from '../../model/cluster/segments-held.ts'
+import { equalBytes } from '../../base/bytes.ts'
+import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { RangeIssue } from '../../model/topic/metadata.ts'
-import { isSystemTopic } from '../../model/topic/name.ts'
+import { SHARD_TOTALS, type ShardTotals } from '../../wire/peer/shards.ts'
 import type { RangeAlert } from '../coordinator/types.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { issuesOf, type Liveness } from './health.ts'
+import { ISSUES_MAX, ShardTally } from './shard-tally.ts'
 
-const ISSUES_MAX = 20
+type Metadata = Pick<
+  MetadataLog,
+  'localTopics' | 'onChange' | 'shardOf' | 'shardCount' | 'isComplete' | 'reportedTotals'
+>
 
 interface Totals {
   /** Topics, active ranges and all segments, without system topics. */
@@ -25,56 +32,117 @@ interface Totals {
 }
 
 export class TopicTotals {
-  private readonly topics: ReadonlyMap<TopicId, Topic>
-  /** The version of each topic that the totals include. */
-  private readonly counted = new Map<TopicId, Topic>()
+  /** The shards that the last read left out, because their totals were missing or stale. */
+  readonly unreported: Set<number> = new Set()
+  /** The largest min_insync_replicas of any user topic as of the last read; -1 without topics. */
+  minInsyncMax = -1
+  private readonly metadata: Metadata
+  private readonly tallies = new Map<number, ShardTally>()
   private readonly stale = new Set<TopicId>()
-  private readonly unavailable = new IssueList('unavailable')
-  private readonly underReplicated = new IssueList('under-replicated')
-  private readonly segmentsByNode = new Map<NodeId, number>()
-  private readonly topicsByMinInsync: number[] = []
-  private topicCount = 0
-  private ranges = 0
-  private segments = 0
+  private readonly encoded = new Map<number, Uint8Array>()
+  private readonly decoded = new WeakMap<Uint8Array, ShardTotals | undefined>()
+  private liveness: Liveness | undefined
   private livenessKey = ''
   private alerts: readonly RangeAlert[] = []
   private alerted = byTopic([])
 
-  constructor(metadata: Pick<MetadataLog, 'localTopics' | 'onChange'>) {
-    this.topics = metadata.localTopics()
+  constructor(metadata: Metadata) {
+    this.metadata = metadata
     metadata.onChange((changed) => {
-      for (const topicId of changed) this.stale.add(topicId)
+      for (const topicId of changed) {
+        // Between reads, keep nothing for a topic that is gone.
+        if (metadata.localTopics().has(topicId)) this.stale.add(topicId)
+        else this.forget(topicId)
+      }
     })
   }
 
   read(liveness: Liveness, alerts: readonly RangeAlert[]): Totals {
-    const { stale, unavailable, underReplicated } = this
-    const livenessKey = `${liveness.usable} ${[...liveness.alive].sort().join()}`
-    if (livenessKey !== this.livenessKey) for (const id of this.topics.keys()) stale.add(id)
-    this.livenessKey = livenessKey
-    if (alerts !== this.alerts) this.replaceAlerts(alerts)
-    for (const topicId of stale) this.update(topicId, liveness, this.alerted.get(topicId) ?? [])
-    stale.clear()
+    this.refresh(liveness, alerts)
+    this.unreported.clear()
+    const all: ShardTotals[] = []
+    for (let shard = 0; shard < this.metadata.shardCount; shard++) {
+      const isComplete = this.metadata.isComplete(shard)
+      const totals = isComplete ? this.tallies.get(shard)?.totals([]) : this.reported(shard)
+      if (totals !== undefined) all.push(totals)
+      else if (!isComplete) this.unreported.add(shard)
+    }
+    const sum = (field: Exclude<keyof Totals, 'issues'>): number =>
+      all.reduce((total, totals) => total + totals[field], 0)
+    const issues = (kind: RangeIssue['kind']): readonly RangeIssue[] =>
+      all.flatMap((totals) => totals.issues.filter((issue) => issue.kind === kind))
+    this.minInsyncMax = Math.max(0, ...all.map(({ minInsyncMax }) => minInsyncMax)) || -1
     return {
-      topics: this.topicCount,
-      ranges: this.ranges,
-      segments: this.segments,
-      unavailable: unavailable.count,
-      underReplicated: underReplicated.count,
-      issues: [...unavailable.first(), ...underReplicated.first()].slice(0, ISSUES_MAX),
+      topics: sum('topics'),
+      ranges: sum('ranges'),
+      segments: sum('segments'),
+      unavailable: sum('unavailable'),
+      underReplicated: sum('underReplicated'),
+      issues: [...issues('unavailable'), ...issues('under-replicated')].slice(0, ISSUES_MAX),
     }
   }
 
-  /** The broker's segments as of the last read. Only the first call for a broker scans. */
+  /**
+   * The segments on a draining or removed broker as of the last read. A shard that has not
+   * reported them counts as one, so that the drain does not seem finished.
+   */
   segmentsOn(node: NodeId): number {
-    const count = this.segmentsByNode.get(node) ?? segmentsHeld(this.counted.values(), node)
-    this.segmentsByNode.set(node, count)
+    let count = 0
+    for (let shard = 0; shard < this.metadata.shardCount; shard++) {
+      count += this.metadata.isComplete(shard)
+        ? (this.tallies.get(shard)?.segmentsOn(node) ?? 0)
+        : (this.reported(shard)?.leaving.find((each) => each.node === node)?.segments ?? 1)
+    }
     return count
   }
 
-  /** The largest min_insync_replicas of any user topic as of the last read; -1 without topics. */
-  get minInsyncMax(): number {
-    return this.topicsByMinInsync.findLastIndex((topics) => topics > 0)
+  /** A shard's totals for other brokers, as of the last `refresh`. */
+  encode(shard: number, leaving: readonly NodeId[]): Uint8Array | undefined {
+    if (!this.metadata.isComplete(shard)) return undefined
+    const w = new ByteWriter(64)
+    SHARD_TOTALS.write(w, this.tallyOf(shard).totals(leaving))
+    const bytes = w.finish()
+    const before = this.encoded.get(shard)
+    if (before !== undefined && equalBytes(before, bytes)) return before
+    this.encoded.set(shard, bytes)
+    return bytes
+  }
+
+  refresh(liveness: Liveness, alerts: readonly RangeAlert[]): void {
+    const { stale } = this
+    const topics = this.metadata.localTopics()
+    if (liveness !== this.liveness) {
+      const livenessKey = `${liveness.usable} ${[...liveness.alive].sort().join()}`
+      if (livenessKey !== this.livenessKey) for (const id of topics.keys()) stale.add(id)
+      this.liveness = liveness
+      this.livenessKey = livenessKey
+    }
+    if (alerts !== this.alerts) this.replaceAlerts(alerts)
+    for (const topicId of stale) {
+      const topic = topics.get(topicId)
+      if (topic === undefined) continue
+      const issues = issuesOf(topic, liveness, this.alerted.get(topicId) ?? [])
+      this.tallyOf(this.metadata.shardOf(topicId)).update(topicId, topic, issues)
+    }
+    stale.clear()
+  }
+
+  private forget(topicId: TopicId): void {
+    this.stale.delete(topicId)
+    this.tallies.get(this.metadata.shardOf(topicId))?.update(topicId, undefined, [])
+  }
+
+  private tallyOf(shard: number): ShardTally {
+    const tally = this.tallies.get(shard) ?? new ShardTally()
+    this.tallies.set(shard, tally)
+    return tally
+  }
+
+  private reported(shard: number): ShardTotals | undefined {
+    const bytes = this.metadata.reportedTotals(shard)
+    if (bytes === undefined) return undefined
+    if (!this.decoded.has(bytes)) this.decoded.set(bytes, decodeTotals(bytes))
+    return this.decoded.get(bytes)
   }
 
   private replaceAlerts(alerts: readonly RangeAlert[]): void {
@@ -83,59 +151,15 @@ export class TopicTotals {
     this.alerted = byTopic(alerts)
     for (const topicId of [...before.keys(), ...this.alerted.keys()]) this.stale.add(topicId)
   }
-
-  private update(topicId: TopicId, liveness: Liveness, alerts: readonly RangeAlert[]): void {
-    const topic = this.topics.get(topicId)
-    const issues = topic === undefined ? [] : issuesOf(topic, liveness, alerts)
-    this.unavailable.replace(topicId, issues)
-    this.underReplicated.replace(topicId, issues)
-    const before = this.counted.get(topicId)
-    if (before === topic) return
-    if (before !== undefined) this.count(before, -1)
-    if (topic === undefined) this.counted.delete(topicId)
-    else {
-      this.counted.set(topicId, topic)
-      this.count(topic, 1)
-    }
-  }
-
-  private count(topic: Topic, sign: 1 | -1): void {
-    for (const [node, count] of this.segmentsByNode) {
-      this.segmentsByNode.set(node, count + sign * segmentsHeld([topic], node))
-    }
-    if (isSystemTopic(topic.name)) return
-    const { minInsyncReplicas: minInsync } = topic.policy
-    this.topicsByMinInsync[minInsync] = (this.topicsByMinInsync[minInsync] ?? 0) + sign
-    this.topicCount += sign
-    this.ranges += sign * topic.active.length
-    for (const { segments } of topic.ranges) this.segments += sign * segments.length
-  }
 }
 
-/** The issues of one kind, by topic. */
-class IssueList {
-  count = 0
-  private readonly kind: RangeIssue['kind']
-  private readonly topics = new Map<TopicId, readonly RangeIssue[]>()
-
-  constructor(kind: RangeIssue['kind']) {
-    this.kind = kind
-  }
-
-  replace(topicId: TopicId, all: readonly RangeIssue[]): void {
-    const issues = all.filter(({ kind }) => kind === this.kind)
-    this.count += issues.length - (this.topics.get(topicId)?.length ?? 0)
-    if (issues.length > 0) this.topics.set(topicId, issues)
-    else this.topics.delete(topicId)
-  }
-
-  first(): readonly RangeIssue[] {
-    const found: RangeIssue[] = []
-    for (const issues of this.topics.values()) {
-      found.push(...issues.slice(0, ISSUES_MAX - found.length))
-      if (found.length === ISSUES_MAX) break
-    }
-    return found
+/** Totals that cannot be read count as missing. */
+function decodeTotals(bytes: Uint8Array): ShardTotals | undefined {
+  try {
+    return SHARD_TOTALS.read(new ByteReader(bytes))
+  } catch (error) {
+    if (error instanceof Truncated) return undefined
+    throw error
   }
 }
 

@@ -28,6 +28,11 @@ export class TopicRuntimes {
     return this.byId.get(id)?.topic ?? this.unloaded.get(id)
   }
 
+  /** Whether a client has used the topic since the previous call. */
+  takeUse(id: TopicId): boolean {
+    return this.byId.get(id)?.takeUse() === true
+  }
+
   /** The runtimes created so far. They include every topic with an open segment here. */
   all(): IterableIterator<TopicRuntime> {
     return this.byId.values()

@@ -19,20 +19,29 @@ export function isShardCount(count: number): boolean {
 
 /** `shards`: a power of two. */
 export function shardOfName(name: string, shards: number): number {
-  return arcOf(xxh32(utf8(name)), shards)
+  return shardOfHash(hashOfName(name), shards)
 }
 
 export function shardOfTopic(id: TopicId, shards: number): number {
-  return arcOf(Number.parseInt(id.slice(0, 8), 16), shards)
+  return shardOfHash(hashOfTopic(id), shards)
+}
+
+export function hashOfName(name: string): number {
+  return xxh32(utf8(name))
+}
+
+/** The hash of the topic's name. */
+export function hashOfTopic(id: TopicId): number {
+  return Number.parseInt(id.slice(0, 8), 16)
 }
 
 /** `random` is TOPIC_ID_RANDOM_BYTES random bytes, so a recreated topic gets a new id. */
 export function newTopicId(name: string, random: Uint8Array): TopicId {
   const hash = new Uint8Array(4)
-  putU32(hash, 0, xxh32(utf8(name)))
+  putU32(hash, 0, hashOfName(name))
   return topicId(toHex(concatBytes([hash, random])))
 }
 
-function arcOf(hash: number, shards: number): number {
+export function shardOfHash(hash: number, shards: number): number {
   return Math.floor((hash / 2 ** 32) * shards)
 }

@@ -141,12 +141,15 @@ function openStore(
     identity: dataDir.identity,
     catalog: {
       ...catalogOf(metadata.localTopics(), dataDir.nodeId),
-      ...(metadata.deferred.size > 0 && {
-        unavailable: {
-          has: (topicId) => metadata.topic(topicId) === 'unknown',
-          waitForAll: () => fatal.unlessAborted(metadata.activateAll()),
+      unavailable: {
+        hasAny: () => metadata.mayLackTopics,
+        has: (topicId) => metadata.topic(topicId) === 'unknown',
+        loadRecovered: (topicIds) => fatal.unlessAborted(metadata.loadRecovered(topicIds)),
+        load: async (topicId) => {
+          await metadata.load({ topicId })
         },
-      }),
+        waitForAll: () => fatal.unlessAborted(metadata.activateAll()),
+      },
     },
     listener,
     featureLevel: () => clusterLevel(metadata),

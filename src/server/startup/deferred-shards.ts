@@ -17,11 +17,12 @@ export function activateDeferredShards(
   let queue = Promise.resolve()
   const activate = async (shard: number): Promise<void> => {
     if (stopped) return
-    await settleRecovered(parts, undefined, metadata.shards.stateMachineOf(shard).state.topics)
+    await settleRecovered(parts, undefined, metadata.topicsOf(shard))
     if (stopped) return
     broker.whileRecovering(() => metadata.activate(shard))
     parts.ports.log.info('a metadata shard has a quorum again; its topics are served', { shard })
     await finishDeletions(parts, (topicId) => metadata.shardOf(topicId) === shard)
+    metadata.finishRecovery((topicId) => broker.needsTopic(topicId))
   }
   for (const shard of metadata.deferred) {
     metadata.catchUp(shard).then(

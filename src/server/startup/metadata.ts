@@ -13,11 +13,13 @@ import {
 } from '../../broker/metadata/feature-level.ts'
 import { openShardedLog, type ShardedLog } from '../../broker/metadata/sharded-log.ts'
 import { ShardRebalancer } from '../../broker/metadata/shards/shard-rebalancer.ts'
+import { WATCH_LIMITS } from '../../broker/metadata/shards/views/watches.ts'
 import type { ControlTransportOptions } from '../../broker/transport/control/control-transport.ts'
 import { ControlTransport } from '../../broker/transport/control/control-transport.ts'
 import { CONTROL_TRANSPORT_SETTINGS } from '../../broker/transport/control/settings.ts'
 import type { StartMemory } from '../../model/cluster/boot-history.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
+import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
@@ -151,6 +153,8 @@ function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined)
   const { founder, shards } = cluster
   // Includes peers marked dead, which may still be reachable from this broker.
   const others = (): readonly NodeId[] => discovery.activePeers().map((peer) => peer.nodeId)
+  const { featureLevel } = settings.capabilities ?? CAPABILITIES
+  const mayFilter = settings.metadataFeed !== 'full' && featureLevel >= FEATURE_LEVEL_2
   return openShardedLog({
     ports,
     journal,
@@ -160,6 +164,7 @@ function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined)
     ...settings.metadataTiming,
     snapshotBytesLeast: settings.journalFileBytes * SNAPSHOT_SHARE,
     entriesKept: settings.metadataEntriesKept ?? ENTRIES_KEPT,
+    views: mayFilter ? (settings.watchLimits ?? WATCH_LIMITS) : undefined,
     send: (to, messages) => {
       peers?.send(to, messages)
     },

@@ -14,7 +14,10 @@ import type { Entry, ProposalId } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Machine, Watcher } from '../machine.ts'
 
-type Part = Pick<NonNullable<Machine['shards']>, 'count' | 'stateMachineOf' | 'view' | 'committed'>
+type Part = Pick<
+  NonNullable<Machine['shards']>,
+  'count' | 'stateMachineOf' | 'hasPartialView' | 'view' | 'committed'
+>
 
 export interface CheckedMachine extends Pick<Machine, 'host' | 'nodeId'> {
   readonly shards: Part | undefined
@@ -73,7 +76,8 @@ export class MetadataChecker {
     const index = state.appliedIndex
     const seen = this.seenOf(part, shard)
     const before = seen.applied
-    if (index === before) return
+    // A partial view has replaced the state. ViewChecker checks that the index in use never falls.
+    if (index === before || part.hasPartialView(shard)) return
     seen.applied = index
     if (index < before) {
       this.watcher.violation(

@@ -14,6 +14,7 @@ import { MetadataClient } from './metadata-client.ts'
 import { type ClusterPlan, FAULTS_END_MS, RUN_MS } from './plan.ts'
 import { RecordClient } from './record-client.ts'
 import { brokerHost, SHARDS } from './step.ts'
+import { ViewChecker } from './view-checker.ts'
 
 export interface ClusterOutcome {
   readonly violations: readonly string[]
@@ -44,6 +45,7 @@ class Run extends Simulation {
   private readonly machines: Machines
   private readonly membership: Membership
   private readonly metadataChecker: MetadataChecker
+  private readonly viewChecker: ViewChecker
   private readonly faults: FaultInjector
   private readonly metadata: readonly MetadataClient[]
   private readonly records: readonly RecordClient[]
@@ -56,6 +58,7 @@ class Run extends Simulation {
     const { all } = machines
     this.membership = new Membership(this.world, all, SHARDS, this)
     this.metadataChecker = new MetadataChecker(all, this)
+    this.viewChecker = new ViewChecker(all, this)
     this.faults = new FaultInjector({
       world: this.world,
       machines: all,
@@ -65,6 +68,7 @@ class Run extends Simulation {
       onDiskLost: () => {
         machines.diskLost()
         if (all.length === 1) this.metadataChecker.forget()
+        this.viewChecker.forget()
       },
     })
     const common = (host: string, i: number, salt: number) => ({
@@ -115,6 +119,7 @@ class Run extends Simulation {
 
   private checkReplicas(): void {
     this.metadataChecker.check()
+    this.viewChecker.check()
     this.world.clock.after(REPLICA_CHECK_MS, () => this.checkReplicas())
   }
 

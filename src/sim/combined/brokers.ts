@@ -23,6 +23,7 @@ import { memberHost } from './plan.ts'
 import type { Step } from './step.ts'
 
 const HOUR_MS = 3_600_000
+const WATCH_LIMITS = { watchesMax: 2, expiryMs: 1500, minimumMs: 200 }
 
 export class Brokers implements Workload {
   readonly machines: readonly Machine[]
@@ -160,7 +161,8 @@ export class Brokers implements Workload {
       ...brokerSettings(host, SMALL_FILES),
       displayName: host,
       defaultReplicationFactor: Math.min(3, brokers.length),
-      metadataShards: 2,
+      metadataShards: plan.isWide === true ? 8 : 2,
+      ...(plan.isWide === true && { watchLimits: WATCH_LIMITS, metadataEntriesKept: 4 }),
       metadataTiming: METADATA_TIMING,
       segmentTiming: { ...SEGMENT_TIMING, repairDelayMs: 3000 },
       leaseSyncMs: 250,

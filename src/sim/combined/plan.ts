@@ -36,6 +36,8 @@ export interface Setup {
   readonly compaction: { readonly memoryBytes: number; readonly bytesPerSecond: number }
   /** Holds the cluster at an older level, as during an upgrade. */
   readonly featureLevel?: number
+  /** Many shards on many brokers, each of which has room for two watches. */
+  readonly isWide?: boolean
   readonly topics: readonly TopicPlan[]
   readonly groups: readonly GroupPlan[]
 }
@@ -55,10 +57,19 @@ const KIB = 1024
 const HOUR_MS = 3_600_000
 const INPUTS = ['plain', 'aged', 'sized', 'keyed']
 
+/** The same workloads on seven or eight brokers, most of which have only a view of a shard. */
+export function widePlan(seed: number): CombinedPlan {
+  return drawPlan(seed, true)
+}
+
 export function combinedPlan(seed: number): CombinedPlan {
+  return drawPlan(seed, false)
+}
+
+function drawPlan(seed: number, isWide: boolean): CombinedPlan {
   const rng = prng(seed)
-  const brokers = oneOf(rng, [1, 1, 2, 3, 3, 4, 4, 4])
-  const isUpgrading = rng.below(5) === 0
+  const brokers = oneOf(rng, isWide ? [7, 7, 8] : [1, 1, 2, 3, 3, 4, 4, 4])
+  const isUpgrading = rng.below(5) === 0 && !isWide
   const setup = {
     brokers: Array.from({ length: brokers }, () => drawnClock(rng)),
     wrongClock: rng.below(brokers),
@@ -68,6 +79,7 @@ export function combinedPlan(seed: number): CombinedPlan {
       { memoryBytes: 64 * KIB, bytesPerSecond: 400 * KIB },
     ]),
     ...(isUpgrading && { featureLevel: 1 }),
+    ...(isWide && { isWide }),
     topics: drawTopics(rng, isUpgrading),
     groups: drawGroups(rng),
   }

@@ -2,6 +2,7 @@
 // together while brokers and members fail. The checks use only the topics' policies and the clients' history.
 
 import type { Client } from '../../client/api.ts'
+import { ViewChecker } from '../cluster/view-checker.ts'
 import { connect } from '../replication/client.ts'
 import { type Loop, Simulation } from '../simulation.ts'
 import { Bank } from './bank.ts'
@@ -34,6 +35,7 @@ const WARM_UP_MS = 5000
 /** Time for all removals after the last write. A wrong clock can delay them by a minute. */
 const SETTLE_MS = 90_000
 const SETTLE_POLL_MS = 3000
+const VIEW_CHECK_MS = 50
 const RUN_MS_MAX = 240_000
 
 export function runCombined(plan: CombinedPlan, loop: Loop): Promise<Outcome> {
@@ -44,6 +46,7 @@ class CombinedRun extends Simulation implements Context {
   readonly plan: CombinedPlan
   private readonly topics: ReadonlyMap<string, TopicHistory>
   private readonly brokers: Brokers
+  private readonly views: ViewChecker
   private readonly counts: Record<string, number> = {}
 
   constructor(plan: CombinedPlan, loop: Loop) {
@@ -53,6 +56,7 @@ class CombinedRun extends Simulation implements Context {
       plan.topics.map((topic) => [topic.name, new TopicHistory(topic, this, () => this.nowMs())]),
     )
     this.brokers = new Brokers(this)
+    this.views = new ViewChecker(this.brokers.machines, this)
   }
 
   nowMs(): number {
@@ -74,6 +78,7 @@ class CombinedRun extends Simulation implements Context {
   async run(): Promise<Outcome> {
     const { machines } = this.brokers
     for (const machine of machines) machine.start()
+    this.checkViews()
     await this.until('the brokers are up', () => machines.every(({ ready }) => ready), RUN_MS_MAX)
     await this.untilAll('the workload', [this.work()], RUN_MS_MAX)
     for (const [name, topic] of this.topics) {
@@ -84,8 +89,14 @@ class CombinedRun extends Simulation implements Context {
     }
     await this.untilAll('the shutdown', [this.brokers.shutDown()], RUN_MS_MAX)
     if (this.plan.pools !== undefined) this.count('runs with small pools')
+    this.count('partial views checked', this.views.partialViews)
     this.count('virtual seconds', this.nowMs() / 1000)
     return { violations: this.violations, story: this.story, counts: this.counts }
+  }
+
+  private checkViews(): void {
+    this.views.check()
+    this.world.clock.after(VIEW_CHECK_MS, () => this.checkViews())
   }
 
   private async work(): Promise<string | undefined> {

@@ -5,12 +5,15 @@
 // TopicChurn [I15]. Runs are deterministic.
 
 import type { Topic } from '../../core/metadata/types.ts'
+import { shardOfName } from '../../model/cluster/shards.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { POLICY_DEFAULTS } from '../../model/topic/policy.ts'
 import { codeOf } from '../client-error.ts'
 import { FaultInjector } from '../cluster/faults.ts'
 import type { Step } from '../cluster/step.ts'
+import { ViewChecker } from '../cluster/view-checker.ts'
 import { Operator } from '../membership/operator.ts'
+import { newestTopics } from '../newest-topics.ts'
 import { RecordChecker } from '../record-checker.ts'
 import { type Loop, Simulation } from '../simulation.ts'
 import { brokersByRole, placed } from './aimed.ts'
@@ -75,6 +78,7 @@ class Run extends Simulation {
   private readonly operator: Operator
   private readonly disks: DiskChecker
   private readonly ends: SegmentChecker
+  private readonly views: ViewChecker
   private readonly writers: readonly Writer[]
   private readonly readers: readonly Reader[]
   private readonly passing: TopicChurn
@@ -114,6 +118,7 @@ class Run extends Simulation {
     const mayLack = (broker: number): boolean => this.brokers.mayLack(broker)
     const mayBeWrong = (broker: number): boolean => this.flipped.has(broker)
     this.disks = new DiskChecker({ machines, watcher: this, mayLack, mayBeWrong })
+    this.views = new ViewChecker(this.brokers.all, this)
     this.ends = new SegmentChecker({
       machines,
       watcher: this,
@@ -294,6 +299,7 @@ class Run extends Simulation {
 
   private look(): void {
     this.ends.check()
+    this.views.check()
     this.world.clock.after(CHECK_MS, () => this.look())
   }
 
@@ -326,12 +332,14 @@ class Run extends Simulation {
     for (const { host, shards } of brokers.all) {
       if (shards === undefined) return `${host} does not know the metadata`
       const topics = new Map<string, Topic>()
-      for (let shard = 0; shard < shards.count; shard++) {
-        for (const [name, topic] of shards.stateMachineOf(shard).state.topicsByName)
-          topics.set(name, topic)
+      for (const { current } of shards.copies.all) {
+        for (const topic of current.topics.values()) topics.set(topic.name, topic)
       }
       for (const topic of plan.topics) {
         const known = topics.get(topic.name)
+        // `views` checks that a partial view has the topics that it must have.
+        if (known === undefined && shards.hasPartialView(shardOfName(topic.name, shards.count)))
+          continue
         if (known === undefined) return `${host} does not know ${topic.name}`
         const missing = missingOf(known, topic, brokers.live)
         if (missing !== undefined) return `${host}: ${missing}`
@@ -388,13 +396,8 @@ class Run extends Simulation {
     }
   }
 
-  /** The topics known to the first running broker. */
   private known(): readonly Topic[] {
-    const shards = this.brokers.all.find((machine) => machine.shards !== undefined)?.shards
-    if (shards === undefined) return []
-    return Array.from({ length: shards.count }, (_, shard) => [
-      ...shards.stateMachineOf(shard).state.topics.values(),
-    ]).flat()
+    return newestTopics(this.brokers.all)
   }
 
   outcome(): ReplicationOutcome {

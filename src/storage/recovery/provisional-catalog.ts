@@ -1,4 +1,5 @@
-// The catalog as the log store sees it while some metadata shards are unavailable at start-up.
+// The catalog as the log store sees it. At start-up it fetches the metadata of every topic on disk,
+// but some metadata shards may be unavailable.
 //
 // Recovery normally discards data that the metadata does not list. For a topic of an unavailable
 // shard it must keep everything, so each segment found in a file, the WAL, the inventory or the
@@ -12,10 +13,10 @@ import { keyText, parseKeyText, type SegmentKey } from '../../model/segment/key.
 import type { Disk } from '../../ports/disk.ts'
 import type { LoadedInventory } from '../inventory/check.ts'
 import { parseTopicDir, TOPICS_DIR, topicDir, UNNAMED } from '../segment/paths.ts'
-import type { Catalog, CatalogSegment } from '../types.ts'
+import type { Catalog, CatalogSegment, UnavailableTopics } from '../types.ts'
 import type { LogRecovery } from '../wal/types.ts'
 import { readDamage } from './damage-file.ts'
-import { listIfExists, listSegments } from './on-disk.ts'
+import { listIfExists, listSegments, listTopics } from './on-disk.ts'
 import { placedEntries } from './wal-contents.ts'
 
 export class ProvisionalCatalog implements Catalog {
@@ -28,19 +29,33 @@ export class ProvisionalCatalog implements Catalog {
     this.catalog = catalog
   }
 
-  /** Must finish before segments are recovered. */
-  async load(disk: Disk, wal: LogRecovery, inventory: LoadedInventory): Promise<void> {
+  get unavailable(): UnavailableTopics | undefined {
+    return this.catalog.unavailable
+  }
+
+  /** Must finish before segments are recovered. `staged` are the topics in the staged log. */
+  async load(
+    disk: Disk,
+    wal: LogRecovery,
+    inventory: LoadedInventory,
+    staged: Iterable<TopicId>,
+  ): Promise<void> {
     const { unavailable } = this.catalog
+    const withDirs = await listTopics(disk)
+    const keys = unavailable?.hasAny() ? await keysOnDisk(disk, wal, inventory) : []
+    await unavailable?.loadRecovered([
+      ...withDirs,
+      ...keys.map(({ topicId }) => topicId),
+      ...staged,
+    ])
     // Such damage may affect segments that left no trace here, which only the metadata can list.
     if (wal.lost.length > 0 || inventory.fault !== undefined) await unavailable?.waitForAll()
     for (const [topicId, name] of await renameUnnamedTopics(disk, this.catalog)) {
       if (this.isUnavailable(topicId)) this.names.set(topicId, name)
     }
-    if (unavailable === undefined) return
+    for (const key of keys) this.add(key)
+    if (this.names.size === 0) return
     for (const { key } of (await listSegments(disk)).values()) this.add(key)
-    for await (const { key } of placedEntries(wal)) this.add(key)
-    for (const text of Object.keys(inventory.segments)) this.add(parseKeyText(text))
-    for (const text of (await readDamage(disk)).keys()) this.add(parseKeyText(text))
   }
 
   private add(key: SegmentKey): void {
@@ -70,6 +85,18 @@ export class ProvisionalCatalog implements Catalog {
       if (this.isUnavailable(key.topicId)) yield { key, hasOtherReplicas: true }
     }
   }
+}
+
+/** The segments that the WAL, the inventory or the damage list names. */
+async function keysOnDisk(
+  disk: Disk,
+  wal: LogRecovery,
+  inventory: LoadedInventory,
+): Promise<readonly SegmentKey[]> {
+  const texts = [...Object.keys(inventory.segments), ...(await readDamage(disk)).keys()]
+  const keys = new Map(texts.map((text) => [text, parseKeyText(text)]))
+  for await (const { key } of placedEntries(wal)) keys.set(keyText(key), key)
+  return [...keys.values()]
 }
 
 /** Replaces temporary directory names that the catalog can resolve. Returns all directory names. */

@@ -214,7 +214,10 @@ export class SegmentWriter {
   private async makeFiles(): Promise<SegmentFiles> {
     const { key, context } = this.segment
     await this.segment.pathFree
-    const name = context.env.catalog.topicName(key.topicId)
+    const { catalog } = context.env
+    // Only a deleted topic loses its entries, and not one whose metadata is not in memory.
+    if (catalog.topicName(key.topicId) === undefined) await catalog.unavailable?.load(key.topicId)
+    const name = catalog.topicName(key.topicId)
     if (name === undefined) throw new TopicDeleted(`topic ${key.topicId} was deleted`)
     const base = segmentBase(name, key)
     const { disk } = context.env

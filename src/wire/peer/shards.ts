@@ -5,7 +5,8 @@ import * as s from '../../base/schema.ts'
 import { type Message, REFUSALS } from '../../model/cluster/raft.ts'
 import { SHARDS_MAX } from '../../model/cluster/swim.ts'
 import { NODE_ID } from '../../model/id-bytes.ts'
-import { ENTRIES, MEMBERS } from './entry.ts'
+import { ISSUE_KINDS } from '../../model/topic/metadata.ts'
+import { ENTRIES, ENTRY, MEMBERS } from './entry.ts'
 import { CHUNK, chunkFault, readNumber, VARINT, writeNumber } from './fields.ts'
 import type { SegmentMessage } from './segments.ts'
 
@@ -19,6 +20,8 @@ interface RaftMessage {
 /** A shard leader hint. The higher term wins. */
 const SHARD_LEADER = s.struct({ node: NODE_ID, term: VARINT })
 export type ShardLeader = s.ValueOf<typeof SHARD_LEADER>
+
+const HASHES = s.list(s.u32, { count: VARINT })
 
 export const SHARD_MESSAGES = {
   propose: s.variant(1, {
@@ -66,7 +69,83 @@ export const SHARD_MESSAGES = {
   ),
   /** The sender cannot serve the feed. */
   'feed-end': s.variant(8, { shard: s.u32, leader: s.optional(SHARD_LEADER) }),
+  /**
+   * From version 4: starts or renews a subscription to some topics of a shard, which are named by
+   * their hashes. The source answers each request with an update.
+   */
+  'view-request': s.variant(26, {
+    shard: s.u32,
+    subscription: VARINT,
+    /** What the view has. Repeated until the first update arrives. */
+    start: s.optional(s.struct({ index: VARINT, covered: HASHES })),
+    watch: HASHES,
+  }),
+  'view-update': s.variant(27, {
+    shard: s.u32,
+    subscription: VARINT,
+    /** Counts from 0 in each subscription. */
+    sequence: VARINT,
+    /** Whether the source is in contact with a leader, or is the leader. */
+    hasLeader: s.bool,
+    /** Set when it changes. */
+    leader: s.optional(SHARD_LEADER),
+    /** The next update continues `bytes`. The follower requests it. */
+    more: s.bool,
+    /** A VIEW_CHANGE or a part of one; empty if nothing changed. */
+    bytes: s.blobCopy,
+  }),
+  /** The sender does not have the subscription, or cannot serve it. */
+  'view-end': s.variant(28, {
+    shard: s.u32,
+    subscription: VARINT,
+    leader: s.optional(SHARD_LEADER),
+  }),
 }
+
+/** Takes a view from the index of the previous change to `index`. */
+export const VIEW_CHANGE = s.struct({
+  index: VARINT,
+  term: VARINT,
+  /** Set when they change. */
+  members: s.optional(MEMBERS),
+  /** The commands for the hashes that the view already covered. */
+  entries: s.list(ENTRY, { count: VARINT }),
+  /** The source lacked the commands, so `added` repeats the covered hashes. */
+  isReset: s.bool,
+  /** Hashes that the view covers from now on. */
+  added: HASHES,
+  /** A metadata snapshot with all topics of those hashes at `index`; empty if there are none. */
+  topics: s.blob,
+  /** The shard's SHARD_TOTALS, when they change. */
+  totals: s.optional(s.blobCopy),
+})
+export type ViewChange = s.ValueOf<typeof VIEW_CHANGE>
+
+/** The size and health of a shard's topics, as one of its members sees them. */
+export const SHARD_TOTALS = s.struct({
+  /** Topics, active ranges and all segments, without system topics. */
+  topics: VARINT,
+  ranges: VARINT,
+  segments: VARINT,
+  underReplicated: VARINT,
+  unavailable: VARINT,
+  /** The first few, unavailable ranges first. */
+  issues: s.list(
+    s.struct({
+      topic: s.text,
+      range: VARINT,
+      segment: VARINT,
+      kind: s.choice(ISSUE_KINDS),
+      why: s.text,
+    }),
+    { count: VARINT },
+  ),
+  /** The largest min_insync_replicas of a user topic; 0 without any. */
+  minInsyncMax: VARINT,
+  /** The segments on each draining or removed broker. */
+  leaving: s.list(s.struct({ node: NODE_ID, segments: VARINT }), { count: VARINT }),
+})
+export type ShardTotals = s.ValueOf<typeof SHARD_TOTALS>
 
 export type ShardMessage = RaftMessage | s.Union<'kind', typeof SHARD_MESSAGES>
 export type Propose = Extract<ShardMessage, { kind: 'propose' }>
@@ -74,6 +153,8 @@ export type ProposeAnswer = Extract<ShardMessage, { kind: 'propose-answer' }>
 export type FeedRequest = Extract<ShardMessage, { kind: 'feed-request' }>
 export type Feed = Extract<ShardMessage, { kind: 'feed' }>
 export type FeedSnapshot = Extract<ShardMessage, { kind: 'feed-snapshot' }>
+export type ViewRequest = Extract<ShardMessage, { kind: 'view-request' }>
+export type ViewUpdate = Extract<ShardMessage, { kind: 'view-update' }>
 
 export interface ShardRound {
   readonly shard: number

@@ -5,6 +5,7 @@ import { shardOfName } from '../../../src/model/cluster/shards.ts'
 import { startServer } from '../../../src/server/server.ts'
 import { brokerHost } from '../../../src/sim/cluster/step.ts'
 import { membershipOf } from '../../../src/sim/membership/brokers.ts'
+import { newestTopics } from '../../../src/sim/newest-topics.ts'
 import { brokerSettings } from '../../../src/sim/storage/machine.ts'
 import { simWorld } from '../../../src/sim/world.ts'
 import { driven } from '../../unit/ports/support.ts'
@@ -47,7 +48,7 @@ for (const lostShard of [0, 5]) {
       const brokers = await Promise.all(disks.map((_, index) => start(index)))
       await pause(20_000)
       const voters = (shard: number) =>
-        brokers[0]?.server.shards.stateMachineOf(shard).members?.voters ?? []
+        brokers[0]?.server.shards.copies.of(shard).current.members?.voters ?? []
       const stopped = brokers
         .filter(({ server }) => voters(lostShard).includes(server.nodeId))
         .slice(1)
@@ -75,8 +76,8 @@ for (const lostShard of [0, 5]) {
           .createTopic(topic, { policy: { partitions: 1, segmentEntries: i < 12 ? 1 : 100 } })
         for (const value of ['a', 'b']) await producer.send({ topic, value })
         const shard = shardOfName(topic, SHARDS)
-        const { segments = [] } =
-          one.server.shards.stateMachineOf(shard).state.topicsByName.get(topic)?.ranges[0] ?? {}
+        const known = newestTopics(brokers.map(({ server }) => server))
+        const { segments = [] } = known.find(({ name }) => name === topic)?.ranges[0] ?? {}
         if (voters(shard).filter(isStopped).length === 2) deferred.push(topic)
         else if (segments.every(({ replicas }) => !replicas.some(isStopped))) served.push(topic)
       }

@@ -91,8 +91,7 @@ export class TappedCluster extends Simulation {
   protected get appliedEntries(): number {
     const { shards } = this.broker(0).running
     let applied = 0
-    for (let shard = 0; shard < shards.count; shard++)
-      applied += shards.stateMachineOf(shard).appliedIndex
+    for (let shard = 0; shard < shards.count; shard++) applied += shards.appliedOf(shard)
     return applied
   }
 

@@ -2,6 +2,7 @@
 
 import type { Producer } from '../../../src/client/api.ts'
 import type { Segment } from '../../../src/core/metadata/types.ts'
+import { newestTopics } from '../../../src/sim/newest-topics.ts'
 import { watched } from '../run.ts'
 import { TappedCluster } from './cluster.ts'
 
@@ -135,9 +136,8 @@ export class RollRun extends TappedCluster {
   }
 
   private openSegments(): readonly Segment[] {
-    const { shards } = this.broker(0).running
-    return Array.from({ length: shards.count }, (_, shard) => shards.stateMachineOf(shard).state)
-      .flatMap(({ topics }) => [...topics.values()])
-      .flatMap(({ active }) => active.flatMap(({ segments }) => segments.slice(-1)))
+    return newestTopics(this.brokers.flatMap((broker) => broker?.running ?? [])).flatMap(
+      ({ active }) => active.flatMap(({ segments }) => segments.slice(-1)),
+    )
   }
 }

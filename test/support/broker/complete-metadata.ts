@@ -12,6 +12,7 @@ import type { TopicId } from '../../../src/model/ids.ts'
 /** Its members are properties, so that a test can replace them. */
 export class CompleteMetadata<State extends Pick<MetadataView, 'topics' | 'topicsByName'>> {
   readonly state: State
+  shardCount = 1
   protected readonly listeners = new Set<MetadataListener>()
 
   constructor(state: State) {
@@ -27,6 +28,8 @@ export class CompleteMetadata<State extends Pick<MetadataView, 'topics' | 'topic
   whileKnown = <T>(_ref: TopicRef, work: () => Promise<T>) => work()
   readBarrier = (ref: TopicRef) => this.load(ref)
   isComplete = (_shard: number) => true
+  reportedTotals = (_shard: number): Uint8Array | undefined => undefined
+  serveTotals = (_totalsOf: (shard: number) => Uint8Array | undefined): void => {}
   shardOf = (_topicId: TopicId): number => 0
   onChange = (listener: MetadataListener): (() => void) => {
     this.listeners.add(listener)

@@ -295,6 +295,10 @@ export class MemoryStore implements LogStore {
     for (const key of keys) this.logs.delete(keyText(key))
   }
 
+  hasFiles(topicId: TopicId): boolean {
+    return this.keys(topicId).length > 0
+  }
+
   async dropTopic(topicId: TopicId): Promise<void> {
     for (const [name, log] of this.logs) if (log.key.topicId === topicId) this.logs.delete(name)
   }

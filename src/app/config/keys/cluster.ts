@@ -49,6 +49,13 @@ export const CLUSTER_KEYS = {
     raising: 'survives the loss of more brokers; each change waits for more of them',
     lowering: 'makes metadata changes cheaper; tolerates fewer broker failures',
   },
+  metadata_feed: {
+    kind: 'choice',
+    default: 'filtered',
+    choices: ['filtered', 'full'],
+    section: 'Cluster',
+    what: 'What the broker keeps of the metadata shards that it does not host: the topics that it holds or serves, or all of them. Brokers may differ.',
+  },
   metadata_shards: {
     kind: 'integer',
     default: '256',

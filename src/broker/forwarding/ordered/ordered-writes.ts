@@ -74,6 +74,7 @@ export class OrderedWrites {
     const hasNoId = batch.length >= BATCH_HEADER_BYTES && producerId(batch) === NO_PRODUCER
     const runtime = hasNoId ? this.deps.runtimes.find(topicIdBytes, topicIdAt) : undefined
     if (runtime === undefined) return this.deps.produceLocally(request)
+    runtime.use()
     const writes = writesOf(connection, runtime)
     writes.lastWriteMs = this.deps.clock.monotonic()
     let queue = writes.queues.get(partition)

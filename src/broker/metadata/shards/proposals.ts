@@ -18,7 +18,7 @@ import type { ProposalId } from '../../../model/cluster/raft.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { ProposeAnswer, ShardLeader } from '../../../wire/peer/shards.ts'
-import type { ShardStateMachine } from './shard-state-machine.ts'
+import type { AppliedShard } from './shard-state-machine.ts'
 
 const RESEND_MS = 500
 const RETRY_MS = 50
@@ -194,15 +194,15 @@ export class Proposals {
   }
 
   /** Retries proposals lost in a term change; fails those a snapshot may hide (`jumped`). */
-  onAdvanced(stateMachine: ShardStateMachine, jumped: boolean): void {
-    if (!jumped && this.terms.get(stateMachine.shard) === stateMachine.appliedTerm) return
-    this.terms.set(stateMachine.shard, stateMachine.appliedTerm)
+  onAdvanced(copy: AppliedShard, jumped: boolean): void {
+    if (!jumped && this.terms.get(copy.shard) === copy.appliedTerm) return
+    this.terms.set(copy.shard, copy.appliedTerm)
     const now = this.host.clock.monotonic()
     for (const [id, pending] of this.pending) {
       const { shard, offered } = pending
-      if (shard !== stateMachine.shard || offered === undefined) continue
-      if (jumped && stateMachine.appliedTerm >= offered.term) this.rejectAsUnknown(id, pending)
-      else if (stateMachine.appliedTerm > offered.term) {
+      if (shard !== copy.shard || offered === undefined) continue
+      if (jumped && copy.appliedTerm >= offered.term) this.rejectAsUnknown(id, pending)
+      else if (copy.appliedTerm > offered.term) {
         pending.offered = undefined
         this.attempt(pending, now)
       }

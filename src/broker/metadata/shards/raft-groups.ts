@@ -24,7 +24,7 @@ import { ProposalDeduplicator } from './proposal-deduplicator.ts'
 import { proposalId } from './proposals.ts'
 import { RaftReplica } from './raft-replica.ts'
 import { RaftScheduler } from './raft-scheduler.ts'
-import type { ShardStateMachine } from './shard-state-machine.ts'
+import type { ShardCopy } from './shard-copy.ts'
 import type { ShardsOptions, ShardView } from './types.ts'
 
 /** Heartbeats are due after this share of the interval, so they make the next shared tick. */
@@ -39,7 +39,7 @@ const NODE_ID_DIGITS = 32
 const MESSAGE_OVERHEAD_BYTES = 1024
 
 export interface RaftGroupsHost {
-  stateMachineOf(shard: number): ShardStateMachine
+  copyOf(shard: number): ShardCopy
   /** Reports the leader known to a local replica. */
   onLeader(shard: number, node: NodeId, term: number): void
   /** Delivers a read index; undefined means the requester must retry with the leader. */
@@ -93,7 +93,7 @@ export class RaftGroups {
       log: ports.log,
       snapshotBytesLeast,
       replica: (shard) => this.replicas.get(shard),
-      stateMachineOf: (shard) => host.stateMachineOf(shard),
+      stateMachineOf: (shard) => host.copyOf(shard).full,
       failed: (error) => host.failed(error),
     })
   }
@@ -113,7 +113,7 @@ export class RaftGroups {
     const replica = new RaftReplica(shard, host, this.raftOptions(), founder, this.now)
     this.replicas.set(shard, replica)
     const { snapshot } = replica.raft.log
-    const stateMachine = this.host.stateMachineOf(shard)
+    const stateMachine = this.host.copyOf(shard).full
     if (snapshot !== undefined) stateMachine.install(snapshot)
     // No log entry records the initial membership.
     if (replica.raft.members.voters.length > 0) stateMachine.members ??= replica.raft.members
@@ -170,7 +170,8 @@ export class RaftGroups {
   leads(shard: number): number | undefined {
     const raft = this.replicas.get(shard)?.raft
     if (raft?.role !== 'leader') return undefined
-    return this.host.stateMachineOf(shard).appliedTerm === raft.term ? raft.term : undefined
+    const { view, full } = this.host.copyOf(shard)
+    return view === undefined && full.appliedTerm === raft.term ? raft.term : undefined
   }
 
   status(shard: number): RaftStatus | undefined {
@@ -227,11 +228,10 @@ export class RaftGroups {
 
   private applyEffects(replica: RaftReplica, effects: Effects): void {
     const { shard, raft } = replica
-    const stateMachine = this.host.stateMachineOf(shard)
-    const before = stateMachine.appliedIndex
-    if (effects.installed && effects.snapshot !== undefined) stateMachine.install(effects.snapshot)
-    const affected = stateMachine.apply(effects.committed)
-    if (stateMachine.appliedIndex > before) {
+    const copy = this.host.copyOf(shard)
+    const before = copy.full.appliedIndex
+    const affected = copy.applyCommitted(effects, raft.log, this.now)
+    if (copy.full.appliedIndex > before) {
       this.feedSource.onAdvanced(replica, raft.appliedIndex, affected, this.now)
       this.checkpoints.applied(shard)
     }

@@ -6,7 +6,6 @@ import type { NodeId } from '../../../model/ids.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { ShardLeader } from '../../../wire/peer/shards.ts'
 import { unavailable } from './proposals.ts'
-import type { ShardStateMachine } from './shard-state-machine.ts'
 
 const RESEND_MS = 500
 const RETRY_MS = 50
@@ -17,7 +16,7 @@ export interface ReadBarriersHost {
   readonly timeoutMs: number
   /** Request ids start after this number. */
   readonly initialId: number
-  stateMachineOf(shard: number): ShardStateMachine
+  appliedOf(shard: number): number
   leaderOf(shard: number): ShardLeader | undefined
   nextPeer(): NodeId | undefined
   /** Requests a read index. The response may arrive synchronously. */
@@ -131,14 +130,12 @@ export class ReadBarriers {
     this.settle(id, read)
   }
 
-  onAdvanced(stateMachine: ShardStateMachine): void {
-    for (const id of this.applying.get(stateMachine.shard) ?? [])
-      this.settle(id, this.reads.get(id) as Read)
+  onAdvanced(shard: number): void {
+    for (const id of this.applying.get(shard) ?? []) this.settle(id, this.reads.get(id) as Read)
   }
 
   private settle(id: number, read: Read): void {
-    if (read.index === undefined || this.host.stateMachineOf(read.shard).appliedIndex < read.index)
-      return
+    if (read.index === undefined || this.host.appliedOf(read.shard) < read.index) return
     this.forget(id, read)
     for (const waiter of read.waiting) waiter.resolve()
   }

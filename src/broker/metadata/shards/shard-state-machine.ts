@@ -11,19 +11,33 @@ import type { MetadataState, Topic } from '../../../core/metadata/types.ts'
 import type { Entry, Members, ProposalId, Snapshot } from '../../../model/cluster/raft.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
 
-export interface StateMachineListener {
-  /** These topics were created, changed or deleted. */
-  changed(stateMachine: ShardStateMachine, topics: readonly TopicId[]): void
+/** What a state machine and a partial view have in common. */
+export interface AppliedShard {
+  readonly shard: number
+  readonly appliedIndex: number
+  readonly appliedTerm: number
+  readonly members: Members | undefined
+  readonly topics: ReadonlyMap<TopicId, Topic>
+}
+
+export interface ShardListener {
+  /** These topics were created, changed or deleted, or they entered or left a partial view. */
+  changed(copy: AppliedShard, topics: readonly TopicId[]): void
   /** A proposal was applied with this result. */
-  applied(stateMachine: ShardStateMachine, id: ProposalId, result: Result): void
+  applied(copy: AppliedShard, id: ProposalId, result: Result): void
   /** `appliedIndex` advanced. `jumped` means that a snapshot skipped entries. */
-  advanced(stateMachine: ShardStateMachine, jumped: boolean): void
+  advanced(copy: AppliedShard, jumped: boolean): void
+}
+
+export interface StateMachineListener extends ShardListener {
+  /** Reports each entry once applied. `topicId` and `before` describe the topic of a command. */
+  onEntry?(entry: Entry, topicId?: TopicId, before?: Topic): void
 }
 
 /** The brokers that must learn of some entries without delay. */
 export type Affected = readonly NodeId[] | 'all'
 
-export class ShardStateMachine {
+export class ShardStateMachine implements AppliedShard {
   readonly shard: number
   state: MetadataState = emptyState()
   /** The term of the entry at `appliedIndex`. */
@@ -41,6 +55,17 @@ export class ShardStateMachine {
     return this.state.appliedIndex
   }
 
+  get topics(): ReadonlyMap<TopicId, Topic> {
+    return this.state.topics
+  }
+
+  /** Returns to the state before the first entry, without telling the listener. */
+  clear(): void {
+    this.state = emptyState()
+    this.appliedTerm = 0
+    this.members = undefined
+  }
+
   /** Applies committed entries in order, skipping those already applied. Throws DAMAGED. */
   apply(entries: readonly Entry[]): Affected {
     const before = this.appliedIndex
@@ -55,15 +80,20 @@ export class ShardStateMachine {
     return holders ?? 'all'
   }
 
-  private applyEntry({ index, term, payload }: Entry): Command | undefined {
+  private applyEntry(entry: Entry): Command | undefined {
+    const { index, term, payload } = entry
     this.appliedTerm = term
     if (payload.kind !== 'command') {
       if (payload.kind === 'members') this.members = payload.members
       this.state.appliedIndex = index
+      this.listener.onEntry?.(entry)
       return undefined
     }
     const command = this.command(payload.data)
+    const topicId = 'topicId' in command ? command.topicId : undefined
+    const before = topicId && this.state.topics.get(topicId)
     const { result, changed } = apply(this.state, command, index)
+    this.listener.onEntry?.(entry, topicId, before)
     if (changed.length > 0) this.listener.changed(this, changed)
     this.listener.applied(this, payload.id, result)
     return command
@@ -106,7 +136,7 @@ export class ShardStateMachine {
   }
 }
 
-function differing(
+export function differing(
   before: ReadonlyMap<TopicId, Topic>,
   after: ReadonlyMap<TopicId, Topic>,
 ): readonly TopicId[] {

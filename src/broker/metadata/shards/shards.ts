@@ -1,15 +1,14 @@
-// Sharded metadata store. Every broker has a state machine for every shard and is a Raft member of
-// some of them.
+// Sharded metadata store. Every broker has a copy of every shard, full or partial, and is a Raft
+// member of some of them.
 //
 //   propose ─> Proposals ──> the leader's RaftGroups, local or remote ──> Raft log
 //                  ^                                                         │
-//                  └── result ── ShardStateMachine <── committed entries ────┤
-//                                        ^                                   v
-//   on non-members:                      └── FeedFollower <── a member's FeedSource
+//                  └── result ── ShardCopy <──── committed entries ──────────┤
+//                                    ^                                       v
+//   on non-members:                  └── a feed (shard-copies.ts) <──── a member
 //
 // ShardRebalancer decides the membership and applies it through `change`.
 
-import { assert } from '../../../base/assert.ts'
 import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { sleep } from '../../../base/timing.ts'
@@ -29,14 +28,14 @@ import type {
 import { isHeartbeatMessage } from '../../../wire/peer/shards.ts'
 import { AdaptiveTicker } from '../../common/adaptive-ticker.ts'
 import { timeoutCounter } from '../../common/timeouts.ts'
-import { FeedFollower } from './feed-follower.ts'
 import { LeaderCache } from './leader-cache.ts'
 import { LeaderlessMonitor } from './leaderless-monitor.ts'
 import { InvalidMessageReporter } from './message-validation.ts'
 import { type Offer, Proposals, proposalId } from './proposals.ts'
 import { RaftGroups } from './raft-groups.ts'
 import { ReadBarriers } from './read-barriers.ts'
-import { ShardStateMachine } from './shard-state-machine.ts'
+import { ShardCopies } from './shard-copies.ts'
+import type { AppliedShard, ShardStateMachine } from './shard-state-machine.ts'
 import type { ShardsOptions, ShardView } from './types.ts'
 
 const TICKS_PER_HEARTBEAT = 2
@@ -47,13 +46,12 @@ const TRANSFER_POLL_MS = 50
 const FIRST_ID_MAX = 2 ** 40
 
 export class Shards {
+  readonly copies: ShardCopies
   private readonly options: ShardsOptions
-  private readonly stateMachines: readonly ShardStateMachine[]
   private readonly groups: RaftGroups
   private readonly leaders: LeaderCache
   private readonly proposals: Proposals
   private readonly reads: ReadBarriers
-  private readonly feedFollower: FeedFollower
   /** Random proposer id, unique to this boot. */
   private readonly proposer: string
   private readonly leaderless: LeaderlessMonitor
@@ -67,7 +65,7 @@ export class Shards {
   /** `onChange` runs before the proposal resolves. Throws DAMAGED if the journal is unreadable. */
   constructor(
     options: ShardsOptions,
-    onChange: (stateMachine: ShardStateMachine, topics: readonly TopicId[]) => void,
+    onChange: (copy: AppliedShard, topics: readonly TopicId[]) => void,
   ) {
     this.options = options
     const { clock, random } = options.ports
@@ -81,7 +79,7 @@ export class Shards {
     this.leaders = new LeaderCache(options.shards, (shard) => this.leaderChanged(shard))
     this.invalidMessages = new InvalidMessageReporter(options.ports)
     this.groups = new RaftGroups(options, this.invalidMessages, {
-      stateMachineOf: (shard) => this.stateMachineOf(shard),
+      copyOf: (shard) => this.copies.of(shard),
       onLeader: (shard, node, term) => this.leaders.update(shard, { node, term }),
       onReadIndex: (requester, shard, id, index) => this.sendReadIndex(requester, shard, id, index),
       failed: (error) => this.fail(error),
@@ -102,26 +100,26 @@ export class Shards {
     })
     this.reads = new ReadBarriers({
       ...common,
-      stateMachineOf: (shard) => this.stateMachineOf(shard),
+      appliedOf: (shard) => this.appliedOf(shard),
       ask: (node, shard, id) => this.requestReadIndex(node, shard, id),
     })
-    this.feedFollower = new FeedFollower({
-      ...common,
-      send: (to, message) => this.groups.scheduler.send(to, message),
-    })
-    const watcher = {
-      changed: onChange,
-      applied: (_: ShardStateMachine, id: string, result: Result) =>
-        this.proposals.onApplied(id, result),
-      advanced: (stateMachine: ShardStateMachine, jumped: boolean) => {
-        this.proposals.onAdvanced(stateMachine, jumped)
-        this.reads.onAdvanced(stateMachine)
-      },
-    }
-    this.stateMachines = Array.from(
-      { length: options.shards },
-      (_, shard) => new ShardStateMachine(shard, watcher),
+    const commands = options.ports.metrics.counter(
+      'eastguard_metadata_commands_applied_total',
+      'Metadata commands that this broker has applied',
     )
+    this.copies = new ShardCopies(options, {
+      ...common,
+      groups: this.groups,
+      changed: onChange,
+      applied: (_, id, result) => {
+        commands.add(1)
+        this.proposals.onApplied(id, result)
+      },
+      advanced: (copy, jumped) => {
+        this.proposals.onAdvanced(copy, jumped)
+        this.reads.onAdvanced(copy.shard)
+      },
+    })
     this.groups.restore()
     this.leaderless = this.registerMetrics()
     // Lets a sole voter become leader immediately.
@@ -131,12 +129,11 @@ export class Shards {
 
   private registerMetrics(): LeaderlessMonitor {
     const { metrics, log } = this.options.ports
-    const count =
-      (counts: (view: ShardView, stateMachine: ShardStateMachine) => boolean) => (): number =>
-        this.stateMachines.filter((stateMachine) => {
-          const view = this.groups.view(stateMachine.shard)
-          return view !== undefined && counts(view, stateMachine)
-        }).length
+    const count = (counts: (view: ShardView, copy: AppliedShard) => boolean) => (): number =>
+      this.copies.all.filter(({ current }) => {
+        const view = this.groups.view(current.shard)
+        return view !== undefined && counts(view, current)
+      }).length
     metrics.gauge(
       'eastguard_shards_led',
       'Metadata shards that this broker leads',
@@ -175,10 +172,17 @@ export class Shards {
     return this.groups.isElecting
   }
 
+  hasPartialView(shard: number): boolean {
+    return this.copies.of(shard).view !== undefined
+  }
+
+  /** The full copy. It is current only without a partial view, as on the shard's leader. */
   stateMachineOf(shard: number): ShardStateMachine {
-    const stateMachine = this.stateMachines[shard]
-    if (stateMachine === undefined) assert(false, `there is a shard ${shard}`)
-    return stateMachine
+    return this.copies.of(shard).full
+  }
+
+  appliedOf(shard: number): number {
+    return this.copies.of(shard).current.appliedIndex
   }
 
   /** Like `Proposals.propose`, but may also reject with BROKER_STOPPED or DISK_FAILED. */
@@ -241,7 +245,7 @@ export class Shards {
       appliedIndex: index,
       appliedTerm: term,
       members = { voters: [], learners: [] },
-    } = this.stateMachineOf(shard)
+    } = this.copies.of(shard).current
     const own = isMember(members, this.options.nodeId) ? this.groups.status(shard) : undefined
     if (own !== undefined) return own
     const leader = this.leaderOf(shard)
@@ -268,7 +272,7 @@ export class Shards {
     readonly members: readonly NodeId[]
     readonly leader: NodeId | undefined
   }[] {
-    return this.stateMachines.map(({ shard, members }) => ({
+    return this.copies.all.map(({ current: { shard, members } }) => ({
       members: members?.voters ?? [],
       leader: this.leaderOf(shard)?.node,
     }))
@@ -281,7 +285,7 @@ export class Shards {
   leaderOf(shard: number): ShardLeader | undefined {
     const view = this.groups.view(shard)
     const cached = this.leaders.get(shard)
-    const { appliedTerm } = this.stateMachineOf(shard)
+    const { appliedTerm } = this.copies.of(shard).current
     if (view?.leader !== undefined && view.term >= Math.max(cached?.term ?? 0, appliedTerm)) {
       return { node: view.leader, term: view.term }
     }
@@ -310,6 +314,8 @@ export class Shards {
     this.groups.scheduler.stop()
     this.proposals.close(error)
     this.reads.close(error)
+    this.copies.watches.close(error)
+    this.copies.viewSources.stop()
   }
 
   private fail(error: Error): void {
@@ -328,6 +334,9 @@ export class Shards {
       if (isHeartbeatMessage(message)) {
         this.groups.heartbeats.receive(from, message, this.options.ports.clock.monotonic())
       }
+      if (message.kind === 'lease-request' || message.kind === 'lease-answer') {
+        this.copies.onLeaseMessage(from, message)
+      }
       // Ignore shard numbers that are out of range.
       if ('shard' in message && message.shard < this.options.shards) this.dispatch(from, message)
     }
@@ -336,6 +345,7 @@ export class Shards {
   private dispatch(from: NodeId, message: ShardMessage): void {
     const { shard } = message
     const { scheduler } = this.groups
+    const { feedFollower, viewFollower, viewSources } = this.copies
     switch (message.kind) {
       case 'raft':
         return this.groups.raftMessage(shard, message.message)
@@ -348,25 +358,35 @@ export class Shards {
         return this.groups.read(from, shard, message.id)
       case 'read-answer':
         this.leaders.update(shard, message.leader)
+        viewFollower.need(shard, message.index ?? 0)
         return this.reads.onResponse(message.id, message.index)
       case 'feed-request':
         if (this.groups.feed(from, message)) return undefined
         return scheduler.send(from, { kind: 'feed-end', shard, leader: this.leaderOf(shard) })
       case 'feed':
       case 'feed-snapshot':
-        return this.guarded(() => {
-          const fault = this.feedFollower.onMessage(from, this.stateMachineOf(shard), message)
-          if (fault !== undefined) this.invalidMessages.report(from, shard, fault)
+        return this.guarded(from, shard, () => {
+          return feedFollower.onMessage(from, this.stateMachineOf(shard), message)
         })
       case 'feed-end':
         this.leaders.update(shard, message.leader)
-        return this.feedFollower.onFeedEnd(from, shard)
+        return feedFollower.onFeedEnd(from, shard)
+      case 'view-request':
+        return viewSources.onRequest(from, message)
+      case 'view-update':
+        this.leaders.update(shard, message.leader)
+        return this.guarded(from, shard, () => viewFollower.onUpdate(from, message))
+      case 'view-end':
+        viewFollower.onEnd(from, shard, message.subscription)
+        return this.leaders.update(shard, message.leader)
     }
   }
 
-  private guarded(run: () => void): void {
+  /** `apply` returns the reason if the message is invalid. */
+  private guarded(from: NodeId, shard: number, apply: () => string | undefined): void {
     try {
-      run()
+      const fault = apply()
+      if (fault !== undefined) this.invalidMessages.report(from, shard, fault)
     } catch (error) {
       this.fail(error as Error)
     }
@@ -376,10 +396,7 @@ export class Shards {
   private tick(lateMs: number): boolean {
     const { groups, proposals, reads } = this
     groups.tick(lateMs)
-    for (const stateMachine of this.stateMachines) {
-      if (groups.isActiveMember(stateMachine.shard)) this.feedFollower.stop(stateMachine.shard)
-      else this.feedFollower.tick(stateMachine)
-    }
+    this.copies.tick()
     proposals.tick()
     reads.tick()
     this.leaderless.tick(this.options.ports.clock.monotonic())
@@ -392,7 +409,7 @@ export class Shards {
     this.ticker.wake()
     this.proposals.onLeaderChanged(shard)
     this.reads.onLeaderChanged(shard)
-    this.feedFollower.onLeaderChanged(shard)
+    this.copies.onLeaderChanged(shard)
   }
 
   // Requests to leaders, local or remote.
@@ -429,6 +446,7 @@ export class Shards {
       return
     }
     const leader = this.leaderOf(shard)
+    this.copies.viewSources.announce(to, shard)
     this.groups.scheduler.send(to, { kind: 'read-answer', shard, id, index, leader })
   }
 

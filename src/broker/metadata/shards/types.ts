@@ -18,6 +18,15 @@ export interface ShardTiming {
   readonly timeoutMs: number
 }
 
+export interface WatchLimits {
+  /** Above this many watches, the least recently used ones end early. */
+  readonly watchesMax: number
+  /** A watch ends when it has been unused for this long. */
+  readonly expiryMs: number
+  /** No watch ends sooner than this after its last use. */
+  readonly minimumMs: number
+}
+
 export interface ShardsOptions extends ShardTiming {
   readonly ports: {
     readonly clock: Clock
@@ -35,6 +44,8 @@ export interface ShardsOptions extends ShardTiming {
   readonly snapshotBytesLeast: number
   /** Entries before a snapshot that stay in memory, for members and feeds that are a little behind. */
   readonly entriesKept: number
+  /** If set, a non-member keeps only a partial view of a shard, from feature level 2. */
+  readonly views?: WatchLimits | undefined
   /** Sends to a peer, in order but best effort. */
   send(to: NodeId, messages: readonly PeerMessage[]): void
   /** Whether the connection to the peer is open. Default: true. */

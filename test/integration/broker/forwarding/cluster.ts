@@ -116,6 +116,8 @@ export function withCluster(
       .admin()
       .createTopic('t', { policy: { partitions: 1, ...policy } })
     await sleep(500)
+    // Like the listeners, which look up a topic before they use its id.
+    for (const { api } of nodes) await api.topics.describe(forwarding(), { topicId })
     const replicas = ranges[0]?.segments[0]?.replicas ?? []
     const leader = nodes.find(({ api }) => api.identity.nodeId === replicas[0])
     const outsider = nodes.find(({ api }) => !replicas.includes(api.identity.nodeId))

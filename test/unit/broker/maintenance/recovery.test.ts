@@ -9,6 +9,7 @@ import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import type { MetadataState } from '../../../../src/core/metadata/types.ts'
 import { type NodeId, nodeId, topicId } from '../../../../src/model/ids.ts'
 import { POLICY_DEFAULTS } from '../../../../src/model/topic/policy.ts'
+import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
 import { type MemoryLog, MemoryStore } from '../../../support/broker/memory-store.ts'
 import { LISTENER } from '../../storage/segment/harness.ts'
 
@@ -44,7 +45,7 @@ async function settled(state: MetadataState): Promise<MemoryLog> {
   log.durableEnd = 5
   Object.defineProperty(log, 'knownHighWatermark', { value: 3 })
   const told: string[] = []
-  const parts = { store, metadata: { state } } as unknown as RecoveryDeps
+  const parts = { store, metadata: new CompleteMetadata(state) } as unknown as RecoveryDeps
   await settleRecovered(parts, (done, of) => told.push(`${done} of ${of}`))
   assert.deepEqual(told, ['0 of 1'])
   return log
@@ -71,7 +72,7 @@ test('startup does not fail when there is no disk space to seal a recovered segm
   const log = store.create({ topicId: TOPIC, range: 0, segment: first.segment }, LISTENER)
   log.durableEnd = 5
   log.seal = () => Promise.reject(new EastGuardError('STORAGE_FULL', 'no room'))
-  const metadata = { state: { ...state, topics: new Map([[TOPIC, ended]]) } }
+  const metadata = new CompleteMetadata({ ...state, topics: new Map([[TOPIC, ended]]) })
   await settleRecovered({ store, metadata } as unknown as RecoveryDeps)
   assert.equal(log.highWatermark, 4)
 })

@@ -122,6 +122,8 @@ export const raft: fc.Arbitrary<Message> = fc.oneof(...Object.values(RAFT))
 
 const shard = fc.oneof(fc.nat(255), fc.nat(0xffff_ffff))
 
+const hashes = fc.array(fc.nat(0xffff_ffff), { maxLength: 4 })
+
 const SHARD: {
   readonly [K in ShardMessage['kind']]: fc.Arbitrary<Extract<ShardMessage, { kind: K }>>
 } = {
@@ -175,6 +177,24 @@ const SHARD: {
     }),
   ),
   'feed-end': fc.record({ kind: fc.constant('feed-end'), shard, leader }),
+  'view-request': fc.record({
+    kind: fc.constant('view-request'),
+    shard,
+    subscription: whole,
+    start: fc.option(fc.record({ index: whole, covered: hashes }), { nil: undefined }),
+    watch: hashes,
+  }),
+  'view-update': fc.record({
+    kind: fc.constant('view-update'),
+    shard,
+    subscription: whole,
+    sequence: whole,
+    hasLeader: fc.boolean(),
+    leader,
+    more: fc.boolean(),
+    bytes,
+  }),
+  'view-end': fc.record({ kind: fc.constant('view-end'), shard, subscription: whole, leader }),
 }
 
 const totals = fc.record({

@@ -7,6 +7,7 @@
 
 import { type Prng, prng } from '../../../../../src/base/prng.ts'
 import { openShardedLog, type ShardedLog } from '../../../../../src/broker/metadata/sharded-log.ts'
+import { type WatchLimits } from '../../../../../src/broker/metadata/shards/types.ts'
 import { type NodeId, nodeId } from '../../../../../src/model/ids.ts'
 import type { Clock } from '../../../../../src/ports/clock.ts'
 import type { Metrics } from '../../../../../src/ports/metrics.ts'
@@ -46,6 +47,10 @@ export class World {
   readonly chance: Prng
   /** How late the brokers' timers fire, as with a slow event loop. */
   lateMs = 0
+  /** Set before the brokers start, for partial views. */
+  views: WatchLimits | undefined
+  /** Sees every message. Those for which it returns false are lost. */
+  filter: (message: PeerMessage, to: NodeId) => boolean = () => true
   private readonly cut = new Set<string>()
   private lossy = 0
   /** When the last frame from one to another arrives. */
@@ -137,10 +142,15 @@ export class World {
       timeoutMs: 1500,
       snapshotBytesLeast: 400,
       entriesKept: 4,
+      views: this.views,
       send: (to, messages) => {
         if (!alive()) return
         this.truth.sent(`${id} ${boot}`, messages)
-        this.send(id, to, messages)
+        this.send(
+          id,
+          to,
+          messages.filter((message) => this.filter(message, to)),
+        )
       },
       isConnected: (node) => this.brokers.some((other) => other.id === node && other.running),
       others: () => this.brokers.filter((other) => other !== broker).map((other) => other.id),

@@ -1,0 +1,188 @@
+// This broker's copies of all shards, and the feeds that keep them current outside Raft.
+//
+//   member        full copy      Raft
+//   non-member    partial view   ViewFollower <── a member's ViewSources
+//   non-member    full copy      FeedFollower <── a member's FeedSource
+//
+// The last applies to shard 0, below feature level 2, and with `metadata_feed: full`.
+
+import { assert } from '../../../base/assert.ts'
+import { featureLevel } from '../../../core/metadata/features.ts'
+import { isMember } from '../../../core/raft/members.ts'
+import { CLUSTER_SHARD } from '../../../model/cluster/shards.ts'
+import { FEATURE_LEVEL_2 } from '../../../model/cluster/versions.ts'
+import type { NodeId } from '../../../model/ids.ts'
+import type { LeaseAnswer, LeaseRequest } from '../../../wire/peer/segments.ts'
+import type { PeerMessage, ShardLeader } from '../../../wire/peer/shards.ts'
+import { FeedFollower } from './feed-follower.ts'
+import type { RaftGroups } from './raft-groups.ts'
+import { ShardCopy } from './shard-copy.ts'
+import type { ShardListener } from './shard-state-machine.ts'
+import type { ShardsOptions } from './types.ts'
+import { ViewFollower } from './views/view-follower.ts'
+import { ViewSources } from './views/view-sources.ts'
+import { WATCH_LIMITS, Watches } from './views/watches.ts'
+
+/** How long a starting broker waits for the feature level before it follows full feeds. */
+const LEVEL_WAIT_MS = 1000
+/** A broker that Raft has sent entries this recently may be joining the shard. */
+const JOINING_MS = 2000
+/** Totals from a shard's source are ignored after this long without an update. */
+const TOTALS_AGE_MS = 5000
+
+export interface ShardCopiesHost extends ShardListener {
+  readonly groups: RaftGroups
+  readonly initialId: number
+  leaderOf(shard: number): ShardLeader | undefined
+  nextPeer(): NodeId | undefined
+}
+
+export class ShardCopies {
+  readonly all: readonly ShardCopy[]
+  readonly feedFollower: FeedFollower
+  readonly viewFollower: ViewFollower
+  readonly viewSources: ViewSources
+  readonly watches: Watches
+  /** The number of partial views. */
+  viewCount = 0
+  /** Encodes the totals of a hosted shard for its subscribers. */
+  totalsSource: (shard: number) => Uint8Array | undefined = () => undefined
+  private readonly options: ShardsOptions
+  private readonly host: ShardCopiesHost
+  private levelWaitEndMs: number
+
+  constructor(options: ShardsOptions, host: ShardCopiesHost) {
+    this.options = options
+    this.host = host
+    const { nodeId, shards, timeoutMs, views } = options
+    const { clock } = options.ports
+    const { groups, initialId } = host
+    this.levelWaitEndMs = views === undefined ? 0 : clock.monotonic() + LEVEL_WAIT_MS
+    const common = {
+      clock,
+      nodeId,
+      leaderOf: (shard: number) => host.leaderOf(shard),
+      nextPeer: () => host.nextPeer(),
+      send: (to: NodeId, message: PeerMessage) => groups.scheduler.send(to, message),
+    }
+    this.feedFollower = new FeedFollower(common)
+    this.viewFollower = new ViewFollower({
+      ...common,
+      initialId,
+      onCovered: (hashes) => this.watches.onCovered(hashes),
+    })
+    this.watches = new Watches({
+      ...common,
+      shards,
+      timeoutMs,
+      limits: views ?? WATCH_LIMITS,
+      follower: this.viewFollower,
+      viewOf: (shard) => this.of(shard).view,
+    })
+    this.viewSources = new ViewSources({
+      ...common,
+      hostedCopy: (shard) => {
+        const { view, full } = this.of(shard)
+        return view === undefined && groups.isMember(shard) ? full : undefined
+      },
+      committed: (shard, from) => groups.committed(shard, from),
+      hasLeader: (shard) => groups.isActiveMember(shard),
+      totalsOf: (shard) => this.totalsSource(shard),
+      send: (to, messages) => options.send(to, messages),
+    })
+    this.all = Array.from({ length: shards }, (_, shard) => this.createCopy(shard))
+  }
+
+  private createCopy(shard: number): ShardCopy {
+    const { host, viewSources } = this
+    return new ShardCopy(shard, {
+      changed: (copy, topics) => host.changed(copy, topics),
+      applied: (copy, id, result) => host.applied(copy, id, result),
+      advanced: (copy, jumped) => {
+        if (jumped) viewSources.endAll(shard)
+        host.advanced(copy, jumped)
+      },
+      onEntry: (entry, topicId, before) => viewSources.onEntry(shard, entry, topicId, before),
+      onViewReplaced: (view) => {
+        this.viewCount--
+        this.viewFollower.stop(shard)
+        this.watches.onViewReplaced(view)
+      },
+    })
+  }
+
+  of(shard: number): ShardCopy {
+    const copy = this.all[shard]
+    if (copy === undefined) assert(false, `there is a shard ${shard}`)
+    return copy
+  }
+
+  /** What the source of a partial view last reported. Undefined if that is missing or stale. */
+  reportedTotals(shard: number): Uint8Array | undefined {
+    return this.viewFollower.totalsOf(shard, TOTALS_AGE_MS)
+  }
+
+  /** Shard 0 has caught up, so the cluster's feature level is known. */
+  onLevelKnown(): void {
+    if (this.levelWaitEndMs === 0) return
+    this.levelWaitEndMs = 0
+    this.tick()
+  }
+
+  /** A lease is valid only once its holder has applied the shard's index, so the index goes first. */
+  onLeaseMessage(from: NodeId, { kind, shards }: LeaseRequest | LeaseAnswer): void {
+    for (const { shard, index } of shards) {
+      if (kind === 'lease-request') this.viewSources.announce(from, shard)
+      else this.viewFollower.need(shard, index)
+    }
+    if (kind === 'lease-request') this.viewSources.flush()
+  }
+
+  onLeaderChanged(shard: number): void {
+    this.feedFollower.onLeaderChanged(shard)
+    this.viewFollower.onLeaderChanged(shard)
+  }
+
+  tick(): void {
+    const now = this.options.ports.clock.monotonic()
+    const mayFilter =
+      this.options.views !== undefined &&
+      featureLevel(this.of(CLUSTER_SHARD).full.state) >= FEATURE_LEVEL_2
+    const mayFollowAll = mayFilter || now >= this.levelWaitEndMs
+    for (const copy of this.all) {
+      const { shard } = copy.full
+      const isClusterShard = shard === CLUSTER_SHARD
+      if (this.host.groups.isActiveMember(shard)) this.feedFollower.stop(shard)
+      else if (mayFilter && !isClusterShard && !this.mayBeMember(copy, now)) this.filter(copy)
+      else if (copy.view === undefined && (mayFollowAll || isClusterShard)) {
+        this.feedFollower.tick(copy.full)
+      }
+    }
+    this.watches.tick(now)
+    this.viewFollower.tick(now)
+    this.viewSources.tick(now)
+  }
+
+  /** A replica that was removed while offline learns of it only from the applied membership. */
+  private mayBeMember({ current, replicatedMs }: ShardCopy, now: number): boolean {
+    const { shard, members } = current
+    const { groups } = this.host
+    if (now - replicatedMs < JOINING_MS) return true
+    return groups.isMember(shard) && members !== undefined && isMember(members, this.options.nodeId)
+  }
+
+  private filter(copy: ShardCopy): void {
+    const { shard, appliedIndex } = copy.full
+    if (copy.view !== undefined) {
+      // This broker began to join the shard, and was removed again.
+      if (appliedIndex > 0) copy.full.clear()
+      return
+    }
+    this.feedFollower.stop(shard)
+    this.viewSources.endAll(shard)
+    const view = copy.startView(this.watches.pinnedIn(shard))
+    this.viewCount++
+    this.watches.onCovered(view.hashes())
+    this.viewFollower.follow(view)
+  }
+}

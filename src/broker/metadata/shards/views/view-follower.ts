@@ -1,0 +1,275 @@
+// Keeps each partial view subscribed to a member of its shard, preferably the leader. Renewals
+// reveal lost updates. After a loss, an eviction or a change of source, the view subscribes again
+// with what it has, so no source needs to remember anything.
+
+import { concatBytes } from '../../../../base/bytes.ts'
+import { ByteReader, Truncated } from '../../../../base/cursor.ts'
+import type { NodeId } from '../../../../model/ids.ts'
+import { VIEW_CHANGE, type ViewUpdate } from '../../../../wire/peer/shards.ts'
+import type { FeedHost } from '../feed-follower.ts'
+import type { DecodedChange, PartialView } from './partial-view.ts'
+
+const RENEW_MS = 2000
+const RESEND_MS = 500
+/** Switch to another source after a request has had no answer for this long. */
+const LOST_MS = 1500
+/** The pause after a refusal, and between requests for an index that is needed. */
+const RETRY_MS = 200
+/** How long a leader that failed as a source is passed over. */
+const AVOID_MS = 4000
+/** Subscription ids start at random below this, so that they differ between boots. */
+const FIRST_ID_MAX = 2 ** 28
+
+export interface ViewFollowerHost extends FeedHost {
+  readonly nodeId: NodeId
+  readonly initialId: number
+  /** The view now covers these hashes. */
+  onCovered(hashes: readonly number[]): void
+}
+
+interface Subscription {
+  readonly source: NodeId
+  readonly id: number
+  /** The number of the next update. */
+  sequence: number
+  /** The chunks of a large change so far. */
+  parts: Uint8Array[]
+  hasLeader: boolean
+  /** When the oldest unanswered request was sent. */
+  waitingSinceMs: number | undefined
+}
+
+interface Feed {
+  readonly view: PartialView
+  subscription: Subscription | undefined
+  dueMs: number
+  askedMs: number
+  /** An index that a read barrier or a lease waits for. */
+  needed: number
+  /** Wanted hashes that were not requested yet. */
+  unsent: number[]
+  avoided: { readonly node: NodeId; readonly untilMs: number } | undefined
+  /** Counts the members that were tried in place of the leader. */
+  attempts: number
+  totals: Uint8Array | undefined
+  /** When a source in contact with a leader last answered. */
+  confirmedMs: number
+}
+
+export class ViewFollower {
+  private readonly host: ViewFollowerHost
+  private readonly feeds = new Map<number, Feed>()
+  /** Feeds that send a request in the next event loop turn. */
+  private readonly urgent = new Set<Feed>()
+  private lastId: number
+
+  constructor(host: ViewFollowerHost) {
+    this.host = host
+    this.lastId = host.initialId % FIRST_ID_MAX
+  }
+
+  follow(view: PartialView): void {
+    const feed: Feed = {
+      view,
+      subscription: undefined,
+      dueMs: 0,
+      askedMs: 0,
+      needed: 0,
+      unsent: [],
+      avoided: undefined,
+      attempts: 0,
+      totals: undefined,
+      confirmedMs: Number.NEGATIVE_INFINITY,
+    }
+    this.feeds.set(view.shard, feed)
+    this.askSoon(feed)
+  }
+
+  stop(shard: number): void {
+    this.feeds.delete(shard)
+  }
+
+  /** The totals that the shard's source last sent, unless it may have been stale for `ageMs`. */
+  totalsOf(shard: number, ageMs: number): Uint8Array | undefined {
+    const feed = this.feeds.get(shard)
+    const isRecent = feed !== undefined && this.now - feed.confirmedMs <= ageMs
+    return isRecent ? feed.totals : undefined
+  }
+
+  watch(shard: number, hash: number): void {
+    const feed = this.feeds.get(shard)
+    if (feed === undefined || feed.view.wanted.has(hash)) return
+    feed.view.wanted.add(hash)
+    // A new subscription asks for all wanted hashes.
+    if (feed.subscription === undefined) return
+    feed.unsent.push(hash)
+    this.askSoon(feed)
+  }
+
+  evict(shard: number, hashes: readonly number[]): void {
+    const feed = this.feeds.get(shard)
+    if (feed === undefined) return
+    const source = feed.subscription?.source
+    feed.subscription = undefined
+    feed.view.evict(hashes)
+    if (source !== undefined) this.subscribe(feed, source)
+  }
+
+  /** Makes sure that the view reaches `index` soon, even if none of its topics changes. */
+  need(shard: number, index: number): void {
+    const feed = this.feeds.get(shard)
+    if (feed !== undefined) feed.needed = Math.max(feed.needed, index)
+  }
+
+  onLeaderChanged(shard: number): void {
+    const feed = this.feeds.get(shard)
+    if (feed === undefined) return
+    feed.avoided = undefined
+    if (feed.subscription?.source === this.host.leaderOf(shard)?.node) return
+    feed.dueMs = 0
+    this.askSoon(feed)
+  }
+
+  tick(now: number): void {
+    for (const feed of this.feeds.values()) {
+      const lags = feed.view.appliedIndex < feed.needed && now - feed.askedMs >= RETRY_MS
+      if (lags || now >= feed.dueMs) this.renew(feed, now)
+    }
+  }
+
+  private get now(): number {
+    return this.host.clock.monotonic()
+  }
+
+  private askSoon(feed: Feed): void {
+    if (this.urgent.size === 0) this.host.clock.nextTurn(() => this.askUrgent())
+    this.urgent.add(feed)
+  }
+
+  private askUrgent(): void {
+    const { now } = this
+    const feeds = [...this.urgent].filter((feed) => this.feeds.get(feed.view.shard) === feed)
+    this.urgent.clear()
+    for (const feed of feeds) {
+      if (now >= feed.dueMs) this.renew(feed, now)
+      else if (feed.unsent.length > 0) this.request(feed, feed.unsent)
+    }
+  }
+
+  private renew(feed: Feed, now: number): void {
+    if (now - (feed.subscription?.waitingSinceMs ?? now) >= LOST_MS) this.dropSource(feed)
+    const { subscription, avoided, view } = feed
+    const leader = this.host.leaderOf(view.shard)?.node
+    const isAvoided = avoided !== undefined && avoided.node === leader && now < avoided.untilMs
+    // A source without a leader may have been removed from the shard without learning of it.
+    const isUsable =
+      subscription !== undefined && (subscription.hasLeader || subscription.parts.length > 0)
+    const source =
+      (isAvoided ? undefined : leader) ?? (isUsable ? subscription.source : this.nextSource(feed))
+    if (source === undefined) feed.dueMs = now + RETRY_MS
+    else if (source === subscription?.source) this.request(feed, [...view.wanted])
+    else this.subscribe(feed, source)
+  }
+
+  /** The members in turn, then any peer: they may all have been replaced. */
+  private nextSource(feed: Feed): NodeId | undefined {
+    const { nodeId } = this.host
+    const members = (feed.view.members?.voters ?? []).filter(
+      (node) => node !== nodeId && node !== feed.avoided?.node,
+    )
+    return members[feed.attempts++ % (members.length + 1)] ?? this.host.nextPeer()
+  }
+
+  private dropSource(feed: Feed): void {
+    const node = feed.subscription?.source
+    feed.subscription = undefined
+    if (node === undefined || node !== this.host.leaderOf(feed.view.shard)?.node) return
+    feed.avoided = { node, untilMs: this.now + AVOID_MS }
+  }
+
+  private subscribe(feed: Feed, source: NodeId): void {
+    feed.subscription = {
+      source,
+      id: ++this.lastId,
+      sequence: 0,
+      parts: [],
+      hasLeader: true,
+      waitingSinceMs: undefined,
+    }
+    this.request(feed, [...feed.view.wanted])
+  }
+
+  private request(feed: Feed, watch: readonly number[]): void {
+    const { view, subscription } = feed
+    const { now } = this
+    feed.unsent = []
+    if (subscription === undefined) return
+    subscription.waitingSinceMs ??= now
+    feed.askedMs = now
+    // Later requests must not postpone the check for an answer.
+    feed.dueMs = feed.dueMs > now ? Math.min(feed.dueMs, now + RESEND_MS) : now + RESEND_MS
+    const isNew = subscription.sequence === 0
+    this.host.send(subscription.source, {
+      kind: 'view-request',
+      shard: view.shard,
+      subscription: subscription.id,
+      start: isNew ? { index: view.appliedIndex, covered: [...view.hashes()] } : undefined,
+      watch,
+    })
+  }
+
+  /** Returns the reason if the update is invalid. */
+  onUpdate(from: NodeId, update: ViewUpdate): string | undefined {
+    const feed = this.feeds.get(update.shard)
+    const subscription = feed?.subscription
+    if (feed === undefined || subscription?.source !== from) return undefined
+    if (update.subscription !== subscription.id) return undefined
+    if (update.sequence !== subscription.sequence) {
+      if (update.sequence > subscription.sequence) this.subscribe(feed, from)
+      return undefined
+    }
+    if (subscription.sequence++ === 0) feed.totals = undefined
+    subscription.hasLeader = update.hasLeader
+    subscription.parts.push(update.bytes)
+    if (subscription.waitingSinceMs !== undefined) feed.dueMs = this.now + RENEW_MS
+    subscription.waitingSinceMs = undefined
+    if (update.more) {
+      this.request(feed, feed.unsent)
+      return undefined
+    }
+    const bytes = concatBytes(subscription.parts)
+    subscription.parts = []
+    const fault = bytes.length > 0 ? this.applyChange(feed, bytes) : undefined
+    if (fault !== undefined) this.dropSource(feed)
+    else if (update.hasLeader) feed.confirmedMs = this.now
+    // The request that named a hash may have been lost. A source that is starting has no totals.
+    const isIncomplete = feed.view.wanted.size > 0 || feed.totals === undefined
+    if (isIncomplete) feed.dueMs = Math.min(feed.dueMs, feed.askedMs + RESEND_MS)
+    return fault
+  }
+
+  private applyChange(feed: Feed, bytes: Uint8Array): string | undefined {
+    let change: DecodedChange
+    try {
+      const reader = new ByteReader(bytes)
+      change = feed.view.decode(VIEW_CHANGE.read(reader))
+      reader.done()
+    } catch (error) {
+      if (error instanceof Truncated) return error.message
+      throw error
+    }
+    feed.totals = change.totals ?? feed.totals
+    feed.view.apply(change)
+    this.host.onCovered(change.added)
+    return undefined
+  }
+
+  onEnd(from: NodeId, shard: number, id: number): void {
+    const feed = this.feeds.get(shard)
+    const subscription = feed?.subscription
+    if (feed === undefined || subscription?.source !== from || subscription.id !== id) return
+    if (subscription.sequence > 0) return this.subscribe(feed, from)
+    this.dropSource(feed)
+    feed.dueMs = this.now + RETRY_MS
+  }
+}

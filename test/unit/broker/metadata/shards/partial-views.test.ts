@@ -1,0 +1,238 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Topic } from '../../../../../src/core/metadata/types.ts'
+import { OFFSETS_TOPIC } from '../../../../../src/model/topic/system-topics.ts'
+import { given, placement } from '../../../core/metadata/support.ts'
+import { LIMITS, SHARD, ViewCluster } from './view-cluster.ts'
+
+async function commandsApplied(cluster: ViewCluster, broker: number): Promise<number> {
+  const text = await cluster.broker(broker).metrics.render()
+  return Number(/^eastguard_metadata_commands_applied_total (\d+)/m.exec(text)?.[1])
+}
+
+test('a non-member has the topics that it holds, and applies no command of the others', async () => {
+  const cluster = await ViewCluster.start(2)
+  const log = cluster.log(1)
+  const applied = await commandsApplied(cluster, 1)
+  const held = await cluster.create({ holder: 1 })
+  const other = await cluster.create()
+  await cluster.delete(await cluster.create())
+  await cluster.finish(log.shards.readBarrier(SHARD))
+  assert.deepEqual([...log.localTopics().values()], [held])
+  assert.equal(log.topic(other.topicId), 'unknown')
+  assert.equal(log.topicNamed(other.name), 'unknown')
+  assert.equal(log.isComplete(SHARD), false)
+  assert.equal(await commandsApplied(cluster, 1), applied)
+  assert.equal(log.topicNamed(OFFSETS_TOPIC), 'absent')
+})
+
+test('a topic is sent to a broker when a roll makes it a replica', async () => {
+  const cluster = await ViewCluster.start(2)
+  const { topicId, active } = await cluster.create()
+  const rolled = await cluster.finish(
+    cluster.log(0).propose({
+      kind: 'RollSegment',
+      topicId,
+      ...given(active[0] as Topic['active'][0], 3),
+      tailFrom: 3,
+      placement: placement('t', [cluster.broker(1).id]),
+      timeMs: 2000,
+    }),
+  )
+  assert.ok(rolled.ok)
+  await cluster.until('it arrives', () => cluster.log(1).topic(topicId) !== 'unknown', 500)
+  assert.deepEqual(cluster.log(1).topic(topicId), cluster.log(0).topic(topicId))
+})
+
+test('one watch covers absence, creation, deletion and a new topic of the same name', async () => {
+  const cluster = await ViewCluster.start(2)
+  const log = cluster.log(1)
+  const name = cluster.name()
+  assert.equal(await cluster.finish(log.load({ name })), undefined)
+  assert.equal(log.topicNamed(name), 'absent')
+  const first = await cluster.create({ name })
+  await cluster.until('created', () => log.topic(first.topicId) !== 'absent', 500)
+  await cluster.delete(first)
+  const second = await cluster.create({ name })
+  await cluster.until('created again', () => log.topic(second.topicId) !== 'absent', 500)
+  assert.equal(log.topic(first.topicId), 'absent')
+  assert.deepEqual(log.topicNamed(name), second)
+})
+
+test('a proposal through a view gets the result of the whole shard', async () => {
+  const cluster = await ViewCluster.start(2)
+  const { name } = await cluster.create()
+  await assert.rejects(cluster.create({ name, by: 1 }), assert.AssertionError)
+  const own = await cluster.create({ by: 1 })
+  assert.deepEqual(cluster.log(0).topic(own.topicId), own)
+})
+
+test('an unused topic becomes unknown, unless it is held, needed or in use by a request', async () => {
+  const cluster = await ViewCluster.start(2)
+  const log = cluster.log(1)
+  const held = await cluster.create({ holder: 1 })
+  const [unused, needed, pinned] = [
+    await cluster.create(),
+    await cluster.create(),
+    await cluster.create(),
+  ]
+  for (const { topicId } of [unused, needed]) await cluster.finish(log.load({ topicId }))
+  void log.whileKnown({ topicId: pinned.topicId }, () => new Promise(() => {}))
+  await cluster.world.run(2 * LIMITS.expiryMs)
+  assert.equal(log.localTopics().size, 4, 'nothing leaves during recovery')
+  const seen: unknown[] = []
+  log.onChange((changed) => seen.push(...changed.map((id) => [id, log.topic(id)])))
+  log.finishRecovery((topicId) => topicId === needed.topicId)
+  await cluster.world.run(3 * LIMITS.expiryMs)
+  assert.deepEqual(seen, [[unused.topicId, 'unknown']])
+  assert.deepEqual(new Set(log.localTopics().values()), new Set([held, needed, pinned]))
+  const applied = await commandsApplied(cluster, 1)
+  await cluster.delete(unused)
+  await cluster.delete(needed)
+  await cluster.finish(log.shards.readBarrier(SHARD))
+  assert.equal(await commandsApplied(cluster, 1), applied + 1)
+  assert.deepEqual(seen[1], [needed.topicId, 'absent'])
+})
+
+test('above the limit, the least recently used watches end early', async () => {
+  const cluster = await ViewCluster.start(2)
+  const log = cluster.log(1)
+  log.finishRecovery(() => false)
+  await cluster.world.run(2 * LIMITS.expiryMs)
+  const topics: Topic[] = []
+  for (let i = 0; i < 5; i++) topics.push(await cluster.create())
+  for (const { topicId } of topics) await cluster.finish(log.load({ topicId }))
+  await cluster.world.run(3 * LIMITS.minimumMs)
+  assert.deepEqual([...log.localTopics().values()], topics.slice(-LIMITS.watchesMax))
+})
+
+test('a lost update is replaced, and later ones are not applied without it', async () => {
+  const cluster = await ViewCluster.start(2)
+  const log = cluster.log(1)
+  const topic = await cluster.create({ holder: 1 })
+  await cluster.finish(log.shards.readBarrier(SHARD))
+  cluster.world.filter = (message) => message.kind !== 'view-update'
+  await cluster.delete(topic)
+  await cluster.world.run(100)
+  cluster.world.filter = () => true
+  const later = await cluster.create({ holder: 1 })
+  await cluster.until('the later topic arrives', () => log.topic(later.topicId) !== 'unknown')
+  assert.equal(log.topic(topic.topicId), 'absent')
+})
+
+test('a view that is behind the compacted log learns of deletions and new topics', async () => {
+  const cluster = await ViewCluster.start(2)
+  const log = cluster.log(1)
+  const [deleted, kept] = [await cluster.create({ holder: 1 }), await cluster.create({ holder: 1 })]
+  await cluster.finish(log.shards.readBarrier(SHARD))
+  const index = log.appliedOf(SHARD)
+  cluster.world.cutOff(cluster.broker(1))
+  await cluster.delete(deleted)
+  const again = await cluster.create({ name: deleted.name })
+  const added = await cluster.create({ holder: 1 })
+  for (let i = 0; i < 30; i++) await cluster.create()
+  assert.ok((cluster.log(0).shards.committed(SHARD, 1)[0]?.index ?? Infinity) > index + 1)
+  cluster.world.heal()
+  await cluster.until('it catches up', () => log.appliedOf(SHARD) > index)
+  assert.deepEqual(new Set(log.localTopics().values()), new Set([kept, again, added]))
+  assert.equal(log.topic(deleted.topicId), 'absent')
+})
+
+test('a large change arrives in chunks, and is applied whole even if one is lost', async () => {
+  const cluster = await ViewCluster.start(2)
+  const log = cluster.log(1)
+  cluster.world.crash(cluster.broker(1))
+  const creationToken = 'x'.repeat(10_000)
+  for (let i = 0; i < 100; i++) await cluster.create({ holder: 1, creationToken })
+  let chunks = 0
+  cluster.world.filter = (message) =>
+    message.kind !== 'view-update' || !message.more || ++chunks !== 2
+  cluster.world.start(cluster.broker(1))
+  await cluster.until('it starts', () => cluster.broker(1).log !== undefined)
+  assert.notEqual(cluster.log(1), log)
+  await cluster.until('it has topics', () => cluster.log(1).localTopics().size > 0)
+  assert.equal(cluster.log(1).localTopics().size, 100)
+  assert.ok(chunks >= 5, `${chunks} chunks`)
+})
+
+test('a new source continues the watches, and a member without a quorum still answers', async () => {
+  const cluster = await ViewCluster.start(4)
+  const { world } = cluster
+  await cluster.addVoters(1, 2)
+  const log = cluster.log(3)
+  const [watched, other] = [await cluster.create(), await cluster.create()]
+  await cluster.finish(log.load({ topicId: watched.topicId }))
+  world.crash(cluster.broker(0))
+  await world.run(2000)
+  await cluster.delete(watched, 1)
+  await cluster.until('the deletion arrives', () => log.topic(watched.topicId) === 'absent')
+  world.crash(cluster.broker(1))
+  await world.run(2000)
+  await cluster.until(
+    'the last member answers',
+    () => log.watch({ topicId: other.topicId }) !== 'unknown',
+  )
+  world.crash(cluster.broker(2))
+  await assert.rejects(cluster.finish(log.load({ name: cluster.name() })), {
+    code: 'METADATA_UNAVAILABLE',
+  })
+  assert.deepEqual(log.topic(other.topicId), other)
+})
+
+test('a broker has the whole shard while it is a member, each time that it becomes one', async () => {
+  const cluster = await ViewCluster.start(2)
+  const log = cluster.log(1)
+  log.finishRecovery(() => false)
+  const held = await cluster.create({ holder: 1 })
+  await cluster.until('it arrives', () => log.localTopics().size === 1)
+  const lookups = new Set<unknown>()
+  log.onChange(() => lookups.add(typeof log.topic(held.topicId)))
+  for (let round = 0; round < 3; round++) {
+    await cluster.create()
+    await cluster.change('add-learner', 1)
+    await cluster.create({ by: 1 })
+    await cluster.until('it is complete', () => log.isComplete(SHARD))
+    await cluster.finish(log.shards.readBarrier(SHARD))
+    assert.deepEqual(log.localTopics(), cluster.log(0).localTopics())
+    await cluster.change('remove', 1)
+    await cluster.until('it has only its own', () => log.localTopics().size === 1, 20_000)
+    assert.equal(log.shards.stateMachineOf(SHARD).topics.size, 0)
+  }
+  assert.deepEqual([...lookups], ['object'])
+})
+
+test('below feature level 2 a broker has every topic, and sends no new message', async () => {
+  const cluster = await ViewCluster.start(2, 1)
+  const log = cluster.log(1)
+  log.finishRecovery(() => false)
+  const kinds = new Set<string>()
+  cluster.world.filter = ({ kind }) => kinds.add(kind).size > 0
+  const [held, other] = [await cluster.create({ holder: 1 }), await cluster.create()]
+  await cluster.world.run(2 * LIMITS.expiryMs)
+  assert.deepEqual(log.topic(other.topicId), other)
+  assert.deepEqual(
+    [...kinds].filter((kind) => kind.startsWith('view')),
+    [],
+  )
+  await cluster.setLevel(2)
+  await cluster.until('the other topic leaves', () => log.topic(other.topicId) === 'unknown')
+  assert.deepEqual(log.topic(held.topicId), held)
+})
+
+test('a topic on disk whose shard does not answer stays unknown until it does', async () => {
+  const cluster = await ViewCluster.start(2)
+  const log = cluster.log(1)
+  const [present, deleted] = [await cluster.create(), await cluster.create()]
+  await cluster.delete(deleted)
+  cluster.world.cutOff(cluster.broker(1))
+  await cluster.finish(log.loadRecovered([present.topicId, deleted.topicId]))
+  assert.deepEqual([...log.deferred], [SHARD])
+  log.finishRecovery(() => false)
+  await cluster.world.run(2 * LIMITS.expiryMs)
+  cluster.world.heal()
+  await cluster.finish(log.catchUp(SHARD))
+  assert.equal(log.topic(deleted.topicId), 'unknown')
+  log.activate(SHARD)
+  assert.deepEqual(log.topic(present.topicId), present)
+  assert.equal(log.topic(deleted.topicId), 'absent')
+})
