@@ -18,6 +18,8 @@ import { KafkaGroupCoordinator } from './groups/kafka/coordinator.ts'
 import { OffsetCoordinator } from './groups/offset-coordinator.ts'
 import { nativeMembers, offsetsApi } from './groups/offset-service.ts'
 import { SystemTopics } from './groups/system-topics.ts'
+import { TopicList } from './listing/topic-list.ts'
+import { clusterUsage } from './listing/usage.ts'
 import { isAlone, MaintenanceScheduler } from './maintenance/maintenance-scheduler.ts'
 import { StorageGarbageCollector } from './maintenance/storage-garbage-collector.ts'
 import { SystemMaintenance } from './maintenance/system-maintenance.ts'
@@ -44,7 +46,6 @@ import { LocalPartitions } from './service/local-partitions.ts'
 import { ProducerIds } from './service/producer-ids.ts'
 import { recordsApi } from './service/record-service.ts'
 import { TopicCreator } from './service/topic-creator.ts'
-import { TopicList } from './service/topic-list.ts'
 import { topicsApi } from './service/topic-service.ts'
 import { Stager } from './staging/stager.ts'
 import { TopicLifecycle } from './topic-lifecycle.ts'
@@ -66,6 +67,7 @@ export class Broker {
   private readonly kafkaGroups: KafkaGroupCoordinator
   private readonly groups: GroupService
   private readonly transactions: Transactions
+  private readonly topicList: TopicList
   private readonly stager: Stager
   private readonly collector: StorageGarbageCollector
   private readonly staleWatch: StaleReplicaMonitor
@@ -119,7 +121,9 @@ export class Broker {
       shardAt,
     })
     this.control = parts.control(this.replicas)
-    const topicList = new TopicList(parts.metadata)
+    const listing = { options, metadata: parts.metadata, clock, calls }
+    const topicList = new TopicList(listing)
+    this.topicList = topicList
     const creator = new TopicCreator(options, parts, this.control)
     const systemTopics = new SystemTopics(context, runtimes, creator)
     this.groups = new GroupService(systemTopics, parts.ports)
@@ -179,12 +183,14 @@ export class Broker {
     serveShardTotals(shared)
     this.monitor = new Monitor({ ...shared, runtimes, offsets })
     const reports = new SegmentReports({ options, context, runtimes, calls })
+    const topicUsage = new TopicUsageMeter(parts.metadata, clock, reports)
     const deps: ServiceDeps = {
       ...shared,
       calls,
       creator,
       topicList,
-      topicUsage: new TopicUsageMeter(parts.metadata, clock, reports),
+      topicUsage,
+      clusterUsage: clusterUsage(listing, (topicIds, total) => topicUsage.usage(topicIds, total)),
       scrubber: this.scrubber,
       monitor: this.monitor,
       dropping: this.lifecycle.dropping,
@@ -251,6 +257,7 @@ export class Broker {
     this.audit.stop()
     this.monitor.stop()
     this.kafkaGroups.stop()
+    this.topicList.stop()
     this.groups.stop()
     this.transactions.stop()
     this.systemMaintenance.stop()

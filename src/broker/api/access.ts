@@ -2,6 +2,7 @@
 
 import type { AccessChange } from '../../model/access/codec.ts'
 import type { Action, Identity, UserInfo, Verdict } from '../../model/access/types.ts'
+import type { Tier } from '../../model/topic/policy.ts'
 import type { RequestContext } from './request-context.ts'
 
 /** `alter`, `requireAdmin` and `listUsers` reject with AUTH_DISABLED if `auth` is off. */
@@ -15,8 +16,11 @@ export interface AccessApi {
   requireAdmin(context: RequestContext): Promise<void>
   /** Rejects, and audits the denial, unless the caller may perform the action. */
   require(context: RequestContext, action: Action): Promise<void>
-  /** Whether the caller may perform the action, by the local metadata. Writes no audit record. */
-  allows(context: RequestContext, action: Action): boolean
+  /**
+   * Whether the caller may perform the action, by the local metadata. Writes no audit record. With
+   * the `tier` of the action's topic, it does not look the topic up.
+   */
+  allows(context: RequestContext, action: Action, tier?: Tier): boolean
   /** All users sorted by name for an administrator, otherwise only the caller. */
   listUsers(context: RequestContext): Promise<readonly UserInfo[]>
   whoami(context: RequestContext): Promise<Identity>

@@ -5,6 +5,7 @@ import type { CompactionStatus } from '../../model/topic/compaction.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { StoredChanges, StoredPolicy } from '../../model/topic/stored-policy.ts'
+import type { HeldTopic, NamedTopic, TopicSummary } from '../../model/topic/summary.ts'
 import type { TopicUsage } from '../../model/topic/usage.ts'
 import type { TopicRef } from '../metadata/topic-lookup.ts'
 import type { RequestContext } from './request-context.ts'
@@ -80,13 +81,20 @@ export interface TopicsApi {
   local(context: RequestContext, ref: TopicRef): TopicView | undefined
   /** The policy that `create` would apply. Throws INVALID_POLICY or NOT_ENOUGH_BROKERS. */
   resolvePolicy(context: RequestContext, policy: Partial<TopicPolicy>): TopicPolicy
-  /** The topics in the local metadata, which may be stale, sorted by name. */
-  list(context: RequestContext, page?: TopicPage): readonly TopicView[]
+  /**
+   * All user topics, sorted by name, or none: it rejects if a shard cannot be read. It has every
+   * change that this broker has applied, and may lack later ones.
+   */
+  list(context: RequestContext, page?: TopicPage): Promise<readonly TopicSummary[]>
+  /** The user topics that this broker has, sorted by name. They include all that it holds. */
+  listLocal(context: RequestContext): Promise<readonly TopicView[]>
+  /** Like `list`, for the topics and ranges with a segment on a broker. */
+  heldBy(context: RequestContext, node: NodeId): Promise<readonly HeldTopic[]>
   /**
    * One result per topic, in order, from one call to each broker per 500 segments. It waits for no
    * leader or quorum. A request for n topics may get figures that are n milliseconds old.
    */
-  usage(context: RequestContext, topicIds: readonly TopicId[]): Promise<readonly TopicUsage[]>
+  usage(context: RequestContext, topics: readonly NamedTopic[]): Promise<readonly TopicUsage[]>
   /**
    * By partition, for display. Unlike `findOffsets`, it gives null instead of waiting for a leader.
    * `forLag` leaves out open transactions and trailing markers.

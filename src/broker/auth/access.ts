@@ -80,7 +80,7 @@ export const ACCESS_RULES: Rules<AccessApi> = {
     await requires<[], void>(() => [ADMINISTER])(call, guard, name)(context)
   },
   require: requires(([action]) => [action]),
-  allows: (_call, guard) => (context, action) => guard.allows(context, action),
+  allows: (_call, guard) => (context, action, tier) => guard.allows(context, action, tier),
   listUsers: (call, guard, name) => async (context) => {
     guard.checkLogin(context, name)
     const users = await call(context)

@@ -1,12 +1,15 @@
 // The permissions that each call of BrokerApi needs. ../secure-api.ts lists the areas.
 
+import { nextTurn } from '../../base/timing.ts'
 import { ADMINISTER } from '../../model/access/grants.ts'
 import { FORCE_END_DRY_RUN } from '../../model/cluster/admin.ts'
-import type { TopicView } from '../../model/topic/metadata.ts'
+import type { NamedTopic } from '../../model/topic/summary.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import type { RecordsApi } from '../api/records.ts'
+import type { RequestContext } from '../api/request-context.ts'
 import type { TopicsApi } from '../api/topics.ts'
 import { audited, loggedOnce } from './change-rules.ts'
+import type { Guard } from './guard.ts'
 import {
   chargeQuotaRule,
   findOffsetsRule,
@@ -24,6 +27,8 @@ import {
   requiresSync,
   unrestricted,
 } from './rule.ts'
+
+const TOPICS_PER_TURN = 4096
 
 export const RECORD_RULES: Rules<RecordsApi> = {
   produce: produceRule,
@@ -69,18 +74,42 @@ export const TOPIC_RULES: Rules<TopicsApi> = {
     guard.check(context, name, isUnknownId ? [] : [onTopic('describe', ref)])
     return topic
   },
-  usage: requires(([topicIds]) => topicIds.map((topicId) => onTopic('describe', { topicId }))),
+  // By name, because a check by id would fetch each topic.
+  usage: requires(([topics]) => topics.map(({ name }) => onTopic('describe', name))),
   endOffsets: requires(([topicId]) => [onTopic('describe', { topicId })]),
   resolvePolicy: requiresSync(() => []),
-  list: (call, guard, name) => (context, page) => {
+  list: (call, guard, name) => async (context, page) => {
     guard.check(context, name, [])
-    const visible: TopicView[] = []
-    for (const topic of call(context, { after: page?.after ?? '' })) {
-      if (visible.length === page?.limit) break
-      if (guard.allows(context, onTopic('describe', topic.name))) visible.push(topic)
-    }
-    return visible
+    const topics = await call(context, { after: page?.after ?? '' })
+    return await describable(guard, context, name, topics, page?.limit)
   },
+  listLocal: (call, guard, name) => async (context) => {
+    guard.check(context, name, [])
+    return await describable(guard, context, name, await call(context))
+  },
+  heldBy: (call, guard, name) => async (context, node) => {
+    guard.check(context, name, [])
+    return await describable(guard, context, name, await call(context, node))
+  },
+}
+
+/** The first `limit` topics that the caller may describe. That does not depend on their tier. */
+async function describable<T extends NamedTopic>(
+  guard: Guard,
+  context: RequestContext,
+  call: string,
+  topics: readonly T[],
+  limit: number = Infinity,
+): Promise<T[]> {
+  const visible: T[] = []
+  for (let at = 0; at < topics.length && visible.length < limit; at++) {
+    if (at > 0 && at % TOPICS_PER_TURN === 0) await nextTurn(guard.clock)
+    const topic = topics[at] as T
+    if (guard.allows(context, onTopic('describe', topic.name))) visible.push(topic)
+  }
+  // A login that has ended meanwhile would otherwise get a part of the list.
+  guard.check(context, call, [])
+  return visible
 }
 
 export const CLUSTER_RULES: Rules<ClusterApi> = {

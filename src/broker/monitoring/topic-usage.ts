@@ -8,7 +8,7 @@ import { openOf } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { storageNumber } from '../../model/segment/key.ts'
-import type { TopicUsage } from '../../model/topic/usage.ts'
+import { type TopicUsage, UNKNOWN_USAGE } from '../../model/topic/usage.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { EndsWanted, SegmentReport, SegmentReports, WantedSegment } from './segment-reports.ts'
@@ -18,13 +18,6 @@ const AGE_MS_PER_TOPIC = 1
 const TOPICS_PER_TURN = 500
 const RATE_WINDOW_MS_MIN = 1000
 const RATE_WINDOW_MS_MAX = 60_000
-
-const UNKNOWN: TopicUsage = {
-  bytes: null,
-  records: null,
-  recordsIsUpperBound: false,
-  recordsPerSecond: null,
-}
 
 /** The sum of a topic's end offsets at one time, and the rate up to then. */
 interface Progress {
@@ -55,7 +48,8 @@ export class TopicUsageMeter {
     })
   }
 
-  async usage(topicIds: readonly TopicId[]): Promise<TopicUsage[]> {
+  /** Measures only local topics. They are part of a request for `total` topics. */
+  async usage(topicIds: readonly TopicId[], total: number): Promise<TopicUsage[]> {
     const topics = this.metadata.localTopics()
     const atMs = this.clock.monotonic()
     const outdated: Topic[] = []
@@ -63,7 +57,7 @@ export class TopicUsageMeter {
     await this.inSlices(topicIds, (id) => {
       const topic = topics.get(id)
       const last = this.measured.get(id)
-      const isRecent = last !== undefined && atMs - last.atMs < AGE_MS_PER_TOPIC * topicIds.length
+      const isRecent = last !== undefined && atMs - last.atMs < AGE_MS_PER_TOPIC * total
       if (topic === undefined || (isRecent && last.version === topic.version)) return
       outdated.push(topic)
       for (const segment of unrecordedSegments(topic)) wanted.push(segment)
@@ -74,7 +68,7 @@ export class TopicUsageMeter {
       if (topics.has(topic.topicId) && atMs >= (last?.atMs ?? atMs))
         this.measured.set(topic.topicId, measure(topic, reports, atMs, last?.progress))
     })
-    return topicIds.map((id) => this.measured.get(id)?.usage ?? UNKNOWN)
+    return topicIds.map((id) => this.measured.get(id)?.usage ?? UNKNOWN_USAGE)
   }
 
   async endOffsets(topic: Topic, ends: Exclude<EndsWanted, 'sum'>): Promise<(number | null)[]> {

@@ -7,6 +7,8 @@ import type { LogStore } from '../../storage/types.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
+import type { TopicList } from '../listing/topic-list.ts'
+import type { ClusterUsage } from '../listing/usage.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { Monitor } from '../monitoring/monitor.ts'
 import type { TopicTotals } from '../monitoring/topic-totals.ts'
@@ -16,7 +18,6 @@ import type { CoordinatorClient } from '../range/types.ts'
 import type { Scrubber } from '../repair/scrubber.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import type { TopicCreator } from './topic-creator.ts'
-import type { TopicList } from './topic-list.ts'
 
 export interface ServiceDeps {
   readonly options: BrokerOptions
@@ -32,6 +33,7 @@ export interface ServiceDeps {
   readonly creator: TopicCreator
   readonly topicList: TopicList
   readonly topicUsage: TopicUsageMeter
+  readonly clusterUsage: ClusterUsage
   readonly totals: TopicTotals
   readonly scrubber: Scrubber
   readonly monitor: Monitor

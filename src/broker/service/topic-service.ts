@@ -67,7 +67,9 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
     local: (_context, ref) => ifPresent(metadata.watch(ref)),
     resolvePolicy: (_context, policy) => creator.policyOf(policy),
     list: (_context, page) => deps.topicList.read(page),
-    usage: (_context, topicIds) => deps.topicUsage.usage(topicIds),
+    listLocal: () => deps.topicList.local(),
+    heldBy: (_context, node) => deps.topicList.heldBy(node),
+    usage: (_context, topics) => deps.clusterUsage(topics.map(({ topicId }) => topicId)),
     endOffsets: async (_context, topicId, options) =>
       await deps.topicUsage.endOffsets(
         await findKnown(metadata, { topicId }),

@@ -4,15 +4,16 @@ import type { ApiTopic, ApiTopicSummary } from '../../model/http-api.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import { compactionPolicy, retentionLimits } from '../../model/topic/policy.ts'
 import { policyTexts } from '../../model/topic/policy-keys.ts'
+import { summarize, type TopicSummary } from '../../model/topic/summary.ts'
 import { TOPIC } from './schemas.ts'
 
-export function summaryOf({ name, policy, ranges, createdAtMs }: TopicView): ApiTopicSummary {
+export function summaryOf({ name, policy, active, createdAtMs }: TopicSummary): ApiTopicSummary {
   const { partitions, replicationFactor, retentionMs, tier } = policy
   const limits = retentionLimits(policy)
   return {
     name,
     partitions,
-    activeRanges: ranges.filter(({ state }) => state === 'active').length,
+    activeRanges: active.length,
     replicationFactor,
     retentionMs,
     retention: { ms: limits.retentionMs, bytes: limits.retentionBytes },
@@ -25,5 +26,10 @@ export function summaryOf({ name, policy, ranges, createdAtMs }: TopicView): Api
 export function detailsOf(topic: TopicView): ApiTopic {
   const policy = Object.fromEntries(policyTexts(topic.policy))
   // Parsing drops the internal fields of ranges and segments.
-  return TOPIC.parse({ ...summaryOf(topic), topicId: topic.topicId, policy, ranges: topic.ranges })
+  return TOPIC.parse({
+    ...summaryOf(summarize(topic)),
+    topicId: topic.topicId,
+    policy,
+    ranges: topic.ranges,
+  })
 }

@@ -2,6 +2,7 @@
 
 import { ADMINISTER } from '../../model/access/grants.ts'
 import type { AccessOperation, Action, ResourceType } from '../../model/access/types.ts'
+import type { Tier } from '../../model/topic/policy.ts'
 import { OPERATION } from './acls.ts'
 import type { KafkaClientSession } from './handler.ts'
 
@@ -47,12 +48,13 @@ export function authorizedOperations(
   { broker, context }: KafkaClientSession,
   resource: Resource,
   name: string = '',
+  tier?: Tier,
 ): number {
   const isAllowed = (need: Need): boolean => {
     if (need === 'login') return true
     if (need === 'unrestricted') return context.principal === undefined
     const action = typeof need === 'string' ? { operation: need, resource, name } : need
-    return broker.access.allows(context, action)
+    return broker.access.allows(context, action, tier)
   }
   return NEEDS[resource].reduce(
     (bits, [bit, need]) => (isAllowed(need) ? bits | (1 << bit) : bits),

@@ -2,7 +2,7 @@
 
 import type { BrokerEndpoint } from '../../broker/api.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { RangeView } from '../../model/topic/metadata.ts'
+import { type RangeSummary, RECENT_SEGMENTS_MAX } from '../../model/topic/summary.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 import { localTopic, openSegment, type TopicRef } from './topics.ts'
@@ -24,8 +24,6 @@ interface Replicas {
   readonly isrNodes: number[]
   readonly offlineReplicas: number[]
 }
-
-const EARLIER_SEGMENTS_MAX = 8
 
 /** A snapshot for one request, taken on first use. */
 export class Brokers {
@@ -69,12 +67,12 @@ export class Brokers {
    * shrinks, and tools take a shorter list for another factor. So the missing replicas are listed:
    * as the brokers that last held the range, or else as those that could.
    */
-  replicasOf({ segments }: RangeView, replicationFactor: number): Replicas {
+  replicasOf({ segments }: RangeSummary, replicationFactor: number): Replicas {
     const open = (segments.at(-1)?.replicas ?? []).slice(0, replicationFactor)
     const listed = new Set(open)
     if (listed.size < replicationFactor) {
       const earlier = segments
-        .slice(-EARLIER_SEGMENTS_MAX)
+        .slice(-RECENT_SEGMENTS_MAX)
         .reverse()
         .flatMap(({ replicas }) => replicas)
       const members = [...this.all.values()].filter(({ isRemoved }) => !isRemoved)

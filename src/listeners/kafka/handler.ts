@@ -2,6 +2,7 @@
 
 import type {
   BrokerApi,
+  BuildKind,
   Charge,
   ClientMemory,
   RequestContext,
@@ -66,7 +67,10 @@ export interface Handler {
 /** Builds a large response from what the handler has looked up. It may be called again. */
 type Deferred<Response> = () => Promise<Response>
 
-/** If `respond` returns undefined, no response is sent. For a query it may be called again. */
+/**
+ * If `respond` returns undefined, no response is sent. For a query it may be called again.
+ * `buildOf` overrides the API's cost for one request.
+ */
 export function handler<A extends ApiSchema>(
   api: A,
   respond: (
@@ -74,20 +78,21 @@ export function handler<A extends ApiSchema>(
     session: KafkaClientSession,
     header: RequestHeader,
   ) => NoInfer<ResponseOf<A> | Promise<ResponseOf<A> | Deferred<ResponseOf<A>> | undefined>>,
+  buildOf?: (request: RequestOf<A>, header: RequestHeader) => BuildKind | undefined,
 ): Handler {
   const cost = costOf(api)
-  const { build } = cost
   return {
     api,
     cost,
     run(session, header) {
       const { memory, responseCharge } = session
       const request = decodeRequest(api, header)
+      const build = buildOf?.(request, header) ?? cost.build
       const encode = async (result: Awaited<ReturnType<typeof respond>>): Promise<Uint8Array[]> => {
         if (result === undefined) return []
         return encodeResponse(api, header, typeof result === 'function' ? await result() : result)
       }
-      if (build === 'query') {
+      if (build === 'query' || build === 'status') {
         return memory.buildResponse(build, responseCharge, async () =>
           encode(await respond(request, session, header)),
         )

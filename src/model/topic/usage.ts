@@ -10,3 +10,10 @@ export interface TopicUsage {
   /** Records written since this broker's previous measurement. Null without a recent one. */
   readonly recordsPerSecond: number | null
 }
+
+export const UNKNOWN_USAGE: TopicUsage = {
+  bytes: null,
+  records: null,
+  recordsIsUpperBound: false,
+  recordsPerSecond: null,
+}

@@ -4,8 +4,6 @@ import * as z from 'zod'
 import { EastGuardError } from '../../../base/errors.ts'
 import type { BrokerEndpoint } from '../../../broker/api.ts'
 import type { ApiBrokerRange, ApiBrokers } from '../../../model/http-api.ts'
-import type { NodeId } from '../../../model/ids.ts'
-import type { TopicView } from '../../../model/topic/metadata.ts'
 import { matching, PAGE, pageOf } from '../paging.ts'
 import { type Call, jsonRoute, PLAIN, type Route, STATUS } from '../route.ts'
 import { BROKER_RANGES, BROKERS } from '../schemas.ts'
@@ -43,17 +41,6 @@ async function listBrokers({ api, context }: Call): Promise<ApiBrokers> {
   return BROKERS.parse({ brokers })
 }
 
-function rangesOn(node: NodeId, { name, ranges }: TopicView): ApiBrokerRange[] {
-  return ranges.flatMap(({ range, state, firstPartition, endPartition, segments: all }) => {
-    let segments = 0
-    for (const { replicas } of all) if (replicas.includes(node)) segments++
-    if (segments === 0) return []
-    const rank = state === 'active' ? (all.at(-1)?.replicas.indexOf(node) ?? -1) : -1
-    const role = rank < 0 ? 'sealed' : rank === 0 ? 'leader' : 'follower'
-    return { topic: name, range, firstPartition, endPartition, role, segments }
-  })
-}
-
 export const BROKER_ROUTES: readonly Route[] = [
   jsonRoute(
     {
@@ -78,11 +65,11 @@ export const BROKER_ROUTES: readonly Route[] = [
     },
     async (call, { search, ...slice }) => {
       const { nodeId } = brokerOf(call)
-      const topics = matching(call.api.topics.list(call.context), ({ name }) => name, search)
-      return pageOf(
-        topics.flatMap((topic) => rangesOn(nodeId, topic)),
-        slice,
+      const topics = await call.api.topics.heldBy(call.context, nodeId)
+      const ranges = matching(topics, ({ name }) => name, search).flatMap(({ name, ranges }) =>
+        ranges.map((range): ApiBrokerRange => ({ topic: name, ...range })),
       )
+      return pageOf(ranges, slice)
     },
   ),
   jsonRoute(

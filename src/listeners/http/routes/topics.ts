@@ -4,6 +4,7 @@ import * as z from 'zod'
 import type { ApiList, ApiPartition, ApiTopicSummary, WithUsage } from '../../../model/http-api.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { compactionPolicy, retentionLimits } from '../../../model/topic/policy.ts'
+import type { TopicSummary } from '../../../model/topic/summary.ts'
 import type { TopicUsage } from '../../../model/topic/usage.ts'
 import { partitionsOf } from '../offsets.ts'
 import { matching, PAGE, pageOf, SLICE } from '../paging.ts'
@@ -23,7 +24,7 @@ const BY_METADATA = {
     return retentionMs < 0 ? Infinity : retentionMs
   },
   createdAtMs: ({ createdAtMs }) => createdAtMs,
-} satisfies Record<string, (topic: TopicView) => SortKey>
+} satisfies Record<string, (topic: TopicSummary) => SortKey>
 const BY_USAGE = ['bytes', 'records', 'recordsPerSecond'] as const
 
 const LIST_QUERY = z.strictObject({
@@ -52,13 +53,10 @@ async function listTopics(
   { api, context }: Call,
   { search, sort, order, ...slice }: z.infer<typeof LIST_QUERY>,
 ): Promise<ApiList<WithUsage<ApiTopicSummary>>> {
-  const topics = matching(api.topics.list(context), ({ name }) => name, search)
-  const topicAt = (i: number): TopicView => topics[i] as TopicView
+  const topics = matching(await api.topics.list(context), ({ name }) => name, search)
+  const topicAt = (i: number): TopicSummary => topics[i] as TopicSummary
   const measure = (indexes: readonly number[]): Promise<readonly TopicUsage[]> =>
-    api.topics.usage(
-      context,
-      indexes.map((i) => topicAt(i).topicId),
-    )
+    api.topics.usage(context, indexes.map(topicAt))
   const figure = BY_USAGE.find((each) => each === sort)
   const all = figure && (await measure([...topics.keys()]))
   const keys =
@@ -111,7 +109,7 @@ export const TOPIC_ROUTES: readonly Route[] = [
     },
     async ({ api, context, name }) => {
       const topic = await api.topics.describe(context, { name })
-      const [usage] = await api.topics.usage(context, [topic.topicId])
+      const [usage] = await api.topics.usage(context, [topic])
       return { usage: usage as TopicUsage, ...detailsOf(topic) }
     },
   ),

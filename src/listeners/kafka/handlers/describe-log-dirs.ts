@@ -1,6 +1,7 @@
 import type { NodeId } from '../../../model/ids.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { isSystemTopic } from '../../../model/topic/name.ts'
+import { heldBy } from '../../../model/topic/summary.ts'
 import { DESCRIBE_LOG_DIRS } from '../../../wire/kafka/messages/describe-log-dirs.ts'
 import { failureOf } from '../errors.ts'
 import { type Handler, handler } from '../handler.ts'
@@ -14,10 +15,12 @@ export const describeLogDirs: Handler = handler(DESCRIBE_LOG_DIRS, async (reques
   // Clients need a name for the directory, but have no use for its path.
   const logDir = 'data_dir'
   try {
-    const listed = broker.topics
-      .list(context)
-      .filter(({ name }) => requested?.has(name) ?? !isSystemTopic(name))
-    const topics = await mapInChunks(session, listed, async ({ name }) => {
+    const listed = (await broker.topics.listLocal(context)).filter(
+      ({ name }) => requested?.has(name) ?? !isSystemTopic(name),
+    )
+    const topics = await mapInChunks(session, listed, async (topic) => {
+      const { name } = topic
+      if (heldBy(broker.identity.nodeId, topic) === undefined) return { name, partitions: [] }
       const sizes = localSizes(
         await broker.topics.describe(context, { name }),
         broker.identity.nodeId,

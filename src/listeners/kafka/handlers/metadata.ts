@@ -2,11 +2,18 @@ import { EastGuardError, type ErrorCode } from '../../../base/errors.ts'
 import { topicId } from '../../../model/ids.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { checkTopicName, isSystemTopic } from '../../../model/topic/name.ts'
+import type { Tier } from '../../../model/topic/policy.ts'
+import { summarize, type TopicSummary } from '../../../model/topic/summary.ts'
 import { encodeElement } from '../../../wire/kafka/codec.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
-import { isFlexible } from '../../../wire/kafka/frame.ts'
+import { isFlexible, type RequestHeader } from '../../../wire/kafka/frame.ts'
 import { METADATA } from '../../../wire/kafka/messages/metadata.ts'
-import { type Item, type ResponseOf, ZERO_UUID } from '../../../wire/kafka/schema.ts'
+import {
+  type Item,
+  type RequestOf,
+  type ResponseOf,
+  ZERO_UUID,
+} from '../../../wire/kafka/schema.ts'
 import { authorizedOperations } from '../authorized-operations.ts'
 import { Brokers } from '../brokers.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
@@ -32,20 +39,34 @@ const KAFKA_INTERNAL_TOPICS: ReadonlySet<string> = new Set([
   '__cluster_metadata',
 ])
 
-export const metadata: Handler = handler(METADATA, async (request, session, { version }) => {
+type Request = RequestOf<typeof METADATA>
+
+/** A listing may wait for other brokers, which must not delay the requests that name their topics. */
+export const metadata: Handler = handler(METADATA, respond, (request, { version }) =>
+  wantsAll(request, version) ? 'status' : undefined,
+)
+
+function wantsAll({ topics }: Request, version: number): boolean {
+  return topics === null || (version === 0 && topics.length === 0)
+}
+
+async function respond(
+  request: Request,
+  session: KafkaClientSession,
+  { version }: RequestHeader,
+): Promise<(() => Promise<ResponseOf<typeof METADATA>>) | undefined> {
   const { broker, context, settings } = session
   const brokers = new Brokers(session)
   const mayCreate = request.allowAutoTopicCreation && settings.autoCreateTopics
-  const wantsAll = request.topics === null || (version === 0 && request.topics.length === 0)
   const named = distinct(request.topics ?? [], (requested) => requested.name || requested.topicId)
   const [, topicSchema] = METADATA.response.topics
-  const operationsOn = (name: string | undefined): number | undefined =>
+  const operationsOn = (name: string | undefined, tier?: Tier): number | undefined =>
     request.includeTopicAuthorizedOperations && name !== undefined
-      ? authorizedOperations(session, 'topic', name)
+      ? authorizedOperations(session, 'topic', name, tier)
       : undefined
-  const encoded = (topic: TopicView): TopicResponse =>
+  const encoded = (topic: TopicSummary): TopicResponse =>
     encodeElement(topicSchema, version, isFlexible(METADATA, version), {
-      topicAuthorizedOperations: operationsOn(topic.name),
+      topicAuthorizedOperations: operationsOn(topic.name, topic.policy.tier ?? 'standard'),
       ...describe(topic, brokers),
     })
   const { clock } = session.ports
@@ -58,12 +79,14 @@ export const metadata: Handler = handler(METADATA, async (request, session, { ve
         : { topicId: topicId(requested.topicId) }
     try {
       const local = clock.monotonic() < freshUntilMs ? undefined : broker.topics.local(context, ref)
-      return local ?? (await findOrCreate(session, ref, mayCreate, creations))
+      return summarize(local ?? (await findOrCreate(session, ref, mayCreate, creations)))
     } catch (error) {
       const failed = topicFailure(ref, error, 'LEADER_NOT_AVAILABLE')
       return { topicAuthorizedOperations: operationsOn(ref.name), ...requested, ...failed }
     }
   })
+  const topics = wantsAll(request, version) ? await listAll(session) : found
+  if (topics === undefined) return undefined
   return async () => ({
     brokers: brokers.nodes(),
     clusterId: broker.identity.clusterId,
@@ -71,13 +94,25 @@ export const metadata: Handler = handler(METADATA, async (request, session, { ve
     clusterAuthorizedOperations: request.includeClusterAuthorizedOperations
       ? authorizedOperations(session, 'cluster')
       : undefined,
-    topics: await mapInChunks(
-      session,
-      wantsAll ? broker.topics.list(context) : found,
-      async (topic) => ('errorCode' in topic ? topic : encoded(topic)),
+    topics: await mapInChunks(session, topics, async (topic) =>
+      'errorCode' in topic ? topic : encoded(topic),
     ),
   })
-})
+}
+
+/**
+ * The response cannot say that the list is missing, and clients take an omitted topic for a deleted
+ * one. So a failure closes the connection, after which every client asks again.
+ */
+async function listAll(session: KafkaClientSession): Promise<readonly TopicSummary[] | undefined> {
+  try {
+    return await session.broker.topics.list(session.context)
+  } catch (error) {
+    if (!hasCode(error, 'METADATA_UNAVAILABLE')) throw error
+    session.close((error as Error).message)
+    return undefined
+  }
+}
 
 async function findOrCreate(
   { broker: { topics }, context }: KafkaClientSession,
@@ -109,14 +144,14 @@ function hasCode(error: unknown, code: ErrorCode): boolean {
   return error instanceof EastGuardError && error.code === code
 }
 
-function describe(topic: TopicView, brokers: Brokers): TopicResponse {
+function describe(topic: TopicSummary, brokers: Brokers): TopicResponse {
   const partitions = Array.from<Item<TopicResponse['partitions']>>({
     length: topic.policy.partitions,
   })
-  for (const range of topic.ranges) {
-    const { state, segments, firstPartition, endPartition } = range
+  for (const range of topic.active) {
+    const { segments, firstPartition, endPartition } = range
     const open = segments.at(-1)
-    if (state !== 'active' || open === undefined) continue
+    if (open === undefined) continue
     const leader = brokers.node(open.replicas[0])
     const { replicaNodes, isrNodes, offlineReplicas } = brokers.replicasOf(
       range,

@@ -44,15 +44,15 @@ export const TOPIC_HANDLERS: readonly HandlerEntry[] = [
     // A route is a reference to the metadata, and producers must not wait behind slow queries.
     ({ brief }) => (brief ? 'encode' : 'query'),
   ),
-  handler(listTopics, (api, context, { after, limit }) => {
-    const found = api.topics.list(context, { after, limit: limit + 1 })
+  handler(listTopics, async (api, context, { after, limit }) => {
+    const found = await api.topics.list(context, { after, limit: limit + 1 })
     return {
       more: found.length > limit,
-      topics: found.slice(0, limit).map(({ name, topicId, policy, ranges }) => ({
+      topics: found.slice(0, limit).map(({ name, topicId, policy, active }) => ({
         name,
         topicId,
         partitions: policy.partitions,
-        ranges: ranges.filter(({ state }) => state === 'active').length,
+        ranges: active.length,
         replicationFactor: policy.replicationFactor,
       })),
     }

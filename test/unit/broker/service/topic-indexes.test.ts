@@ -3,15 +3,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { prng } from '../../../../src/base/prng.ts'
+import { LocalIndex } from '../../../../src/broker/listing/local-index.ts'
 import { issuesOf } from '../../../../src/broker/monitoring/health.ts'
 import { TopicTotals } from '../../../../src/broker/monitoring/topic-totals.ts'
-import { TopicList } from '../../../../src/broker/service/topic-list.ts'
 import type { Command } from '../../../../src/core/metadata/commands.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import type { MetadataState } from '../../../../src/core/metadata/types.ts'
 import { segmentsHeld } from '../../../../src/model/cluster/segments-held.ts'
+import { simWorld } from '../../../../src/sim/world.ts'
 import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
 import { createTopic, given, node, placement, policy, topic } from '../../core/metadata/support.ts'
+
+const CLOCK = Object.assign(simWorld(1).clock, { nextTurn: queueMicrotask })
 
 class Metadata extends CompleteMetadata<MetadataState> {
   constructor() {
@@ -50,11 +53,11 @@ class Metadata extends CompleteMetadata<MetadataState> {
   }
 }
 
-test('topic totals and list pages match a full scan as topics, brokers and alerts change', () => {
+test('topic totals and the sorted list match a full scan as topics, brokers and alerts change', async () => {
   const random = prng(1)
   const metadata = new Metadata()
   const totals = new TopicTotals(metadata)
-  const list = new TopicList(metadata)
+  const list = new LocalIndex(metadata, CLOCK)
   for (let step = 0; step < 3000; step++) {
     const name = `t${random.below(15)}`
     const topicId = metadata.state.topicsByName.get(name)?.topicId
@@ -81,28 +84,27 @@ test('topic totals and list pages match a full scan as topics, brokers and alert
       },
     )
     assert.equal(totals.segmentsOn(node(2)), segmentsHeld(all, node(2)))
-    assert.deepEqual(list.read(), all)
-    assert.deepEqual(
-      list.read({ after: name, limit: 3 }),
-      all.filter((one) => one.name > name).slice(0, 3),
-    )
+    assert.deepEqual(await list.read((sorted) => sorted), all)
   }
 })
 
-test('after one of 2,000 topics rolls, the topic indexes look up only that topic', (t) => {
+test('after one of 2,000 topics rolls, the topic indexes look up only that topic', async (t) => {
   const metadata = new Metadata()
   const totals = new TopicTotals(metadata)
-  const list = new TopicList(metadata)
+  const list = new LocalIndex(metadata, CLOCK)
   const living = { alive: new Set([node(1)]), usable: 1 }
-  const read = () => [totals.read(living, []).unavailable, list.read().length]
-  assert.deepEqual(read(), [0, 0])
+  const read = async () => [
+    totals.read(living, []).unavailable,
+    await list.read(({ length }) => length),
+  ]
+  assert.deepEqual(await read(), [0, 0])
   for (let i = 0; i < 2000; i++) metadata.place(`t${i}`, 1)
-  assert.deepEqual(read(), [0, 2000])
+  assert.deepEqual(await read(), [0, 2000])
   metadata.place('t7', 2)
   const spies = (['get', 'keys', 'values'] as const).map((method) =>
     t.mock.method(metadata.state.topics, method),
   )
-  assert.deepEqual(read(), [1, 2000])
+  assert.deepEqual(await read(), [1, 2000])
   assert.deepEqual(
     spies.map(({ mock }) => mock.callCount()),
     [1, 0, 0],

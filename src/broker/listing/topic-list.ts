@@ -1,0 +1,177 @@
+// Lists the user topics of the whole cluster, without watching them. Complete shards are read from
+// the local metadata, and the others are gathered.
+
+import type { Topic } from '../../core/metadata/types.ts'
+import type { NodeId } from '../../model/ids.ts'
+import { type HeldTopic, heldBy, type TopicSummary } from '../../model/topic/summary.ts'
+import type { Timer } from '../../ports/clock.ts'
+import type { TopicPage } from '../api/topics.ts'
+import { type Gathered, gather } from './gather.ts'
+import { LocalIndex } from './local-index.ts'
+import { HELD, SUMMARIES, servePage, trimmed, type WantedShard } from './pages.ts'
+import { indexAfter, mergeByName, Pacer, select } from './sorted.ts'
+import { type ListingDeps, shardCount } from './sources.ts'
+
+/** How long a gathered shard is used without asking whether it has changed. */
+const SHARE_MS = 1000
+const IDLE_MS = 10_000
+/** Finding a broker's ranges visits every segment of a topic. */
+const STEPS_PER_HELD_TOPIC = 16
+
+interface ShardCopy {
+  /** The topics are at least as new as this index. */
+  readonly index: number
+  /** When it was gathered. Undefined if it was read locally. */
+  readonly atMs: number | undefined
+}
+
+interface Listing {
+  readonly topics: readonly TopicSummary[]
+  readonly shards: readonly ShardCopy[]
+}
+
+export class TopicList {
+  private readonly deps: ListingDeps
+  private readonly index: LocalIndex
+  /** By shard, the highest index that was gathered. No later listing is older. */
+  private readonly listedUpTo = new Map<number, number>()
+  private last: Listing | undefined
+  private building: Promise<Listing> | undefined
+  private idleTimer: Timer | undefined
+  private isStopped = false
+
+  constructor(deps: ListingDeps) {
+    const { metadata, calls, clock } = deps
+    this.deps = deps
+    this.index = new LocalIndex(metadata, clock)
+    calls.register(SUMMARIES, (request) =>
+      this.index.read((sorted) => servePage(metadata, sorted, request, trimmed)),
+    )
+    calls.register(HELD, (request) =>
+      this.index.read((sorted) =>
+        servePage(metadata, sorted, request, (topic) => heldBy(request.node, topic)),
+      ),
+    )
+  }
+
+  /** Sorted by name. Rejects with METADATA_UNAVAILABLE. */
+  async read({ after = '', limit = Infinity }: TopicPage = {}): Promise<readonly TopicSummary[]> {
+    const all = await this.index.read((sorted) =>
+      this.shards().every((shard) => this.isLocal(shard)) ? sorted : this.shared(),
+    )
+    const start = indexAfter(all, after)
+    return start === 0 && limit >= all.length ? all : all.slice(start, start + limit)
+  }
+
+  /** The topics with a segment on a broker, which may be down. Like `read`, but not shared. */
+  heldBy(node: NodeId): Promise<readonly HeldTopic[]> {
+    const { calls, clock, metadata } = this.deps
+    return this.index.read(async (sorted) => {
+      const isLocal = this.shards().map((shard) => this.isLocal(shard))
+      const wanted = this.shards().flatMap((shard) => (isLocal[shard] ? [] : this.wanted(shard)))
+      const { runs } = await gather(this.deps, wanted, (source, request, timeoutMs) =>
+        calls.call(source, HELD, { ...request, node }, timeoutMs),
+      )
+      const pacer = new Pacer(clock)
+      const held = (topic: Topic): HeldTopic | undefined =>
+        isLocal[metadata.shardOf(topic.topicId)] ? heldBy(node, topic) : undefined
+      const local = await select(pacer, sorted, held, STEPS_PER_HELD_TOPIC)
+      return await mergeByName(pacer, [local, ...runs])
+    })
+  }
+
+  /** The topics that this broker has, which include all that it holds. */
+  local(): Promise<readonly Topic[]> {
+    return this.index.read((sorted) => sorted)
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.idleTimer?.cancel()
+  }
+
+  private shards(): number[] {
+    return Array.from({ length: shardCount(this.deps.metadata) }, (_, shard) => shard)
+  }
+
+  private isLocal(shard: number): boolean {
+    const { metadata } = this.deps
+    const listed = this.listedUpTo.get(shard)
+    return metadata.isComplete(shard) && (listed ?? 0) <= metadata.appliedOf(shard)
+  }
+
+  private wanted(shard: number, held?: number): WantedShard {
+    const atLeast = Math.max(this.deps.metadata.appliedOf(shard), this.listedUpTo.get(shard) ?? 0)
+    return { shard, atLeast, held }
+  }
+
+  /** At most one listing is built at a time, and a caller waits for at most two. */
+  private async shared(): Promise<readonly TopicSummary[]> {
+    const { metadata, clock } = this.deps
+    const nowMs = clock.monotonic()
+    const applied = this.shards().map((shard) => metadata.appliedOf(shard))
+    const listing = this.building === undefined ? this.last : await this.building
+    if (listing?.shards.every((copy, shard) => isCurrent(copy, applied[shard] ?? 0, nowMs)))
+      return listing.topics
+    this.building ??= this.index
+      .read((sorted) => this.build(sorted))
+      .finally(() => {
+        this.building = undefined
+      })
+    return (await this.building).topics
+  }
+
+  private async build(sorted: readonly Topic[]): Promise<Listing> {
+    const { metadata, calls, clock } = this.deps
+    const { last } = this
+    const startMs = clock.monotonic()
+    const origins: ('local' | 'last' | 'gathered')[] = []
+    const wanted: WantedShard[] = []
+    const shards = this.shards().map((shard): ShardCopy => {
+      const index = metadata.appliedOf(shard)
+      const copy = last?.shards[shard]
+      origins[shard] = this.isLocal(shard) ? 'local' : 'last'
+      if (origins[shard] === 'local') return { index, atMs: undefined }
+      if (copy?.atMs !== undefined && isCurrent(copy, index, startMs)) return copy
+      wanted.push(this.wanted(shard, copy?.index))
+      return { index, atMs: startMs }
+    })
+    const gathered = await gather(this.deps, wanted, (source, request, timeoutMs) =>
+      calls.call(source, SUMMARIES, request, timeoutMs),
+    )
+    for (const { shard } of wanted) if (!gathered.unchanged.has(shard)) origins[shard] = 'gathered'
+    const pacer = new Pacer(clock)
+    const from = (origin: 'local' | 'last', topics: readonly TopicSummary[]) =>
+      select(pacer, topics, (topic) =>
+        origins[metadata.shardOf(topic.topicId)] === origin ? topic : undefined,
+      )
+    const topics = await mergeByName(pacer, [
+      await from('last', last?.topics ?? []),
+      await mergeByName(pacer, [await from('local', sorted), ...gathered.runs]),
+    ])
+    return this.keep(topics, shards, gathered)
+  }
+
+  private keep(
+    topics: readonly TopicSummary[],
+    shards: ShardCopy[],
+    { indexes }: Gathered<TopicSummary>,
+  ): Listing {
+    const { clock } = this.deps
+    for (const [shard, { low, high }] of indexes) {
+      shards[shard] = { index: low, atMs: clock.monotonic() }
+      this.listedUpTo.set(shard, high)
+    }
+    if (this.isStopped) return { topics, shards }
+    this.last = { topics, shards }
+    this.idleTimer?.cancel()
+    this.idleTimer = clock.after(IDLE_MS, () => {
+      this.last = undefined
+    })
+    return this.last
+  }
+}
+
+function isCurrent({ index, atMs }: ShardCopy, applied: number, nowMs: number): boolean {
+  return index >= applied && (atMs === undefined || nowMs - atMs < SHARE_MS)
+}
