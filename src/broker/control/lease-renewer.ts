@@ -1,6 +1,7 @@
 // Renews this broker's leader leases and reports failed replicas, with one request per coordinator
 // every `lease_sync_ms`. Leases without recent writes are renewed less often, until a renewal goes
-// unanswered. Safety does not depend on the interval, only on the lease's duration.
+// unanswered. In a large cluster all leases are. Safety does not depend on the interval, only on the
+// lease's duration.
 
 import { LeaseTable } from '../../core/segment/lease-table.ts'
 import { shardOfTopic } from '../../model/cluster/shards.ts'
@@ -27,6 +28,10 @@ const URGENT_SPEEDUP = 4
 const IDLE_TTL_SHARE = 0.2
 /** The same for `replica_ack_timeout_ms`, the silence after which a leader reported dead is fenced. */
 const IDLE_ACK_SHARE = 0.6
+
+/** With more coordinators than this in the cluster, writes do not raise the renewal rate. */
+const FULL_RATE_COORDINATORS_MAX = 32
+const COORDINATOR_COUNT_INTERVAL_MS = 2000
 
 /** The renewal interval without writes: an even multiple of `leaseSyncMs`, if one fits. */
 function idleIntervalMs({ leaseSyncMs, timing }: ControlOptions): number {
@@ -59,6 +64,8 @@ export class LeaseRenewer {
   private readonly unlisten: () => void
   private roundScheduled = false
   private draining = false
+  private coordinators = 0
+  private countedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(options: ControlOptions, send: (to: NodeId, message: SegmentMessage) => void) {
     this.options = options
@@ -161,7 +168,10 @@ export class LeaseRenewer {
     for (const at of led) {
       // Rounded, because ticks are not exact.
       const ageMs = Math.round((nowMs - this.table.renewedMs(at)) / leaseSyncMs) * leaseSyncMs
-      const isUrgent = this.urgent || ageMs > this.idleMs || replicas.isActive(at.shard)
+      const isUrgent =
+        this.urgent ||
+        ageMs > this.idleMs ||
+        (replicas.isActive(at.shard) && this.writesRaiseRate(nowMs))
       busy ||= isUrgent
       // The next round may be two intervals away.
       if (isUrgent || ageMs + 2 * leaseSyncMs > this.idleMs) this.draftFor(drafts, at.shard)
@@ -177,6 +187,22 @@ export class LeaseRenewer {
     this.lastRequestMs = nowMs
     this.sendRequests(drafts)
     return busy
+  }
+
+  /** Also in a large cluster while a sync is slow, so that a stuck disk is reported promptly. */
+  private writesRaiseRate(nowMs: number): boolean {
+    const { shards, timing } = this.options
+    if (nowMs - this.countedAtMs >= COORDINATOR_COUNT_INTERVAL_MS) {
+      const nodes = new Set<NodeId>()
+      for (let shard = 0; shard < shards.count; shard++) {
+        const node = shards.leaderOf(shard)?.node
+        if (node !== undefined) nodes.add(node)
+      }
+      this.coordinators = nodes.size
+      this.countedAtMs = nowMs
+    }
+    if (this.coordinators <= FULL_RATE_COORDINATORS_MAX) return true
+    return this.options.oldestSyncMs() > timing.replicaAckTimeoutMs / 2
   }
 
   private requestFresh(): void {
