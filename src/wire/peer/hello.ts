@@ -5,6 +5,7 @@
 //             │ u8 newer versions
 //             on the data port also: u8 1 for the bulk lane, else 0
 //   welcome   u32 magic │ u16 version │ 16B cluster id │ 16B node id │ starts
+//             on the data port also: u16 the acceptor's newest peer version
 //   refusal   u8 reason │ text message
 //
 //   starts    u8 count (1 to 32) │ { u64 boot count │ 8B boot id }      recent boots, newest last
@@ -32,6 +33,8 @@ export const PEER_MAGIC = 0x4547504c
 /** Raise for a new or changed message. See Compatibility in CONTRIBUTING.md. */
 export const PEER_VERSION = 4
 export const PEER_VERSIONS: VersionRange = { min: 3, max: PEER_VERSION }
+/** From this peer version, a dialer on either port omits needless pings and closes unused links. */
+export const QUIET_LINKS_VERSION = 4
 /** Frame size limit during the handshake. */
 export const PEER_HELLO_BYTES_MAX = 1024
 
@@ -55,6 +58,8 @@ export interface Hello extends Identity {
 
 export interface Welcome extends Identity {
   readonly version: number
+  /** Only on the data port, whose `version` covers just its messages. Release 0.1.0 omits it. */
+  readonly peerVersion?: number
 }
 
 /** Encoded by index, so only append to this list. */
@@ -98,12 +103,16 @@ export function offeredVersions({ version, versionMax = version }: Hello): Versi
 }
 
 export function welcomeFrame(welcome: Welcome, magic: number = PEER_MAGIC): Uint8Array {
-  return frameOf(FRAME.WELCOME, (w) => writeIdentity(w, magic, welcome.version, welcome))
+  return frameOf(FRAME.WELCOME, (w) => {
+    writeIdentity(w, magic, welcome.version, welcome)
+    if (magic !== PEER_MAGIC && welcome.peerVersion !== undefined) w.u16(welcome.peerVersion)
+  })
 }
 export function readWelcome(r: ByteReader, magic: number = PEER_MAGIC): Welcome {
   const welcome = readIdentity(r, magic)
+  const peerVersion = magic !== PEER_MAGIC && r.left >= 2 ? r.u16() : undefined
   r.raw(r.left)
-  return welcome
+  return peerVersion === undefined ? welcome : { ...welcome, peerVersion }
 }
 
 export function refusalFrame(refusal: HelloRefusal): Uint8Array {

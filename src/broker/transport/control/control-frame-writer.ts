@@ -17,6 +17,7 @@ export interface ControlFrameWriterOptions {
 }
 
 export class ControlFrameWriter implements FrameWriter {
+  writes = 0
   private readonly to: NodeId
   private readonly options: ControlFrameWriterOptions
   private connection: Connection | undefined
@@ -26,6 +27,7 @@ export class ControlFrameWriter implements FrameWriter {
   /** True while disconnected or under backpressure. */
   private blocked = true
   private full = false
+  private isSuspended = false
 
   constructor(to: NodeId, options: ControlFrameWriterOptions) {
     this.to = to
@@ -38,6 +40,7 @@ export class ControlFrameWriter implements FrameWriter {
     if (tooLarge > 0) this.logTooLarge(tooLarge)
     const bytes = frames.reduce((sum, frame) => sum + frame.length, 0)
     if (!this.hasCapacity(bytes)) return this.drop(messages.length)
+    if (frames.length > 0) this.writes++
     this.push(frames, bytes, messages.length - tooLarge)
     return tooLarge === 0 || this.drop(tooLarge)
   }
@@ -59,7 +62,8 @@ export class ControlFrameWriter implements FrameWriter {
     const { log, settings } = this.options
     const { dialBytesMax, outboxBytesMax } = settings
     const { waitingBytes } = this
-    if (this.connection === undefined) return waitingBytes + bytes <= dialBytesMax
+    if (this.connection === undefined && !this.isSuspended)
+      return waitingBytes + bytes <= dialBytesMax
     if (waitingBytes + bytes <= outboxBytesMax) {
       // Do not warn again until the queue has drained to half its limit.
       if (waitingBytes < outboxBytesMax / 2) this.full = false
@@ -114,8 +118,14 @@ export class ControlFrameWriter implements FrameWriter {
     this.blocked = !connection.write(queue)
   }
 
+  suspend(): void {
+    this.close()
+    this.isSuspended = true
+  }
+
   close(): void {
     if (this.queuedMessages > 0) this.drop(this.queuedMessages)
+    this.isSuspended = false
     this.connection = undefined
     this.queue = []
     this.queuedBytes = 0
@@ -129,6 +139,7 @@ const WAITING_BYTES_MAX = 64 * 1024
 
 /** Writer for inbound connections, on which only pongs are sent. */
 export class PongWriter implements FrameWriter {
+  readonly writes = 0
   private connection: Connection | undefined
 
   open(connection: Connection): void {
@@ -145,6 +156,8 @@ export class PongWriter implements FrameWriter {
   }
 
   flush(): void {}
+
+  suspend(): void {}
 
   close(): void {
     this.connection = undefined

@@ -35,7 +35,7 @@ export interface ControlTransportOptions {
   readonly memory: StartMemory
   /** Default: PEER_VERSIONS. */
   readonly versions?: VersionRange | undefined
-  /** Reports a peer's wall clock before its first message and on every ping. */
+  /** Reports a peer's wall clock before its first message, after a step and every minute. */
   onWallClock?(node: NodeId, wallMs: number): void
   /**
    * Peer `by` has seen a boot missing from this node's history, so the data directory is stale.
@@ -49,6 +49,7 @@ export type LinkListener = (node: NodeId, up: boolean) => void
 const PROTOCOL: Protocol<PeerMessage> = {
   magic: PEER_MAGIC,
   frameBytesMax: PEER_FRAME_BYTES_MAX,
+  isOneWay: true,
   decoder: () => (frame, from, to, direction) => {
     if (direction === 'out') throw new Truncated('unexpected messages on an outbound link')
     return readMessagesFrame(frame, from, to)
@@ -121,6 +122,7 @@ export class ControlTransport {
     return outbox
   }
 
+  /** Also true for a link that was closed because it was unused. */
   isConnected(to: NodeId): boolean {
     return this.links.isConnected(to)
   }

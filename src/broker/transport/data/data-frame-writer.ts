@@ -15,6 +15,7 @@ import { type FlowHandle, FlowScheduler, type Source, sizeOf } from './flow-sche
 import type { DataSettings } from './settings.ts'
 
 export class DataFrameWriter implements FrameWriter {
+  writes = 0
   private readonly settings: DataSettings
   private readonly counters: LinkCounters
   private readonly clock: Clock
@@ -24,6 +25,7 @@ export class DataFrameWriter implements FrameWriter {
   private controlFrames: Uint8Array[] = []
   private controlBytes = 0
   private blocked = false
+  private isSuspended = false
   private due = false
   private dueAfterTurn = false
 
@@ -36,7 +38,8 @@ export class DataFrameWriter implements FrameWriter {
   /** Queues a control message; returns false if it was dropped. */
   send(frame: Uint8Array): boolean {
     const { connection, controlBytes, settings } = this
-    if (connection === undefined || controlBytes + frame.length > settings.controlBytesMax) {
+    const isDown = connection === undefined && !this.isSuspended
+    if (isDown || controlBytes + frame.length > settings.controlBytesMax) {
       this.counters.dropped.add(1)
       return false
     }
@@ -82,7 +85,13 @@ export class DataFrameWriter implements FrameWriter {
     if (connection !== undefined) this.write(connection, this.takeControlFrames())
   }
 
+  suspend(): void {
+    this.close()
+    this.isSuspended = true
+  }
+
   close(): void {
+    this.isSuspended = false
     if (this.controlFrames.length > 0) this.counters.dropped.add(this.controlFrames.length)
     this.connection = undefined
     this.takeControlFrames()
@@ -110,9 +119,11 @@ export class DataFrameWriter implements FrameWriter {
     const { connection } = this
     // A flow's `fill` may queue control messages or close this writer.
     while (connection !== undefined && this.connection === connection && !this.blocked) {
+      const isKeepAlive = this.pendingKeepAlive !== undefined && this.controlFrames.length === 0
       const frames = this.takeControlFrames()
       const buffers = frames.length > 0 ? frames : this.flows.next()
       if (buffers.length === 0 || this.connection !== connection) return
+      if (!isKeepAlive) this.writes++
       this.write(connection, buffers)
     }
   }

@@ -39,6 +39,7 @@ export interface DataTransportOptions {
 const PROTOCOL: Protocol<DataMessage> = {
   magic: DATA_MAGIC,
   frameBytesMax: DATA_FRAME_BYTES_MAX,
+  isOneWay: false,
   decoder: () => (frame, _from, _to, direction) => {
     const message = readDataMessage(frame)
     if (DIRECTIONS[message.kind] === direction)

@@ -27,7 +27,10 @@ export interface Flow {
   close(): void
 }
 
-/** `boot` is the peer's boot count. Messages arrive only between an up and a down event. */
+/**
+ * `boot` is the peer's boot count. Messages arrive only between an up and a down event. An outbound
+ * link that is closed as unused stays up, even across a restart of the peer.
+ */
 export type DataLinkListener = (
   node: NodeId,
   direction: Direction,

@@ -38,6 +38,10 @@ export class FrameDecoder<M> {
     this.reader.frameBytesMax = this.protocol.frameBytesMax
   }
 
+  get midFrame(): boolean {
+    return this.reader.midFrame
+  }
+
   push(chunk: Uint8Array): DecodedFrames<M> {
     const frames: AnyFrame<M>[] = []
     try {

@@ -18,6 +18,8 @@ import {
   type Hello,
   type HelloRefusal,
   offeredVersions,
+  PEER_VERSION,
+  QUIET_LINKS_VERSION,
   refusalFrame,
   welcomeFrame,
 } from '../../../wire/peer/hello.ts'
@@ -45,6 +47,8 @@ export class Inbound<M> {
   private readonly frames: FrameDecoder<M>
   private state: 'connected' | 'remembering' | 'greeted' | 'refused' | 'closed' = 'connected'
   private silentTicks = 0
+  /** How long the dialer may go without pings, beyond its usual interval. */
+  private quietMs = 0
   private lastPing = 0
   /** Whether data has arrived since the last pong. */
   private receivedData = false
@@ -151,7 +155,8 @@ export class Inbound<M> {
     this.frames.onHandshake(hello.nodeId)
     // `refusalOf` has checked that the ranges overlap.
     const version = Math.min(offeredVersions(hello).max, options.versions.max)
-    const welcome = { version, ...identity }
+    const welcome = { version, peerVersion: PEER_VERSION, ...identity }
+    if (protocol.isOneWay && version >= QUIET_LINKS_VERSION) this.quietMs = options.settings.idleMs
     this.connection.write([welcomeFrame(welcome, protocol.magic)])
     this.owner.onHandshake(this, hello)
     this.writer = options.writerFor(hello.nodeId, 'in')
@@ -216,8 +221,9 @@ export class Inbound<M> {
   tick(): void {
     if (this.state === 'closed') return
     const { pingMs, pongTimeoutMs, dialTimeoutMs } = this.shared.options.settings
+    const quietMs = this.frames.midFrame ? 0 : this.quietMs
     // Allow one extra tick, because the first may come right after the last byte.
-    const timeoutMs = this.state === 'greeted' ? pingMs + pongTimeoutMs : dialTimeoutMs
+    const timeoutMs = this.state === 'greeted' ? quietMs + pingMs + pongTimeoutMs : dialTimeoutMs
     if (this.silentTicks++ * pingMs >= timeoutMs) this.onTimeout()
     else if (this.state === 'greeted' && this.receivedData) this.answer(this.lastPing)
   }

@@ -11,9 +11,9 @@
 //
 // Queueing and dropping are left to the FrameWriter.
 //
-// Pings detect half-open connections. On a slow link a ping can be stuck in the queue, so the peer
-// also sends pongs while it receives data. The timeout counts local ticks, so that a pause of this
-// process is not blamed on the peer.
+// KeepAlive detects half-open connections, and finds unused ones. Closing an unused one suspends the
+// link: it returns to idle, but still counts as up and queues messages. The next use dials again,
+// and listeners hear of it only if that fails.
 
 import { messageOf } from '../../../base/errors.ts'
 import { Backoff } from '../../../base/timing.ts'
@@ -21,9 +21,9 @@ import { newestStart } from '../../../model/cluster/boot-history.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import { type Connection, ConnectionRefusedError } from '../../../ports/streams.ts'
-import { pingFrame } from '../../../wire/peer/frame.ts'
-import { helloFrame, type Welcome } from '../../../wire/peer/hello.ts'
+import { helloFrame, QUIET_LINKS_VERSION, type Welcome } from '../../../wire/peer/hello.ts'
 import { type AnyFrame, FrameDecoder } from './frames.ts'
+import { KeepAlive, type PingRule } from './keep-alive.ts'
 import type { FrameWriter, LinkContext, LinksOptions } from './types.ts'
 
 /** `away`: backing off after a failure, or stopped. */
@@ -36,7 +36,7 @@ export class Link<M> {
   private readonly writer: FrameWriter
   private readonly backoff: Backoff
   private state: 'idle' | 'dialling' | 'up' | 'pausing' | 'stopped' = 'idle'
-  /** The dial timeout or the back-off timer. */
+  /** The dial timeout, the back-off timer or an overdue peer's grace period. */
   private timer: Timer | undefined
   private dial: AbortController | undefined
   private connection: Connection | undefined
@@ -45,9 +45,9 @@ export class Link<M> {
   private peerBoot = 0
   private upSince = 0
   private failures = 0
-  private pings = 0
-  /** Ticks since data was last received. */
-  private silentTicks = 0
+  /** Defined while the link is up. */
+  private keepAlive: KeepAlive | undefined
+  private isSuspended = false
 
   constructor(to: NodeId, shared: LinkContext<M>) {
     const { options } = shared
@@ -63,8 +63,14 @@ export class Link<M> {
     return this.state === 'up'
   }
 
+  /** What listeners were last told: the link is up or suspended. */
+  get countsAsUp(): boolean {
+    return this.up || this.isSuspended
+  }
+
   /** Dials if idle and returns the state. Never invokes a callback synchronously. */
   ensureConnected(): LinkState {
+    this.keepAlive?.onUse()
     if (this.state === 'idle') this.startDial()
     if (this.state === 'pausing') this.reconnectAfterPause = true
     return this.state === 'up' || this.state === 'dialling' ? this.state : 'away'
@@ -95,7 +101,13 @@ export class Link<M> {
     this.dial = dial
     this.reconnectAfterPause = false
     const address = this.options.directory.addressOf(this.to)
-    if (address === undefined) return this.fail('the peer address is unknown')
+    if (address === undefined) {
+      const fail = (): void => this.fail('the peer address is unknown')
+      // The failure of a suspended link calls listeners, which must not happen inside `send`.
+      if (this.isSuspended) this.timer = clock.after(0, fail)
+      else fail()
+      return
+    }
     this.timer = clock.after(dialTimeoutMs, () =>
       this.fail(`handshake timed out after ${dialTimeoutMs} ms`),
     )
@@ -142,14 +154,16 @@ export class Link<M> {
     }
     if (this.connection !== connection) return
     if (fault !== undefined) this.onProtocolError(fault)
-    else if (this.state === 'up') this.silentTicks = 0
+    else this.keepAlive?.onData()
   }
 
   private onFrame(connection: Connection, frame: AnyFrame<M>): void {
     if (this.state === 'up') {
-      if (frame.kind === 'messages') this.options.receive(this.to, this.peerBoot, frame.messages)
-      else if (frame.kind !== 'pong')
-        this.onProtocolError(`unexpected ${frame.kind} frame after the handshake`)
+      if (frame.kind === 'messages') {
+        this.keepAlive?.onUse()
+        this.options.receive(this.to, this.peerBoot, frame.messages)
+      } else if (frame.kind === 'pong') this.keepAlive?.onPong(frame.number)
+      else this.onProtocolError(`unexpected ${frame.kind} frame after the handshake`)
     } else if (frame.kind === 'welcome') this.onWelcome(connection, frame.welcome)
     else if (frame.kind === 'refusal') {
       const { reason, text } = frame.refusal
@@ -159,7 +173,7 @@ export class Link<M> {
   }
 
   private onWelcome(connection: Connection, welcome: Welcome): void {
-    const { identity, ports, versions } = this.options
+    const { identity, ports, settings, versions } = this.options
     const { version } = welcome
     if (version < versions.min || version > versions.max) {
       return this.onProtocolError(`protocol version ${version} was not offered`)
@@ -183,18 +197,25 @@ export class Link<M> {
     this.peerBoot = start.bootCount
     this.upSince = ports.clock.monotonic()
     this.failures = 0
-    this.silentTicks = 0
+    const resumes = this.isSuspended
+    this.isSuspended = false
+    this.keepAlive = new KeepAlive(this.pingRuleFor(welcome), settings, ports.clock, this.writer)
     // Ping first, so that the peer knows this broker's wall clock before any message.
-    connection.write([this.nextPing()])
+    connection.write([this.keepAlive.nextPing()])
     this.writer.open(connection)
     const { bootCount } = start
-    ports.log.info('connected to a broker', {
+    ports.log[resumes ? 'debug' : 'info']('connected to a broker', {
       node: this.to,
       port: this.options.port,
       bootCount,
       version,
     })
-    this.options.onLinkChanged(this.to, 'out', true, this.peerBoot)
+    if (!resumes) this.options.onLinkChanged(this.to, 'out', true, this.peerBoot)
+  }
+
+  private pingRuleFor({ version, peerVersion = version }: Welcome): PingRule {
+    if (peerVersion < QUIET_LINKS_VERSION) return 'always'
+    return this.options.protocol.isOneWay ? 'awaited' : 'silent'
   }
 
   // Failure handling.
@@ -225,14 +246,20 @@ export class Link<M> {
     counters.failedDials.add(1)
     const level = this.failures++ === 0 ? 'warn' : 'debug'
     ports.log[level]('a broker cannot be reached', { node: this.to, port, why })
+    const wasSuspended = this.isSuspended
     this.disconnect()
     this.pause()
+    if (!wasSuspended) return
+    this.reconnectAfterPause = true
+    this.options.onLinkChanged(this.to, 'out', false, this.peerBoot)
   }
 
   private disconnect(): void {
     const { dial, connection } = this
     this.dial = undefined
     this.connection = undefined
+    this.keepAlive = undefined
+    this.isSuspended = false
     this.timer?.cancel()
     dial?.abort()
     connection?.destroy()
@@ -247,21 +274,41 @@ export class Link<M> {
     })
   }
 
+  // Keep-alive.
+
   /** Called every `pingMs`. */
   tick(): void {
-    if (this.state !== 'up') return
-    const { pingMs, pongTimeoutMs } = this.options.settings
-    if (this.silentTicks * pingMs >= pongTimeoutMs) {
-      this.onLost(`ping timed out after ${pongTimeoutMs} ms`)
-      return
-    }
-    this.silentTicks++
-    this.writer.sendKeepAlive(this.nextPing())
+    const { keepAlive } = this
+    if (keepAlive === undefined) return
+    const action = keepAlive.tick(this.keepOpen)
+    if (action === 'ping') this.writer.sendKeepAlive(keepAlive.nextPing())
+    else if (action === 'close') this.suspend()
+    else if (action === 'time-out') this.onOverdue(keepAlive)
   }
 
-  private nextPing(): Uint8Array {
-    this.pings = (this.pings + 1) >>> 0
-    return pingFrame({ number: this.pings, wallMs: Math.max(0, this.options.ports.clock.wall()) })
+  private onOverdue(keepAlive: KeepAlive): void {
+    const { ports, settings } = this.options
+    const timeOut = (): void => {
+      if (keepAlive.isOverdue) this.onLost(`ping timed out after ${settings.pongTimeoutMs} ms`)
+    }
+    const { graceMs } = keepAlive
+    this.timer?.cancel()
+    if (graceMs > 0) this.timer = ports.clock.after(graceMs, timeOut)
+    else timeOut()
+  }
+
+  /** Closes a connection whose messages have all arrived. The acceptor only frees its state. */
+  private suspend(): void {
+    const { connection } = this
+    const { ports, port } = this.options
+    ports.log.debug('closed an unused connection to a broker', { node: this.to, port })
+    this.state = 'idle'
+    this.isSuspended = true
+    this.connection = undefined
+    this.keepAlive = undefined
+    this.timer?.cancel()
+    this.writer.suspend()
+    connection?.destroy()
   }
 
   /** Flushes queued data and closes permanently. */
@@ -274,6 +321,7 @@ export class Link<M> {
     this.timer?.cancel()
     this.state = 'stopped'
     this.connection = undefined
+    this.keepAlive = undefined
   }
 
   /** Closes permanently without flushing. */

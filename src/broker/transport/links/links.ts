@@ -51,6 +51,7 @@ export class Links<M> {
     const { settings } = options
     assert(settings.backoffMs <= settings.backoffMaxMs, 'backoffMs is at most backoffMaxMs')
     assert(settings.pingMs <= settings.pongTimeoutMs, 'pingMs is at most pongTimeoutMs')
+    assert(settings.pingMs <= settings.idleMs, 'pingMs is at most idleMs')
     this.options = options
     this.shared = {
       options,
@@ -94,8 +95,9 @@ export class Links<M> {
     return this.stopping !== undefined || this.refused
   }
 
+  /** Also true for a link that was closed because it was unused. */
   isConnected(to: NodeId): boolean {
-    return this.links.get(to)?.up ?? false
+    return this.links.get(to)?.countsAsUp ?? false
   }
 
   /** Links of the main lane that are up. */

@@ -10,6 +10,11 @@ export interface LinkSettings {
   /** The link is closed after this long without a response. */
   readonly pongTimeoutMs: number
   /**
+   * An outbound connection is closed after this long without messages or flows. It must exceed the
+   * time for which a request without a flow waits for its response.
+   */
+  readonly idleMs: number
+  /**
    * Inbound connection limit. At the limit the oldest connection without a hello is evicted; if
    * there is none, the new one is closed.
    */
@@ -22,5 +27,6 @@ export const LINK_SETTINGS: LinkSettings = {
   backoffMaxMs: 2000,
   pingMs: 1000,
   pongTimeoutMs: 3000,
+  idleMs: 30_000,
   connectionsMax: 1024,
 }

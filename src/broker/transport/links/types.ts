@@ -33,12 +33,16 @@ export interface Protocol<M> {
   /** Handshake magic number; detects connections to the wrong port. */
   readonly magic: number
   readonly frameBytesMax: number
+  /** Only the dialer sends messages, so nothing waits on a connection once they have arrived. */
+  readonly isOneWay: boolean
   /** Creates one connection's decoder for message frames. The decoder throws Truncated. */
   decoder(): (frame: Uint8Array, from: NodeId, to: NodeId, direction: Direction) => readonly M[]
 }
 
 /** Send queue for one peer and direction. It may outlive a connection. */
 export interface FrameWriter {
+  /** Grows whenever messages are placed ahead of any later ping. */
+  readonly writes: number
   /** Attaches a connection, which may be written to until `close`. */
   open(connection: Connection): void
   onDrain(): void
@@ -46,6 +50,8 @@ export interface FrameWriter {
   sendKeepAlive(frame: Uint8Array): boolean
   /** Writes everything queued, ignoring backpressure. */
   flush(): void
+  /** Detaches an unused connection. Messages are queued until the next `open` or `close`. */
+  suspend(): void
   /** Drops queued data after a disconnect or a failed dial. */
   close(): void
 }
@@ -68,9 +74,12 @@ export interface LinksOptions<M> {
   writerFor(node: NodeId, direction: Direction): FrameWriter
   /** `boot` is the peer's boot count. Exceptions are not caught. */
   receive(from: NodeId, boot: number, messages: readonly M[]): void
-  /** Reports a peer's wall clock before its first message and on every ping. */
+  /** Reports a peer's wall clock before its first message, after a step and every minute. */
   onWallClock?(node: NodeId, wallMs: number): void
-  /** Reports a link going up or down, except on `stop`. Messages arrive only while it is up. */
+  /**
+   * Reports a link going up or down, except on `stop`. Messages arrive only while it is up. An
+   * outbound link that is closed as unused stays up, even across a restart of the peer.
+   */
   onLinkChanged(node: NodeId, direction: Direction, up: boolean, boot: number): void
   onDialRefused?(node: NodeId): void
   /**

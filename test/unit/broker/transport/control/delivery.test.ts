@@ -56,8 +56,11 @@ describe('control links between brokers', () => {
     await net.run(500)
     assert.deepEqual(b.numbersFrom(a), [1])
     assert.ok(known !== undefined && known >= beganMs)
-    await net.run(5000)
-    assert.ok((b.clocks.get(a.id) ?? 0) >= beganMs + 4000)
+    for (let second = 0; second < 62; second++) {
+      a.send(b, 2)
+      await net.run(1000)
+    }
+    assert.ok((b.clocks.get(a.id) ?? 0) >= beganMs + 59_000)
   })
 
   it('carry messages that are sent together in one frame', async () => {

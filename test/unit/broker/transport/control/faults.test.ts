@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { seedCount } from '../../../../support/seed-count.ts'
-import { Net, type Node, numbered } from './support.ts'
+import { Net, type Node, numbered, RELEASED } from './support.ts'
 
 function increasing(numbers: readonly number[]): boolean {
   return numbers.every((number, i) => i === 0 || number > (numbers[i - 1] as number))
@@ -70,10 +70,10 @@ describe('a control link that is reset', () => {
 })
 
 describe('a half-open connection', () => {
-  it('is detected by the dialer, which reconnects', async () => {
+  it('to a released broker is detected by the dialer, which reconnects', async () => {
     const net = new Net(7)
     const a = await net.start('a')
-    const b = await net.start('b')
+    const b = await net.start('b', { versions: RELEASED })
     a.send(b, 1)
     await net.run(100)
     assert.equal(net.world.network.halfOpen('b', 'a'), 1)
@@ -96,9 +96,9 @@ describe('a half-open connection', () => {
     assert.deepEqual(a.events.slice(0, 2), ['b up', 'b down'])
   })
 
-  it('is closed by the accepting side when pings stop arriving', async () => {
+  it('from a released broker is closed by the accepting side when pings stop arriving', async () => {
     const net = new Net(9)
-    const a = await net.start('a')
+    const a = await net.start('a', { versions: RELEASED })
     const b = await net.start('b')
     a.send(b, 1)
     await net.run(100)

@@ -12,6 +12,7 @@ import {
   type StartMemory,
   type Starts,
 } from '../../../../../src/model/cluster/boot-history.ts'
+import type { VersionRange } from '../../../../../src/model/cluster/versions.ts'
 import { type ClusterId, clusterId, type NodeId, nodeId } from '../../../../../src/model/ids.ts'
 import type { Address, Streams } from '../../../../../src/ports/streams.ts'
 import type { SimProcess } from '../../../../../src/sim/process.ts'
@@ -20,6 +21,8 @@ import type { PeerMessage } from '../../../../../src/wire/peer/shards.ts'
 import { metricOf, SimNet } from '../../../../support/broker/sim-net.ts'
 
 export const CLUSTER: ClusterId = clusterId('c'.repeat(32))
+/** The versions of release 0.1.0, whose links are pinged every second and never closed. */
+export const RELEASED: VersionRange = { min: 3, max: 3 }
 const PORT = 2923
 
 export function idOf(name: string): NodeId {
@@ -85,6 +88,7 @@ interface NodeOptions {
   readonly memory?: Memory
   readonly clusterId?: ClusterId
   readonly nodeId?: NodeId
+  readonly versions?: VersionRange
   readonly settings?: Partial<ControlTransportSettings>
   readonly streams?: (real: Streams) => Streams
 }
@@ -124,6 +128,7 @@ export class Node {
       receive: (from, messages) => this.receive(from, messages),
       settings: { ...CONTROL_TRANSPORT_SETTINGS, ...options.settings },
       memory: this.memory,
+      versions: options.versions,
       onWallClock: (node, wallMs) => this.clocks.set(node, wallMs),
       onRefusedAsOld: (by) => this.refusedBy.push(by),
     })
