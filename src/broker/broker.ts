@@ -136,7 +136,13 @@ export class Broker {
       kafkaGroupSaved: (group) => this.kafkaGroups.whenSaved(group),
     })
     const { offsets } = this
-    this.kafkaGroups = new KafkaGroupCoordinator(parts.ports, offsets, systemTopics, parts.metadata)
+    this.kafkaGroups = new KafkaGroupCoordinator(
+      parts.ports,
+      offsets,
+      systemTopics,
+      parts.metadata,
+      topicList,
+    )
     this.systemMaintenance = new SystemMaintenance({ ...parts, options, systemTopics, offsets })
     this.lifecycle.start()
     const router = new Router(calls, clock)

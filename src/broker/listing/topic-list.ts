@@ -85,6 +85,14 @@ export class TopicList {
     return this.index.read((sorted) => sorted)
   }
 
+  /** Whether the local metadata has every topic. */
+  isAllLocal(): boolean {
+    const { metadata } = this.deps
+    for (let shard = shardCount(metadata) - 1; shard >= 0; shard--)
+      if (!metadata.isComplete(shard)) return false
+    return true
+  }
+
   stop(): void {
     this.isStopped = true
     this.idleTimer?.cancel()

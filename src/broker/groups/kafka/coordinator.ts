@@ -32,7 +32,7 @@ import { onLeaderChange } from './leader-changes.ts'
 import { LoadedGroup, type Operation } from './loaded-group.ts'
 import { fromNative, fromStored } from './record.ts'
 import { SubscriptionResolver } from './subscription-resolver.ts'
-import type { TopicSource } from './topic-changes.ts'
+import type { Listing, TopicSource } from './topic-changes.ts'
 
 const LEADERSHIP_CHECK_MS = 1000
 /** Covers leadership that moved away and back between two checks. */
@@ -93,11 +93,17 @@ export class KafkaGroupCoordinator {
   private timer: Timer
   private isStopped = false
 
-  constructor(ports: Ports, store: GroupStore, topics: Topics, metadata: TopicSource) {
+  constructor(
+    ports: Ports,
+    store: GroupStore,
+    topics: Topics,
+    metadata: TopicSource,
+    listing: Listing,
+  ) {
     this.ports = ports
     this.store = store
     this.topics = topics
-    this.resolver = new SubscriptionResolver(metadata, ports.clock)
+    this.resolver = new SubscriptionResolver(metadata, listing, ports.clock)
     this.commitDeps = {
       store,
       read: (group) => this.read(group),
@@ -306,6 +312,7 @@ export class KafkaGroupCoordinator {
     return clock.after(msUntilAlignedTick(clock, LEADERSHIP_CHECK_MS), () => {
       for (let partition = 0; partition < SYSTEM_PARTITIONS; partition++)
         this.checkLeadership(partition)
+      this.resolver.changes.sweep()
       this.timer = this.scheduleCheck()
     })
   }

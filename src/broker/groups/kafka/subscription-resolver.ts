@@ -14,11 +14,13 @@ import type { StoredGroup } from '../../../model/group/offsets.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import { CODEC, type LoadedGroup } from './loaded-group.ts'
 import { fromStored } from './record.ts'
-import { TopicChanges, type TopicSource } from './topic-changes.ts'
+import { type Listing, TopicChanges, type TopicSource } from './topic-changes.ts'
 import { TopicPattern, type Viewer } from './topic-pattern.ts'
 
 /** A heartbeat then goes on with what is known, and a later one gets the rest. */
 const WAIT_MS = 1000
+/** The shortest interval between renewals of a group's watches. */
+const FOLLOW_MS = 1000
 const PATTERN_IDLE_MS = 300_000
 /** See `TopicPattern.weight`. */
 const PATTERNS_WEIGHT_MAX = 500_000
@@ -27,6 +29,7 @@ interface Progress {
   /** In the log of changes. */
   position?: number
   running?: Promise<void> | undefined
+  followDueMs?: number
 }
 
 export class SubscriptionResolver {
@@ -37,8 +40,8 @@ export class SubscriptionResolver {
   private weight = 0
   private readonly progress = new WeakMap<GroupState, Progress>()
 
-  constructor(metadata: TopicSource, clock: Clock) {
-    this.changes = new TopicChanges(metadata)
+  constructor(metadata: TopicSource, listing: Listing, clock: Clock) {
+    this.changes = new TopicChanges(metadata, listing, clock)
     this.clock = clock
   }
 
@@ -60,9 +63,16 @@ export class SubscriptionResolver {
       const message = `the subscription's pattern is not a valid RE2 expression: ${pattern}`
       return { status: 'INVALID_REGULAR_EXPRESSION', message }
     }
+    const update = () => [pattern?.update(), loaded && group && this.refresh(loaded, group)]
+    const lookups = [
+      this.changes.follow([...(request.topics ?? []), ...(group ? this.namesToFollow(group) : [])]),
+      pattern && this.changes.poll(),
+    ]
     const work = [
-      pattern?.update(),
-      loaded && group && this.refresh(loaded, group),
+      ...lookups.map((lookup) =>
+        lookup?.then(() => Promise.all(update().flatMap((each) => each ?? []))),
+      ),
+      ...update(),
       this.confirm(this.missingTopics(request, stored, loaded), confirmed),
     ].filter((each) => each !== undefined)
     return work.length === 0
@@ -108,7 +118,7 @@ export class SubscriptionResolver {
     this.patterns.delete(text)
   }
 
-  /** If the request would convert a classic group, its members' topics that this broker lacks. */
+  /** If the request would convert a classic group, its members' topics that are not local. */
   private missingTopics(
     { memberEpoch }: ConsumerHeartbeat,
     stored: StoredGroup | undefined,
@@ -117,7 +127,7 @@ export class SubscriptionResolver {
     if (memberEpoch !== JOIN_EPOCH || loaded?.core.consumer !== undefined) return []
     const snapshot = loaded?.core.snapshot() ?? fromStored(stored)
     const names = isConsumerGroup(snapshot) ? [] : ownedTopics(snapshot, CODEC)
-    return names.filter((name) => this.changes.lookUp(name) === undefined)
+    return names.filter((name) => !this.changes.isLocal(name))
   }
 
   private confirm(names: readonly string[], confirmed: Set<string>): Promise<void> | undefined {
@@ -125,9 +135,23 @@ export class SubscriptionResolver {
     return this.changes.catchUp(names).then(() => names.forEach((name) => confirmed.add(name)))
   }
 
-  private refresh(loaded: LoadedGroup, group: GroupState): Promise<void> | undefined {
+  private progressOf(group: GroupState): Progress {
     const progress = this.progress.get(group) ?? {}
     this.progress.set(group, progress)
+    return progress
+  }
+
+  /** The topics that the group subscribes to by name, unless it has just followed them. */
+  private namesToFollow(group: GroupState): string[] {
+    const progress = this.progressOf(group)
+    const nowMs = this.clock.monotonic()
+    if (nowMs < (progress.followDueMs ?? 0)) return []
+    progress.followDueMs = nowMs + FOLLOW_MS
+    return group.subscriptions.all().flatMap(({ topics }) => topics)
+  }
+
+  private refresh(loaded: LoadedGroup, group: GroupState): Promise<void> | undefined {
+    const progress = this.progressOf(group)
     // Only the heartbeat that starts a refresh waits for it.
     if (progress.position === this.changes.position || progress.running) return undefined
     progress.running = this.updateTopics(loaded, group, progress).finally(() => {
@@ -145,9 +169,9 @@ export class SubscriptionResolver {
     const { changes } = this
     const { position } = changes
     const { topics } = group.subscriptions
-    const names = changes.since(progress.position)?.filter((name) => topics.has(name)) ?? [
-      ...topics.keys(),
-    ]
+    const names = (changes.since(progress.position) ?? [...topics.keys()]).filter(
+      (name) => topics.has(name) && changes.isKnown(name),
+    )
     const isLoss = (name: string): boolean => {
       const [known, found] = [topics.get(name), changes.lookUp(name)]
       return (

@@ -1,36 +1,78 @@
 // A short log of the topics that were created, deleted or given partitions. Consumer groups and their
 // patterns read it from their own position, so that no heartbeat looks at topics that have not changed.
+//
+// The metadata announces only the changes of local topics. For the others, this remembers the result
+// of the last lookup or listing, and logs the differences. Leaving the local metadata is no change.
 
 import type { SubscribedTopic } from '../../../model/group/consumer-group.ts'
 import type { TopicId } from '../../../model/ids.ts'
+import { isSystemTopic } from '../../../model/topic/name.ts'
+import type { TopicSummary } from '../../../model/topic/summary.ts'
+import type { Clock } from '../../../ports/clock.ts'
+import { Pacer } from '../../listing/sorted.ts'
+import type { TopicList } from '../../listing/topic-list.ts'
 import { ifPresent } from '../../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../../metadata/types.ts'
 
 const ENTRIES_MAX = 4096
+const POLL_MS = 3000
+/** How long the result of a lookup or listing is kept if nothing renews it. */
+const REMEMBER_MS = 60_000
+const STEPS_PER_LISTED_TOPIC = 8
 
 export type TopicSource = Pick<
   MetadataLog,
-  'topic' | 'topicNamed' | 'localTopics' | 'onChange' | 'readBarrier'
+  'topic' | 'topicNamed' | 'localTopics' | 'onChange' | 'watch' | 'load' | 'readBarrier'
 >
+
+export type Listing = Pick<TopicList, 'read' | 'isAllLocal'>
+
+interface Observation {
+  /** Undefined if there is no such topic. */
+  readonly topic: SubscribedTopic | undefined
+  readonly atMs: number
+  /** How many listings had been started before it. */
+  readonly round: number
+}
 
 export class TopicChanges {
   private readonly metadata: TopicSource
-  private readonly known = new Map<
-    TopicId,
-    { readonly name: string; readonly partitions: number }
-  >()
+  private readonly listing: Listing
+  private readonly clock: Clock
+  /** The local topics. */
+  private readonly known = new Map<TopicId, SubscribedTopic & { readonly name: string }>()
+  /** By name. Empty while all topics are local. */
+  private readonly observed = new Map<string, Observation>()
   private names: string[] = []
   private dropped = 0
+  private round = 0
+  /** Set while `observed` has every user topic. */
+  private listedAtMs: number | undefined
+  private pollDueMs = 0
+  private polling: Promise<void> | undefined
+  private sweepDueMs = 0
   /** Unset until the first use, so that a broker without such groups keeps nothing. */
   private unlisten: (() => void) | undefined
 
-  constructor(metadata: TopicSource) {
+  constructor(metadata: TopicSource, listing: Listing, clock: Clock) {
     this.metadata = metadata
+    this.listing = listing
+    this.clock = clock
   }
 
   get position(): number {
     if (this.unlisten === undefined) this.start()
+    if ((this.observed.size > 0 || this.listedAtMs !== undefined) && this.listing.isAllLocal()) {
+      this.observed.clear()
+      this.listedAtMs = undefined
+      this.dropLog()
+    }
     return this.dropped + this.names.length
+  }
+
+  /** Whether `allNames` omits no topic. */
+  get hasAllNames(): boolean {
+    return this.listing.isAllLocal() || this.listedAtMs !== undefined
   }
 
   /** The names changed since `position`. Undefined if the log does not reach back to it. */
@@ -40,27 +82,119 @@ export class TopicChanges {
       : this.names.slice(position - this.dropped)
   }
 
+  /** Undefined for a topic that is absent or unknown. See `isKnown`. */
   lookUp(name: string): SubscribedTopic | undefined {
-    const topic = ifPresent(this.metadata.topicNamed(name))
-    return topic && { topicId: topic.topicId, partitions: topic.policy.partitions }
+    const found = this.metadata.topicNamed(name)
+    if (found === 'unknown') return this.observed.get(name)?.topic
+    // The metadata does not announce that an unknown name has turned out to be absent.
+    if (found === 'absent' && this.observed.get(name)?.topic) this.record(name, undefined)
+    return subscribed(ifPresent(found))
   }
 
+  /** If not, `lookUp` says nothing about the topic. The log has the name once that changes. */
+  isKnown(name: string): boolean {
+    if (this.metadata.topicNamed(name) !== 'unknown' || this.observed.has(name)) return true
+    return this.listedAtMs !== undefined && !isSystemTopic(name)
+  }
+
+  isLocal(name: string): boolean {
+    return ifPresent(this.metadata.topicNamed(name)) !== undefined
+  }
+
+  /** May repeat names, and include absent ones. */
   allNames(): string[] {
-    return Array.from(this.metadata.localTopics().values(), ({ name }) => name)
+    const local = Array.from(this.metadata.localTopics().values(), ({ name }) => name)
+    return local.concat([...this.observed.keys()])
   }
 
   /** Makes `lookUp` current for these names. Rejects with METADATA_UNAVAILABLE. */
   async catchUp(names: readonly string[]): Promise<void> {
-    await Promise.all(names.map((name) => this.metadata.readBarrier({ name })))
+    await Promise.all(
+      names.map(async (name) => {
+        const topic = await this.metadata.readBarrier({ name })
+        if (!this.listing.isAllLocal()) this.observe(name, topic)
+      }),
+    )
+  }
+
+  /** Renews the watches of these names, and loads the unknown ones. Undefined if there are none. */
+  follow(names: Iterable<string>): Promise<unknown> | undefined {
+    if (this.listing.isAllLocal()) return undefined
+    const loads: Promise<void>[] = []
+    for (const name of new Set(names)) {
+      const found = this.metadata.watch({ name })
+      if (found !== 'unknown') this.observe(name, ifPresent(found))
+      else loads.push(this.metadata.load({ name }).then((topic) => this.observe(name, topic)))
+    }
+    return loads.length === 0 ? undefined : Promise.all(loads)
+  }
+
+  /** Lists the topics if some are not local and the last listing is old. Rejects like the listing. */
+  poll(): Promise<void> | undefined {
+    const isDue = this.listedAtMs === undefined || this.clock.monotonic() >= this.pollDueMs
+    if (this.listing.isAllLocal() || !isDue) return undefined
+    this.pollDueMs = this.clock.monotonic() + POLL_MS
+    this.polling ??= this.observeAll().finally(() => {
+      this.polling = undefined
+    })
+    return this.polling
+  }
+
+  /** Forgets the observations that no group has renewed. */
+  sweep(): void {
+    const nowMs = this.clock.monotonic()
+    const isListed = nowMs < (this.listedAtMs ?? -Infinity) + REMEMBER_MS
+    if (nowMs < this.sweepDueMs || isListed || this.polling !== undefined) return
+    this.sweepDueMs = nowMs + REMEMBER_MS
+    this.listedAtMs = undefined
+    for (const [name, { atMs }] of this.observed)
+      if (nowMs >= atMs + REMEMBER_MS) this.observed.delete(name)
   }
 
   stop(): void {
     this.unlisten?.()
   }
 
+  private async observeAll(): Promise<void> {
+    const round = ++this.round
+    const topics = await this.listing.read()
+    const pacer = new Pacer(this.clock)
+    // An observation made since the listing began may be newer than the listing.
+    const isOlder = (name: string): boolean => (this.observed.get(name)?.round ?? 0) < round
+    for (const topic of topics) {
+      if (isOlder(topic.name)) this.observe(topic.name, topic)
+      if (pacer.isDue(STEPS_PER_LISTED_TOPIC)) await pacer.pause()
+    }
+    for (const name of this.observed.keys()) {
+      if (isOlder(name) && !isSystemTopic(name)) {
+        this.observe(name, undefined)
+        if (this.observed.get(name)?.topic === undefined) this.observed.delete(name)
+      }
+      if (pacer.isDue()) await pacer.pause()
+    }
+    // Every unknown name that the listing lacks has become absent.
+    if (this.listedAtMs === undefined) this.dropLog()
+    this.listedAtMs = this.clock.monotonic()
+  }
+
+  private observe(name: string, reported: TopicSummary | undefined): void {
+    const found = this.metadata.topicNamed(name)
+    this.record(name, subscribed(found === 'unknown' ? reported : ifPresent(found)))
+  }
+
+  private record(name: string, topic: SubscribedTopic | undefined): void {
+    const before = this.observed.get(name)
+    this.observed.set(name, { topic, atMs: this.clock.monotonic(), round: this.round })
+    const isSame =
+      before !== undefined &&
+      before.topic?.topicId === topic?.topicId &&
+      before.topic?.partitions === topic?.partitions
+    if (!isSame) this.log(name)
+  }
+
   private start(): void {
     for (const { topicId, name, policy } of this.metadata.localTopics().values())
-      this.known.set(topicId, { name, partitions: policy.partitions })
+      this.known.set(topicId, { name, topicId, partitions: policy.partitions })
     this.unlisten = this.metadata.onChange((changed) => {
       for (const topicId of changed) this.onChanged(topicId)
     })
@@ -68,13 +202,31 @@ export class TopicChanges {
 
   private onChanged(topicId: TopicId): void {
     const before = this.known.get(topicId)
-    const topic = ifPresent(this.metadata.topic(topicId))
+    const found = this.metadata.topic(topicId)
+    const topic = ifPresent(found)
     const name = (topic ?? before)?.name
     if (name === undefined || before?.partitions === topic?.policy.partitions) return
     if (topic === undefined) this.known.delete(topicId)
-    else this.known.set(topicId, { name, partitions: topic.policy.partitions })
+    else this.known.set(topicId, { name, topicId, partitions: topic.policy.partitions })
+    if (found === 'unknown') {
+      if (before !== undefined) this.record(name, { topicId, partitions: before.partitions })
+    } else if (this.listing.isAllLocal()) this.log(name)
+    else this.observe(name, topic)
+  }
+
+  private log(name: string): void {
     if (this.names.push(name) < ENTRIES_MAX) return
     this.names = this.names.slice(ENTRIES_MAX / 2)
     this.dropped += ENTRIES_MAX / 2
   }
+
+  /** Makes every reader look at all its names again. */
+  private dropLog(): void {
+    this.dropped += this.names.length + 1
+    this.names = []
+  }
+}
+
+function subscribed(topic: TopicSummary | undefined): SubscribedTopic | undefined {
+  return topic && { topicId: topic.topicId, partitions: topic.policy.partitions }
 }

@@ -66,7 +66,7 @@ export class TopicPattern {
 
   /** Tests the topics that have changed. Undefined if there are none. */
   update(): Promise<void> | undefined {
-    if (this.position === this.changes.position) return undefined
+    if (this.position === this.changes.position || !this.changes.hasAllNames) return undefined
     this.updating ??= this.scan().finally(() => {
       this.updating = undefined
     })
@@ -75,7 +75,7 @@ export class TopicPattern {
 
   /** Sorted. The same list is returned until it changes. Undefined while it needs an `update`. */
   topicsFor(viewer: Viewer): readonly string[] | undefined {
-    if (this.position !== this.changes.position) return undefined
+    if (this.position !== this.changes.position || !this.changes.hasAllNames) return undefined
     const nowMs = this.clock.monotonic()
     const last = this.byUser.get(viewer.user)
     if (last !== undefined && nowMs < last.checkedAtMs + GRANTS_CHECK_MS) return last.names

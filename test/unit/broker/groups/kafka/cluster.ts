@@ -71,6 +71,7 @@ export class SimulatedCluster {
           requireLevel2: () => {},
         },
         new MemoryMetadata(),
+        { isAllLocal: () => true, read: async () => [] },
       )
     this.coordinators.set(node, coordinator)
     return coordinator

@@ -20,6 +20,7 @@ test("one user's unfinished joins leave room for the groups of others", async ()
       requireLevel2: () => {},
     },
     new MemoryMetadata(),
+    { isAllLocal: () => true, read: async () => [] },
   )
   const join = async (name: string, group: string): Promise<string> => {
     const principal = { name, method: 'test', tokenId: undefined, usedPassword: false }

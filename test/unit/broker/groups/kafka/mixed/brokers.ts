@@ -107,6 +107,7 @@ export class Brokers {
         requireLevel2: () => {},
       },
       (this.views[node] as TopicView).source,
+      { isAllLocal: () => true, read: async () => [] },
     )
     this.coordinators.set(node, coordinator)
     return coordinator
