@@ -1,4 +1,4 @@
-// npm run bench -- append|tiny|replicated|platform|overload|failover|elastic|range-load|groups|compaction|sharing|tail|catchup|metadata|creates|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
+// npm run bench -- append|tiny|replicated|platform|overload|failover|elastic|range-load|groups|compaction|sharing|tail|catchup|metadata|creates|bystander|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
 // npm run bench -- failover --topics N [--client C] [--events E...] [--profile D]
 // npm run bench -- peers|control [--help]
 //
@@ -6,6 +6,7 @@
 
 import { Argument, Command, InvalidArgumentError, Option } from 'commander'
 import { wholeNumber } from '../src/cli/commands/arguments.ts'
+import { bystander } from './cases/bystander.ts'
 import { catchup } from './cases/catchup.ts'
 import { compaction } from './cases/compaction.ts'
 import { control } from './cases/control.ts'
@@ -48,6 +49,7 @@ const CASES: Readonly<
   catchup,
   metadata,
   creates,
+  bystander,
   sdk,
   tls,
   walrus,

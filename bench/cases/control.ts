@@ -3,7 +3,7 @@
 import Table from 'cli-table3'
 import { Command } from 'commander'
 import { wholeNumber } from '../../src/cli/commands/arguments.ts'
-import { measureTraffic } from '../../test/sim/traffic/measure.ts'
+import { measureTraffic, type Traffic } from '../../test/sim/traffic/measure.ts'
 
 interface Options {
   readonly brokers: readonly string[]
@@ -14,7 +14,7 @@ interface Options {
 
 export async function control(args: readonly string[]): Promise<void> {
   const command = new Command('bench control')
-    .option('--brokers <n...>', 'cluster sizes', ['5', '50'])
+    .option('--brokers <n...>', 'cluster sizes', ['10', '50'])
     .option('--topics-per-broker <n>', 'topics of one range each', wholeNumber(1), 20)
     .option('--seconds <n>', 'virtual seconds per measurement', wholeNumber(1), 4)
     .option('--json', 'one JSON object per row')
@@ -24,22 +24,33 @@ export async function control(args: readonly string[]): Promise<void> {
     command.error('--brokers takes whole numbers of at least 3')
   }
   const head = ['brokers', 'state', 'kind', 'messages/s per broker', 'bytes/s per broker']
-  const table = new Table({ head, style: { head: [], border: [], compact: true } })
+  const style = { head: [], border: [], compact: true }
+  const table = new Table({ head, style })
+  const shares = new Table({
+    head: ['brokers', 'topics', 'commands applied per broker', 'metadata bytes per broker'],
+    style,
+  })
   for (const brokers of sizes) {
     process.stderr.write(`simulating ${brokers} brokers\n`)
-    for (const row of await rowsOf(brokers, options)) {
+    const topics = brokers * options.topicsPerBroker
+    const traffic = await measureTraffic({ brokers, topics, seconds: options.seconds })
+    const share = {
+      brokers,
+      topics,
+      commands: Math.round(traffic.commands),
+      metadataBytes: Math.round(traffic.metadataBytes),
+    }
+    if (options.json) process.stdout.write(`${JSON.stringify(share)}\n`)
+    else shares.push(Object.values(share))
+    for (const row of rowsOf(brokers, traffic)) {
       if (options.json) process.stdout.write(`${JSON.stringify(row)}\n`)
       else table.push(Object.values(row))
     }
   }
-  if (!options.json) process.stdout.write(`${table.toString()}\n`)
+  if (!options.json) process.stdout.write(`${shares.toString()}\n${table.toString()}\n`)
 }
 
-async function rowsOf(
-  brokers: number,
-  { topicsPerBroker, seconds }: Options,
-): Promise<Record<string, string | number>[]> {
-  const traffic = await measureTraffic({ brokers, topics: brokers * topicsPerBroker, seconds })
+function rowsOf(brokers: number, traffic: Traffic): Record<string, string | number>[] {
   return (['idle', 'active'] as const).flatMap((state) => {
     const kinds = [...traffic[state]].sort(([a], [b]) => a.localeCompare(b))
     const total = { messages: 0, bytes: 0 }

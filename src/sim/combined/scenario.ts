@@ -7,6 +7,7 @@ import { connect } from '../replication/client.ts'
 import { type Loop, Simulation } from '../simulation.ts'
 import { Bank } from './bank.ts'
 import { Brokers } from './brokers.ts'
+import { Browser } from './browser.ts'
 import { CompactionRace } from './compaction-race.ts'
 import { ConsumerProtocolMember } from './consumer-protocol-member.ts'
 import { type Context, retry, type Workload } from './context.ts'
@@ -150,6 +151,7 @@ class CombinedRun extends Simulation implements Context {
       ...written.map((topic, i) => new Writer(this, writing, topic, plan.seed * 31 + i)),
       ...plan.groups.flatMap((group) => this.groupWorkloads(group, client)),
       ...written.map((topic) => new Scanner(this, scanning, topic)),
+      ...(plan.isWide === true ? [new Browser(this)] : []),
       ...(plan.hasTransactions === true ? [new Bank(this, brokers, this.clientsOn('bank'))] : []),
     ]
   }

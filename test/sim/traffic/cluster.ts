@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { membershipOf, settingsOf } from '../../../src/app/broker/start.ts'
 import { configOf } from '../../../src/app/config/load.ts'
+import { WATCH_LIMITS } from '../../../src/broker/metadata/shards/views/watches.ts'
 import type { EastGuardClient } from '../../../src/client/client.ts'
 import { MIB } from '../../../src/model/topic/policy.ts'
 import { startServer } from '../../../src/server/server.ts'
@@ -80,6 +81,8 @@ export class TappedCluster extends Simulation {
         membership: membershipOf(config),
         walFileBytes: 2 * MIB,
         journalFileBytes: MIB,
+        // A measurement then need not wait a minute for unused topics to leave memory.
+        watchLimits: { ...WATCH_LIMITS, expiryMs: WATCH_LIMITS.minimumMs },
       },
       version: '0.0.0',
       hooks: { onFatal: (error) => this.violation(error.message) },

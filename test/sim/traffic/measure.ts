@@ -1,5 +1,8 @@
 // Measures control traffic in a simulated cluster with the default timings.
 
+import { WATCH_LIMITS } from '../../../src/broker/metadata/shards/views/watches.ts'
+import { emptyState, putTopic } from '../../../src/core/metadata/machine.ts'
+import { encodeSnapshot } from '../../../src/core/metadata/snapshot.ts'
 import { watched } from '../run.ts'
 import { QUIET_MS, TappedCluster } from './cluster.ts'
 import type { Count } from './tap.ts'
@@ -17,6 +20,9 @@ type Rates = ReadonlyMap<string, Count>
 export interface Traffic {
   /** Virtual time until the last change of a shard's voters or leader. */
   readonly settledMs: number
+  /** The mean per broker: commands applied to create the topics, and their encoded size after it. */
+  readonly commands: number
+  readonly metadataBytes: number
   readonly idle: Rates
   /** With one record per topic every two seconds. */
   readonly active: Rates
@@ -39,8 +45,11 @@ class TrafficRun extends TappedCluster {
     const client = this.connect()
     const topics = Array.from({ length: plan.topics }, (_, i) => `topic-${i}`)
     const policy = { partitions: 1, replicationFactor: 3 }
+    const before = await this.commandsApplied()
     await Promise.all(topics.map((topic) => client.admin().createTopic(topic, { policy })))
-    await this.pause(QUIET_MS)
+    await this.pause(QUIET_MS + WATCH_LIMITS.minimumMs)
+    const commands = ((await this.commandsApplied()) - before) / plan.brokers
+    const metadataBytes = this.metadataBytes() / plan.brokers
     const idle = await this.count(plan)
     const producer = client.producer()
     const write = (): Promise<unknown> => {
@@ -49,7 +58,28 @@ class TrafficRun extends TappedCluster {
     }
     await write()
     await this.pause(500)
-    return { settledMs, idle, active: await this.count(plan) }
+    return { settledMs, commands, metadataBytes, idle, active: await this.count(plan) }
+  }
+
+  private async commandsApplied(): Promise<number> {
+    let sum = 0
+    for (const { process } of this.brokers) {
+      const text = await process.ports.metrics.render()
+      sum += Number(/^eastguard_metadata_commands_applied_total (\d+)/m.exec(text)?.[1])
+    }
+    return sum
+  }
+
+  private metadataBytes(): number {
+    let sum = 0
+    for (const { running } of this.brokers) {
+      const state = emptyState()
+      for (const { current } of running.shards.copies.all) {
+        for (const topic of current.topics.values()) putTopic(state, topic)
+      }
+      sum += encodeSnapshot(state).length
+    }
+    return sum
   }
 
   private async count({ brokers, seconds }: TrafficPlan): Promise<Rates> {

@@ -25,6 +25,8 @@ const KINDS: Readonly<Record<string, string>> = {
   'lease-request': 'leases',
   'lease-answer': 'leases',
   'feed-request': 'feed',
+  'view-request': 'views',
+  'view-update': 'views',
 }
 const DATA_KINDS: ReadonlyMap<number, string> = new Map(
   Object.entries(DATA_HEADERS).map(([kind, { tag }]) => [tag, kind]),
