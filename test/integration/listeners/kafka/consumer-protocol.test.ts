@@ -224,8 +224,13 @@ test('a group keeps running while all disks are full, and through a split of the
         cluster.native.producer({ deliveryTimeoutMs: 2000 }).send({ topic: 't', value: 'v' }),
         { code: 'STORAGE_FULL' },
       )
+      // The coordinator may have moved to the broker that noticed its full disk last.
+      const epochs = [a.memberEpoch, b.memberEpoch]
+      a.client = await coordinatorFor(cluster, {})
+      b.client = a.client
       await settle(a, b)
-      assert.equal(await commitAs(client, a, 0), 'NONE')
+      assert.deepEqual([a.memberEpoch, b.memberEpoch], epochs)
+      assert.equal(await commitAs(a.client, a, 0), 'NONE')
       await b.beat({ memberEpoch: -1 })
       await settle(a)
       assert.deepEqual(a.partitions, [0, 1, 2, 3])

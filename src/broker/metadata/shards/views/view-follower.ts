@@ -125,7 +125,7 @@ export class ViewFollower {
     const feed = this.feeds.get(shard)
     if (feed === undefined) return
     feed.avoided = undefined
-    if (feed.subscription?.source === this.host.leaderOf(shard)?.node) return
+    if (feed.subscription?.source === this.leaderOf(shard)) return
     feed.dueMs = 0
     this.askSoon(feed)
   }
@@ -139,6 +139,12 @@ export class ViewFollower {
 
   private get now(): number {
     return this.host.clock.monotonic()
+  }
+
+  /** A new leader may still have its view. */
+  private leaderOf(shard: number): NodeId | undefined {
+    const node = this.host.leaderOf(shard)?.node
+    return node === this.host.nodeId ? undefined : node
   }
 
   private askSoon(feed: Feed): void {
@@ -159,7 +165,7 @@ export class ViewFollower {
   private renew(feed: Feed, now: number): void {
     if (now - (feed.subscription?.waitingSinceMs ?? now) >= LOST_MS) this.dropSource(feed)
     const { subscription, avoided, view } = feed
-    const leader = this.host.leaderOf(view.shard)?.node
+    const leader = this.leaderOf(view.shard)
     const isAvoided = avoided !== undefined && avoided.node === leader && now < avoided.untilMs
     // A source without a leader may have been removed from the shard without learning of it.
     const isUsable =
@@ -183,7 +189,7 @@ export class ViewFollower {
   private dropSource(feed: Feed): void {
     const node = feed.subscription?.source
     feed.subscription = undefined
-    if (node === undefined || node !== this.host.leaderOf(feed.view.shard)?.node) return
+    if (node === undefined || node !== this.leaderOf(feed.view.shard)) return
     feed.avoided = { node, untilMs: this.now + AVOID_MS }
   }
 
