@@ -169,18 +169,21 @@ export class SubscriptionResolver {
     const { changes } = this
     const { position } = changes
     const { topics } = group.subscriptions
-    const names = (changes.since(progress.position) ?? [...topics.keys()]).filter(
-      (name) => topics.has(name) && changes.isKnown(name),
-    )
+    const names = changes.since(progress.position)?.filter((name) => topics.has(name)) ?? [
+      ...topics.keys(),
+    ]
     const isLoss = (name: string): boolean => {
       const [known, found] = [topics.get(name), changes.lookUp(name)]
       return (
         known !== undefined &&
+        changes.isKnown(name) &&
         (found?.topicId !== known.topicId || found.partitions < known.partitions)
       )
     }
     const apply = async (some: readonly string[]): Promise<void> => {
-      const found = new Map(some.map((name) => [name, changes.lookUp(name)]))
+      const found = new Map(
+        some.filter((name) => changes.isKnown(name)).map((name) => [name, changes.lookUp(name)]),
+      )
       if (found.size > 0 && !loaded.isUnloaded)
         await loaded.run<void>((_core, _now, reply) => reply(group.updateTopics(found)), false)
     }

@@ -16,8 +16,12 @@ import type { MetadataLog } from '../../metadata/types.ts'
 
 const ENTRIES_MAX = 4096
 const POLL_MS = 3000
-/** How long the result of a lookup or listing is kept if nothing renews it. */
-const REMEMBER_MS = 60_000
+/**
+ * How long the result of a lookup or listing is used: two heartbeats. An older one may be from before
+ * another broker coordinated the group.
+ */
+const VALID_MS = 12_000
+const SWEEP_MS = 60_000
 const STEPS_PER_LISTED_TOPIC = 8
 
 export type TopicSource = Pick<
@@ -46,7 +50,7 @@ export class TopicChanges {
   private names: string[] = []
   private dropped = 0
   private round = 0
-  /** Set while `observed` has every user topic. */
+  /** When `observed` last had every user topic. */
   private listedAtMs: number | undefined
   private pollDueMs = 0
   private polling: Promise<void> | undefined
@@ -72,7 +76,7 @@ export class TopicChanges {
 
   /** Whether `allNames` omits no topic. */
   get hasAllNames(): boolean {
-    return this.listing.isAllLocal() || this.listedAtMs !== undefined
+    return this.isValid(this.listedAtMs) || this.listing.isAllLocal()
   }
 
   /** The names changed since `position`. Undefined if the log does not reach back to it. */
@@ -85,16 +89,19 @@ export class TopicChanges {
   /** Undefined for a topic that is absent or unknown. See `isKnown`. */
   lookUp(name: string): SubscribedTopic | undefined {
     const found = this.metadata.topicNamed(name)
-    if (found === 'unknown') return this.observed.get(name)?.topic
+    const last = this.observed.get(name)
+    if (found === 'unknown') return this.isValid(last?.atMs) ? last?.topic : undefined
     // The metadata does not announce that an unknown name has turned out to be absent.
-    if (found === 'absent' && this.observed.get(name)?.topic) this.record(name, undefined)
+    if (found === 'absent' && last?.topic) this.record(name, undefined)
     return subscribed(ifPresent(found))
   }
 
   /** If not, `lookUp` says nothing about the topic. The log has the name once that changes. */
   isKnown(name: string): boolean {
-    if (this.metadata.topicNamed(name) !== 'unknown' || this.observed.has(name)) return true
-    return this.listedAtMs !== undefined && !isSystemTopic(name)
+    if (this.metadata.topicNamed(name) !== 'unknown') return true
+    const last = this.observed.get(name)
+    if (last !== undefined) return this.isValid(last.atMs)
+    return this.isValid(this.listedAtMs) && !isSystemTopic(name)
   }
 
   isLocal(name: string): boolean {
@@ -131,7 +138,7 @@ export class TopicChanges {
 
   /** Lists the topics if some are not local and the last listing is old. Rejects like the listing. */
   poll(): Promise<void> | undefined {
-    const isDue = this.listedAtMs === undefined || this.clock.monotonic() >= this.pollDueMs
+    const isDue = !this.isValid(this.listedAtMs) || this.clock.monotonic() >= this.pollDueMs
     if (this.listing.isAllLocal() || !isDue) return undefined
     this.pollDueMs = this.clock.monotonic() + POLL_MS
     this.polling ??= this.observeAll().finally(() => {
@@ -143,16 +150,18 @@ export class TopicChanges {
   /** Forgets the observations that no group has renewed. */
   sweep(): void {
     const nowMs = this.clock.monotonic()
-    const isListed = nowMs < (this.listedAtMs ?? -Infinity) + REMEMBER_MS
-    if (nowMs < this.sweepDueMs || isListed || this.polling !== undefined) return
-    this.sweepDueMs = nowMs + REMEMBER_MS
-    this.listedAtMs = undefined
+    if (nowMs < this.sweepDueMs || this.isValid(this.listedAtMs) || this.polling) return
+    this.sweepDueMs = nowMs + SWEEP_MS
     for (const [name, { atMs }] of this.observed)
-      if (nowMs >= atMs + REMEMBER_MS) this.observed.delete(name)
+      if (!this.isValid(atMs)) this.observed.delete(name)
   }
 
   stop(): void {
     this.unlisten?.()
+  }
+
+  private isValid(atMs: number | undefined): boolean {
+    return atMs !== undefined && this.clock.monotonic() < atMs + VALID_MS
   }
 
   private async observeAll(): Promise<void> {
@@ -173,7 +182,7 @@ export class TopicChanges {
       if (pacer.isDue()) await pacer.pause()
     }
     // Every unknown name that the listing lacks has become absent.
-    if (this.listedAtMs === undefined) this.dropLog()
+    if (!this.isValid(this.listedAtMs)) this.dropLog()
     this.listedAtMs = this.clock.monotonic()
   }
 
@@ -187,6 +196,7 @@ export class TopicChanges {
     this.observed.set(name, { topic, atMs: this.clock.monotonic(), round: this.round })
     const isSame =
       before !== undefined &&
+      this.isValid(before.atMs) &&
       before.topic?.topicId === topic?.topicId &&
       before.topic?.partitions === topic?.partitions
     if (!isSame) this.log(name)

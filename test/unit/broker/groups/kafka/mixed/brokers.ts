@@ -107,7 +107,7 @@ export class Brokers {
         requireLevel2: () => {},
       },
       (this.views[node] as TopicView).source,
-      { isAllLocal: () => true, read: async () => [] },
+      (this.views[node] as TopicView).listing,
     )
     this.coordinators.set(node, coordinator)
     return coordinator

@@ -11,6 +11,8 @@ export class Run {
   readonly world: World
   readonly rng: Prng
   readonly rebalanceMs: number
+  /** Whether a broker knows a topic only briefly after it has asked for it. */
+  readonly isPartial: boolean
   readonly topics = new Topics()
   readonly history = new History(this)
   readonly brokers: Brokers
@@ -25,7 +27,8 @@ export class Run {
   delayMsMax = 0
   private readonly events: [atMs: number, text: string, detail: unknown][] = []
 
-  constructor(seed: number) {
+  constructor(seed: number, isPartial: boolean = false) {
+    this.isPartial = isPartial
     this.world = simWorld(seed)
     this.rng = prng(seed)
     this.rebalanceMs = this.oneOf([8000, 20_000])

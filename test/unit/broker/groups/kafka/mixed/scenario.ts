@@ -32,8 +32,8 @@ const SUBSCRIPTIONS: readonly Subscription[] = [
   { topics: [], pattern: '.' },
 ]
 
-export async function simulate(seed: number): Promise<Run> {
-  const run = new Run(seed)
+export async function simulate(seed: number, isPartial: boolean = false): Promise<Run> {
+  const run = new Run(seed, isPartial)
   await driven(run.world.clock, () => new Scenario(run).play())
   return run
 }

@@ -1,13 +1,20 @@
 // The cluster's topics, and each broker's view of them, which may be behind.
 
 import { EastGuardError } from '../../../../../../src/base/errors.ts'
-import type { TopicSource } from '../../../../../../src/broker/groups/kafka/topic-changes.ts'
+import type {
+  Listing,
+  TopicSource,
+} from '../../../../../../src/broker/groups/kafka/topic-changes.ts'
+import type { TopicRef } from '../../../../../../src/broker/metadata/topic-lookup.ts'
 import { type MetadataView } from '../../../../../../src/core/metadata/types.ts'
 import type { TopicId } from '../../../../../../src/model/ids.ts'
 import { SYSTEM_PARTITIONS } from '../../../../../../src/model/segment/state-section.ts'
+import type { TopicSummary } from '../../../../../../src/model/topic/summary.ts'
 import { OFFSETS_TOPIC } from '../../../../../../src/model/topic/system-topics.ts'
 import { CompleteMetadata } from '../../../../../support/broker/complete-metadata.ts'
 import type { Run } from './run.ts'
+
+const WATCH_MS = 1500
 
 export interface Topic {
   readonly name: string
@@ -46,9 +53,11 @@ export class Topics {
 
 export class TopicView {
   private readonly run: Run
-  private readonly topics = new Map<TopicId, object>()
+  private readonly topics = new Map<TopicId, { readonly name: string }>()
   private readonly topicsByName = new Map<string, object>()
   private readonly listeners = new Set<(changed: TopicId[]) => void>()
+  /** Unless the view is partial, every name is known without a watch. */
+  private readonly watched = new Set<string>([OFFSETS_TOPIC])
   private applied = 0
 
   constructor(run: Run) {
@@ -57,22 +66,63 @@ export class TopicView {
 
   get source(): TopicSource {
     const { run, topics, topicsByName, listeners } = this
-    return Object.assign(
-      new CompleteMetadata({ topics, topicsByName } as unknown as MetadataView),
-      {
-        onChange(listener: (changed: TopicId[]) => void) {
-          listeners.add(listener)
-          return () => listeners.delete(listener)
-        },
-        readBarrier: async () => {
-          const { length } = run.topics.changes
-          await run.sleep(1 + run.rng.below(run.isFaulty(4) ? 3000 : 30))
-          if (run.isFaulty(4) || !run.hasMetadata)
-            throw new EastGuardError('METADATA_UNAVAILABLE', 'simulated')
-          this.applyUpTo(length)
-        },
+    const complete = new CompleteMetadata({ topics, topicsByName } as unknown as MetadataView)
+    const { topic, topicNamed } = complete
+    const named = (name: string) => (this.knows(name) ? topicNamed(name) : 'unknown')
+    const fetch = async ({ name = '' }: TopicRef, isFresh: boolean) => {
+      const { length } = run.topics.changes
+      await this.ask()
+      if (isFresh) this.applyUpTo(length)
+      this.watch(name)
+      return topicsByName.get(name)
+    }
+    return Object.assign(complete, {
+      onChange(listener: (changed: TopicId[]) => void) {
+        listeners.add(listener)
+        return () => listeners.delete(listener)
       },
-    ) as unknown as TopicSource
+      topic: (id: TopicId) => (this.knows(run.topics.nameOf(id)) ? topic(id) : 'unknown'),
+      topicNamed: named,
+      localTopics: () => new Map([...topics].filter(([, { name }]) => this.knows(name))),
+      load: (ref: TopicRef) => fetch(ref, false),
+      readBarrier: (ref: TopicRef) => fetch(ref, true),
+    }) as unknown as TopicSource
+  }
+
+  get listing(): Listing {
+    return {
+      isAllLocal: () => !this.run.isPartial,
+      read: async () => {
+        const topics = [...this.topics.values()]
+        await this.ask()
+        return topics as TopicSummary[]
+      },
+    }
+  }
+
+  private async ask(): Promise<void> {
+    const { run } = this
+    await run.sleep(1 + run.rng.below(run.isFaulty(4) ? 3000 : 30))
+    if (run.isFaulty(4) || !run.hasMetadata)
+      throw new EastGuardError('METADATA_UNAVAILABLE', 'simulated')
+  }
+
+  private knows(name: string): boolean {
+    return !this.run.isPartial || this.watched.has(name)
+  }
+
+  private watch(name: string): void {
+    if (this.knows(name)) return
+    const announce = (): void => {
+      const changed = [...this.topics].flatMap(([id, topic]) => (topic.name === name ? id : []))
+      for (const listener of this.listeners) listener(changed)
+    }
+    this.watched.add(name)
+    announce()
+    this.run.world.clock.after(WATCH_MS, () => {
+      this.watched.delete(name)
+      announce()
+    })
   }
 
   /** Gives the offsets topic one range, with a segment for each of these leaders. */
@@ -102,7 +152,7 @@ export class TopicView {
         this.topicsByName.set(name, topic)
       }
       this.applied++
-      for (const listener of this.listeners) listener([topicId])
+      if (this.knows(name)) for (const listener of this.listeners) listener([topicId])
     }
   }
 }
