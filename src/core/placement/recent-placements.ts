@@ -4,6 +4,9 @@
 // n times. It therefore fills an nth of any gap. An nth is often less than one replica, so a random
 // amount below n is added to each broker's count. A broker that is short of d replicas then gets
 // about d from all brokers together, however many of them place before its next report.
+//
+// A coordinator that has more than an nth of the ranges fills that larger share of a gap. If it has
+// them all, nobody else places, and it uses the totals as they are.
 
 import type { NodeId } from '../../model/ids.ts'
 import { addTotals, type BrokerLoads, LoadTotals, type RangeLoad } from './load-table.ts'
@@ -31,16 +34,24 @@ export class RecentPlacements {
     this.fadedMs = nowMs
   }
 
-  /** The loads of `nodes` by which to place one range. `salt` seeds the random part. */
-  adjust(reported: BrokerLoads, nodes: readonly NodeId[], salt: string): BrokerLoads {
+  /**
+   * The loads of `nodes` by which to place one range. `salt` seeds the random part. `weight` is how
+   * many placements `reported` is assumed to lack for each one that was recorded here.
+   */
+  adjust(
+    reported: BrokerLoads,
+    nodes: readonly NodeId[],
+    salt: string,
+    weight: number = nodes.length,
+  ): BrokerLoads {
     const loads = new LoadTotals()
     for (const node of nodes) loads.set(node, reported.of(node))
     const meanRate = nodes.reduce((sum, node) => sum + loads.of(node).heldRate, 0) / nodes.length
     for (const node of nodes) {
-      const totals = addTotals(loads.of(node), this.placed.of(node), nodes.length)
+      const totals = addTotals(loads.of(node), this.placed.of(node), weight)
       const noise = tieBreakHash(salt, node) / 2 ** 32
-      totals.held += noise * nodes.length
-      totals.heldRate += noise * RATE_NOISE * meanRate
+      totals.held += noise * weight
+      totals.heldRate += (noise * RATE_NOISE * meanRate * weight) / nodes.length
       loads.set(node, totals)
     }
     return loads

@@ -1,6 +1,9 @@
 // What this broker knows of every broker's load: its last report, plus the rolls that this broker
 // has seen or reserved since. A broker that has every topic counts the segments itself.
 //
+// A report and a roll can cross, so that the roll counts twice or not at all. The ranges known here
+// limit that error: a broker has its replicas of those, and at most one of each other range.
+//
 // The coordinators count the segments of a broker that does not report. If most of them still get
 // its reports, that sum is incomplete, and its last report is the better estimate.
 
@@ -25,6 +28,8 @@ interface Report {
   readonly storedBytes: number
   /** Undefined below feature level 2. */
   readonly totals: BrokerTotals | undefined
+  /** How many of the ranges that the sender led were not known here. */
+  readonly unknownLed: number
   readonly silent: BrokerLoad['silent']
   readonly rates: Map<string, number>
 }
@@ -42,6 +47,8 @@ export class ClusterLoad implements BrokerLoads {
   private readonly missedBy = new Map<NodeId, number>()
   /** The last totals of live brokers whose report has expired. */
   private readonly expired = new Map<NodeId, BrokerTotals>()
+  /** Caches `unknownRanges` until the next report or tick. */
+  private unknown: number | undefined
 
   constructor(options: ControlOptions, load: SegmentLoad) {
     this.options = options
@@ -51,7 +58,7 @@ export class ClusterLoad implements BrokerLoads {
   }
 
   /** The broker's latest report, unless it has expired. */
-  reportOf(node: NodeId): Omit<Report, 'rates' | 'silent'> | undefined {
+  reportOf(node: NodeId): Omit<Report, 'rates' | 'silent' | 'unknownLed'> | undefined {
     return this.reports.get(node)
   }
 
@@ -60,19 +67,26 @@ export class ClusterLoad implements BrokerLoads {
     return this.expired.has(node)
   }
 
+  /** The active ranges that are not known here. Infinite while a live broker's totals are missing. */
+  get unknownRanges(): number {
+    this.unknown ??= this.countUnknown()
+    return this.unknown
+  }
+
   of(node: NodeId): Readonly<BrokerTotals> {
     const local = this.load.table.of(node)
     const reported = this.reports.get(node)?.totals
     if (reported === undefined) return this.isExact ? local : this.unreported(node)
     const reserved = addTotals(local, this.load.committed.of(node), -1)
     const sum = addTotals(addTotals(reported, this.sinceReport.of(node)), reserved)
-    const counts = this.isExact ? local : sum
-    // A report may already include a roll that is seen here after it.
+    const unknown = this.isExact ? 0 : this.unknownRanges
+    const count = (load: keyof BrokerTotals): number =>
+      Math.min(Math.max(local[load], sum[load]), local[load] + unknown)
     return {
-      held: Math.max(0, counts.held),
+      held: count('held'),
       heldRate: Math.max(0, sum.heldRate),
-      led: Math.max(0, counts.led),
-      stickyLed: Math.max(0, counts.stickyLed),
+      led: count('led'),
+      stickyLed: count('stickyLed'),
       stickyLedRate: Math.max(0, sum.stickyLedRate),
     }
   }
@@ -84,7 +98,10 @@ export class ClusterLoad implements BrokerLoads {
     const { freeBytes, storedBytes } = report
     const { totals, silent = [] } = report.kind === 'broker-load' ? report : {}
     const atMs = this.options.ports.clock.monotonic()
-    this.reports.set(from, { atMs, freeBytes, storedBytes, totals, silent, rates: new Map() })
+    const unknownLed = this.unknownLed(from, totals ?? NO_LOAD)
+    const rates = new Map<string, number>()
+    this.reports.set(from, { atMs, freeBytes, storedBytes, totals, unknownLed, silent, rates })
+    this.unknown = undefined
     this.sinceReport.set(from, NO_LOAD)
     this.countSilent(silent, 1)
     this.onRates(from, report.rates)
@@ -103,6 +120,7 @@ export class ClusterLoad implements BrokerLoads {
   }
 
   tick(nowMs: number, expiryMs: number): void {
+    this.unknown = undefined
     this.isExact = hasAllTopics(this.options.metadata, this.options.shards.count)
     for (const [node, { atMs, totals }] of this.reports) {
       if (nowMs - atMs < expiryMs) continue
@@ -112,6 +130,20 @@ export class ClusterLoad implements BrokerLoads {
     if (this.expired.size === 0) return
     const live = new Set(this.options.brokers().flatMap(({ node, alive }) => (alive ? node : [])))
     for (const node of this.expired.keys()) if (!live.has(node)) this.expired.delete(node)
+  }
+
+  private countUnknown(): number {
+    const hasTotals = (node: NodeId): boolean => this.reports.get(node)?.totals !== undefined
+    if (this.options.brokers().some(({ node, alive }) => alive && !hasTotals(node)))
+      return Number.POSITIVE_INFINITY
+    let ranges = 0
+    for (const node of this.options.metadata.state.nodes.keys())
+      ranges += this.reports.get(node)?.unknownLed ?? this.unknownLed(node, this.silent.of(node))
+    return ranges
+  }
+
+  private unknownLed(node: NodeId, { led }: BrokerTotals): number {
+    return Math.max(0, led - this.load.committed.of(node).led)
   }
 
   private unreported(node: NodeId): Readonly<BrokerTotals> {

@@ -7,7 +7,7 @@ import { type StripeBroker, Striping } from '../../../core/placement/striping.ts
 import type { Candidates, ReconcilerView } from '../../../core/segment/reconciler-types.ts'
 import type { EndReason } from '../../../core/segment/types.ts'
 import { shardOfTopic } from '../../../model/cluster/shards.ts'
-import type { NodeId } from '../../../model/ids.ts'
+import type { NodeId, TopicId } from '../../../model/ids.ts'
 import type { MoveRange, SegmentMessage } from '../../../wire/peer/segments.ts'
 import { rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
 import type { BrokerStatusTracker } from '../broker-status-tracker.ts'
@@ -20,6 +20,8 @@ import { TurnTaker } from './turn-taker.ts'
 
 /** How long planned rolls add no replicas to a broker after it failed in any range. */
 const AVOID_MS = 30_000
+/** Counting the ranges coordinated here visits every topic, so the result is kept this long. */
+const RECOUNT_MS = 1000
 
 type Send = (to: NodeId, message: SegmentMessage) => void
 
@@ -48,6 +50,7 @@ export class Placer {
   private readonly turnTaker: TurnTaker
   private readonly recent = new RecentPlacements()
   private readonly avoidedUntilMs = new Map<NodeId, number>()
+  private coordinated = { ranges: 0, atMs: Number.NEGATIVE_INFINITY }
 
   constructor(
     options: ControlOptions,
@@ -139,15 +142,30 @@ export class Placer {
   private loadsOf(brokers: readonly StripeBroker[], salt: string): BrokerLoads {
     if (this.cluster.isExact) return this.cluster
     const nodes = brokers.map(({ node }) => node)
-    return this.recent.adjust(this.cluster, nodes, salt)
+    const own = Math.max(1, this.coordinatedRanges())
+    const others = Math.max(0, this.load.table.size + this.cluster.unknownRanges - own)
+    return this.recent.adjust(this.cluster, nodes, salt, Math.min(nodes.length, others / own))
+  }
+
+  private coordinatedRanges(): number {
+    if (this.now - this.coordinated.atMs >= RECOUNT_MS) {
+      let ranges = 0
+      for (const { topicId, active } of this.options.metadata.localTopics().values())
+        if (this.coordinates(topicId)) ranges += active.length
+      this.coordinated = { ranges, atMs: this.now }
+    }
+    return this.coordinated.ranges
+  }
+
+  private coordinates(topicId: TopicId): boolean {
+    const { shards } = this.options
+    return shards.leads(shardOfTopic(topicId, shards.count)) !== undefined
   }
 
   /** Counts the rolls that this broker decided, as coordinator. */
   private onMove(id: string, before: RangeLoad, after: RangeLoad): void {
-    const { shards } = this.options
     const topicId = this.load.openSegment(id)?.key.topicId
-    if (topicId && shards.leads(shardOfTopic(topicId, shards.count)) !== undefined)
-      this.recent.record(before, after)
+    if (topicId && this.coordinates(topicId)) this.recent.record(before, after)
   }
 
   private balanceLeader(id: string, replicas: readonly NodeId[], added: NodeId): readonly NodeId[] {
@@ -166,12 +184,11 @@ export class Placer {
 
   /** Starts the roll that the balancer asked for, unless the request is outdated. */
   private move({ key, replicas }: MoveRange): void {
-    const { shards } = this.options
     const id = rangeId(key)
     const open = this.load.openSegment(id)
     const leader = open?.replicas[0]
     if (open?.key.segment !== key.segment || leader === undefined) return
-    if (shards.leads(shardOfTopic(key.topicId, shards.count)) === undefined) return
+    if (!this.coordinates(key.topicId)) return
     if (!isSubset(replicas, this.eligible([]))) return
     this.load.reserve(id, replicas, this.now)
     this.options.ports.log.info('rolling a segment early to balance load', {
