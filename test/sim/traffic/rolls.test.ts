@@ -7,11 +7,7 @@ import { measureRolls, type RollCosts } from './rolls.ts'
 
 /** The same limits hold at ten times the size. */
 const TOPICS = SOAK ? 2000 : 200
-/**
- * With 200 topics, the syncs of a kill depend mostly on how elections and client retries group the
- * rolls and writes. They vary from 0.75 to 1.7 per roll with the seed, or with any change in timing.
- */
-const SEED = 2
+const SYNCS = /^(wal|journal) write$|^staged sync/
 const ROLL_MESSAGES =
   /^(ask-end|give-end|fence|fence-answer|stage|stage-order|stage-report|stage-stored|open|opened)$/
 
@@ -29,7 +25,7 @@ function assertCosts(costs: RollCosts, limits: Readonly<Record<string, number>>)
     raftEntries,
     rollMessages: sum(messages, ROLL_MESSAGES),
     raftMessages: sum(messages, /^raft$/),
-    syncs: sum(diskOperations, /^(wal|journal) write$|^staged sync/),
+    syncs: sum(diskOperations, SYNCS),
     renames: sum(diskOperations, /^(topics|staged) rename$/),
     inspections: sum(messages, /^inspect$/),
     segmentFiles: sum(diskOperations, /^topics sync$/),
@@ -53,7 +49,8 @@ test('a kill, a return and a graceful stop each cost one cheap roll per range', 
       raftEntries: 1.1,
       rollMessages: 8,
       raftMessages: 3.5,
-      syncs: 1.2,
+      // With 200 topics, the next test limits the mean more closely.
+      syncs: SOAK ? 1.2 : 2.2,
       renames: 0.1,
       segmentFiles: 0.25,
       inspections: 0.5,
@@ -78,7 +75,25 @@ test('a kill, a return and a graceful stop each cost one cheap roll per range', 
       segmentFiles: 0.2,
       inspections: 0,
     })
-  }, SEED)
+  })
+})
+
+// How elections and client retries group the rolls and writes varies with the seed: 0.75 to 1.7 syncs
+// per roll, and 1.2 on average. Without the shared staging log it is 4.1.
+test('the rolls of a kill share their syncs, on average over five seeds', async () => {
+  const perRoll: number[] = []
+  for (let seed = 1; seed <= 5; seed++) {
+    await measureRolls(async (run) => {
+      await run.begin(200, { metadata_shards: 8 })
+      const { rolls, diskOperations } = await run.measure(0, async () => {
+        run.kill()
+        await run.write(run.topics)
+      })
+      perRoll.push(sum(diskOperations, SYNCS) / rolls)
+    }, seed)
+  }
+  const mean = perRoll.reduce((total, syncs) => total + syncs) / perRoll.length
+  assert.ok(mean <= 1.55, `syncs per roll: ${perRoll.join(', ')}`)
 })
 
 test('the rolls of 1,000 ranges share their syncs', async () => {
