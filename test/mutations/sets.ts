@@ -29,6 +29,7 @@ import { REPLICATION_MUTATIONS } from './replication.ts'
 import { SEGMENT_MUTATIONS } from './segment.ts'
 import { type JudgedMutation, type Mutation, STORAGE_MUTATIONS } from './storage.ts'
 import { SWIM_MUTATIONS } from './swim.ts'
+import { VIEW_MUTATIONS } from './views.ts'
 
 function judgedBy(judge: Judge, mutations: readonly Mutation[]): readonly JudgedMutation[] {
   return mutations.map((mutation) => ({ judge, ...mutation }))
@@ -44,6 +45,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   'broker/groups/kafka/mixed': judgedBy(MIXED_GROUPS, CONSUMER_PROTOCOL_MUTATIONS),
   compaction: COMPACTION_MUTATIONS,
   combined: judgedBy(COMBINED, COMBINED_MUTATIONS),
+  views: VIEW_MUTATIONS,
   elastic: ELASTIC_MUTATIONS,
   'exactly-once': EXACTLY_ONCE_MUTATIONS,
   groups: judgedBy(GROUPS, GROUP_MUTATIONS),

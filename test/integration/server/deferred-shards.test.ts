@@ -99,6 +99,11 @@ for (const lostShard of [0, 5]) {
       await pause(3000)
       await Promise.all(stopped.map(({ index }) => start(index)))
       await Promise.all(waiting)
+      // A segment that was open before the restart takes no more records.
+      const firstSegments = (await client.admin().describeTopics(deferred))
+        .flatMap(({ ranges }) => ranges[0]?.segments[0] ?? [])
+        .filter(({ replicas }) => replicas.includes(one.server.nodeId))
+      assert.deepEqual(new Set(firstSegments.map(({ state }) => state)), new Set(['sealed']))
       for (const topic of deferred) assert.deepEqual(await read(topic), ['a', 'b', 'c'])
       one.process.kill()
       one = await start(one.index)
