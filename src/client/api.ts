@@ -291,7 +291,10 @@ export interface ClusterInfo {
   readonly topics: number
   readonly ranges: number
   readonly segments: number
-  /** The number of metadata shards. `shardsLed` counts those with a known leader. */
+  /**
+   * The number of metadata shards. `shardsLed` counts those with a known leader. The counts of
+   * topics and ranges are complete only if the two are equal, and can be about two seconds old.
+   */
   readonly shards: number
   readonly shardsLed: number
   /** Ranges with too few replicas. `unavailable` counts those not writable or fully readable. */

@@ -2,6 +2,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { ByteReader, ByteWriter } from '../../src/base/cursor.ts'
+import { type Schema } from '../../src/base/schema.ts'
 import * as metadata from '../../src/core/metadata/command-codec.ts'
 import * as offsets from '../../src/core/offsets/commands.ts'
 import { readDataMessage } from '../../src/wire/data/codec.ts'
@@ -12,7 +13,7 @@ import {
   responseFrame,
 } from '../../src/wire/native/header.ts'
 import { readMessage, writeMessage } from '../../src/wire/peer/codec.ts'
-import type { PeerMessage } from '../../src/wire/peer/shards.ts'
+import { type PeerMessage, SHARD_TOTALS, VIEW_CHANGE } from '../../src/wire/peer/shards.ts'
 import { written } from '../unit/wire/data/arbitraries.ts'
 import { MESSAGES } from '../unit/wire/native/messages.ts'
 import { FROM, TO } from '../unit/wire/peer/arbitraries.ts'
@@ -29,6 +30,15 @@ function codec<T>(encode: (value: T) => Uint8Array, decode: (bytes: Uint8Array) 
   return { encode, decode }
 }
 
+function schemaCodec<T>(schema: Schema<T>): Codec {
+  const encode = (value: T): Uint8Array => {
+    const w = new ByteWriter()
+    schema.write(w, value)
+    return w.finish()
+  }
+  return codec(encode, (bytes) => schema.read(new ByteReader(bytes)))
+}
+
 export const CODECS: Readonly<Record<string, Codec>> = {
   'metadata command': codec(metadata.encodeCommand, metadata.decodeCommand),
   'offsets record': codec(
@@ -43,6 +53,8 @@ export const CODECS: Readonly<Record<string, Codec>> = {
     },
     (bytes) => readMessage(new ByteReader(bytes), FROM, TO),
   ),
+  'view change': schemaCodec(VIEW_CHANGE),
+  'shard totals': schemaCodec(SHARD_TOTALS),
   'data port': codec((message) => written(message).subarray(LENGTH_BYTES), readDataMessage),
   ...Object.fromEntries(
     MESSAGES.flatMap(({ name, message }) => [

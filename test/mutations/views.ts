@@ -45,11 +45,16 @@ export const VIEW_MUTATIONS: readonly JudgedMutation[] = [
     replace: 'coordinator.deps.metadata.localTopics()',
   },
   {
-    name: 'authorisation treats an unknown topic as a new one',
+    name: 'authorisation treats an unknown topic as absent',
     judge: scripted('a prefix grant'),
     file: 'src/broker/auth/guard.js',
     find: "if (topic === 'unknown')\n            return topic;",
     replace: "if (topic === 'unknown') return 'allowed';",
+    also: {
+      file: 'src/broker/auth/guard.js',
+      find: "if (typeof topic === 'string')\n                return topic;",
+      replace: "if (typeof topic === 'string') return 'absent';",
+    },
   },
   {
     name: 'an evicted topic is reported as deleted',
@@ -74,7 +79,7 @@ export const VIEW_MUTATIONS: readonly JudgedMutation[] = [
   },
   {
     name: 'a topic is not sent to a tail holder',
-    judge: WIDE,
+    judge: { file: 'test/unit/broker/metadata/shards/partial-views.test.js', test: 'only a tail' },
     file: `${SHARDS}/views/holders.js`,
     find: 'segment.tail?.holders ?? []',
     replace: '[]',

@@ -6,6 +6,7 @@ import type { Client } from '../../../src/client/api.ts'
 import { shardOfName } from '../../../src/model/cluster/shards.ts'
 import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
 import type { ServerSettings } from '../../../src/server/types.ts'
+import { compactTopic } from '../../../src/wire/native/records.ts'
 import {
   LEVEL_1,
   login,
@@ -57,18 +58,24 @@ async function valuesOf(client: Client, topic: string): Promise<string[]> {
   return values
 }
 
-test('a prefix grant cannot delete a critical topic through a broker that does not keep it', () =>
+test('a prefix grant cannot change a critical topic through a broker that does not keep it', () =>
   secured(0, async (c) => {
     await form(c, { tier: 'critical' })
-    await c.user('app', topicGrant('delete', 'pay-*'))
+    await c.user('app', topicGrant('delete', 'pay-*'), topicGrant('reshape', 'pay-*'))
+    const topics = await c.admin.admin().describeTopics(TOPICS)
     await c.admin.admin().createTopic('pay-standard')
     await c.pause(SETTLE_MS)
     let unknown = 0
     for (const broker of BROKERS) {
       const admin = c.client(login('app'), broker).admin()
       unknown += TOPICS.length - topicsKept(c, broker).length
-      for (const name of TOPICS)
+      const connection = c.connection(login('app'), broker)
+      for (const { name, topicId } of topics) {
+        // Unlike a deletion, a compaction is authorised without a read barrier.
+        const compacted = connection.request(compactTopic, { topicId, endOffsets: [] }, 5000)
+        assert.equal(await outcomeOf(compacted), 'NOT_AUTHORIZED')
         assert.equal(await outcomeOf(admin.deleteTopic(name)), 'NOT_AUTHORIZED')
+      }
     }
     assert.ok(unknown >= 10, `${unknown} lookups began without the topic`)
     await c.client(login('app'), 4).admin().deleteTopic('pay-standard')

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { type Command } from '../../../../../src/core/metadata/commands.ts'
 import type { Topic } from '../../../../../src/core/metadata/types.ts'
 import { OFFSETS_TOPIC } from '../../../../../src/model/topic/system-topics.ts'
 import { given, placement } from '../../../core/metadata/support.ts'
@@ -42,6 +43,29 @@ test('a topic is sent to a broker when a roll makes it a replica', async () => {
   assert.ok(rolled.ok)
   await cluster.until('it arrives', () => cluster.log(1).topic(topicId) !== 'unknown', 500)
   assert.deepEqual(cluster.log(1).topic(topicId), cluster.log(0).topic(topicId))
+})
+
+test('a broker that holds only a tail of a topic gets the topic when it starts', async () => {
+  const cluster = await ViewCluster.start(2)
+  const [first, second] = [cluster.broker(0).id, cluster.broker(1).id]
+  const { topicId } = await cluster.create()
+  const source = cluster.log(0)
+  const run = async (command: Command) =>
+    assert.ok((await cluster.finish(source.propose(command))).ok, command.kind)
+  for (const replica of [second, first]) {
+    const end = given((source.topic(topicId) as Topic).active[0] as Topic['active'][0], 3)
+    const next = placement('t', [replica])
+    await run({ kind: 'RollSegment', topicId, ...end, tailFrom: 1, placement: next, timeMs: 2000 })
+  }
+  const segment = { topicId, range: 0, segment: 2 }
+  await run({ kind: 'SettleSegment', ...segment, digest: 'd' })
+  await run({ kind: 'ReassignSegment', ...segment, change: 'add', replica: first, seen: [] })
+  await run({ kind: 'ReassignSegment', ...segment, change: 'drop', replica: second, seen: [] })
+  cluster.world.crash(cluster.broker(1))
+  cluster.world.start(cluster.broker(1))
+  await cluster.world.run(500)
+  await cluster.finish(cluster.log(1).catchUpAll())
+  assert.deepEqual(cluster.log(1).topic(topicId), source.topic(topicId))
 })
 
 test('one watch covers absence, creation, deletion and a new topic of the same name', async () => {
