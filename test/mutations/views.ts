@@ -10,6 +10,10 @@ const DEFERRED: Judge = {
   test: 'has no quorum',
 }
 
+function ofShards(test: string): Judge {
+  return { file: 'test/unit/broker/metadata/shards/partial-views.test.js', test }
+}
+
 function scripted(test: string): Judge {
   return { file: 'test/integration/server/partial-views.test.js', test }
 }
@@ -45,7 +49,7 @@ export const VIEW_MUTATIONS: readonly JudgedMutation[] = [
     replace: 'coordinator.deps.metadata.localTopics()',
   },
   {
-    name: 'authorisation treats an unknown topic as absent',
+    name: 'authorisation allows an unknown topic, like one that does not exist yet',
     judge: scripted('a prefix grant'),
     file: 'src/broker/auth/guard.js',
     find: "if (topic === 'unknown')\n            return topic;",
@@ -53,7 +57,7 @@ export const VIEW_MUTATIONS: readonly JudgedMutation[] = [
     also: {
       file: 'src/broker/auth/guard.js',
       find: "if (typeof topic === 'string')\n                return topic;",
-      replace: "if (typeof topic === 'string') return 'absent';",
+      replace: "if (typeof topic === 'string') return topic === 'unknown' ? 'allowed' : topic;",
     },
   },
   {
@@ -79,14 +83,14 @@ export const VIEW_MUTATIONS: readonly JudgedMutation[] = [
   },
   {
     name: 'a topic is not sent to a tail holder',
-    judge: { file: 'test/unit/broker/metadata/shards/partial-views.test.js', test: 'only a tail' },
+    judge: ofShards('only a tail'),
     file: `${SHARDS}/views/holders.js`,
     find: 'segment.tail?.holders ?? []',
     replace: '[]',
   },
   {
     name: 'an update is accepted after a lost one',
-    judge: WIDE,
+    judge: ofShards('a lost update'),
     file: `${SHARDS}/views/view-follower.js`,
     find: 'if (update.sequence !== subscription.sequence) {',
     replace: 'if (update.sequence < subscription.sequence) {',

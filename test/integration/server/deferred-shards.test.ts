@@ -67,6 +67,7 @@ for (const lostShard of [0, 5]) {
         return values
       }
       const served: string[] = []
+      const empty: string[] = []
       const deferred: string[] = []
       for (let i = 0; i < 60; i++) {
         const topic = `t${i}`
@@ -81,7 +82,13 @@ for (const lostShard of [0, 5]) {
         if (voters(shard).filter(isStopped).length === 2) deferred.push(topic)
         else if (segments.every(({ replicas }) => !replicas.some(isStopped))) served.push(topic)
       }
-      assert.ok(served.length > 0 && deferred.length > 0)
+      for (let i = 0; i < 60; i++) {
+        const topic = `empty${i}`
+        if (voters(shardOfName(topic, SHARDS)).filter(isStopped).length < 2) continue
+        const { ranges } = await client.admin().createTopic(topic, { policy: { partitions: 1 } })
+        if (ranges[0]?.segments[0]?.replicas.includes(one.server.nodeId)) empty.push(topic)
+      }
+      assert.ok(served.length > 0 && deferred.length > 0 && empty.length > 0)
       for (const { process } of stopped) process.kill()
       // The second start no longer has the WAL that held the deferred topics' records.
       for (let restart = 0; restart < 2; restart++) {
@@ -99,8 +106,9 @@ for (const lostShard of [0, 5]) {
       await pause(3000)
       await Promise.all(stopped.map(({ index }) => start(index)))
       await Promise.all(waiting)
-      // A segment that was open before the restart takes no more records.
-      const firstSegments = (await client.admin().describeTopics(deferred))
+      // A segment that was open before the restart takes no more records, even if it has none here.
+      for (const topic of empty) await producer.send({ topic, value: 'c' })
+      const firstSegments = (await client.admin().describeTopics([...deferred, ...empty]))
         .flatMap(({ ranges }) => ranges[0]?.segments[0] ?? [])
         .filter(({ replicas }) => replicas.includes(one.server.nodeId))
       assert.deepEqual(new Set(firstSegments.map(({ state }) => state)), new Set(['sealed']))
