@@ -71,8 +71,8 @@ export const VIEW_MUTATIONS: readonly JudgedMutation[] = [
     name: 'a held topic is evicted',
     judge: WIDE,
     file: `${SHARDS}/views/watches.js`,
-    find: 'if (this.mustKeep(view, hash))',
-    replace: 'if (this.pins.has(hash))',
+    find: 'this.mustKeep(view, hash) ||',
+    replace: 'this.pins.has(hash) ||',
   },
   {
     name: 'a topic is not sent to a new replica',
@@ -94,6 +94,11 @@ export const VIEW_MUTATIONS: readonly JudgedMutation[] = [
     file: `${SHARDS}/views/view-follower.js`,
     find: 'if (update.sequence !== subscription.sequence) {',
     replace: 'if (update.sequence < subscription.sequence) {',
+    also: {
+      file: `${SHARDS}/views/partial-view.js`,
+      find: 'change.from !== last',
+      replace: 'false',
+    },
   },
   {
     name: 'a new source forgets the watches',
@@ -126,7 +131,7 @@ export const VIEW_MUTATIONS: readonly JudgedMutation[] = [
   },
   {
     name: 'the totals omit a shard that has not reported, and the cluster seems healthy',
-    judge: WIDE,
+    judge: scripted('does not count as settled'),
     file: 'src/broker/monitoring/topic-totals.js',
     find: 'this.unreported.add(shard);',
     replace: ';',

@@ -77,7 +77,7 @@ export interface TopicsApi {
   describe(context: RequestContext, ref: TopicRef): Promise<TopicView>
   /** For routing: falls back to local metadata if the shard leader does not respond promptly. */
   route(context: RequestContext, ref: TopicRef): Promise<TopicView>
-  /** The topic in the local metadata, which may be stale. */
+  /** The topic in the local metadata, which may be stale. Undefined does not mean that it is absent. */
   local(context: RequestContext, ref: TopicRef): TopicView | undefined
   /** The policy that `create` would apply. Throws INVALID_POLICY or NOT_ENOUGH_BROKERS. */
   resolvePolicy(context: RequestContext, policy: Partial<TopicPolicy>): TopicPolicy

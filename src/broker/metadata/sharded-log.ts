@@ -125,7 +125,6 @@ export class ShardedLog implements MetadataLog {
 
   private async whileCovered<T>(hash: number, work: () => Promise<T>): Promise<T> {
     const { watches } = this
-    if (!watches.watch(hash)) throw tooManyWatches()
     watches.pin(hash)
     try {
       if (!watches.covers(hash)) await watches.whenCovered(hash)
@@ -172,7 +171,13 @@ export class ShardedLog implements MetadataLog {
   async load(ref: TopicRef): Promise<Topic | undefined> {
     const found = this.watch(ref)
     if (found !== 'unknown') return ifPresent(found)
-    return await this.whileKnown(ref, async () => ifPresent(this.lookUp(ref)))
+    return await this.forClient(ref, async () => ifPresent(this.lookUp(ref)))
+  }
+
+  /** Only clients are limited, so that they cannot keep a topic from staging or from a proposal. */
+  private forClient<T>(ref: TopicRef, work: () => Promise<T>): Promise<T> {
+    if (!this.watches.watch(hashOfRef(ref))) return Promise.reject(tooManyWatches())
+    return this.whileKnown(ref, work)
   }
 
   async whileKnown<T>(ref: TopicRef, work: () => Promise<T>): Promise<T> {
@@ -183,7 +188,7 @@ export class ShardedLog implements MetadataLog {
   }
 
   readBarrier(ref: TopicRef): Promise<Topic | undefined> {
-    return this.whileKnown(ref, async () => {
+    return this.forClient(ref, async () => {
       await this.shards.readBarrier(this.shardOfHash(hashOfRef(ref)))
       return ifPresent(this.lookUp(ref))
     })

@@ -24,7 +24,10 @@ export interface MetadataLog {
    * METADATA_UNAVAILABLE or TOO_MANY_REQUESTS.
    */
   load(ref: TopicRef): Promise<Topic | undefined>
-  /** Runs `work` once the topic is known, and keeps it known until then. Rejects like `load`. */
+  /**
+   * Runs `work` once the topic is known, and keeps it known until then. Rejects with
+   * METADATA_UNAVAILABLE.
+   */
   whileKnown<T>(ref: TopicRef, work: () => Promise<T>): Promise<T>
   /**
    * Resolves with the command's result once it is committed and applied. With `term`, it can only

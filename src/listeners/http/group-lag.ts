@@ -19,14 +19,16 @@ interface TopicEnds {
 /** Undefined for a deleted topic, or one that the caller may not see. An assignment can name both. */
 export type EndLookup = (name: string) => Promise<TopicEnds | undefined>
 
+function ifMissing(error: unknown): undefined {
+  const code = error instanceof EastGuardError && error.code
+  if (code === 'UNKNOWN_TOPIC' || code === 'NOT_AUTHORIZED') return undefined
+  throw error
+}
+
 /** Waits for each partition's leader. */
 export function currentEnds({ api, context }: Call): EndLookup {
   return async (name) => {
-    const topic = await api.topics.route(context, { name }).catch((error: unknown) => {
-      const code = error instanceof EastGuardError && error.code
-      if (code === 'UNKNOWN_TOPIC' || code === 'NOT_AUTHORIZED') return undefined
-      throw error
-    })
+    const topic = await api.topics.route(context, { name }).catch(ifMissing)
     if (topic === undefined) return undefined
     const { topicId } = topic
     const found = await api.records.findOffsets(
@@ -48,7 +50,9 @@ export function reportedEnds({ api, context }: Call): EndLookup {
   const known = new Map<string, ReturnType<EndLookup>>()
   const lookUp: EndLookup = async (name) => {
     if (!api.access.allows(context, { operation: 'describe', resource: 'topic', name })) return
-    const topic = api.topics.local(context, { name })
+    const topic =
+      api.topics.local(context, { name }) ??
+      (await api.topics.route(context, { name }).catch(ifMissing))
     return (
       topic && {
         topic,

@@ -32,6 +32,20 @@ export async function findTopic(
   }
 }
 
+/** Undefined if the topic was deleted, or if the client may not see it. Rejects if that is unknown. */
+export async function visibleTopic(
+  { broker, context }: KafkaClientSession,
+  ref: TopicRef,
+): Promise<TopicView | undefined> {
+  try {
+    return broker.topics.local(context, ref) ?? (await broker.topics.route(context, ref))
+  } catch (error) {
+    const code = error instanceof EastGuardError && error.code
+    if (code === 'UNKNOWN_TOPIC' || code === 'NOT_AUTHORIZED') return undefined
+    throw error
+  }
+}
+
 /** Like `failureOf`, but an unknown topic id has a code of its own. */
 export function topicFailure(
   ref: TopicRef,

@@ -76,7 +76,7 @@ export const SHARD_MESSAGES = {
   'view-request': s.variant(26, {
     shard: s.u32,
     subscription: VARINT,
-    /** What the view has. Repeated until the first update arrives. */
+    /** What the view has. Only in the first request, so that no source starts twice with one id. */
     start: s.optional(s.struct({ index: VARINT, covered: HASHES })),
     watch: HASHES,
   }),
@@ -102,8 +102,9 @@ export const SHARD_MESSAGES = {
   }),
 }
 
-/** Takes a view from the index of the previous change to `index`. */
+/** Takes a view from the index `from` to `index`. */
 export const VIEW_CHANGE = s.struct({
+  from: VARINT,
   index: VARINT,
   term: VARINT,
   /** Set when they change. */

@@ -147,3 +147,23 @@ test('brokers drop the topics of other shards after a rolling upgrade, unless th
       for (const topic of TOPICS) assert.deepEqual(await valuesOf(client, topic), ['a'])
     }
   }))
+
+test('a cluster does not count as settled while the totals of a shard are missing', () =>
+  secured(0, async (c) => {
+    await form(c)
+    const admin = c.client(login('admin'), 4).admin()
+    const { shards } = await admin.describeCluster()
+    const [viewed] = c.broker(4).shards.copies.all.flatMap(({ view }) => view ?? [])
+    const count = TOPICS.filter((name) => shardOfName(name, shards) === viewed?.shard).length
+    assert.ok(count > 0)
+    for (const {
+      shards: { copies },
+    } of c.brokers) {
+      const { totalsSource } = copies
+      copies.totalsSource = (shard) => (shard === viewed?.shard ? undefined : totalsSource(shard))
+    }
+    await c.start(4, REQUIRED, SETTINGS)
+    await c.pause(SETTLE_MS)
+    const { topics, shardsLed } = await admin.describeCluster()
+    assert.deepEqual([topics, shardsLed], [TOPICS.length - count, shards - 1])
+  }))

@@ -24,7 +24,7 @@ import { ViewSources } from './views/view-sources.ts'
 import { WATCH_LIMITS, Watches } from './views/watches.ts'
 
 /** How long a starting broker waits for the feature level before it follows full feeds. */
-const LEVEL_WAIT_MS = 1000
+const LEVEL_WAIT_MS = 3000
 /** A broker that Raft has sent entries this recently may be joining the shard. */
 const JOINING_MS = 2000
 /** Totals from a shard's source are ignored after this long without an update. */

@@ -2,7 +2,7 @@ import type { TopicId } from '../../../model/ids.ts'
 import { DESCRIBE_TRANSACTIONS } from '../../../wire/kafka/messages/describe-transactions.ts'
 import { type Handler, handler } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
-import { localTopic } from '../topics.ts'
+import { visibleTopic } from '../topics.ts'
 import { transactionFailure } from '../transactions.ts'
 
 export const describeTransactions: Handler = handler(
@@ -19,6 +19,11 @@ export const describeTransactions: Handler = handler(
             if (!byTopic.has(topicId)) byTopic.set(topicId, [])
             byTopic.get(topicId)?.push(partition)
           }
+          const topics = []
+          for (const [topicId, partitions] of byTopic) {
+            const topic = await visibleTopic(session, { topicId })
+            if (topic !== undefined) topics.push({ topic: topic.name, partitions })
+          }
           return {
             transactionalId,
             transactionState: found.phase,
@@ -26,12 +31,7 @@ export const describeTransactions: Handler = handler(
             transactionStartTimeMs: found.startedAtMs,
             producerId: found.producerId,
             producerEpoch: found.epoch,
-            topics: [...byTopic].flatMap(([topicId, partitions]) => {
-              const topic = localTopic(session, { topicId })
-              return topic === undefined || 'errorCode' in topic
-                ? []
-                : { topic: topic.name, partitions }
-            }),
+            topics,
           }
         } catch (error) {
           const unknown = 'TRANSACTIONAL_ID_NOT_FOUND'

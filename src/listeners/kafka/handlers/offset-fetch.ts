@@ -5,7 +5,7 @@ import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
 import { groupFailure } from '../groups.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { distinct, mapInChunks, partitionsByTopic } from '../items.ts'
-import { localTopic } from '../topics.ts'
+import { localTopic, visibleTopic } from '../topics.ts'
 
 type GroupRequest = Pick<RequestOf<typeof OFFSET_FETCH>, 'groupId' | 'topics'>
 type GroupResponse = Pick<ResponseOf<typeof OFFSET_FETCH>, 'errorCode' | 'topics'>
@@ -52,8 +52,8 @@ async function fetchGroup(
   try {
     const found = await broker.offsets.fetchForKafka(context, groupId)
     for (const { topicId, partition } of requireStable ? (found?.unstable ?? []) : []) {
-      const topic = localTopic(session, { topicId })
-      if (topic !== undefined && 'name' in topic) unstable.add(`${partition} ${topic.name}`)
+      const topic = await visibleTopic(session, { topicId })
+      if (topic !== undefined) unstable.add(`${partition} ${topic.name}`)
     }
     for (const commit of found?.offsets ?? []) {
       const ofTopic = commits.get(commit.topic) ?? new Map<number, CommittedOffset>()

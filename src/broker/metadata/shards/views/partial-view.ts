@@ -75,6 +75,8 @@ export class PartialView implements AppliedShard {
   /** Throws Truncated if the change cannot be read, or does not continue this view. */
   decode(change: ViewChange): DecodedChange {
     let last = this.appliedIndex
+    if (change.from !== last)
+      throw new Truncated(`a change from ${change.from} follows index ${last}`)
     const entries = change.entries.map(({ index, payload }): DecodedEntry => {
       if (index <= last) throw new Truncated(`entry ${index} follows entry ${last}`)
       if (payload.kind !== 'command') throw new Truncated(`entry ${index} is not a command`)

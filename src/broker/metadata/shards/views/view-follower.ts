@@ -30,6 +30,8 @@ export interface ViewFollowerHost extends FeedHost {
 interface Subscription {
   readonly source: NodeId
   readonly id: number
+  /** The number of requests so far. */
+  requests: number
   /** The number of the next update. */
   sequence: number
   /** The chunks of a large change so far. */
@@ -109,10 +111,13 @@ export class ViewFollower {
   evict(shard: number, hashes: readonly number[]): void {
     const feed = this.feeds.get(shard)
     if (feed === undefined) return
-    const source = feed.subscription?.source
-    feed.subscription = undefined
     feed.view.evict(hashes)
-    if (source !== undefined) this.subscribe(feed, source)
+    if (feed.subscription !== undefined) this.subscribe(feed, feed.subscription.source)
+  }
+
+  /** Whether an eviction would restart the transfer of a large change. */
+  isTransferring(shard: number): boolean {
+    return (this.feeds.get(shard)?.subscription?.parts.length ?? 0) > 0
   }
 
   /** Makes sure that the view reaches `index` soon, even if none of its topics changes. */
@@ -194,13 +199,16 @@ export class ViewFollower {
   }
 
   private subscribe(feed: Feed, source: NodeId): void {
+    const before = feed.subscription?.source === source ? feed.subscription : undefined
     feed.subscription = {
       source,
       id: ++this.lastId,
+      requests: 0,
       sequence: 0,
       parts: [],
-      hasLeader: true,
-      waitingSinceMs: undefined,
+      hasLeader: before?.hasLeader ?? true,
+      // Subscribing again must not hide a source that is silent.
+      waitingSinceMs: before?.waitingSinceMs,
     }
     this.request(feed, [...feed.view.wanted])
   }
@@ -214,7 +222,7 @@ export class ViewFollower {
     feed.askedMs = now
     // Later requests must not postpone the check for an answer.
     feed.dueMs = feed.dueMs > now ? Math.min(feed.dueMs, now + RESEND_MS) : now + RESEND_MS
-    const isNew = subscription.sequence === 0
+    const isNew = subscription.requests++ === 0
     this.host.send(subscription.source, {
       kind: 'view-request',
       shard: view.shard,
@@ -274,7 +282,8 @@ export class ViewFollower {
     const feed = this.feeds.get(shard)
     const subscription = feed?.subscription
     if (feed === undefined || subscription?.source !== from || subscription.id !== id) return
-    if (subscription.sequence > 0) return this.subscribe(feed, from)
+    // The source has forgotten the subscription, or never got the request that started it.
+    if (subscription.requests > 1 || subscription.sequence > 0) return this.subscribe(feed, from)
     this.dropSource(feed)
     feed.dueMs = this.now + RETRY_MS
   }

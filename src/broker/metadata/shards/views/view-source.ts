@@ -151,7 +151,16 @@ export class ViewSource {
     if (index === subscriber.index && added.length === 0 && !hasNews) return EMPTY
     const w = new ByteWriter(256)
     const topics = this.valuesOf(added)
-    VIEW_CHANGE.write(w, { index, term, entries, isReset, added, topics, ...news })
+    VIEW_CHANGE.write(w, {
+      from: subscriber.index,
+      index,
+      term,
+      entries,
+      isReset,
+      added,
+      topics,
+      ...news,
+    })
     for (const hash of added) this.cover(subscriber, hash)
     subscriber.added.clear()
     subscriber.entries = []

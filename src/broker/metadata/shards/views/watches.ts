@@ -28,7 +28,7 @@ export interface WatchesHost {
   readonly shards: number
   readonly timeoutMs: number
   readonly limits: WatchLimits
-  readonly follower: Pick<ViewFollower, 'watch' | 'evict'>
+  readonly follower: Pick<ViewFollower, 'watch' | 'evict' | 'isTransferring'>
   /** Undefined if this broker has a full copy of the shard. */
   viewOf(shard: number): PartialView | undefined
 }
@@ -134,7 +134,7 @@ export class Watches {
       const shard = this.shardOf(hash)
       const view = this.host.viewOf(shard)
       if (view === undefined) continue
-      if (this.mustKeep(view, hash)) this.kept.set(hash, now)
+      if (this.mustKeep(view, hash) || follower.isTransferring(shard)) this.kept.set(hash, now)
       else if (evicted.has(shard)) evicted.get(shard)?.push(hash)
       else evicted.set(shard, [hash])
     }

@@ -260,3 +260,71 @@ test('a topic on disk whose shard does not answer stays unknown until it does', 
   assert.deepEqual(log.topic(present.topicId), present)
   assert.equal(log.topic(deleted.topicId), 'absent')
 })
+
+test('only the first request of a subscription can start it', async () => {
+  const cluster = await ViewCluster.start(2)
+  const starts: number[] = []
+  let isDropping = true
+  cluster.world.filter = (message) => {
+    if (message.kind === 'view-request' && message.start) starts.push(message.subscription)
+    return message.kind !== 'view-update' || !isDropping
+  }
+  const held = await cluster.create({ holder: 1 })
+  await cluster.world.run(10_000)
+  isDropping = false
+  await cluster.until('it arrives', () => cluster.log(1).topic(held.topicId) !== 'unknown')
+  assert.ok(starts.length > 1)
+  assert.equal(new Set(starts).size, starts.length)
+})
+
+test('a view leaves a silent source although evictions keep subscribing it again', async () => {
+  const cluster = await ViewCluster.start(4)
+  const { world } = cluster
+  await cluster.addVoters(1, 2)
+  const log = cluster.log(3)
+  log.finishRecovery(() => false)
+  const leader = cluster.broker(0).id
+  world.filter = (message, to) => !(message.kind === 'view-request' && to === leader)
+  for (let round = 0; round < 3; round++) {
+    const held = await cluster.create({ holder: 3 })
+    await cluster.until(
+      'it arrives',
+      () => {
+        log.watch({ name: cluster.name() })
+        return log.topic(held.topicId) !== 'unknown'
+      },
+      4000,
+    )
+    await cluster.until('the leader is tried again', () => {
+      log.watch({ name: cluster.name() })
+      return world.clock.monotonic() % 5000 < 50
+    })
+  }
+})
+
+test('clients that use up the watches do not keep a topic from being staged or proposed', async () => {
+  const cluster = await ViewCluster.start(2)
+  const log = cluster.log(1)
+  const { topicId } = await cluster.create()
+  for (let i = 0; i < 100_010; i++) log.watch({ name: cluster.name() })
+  await assert.rejects(log.load({ topicId }), { code: 'TOO_MANY_REQUESTS' })
+  await cluster.finish(
+    log.whileKnown({ topicId }, async () => assert.notEqual(log.topic(topicId), 'unknown')),
+  )
+  await cluster.create({ by: 1 })
+})
+
+test('a broker whose first requests are lost does not fetch whole shards', async () => {
+  const cluster = await ViewCluster.start(2)
+  const { world } = cluster
+  await cluster.create()
+  for (const outageMs of [100, 500, 900, 1500]) {
+    world.crash(cluster.broker(1))
+    world.cutOff(cluster.broker(1))
+    world.start(cluster.broker(1))
+    await world.run(outageMs)
+    world.heal()
+    await cluster.finish(cluster.log(1).catchUpAll())
+    assert.equal(cluster.log(1).localTopics().size, 0, `after ${outageMs} ms`)
+  }
+})
