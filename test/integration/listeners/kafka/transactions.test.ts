@@ -5,6 +5,8 @@ import { test } from 'node:test'
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import { batchesIn } from '../../../../src/model/batch/decode.ts'
 import { baseOffset } from '../../../../src/model/batch/header.ts'
+import { type ServerSettings } from '../../../../src/server/types.ts'
+import { membershipOf } from '../../../../src/sim/membership/brokers.ts'
 import { ADD_PARTITIONS_TO_TXN } from '../../../../src/wire/kafka/messages/add-partitions-to-txn.ts'
 import { DESCRIBE_PRODUCERS } from '../../../../src/wire/kafka/messages/describe-producers.ts'
 import { DESCRIBE_TRANSACTIONS } from '../../../../src/wire/kafka/messages/describe-transactions.ts'
@@ -41,17 +43,24 @@ async function coordinatorOf(
 
 function withProducer(
   body: (producer: RawTransaction, via: Connections, cluster: KafkaCluster) => Promise<void>,
+  seed = 1,
+  settings: Partial<ServerSettings> = {},
+  replicationFactor = 3,
 ): Promise<void> {
-  return withKafkaCluster(async (cluster) => {
-    const via = {
-      leader: (await withTopic(cluster)).leader,
-      coordinator: await coordinatorOf(cluster, 1, ID),
-      groupCoordinator: await coordinatorOf(cluster, 0, GROUP),
-      topic: 't',
-      sleep: cluster.sleep,
-    }
-    await body(await RawTransaction.start(via, ID), via, cluster)
-  })
+  return withKafkaCluster(
+    async (cluster) => {
+      const via = {
+        leader: (await withTopic(cluster, { replicationFactor })).leader,
+        coordinator: await coordinatorOf(cluster, 1, ID),
+        groupCoordinator: await coordinatorOf(cluster, 0, GROUP),
+        topic: 't',
+        sleep: cluster.sleep,
+      }
+      await body(await RawTransaction.start(via, ID), via, cluster)
+    },
+    seed,
+    settings,
+  )
 }
 
 /** `aborted` has the first offset of each aborted transaction. */
@@ -208,6 +217,37 @@ test('offsets in an open transaction are unstable, and count only after a commit
       assert.equal(await committedOffset(via, true), 5)
     }
   }))
+
+test('offsets are unstable even if the group coordinator does not keep their topic', async () => {
+  const settings = {
+    metadataShards: 16,
+    membership: { ...membershipOf([0], 60_000), metadataReplicationFactor: 1 },
+    watchLimits: { watchesMax: 2, expiryMs: 500, minimumMs: 200 },
+  }
+  let fetched = 0
+  for (const seed of [1, 2, 3, 4]) {
+    await withProducer(
+      async (producer, via, { brokers }) => {
+        const copies = () =>
+          brokers.filter(({ shards }) =>
+            shards.copies.all.some(({ current }) =>
+              [...current.topics.values()].some(({ name }) => name === 't'),
+            ),
+          ).length
+        assert.equal(await producer.addGroup(GROUP), 'NONE')
+        assert.equal(await producer.commitOffset(GROUP, 5, 3), 'NONE')
+        await via.sleep(3000)
+        const before = copies()
+        assert.equal(await committedOffset(via, true), 'UNSTABLE_OFFSET_COMMIT')
+        fetched += copies() - before
+      },
+      seed,
+      settings,
+      1,
+    )
+  }
+  assert.ok(fetched > 0, 'some coordinator lacked the topic')
+})
 
 test('DescribeTransactions, ListTransactions and DescribeProducers show an open transaction', () =>
   withProducer(async (producer, { leader, coordinator, sleep }, cluster) => {
