@@ -33,7 +33,7 @@ export function shardCount({ state }: Pick<MetadataLog, 'state'>): number {
 
 /**
  * Groups items by the broker to ask for their shard: the leader, or else another member, but a
- * suspected broker last. Items with nobody left to ask are under undefined.
+ * suspected broker last. Items with no source left to ask are under undefined.
  */
 export function bySource<T>(
   { options, metadata }: ListingDeps,

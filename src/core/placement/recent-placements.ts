@@ -6,7 +6,7 @@
 // about d from all brokers together, however many of them place before its next report.
 //
 // A coordinator that has more than an nth of the ranges fills that larger share of a gap. If it has
-// them all, nobody else places, and it uses the totals as they are.
+// them all, no other broker places, and it uses the totals as they are.
 
 import type { NodeId } from '../../model/ids.ts'
 import { addTotals, type BrokerLoads, LoadTotals, type RangeLoad } from './load-table.ts'

@@ -1,4 +1,4 @@
-// What the listings say about a topic. A broker's own `Topic` is a summary too, without a copy.
+// A topic's entry in a listing. A broker's own `Topic` is a summary too, without a copy.
 
 import type { NodeId, TopicId } from '../ids.ts'
 import type { RangeView, SegmentView, TopicView } from './metadata.ts'

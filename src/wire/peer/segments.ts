@@ -199,7 +199,7 @@ export const SEGMENT_MESSAGES = {
     totals: TOTALS,
     /** Only of ranges that the recipient holds or coordinates. */
     rates: s.list(RANGE_RATE),
-    /** What brokers that do not report still hold in the shards that the sender leads. */
+    /** The segments of brokers that do not report, in the shards that the sender leads. */
     silent: s.list(BROKER_TOTALS),
   }),
   /** Adds to the sender's last report, for ranges that have just rolled onto the recipient. */

@@ -76,7 +76,7 @@ export const SHARD_MESSAGES = {
   'view-request': s.variant(26, {
     shard: s.u32,
     subscription: VARINT,
-    /** What the view has. Only in the first request, so that no source starts twice with one id. */
+    /** The view's state. Only in the first request, so that no source starts twice with one id. */
     start: s.optional(s.struct({ index: VARINT, covered: HASHES })),
     watch: HASHES,
   }),

@@ -61,10 +61,11 @@ test('clients and brokers reach a broker through its advertised ports', async (t
       new Set([plain.port, native.outer]),
     )
     const topic = `via-${port}`
-    await client
-      .admin()
-      .createTopic(topic, { policy: { partitions: 1, replicationFactor: 2, minInsyncReplicas: 2 } })
-    await client.producer().send({ topic, value: 'replicated' })
+    // Only a leader dials its follower's data port, so both brokers must lead a range.
+    const policy = { partitions: 8, ranges: 8, replicationFactor: 2, minInsyncReplicas: 2 }
+    await client.admin().createTopic(topic, { policy })
+    const records = Array.from({ length: 8 }, (_, partition) => ({ topic, partition, value: 'v' }))
+    await client.producer().sendBatch(records)
   }
   await within(
     5000,

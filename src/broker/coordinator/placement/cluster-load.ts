@@ -1,4 +1,4 @@
-// What this broker knows of every broker's load: its last report, plus the rolls that this broker
+// This broker's estimate of every broker's load: its last report, plus the rolls that this broker
 // has seen or reserved since. A broker that has every topic counts the segments itself.
 //
 // A report and a roll can cross, so that the roll counts twice or not at all. The ranges known here

@@ -117,7 +117,7 @@ export class ShardCopies {
     return copy
   }
 
-  /** What the source of a partial view last reported. Undefined if that is missing or stale. */
+  /** The totals from the source of a partial view. Undefined if they are missing or stale. */
   reportedTotals(shard: number): Uint8Array | undefined {
     return this.viewFollower.totalsOf(shard, TOTALS_AGE_MS)
   }

@@ -11,7 +11,7 @@ import type { MetadataState, Topic } from '../../../core/metadata/types.ts'
 import type { Entry, Members, ProposalId, Snapshot } from '../../../model/cluster/raft.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
 
-/** What a state machine and a partial view have in common. */
+/** A state machine or a partial view. */
 export interface AppliedShard {
   readonly shard: number
   readonly appliedIndex: number

@@ -63,7 +63,7 @@ export class Link<M> {
     return this.state === 'up'
   }
 
-  /** What listeners were last told: the link is up or suspended. */
+  /** Whether listeners last heard that the link is up, as a suspended link is. */
   get countsAsUp(): boolean {
     return this.up || this.isSuspended
   }

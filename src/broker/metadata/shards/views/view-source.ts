@@ -31,7 +31,7 @@ export interface Subscriber {
   entries: Entry[]
   readonly added: Set<number>
   isReset: boolean
-  /** What it was last sent. */
+  /** The values that were last sent to it. */
   index: number
   members: Members | undefined
   totals: Uint8Array | undefined
