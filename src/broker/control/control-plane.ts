@@ -126,7 +126,7 @@ export class ControlPlane implements CoordinatorClient {
   private dispatch(from: NodeId, message: SegmentMessage): void {
     switch (message.kind) {
       case 'lease-answer':
-        this.leases.onResponse(message)
+        this.leases.onResponse(from, message)
         return this.options.replicas.resumeQueued()
       case 'load-report':
       case 'broker-load':

@@ -52,6 +52,8 @@ export class LeaseRenewer {
   private readonly send: (to: NodeId, message: SegmentMessage) => void
   private readonly table: LeaseTable
   private readonly shardsOf = new WeakMap<SegmentKey, number>()
+  /** The coordinator that last granted each shard's lease. */
+  private readonly grantors = new Map<number, NodeId>()
   private seq: number
   private readonly idleMs: number
   private readonly ticker: AdaptiveTicker
@@ -152,8 +154,16 @@ export class LeaseRenewer {
     this.round()
   }
 
-  onResponse({ seq, shards, withheld }: LeaseAnswer): void {
+  onResponse(from: NodeId, { seq, shards, withheld }: LeaseAnswer): void {
     this.table.onAnswer(seq, shards, withheld)
+    let moved: Set<number> | undefined
+    for (const { shard } of shards) {
+      if (this.grantors.get(shard) === from) continue
+      if (this.grantors.has(shard)) moved = (moved ?? new Set<number>()).add(shard)
+      this.grantors.set(shard, from)
+    }
+    if (moved === undefined) return
+    this.options.replicas.onNewCoordinator((key) => moved.has(this.shardOf(key)))
   }
 
   /** Sends the requests that are due. Returns whether the next round must follow at the full rate. */

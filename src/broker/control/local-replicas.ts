@@ -25,7 +25,7 @@ const DIGESTS_MAX = 2
 export interface LocalReplicasOptions {
   readonly context: Pick<
     RangeContext,
-    'blockedLeaders' | 'clock' | 'replicaIndex' | 'nodeId' | 'store'
+    'blockedLeaders' | 'clock' | 'replicaIndex' | 'nodeId' | 'store' | 'ticker'
   >
   readonly runtimes: TopicRuntimes
   readonly stager: Stager
@@ -98,6 +98,10 @@ export class LocalReplicas implements Replicas {
 
   resumeQueued(): void {
     this.options.context.blockedLeaders.resume()
+  }
+
+  onNewCoordinator(isAffected: (key: SegmentKey) => boolean): void {
+    this.options.context.ticker.onNewCoordinator(isAffected)
   }
 
   stage(order: Omit<StageOrder, 'kind'>): void {

@@ -5,6 +5,7 @@
 import { RoundRobin } from '../../base/round-robin.ts'
 import type { FollowerFailureDetector } from '../../core/segment/follower-failure-detector.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
+import { type SegmentKey } from '../../model/segment/key.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 
 const TICK_MS = 25
@@ -19,6 +20,7 @@ const LEVEL_1_ROUND_MS = 500
 export interface Tickable {
   /** `stalledMs` is how long the process stalled before this tick. Return false to unregister. */
   tick(nowMs: number, stalledMs: number): boolean
+  onNewCoordinator?(isAffected: (key: SegmentKey) => boolean): void
 }
 
 export class LeaderTicker {
@@ -60,6 +62,11 @@ export class LeaderTicker {
   delete(tickable: Tickable): void {
     this.replicating.delete(tickable)
     this.frozen.delete(tickable)
+  }
+
+  /** Tells the frozen leaders, so that their rolls start together and need not wait for a retry. */
+  onNewCoordinator(isAffected: (key: SegmentKey) => boolean): void {
+    for (const tickable of this.frozen.values()) tickable.onNewCoordinator?.(isAffected)
   }
 
   stop(): void {

@@ -6,6 +6,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { backoffMs } from '../../base/timing.ts'
 import type { SegmentLeader } from '../../core/segment/leader.ts'
 import type { LeadersEnd, SegmentTiming } from '../../core/segment/types.ts'
+import { type SegmentKey } from '../../model/segment/key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { RangeLog } from '../common/range-log.ts'
@@ -84,6 +85,10 @@ export class PendingRoll implements Tickable {
     this.sentAtMs = this.context.clock.monotonic()
     this.timesSent++
     this.context.hooks.onEndProposed(replica.key, segment.proposedEnd)
+  }
+
+  onNewCoordinator(isAffected: (key: SegmentKey) => boolean): void {
+    if (isAffected(this.leader.replica.key)) this.sendEnd()
   }
 
   tick(nowMs: number, stalledMs: number): boolean {

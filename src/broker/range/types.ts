@@ -38,6 +38,8 @@ export interface Replicas {
   onRollRefused(key: SegmentKey, code: ErrorCode, text: string): void
   /** Retries queued produce requests, which may have been waiting for a lease. */
   resumeQueued(): void
+  /** Local leaders of the affected segments repeat the ends that they have proposed. */
+  onNewCoordinator(isAffected: (key: SegmentKey) => boolean): void
   /** Starts staging. A repeated order reports progress; a new token cancels the previous order. */
   stage(order: Omit<StageOrder, 'kind'>): void
   /** Reports the state of the local copy of a sealed segment. Rejects like `fence`. */

@@ -305,16 +305,24 @@ export class Sender {
     const known = Math.max(segment, routeTo(lane.topic.route, queue.partition).segment)
     // STORAGE_FULL needs no polling: the broker redirects if it loses leadership.
     const pollRoute = error.code !== 'STORAGE_FULL'
-    this.backOffFor(lane, { address, segment: known }, lane.backoff.next(), pollRoute)
+    const nowMs = this.cluster.ports.clock.monotonic()
+    const ms = lane.backoff.next()
+    // Lanes in a long back-off poll and resume together, so that they share requests and syncs.
+    const endMs =
+      ms < ROUTE_POLL_MS ? nowMs + ms : Math.round((nowMs + ms) / ROUTE_POLL_MS) * ROUTE_POLL_MS
+    this.backOffUntil(lane, { address, segment: known }, endMs, pollRoute)
   }
 
   /** Waits out the back-off while polling the route. A leader change ends it early. */
-  private backOffFor(lane: Lane, target: Target, ms: number, pollRoute: boolean): void {
+  private backOffUntil(lane: Lane, target: Target, endMs: number, pollRoute: boolean): void {
     const { topic } = lane
-    const timer = this.cluster.ports.clock.after(Math.min(ms, ROUTE_POLL_MS), () => {
+    const { clock } = this.cluster.ports
+    const nowMs = clock.monotonic()
+    const dueMs = Math.min(endMs, (Math.floor((nowMs + 1) / ROUTE_POLL_MS) + 1) * ROUTE_POLL_MS)
+    const timer = clock.after(dueMs - nowMs, () => {
       if (pollRoute) void this.refresh(topic)
-      if (ms <= ROUTE_POLL_MS) this.endBackoff(lane)
-      else this.backOffFor(lane, target, ms - ROUTE_POLL_MS, pollRoute)
+      if (dueMs === endMs) this.endBackoff(lane)
+      else this.backOffUntil(lane, target, endMs, pollRoute)
     })
     topic.backingOff.set(lane, { target, timer })
   }

@@ -77,22 +77,19 @@ test('a kill, a return and a graceful stop each cost one cheap roll per range', 
   })
 })
 
-// How elections and client retries group the rolls and writes varies with the seed: 0.75 to 1.7 syncs
-// per roll, and 1.2 on average. Without the shared staging log it is 4.1.
-test('the rolls of a kill share their syncs, on average over five seeds', async () => {
-  const perRoll: number[] = []
+// How elections group the rolls varies with the seed: 0.6 to 0.95 syncs per roll. Without the shared
+// staging log it is about 4.
+test('the rolls of a kill share their syncs on each of five seeds', async () => {
   for (let seed = 1; seed <= 5; seed++) {
     await measureRolls(async (run) => {
       await run.begin(200, { metadata_shards: 8 })
-      const { rolls, diskOperations } = await run.measure(0, async () => {
+      const kill = await run.measure(0, async () => {
         run.kill()
         await run.write(run.topics)
       })
-      perRoll.push(sum(diskOperations, SYNCS) / rolls)
+      assertCosts(kill, { syncs: 1.05 })
     }, seed)
   }
-  const mean = perRoll.reduce((total, syncs) => total + syncs) / perRoll.length
-  assert.ok(mean <= 1.55, `syncs per roll: ${perRoll.join(', ')}`)
 })
 
 test('the rolls of 1,000 ranges share their syncs', async () => {
@@ -103,7 +100,6 @@ test('the rolls of 1,000 ranges share their syncs', async () => {
       await run.write(run.topics)
     })
     assert.equal(kill.rolls, 1000)
-    // Between 0.3 and 0.62, depending on the seed.
     assertCosts(kill, { syncs: 0.7 })
   })
 })

@@ -319,7 +319,8 @@ test('a batch whose answer was lost is never sent under a new epoch', async () =
 })
 
 test('a batch that fails after an earlier batch timed out reports the error from the broker', async () => {
-  const w = await world()
+  // Short back-offs, so that the second batch is sent before the first one times out.
+  const w = await world(1, { backoffMaxMs: 100 })
   w.broker.create('t', 1)
   const producer = w.client.producer({ deliveryTimeoutMs: 1000 })
   await w.until(producer.send({ topic: 't', value: '0' }))

@@ -38,12 +38,12 @@ class ActiveLeader {
         isActive: () => true,
       },
     }
-    this.renewer = new LeaseRenewer(options as unknown as ControlOptions, (_, request) => {
+    this.renewer = new LeaseRenewer(options as unknown as ControlOptions, (to, request) => {
       assert.ok(request.kind === 'lease-request')
       this.requests++
       const { seq, shards } = request
       if (this.isAnswered)
-        this.renewer.onResponse({ kind: 'lease-answer', seq, shards, withheld: [] })
+        this.renewer.onResponse(to, { kind: 'lease-answer', seq, shards, withheld: [] })
     })
   }
 
