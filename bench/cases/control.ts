@@ -16,7 +16,7 @@ export async function control(args: readonly string[]): Promise<void> {
   const command = new Command('bench control')
     .option('--brokers <n...>', 'cluster sizes', ['10', '50'])
     .option('--topics-per-broker <n>', 'topics of one range each', wholeNumber(1), 20)
-    .option('--seconds <n>', 'virtual seconds per measurement', wholeNumber(1), 4)
+    .option('--seconds <n>', 'virtual seconds per measurement', wholeNumber(1), 8)
     .option('--json', 'one JSON object per row')
   const options = command.parse(args, { from: 'user' }).opts<Options>()
   const sizes = options.brokers.map(Number)

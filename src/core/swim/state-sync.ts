@@ -29,6 +29,8 @@ const RETURN_SYNC_INTERVAL_MS = 2000
 const JOIN_RETRY_MIN_MS = 500
 const JOIN_RETRY_MAX_MS = 10_000
 const BOOTSTRAP_RETRY_MS = 250
+/** A sync names every member. Above this many, the interval grows so that the traffic does not. */
+const FULL_RATE_MEMBERS_MAX = 50
 
 interface PendingSync {
   readonly to: Address
@@ -119,8 +121,9 @@ export class StateSync {
     const { host } = this
     const { syncEveryMs, seedRetryMs } = host.options.settings
     if (host.now >= this.nextSync) {
-      this.nextSync = host.now + syncEveryMs * (0.75 + host.options.rng() / 2)
       const live = host.table.live()
+      const intervalMs = syncEveryMs * Math.max(1, live.length / FULL_RATE_MEMBERS_MAX)
+      this.nextSync = host.now + intervalMs * (0.75 + host.options.rng() / 2)
       const picked = live[host.below(live.length)]
       if (picked !== undefined) this.begin(picked.member.profile.cluster)
     }

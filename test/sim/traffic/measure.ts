@@ -29,6 +29,8 @@ export interface Traffic {
 }
 
 const WRITE_EVERY_MS = 2000
+/** Per broker and second: a probe and its response, and an occasional state sync. */
+const SWIM_PROBES_MAX = 2.5
 
 export function measureTraffic(plan: TrafficPlan): Promise<Traffic> {
   return watched((loop) => {
@@ -50,6 +52,7 @@ class TrafficRun extends TappedCluster {
     await this.pause(QUIET_MS + WATCH_LIMITS.minimumMs)
     const commands = ((await this.commandsApplied()) - before) / plan.brokers
     const metadataBytes = this.metadataBytes() / plan.brokers
+    await this.untilGossipEnds(plan.brokers)
     const idle = await this.count(plan)
     const producer = client.producer()
     const write = (): Promise<unknown> => {
@@ -59,6 +62,14 @@ class TrafficRun extends TappedCluster {
     await write()
     await this.pause(500)
     return { settledMs, commands, metadataBytes, idle, active: await this.count(plan) }
+  }
+
+  /** News of the brokers' joins and the shards' moves takes longer to spread in a large cluster. */
+  private async untilGossipEnds(brokers: number): Promise<void> {
+    for (;;) {
+      const swim = (await this.count({ brokers, seconds: 1 })).get('swim')
+      if ((swim?.messages ?? 0) <= SWIM_PROBES_MAX) return
+    }
   }
 
   private async commandsApplied(): Promise<number> {
@@ -82,7 +93,7 @@ class TrafficRun extends TappedCluster {
     return sum
   }
 
-  private async count({ brokers, seconds }: TrafficPlan): Promise<Rates> {
+  private async count({ brokers, seconds }: Omit<TrafficPlan, 'topics'>): Promise<Rates> {
     const { tap } = this
     tap.counts.clear()
     tap.counting = true
