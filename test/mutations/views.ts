@@ -123,6 +123,13 @@ export const VIEW_MUTATIONS: readonly JudgedMutation[] = [
     replace: '',
   },
   {
+    name: 'a lease does not wait for a change that is not sent yet',
+    judge: ofShards('a lease needs every change'),
+    file: `${SHARDS}/views/view-sources.js`,
+    find: 'subscriber.entries.length + subscriber.added.size > 0 ?',
+    replace: 'subscriber.added.size > 0 ?',
+  },
+  {
     name: 'a listing omits a shard',
     judge: WIDE,
     file: 'src/broker/listing/topic-list.js',

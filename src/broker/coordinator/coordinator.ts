@@ -439,10 +439,7 @@ export class Coordinator {
         oldestSyncMs,
       })
     }
-    const answer = confirmed.map((shard): ShardAt => {
-      const { appliedIndex: index } = shards.stateMachineOf(shard)
-      return { shard, index }
-    })
+    const answer = confirmed.map((shard) => ({ shard, index: shards.leaseIndex(from, shard) }))
     this.send(from, { kind: 'lease-answer', seq, shards: answer, withheld })
     this.ranges.onLeaseRequested(new Set(confirmed), from, boot)
     this.onStatusReport(from, request)
@@ -453,7 +450,7 @@ export class Coordinator {
     const { shards, timing, ports } = this.options
     const led = shard < shards.count ? this.ledOf(shard) : undefined
     if (led === undefined || !shards.holdsLease(shard)) return false
-    const latest = shards.stateMachineOf(shard).appliedIndex
+    const latest = shards.leaseIndex(node, shard)
     const lag = led.metadataLag.check(node, index, latest, this.now, timing.leaseTtlMs)
     if (lag === 'detected') {
       timeoutCounter(ports.metrics)('metadata_lag')

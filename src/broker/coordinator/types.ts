@@ -41,6 +41,8 @@ export interface ControlOptions {
   readonly metadata: MetadataLog
   readonly shards: Pick<Shards, 'count' | 'leads' | 'holdsLease' | 'stateMachineOf'> & {
     leaderOf(shard: number): ShardLeader | undefined
+    /** The index that `node` must have applied to use a lease that is granted now. */
+    leaseIndex(node: NodeId, shard: number): number
     /** Whether this broker may soon be elected in a shard. */
     isElecting(): boolean
   }

@@ -75,10 +75,11 @@ export class LeaseTable {
     return nowMs < (this.leases.get(shard)?.answers.at(-1)?.untilMs ?? nowMs)
   }
 
-  /** When the latest grant was requested. -Infinity if it withholds segments or has another index. */
+  /** When the latest grant was requested. -Infinity if it withholds segments or is not usable yet. */
   renewedMs({ shard, index }: ShardAt): number {
     const last = this.leases.get(shard)?.answers.at(-1)
-    if (last?.index !== index || last.withheld.size > 0) return Number.NEGATIVE_INFINITY
+    if (last === undefined || last.index > index || last.withheld.size > 0)
+      return Number.NEGATIVE_INFINITY
     return last.untilMs - this.ttlMs
   }
 

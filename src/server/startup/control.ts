@@ -31,6 +31,7 @@ export function openControl(
       count: shards.count,
       leads: (shard) => (metadata.deferred.has(shard) ? undefined : shards.leads(shard)),
       holdsLease: (shard) => shards.holdsLease(shard),
+      leaseIndex: (node, shard) => shards.copies.leaseIndex(node, shard),
       isElecting: () => shards.isElecting,
       stateMachineOf: (shard) => shards.stateMachineOf(shard),
       leaderOf: (shard) => shards.leaderOf(shard),

@@ -233,6 +233,8 @@ export class RaftGroups {
     const affected = copy.applyCommitted(effects, raft.log, this.now)
     if (copy.full.appliedIndex > before) {
       this.feedSource.onAdvanced(replica, raft.appliedIndex, affected, this.now)
+      if (raft.role === 'leader')
+        replica.awaitedCommits.add(affected, raft.appliedIndex, raft.members)
       this.checkpoints.applied(shard)
     }
     for (const { id, index } of effects.reads) {
@@ -265,6 +267,7 @@ export class RaftGroups {
     if (typeof result !== 'number') return result
     deduplicator.add(proposer, number)
     this.feedSource.onProposed(from, shard, result)
+    replica.awaitedCommits.add([from], result, replica.raft.members)
     this.scheduler.mark(replica)
     return undefined
   }

@@ -18,6 +18,7 @@ import type { Clock } from '../../../ports/clock.ts'
 import { isDiskFullError } from '../../../ports/disk.ts'
 import type { Log } from '../../../ports/log.ts'
 import type { Journal } from '../../../storage/journal/journal.ts'
+import { AwaitedCommits } from './awaited-commits.ts'
 import {
   encodeShardSnapshot,
   entryRecord,
@@ -36,6 +37,7 @@ export interface ReplicaHost {
 }
 
 export class RaftReplica {
+  readonly awaitedCommits: AwaitedCommits = new AwaitedCommits()
   readonly shard: number
   readonly raft: Raft
   /** True while effects are being persisted. */

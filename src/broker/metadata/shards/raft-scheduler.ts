@@ -106,11 +106,14 @@ export class RaftScheduler {
       // Common on idle shards, where heartbeat responses change nothing.
       if (!replica.raft.hasWork) continue
       const effects = replica.raft.take()
-      this.sendAll(replica, effects.messages)
       this.host.onEffects(replica, effects)
+      this.sendAll(replica, effects.messages)
       const written = replica.write(effects)
       if (written === false) {
-        this.sendAll(replica, effects.messagesAfterSync)
+        for (const message of effects.messagesAfterSync) {
+          // Nobody waits for the response to an append that only carried the commit index.
+          this.sendRaft(replica, message, message.kind === 'append-answer' && message.result.ok)
+        }
         continue
       }
       replica.busy = true
@@ -141,8 +144,16 @@ export class RaftScheduler {
     )
   }
 
-  private sendAll({ shard }: RaftReplica, messages: readonly Message[]): void {
-    for (const message of messages) this.send(message.to, { kind: 'raft', shard, message })
+  private sendAll(replica: RaftReplica, messages: readonly Message[]): void {
+    for (const message of messages) {
+      const mayWait = message.kind === 'append' && !replica.awaitedCommits.isUrgent(message)
+      this.sendRaft(replica, message, mayWait)
+    }
+  }
+
+  private sendRaft({ shard }: RaftReplica, message: Message, mayWait: boolean): void {
+    if (mayWait) this.sendLater(message.to, { kind: 'raft', shard, message })
+    else this.send(message.to, { kind: 'raft', shard, message })
   }
 
   private flush(): void {

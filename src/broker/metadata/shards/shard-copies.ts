@@ -12,7 +12,7 @@ import { isMember } from '../../../core/raft/members.ts'
 import { CLUSTER_SHARD } from '../../../model/cluster/shards.ts'
 import { FEATURE_LEVEL_2 } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { LeaseAnswer, LeaseRequest } from '../../../wire/peer/segments.ts'
+import type { LeaseAnswer } from '../../../wire/peer/segments.ts'
 import type { PeerMessage, ShardLeader } from '../../../wire/peer/shards.ts'
 import { FeedFollower } from './feed-follower.ts'
 import type { RaftGroups } from './raft-groups.ts'
@@ -129,13 +129,16 @@ export class ShardCopies {
     this.tick()
   }
 
-  /** A lease is valid only once its holder has applied the shard's index, so the index goes first. */
-  onLeaseMessage(from: NodeId, { kind, shards }: LeaseRequest | LeaseAnswer): void {
-    for (const { shard, index } of shards) {
-      if (kind === 'lease-request') this.viewSources.announce(from, shard)
-      else this.viewFollower.need(shard, index)
-    }
-    if (kind === 'lease-request') this.viewSources.flush()
+  /**
+   * The index that a broker must have applied to use a lease. Commands for topics that it does not
+   * hold do not count, so that its view need not hear of them.
+   */
+  leaseIndex(node: NodeId, shard: number): number {
+    return this.viewSources.currentIndexOf(node, shard) ?? this.of(shard).full.appliedIndex
+  }
+
+  onLeaseAnswer({ shards }: LeaseAnswer): void {
+    for (const { shard, index } of shards) this.viewFollower.need(shard, index)
   }
 
   onLeaderChanged(shard: number): void {

@@ -334,9 +334,7 @@ export class Shards {
       if (isHeartbeatMessage(message)) {
         this.groups.heartbeats.receive(from, message, this.options.ports.clock.monotonic())
       }
-      if (message.kind === 'lease-request' || message.kind === 'lease-answer') {
-        this.copies.onLeaseMessage(from, message)
-      }
+      if (message.kind === 'lease-answer') this.copies.onLeaseAnswer(message)
       // Ignore shard numbers that are out of range.
       if ('shard' in message && message.shard < this.options.shards) this.dispatch(from, message)
     }

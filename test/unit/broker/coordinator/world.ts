@@ -87,6 +87,7 @@ export class Machine {
         return Promise.resolve({ boot, end, highWatermark: end, unsure })
       },
       resumeQueued: () => {},
+      onNewCoordinator: () => {},
       requestRoll: (key, attempt, why) => this.giveEnd(key, attempt, why),
       onRollRefused: () => {},
       stage: ({ key, token }) => {
@@ -258,6 +259,7 @@ export class World {
           return leader?.node === nodeId ? leader.term : undefined
         },
         holdsLease: (shard) => this.leaders[shard]?.node === nodeId && !this.unsure.has(nodeId),
+        leaseIndex: (_, shard) => this.copyOf(shard).appliedIndex,
         isElecting: () => false,
         stateMachineOf: (shard) => this.copyOf(shard),
         leaderOf: (shard) => this.leaders[shard],

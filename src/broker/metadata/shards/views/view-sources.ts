@@ -80,6 +80,16 @@ export class ViewSources {
     this.sources.get(shard)?.onEntry(entry, topicId, before)
   }
 
+  /**
+   * An index at which the subscriber has every applied change of the topics that it holds or held.
+   * Undefined if some of them are not sent yet.
+   */
+  currentIndexOf(node: NodeId, shard: number): number | undefined {
+    const subscriber = this.sources.get(shard)?.subscribers.get(node)
+    if (subscriber === undefined || subscriber.sequence === 0) return undefined
+    return subscriber.entries.length + subscriber.added.size > 0 ? undefined : subscriber.index
+  }
+
   /** Tells a subscriber the shard's index, which it is about to wait for. */
   announce(node: NodeId, shard: number): void {
     const subscriber = this.sources.get(shard)?.subscribers.get(node)
@@ -111,8 +121,7 @@ export class ViewSources {
     this.stopped = true
   }
 
-  /** Sends the updates that are due. They otherwise go out in the next event loop turn. */
-  flush(): void {
+  private flush(): void {
     if (this.stopped) return
     for (const subscriber of this.due) this.update(subscriber)
     this.due.clear()

@@ -45,6 +45,31 @@ test('a topic is sent to a broker when a roll makes it a replica', async () => {
   assert.deepEqual(cluster.log(1).topic(topicId), cluster.log(0).topic(topicId))
 })
 
+test('a lease needs every change of the topics that a broker holds or held, and no other', async () => {
+  const cluster = await ViewCluster.start(2)
+  const [source, { id: holder }] = [cluster.log(0), cluster.broker(1)]
+  const leaseIndex = () => source.shards.copies.leaseIndex(holder, SHARD)
+  const run = async (command: Command) => {
+    const during: number[] = []
+    const stop = source.onChange(() => during.push(leaseIndex() - source.appliedOf(SHARD)))
+    assert.ok((await cluster.finish(source.propose(command))).ok)
+    stop()
+    assert.deepEqual(during, [0], 'before the update is sent')
+    await cluster.world.run(50)
+    assert.equal(leaseIndex(), source.appliedOf(SHARD), 'after it')
+  }
+  const { topicId } = await cluster.create()
+  for (const leader of [holder, cluster.broker(0).id]) {
+    const end = given((source.topic(topicId) as Topic).active[0] as Topic['active'][0], 3)
+    const next = placement('t', [leader])
+    await run({ kind: 'RollSegment', topicId, ...end, tailFrom: 3, placement: next, timeMs: 2000 })
+  }
+  const before = leaseIndex()
+  await cluster.create()
+  assert.ok(source.appliedOf(SHARD) > before)
+  assert.equal(leaseIndex(), before)
+})
+
 test('a broker that holds only a tail of a topic gets the topic when it starts', async () => {
   const cluster = await ViewCluster.start(2)
   const [first, second] = [cluster.broker(0).id, cluster.broker(1).id]
