@@ -9,9 +9,10 @@ import { startServer } from '../../../src/server/server.ts'
 import type { RunningBroker, ServerSettings } from '../../../src/server/types.ts'
 import { brokerHost } from '../../../src/sim/cluster/step.ts'
 import { membershipOf } from '../../../src/sim/membership/brokers.ts'
+import type { SimDisk } from '../../../src/sim/ports/disk.ts'
 import type { SimProcess } from '../../../src/sim/process.ts'
 import { brokerSettings } from '../../../src/sim/storage/machine.ts'
-import { simWorld } from '../../../src/sim/world.ts'
+import { simWorld, type World } from '../../../src/sim/world.ts'
 import { driven } from '../../unit/ports/support.ts'
 import { SIZES } from './brokers.ts'
 
@@ -19,17 +20,19 @@ const DEADLINE_MS = 600_000
 
 /** Up to four brokers and one topic, `t`, with one partition per range. */
 class Cluster {
-  readonly world = simWorld(1)
+  readonly world: World
   readonly brokers: RunningBroker[] = []
   readonly processes: SimProcess[] = []
   readonly client: EastGuardClient
   settings: Partial<ServerSettings> = {}
-  private readonly disks = [0, 1, 2, 3].map(() => this.world.disk({ latencyMs: 1 }))
+  private readonly disks: readonly SimDisk[]
   private readonly producer: ReturnType<EastGuardClient['producer']>
   private partitions: readonly number[] = []
   private readonly written: string[] = []
 
-  constructor() {
+  constructor(seed: number) {
+    this.world = simWorld(seed)
+    this.disks = [0, 1, 2, 3].map(() => this.world.disk({ latencyMs: 1 }))
     const seeds = [0, 1, 2]
       .map(brokerHost)
       .map((host) => `${host}:${brokerSettings(host, SIZES).clientPort}`)
@@ -133,9 +136,13 @@ class Cluster {
 }
 
 /** Also checks that every record is read back once and in order. */
-function clusterTest(name: string, run: (cluster: Cluster) => Promise<void>): void {
+function clusterTest(
+  name: string,
+  run: (cluster: Cluster) => Promise<void>,
+  seed: number = 1,
+): void {
   test(name, async () => {
-    const cluster = new Cluster()
+    const cluster = new Cluster(seed)
     const { clock } = cluster.world
     await driven(clock, async () => {
       const deadline = clock.after(DEADLINE_MS, () => assert.fail('the test did not finish'))
@@ -148,15 +155,22 @@ function clusterTest(name: string, run: (cluster: Cluster) => Promise<void>): vo
   })
 }
 
-clusterTest('leaders are balanced within a minute of a rolling restart', async (cluster) => {
-  await cluster.create(12)
-  await cluster.restartAll(() => cluster.writeFor(6000))
-  // The rolls that gave the last broker its replicas back also gave it ranges to lead.
-  assert.equal((await cluster.shares(1))[2], 4)
-  await cluster.writeFor(30_000)
-  assert.deepEqual(await cluster.shares(1), [4, 4, 4])
-  await cluster.assertNoRolls()
-})
+// With seed 4, the ranges of a broker that has only its share roll before those of a busier one.
+for (const seed of [1, 4]) {
+  clusterTest(
+    `leaders are balanced within a minute of a rolling restart (seed ${seed})`,
+    async (cluster) => {
+      await cluster.create(12)
+      await cluster.restartAll(() => cluster.writeFor(6000))
+      // The rolls that gave the last broker its replicas back also gave it ranges to lead.
+      assert.deepEqual(await cluster.shares(1), [4, 4, 4])
+      await cluster.writeFor(30_000)
+      assert.deepEqual(await cluster.shares(1), [4, 4, 4])
+      await cluster.assertNoRolls()
+    },
+    seed,
+  )
+}
 
 clusterTest('leaders are rebalanced while one of three brokers is down', async (cluster) => {
   await cluster.create(12)

@@ -172,11 +172,15 @@ export class Placer {
     const { load } = this
     const [leader = added] = replicas
     load.release(id)
-    const loads = this.loadsOf(this.eligible(replicas), id)
+    const brokers = this.eligible(replicas)
+    const loads = this.loadsOf(brokers, id)
     // A returning broker gets its share of the group coordinators back, whatever else it leads.
     const led = (node: NodeId): number =>
       load.table.get(id)?.coordinates === undefined ? loads.of(node).led : load.ledOfTopic(id, node)
     if (!this.options.autoBalance || led(leader) - led(added) <= 1) return replicas
+    // A leader keeps its share, because the ranges of a busier one may roll later.
+    const total = brokers.reduce((sum, { node }) => sum + led(node), 0)
+    if (led(leader) * brokers.length <= total) return replicas
     const balanced = [added, ...replicas.filter((node) => node !== added)]
     load.reserve(id, balanced, this.now)
     return balanced
