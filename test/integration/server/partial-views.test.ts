@@ -4,52 +4,17 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client } from '../../../src/client/api.ts'
 import { shardOfName } from '../../../src/model/cluster/shards.ts'
-import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
-import type { ServerSettings } from '../../../src/server/types.ts'
 import { compactTopic } from '../../../src/wire/native/records.ts'
+import { LEVEL_1, login, outcomeOf, REQUIRED, secured, topicGrant } from '../auth/support.ts'
 import {
-  LEVEL_1,
-  login,
-  outcomeOf,
-  REQUIRED,
-  type SecuredCluster,
-  secured,
-  topicGrant,
-} from '../auth/support.ts'
-
-const BROKERS = [0, 1, 2, 3, 4]
-const TOPICS = Array.from({ length: 16 }, (_, i) => `pay-${i}`)
-const RETENTION_MS = 200_000
-const SETTINGS: Partial<ServerSettings> = {
-  metadataShards: 8,
-  watchLimits: { watchesMax: 2, expiryMs: 1000, minimumMs: 400 },
-  offsetsRetentionMs: RETENTION_MS,
-}
-/** Longer than it takes for shards to move and for watches to end. */
-const SETTLE_MS = 8000
-
-async function form(
-  c: SecuredCluster,
-  policy: Partial<TopicPolicy> = {},
-  settings = SETTINGS,
-): Promise<void> {
-  await Promise.all(BROKERS.map((index) => c.start(index, REQUIRED, settings)))
-  await c.pause(SETTLE_MS)
-  for (const name of TOPICS) {
-    await c.admin
-      .admin()
-      .createTopic(name, { policy: { partitions: 1, replicationFactor: 1, ...policy } })
-  }
-  await c.pause(SETTLE_MS)
-}
-
-function topicsKept(c: SecuredCluster, broker: number): readonly string[] {
-  return c
-    .broker(broker)
-    .shards.copies.all.flatMap(({ current }) => [...current.topics.values()])
-    .map(({ name }) => name)
-    .filter((name) => TOPICS.includes(name))
-}
+  BROKERS,
+  form,
+  RETENTION_MS,
+  SETTINGS,
+  SETTLE_MS,
+  TOPICS,
+  topicsKept,
+} from './partial-views.ts'
 
 async function valuesOf(client: Client, topic: string): Promise<string[]> {
   const values: string[] = []
@@ -125,7 +90,7 @@ test('a restarted broker removes the topics that were deleted meanwhile, and kee
 
 test('brokers drop the topics of other shards after a rolling upgrade, unless they keep full feeds', () =>
   secured(0, async (c) => {
-    await form(c, {}, { ...SETTINGS, ...LEVEL_1 })
+    await form(c, {}, () => ({ ...SETTINGS, ...LEVEL_1 }))
     const producer = c.admin.producer()
     for (const topic of TOPICS) await producer.send({ topic, value: 'a' })
     const counts = () => BROKERS.map((broker) => topicsKept(c, broker).length)
