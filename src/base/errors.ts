@@ -296,11 +296,30 @@ const REQUEST_ERRORS = {
     meaning: 'this broker has no replica of the data, or has lost contact with the leader',
     hint: 'read from one of the brokers listed in the error',
   },
+  // The object store.
+  OBJECT_STORE_UNAVAILABLE: {
+    number: 130,
+    retriable: true,
+    meaning: 'the object store cannot be reached or has refused a request',
+    hint: 'check the store and its credentials: see docs/operate/object-storage.md',
+  },
+  OBJECT_STORE_MISCONFIGURED: {
+    number: 131,
+    retriable: false,
+    meaning: "the broker has no object store, or one that is not this cluster's",
+    hint: 'give every broker the same object_store_url, which no other cluster uses',
+  },
+  UNKNOWN_BACKUP: {
+    number: 132,
+    retriable: false,
+    meaning: 'there is no such backup, or no such running backup or restore',
+    hint: 'list the backups with eg-cli list-backups',
+  },
   // Availability and time.
   NOT_READY: {
     number: 80,
     retriable: true,
-    meaning: 'the broker is starting or stopping',
+    meaning: 'the broker is starting or stopping, or cannot reach the data for now',
     hint: 'retry in a moment',
   },
   NOT_LEADER: {

@@ -7,6 +7,7 @@
 
 import type { NodeId } from '../model/ids.ts'
 import type { AccessApi } from './api/access.ts'
+import { type BackupsApi } from './api/backups.ts'
 import type { ClusterApi } from './api/cluster.ts'
 import type { GroupsApi } from './api/groups.ts'
 import type { KafkaGroupsApi } from './api/kafka-groups.ts'
@@ -31,12 +32,14 @@ export interface BrokerApi {
   readonly kafkaGroups: KafkaGroupsApi
   readonly transactions: TransactionsApi
   readonly cluster: ClusterApi
+  readonly backups: BackupsApi
   readonly login: LoginApi
   readonly access: AccessApi
 }
 
 export type * from './api/access.ts'
 export * from './api/append.ts'
+export type * from './api/backups.ts'
 export type * from './api/cluster.ts'
 export * from './api/fetch.ts'
 export type * from './api/login.ts'

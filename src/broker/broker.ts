@@ -29,6 +29,7 @@ import { SegmentReports } from './monitoring/segment-reports.ts'
 import { serveShardTotals } from './monitoring/shard-reports.ts'
 import { TopicTotals } from './monitoring/topic-totals.ts'
 import { TopicUsageMeter } from './monitoring/topic-usage.ts'
+import { ObjectStorage } from './object-storage.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
 import { TopicRuntime } from './range/topic-runtime.ts'
@@ -74,6 +75,7 @@ export class Broker {
   private readonly data: DataPlane
   private readonly repairs: SegmentRepairer
   private readonly compactor: Compactor
+  private readonly objectStorage: ObjectStorage
   private readonly scrubber: Scrubber
   private readonly maintenance: MaintenanceScheduler
   private readonly audit: AuditLog
@@ -124,7 +126,10 @@ export class Broker {
     const listing = { options, metadata: parts.metadata, clock, calls }
     const topicList = new TopicList(listing)
     this.topicList = topicList
-    const creator = new TopicCreator(options, parts, this.control)
+    const objectStorage = new ObjectStorage(options, parts, context, calls)
+    this.objectStorage = objectStorage
+    const { reader: offloaded, connection: storeConnection } = objectStorage
+    const creator = new TopicCreator(options, { ...parts, storeConnection }, this.control)
     const systemTopics = new SystemTopics(context, runtimes, creator)
     this.groups = new GroupService(systemTopics, parts.ports)
     this.offsets = new OffsetCoordinator({
@@ -147,11 +152,18 @@ export class Broker {
     this.lifecycle.start()
     const router = new Router(calls, clock)
     const outcomes = new TransactionOutcomes(router, runtimes)
-    this.compactor = new Compactor(options, { ...parts, outcomes }, context, runtimes, calls)
+    this.compactor = new Compactor(
+      options,
+      { ...parts, outcomes, offloaded },
+      context,
+      runtimes,
+      calls,
+    )
     this.unlisten = parts.metadata.onChange((changed) => {
       for (const topicId of changed) {
         this.lifecycle.onTopicChanged(topicId)
         this.compactor.onTopicChanged(topicId)
+        objectStorage.onTopicChanged(topicId)
       }
     })
     this.scrubber = new Scrubber(context, options, parts.ports, () => repairs.fetched)
@@ -174,7 +186,12 @@ export class Broker {
       },
     })
     const { verifier } = this.transactions
-    this.partitions = new LocalPartitions({ ...local, context, outcomes, verifier })
+    this.partitions = new LocalPartitions({
+      ...local,
+      context: { ...context, offloaded },
+      outcomes,
+      verifier,
+    })
     const { produceBudget } = context
     const records = recordsApi({
       ...local,
@@ -187,7 +204,12 @@ export class Broker {
     const totals = new TopicTotals(parts.metadata)
     const shared = { ...parts, options, context, control: this.control, records, totals }
     serveShardTotals(shared)
-    this.monitor = new Monitor({ ...shared, runtimes, offsets })
+    this.monitor = new Monitor({
+      ...shared,
+      runtimes,
+      offsets,
+      objectStorage: () => objectStorage.state(),
+    })
     const reports = new SegmentReports({ options, context, runtimes, calls })
     const topicUsage = new TopicUsageMeter(parts.metadata, clock, reports)
     const deps: ServiceDeps = {
@@ -201,12 +223,21 @@ export class Broker {
       monitor: this.monitor,
       dropping: this.lifecycle.dropping,
     }
+    const offsetsService = offsetsApi({ systemTopics, calls }, offsets)
+    const { partitions } = this
     const services: Services = {
       identity: { nodeId: options.nodeId, clusterId: options.clusterId, version: options.version },
       memory: parts.memory,
       records,
       topics: topicsApi(deps),
-      offsets: offsetsApi({ systemTopics, calls }, offsets),
+      offsets: offsetsService,
+      backups: objectStorage.start({
+        runtimes,
+        partitions,
+        topicList,
+        creator,
+        offsets: offsetsService,
+      }),
       groups: this.groups.api,
       kafkaGroups: this.kafkaGroups.api,
       transactions: this.transactions.api,
@@ -269,7 +300,12 @@ export class Broker {
     this.systemMaintenance.stop()
     // The tasks awaited below may be waiting for a segment to be sealed.
     this.parts.store.stopWaitingForSpace()
-    await Promise.all([this.maintenance.stop(), this.scrubber.stop(), this.compactor.stop()])
+    await Promise.all([
+      this.maintenance.stop(),
+      this.scrubber.stop(),
+      this.compactor.stop(),
+      this.objectStorage.stop(),
+    ])
     this.control.stop()
     this.repairs.stop()
     this.staleWatch.stop()

@@ -1,6 +1,7 @@
 // The components from which a broker is assembled. The caller opens and closes them.
 
 import type { DiskSpace } from '../ports/disk.ts'
+import { type ObjectStore } from '../ports/object-store.ts'
 import type { LogStore } from '../storage/types.ts'
 import type { AuthOptions } from './auth/options.ts'
 import type { BrokerPorts } from './common/options.ts'
@@ -22,6 +23,8 @@ export interface BrokerParts {
   readonly wallClocks: WallClocks
   readonly metadata: MetadataLog
   readonly store: LogStore
+  /** The store at `options.objectStore.url`. */
+  readonly objectStore?: ObjectStore | undefined
   /** Total and free space of the data disk. */
   space(): Promise<DiskSpace>
 }

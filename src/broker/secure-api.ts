@@ -8,7 +8,7 @@ import { GROUP_RULES, KAFKA_GROUP_RULES, OFFSET_RULES } from './auth/group-rules
 import { Guard } from './auth/guard.ts'
 import { loginApi } from './auth/login.ts'
 import type { Rules } from './auth/rule.ts'
-import { CLUSTER_RULES, RECORD_RULES, TOPIC_RULES } from './auth/rules.ts'
+import { BACKUP_RULES, CLUSTER_RULES, RECORD_RULES, TOPIC_RULES } from './auth/rules.ts'
 import { TRANSACTION_RULES } from './auth/transaction-rules.ts'
 import type { BrokerParts } from './parts.ts'
 import type { TopicRuntimes } from './range/topic-runtimes.ts'
@@ -21,6 +21,7 @@ type Guarded = Omit<BrokerApi, 'identity' | 'memory' | 'login'>
 /** An area or call that is missing here is a compile error. */
 const RULES: { readonly [Area in keyof Guarded]-?: Rules<Guarded[Area]> } = {
   access: ACCESS_RULES,
+  backups: BACKUP_RULES,
   cluster: CLUSTER_RULES,
   groups: GROUP_RULES,
   kafkaGroups: KAFKA_GROUP_RULES,

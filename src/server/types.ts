@@ -36,6 +36,8 @@ export interface ServerPorts {
   readonly compute: Compute
   /** Runs `filterHandler` of workers.ts. */
   readonly compactionWorker: BrokerPorts['compactionWorker']
+  /** Needed with the `objectStore` setting. */
+  readonly openObjectStore?: BrokerPorts['openObjectStore']
   readonly secrets: Secrets
   /** The data directory. */
   readonly disk: Disk
@@ -63,6 +65,7 @@ export interface ServerSettings
       | 'transactions'
       | 'metricsNames'
       | 'scrub'
+      | 'objectStore'
       | 'compaction'
       | 'producerIdExpiryMs'
     > {

@@ -4,6 +4,7 @@ import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { CompactionStatus } from '../../model/topic/compaction.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
+import { type RemoteStorageStatus } from '../../model/topic/remote-storage.ts'
 import type { StoredChanges, StoredPolicy } from '../../model/topic/stored-policy.ts'
 import type { HeldTopic, NamedTopic, TopicSummary } from '../../model/topic/summary.ts'
 import type { TopicUsage } from '../../model/topic/usage.ts'
@@ -75,6 +76,8 @@ export interface TopicsApi {
   ): Promise<CompactionStatus>
   /** A linearizable read, including the sizes of the segments stored on this broker. */
   describe(context: RequestContext, ref: TopicRef): Promise<TopicView>
+  /** From local metadata. Rejects with UNKNOWN_TOPIC. */
+  remoteStorage(context: RequestContext, ref: TopicRef): Promise<RemoteStorageStatus>
   /** For routing: falls back to local metadata if the shard leader does not respond promptly. */
   route(context: RequestContext, ref: TopicRef): Promise<TopicView>
   /** The topic in the local metadata, which may be stale. Undefined does not mean that it is absent. */

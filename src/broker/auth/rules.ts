@@ -4,6 +4,7 @@ import { nextTurn } from '../../base/timing.ts'
 import { ADMINISTER } from '../../model/access/grants.ts'
 import { FORCE_END_DRY_RUN } from '../../model/cluster/admin.ts'
 import type { NamedTopic } from '../../model/topic/summary.ts'
+import { type BackupsApi } from '../api/backups.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { RequestContext } from '../api/request-context.ts'
@@ -67,6 +68,7 @@ export const TOPIC_RULES: Rules<TopicsApi> = {
   ),
   addPartitions: audited(([ref]) => [onTopic('reshape', ref)]),
   describe: requires(([ref]) => [onTopic('describe', ref)]),
+  remoteStorage: requires(([ref]) => [onTopic('describe', ref)]),
   route: requires(([ref]) => [onTopic('describe', ref)]),
   local: (call, guard, name) => (context, ref) => {
     const topic = call(context, ref)
@@ -110,6 +112,16 @@ async function describable<T extends NamedTopic>(
   // A login that has ended meanwhile would otherwise get a part of the list.
   guard.check(context, call, [])
   return visible
+}
+
+/** A backup holds every topic and the users' keys, and a restore creates both. */
+export const BACKUP_RULES: Rules<BackupsApi> = {
+  start: audited(() => [ADMINISTER]),
+  restore: audited(() => [ADMINISTER]),
+  status: requires(() => [ADMINISTER]),
+  cancel: audited(() => [ADMINISTER]),
+  list: requires(() => [ADMINISTER]),
+  delete: audited(() => [ADMINISTER]),
 }
 
 export const CLUSTER_RULES: Rules<ClusterApi> = {

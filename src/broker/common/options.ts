@@ -9,6 +9,7 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Compute } from '../../ports/compute.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Metrics } from '../../ports/metrics.ts'
+import { type ObjectStore } from '../../ports/object-store.ts'
 import type { Random } from '../../ports/random.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { StartWorker } from '../../ports/worker.ts'
@@ -21,6 +22,8 @@ export interface BrokerPorts {
   readonly compactionWorker: StartWorker<FilterRequest, FilterResponse>
   readonly log: Log
   readonly metrics: Metrics
+  /** Makes no request. Rejects if the URL is invalid. */
+  readonly openObjectStore?: ((url: string) => Promise<ObjectStore>) | undefined
 }
 
 /** The last known members and leader of a metadata shard. */
@@ -61,6 +64,18 @@ export const REPLICATION_DEFAULTS: ReplicationOptions = {
   hwStaleMs: 2000,
 }
 
+export interface ObjectStoreSettings {
+  readonly url: string
+  readonly uploadBytesPerSecond: number
+  /** How long objects stay after the last reference to them has gone. */
+  readonly deleteDelayMs: number
+  /** An upload, backup or restore counts as abandoned when it has written nothing for this long. */
+  readonly abandonedMs: number
+  /** 0: no scheduled backups. */
+  readonly backupIntervalMs: number
+  readonly backupsKept: number
+}
+
 export interface BrokerOptions extends ReplicationOptions {
   readonly nodeId: NodeId
   readonly clusterId: string
@@ -93,6 +108,8 @@ export interface BrokerOptions extends ReplicationOptions {
   readonly compaction?:
     | { readonly memoryBytes: number; readonly bytesPerSecond: number }
     | undefined
+  /** Absent: no uploads and no backups. */
+  readonly objectStore?: ObjectStoreSettings | undefined
   readonly producerIdExpiryMs: number
   /** This node's boot count, including the current boot. */
   readonly boot: number

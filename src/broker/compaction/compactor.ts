@@ -82,7 +82,7 @@ export class Compactor {
 
   constructor(
     options: BrokerOptions,
-    parts: Pick<JobDeps, 'memory' | 'metadata' | 'outcomes' | 'ports' | 'wallClocks'>,
+    parts: Pick<JobDeps, 'memory' | 'metadata' | 'offloaded' | 'outcomes' | 'ports' | 'wallClocks'>,
     context: RangeContext,
     runtimes: TopicRuntimes,
     calls: PeerCalls,

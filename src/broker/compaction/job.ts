@@ -9,7 +9,7 @@ import {
   replicasNeeded,
 } from '../../core/metadata/compaction.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
-import { type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
+import { isOffloaded, type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
 import type { Range, Topic } from '../../core/metadata/types.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -27,11 +27,12 @@ import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { committedEntries, endOf, hasTransactions } from '../read/committed.ts'
+import { type OffloadedReads } from '../read/offloaded.ts'
 import type { ScrubPacer } from '../repair/scrub-pacer.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import type { ChunkBuffer } from './chunk-buffer.ts'
 import { type FilterWorker, PartitionCleaner } from './cleaner.ts'
-import { CALL_MS, type InputPosition, READ_INPUT } from './methods.ts'
+import { CALL_MS, CHUNK_BYTES, type InputPosition, READ_INPUT } from './methods.ts'
 import type { OnDemandWorker } from './on-demand-worker.ts'
 import { OutputWriter } from './output.ts'
 import {
@@ -56,6 +57,7 @@ export interface JobDeps {
   readonly calls: PeerCalls
   readonly runtimes: TopicRuntimes
   readonly outcomes: TransactionOutcomes
+  readonly offloaded: OffloadedReads
   readonly pacer: ScrubPacer
   readonly replica: CompactionReplica
   readonly worker: OnDemandWorker<FilterRequest, FilterResponse>
@@ -257,7 +259,9 @@ export class Job {
     const { range, segment } = source
     const { topicId } = this.plan.topic
     const key = { topicId, range: range.range, segment: storageNumber(segment) }
-    const read = await this.read({ key, partition, offset: from }, segment.replicas)
+    const read = isOffloaded(segment)
+      ? await this.deps.offloaded.open(this.plan.topic, source).read(partition, from, CHUNK_BYTES)
+      : await this.read({ key, partition, offset: from }, segment.replicas)
     await this.pause(entriesBytes(read))
     const entries = read.filter(({ recordCount }) => recordCount > 0)
     let offset = from

@@ -1,7 +1,7 @@
 // Work queue of sealed segments that need digest verification or replica reassignment. Concurrency
 // is low because brokers must read whole segments and no client is waiting.
 
-import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
+import { isOffloaded, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { Candidates } from '../../core/segment/reconciler-types.ts'
 import {
@@ -134,7 +134,7 @@ export class SealedReconcileQueue {
     const topic = this.options.topic(key.topicId)
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
-    if (topic === undefined || segment?.state !== 'sealed') return undefined
+    if (topic === undefined || segment?.state !== 'sealed' || isOffloaded(segment)) return undefined
     const { replicationFactor, minInsyncReplicas } = topic.policy
     const policy = { replicationFactor, minInsyncReplicas }
     return { topicId: key.topicId, range: key.range, segment, policy }

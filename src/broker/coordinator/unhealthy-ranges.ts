@@ -1,6 +1,7 @@
 // Finds the ranges and sealed segments of a topic that need reconciling. Runs when brokers, leases,
 // the topic or its coordinator change, never periodically.
 
+import { isOffloaded } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type SegmentKey, storageNumber } from '../../model/segment/key.ts'
@@ -72,7 +73,7 @@ export function findUnhealthySegments(
   for (const { range, segment: other } of examined) {
     const { state, replicas, digest } = other
     const segment = storageNumber(other)
-    if (state !== 'sealed') continue
+    if (state !== 'sealed' || isOffloaded(other)) continue
     const short = replicas.length !== topic.policy.replicationFactor && target > replicas.length
     const overReplicated = replicas.length > topic.policy.replicationFactor
     const remaining = replicas.filter((node) => !status.leaving(node) && !status.lost(node))

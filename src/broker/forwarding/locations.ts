@@ -1,5 +1,7 @@
 // Where a partition is stored, according to this broker's metadata.
 
+import { isOffloaded } from '../../core/metadata/lookup.ts'
+import { type Segment } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 
@@ -16,4 +18,11 @@ export function openReplicas({ runtime, partition }: PartitionRef): readonly Nod
 
 export function partitionName({ runtime, partition }: PartitionRef): string {
   return `partition ${partition} of topic ${runtime.topic.name}`
+}
+
+/** The brokers to ask for a segment's records. Every broker can read an offloaded one. */
+export function readersOf(ref: PartitionRef, segment: Segment | undefined): readonly NodeId[] {
+  const open = openReplicas(ref)
+  if (segment === undefined || isOffloaded(segment)) return open
+  return segment.upload === undefined ? segment.replicas : [...segment.replicas, ...open]
 }

@@ -6,7 +6,7 @@ import { redirectIn } from '../../model/topic/redirect.ts'
 import type { OffsetQuery } from '../api/records.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { FoundOffset } from '../read/time-search.ts'
-import { openReplicas, type PartitionRef, partitionName } from './locations.ts'
+import { openReplicas, type PartitionRef, partitionName, readersOf } from './locations.ts'
 import { FIND_OFFSET } from './record-methods.ts'
 import type { Router } from './router.ts'
 
@@ -36,7 +36,6 @@ export async function findRemoteOffset(
 }
 
 function replicasFrom(ref: PartitionRef, fromSegment: number): readonly NodeId[] {
-  const open = openReplicas(ref)
   const segments = segmentsOf(ref.runtime.topic, ref.partition)
-  return segments.find(({ segment }) => segment.segment >= fromSegment)?.segment.replicas ?? open
+  return readersOf(ref, segments.find(({ segment }) => segment.segment >= fromSegment)?.segment)
 }

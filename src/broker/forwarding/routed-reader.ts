@@ -12,7 +12,7 @@ import { endOf } from '../read/committed.ts'
 import type { Cursor } from '../read/cursor.ts'
 import type { FileReads, ReadAccount } from '../read/file-reads.ts'
 import type { PartitionReader } from '../read/partition-reader.ts'
-import { openReplicas, partitionName } from './locations.ts'
+import { openReplicas, partitionName, readersOf } from './locations.ts'
 import { READ } from './record-methods.ts'
 import type { RemoteTails } from './remote-tails.ts'
 import type { Router } from './router.ts'
@@ -158,10 +158,8 @@ export class RoutedReader implements PartitionReader {
     return await router.run({
       what: `reading offset ${offset} in ${partitionName(cursor)}`,
       timeoutMs: READ_MS,
-      candidates() {
-        const open = openReplicas(cursor)
-        return segmentAt(cursor.runtime.topic, cursor.partition, offset)?.segment.replicas ?? open
-      },
+      candidates: () =>
+        readersOf(cursor, segmentAt(cursor.runtime.topic, cursor.partition, offset)?.segment),
       attempt: async (node, timeoutMs) => {
         const entries = await budget.run(this.account, this, bytes + this.batchBytesMax, () =>
           this.readFrom(node, bytes, timeoutMs),

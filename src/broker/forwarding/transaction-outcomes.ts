@@ -12,7 +12,7 @@ import { toEastGuardError } from '../common/errors.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { OutcomeSource, Outcomes } from '../read/committed.ts'
 import { isStale } from '../read/staleness.ts'
-import { openReplicas, type PartitionRef, partitionName } from './locations.ts'
+import { openReplicas, type PartitionRef, partitionName, readersOf } from './locations.ts'
 import { ABORT_INDEX, READ, STABLE_OFFSETS } from './record-methods.ts'
 import type { Router } from './router.ts'
 
@@ -116,8 +116,7 @@ export class TransactionOutcomes implements OutcomeSource {
       const { batch } = await this.router.run({
         what: `reading the aborted transactions at ${where}`,
         timeoutMs: LOOKUP_MS,
-        candidates: () =>
-          segmentAt(runtime.topic, partition, offset)?.segment.replicas ?? openReplicas(ref),
+        candidates: () => readersOf(ref, segmentAt(runtime.topic, partition, offset)?.segment),
         attempt: async (node, timeoutMs) => {
           const [entry] = (await this.router.calls.call(node, READ, request, timeoutMs)).entries
           if (entry !== undefined) return entry

@@ -12,7 +12,11 @@ import type { NodeId } from '../../model/ids.ts'
 import { ENVELOPE_BYTES } from '../../model/segment/entry.ts'
 import { storageNumber } from '../../model/segment/key.ts'
 import { overlap } from '../../model/topic/compaction.ts'
-import { retentionLimits, type TopicPolicy } from '../../model/topic/policy.ts'
+import {
+  type RetentionLimits,
+  retentionLimits,
+  type TopicPolicy,
+} from '../../model/topic/policy.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
@@ -30,7 +34,12 @@ type LocalBytes = (range: number, segment: Segment) => number
 type RetentionDeps = Pick<RangeContext, 'store' | 'metadata' | 'nodeId'>
 
 /** Selects the segments to drop, parent ranges first. */
-export function dropsOf(topic: Topic, now: ClusterTime, localBytes: LocalBytes): readonly Drop[] {
+export function dropsOf(
+  topic: Topic,
+  now: ClusterTime,
+  localBytes: LocalBytes,
+  { retentionMs, retentionBytes }: RetentionLimits = retentionLimits(topic.policy),
+): readonly Drop[] {
   const below = deletedSegments(topic)
   const dropWhile = (isDue: (range: Range, index: number) => boolean): void => {
     for (const range of topic.ranges) {
@@ -41,7 +50,6 @@ export function dropsOf(topic: Topic, now: ClusterTime, localBytes: LocalBytes):
       }
     }
   }
-  const { retentionMs, retentionBytes } = retentionLimits(topic.policy)
   const timeOf = segmentTimes(topic, now.latestMs)
   if (retentionMs >= 0) {
     dropWhile((range, index) => {

@@ -1,7 +1,7 @@
 // Segment metadata for repair: used to report lost records and to rebuild a lost range state.
 
-import { rangeByNumber } from '../../core/metadata/lookup.ts'
-import type { MetadataView, Range, Segment, Topic } from '../../core/metadata/types.ts'
+import { endOffsetsOf } from '../../core/metadata/lookup.ts'
+import type { MetadataView } from '../../core/metadata/types.ts'
 import { RangeState } from '../../core/producers/range-state.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { storageNumber } from '../../model/segment/key.ts'
@@ -20,31 +20,13 @@ export function segmentFacts(state: MetadataView, node: NodeId): readonly Segmen
           firstPartition: range.firstPartition,
           firstOffsets: segment.firstOffsets,
           endEntry: segment.endEntry,
-          endOffsets: range.segments[at + 1]?.firstOffsets ?? childOffsets(topic, range, segment),
+          endOffsets: endOffsetsOf(topic, range, at),
           token: segment.token,
         })
       }
     }
   }
   return found
-}
-
-/** First offsets of a split or merged range's children; undefined if there are none left. */
-function childOffsets(topic: Topic, range: Range, segment: Segment): readonly number[] | undefined {
-  if (range.children.length === 0) return undefined
-  const offsets = segment.firstOffsets.slice()
-  for (const number of range.children) {
-    const child = rangeByNumber(topic, number)
-    const first = child?.segments[0]
-    if (child === undefined || first === undefined) return undefined
-    for (let p = range.firstPartition; p < range.endPartition; p++) {
-      const offset = first.firstOffsets[p - child.firstPartition]
-      if (p >= child.firstPartition && offset !== undefined) {
-        offsets[p - range.firstPartition] = offset
-      }
-    }
-  }
-  return offsets
 }
 
 /** The range state at the start of a segment, with no producer state. */

@@ -28,7 +28,11 @@ import type { MetadataListener, MetadataLog } from './types.ts'
 export type ShardedLogOptions = Omit<ShardsOptions, 'isGrowing'>
 
 /** Commands refused on a full disk. The others free space or keep existing topics available. */
-const GROWING: ReadonlySet<CommandKind> = new Set<CommandKind>(['CreateTopic', 'AddPartitions'])
+const GROWING: ReadonlySet<CommandKind> = new Set<CommandKind>([
+  'CreateTopic',
+  'AddPartitions',
+  'RestoreTopic',
+])
 
 /** Failed read barriers after which start-up continues without a shard. */
 const ROUNDS_BEFORE_DEFERRING = 2
@@ -192,6 +196,13 @@ export class ShardedLog implements MetadataLog {
       await this.shards.readBarrier(this.shardOfHash(hashOfRef(ref)))
       return ifPresent(this.lookUp(ref))
     })
+  }
+
+  async readBarrierOnAll(): Promise<void> {
+    const all = Array.from({ length: this.shardCount }, (_, shard) =>
+      this.shards.readBarrier(shard),
+    )
+    await Promise.all(all)
   }
 
   isComplete(shard: number): boolean {

@@ -41,6 +41,8 @@ export interface MetadataLog {
    * call. Only this proves that a topic was deleted.
    */
   readBarrier(ref: TopicRef): Promise<Topic | undefined>
+  /** A read barrier on every shard, after which a listing has every acknowledged topic. */
+  readBarrierOnAll(): Promise<void>
   /** Whether `localTopics` has all topics of the shard. True for a shard that this broker leads. */
   isComplete(shard: number): boolean
   /** The SHARD_TOTALS of a shard that is not complete. Undefined if they are missing or stale. */

@@ -2,10 +2,10 @@
 //
 //   unavailable        not writable (the open segment has no live replica, or has lost one and
 //                      too few brokers remain for a successor), or not fully readable (a sealed
-//                      segment has no live replica)
+//                      segment has no live replica and no upload)
 //   under-replicated   a segment has fewer live replicas than the replication factor
 
-import { openOf } from '../../core/metadata/lookup.ts'
+import { isOffloaded, openOf } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { RangeIssue } from '../../model/topic/metadata.ts'
@@ -90,9 +90,11 @@ function firstWithoutReplicas(
 ): { readonly lost: Segment | undefined; readonly short: Segment | undefined } {
   let short: Segment | undefined
   for (const segment of segments) {
+    if (isOffloaded(segment)) continue
     const alive = aliveCount(segment, liveness)
     if (alive < replicationFactor) short ??= segment
-    if (alive === 0 && segment.endEntry !== 0) return { lost: segment, short }
+    if (alive === 0 && segment.endEntry !== 0 && segment.upload === undefined)
+      return { lost: segment, short }
   }
   return { lost: undefined, short }
 }

@@ -19,6 +19,7 @@ import { AlertTracker } from './alert-tracker.ts'
 import { type ClusterState, clusterStateOf } from './cluster-state.ts'
 import { localDamageAlerts } from './describe-cluster.ts'
 import { GroupLagMeter } from './group-lag.ts'
+import { type ObjectStorageState } from './object-storage-state.ts'
 import { RequestMeter } from './requests.ts'
 import { brokerConditions, clusterConditions, groupConditions } from './rules.ts'
 import { type StorageState, storageStateOf } from './storage-state.ts'
@@ -35,6 +36,7 @@ const QUEUE_GAUGES = [
 ]
 
 interface Dependencies {
+  objectStorage(): ObjectStorageState
   readonly options: BrokerOptions
   readonly ports: BrokerPorts
   readonly metadata: MetadataLog

@@ -9,10 +9,11 @@ import { EastGuardError } from '../../base/errors.ts'
 import {
   activeRange,
   rangeByNumber,
+  type SegmentOfPartition,
   segmentAt,
   segmentByNumber,
 } from '../../core/metadata/lookup.ts'
-import type { Range, Segment } from '../../core/metadata/types.ts'
+import type { Segment } from '../../core/metadata/types.ts'
 import { isHole } from '../../model/batch/hole.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { GENERATION_BASE, storageNumber } from '../../model/segment/key.ts'
@@ -28,6 +29,7 @@ import { isPastForcedEnd } from '../range/segment-sealer.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { FileReads, ReadAccount } from './file-reads.ts'
 import { refreshMetadata } from './metadata-freshness.ts'
+import { type OffloadedReads, type OffloadedSegment } from './offloaded.ts'
 import type { PartitionReader } from './partition-reader.ts'
 import { detached } from './response-memory.ts'
 import { isStale } from './staleness.ts'
@@ -35,7 +37,7 @@ import { isStale } from './staleness.ts'
 export type CursorDeps = Pick<
   RangeContext,
   'clock' | 'damaged' | 'leased' | 'metadata' | 'nodeId' | 'reachable' | 'store' | 'traffic'
->
+> & { readonly offloaded: OffloadedReads }
 
 const NO_ENTRIES: readonly Entry[] = []
 /** The read-ahead size to budget for in a sequential file read. */
@@ -208,7 +210,9 @@ export class Cursor implements PartitionReader {
       if (entries === undefined) return this.readFile(this.log, maxBytes)
       if (entries.length > 0) return this.fromCache(this.log, entries)
     }
-    this.log = this.locate()
+    const source = this.locate()
+    if ('isOffloaded' in source) return this.readOffloaded(source, maxBytes)
+    this.log = source
     const entries = this.log.readCached(this.partition, this.offset, maxBytes)
     if (entries === undefined) return this.readFile(this.log, maxBytes)
     if (entries.length === 0) throw this.missing(this.log)
@@ -246,8 +250,22 @@ export class Cursor implements PartitionReader {
     if (log !== this.log) return this.next(maxBytes)
     const next = this.locate()
     if (next === log) throw this.missing(log)
-    this.log = next
+    this.log = 'isOffloaded' in next ? undefined : next
     return this.next(maxBytes)
+  }
+
+  private async readOffloaded(
+    source: OffloadedSegment,
+    maxBytes: number,
+  ): Promise<readonly Entry[]> {
+    this.log = undefined
+    try {
+      return detached(this.withoutHoles(await source.read(this.partition, this.offset, maxBytes)))
+    } catch (error) {
+      // As in onReadFailed.
+      this.replica()
+      throw this.offset < this.logStart ? this.outOfRange(this.committedEnd()) : error
+    }
   }
 
   /** Runs a file read once the read budget can cover `bytes` plus one batch. */
@@ -305,10 +323,10 @@ export class Cursor implements PartitionReader {
     )
   }
 
-  private locate(): SegmentLog {
+  private locate(): SegmentLog | OffloadedSegment {
     const located = segmentAt(this.runtime.topic, this.partition, this.offset)
     if (located === undefined) throw this.outOfRange(this.committedEnd())
-    const log = this.logOf(located.range, located.segment)
+    const log = this.logOf(located)
     if (log !== undefined) return log
     const { name } = this.runtime.topic
     throw new EastGuardError(
@@ -319,9 +337,12 @@ export class Cursor implements PartitionReader {
 
   /**
    * The segment's local log, or undefined if it has no entries here. If it is incomplete or
-   * damaged, throws NOT_REPLICA, or DAMAGED when there is no other replica.
+   * damaged, throws NOT_REPLICA, or DAMAGED when there is no other replica and no upload.
    */
-  logOf({ range }: Range, target: Segment): SegmentLog | undefined {
+  logOf(located: SegmentOfPartition): SegmentLog | OffloadedSegment | undefined {
+    const { range } = located.range
+    const { segment: target } = located
+    const { offloaded } = this.context
     const { topicId, name } = this.runtime.topic
     const { segment, endEntry, replicas } = target
     const log = this.context.store.find({ topicId, range, segment: storageNumber(target) })
@@ -331,6 +352,7 @@ export class Cursor implements PartitionReader {
         (log === undefined || !isPastForcedEnd(log, endEntry)))
     if (log?.damage === undefined && whole) return log
     if (log?.damage !== undefined) this.context.damaged(log.key)
+    if (offloaded.serves(target)) return offloaded.open(this.runtime.topic, located)
     if (replicas.some((node) => node !== this.context.nodeId)) throw this.redirectToReplicas(target)
     const what = log?.damage ?? 'its data is not on this disk'
     throw new EastGuardError(
@@ -345,6 +367,7 @@ export class Cursor implements PartitionReader {
     this.context.damaged(log.key)
     const range = rangeByNumber(this.runtime.topic, log.key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, log.key.segment)
+    if (segment?.upload !== undefined && log.damage !== undefined) return undefined
     const others = segment?.replicas.some((node) => node !== this.context.nodeId) ?? false
     return segment !== undefined && others ? this.redirectToReplicas(segment) : error
   }

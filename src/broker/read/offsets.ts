@@ -43,11 +43,13 @@ export async function offsetByTime(
     throw redirectError('NOT_REPLICA', message, NO_REDIRECT)
   }
   const resumeAt = resumeSegment(segments, fromSegment)
-  for (const { range, segment, firstOffset, endOffset } of segments) {
+  for (const located of segments) {
+    const { segment, firstOffset, endOffset } = located
     if (segment.segment < resumeAt || endOffset === firstOffset) continue
     // The log start offset can advance during the search.
     if (endOffset !== undefined && endOffset <= cursor.logStart) continue
-    const log = cursor.logOf(range, segment)
+    if ((segment.upload?.maxTimestamp ?? Infinity) < timestamp) continue
+    const log = cursor.logOf(located)
     if (log === undefined) continue
     try {
       const found = await cursor.withReadBudget(0, () =>
@@ -57,7 +59,7 @@ export async function offsetByTime(
       const isUnstable = found !== undefined && found.offset >= end && end < cursor.logEnd()
       if (found !== undefined) return isUnstable ? { offset: end, timestamp: -1 } : found
     } catch (error) {
-      const failure = cursor.readError(log, error)
+      const failure = 'isOffloaded' in log ? error : cursor.readError(log, error)
       if (failure !== undefined) throw failure
       return offsetByTime(search, cursor, timestamp, segment.segment, isRepeated)
     }
@@ -76,7 +78,7 @@ function resumeSegment(segments: readonly SegmentOfPartition[], fromSegment: num
 async function firstInSegment(
   search: TimeSearch,
   { partition, logStart }: Cursor,
-  log: SegmentLog,
+  log: Pick<SegmentLog, 'read' | 'readByTime'>,
   timestamp: number,
   isRepeated: boolean,
 ): Promise<FoundOffset | undefined> {

@@ -8,7 +8,12 @@ import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/cluster/shards.ts
 import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
-import { minInsyncDefault, POLICY_ROWS, type TopicPolicy } from '../../model/topic/policy.ts'
+import {
+  hasRemoteStorage,
+  minInsyncDefault,
+  POLICY_ROWS,
+  type TopicPolicy,
+} from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
 import { policyDifferences } from '../../model/topic/policy-keys.ts'
 import {
@@ -32,6 +37,7 @@ import {
 import { hasAllTopics, type NodeLoad } from '../metadata/segment-load.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
+import { type StoreConnection } from '../tiering/store-connection.ts'
 import { findFresh, refused } from './topic-lookup.ts'
 
 export interface TopicCreatorDeps {
@@ -39,6 +45,7 @@ export interface TopicCreatorDeps {
   readonly store: Pick<LogStore, 'capacity'>
   readonly ports: Pick<BrokerPorts, 'random'>
   readonly wallClocks: Pick<WallClocks, 'latest'>
+  readonly storeConnection: Pick<StoreConnection, 'checkUsable'>
 }
 
 type BrokerStatus = Pick<CoordinatorClient, 'isStopping' | 'diskFull' | 'loadOf'>
@@ -153,9 +160,11 @@ export class TopicCreator {
 
   /**
    * Leaves out what has no effect and would need a feature level: the defaults that tools write
-   * back, and until level 2 the texts of Kafka configs.
+   * back, and until level 2 the texts of Kafka configs. Throws if remote storage cannot be enabled.
    */
   storable(changes: StoredChanges, current: StoredPolicy | undefined): StoredChanges {
+    if (hasRemoteStorage(changes) && !hasRemoteStorage(current ?? {}))
+      this.parts.storeConnection.checkUsable()
     const storesTexts =
       featureLevel(this.parts.metadata.state) >= FEATURE_LEVEL_2 ||
       current?.kafkaConfigs !== undefined

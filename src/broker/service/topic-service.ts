@@ -34,6 +34,7 @@ import { openReplicasOf, totalBytes } from '../compaction/plan.ts'
 import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import { ifPresent, type TopicRef } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+import { remoteStatusOf } from '../tiering/remote-status.ts'
 import type { ServiceDeps } from './dependencies.ts'
 import { findFresh, findKnown, findRoute, refused } from './topic-lookup.ts'
 
@@ -63,6 +64,8 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
       await deps.scrubber.files.check(topic)
       return withLocalSizes(topic, deps.store)
     },
+    remoteStorage: async (_context, ref) =>
+      remoteStatusOf(await findKnown(metadata, ref), deps.wallClocks.latest()),
     route: (_context, ref) => findRoute(metadata, deps.ports.clock, ref),
     local: (_context, ref) => ifPresent(metadata.watch(ref)),
     resolvePolicy: (_context, policy) => creator.policyOf(policy),

@@ -7,10 +7,12 @@ import { ACCESS_CHANGE, CREDENTIAL } from '../../model/access/codec.ts'
 import { BASE_FEATURE_LEVEL as BASE, FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import { CLUSTER_ID, NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { UPLOAD } from '../../model/segment/upload.ts'
 import type { NodeRole } from '../../model/topic/metadata.ts'
 import { type CommandSchema, command } from './command-schema.ts'
 import { CHECKPOINTS, COMPACTION_JOB, NODE_ROLE, OFFSETS } from './fields.ts'
 import { CHANGES, POLICY, readPositionalChanges, readPositionalPolicy } from './policy-codec.ts'
+import { WHOLE_TOPIC } from './topic-codec.ts'
 import type { Topic } from './types.ts'
 
 const TOPIC = { topicId: TOPIC_ID }
@@ -221,6 +223,31 @@ export const COMMANDS = {
     extension: { level: FEATURE_LEVEL_2, fields: { checkReplicas: s.constant(true) } },
   }),
   AbortCompaction: command({ number: 26, level: BASE, fields: { ...TOPIC, generation: s.u53 } }),
+  /** Records a settled segment's copy in the object store. `replaces` names a damaged one, or is empty. */
+  RecordUpload: command({
+    number: 70,
+    level: FEATURE_LEVEL_2,
+    fields: { ...SEGMENT, upload: UPLOAD, replaces: s.text },
+  }),
+  /** Removes all replicas of the segments that have these uploads. An empty segment needs none. */
+  OffloadSegments: command({
+    number: 71,
+    level: FEATURE_LEVEL_2,
+    fields: {
+      ...TOPIC,
+      range: s.u32,
+      segments: s.list(s.struct({ segment: s.u53, uploadId: s.text })),
+    },
+  }),
+  /** Creates a topic whose sealed segments are in the object store. */
+  RestoreTopic: command({
+    number: 72,
+    level: FEATURE_LEVEL_2,
+    fields: { ...TOPIC, topic: WHOLE_TOPIC },
+    policyOf: ({ topic }) => topic.policy,
+  }),
+  /** Names the cluster's object store, unless it has one. */
+  SetObjectStore: command({ number: 73, level: FEATURE_LEVEL_2, fields: { storeId: s.text } }),
   /** Changes one user, its grants or its tokens. */
   AlterAccess: command({
     number: 30,
@@ -277,6 +304,11 @@ interface Answers {
   BeginCompaction: { readonly topic: Topic; readonly generation: number }
   CommitCompaction: object
   AbortCompaction: object
+  RecordUpload: object
+  OffloadSegments: { readonly offloaded: number }
+  RestoreTopic: { readonly topic: Topic }
+  /** The id that the cluster has, which may be another. */
+  SetObjectStore: { readonly storeId: string }
   FoundCluster: object
   AddNode: { readonly number: number }
   AddNumberedNode: object

@@ -2,7 +2,7 @@
 // state machine also asserts [I9] whenever the active ranges change.
 
 import { assert } from '../../base/assert.ts'
-import { rangeByNumber } from './lookup.ts'
+import { isOffloaded, needsUpload, rangeByNumber } from './lookup.ts'
 import type { MetadataView, Range, Segment, Topic } from './types.ts'
 
 export function requireTiles(topic: Topic): void {
@@ -68,7 +68,8 @@ function segmentFault(
   if (segment.state !== (sealed ? 'sealed' : 'open')) return `${name}: it is ${segment.state}`
   if (sealed !== (segment.endEntry !== undefined))
     return `${name}: its end does not match its state`
-  if (segment.replicas.length === 0) return `${name}: it has no replicas`
+  if (isOffloaded(segment) && (segment.digest === '' || needsUpload(segment)))
+    return `${name}: it has no replicas`
   if (segment.firstOffsets.length !== width)
     return `${name}: ${segment.firstOffsets.length} first offsets`
   const fault = settlementFault(segment)
@@ -86,7 +87,8 @@ function follows(segment: Segment, before: Segment): boolean {
     : segment.segment === before.segment + 1
 }
 
-function settlementFault({ endEntry, digest, tail }: Segment): string | undefined {
+function settlementFault({ endEntry, digest, tail, upload }: Segment): string | undefined {
+  if (digest === '' && upload !== undefined) return 'it is uploaded before it is settled'
   if (digest !== '' && endEntry === undefined) return 'it is settled before it is sealed'
   if (tail === undefined) return undefined
   if (endEntry === undefined || tail.from >= endEntry) return 'its tail is beyond its end'

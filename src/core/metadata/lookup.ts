@@ -128,3 +128,45 @@ function parentOf(topic: Topic, range: Range, partition: number): Range | undefi
   }
   return undefined
 }
+
+export function activeOf(ranges: readonly Range[]): readonly Range[] {
+  return ranges
+    .filter((range) => range.state === 'active')
+    .sort((a, b) => a.firstPartition - b.firstPartition)
+}
+
+/** The offsets at which a range's segment ends. Undefined if it is open or a child is missing. */
+export function endOffsetsOf(
+  topic: Topic,
+  range: Range,
+  index: number,
+): readonly number[] | undefined {
+  const next = range.segments[index + 1]
+  if (next !== undefined) return next.firstOffsets
+  if (range.children.length === 0) return undefined
+  const offsets = (range.segments[index] as Segment).firstOffsets.slice()
+  for (const number of range.children) {
+    const child = rangeByNumber(topic, number)
+    const first = child?.segments[0]
+    if (child === undefined || first === undefined) return undefined
+    for (
+      let p = Math.max(range.firstPartition, child.firstPartition);
+      p < range.endPartition;
+      p++
+    ) {
+      const offset = first.firstOffsets[p - child.firstPartition]
+      if (offset !== undefined) offsets[p - range.firstPartition] = offset
+    }
+  }
+  return offsets
+}
+
+/** Whether no broker keeps the segment. The object store has it, unless it is empty. */
+export function isOffloaded({ replicas }: Segment): boolean {
+  return replicas.length === 0
+}
+
+/** Whether a sealed segment has records that the object store lacks. */
+export function needsUpload({ state, endEntry, upload }: Segment): boolean {
+  return state === 'sealed' && endEntry !== 0 && upload === undefined
+}

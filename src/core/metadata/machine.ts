@@ -22,6 +22,7 @@ import { cancelEnd, reassignSegment, rollSegment, settleSegment } from './segmen
 import { refuse } from './topic.ts'
 import { addPartitions, alterTopic, createTopic, deleteTopic } from './topics.ts'
 import type { MetadataState, Topic } from './types.ts'
+import { offloadSegments, recordUpload, restoreTopic, setObjectStore } from './uploads.ts'
 
 /** The largest producer id block. 2^53 ids allow nine billion such blocks. */
 const PRODUCER_IDS_MAX = 1_000_000
@@ -81,6 +82,8 @@ function forget(state: MetadataState, result: Result, topicId: TopicId): Applied
 
 function stepOf(state: MetadataState, command: Command): Step {
   if (command.kind === 'CreateTopic') return createTopic(state, command)
+  if (command.kind === 'RestoreTopic') return restoreTopic(state, command)
+  if (command.kind === 'SetObjectStore') return { result: setObjectStore(state, command) }
   if (command.kind === 'AllocateProducerIds') return { result: allocate(state, command) }
   if (command.kind === 'FoundCluster') return { result: foundCluster(state, command) }
   if (command.kind === 'AlterAccess') return { result: alterAccess(state.access, command) }
@@ -125,6 +128,10 @@ function stepOf(state: MetadataState, command: Command): Step {
       return commitCompaction(topic, command)
     case 'AbortCompaction':
       return abortCompaction(topic, command)
+    case 'RecordUpload':
+      return recordUpload(topic, command)
+    case 'OffloadSegments':
+      return offloadSegments(topic, command)
     default:
       return unreachable(command)
   }

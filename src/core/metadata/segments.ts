@@ -16,7 +16,7 @@
 // The roll of a tiny segment without a tail carries the digest, and settles the segment itself.
 
 import type { CommandOf, GivenEnd, Refusal, ResultOf } from './commands.ts'
-import { openOf, rangeByNumber, segmentByNumber } from './lookup.ts'
+import { isOffloaded, openOf, rangeByNumber, segmentByNumber } from './lookup.ts'
 import type { Step } from './machine.ts'
 import {
   lastSegment,
@@ -123,7 +123,7 @@ export function rangeToSeal(topic: Topic, end: GivenEnd): Range | Refusal {
   return range
 }
 
-function conflict(
+export function conflict(
   topic: Topic,
   at: { readonly range: number; readonly segment: number },
   what: string,
@@ -189,7 +189,7 @@ export function settleSegment(
   return { result: { ok: true, answer: { topic: changed } }, topic: changed }
 }
 
-function withSegment(range: Range, old: Segment, changed: Segment): Range {
+export function withSegment(range: Range, old: Segment, changed: Segment): Range {
   return { ...range, segments: replaced(range.segments, old, changed) }
 }
 
@@ -209,6 +209,7 @@ export function reassignSegment(
   if (segment.replicas.includes(replica) === (change === 'add')) {
     return { result: { ok: true, answer: { topic, replicas: segment.replicas } } }
   }
+  if (isOffloaded(segment)) return { result: conflict(topic, command, 'has offloaded the segment') }
   // Compare-and-set: two drops that are each safe may not be safe together.
   if (seen.length > 0 && seen.join() !== segment.replicas.join()) {
     return { result: conflict(topic, command, 'has since reassigned the segment') }

@@ -4,7 +4,7 @@ import type { ErrorCode } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { Refusal } from './commands.ts'
-import { rangeByNumber } from './lookup.ts'
+import { activeOf, rangeByNumber } from './lookup.ts'
 import type { Placement, Range, Segment, Topic } from './types.ts'
 
 export function refuse(
@@ -89,12 +89,6 @@ export function replaced<T>(items: readonly T[], old: T, item: T): readonly T[] 
 /** Replaces the topic's ranges, which must be sorted by number. */
 export function withRanges(topic: Topic, ranges: readonly Range[]): Topic {
   return { ...topic, version: topic.version + 1, ranges, active: activeOf(ranges) }
-}
-
-export function activeOf(ranges: readonly Range[]): readonly Range[] {
-  return ranges
-    .filter((range) => range.state === 'active')
-    .sort((a, b) => a.firstPartition - b.firstPartition)
 }
 
 /** Raises log start offsets. Returns the same array if none changes. */

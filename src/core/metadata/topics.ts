@@ -23,16 +23,9 @@ import {
 } from '../../model/topic/stored-policy.ts'
 import type { CommandOf, Refusal, ResultOf } from './commands.ts'
 import { requireTiles } from './invariants.ts'
+import { activeOf } from './lookup.ts'
 import type { Step } from './machine.ts'
-import {
-  activeOf,
-  openRange,
-  openSegment,
-  placementFault,
-  refuse,
-  withRanges,
-  zeros,
-} from './topic.ts'
+import { openRange, openSegment, placementFault, refuse, withRanges, zeros } from './topic.ts'
 import type { MetadataView, Placement, Range, Topic } from './types.ts'
 
 export function createTopic(
@@ -80,8 +73,11 @@ function comparable(policy: TopicPolicy): TopicPolicy {
   return others
 }
 
-function createFault(state: MetadataView, command: CommandOf<'CreateTopic'>): Refusal | undefined {
-  const { name, policy, placement } = command
+export function newTopicFault(
+  state: MetadataView,
+  command: Pick<CommandOf<'CreateTopic'>, 'name' | 'policy' | 'system' | 'topicId'>,
+): Refusal | undefined {
+  const { name, policy } = command
   const nameFault = topicNameFault(name)
   if (nameFault !== undefined) return refuse('INVALID_TOPIC_NAME', nameFault, { name })
   if (isSystemTopic(name) && !command.system) {
@@ -92,8 +88,13 @@ function createFault(state: MetadataView, command: CommandOf<'CreateTopic'>): Re
   if (state.topics.has(command.topicId)) {
     return refuse('INTERNAL', `the topic id ${command.topicId} is taken`)
   }
-  const policyFault = faultOf(policy)
-  if (policyFault !== undefined) return policyFault
+  return faultOf(policy)
+}
+
+function createFault(state: MetadataView, command: CommandOf<'CreateTopic'>): Refusal | undefined {
+  const { policy, placement } = command
+  const topicFault = newTopicFault(state, command)
+  if (topicFault !== undefined) return topicFault
   const rangesMax = command.system ? policy.partitions : policy.ranges
   if (placement.length < policy.ranges || placement.length > rangesMax) {
     return refuse('INTERNAL', `${placement.length} placements for ${policy.ranges} ranges`)

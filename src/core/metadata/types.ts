@@ -10,6 +10,7 @@
 
 import type { User } from '../../model/access/types.ts'
 import type { ClusterId, NodeId, TopicId } from '../../model/ids.ts'
+import { type Upload } from '../../model/segment/upload.ts'
 import type { CompactionState } from '../../model/topic/compaction.ts'
 import type { NodeRole, RangeView, SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import type { StoredPolicy } from '../../model/topic/stored-policy.ts'
@@ -33,6 +34,8 @@ export interface Segment extends SegmentView {
   readonly bytes?: number
   /** Set if compaction wrote the segment. Unique in the topic. */
   readonly generation?: number
+  /** Set once the object store has a verified copy. */
+  readonly upload?: Upload
   /** Set while the replicas of an unsettled segment may lack its last entries. */
   readonly tail: Tail | undefined
 }
@@ -69,6 +72,8 @@ interface ClusterRecord {
   readonly foundedAtMs: number
   /** Absent: the base level. See features.ts. */
   readonly featureLevel?: number
+  /** Names the object store, once a broker has used one. */
+  readonly objectStoreId?: string
 }
 
 /** A broker as the cluster knows it. */

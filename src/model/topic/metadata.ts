@@ -8,7 +8,7 @@ export interface SegmentView {
   /** The segment number, which increases with each roll and serves as the leader epoch. */
   readonly segment: number
   readonly state: 'open' | 'sealed'
-  /** replicas[0] leads while the segment is open. */
+  /** replicas[0] leads while the segment is open. Empty if only the object store has the segment. */
   readonly replicas: readonly NodeId[]
   /** Each partition's first offset in this segment, in the range's partition order. */
   readonly firstOffsets: readonly number[]

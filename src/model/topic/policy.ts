@@ -274,6 +274,29 @@ const OPTIONAL_KEYS = {
     kafkaValue: 'max is unlimited',
     level: FEATURE_LEVEL_2,
   },
+  /** `enabled` uploads sealed segments to the object store (docs/operate/object-storage.md). */
+  remoteStorage: {
+    type: 'choice',
+    choices: ['disabled', 'enabled'],
+    default: 'disabled',
+    level: FEATURE_LEVEL_2,
+  },
+  /** With `remote_storage`, brokers delete their copies of an uploaded segment this long after it was sealed. */
+  localRetentionMs: {
+    type: 'duration',
+    min: 0,
+    unlimited: 'no limit',
+    default: -1,
+    level: FEATURE_LEVEL_2,
+  },
+  /** With `remote_storage`, they also delete them once the topic has this much newer data. */
+  localRetentionBytes: {
+    type: 'size',
+    min: 0,
+    unlimited: 'no limit',
+    default: -1,
+    level: FEATURE_LEVEL_2,
+  },
 } as const satisfies Record<string, PolicyRow>
 
 /** Durations are in milliseconds and sizes in bytes. Where allowed, -1 means unlimited. */
@@ -377,7 +400,7 @@ export function compactionLagLimit(policy: TopicPolicy): number {
   return isCompacted(policy) && maxCompactionLagMs >= 0 ? maxCompactionLagMs : Infinity
 }
 
-type RetentionLimits = Pick<TopicPolicy, 'retentionMs' | 'retentionBytes'>
+export type RetentionLimits = Pick<TopicPolicy, 'retentionMs' | 'retentionBytes'>
 
 const NO_LIMITS: RetentionLimits = { retentionMs: -1, retentionBytes: -1 }
 
@@ -385,6 +408,19 @@ const NO_LIMITS: RetentionLimits = { retentionMs: -1, retentionBytes: -1 }
 export function retentionLimits(policy: TopicPolicy): RetentionLimits {
   const isOff = policy.cleanupPolicy === 'compact' || policy.retentionMode === 'disabled'
   return isOff ? NO_LIMITS : policy
+}
+
+export function hasRemoteStorage({ remoteStorage }: Partial<TopicPolicy>): boolean {
+  return remoteStorage === 'enabled'
+}
+
+/** The limits on local copies that are in effect. A compacted topic keeps all of them. */
+export function localRetentionLimits(policy: TopicPolicy): RetentionLimits {
+  if (!hasRemoteStorage(policy) || isCompacted(policy)) return NO_LIMITS
+  return {
+    retentionMs: policy.localRetentionMs ?? -1,
+    retentionBytes: policy.localRetentionBytes ?? -1,
+  }
 }
 
 /** The topic-wide size limit that keeps each partition's share when there are `total` partitions. */

@@ -26,6 +26,7 @@ const LIMITS: { readonly [Key in keyof TopicPolicy]?: Limit } = {
   idempotence: { only: 'optional', reason: 'brokers write to it without a producer id' },
   cleanupPolicy: { only: 'delete', reason: 'its records are commands, not values of a key' },
   timestampType: { only: 'create', reason: 'its timestamps decide when a group is abandoned' },
+  remoteStorage: { only: 'disabled', reason: 'its sealed segments are never read again' },
   maxMessageBytes: {
     least: SYSTEM_POLICY.maxMessageBytes,
     reason: "a large group's records must fit",

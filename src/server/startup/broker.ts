@@ -46,6 +46,9 @@ export async function startBroker(
   }
   startup.notReady = 'the broker is recovering its log'
   let broker: Broker | undefined
+  const objectStore =
+    settings.objectStore && (await ports.openObjectStore?.(settings.objectStore.url))
+  shutdown.add(async () => objectStore?.close())
   const store = await openStore(startup, dataDir, metadata, {
     onCapacityAvailable: () => broker?.onCapacityAvailable(),
     recovering,
@@ -67,6 +70,7 @@ export async function startBroker(
     wallClocks,
     metadata,
     store,
+    objectStore,
     space: () => ports.disk.space(),
     ...(links !== undefined && { data: links }),
     control: (replicas) => (control = openControl(member, opened, store, replicas)),
@@ -120,6 +124,7 @@ function brokerOptions(
     retentionCheckMs: settings.retentionCheckMs,
     compaction: settings.compaction,
     scrub: settings.scrub,
+    objectStore: settings.objectStore,
     producerIdExpiryMs: settings.producerIdExpiryMs,
     queuedProduceBytesMax: Math.min(settings.unflushedBytesMax, memory.limits.queuedProduceBytes),
     boot: dataDir.bootCount,

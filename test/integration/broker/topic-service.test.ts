@@ -6,7 +6,7 @@ import { requestContext, type TopicsApi } from '../../../src/broker/api.ts'
 import type { BrokerOptions, PeerInfo } from '../../../src/broker/common/options.ts'
 import { SegmentLoad } from '../../../src/broker/metadata/segment-load.ts'
 import type { ServiceDeps } from '../../../src/broker/service/dependencies.ts'
-import { TopicCreator } from '../../../src/broker/service/topic-creator.ts'
+import { TopicCreator, type TopicCreatorDeps } from '../../../src/broker/service/topic-creator.ts'
 import { topicsApi } from '../../../src/broker/service/topic-service.ts'
 import { type NodeId, nodeId } from '../../../src/model/ids.ts'
 import type { NodeRole } from '../../../src/model/topic/metadata.ts'
@@ -72,7 +72,7 @@ function cluster({ others, minInsync, unfit = [] }: Cluster) {
     wallClocks,
     store: { capacity: () => 'free' },
     dropping: new Map(),
-  } as unknown as ServiceDeps
+  } as unknown as ServiceDeps & TopicCreatorDeps
   const load = new SegmentLoad(metadata)
   const brokers = {
     loadOf: (node: NodeId) => load.of(node),

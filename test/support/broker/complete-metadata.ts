@@ -27,6 +27,7 @@ export class CompleteMetadata<State extends Pick<MetadataView, 'topics' | 'topic
   load = async (ref: TopicRef): Promise<Topic | undefined> => ifPresent(this.watch(ref))
   whileKnown = <T>(_ref: TopicRef, work: () => Promise<T>) => work()
   readBarrier = (ref: TopicRef) => this.load(ref)
+  readBarrierOnAll = async (): Promise<void> => {}
   isComplete = (_shard: number) => true
   reportedTotals = (_shard: number): Uint8Array | undefined => undefined
   serveTotals = (_totalsOf: (shard: number) => Uint8Array | undefined): void => {}

@@ -1,0 +1,27 @@
+// The backup and restore calls of BrokerApi.
+
+import type {
+  BackupJobRef,
+  BackupJobStatus,
+  BackupSummary,
+  RestoreRequest,
+} from '../../model/cluster/backup.ts'
+import type { RequestContext } from './request-context.ts'
+
+/**
+ * A job runs on the broker that starts it, whether or not its client stays. `token` is chosen by the
+ * client, and a repeated start with it returns the job's status. Calls reject with
+ * OBJECT_STORE_MISCONFIGURED, OBJECT_STORE_UNAVAILABLE, or UNSUPPORTED_VERSION below feature level 2.
+ */
+export interface BackupsApi {
+  start(context: RequestContext, token: string): Promise<BackupJobStatus>
+  restore(context: RequestContext, token: string, request: RestoreRequest): Promise<BackupJobStatus>
+  /** Any broker answers. Rejects with UNKNOWN_BACKUP if the job's broker has restarted. */
+  status(context: RequestContext, job: BackupJobRef): Promise<BackupJobStatus>
+  /** The job fails with ABORTED at its next step. Topics that it has restored stay. */
+  cancel(context: RequestContext, job: BackupJobRef): Promise<BackupJobStatus>
+  /** Oldest first. `from` is as in RestoreRequest. */
+  list(context: RequestContext, from: string): Promise<readonly BackupSummary[]>
+  /** Deletes one of this cluster's backups. Rejects with UNKNOWN_BACKUP. */
+  delete(context: RequestContext, backupId: string): Promise<void>
+}

@@ -1,0 +1,179 @@
+// Implements BackupsApi, and keeps this broker's backups and restores until their results are read.
+
+import * as z from 'zod'
+import { EastGuardError, ERRORS, type ErrorCode, messageOf } from '../../base/errors.ts'
+import {
+  BACKUP_JOB_STATES,
+  type BackupJobRef,
+  type BackupJobStatus,
+} from '../../model/cluster/backup.ts'
+import type { ObjectStore } from '../../ports/object-store.ts'
+import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
+import type { BackupsApi } from '../api/backups.ts'
+import { JSON_NODE_ID, json } from '../rpc/json.ts'
+import { asBrokerError, type StoreConnection } from '../tiering/store-connection.ts'
+import { Backup, type BackupDeps } from './backup.ts'
+import { deleteBackup, listBackups } from './catalog.ts'
+import { Job } from './job.ts'
+import { checkRestoreRequest, Restore, type RestoreDeps } from './restore.ts'
+
+const RUNNING_MAX = 2
+const FINISHED_MAX = 32
+const TOKEN_LENGTH_MAX = 64
+const CALL_MS = 3000
+
+const CODE = z.custom<ErrorCode>((code) => typeof code === 'string' && code in ERRORS)
+const JOB_STATUS = {
+  name: 'backup.status',
+  request: json(z.object({ token: z.string(), cancel: z.boolean() })),
+  response: json(
+    z.object({
+      broker: JSON_NODE_ID,
+      token: z.string(),
+      state: z.enum(BACKUP_JOB_STATES),
+      backupId: z.string(),
+      step: z.string(),
+      topicsDone: z.number(),
+      topicsTotal: z.number(),
+      bytesDone: z.number(),
+      bytesTotal: z.number(),
+      groups: z.number(),
+      users: z.number(),
+      warnings: z.array(z.string()).readonly(),
+      error: z.object({ code: CODE, message: z.string(), hint: z.string() }).optional(),
+    }),
+  ),
+}
+
+type Dependencies = BackupDeps & RestoreDeps & { readonly connection: StoreConnection }
+
+export class BackupService {
+  readonly api: BackupsApi
+  private readonly deps: Dependencies
+  private readonly jobs = new Map<string, { readonly job: Job; readonly done: Promise<void> }>()
+  /** The stores of other clusters that are being read. */
+  private readonly sources = new Set<ObjectStore>()
+
+  constructor(deps: Dependencies) {
+    this.deps = deps
+    deps.calls.register(JOB_STATUS, ({ token, cancel }) => this.localStatus(token, cancel))
+    this.api = {
+      start: async (_context, token) => this.startBackup(token, false).job.status,
+      restore: async (_context, token, request) => {
+        checkRestoreRequest(request)
+        return this.start('restore', token, (store, job) =>
+          this.withSource(request.from, (source) =>
+            new Restore(deps, source, store, job).run(request),
+          ),
+        ).job.status
+      },
+      status: (_context, job) => this.status(job, false),
+      cancel: (_context, job) => this.status(job, true),
+      list: (_context, from) =>
+        this.withSource(from, (source) =>
+          listBackups(source, (_id, error) => deps.ports.log.error(error.message)),
+        ),
+      delete: (_context, id) =>
+        deps.connection
+          .ready()
+          .then((store) => deleteBackup(store, id))
+          .catch(rethrow),
+    }
+  }
+
+  /** Rejects if the backup fails. */
+  async runScheduled(token: string): Promise<void> {
+    const { job, done } = this.startBackup(token, true)
+    await done
+    if (job.error !== undefined) throw job.error
+  }
+
+  /** Does not wait: the jobs change nothing but the metadata and the store. */
+  stop(): void {
+    const error = new EastGuardError('BROKER_STOPPED', 'the broker that ran it was stopped')
+    for (const { job } of this.jobs.values()) job.interrupt(error)
+    for (const source of this.sources) source.close()
+  }
+
+  private startBackup(token: string, scheduled: boolean) {
+    return this.start('backup', token, (store, job) =>
+      new Backup(this.deps, store, job).run(scheduled),
+    )
+  }
+
+  private start(
+    kind: 'backup' | 'restore',
+    token: string,
+    work: (store: ObjectStore, job: Job) => Promise<unknown>,
+  ) {
+    const { connection, options, ports } = this.deps
+    const known = this.jobs.get(token)
+    if (known !== undefined) return known
+    if (token === '' || token.length > TOKEN_LENGTH_MAX)
+      throw new EastGuardError(
+        'INVALID_ARGUMENT',
+        `a token has 1 to ${TOKEN_LENGTH_MAX} characters`,
+      )
+    connection.checkConfigured()
+    const finished = [...this.jobs].filter(([, { job }]) => job.state !== 'running')
+    if (this.jobs.size - finished.length >= RUNNING_MAX) {
+      const message = `this broker is already running ${RUNNING_MAX} backups or restores`
+      throw new EastGuardError('TOO_MANY_REQUESTS', message, { hint: 'wait for one to finish' })
+    }
+    for (const [old] of finished.slice(0, -FINISHED_MAX)) this.jobs.delete(old)
+    const job = new Job({ broker: options.nodeId, token }, ports.clock)
+    const run = async (): Promise<void> => {
+      try {
+        await work(await job.retry(() => connection.verify()), job)
+        job.state = 'done'
+        job.step = 'done'
+        const { backupId: backup, topicsTotal: topics, bytesDone: bytes } = job
+        ports.log.info(`a ${kind} has finished`, { backup, topics, bytes })
+      } catch (error) {
+        job.state = 'failed'
+        job.error = asBrokerError(error)
+        ports.log.warn(`a ${kind} has failed`, { backup: job.backupId, why: job.error.message })
+      }
+    }
+    const started = { job, done: run() }
+    this.jobs.set(token, started)
+    return started
+  }
+
+  private async status({ broker, token }: BackupJobRef, cancel: boolean): Promise<BackupJobStatus> {
+    const status = await this.deps.calls.call(broker, JOB_STATUS, { token, cancel }, CALL_MS)
+    return { ...status, error: status.error }
+  }
+
+  private localStatus(token: string, cancel: boolean): BackupJobStatus {
+    const job = this.jobs.get(token)?.job
+    if (job === undefined) {
+      throw new EastGuardError('UNKNOWN_BACKUP', 'the broker that ran it has restarted', {
+        hint: 'start it again; what is finished is not repeated',
+      })
+    }
+    if (cancel) job.interrupt(new EastGuardError('ABORTED', 'it was cancelled'))
+    return job.status
+  }
+
+  private async withSource<T>(url: string, work: (source: ObjectReader) => Promise<T>): Promise<T> {
+    const { connection, ports } = this.deps
+    if (url === '') return await connection.ready().then(work).catch(rethrow)
+    connection.checkConfigured()
+    const source = await ports.openObjectStore?.(url).catch((error: unknown) => {
+      throw new EastGuardError('INVALID_ARGUMENT', messageOf(error))
+    })
+    if (source === undefined) throw new EastGuardError('INTERNAL', 'no object store can be opened')
+    this.sources.add(source)
+    try {
+      return await work(source).catch(rethrow)
+    } finally {
+      this.sources.delete(source)
+      source.close()
+    }
+  }
+}
+
+function rethrow(error: unknown): never {
+  throw asBrokerError(error)
+}

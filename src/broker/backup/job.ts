@@ -1,0 +1,116 @@
+// The progress of one backup or restore, and its waiting and retrying.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { backoffMs } from '../../base/timing.ts'
+import type { BackupJobRef, BackupJobStatus } from '../../model/cluster/backup.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { ObjectStore } from '../../ports/object-store.ts'
+import { ObjectStoreError } from '../../ports/object-store.ts'
+import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
+import { ScrubPacer } from '../repair/scrub-pacer.ts'
+import { asBrokerError } from '../tiering/store-connection.ts'
+
+/** How long a step is retried. */
+const RETRY_MS = 60_000
+const BACKOFF_MS_MIN = 20
+const BACKOFF_MS_MAX = 1000
+const WARNINGS_MAX = 100
+
+export class Job {
+  backupId = ''
+  step = 'starting'
+  topicsDone = 0
+  topicsTotal = 0
+  bytesDone = 0
+  bytesTotal = 0
+  groups = 0
+  users = 0
+  state: BackupJobStatus['state'] = 'running'
+  error: EastGuardError | undefined
+  private readonly ref: BackupJobRef
+  private readonly clock: Clock
+  private readonly sleeper: ScrubPacer
+  private readonly warnings: string[] = []
+  private obstacle: { readonly why: string } | undefined
+  private interruption: EastGuardError | undefined
+
+  constructor(ref: BackupJobRef, clock: Clock) {
+    this.ref = ref
+    this.clock = clock
+    this.sleeper = new ScrubPacer(clock, Infinity)
+  }
+
+  get status(): BackupJobStatus {
+    const { backupId, topicsDone, topicsTotal, bytesDone, groups, users, state, error } = this
+    const obstacle = state === 'running' ? this.obstacle : undefined
+    return {
+      ...this.ref,
+      state,
+      backupId,
+      step: obstacle === undefined ? this.step : `${this.step}: ${obstacle.why}`,
+      topicsDone,
+      topicsTotal,
+      bytesDone,
+      bytesTotal: state === 'done' ? bytesDone : Math.max(this.bytesTotal, bytesDone),
+      groups,
+      users,
+      warnings: [...this.warnings],
+      error: error && { code: error.code, message: error.message, hint: error.hint },
+    }
+  }
+
+  warn(text: string): void {
+    if (this.warnings.length < WARNINGS_MAX) this.warnings.push(text)
+  }
+
+  interrupt(error: EastGuardError): void {
+    this.interruption ??= error
+    this.sleeper.stop()
+  }
+
+  throwIfInterrupted(): void {
+    if (this.interruption !== undefined) throw this.interruption
+  }
+
+  /** Lets the event loop run. */
+  async pause(ms: number = 0): Promise<void> {
+    await this.sleeper.sleep(ms)
+    this.throwIfInterrupted()
+  }
+
+  /** Repeats `work` after retriable errors, for `withinMs` from the first of them. */
+  async retry<T>(work: () => Promise<T>, withinMs: number = RETRY_MS): Promise<T> {
+    let endMs: number | undefined
+    let own: Job['obstacle']
+    try {
+      for (let failures = 1; ; failures++) {
+        this.throwIfInterrupted()
+        try {
+          return await work()
+        } catch (thrown) {
+          const isAnswer = thrown instanceof ObjectStoreError && thrown.fault !== 'unavailable'
+          const error = asBrokerError(thrown)
+          endMs ??= this.clock.monotonic() + withinMs
+          if (isAnswer || !error.retriable || this.clock.monotonic() >= endMs) throw thrown
+          if (failures > 1) this.obstacle = own = { why: error.message }
+        }
+        await this.pause(backoffMs(failures, BACKOFF_MS_MIN, BACKOFF_MS_MAX))
+      }
+    } finally {
+      if (this.obstacle === own) this.obstacle = undefined
+    }
+  }
+
+  /** The store, with retries and without the calls that change it. */
+  reader(store: ObjectReader): ObjectReader {
+    return {
+      url: store.url,
+      get: (key, range) => this.retry(() => store.get(key, range)),
+      list: (directory, after) => this.retry(() => store.list(directory, after)),
+    }
+  }
+
+  writer(store: ObjectStore): Pick<ObjectStore, 'put'> {
+    return { put: (key, bytes, options) => this.retry(() => store.put(key, bytes, options)) }
+  }
+}

@@ -1,0 +1,147 @@
+// The objects of a backup, below backups/<id>/:
+//
+//   <n>.topics   a metadata snapshot of some topics, each cut off after its uploaded segments
+//   <n>.pins     the upload directories that those topics need
+//   <n>.groups   committed offsets
+//   users        a metadata snapshot of the users
+//   manifest     JSON that names the others. It is written last, and makes the backup exist
+//
+// Each begins with the line "eastguard-backup <format> <CRC32C of the rest>".
+
+import * as z from 'zod'
+import { concatBytes, fromUtf8, utf8 } from '../../base/bytes.ts'
+import { crc32c } from '../../base/checksum.ts'
+import { Truncated } from '../../base/cursor.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import * as s from '../../base/schema.ts'
+import { decodeSnapshot, encodeSnapshot } from '../../core/metadata/snapshot.ts'
+import type { MetadataState } from '../../core/metadata/types.ts'
+import { RESET_REQUEST } from '../../model/group/offsets.ts'
+import {
+  damagedObject,
+  isNotFound,
+  type ObjectReader,
+} from '../../storage/remote/remote-segment.ts'
+import { JSON_TOPIC_ID } from '../rpc/json.ts'
+import { decodeBody, encodeBody } from '../rpc/method.ts'
+
+export const BACKUPS_DIR = 'backups/'
+export const BACKUP_ID = /^\d{8}T\d{6}Z-[0-9a-f]{6}$/
+const FORMAT = 1
+const FIRST_LINE = /^eastguard-backup (\d+) ([0-9a-f]{8})\n/
+const FIRST_LINE_BYTES_MAX = 40
+
+const MANIFEST_FIELDS = z.object({
+  id: z.string(),
+  clusterId: z.string(),
+  startedAtMs: z.number(),
+  finishedAtMs: z.number(),
+  scheduled: z.boolean(),
+  /** A topic can be in several pages. Only the one named here counts. */
+  topics: z.array(
+    z.object({ name: z.string(), topicId: JSON_TOPIC_ID, page: z.int(), bytes: z.number() }),
+  ),
+  groups: z.int(),
+  groupPages: z.int(),
+  users: z.int(),
+})
+export type Manifest = z.infer<typeof MANIFEST_FIELDS>
+
+/** Takes the manifest's key, so that a backup that was given up can never be completed. */
+export const ABANDONED = 'abandoned'
+
+export interface BackupObject<T> {
+  readonly name: string
+  encode(value: T): Uint8Array
+  /** Throws Truncated. */
+  decode(bytes: Uint8Array): T
+}
+
+function jsonObject<T>(name: string, shape: z.ZodType<T>): BackupObject<T> {
+  return {
+    name,
+    encode: (value) => utf8(`${JSON.stringify(value)}\n`),
+    decode(bytes) {
+      try {
+        return shape.parse(JSON.parse(fromUtf8(bytes)))
+      } catch (cause) {
+        throw new Truncated('its JSON is not as expected', { cause })
+      }
+    },
+  }
+}
+
+function snapshotObject(name: string): BackupObject<MetadataState> {
+  return { name, encode: encodeSnapshot, decode: decodeSnapshot }
+}
+
+const GROUPS = s.list(s.struct(RESET_REQUEST))
+
+export const MANIFEST: BackupObject<Manifest | typeof ABANDONED> = jsonObject(
+  'manifest',
+  z.union([MANIFEST_FIELDS, z.literal(ABANDONED)]),
+)
+export const USERS: BackupObject<MetadataState> = snapshotObject('users')
+
+export function topicsPage(page: number): BackupObject<MetadataState> {
+  return snapshotObject(`${page}.topics`)
+}
+
+export function pinsPage(page: number): BackupObject<string[]> {
+  return jsonObject(`${page}.pins`, z.array(z.string()))
+}
+
+export function groupsPage(page: number): BackupObject<s.ValueOf<typeof GROUPS>> {
+  return {
+    name: `${page}.groups`,
+    encode: (groups) => encodeBody(GROUPS, groups),
+    decode: (bytes) => decodeBody(GROUPS, bytes),
+  }
+}
+
+export function backupKey(id: string, { name }: { readonly name: string }): string {
+  return `${BACKUPS_DIR}${id}/${name}`
+}
+
+export function encodeObject<T>(object: BackupObject<T>, value: T): Uint8Array {
+  const body = object.encode(value)
+  const crc = crc32c(body).toString(16).padStart(8, '0')
+  return concatBytes([utf8(`eastguard-backup ${FORMAT} ${crc}\n`), body])
+}
+
+/** Undefined if it does not exist. Rejects with DAMAGED or UNSUPPORTED_VERSION. */
+export async function findObject<T>(
+  store: ObjectReader,
+  id: string,
+  object: BackupObject<T>,
+): Promise<T | undefined> {
+  const key = backupKey(id, object)
+  try {
+    const bytes = await store.get(key)
+    const start = String.fromCharCode(...bytes.subarray(0, FIRST_LINE_BYTES_MAX))
+    const [line, format, crc = ''] = FIRST_LINE.exec(start) ?? []
+    if (line === undefined) throw new Truncated('it is not part of a backup')
+    if (Number(format) !== FORMAT) {
+      const message = `the backup ${id} has format ${format}, which needs a newer version of EastGuard`
+      throw new EastGuardError('UNSUPPORTED_VERSION', message)
+    }
+    const body = bytes.subarray(line.length)
+    if (crc32c(body) !== Number.parseInt(crc, 16))
+      throw new Truncated('its checksum does not match')
+    return object.decode(body)
+  } catch (error) {
+    if (isNotFound(error)) return undefined
+    throw error instanceof Truncated ? damagedObject(store, key, error.message) : error
+  }
+}
+
+/** For an object that a manifest names. */
+export async function readObject<T>(
+  store: ObjectReader,
+  id: string,
+  object: BackupObject<T>,
+): Promise<T> {
+  const value = await findObject(store, id, object)
+  if (value !== undefined) return value
+  throw damagedObject(store, backupKey(id, object), 'it is missing')
+}

@@ -1,0 +1,92 @@
+// The shape of a restored topic: the backup's ranges and offsets, under a new id and with new times.
+
+import { activeOf } from '../../core/metadata/lookup.ts'
+import { lastSegment, openSegment } from '../../core/metadata/topic.ts'
+import type { Placement, Range, Segment, Topic } from '../../core/metadata/types.ts'
+import { MIB } from '../../model/topic/policy.ts'
+
+/** One metadata command carries the whole topic. */
+export const TOPIC_BYTES_MAX: number = 12 * MIB
+const TOPIC_BYTES_TARGET = 4 * MIB
+/** An encoded segment without its offsets. */
+const SEGMENT_BYTES = 200
+
+/** One restored segment, and the indexes [from, to) of those in the backup that it holds. */
+export interface PlannedSegment {
+  readonly range: Range
+  readonly from: number
+  readonly to: number
+  readonly generation: number | undefined
+}
+
+export interface RestorePlan {
+  readonly segments: readonly PlannedSegment[]
+  /** The topic's next generation number, if the plan has used any. */
+  readonly nextGeneration: number | undefined
+  /** About the size of the topic's metadata. */
+  readonly metadataBytes: number
+}
+
+/**
+ * A topic with too many segments for one command gets fewer, larger ones. They take generation
+ * numbers, as compaction outputs do, because each then stands for several segment numbers.
+ */
+export function planRestore(saved: Topic, bytesTarget: number = TOPIC_BYTES_TARGET): RestorePlan {
+  const bytesOf = ({ firstPartition, endPartition }: Range): number =>
+    SEGMENT_BYTES + 8 * (endPartition - firstPartition)
+  const total = saved.ranges.reduce((sum, range) => sum + range.segments.length * bytesOf(range), 0)
+  const step = Math.ceil(total / bytesTarget)
+  let nextGeneration = saved.compaction?.nextGeneration ?? 1
+  const segments = saved.ranges.flatMap((range) => {
+    const count = range.segments.length - Number(range.state === 'active')
+    return Array.from({ length: Math.ceil(count / step) }, (_, i): PlannedSegment => {
+      const generation = step === 1 ? range.segments[i]?.generation : nextGeneration++
+      return { range, from: i * step, to: Math.min(count, (i + 1) * step), generation }
+    })
+  })
+  const ranges = [...segments.map(({ range }) => range), ...saved.active]
+  return {
+    segments,
+    nextGeneration: step === 1 ? undefined : nextGeneration,
+    metadataBytes:
+      ranges.reduce((sum, range) => sum + bytesOf(range), 0) + 32 * saved.policy.partitions,
+  }
+}
+
+export interface RestoredParts
+  extends Pick<Topic, 'name' | 'topicId' | 'policy' | 'creationToken'> {
+  /** One for each of the plan's segments. */
+  readonly copies: readonly Segment[]
+  /** One for each active range. */
+  readonly placements: readonly Placement[]
+  readonly nowMs: number
+}
+
+/** All ages count from now, so that nothing expires before its readers are back. */
+export function restoredTopic(
+  saved: Topic,
+  plan: RestorePlan,
+  { copies, placements, nowMs, ...identity }: RestoredParts,
+): Topic {
+  const byRange = new Map(saved.ranges.map((range) => [range, [] as Segment[]]))
+  for (const [i, { range }] of plan.segments.entries())
+    byRange.get(range)?.push({ ...(copies[i] as Segment), openedAtMs: nowMs })
+  for (const [i, range] of saved.active.entries()) {
+    const { segment, firstOffsets } = lastSegment(range)
+    byRange.get(range)?.push(openSegment(segment, firstOffsets, placements[i] as Placement, nowMs))
+  }
+  const ranges = Array.from(byRange, ([range, segments]) => ({ ...range, segments }))
+  const nextGeneration = plan.nextGeneration ?? saved.compaction?.nextGeneration
+  const checkpoints = (saved.compaction?.checkpoints ?? []).map((checkpoint) =>
+    checkpoint.tombstoneOffset > 0 ? { ...checkpoint, tombstoneTimeMs: nowMs } : checkpoint,
+  )
+  return {
+    ...saved,
+    ...identity,
+    ...(nextGeneration !== undefined && { compaction: { nextGeneration, jobs: [], checkpoints } }),
+    createdAtMs: nowMs,
+    version: 1,
+    ranges,
+    active: activeOf(ranges),
+  }
+}

@@ -1,0 +1,117 @@
+// Wires tiering and backups together. Without an object store it only answers that there is none.
+
+import type { TopicId } from '../model/ids.ts'
+import type { BackupsApi } from './api/backups.ts'
+import type { OffsetsApi } from './api/offsets.ts'
+import { BackupService } from './backup/backup-service.ts'
+import { Housekeeping } from './backup/housekeeping.ts'
+import { RangeEnds } from './backup/range-ends.ts'
+import type { BrokerOptions } from './common/options.ts'
+import type { TopicList } from './listing/topic-list.ts'
+import type { ObjectStorageState } from './monitoring/object-storage-state.ts'
+import type { BrokerParts } from './parts.ts'
+import type { RangeContext } from './range/context.ts'
+import type { TopicRuntimes } from './range/topic-runtimes.ts'
+import type { PeerCalls } from './rpc/peer-calls.ts'
+import type { LocalPartitions } from './service/local-partitions.ts'
+import type { TopicCreator } from './service/topic-creator.ts'
+import { DamagedUploads } from './tiering/damaged-uploads.ts'
+import { OffloadedReader } from './tiering/offloaded-reader.ts'
+import { Offloader } from './tiering/offloader.ts'
+import { StoreConnection } from './tiering/store-connection.ts'
+import { Uploader } from './tiering/uploader.ts'
+
+/** No upload starts without a store, so these have no effect. */
+const NO_STORE = { uploadBytesPerSecond: Infinity, abandonedMs: Infinity }
+
+/** What exists only after the readers have been wired. */
+interface Services {
+  readonly runtimes: TopicRuntimes
+  readonly partitions: LocalPartitions
+  readonly topicList: TopicList
+  readonly creator: TopicCreator
+  readonly offsets: OffsetsApi
+}
+
+export class ObjectStorage {
+  readonly connection: StoreConnection
+  readonly reader: OffloadedReader
+  private readonly options: BrokerOptions
+  private readonly parts: BrokerParts
+  private readonly calls: PeerCalls
+  private readonly damaged: DamagedUploads
+  private readonly uploader: Uploader
+  private readonly offloader: Offloader
+  private backups: BackupService | undefined
+  private housekeeping: Housekeeping | undefined
+
+  constructor(options: BrokerOptions, parts: BrokerParts, context: RangeContext, calls: PeerCalls) {
+    const { metadata, ports, objectStore, memory } = parts
+    this.options = options
+    this.parts = parts
+    this.calls = calls
+    const { clusterId, objectStore: settings = NO_STORE } = options
+    const connection = new StoreConnection({ clusterId, objectStore, metadata, ports })
+    this.connection = connection
+    this.damaged = new DamagedUploads(metadata, ports)
+    this.reader = new OffloadedReader({
+      options,
+      clock: ports.clock,
+      connection,
+      damaged: this.damaged,
+      memoryBytes: memory.limits.fileReadBytes,
+    })
+    this.uploader = new Uploader({ context, ports, calls, connection, settings })
+    this.offloader = new Offloader({ ...parts, options, context, calls, connection })
+  }
+
+  start({ partitions, runtimes, ...services }: Services): BackupsApi {
+    const { options, parts, calls, connection } = this
+    const settings = options.objectStore
+    const rangeEnds = new RangeEnds({
+      calls,
+      runtimes,
+      checkLeads: (topicId, partition) => partitions.findOffset(topicId, partition, 'latest'),
+    })
+    const { abandonedMs } = settings ?? NO_STORE
+    const shared = { ...parts, options, calls, connection }
+    const backups = new BackupService({ ...shared, ...services, rangeEnds, abandonedMs })
+    this.backups = backups
+    this.housekeeping = settings && new Housekeeping({ ...shared, settings, backups })
+    this.housekeeping?.start()
+    this.offloader.start()
+    return backups.api
+  }
+
+  onTopicChanged(topicId: TopicId): void {
+    this.offloader.onTopicChanged(topicId)
+  }
+
+  /** Visits the segments of the tiered topics that this broker leads. */
+  state(): ObjectStorageState {
+    const nowMs = this.parts.ports.clock.monotonic()
+    const failures = Array.from(this.housekeeping?.failures ?? [], ([task, { sinceMs, why }]) => ({
+      task,
+      forMs: nowMs - sinceMs,
+      why,
+    }))
+    return {
+      isConfigured: this.options.objectStore !== undefined,
+      uploads: this.offloader.backlog(),
+      conflict: this.connection.conflict?.message,
+      failures,
+      damaged: this.damaged.list(),
+      cachedBytes: this.reader.cachedBytes,
+      latestScheduledBackupMs: this.housekeeping?.latestScheduledBackupMs,
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.housekeeping?.stop()
+    this.offloader.stop()
+    this.backups?.stop()
+    this.reader.stop()
+    this.connection.close()
+    await this.uploader.stop()
+  }
+}

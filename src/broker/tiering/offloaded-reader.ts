@@ -1,0 +1,222 @@
+// Reads uploaded segments for clients, with read-ahead across segments.
+//
+// A client waits only briefly, so that a slow store does not hold up the other partitions of its
+// fetch. The request to the store goes on, and the client's retry finds its result.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { deadlineIn, within } from '../../base/timing.ts'
+import { isOffloaded, type SegmentOfPartition, segmentAt } from '../../core/metadata/lookup.ts'
+import type { Segment, Topic } from '../../core/metadata/types.ts'
+import { maxTimestamp } from '../../model/batch/header.ts'
+import type { Entry } from '../../model/segment/entry.ts'
+import { MIB } from '../../model/topic/policy.ts'
+import type { Clock } from '../../ports/clock.ts'
+import { RemoteSegment, type RemoteSpan } from '../../storage/remote/remote-segment.ts'
+import { PIECE_BYTES } from '../../storage/remote/remote-writer.ts'
+import type { BrokerOptions } from '../common/options.ts'
+import { endOf } from '../read/committed.ts'
+import type { OffloadedReads, OffloadedSegment } from '../read/offloaded.ts'
+import type { DamagedUploads } from './damaged-uploads.ts'
+import { IndexCache } from './index-cache.ts'
+import { isAlive, keyOf } from './request-upload.ts'
+import { type CachedSpan, SpanCache } from './span-cache.ts'
+import { asBrokerError, type StoreConnection } from './store-connection.ts'
+
+const WAIT_MS = 3000
+const SPAN_BYTES_MAX = 4 * MIB
+const SPANS_AHEAD = 3
+/** The indexes get this share of the memory. */
+const INDEX_SHARE = 1 / 8
+
+interface Dependencies {
+  readonly options: Pick<BrokerOptions, 'nodeId' | 'others'>
+  readonly clock: Clock
+  readonly connection: StoreConnection
+  readonly damaged: DamagedUploads
+  readonly memoryBytes: number
+}
+
+/** One partition of an uploaded segment. */
+interface Source {
+  readonly topic: Topic
+  readonly located: SegmentOfPartition
+  readonly partition: number
+}
+
+export class OffloadedReader implements OffloadedReads {
+  private readonly deps: Dependencies
+  private readonly indexes: IndexCache
+  private readonly spans: SpanCache
+  /** From a time-out until the store answers again. Clients then do not wait at all. */
+  private isStalled = false
+
+  constructor(deps: Dependencies) {
+    this.deps = deps
+    this.indexes = new IndexCache(deps.memoryBytes * INDEX_SHARE)
+    this.spans = new SpanCache(deps.clock, deps.memoryBytes * (1 - INDEX_SHARE))
+  }
+
+  get cachedBytes(): number {
+    return this.spans.bytes
+  }
+
+  stop(): void {
+    this.spans.stop()
+  }
+
+  serves({ upload, replicas }: Segment): boolean {
+    const { options } = this.deps
+    if (upload === undefined) return false
+    return !replicas.some((node) => node !== options.nodeId && isAlive(options, node))
+  }
+
+  open(topic: Topic, located: SegmentOfPartition): OffloadedSegment {
+    return {
+      isOffloaded: true,
+      read: (partition, offset, maxBytes) =>
+        this.guarded({ topic, located, partition }, (source, untilMs) =>
+          this.read(source, offset, maxBytes, untilMs),
+        ),
+      readByTime: (partition, timestamp) =>
+        this.guarded({ topic, located, partition }, (source, untilMs) =>
+          this.readByTime(source, timestamp, untilMs),
+        ),
+    }
+  }
+
+  private async guarded<T>(
+    source: Source,
+    read: (source: Source, untilMs: number) => Promise<T>,
+  ): Promise<T> {
+    const { clock, damaged } = this.deps
+    const { topic, located } = source
+    const deadline = deadlineIn(clock, this.isStalled ? 0 : WAIT_MS)
+    const reading = read(source, deadline.atMs).catch(async (thrown: unknown) => {
+      const error = asBrokerError(thrown)
+      if (error.code === 'DAMAGED') throw await damaged.confirm(topic, located, error)
+      // Released clients know that this code is retriable.
+      throw error.code === 'INTERNAL' ? error : unavailable(topic, error.message)
+    })
+    return await within(clock, deadline, 'reading', reading, () => {
+      this.isStalled = true
+      return unavailable(topic, 'it is slow to respond')
+    })
+  }
+
+  private async read(
+    source: Source,
+    offset: number,
+    maxBytes: number,
+    untilMs: number,
+    // Lookups ask for one batch, and do not go on.
+    readsAhead: boolean = maxBytes > 1,
+  ): Promise<readonly Entry[]> {
+    if (offset >= (source.located.endOffset ?? 0)) return []
+    const segment = await this.segmentOf(source)
+    const bytes = Math.min(maxBytes, SPAN_BYTES_MAX)
+    let cached = await this.spanAt(source, segment, offset, bytes, true)
+    while (cached === undefined) {
+      await this.spans.whenOneEnds()
+      if (this.deps.clock.monotonic() > untilMs)
+        throw new EastGuardError('TIMEOUT', 'other reads are waiting for it')
+      cached = await this.spanAt(source, segment, offset, bytes, true)
+    }
+    if (readsAhead) this.readAhead(source, cached.nextOffset).catch(() => {})
+    const span = await cached.loading
+    try {
+      const entries = entriesFrom(segment, span, offset, maxBytes)
+      cached.isConsumed = endOf(entries) === cached.nextOffset
+      return entries
+    } catch (error) {
+      // The bytes may have been corrupted on their way.
+      this.spans.remove(cached)
+      throw error
+    }
+  }
+
+  private async readByTime(
+    source: Source,
+    timestamp: number,
+    untilMs: number,
+  ): Promise<Entry | undefined> {
+    const index = await this.indexes.get(await this.segmentOf(source))
+    const offset = index.findTime(source.partition, timestamp)
+    if (offset === undefined) return undefined
+    const entries = await this.read(source, offset, PIECE_BYTES, untilMs, false)
+    return entries.find(({ batch }) => maxTimestamp(batch) >= timestamp)
+  }
+
+  /** A failure is left to the read that needs these bytes. */
+  private async readAhead({ topic, partition }: Source, from: number): Promise<void> {
+    const share = this.spans.bytesMax / ((SPANS_AHEAD + 2) * (this.spans.readers + 1))
+    for (let ahead = 0, offset = from; ahead < SPANS_AHEAD; ahead++) {
+      const located = segmentAt(topic, partition, offset)
+      if (located === undefined || !isOffloaded(located.segment)) return
+      const source = { topic, located, partition }
+      const segment = await this.segmentOf(source)
+      const cached = await this.spanAt(
+        source,
+        segment,
+        offset,
+        Math.min(share, SPAN_BYTES_MAX),
+        false,
+      )
+      if (cached === undefined) return
+      offset = cached.nextOffset
+    }
+  }
+
+  /** Undefined if it is not cached and there is no room. */
+  private async spanAt(
+    { partition }: Source,
+    segment: RemoteSegment,
+    offset: number,
+    bytes: number,
+    isAwaited: boolean,
+  ): Promise<CachedSpan | undefined> {
+    const reader = `${segment.dir}${partition}`
+    const known = this.spans.find(reader, offset)
+    if (known !== undefined) return known
+    const pieces = segment.piecesAt(await this.indexes.get(segment), partition, offset, bytes)
+    const load = async (): Promise<RemoteSpan> => {
+      const span = await segment.loadSpan(pieces)
+      this.isStalled = false
+      return span
+    }
+    return this.spans.find(reader, offset) ?? this.spans.add(reader, pieces, isAwaited, load)
+  }
+
+  private async segmentOf({ topic, located }: Source): Promise<RemoteSegment> {
+    const store = await this.deps.connection.ready()
+    return new RemoteSegment(store, keyOf(topic, located), located.segment.upload?.id ?? '')
+  }
+}
+
+/** Ends with a whole piece if one fits, so that the next read need not verify it again. */
+function entriesFrom(
+  segment: RemoteSegment,
+  span: RemoteSpan,
+  offset: number,
+  maxBytes: number,
+): readonly Entry[] {
+  const entries: Entry[] = []
+  let bytes = 0
+  for (const piece of span.pieces) {
+    if (piece.nextOffset <= offset) continue
+    if (entries.length > 0 && bytes + piece.bytes > maxBytes) break
+    for (const entry of segment.entriesOf(span, piece)) {
+      if (entry.baseOffset + entry.recordCount <= offset) continue
+      bytes += entry.batch.length
+      if (entries.length > 0 && bytes > maxBytes) return entries
+      entries.push(entry)
+    }
+  }
+  return entries
+}
+
+function unavailable({ name }: Topic, why: string): EastGuardError {
+  const message = `these records of topic ${name} are in the object store, which cannot be read now: ${why}`
+  return new EastGuardError('NOT_READY', message, {
+    hint: 'retry; if it persists, see docs/operate/object-storage.md',
+  })
+}

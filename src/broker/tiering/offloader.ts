@@ -1,0 +1,275 @@
+// Applies `remote_storage` to the ranges that this broker leads, and to their sealed ancestors.
+//
+//   settled ──a replica uploads it──> recorded ──past local retention, objects listed──> offloaded
+//
+// Replicas delete their files when they apply OffloadSegments, as after any reassignment. Topics
+// take turns, a few segments each. All state follows from the metadata, so a new leader just goes on.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import { backoffMs } from '../../base/timing.ts'
+import { activeRange, isOffloaded, needsUpload, openOf } from '../../core/metadata/lookup.ts'
+import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
+import type { TopicId } from '../../model/ids.ts'
+import { storageNumber } from '../../model/segment/key.ts'
+import { hasRemoteStorage, localRetentionLimits } from '../../model/topic/policy.ts'
+import type { Timer } from '../../ports/clock.ts'
+import type { ListedObject } from '../../ports/object-store.ts'
+import { listAll, uploadDir } from '../../storage/remote/keys.ts'
+import { isComplete } from '../../storage/remote/remote-segment.ts'
+import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
+import type { WallClocks } from '../common/wall-clocks.ts'
+import { isAlone } from '../maintenance/maintenance-scheduler.ts'
+import { dropsOf } from '../maintenance/retention.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
+import type { RangeContext } from '../range/context.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
+import { remoteStatusOf } from './remote-status.ts'
+import { keyOf, requestUpload, type SegmentOfRange } from './request-upload.ts'
+import { asBrokerError, type StoreConnection } from './store-connection.ts'
+
+const TOPICS_AT_ONCE = 8
+const UPLOADS_PER_TURN = 4
+const OFFLOADS_PER_TURN = 32
+const RETRY_MS_MIN = 500
+const RETRY_MS_MAX = 30_000
+const LOG_INTERVAL_MS = 60_000
+const LOGGED_KINDS_MAX = 16
+
+interface Dependencies {
+  readonly options: BrokerOptions
+  readonly context: Pick<RangeContext, 'metadata' | 'store'>
+  readonly ports: BrokerPorts
+  readonly wallClocks: WallClocks
+  readonly calls: PeerCalls
+  readonly connection: StoreConnection
+}
+
+interface Tracked {
+  isRunning: boolean
+  hasChanged: boolean
+  failures: number
+  retry: Timer | undefined
+  /** Set from a failed turn until one succeeds. */
+  failing: { readonly sinceMs: number; readonly why: string } | undefined
+}
+
+export interface UploadBacklog {
+  readonly pendingBytes: number
+  /** The age of the oldest sealed segment that is not uploaded, and its topic. */
+  readonly lagMs: number
+  readonly topic: string | undefined
+  /** How long the uploads of some topic have been failing, and why. */
+  readonly failingMs: number
+  readonly why: string | undefined
+}
+
+export class Offloader {
+  private readonly deps: Dependencies
+  private readonly tracked = new Map<TopicId, Tracked>()
+  private readonly queue = new Set<TopicId>()
+  private readonly logged = new LogRateLimiter(LOG_INTERVAL_MS, LOGGED_KINDS_MAX)
+  private running = 0
+  private timer: Timer | undefined
+  private isScheduled = false
+  private stopped = false
+
+  constructor(deps: Dependencies) {
+    this.deps = deps
+  }
+
+  start(): void {
+    for (const topicId of this.deps.context.metadata.localTopics().keys())
+      this.onTopicChanged(topicId)
+    this.schedulePass()
+  }
+
+  stop(): void {
+    this.stopped = true
+    this.timer?.cancel()
+    for (const { retry } of this.tracked.values()) retry?.cancel()
+  }
+
+  onTopicChanged(topicId: TopicId): void {
+    const topic = this.topicOf(topicId)
+    if (topic === undefined || !topic.active.some((range) => this.leads(range))) {
+      this.tracked.get(topicId)?.retry?.cancel()
+      this.tracked.delete(topicId)
+      this.queue.delete(topicId)
+      return
+    }
+    const tracked = this.tracked.get(topicId) ?? {
+      isRunning: false,
+      hasChanged: false,
+      failures: 0,
+      retry: undefined,
+      failing: undefined,
+    }
+    this.tracked.set(topicId, tracked)
+    this.enqueue(topicId, tracked)
+  }
+
+  /** Visits every segment of the tiered topics that this broker leads. */
+  backlog(): UploadBacklog {
+    const { ports, wallClocks } = this.deps
+    const nowMs = wallClocks.latest()
+    let oldest: Pick<UploadBacklog, 'lagMs' | 'topic'> = { lagMs: 0, topic: undefined }
+    let longest: Pick<UploadBacklog, 'failingMs' | 'why'> = { failingMs: 0, why: undefined }
+    let pendingBytes = 0
+    for (const [topicId, { failing }] of this.tracked) {
+      const topic = this.topicOf(topicId)
+      if (topic === undefined) continue
+      const status = remoteStatusOf(topic, nowMs, this.rangesOf(topic))
+      pendingBytes += status.pendingBytes
+      if (status.lagMs > oldest.lagMs) oldest = { lagMs: status.lagMs, topic: topic.name }
+      const failingMs = ports.clock.monotonic() - (failing?.sinceMs ?? Infinity)
+      if (failingMs > longest.failingMs) longest = { failingMs, why: failing?.why }
+    }
+    return { pendingBytes, ...oldest, ...longest }
+  }
+
+  private topicOf(topicId: TopicId): Topic | undefined {
+    const topic = ifPresent(this.deps.context.metadata.topic(topicId))
+    return topic !== undefined && hasRemoteStorage(topic.policy) ? topic : undefined
+  }
+
+  private leads(range: Range | undefined): boolean {
+    return range !== undefined && openOf(range)?.replicas[0] === this.deps.options.nodeId
+  }
+
+  private rangesOf(topic: Topic): readonly Range[] {
+    return topic.ranges.filter((range) => this.leads(activeRange(topic, range.firstPartition)))
+  }
+
+  private schedulePass(): void {
+    this.timer = this.deps.ports.clock.after(this.deps.options.retentionCheckMs, () => {
+      for (const [topicId, tracked] of this.tracked) this.enqueue(topicId, tracked)
+      this.schedulePass()
+    })
+  }
+
+  private enqueue(topicId: TopicId, tracked: Tracked): void {
+    if (tracked.isRunning) tracked.hasChanged = true
+    else if (tracked.retry === undefined) this.queue.add(topicId)
+    this.schedule()
+  }
+
+  private schedule(): void {
+    if (this.isScheduled || this.queue.size === 0) return
+    this.isScheduled = true
+    this.deps.ports.clock.nextTurn(() => {
+      this.isScheduled = false
+      for (const topicId of this.queue) {
+        if (this.stopped || this.running === TOPICS_AT_ONCE) return
+        this.queue.delete(topicId)
+        void this.run(topicId)
+      }
+    })
+  }
+
+  private async run(topicId: TopicId): Promise<void> {
+    const [topic, tracked] = [this.topicOf(topicId), this.tracked.get(topicId)]
+    if (topic === undefined || tracked === undefined) return
+    this.running++
+    tracked.isRunning = true
+    tracked.hasChanged = false
+    const results = await Promise.allSettled([
+      this.offloadDue(topic),
+      ...this.nextUploads(topic, tracked.failures).map((of) => this.upload(topic, of)),
+    ])
+    this.running--
+    tracked.isRunning = false
+    this.schedule()
+    if (this.stopped || this.tracked.get(topicId) !== tracked) return
+    const failed = results.find((result) => result.status === 'rejected')
+    if (failed !== undefined) return this.onFailure(topic, tracked, asBrokerError(failed.reason))
+    tracked.failures = 0
+    tracked.failing = undefined
+    // Every upload and offload changes the topic, which asks for the next turn.
+    if (tracked.hasChanged) this.enqueue(topicId, tracked)
+  }
+
+  private onFailure({ topicId, name }: Topic, tracked: Tracked, error: EastGuardError): void {
+    const { clock, log } = this.deps.ports
+    const nowMs = clock.monotonic()
+    tracked.failing = { sinceMs: tracked.failing?.sinceMs ?? nowMs, why: error.message }
+    if (this.logged.next(error.code, nowMs) !== undefined) {
+      const what = 'an upload to the object store failed and will be tried again; local copies stay'
+      log.warn(what, { topic: name, why: error.message })
+    }
+    tracked.retry = clock.after(backoffMs(++tracked.failures, RETRY_MS_MIN, RETRY_MS_MAX), () => {
+      tracked.retry = undefined
+      this.enqueue(topicId, tracked)
+    })
+  }
+
+  /** Oldest first, but after failures the later ones get a turn too. */
+  private nextUploads(topic: Topic, failures: number): readonly SegmentOfRange[] {
+    const pending = this.rangesOf(topic)
+      .flatMap((range) =>
+        range.segments
+          .filter((segment) => needsUpload(segment) && segment.digest !== '')
+          .map((segment) => ({ range, segment })),
+      )
+      .sort((a, b) => a.segment.openedAtMs - b.segment.openedAtMs)
+    const from = (failures % Math.ceil(pending.length / UPLOADS_PER_TURN)) * UPLOADS_PER_TURN
+    return pending.slice(from, from + UPLOADS_PER_TURN)
+  }
+
+  private upload(topic: Topic, of: SegmentOfRange): Promise<void> {
+    return requestUpload(this.deps, topic, of, () => {
+      if (this.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+    })
+  }
+
+  private async offloadDue(topic: Topic): Promise<void> {
+    const { options, context, wallClocks } = this.deps
+    const { topicId } = topic
+    const limits = localRetentionLimits(topic.policy)
+    if (limits.retentionMs < 0 && limits.retentionBytes < 0) return
+    const now = wallClocks.now(isAlone(context.metadata, options))
+    const localBytes = (range: number, { segment }: Segment): number =>
+      context.store.find({ topicId, range, segment })?.bytes ?? 0
+    const drops = dropsOf(topic, now, localBytes, limits)
+    const below = new Map(drops.map(({ range, belowSegment }) => [range, belowSegment]))
+    for (const range of this.rangesOf(topic)) {
+      const due = range.segments.filter(
+        (one) =>
+          one.segment < (below.get(range.range) ?? 0) &&
+          one.digest !== '' &&
+          !(isOffloaded(one) || needsUpload(one)),
+      )
+      if (due.length > 0) await this.offload(topic, range, due.slice(0, OFFLOADS_PER_TURN))
+    }
+  }
+
+  /** The objects may have been lost since their upload. They are then uploaded again. */
+  private async offload(topic: Topic, range: Range, due: readonly Segment[]): Promise<void> {
+    const { connection, context, ports } = this.deps
+    const store = await connection.ready()
+    const segments: { segment: number; uploadId: string }[] = []
+    const incomplete: Segment[] = []
+    for (const segment of due) {
+      const { upload } = segment
+      const objects: ListedObject[] = []
+      if (upload !== undefined) {
+        const dir = uploadDir(keyOf(topic, { range, segment }), upload.id)
+        for await (const object of listAll(store, dir)) objects.push(object)
+      }
+      if (upload !== undefined && !isComplete(upload, objects)) incomplete.push(segment)
+      else segments.push({ segment: storageNumber(segment), uploadId: upload?.id ?? '' })
+    }
+    if (segments.length > 0) {
+      const command = { topicId: topic.topicId, range: range.range, segments }
+      const result = await context.metadata.propose({ kind: 'OffloadSegments', ...command })
+      const offloaded = result.ok ? result.answer.offloaded : 0
+      const what = 'segments past their local retention are now only in the object store'
+      if (offloaded > 0) ports.log.info(what, { topic: topic.name, segments: offloaded })
+    }
+    for (const segment of incomplete) {
+      const what = 'objects of an uploaded segment are missing; it is uploaded again'
+      ports.log.warn(what, { topic: topic.name, range: range.range, segment: segment.segment })
+      await this.upload(topic, { range, segment })
+    }
+  }
+}

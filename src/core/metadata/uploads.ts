@@ -1,0 +1,92 @@
+// Object store commands (docs/internals/object-storage.md).
+//
+//   settled ──RecordUpload──> uploaded, with replicas ──OffloadSegments──> uploaded, without replicas
+
+import { storageNumber } from '../../model/segment/key.ts'
+import { isSystemTopic } from '../../model/topic/name.ts'
+import { hasRemoteStorage, isCompacted } from '../../model/topic/policy.ts'
+import type { CommandOf, ResultOf } from './commands.ts'
+import { topicFault } from './invariants.ts'
+import { isOffloaded, openOf, rangeByNumber, segmentByNumber } from './lookup.ts'
+import type { Step } from './machine.ts'
+import { conflict, withSegment } from './segments.ts'
+import { placementFault, refuse, withRange } from './topic.ts'
+import { newTopicFault } from './topics.ts'
+import type { MetadataState, MetadataView, Segment, Topic } from './types.ts'
+
+export function recordUpload(
+  topic: Topic,
+  command: CommandOf<'RecordUpload'>,
+): Step<ResultOf<'RecordUpload'>> {
+  const { upload, replaces } = command
+  const result = { ok: true, answer: {} } as const
+  const range = rangeByNumber(topic, command.range)
+  const segment = range && segmentByNumber(range, command.segment)
+  if (range === undefined || segment === undefined)
+    return { result: conflict(topic, command, 'no longer has the segment') }
+  if (segment.digest === '')
+    return { result: conflict(topic, command, 'has not settled the segment') }
+  if (segment.upload?.id === upload.id) return { result }
+  if ((segment.upload?.id ?? '') !== replaces)
+    return { result: conflict(topic, command, 'has another upload of the segment') }
+  // Retention by size cannot ask a replica for a missing size once they are gone.
+  const uploaded = Object.assign({}, segment, { upload, bytes: segment.bytes ?? upload.bytes })
+  return { result, topic: withRange(topic, withSegment(range, segment, uploaded)) }
+}
+
+export function offloadSegments(
+  topic: Topic,
+  command: CommandOf<'OffloadSegments'>,
+): Step<ResultOf<'OffloadSegments'>> {
+  if (!hasRemoteStorage(topic.policy) || isCompacted(topic.policy)) {
+    const message = `the policy of '${topic.name}' keeps its local copies`
+    return { result: refuse('METADATA_CONFLICT', message) }
+  }
+  const uploadIds = new Map(command.segments.map(({ segment, uploadId }) => [segment, uploadId]))
+  const mayGo = (segment: Segment): boolean =>
+    segment.digest !== '' &&
+    !isOffloaded(segment) &&
+    uploadIds.get(storageNumber(segment)) === (segment.upload?.id ?? '') &&
+    (segment.upload !== undefined || segment.endEntry === 0)
+  const range = rangeByNumber(topic, command.range)
+  const offloaded = range?.segments.filter(mayGo).length ?? 0
+  const result = { ok: true, answer: { offloaded } } as const
+  if (range === undefined || offloaded === 0) return { result }
+  const segments = range.segments.map((one) => (mayGo(one) ? { ...one, replicas: [] } : one))
+  return { result, topic: withRange(topic, { ...range, segments }) }
+}
+
+export function restoreTopic(
+  state: MetadataView,
+  { topicId, topic }: CommandOf<'RestoreTopic'>,
+): Step<ResultOf<'RestoreTopic'>> {
+  const { name, policy } = topic
+  const existing = state.topicsByName.get(name)
+  if (existing?.topicId === topicId) return { result: { ok: true, answer: { topic: existing } } }
+  if (existing !== undefined)
+    return { result: refuse('TOPIC_EXISTS', `the topic '${name}' exists`, { name }) }
+  const invalid =
+    topic.topicId !== topicId || isSystemTopic(name)
+      ? 'it has a wrong id or name'
+      : topicFault(topic)
+  if (invalid !== undefined) return { result: refuse('INTERNAL', `invalid restore: ${invalid}`) }
+  const fault =
+    newTopicFault(state, { ...topic, system: false }) ??
+    topic.active
+      .map((range) => placementFault(openOf(range) as Segment, policy))
+      .find((refusal) => refusal !== undefined)
+  if (fault !== undefined) return { result: fault }
+  return { result: { ok: true, answer: { topic } }, topic }
+}
+
+export function setObjectStore(
+  state: MetadataState,
+  { storeId }: CommandOf<'SetObjectStore'>,
+): ResultOf<'SetObjectStore'> {
+  const { cluster } = state
+  if (cluster === undefined || storeId === '')
+    return refuse('INTERNAL', 'an object store needs an id and a founded cluster')
+  const objectStoreId = cluster.objectStoreId ?? storeId
+  state.cluster = { ...cluster, objectStoreId }
+  return { ok: true, answer: { storeId: objectStoreId } }
+}

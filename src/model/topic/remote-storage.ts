@@ -1,0 +1,15 @@
+// How much of a topic is in the object store.
+
+export interface RemoteStorageStatus {
+  /** One copy of the segments that are in the object store. */
+  readonly uploadedBytes: number
+  readonly uploadedSegments: number
+  /** The part of those that no broker has on disk any more. */
+  readonly offloadedBytes: number
+  readonly offloadedSegments: number
+  /** Sealed segments that `remote_storage` has yet to upload. 0 without that policy. */
+  readonly pendingBytes: number
+  readonly pendingSegments: number
+  /** How long ago the oldest of those was sealed; 0 if there is none. */
+  readonly lagMs: number
+}

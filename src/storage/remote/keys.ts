@@ -1,0 +1,55 @@
+// The object keys of uploaded segments:
+//
+//   segments/<topic id>/<range>-<storage number>-<upload id>/000000, 000001, ... and index
+
+import type { TopicId } from '../../model/ids.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
+import type { ListedObject, ObjectStore } from '../../ports/object-store.ts'
+
+export const SEGMENTS_DIR = 'segments/'
+
+const UPLOAD_KEY = /^(segments\/([0-9a-f]{32})\/(\d+)-(\d+)-(r?[0-9a-f]{16})\/)(?:\d+|index)$/
+
+export interface UploadLocation {
+  readonly key: SegmentKey
+  readonly id: string
+  readonly dir: string
+}
+
+export function topicDir(topicId: TopicId): string {
+  return `${SEGMENTS_DIR}${topicId}/`
+}
+
+export function uploadDir({ topicId, range, segment }: SegmentKey, id: string): string {
+  return `${topicDir(topicId)}${range}-${segment}-${id}/`
+}
+
+export function partKey(dir: string, part: number): string {
+  return `${dir}${String(part).padStart(6, '0')}`
+}
+
+export function indexKey(dir: string): string {
+  return `${dir}index`
+}
+
+/** Undefined for a key that no broker wrote. */
+export function uploadOfKey(objectKey: string): UploadLocation | undefined {
+  const [, dir, topicId, range, segment, id] = UPLOAD_KEY.exec(objectKey) ?? []
+  if (dir === undefined || id === undefined) return undefined
+  const key = { topicId: topicId as TopicId, range: Number(range), segment: Number(segment) }
+  return { key, id, dir }
+}
+
+/** All objects below a directory, in the order of their keys. */
+export async function* listAll(
+  store: Pick<ObjectStore, 'list'>,
+  directory: string,
+): AsyncGenerator<ListedObject> {
+  let after: string | undefined
+  for (;;) {
+    const { objects, more } = await store.list(directory, after)
+    yield* objects
+    if (!more) return
+    after = objects.at(-1)?.key
+  }
+}
