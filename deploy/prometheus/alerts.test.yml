@@ -179,6 +179,66 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: eastguard_object_store_failing_seconds{job="eastguard",instance="a"}
+        values: '0 200 400 0'
+    alert_rule_test:
+      - { alertname: EastGuardObjectStoreFailing, eval_time: 1m }
+      - { alertname: EastGuardObjectStoreFailing, eval_time: 3m }
+      - alertname: EastGuardObjectStoreFailing
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: Work on the object store has been failing for five minutes.
+              runbook: docs/operate/alerts.md#objectstorefailing
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_object_store_damaged_segments{job="eastguard",instance="a"}
+        values: '0 0 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardObjectDamaged, eval_time: 1m }
+      - { alertname: EastGuardObjectDamaged, eval_time: 3m }
+      - alertname: EastGuardObjectDamaged
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: An object in the object store is missing or corrupt.
+              runbook: docs/operate/alerts.md#objectdamaged
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_object_store_upload_lag_seconds{job="eastguard",instance="a"}
+        values: '0 3000 4000 0'
+    alert_rule_test:
+      - { alertname: EastGuardUploadLagging, eval_time: 1m }
+      - { alertname: EastGuardUploadLagging, eval_time: 3m }
+      - alertname: EastGuardUploadLagging
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: A sealed segment has waited an hour for its upload.
+              runbook: docs/operate/alerts.md#uploadlagging
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_object_store_backup_failing_seconds{job="eastguard",instance="a"}
+        values: '0 200 400 0'
+    alert_rule_test:
+      - { alertname: EastGuardBackupFailing, eval_time: 1m }
+      - { alertname: EastGuardBackupFailing, eval_time: 3m }
+      - alertname: EastGuardBackupFailing
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: Scheduled backups have been failing for five minutes.
+              runbook: docs/operate/alerts.md#backupfailing
+
+  - interval: 1m
+    input_series:
       - series: eastguard_transaction_stalled_partitions{job="eastguard",instance="a"}
         values: '0 1 0'
     alert_rule_test:

@@ -92,6 +92,34 @@ groups:
           summary: A topic has missed its max_compaction_lag_ms.
           runbook: docs/operate/alerts.md#compactionoverdue
 
+      - alert: EastGuardObjectStoreFailing
+        expr: eastguard_object_store_failing_seconds >= 300
+        labels: { severity: warning }
+        annotations:
+          summary: Work on the object store has been failing for five minutes.
+          runbook: docs/operate/alerts.md#objectstorefailing
+
+      - alert: EastGuardObjectDamaged
+        expr: eastguard_object_store_damaged_segments > 0
+        labels: { severity: critical }
+        annotations:
+          summary: An object in the object store is missing or corrupt.
+          runbook: docs/operate/alerts.md#objectdamaged
+
+      - alert: EastGuardUploadLagging
+        expr: eastguard_object_store_upload_lag_seconds >= 3600
+        labels: { severity: warning }
+        annotations:
+          summary: A sealed segment has waited an hour for its upload.
+          runbook: docs/operate/alerts.md#uploadlagging
+
+      - alert: EastGuardBackupFailing
+        expr: eastguard_object_store_backup_failing_seconds >= 300
+        labels: { severity: warning }
+        annotations:
+          summary: Scheduled backups have been failing for five minutes.
+          runbook: docs/operate/alerts.md#backupfailing
+
       - alert: EastGuardTransactionStalled
         expr: eastguard_transaction_stalled_partitions > 0
         labels: { severity: critical }

@@ -4,11 +4,11 @@ import type { TopicId } from '../model/ids.ts'
 import type { BackupsApi } from './api/backups.ts'
 import type { OffsetsApi } from './api/offsets.ts'
 import { BackupService } from './backup/backup-service.ts'
-import { Housekeeping } from './backup/housekeeping.ts'
+import { Housekeeping, type HousekeepingTask } from './backup/housekeeping.ts'
 import { RangeEnds } from './backup/range-ends.ts'
 import type { BrokerOptions } from './common/options.ts'
 import type { TopicList } from './listing/topic-list.ts'
-import type { ObjectStorageState } from './monitoring/object-storage-state.ts'
+import { exportObjectStorage, type ObjectStorageState } from './monitoring/object-storage-state.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
 import type { TopicRuntimes } from './range/topic-runtimes.ts'
@@ -21,6 +21,7 @@ import { Offloader } from './tiering/offloader.ts'
 import { StoreConnection } from './tiering/store-connection.ts'
 import { Uploader } from './tiering/uploader.ts'
 
+const STATE_AGE_MS = 500
 /** No upload starts without a store, so these have no effect. */
 const NO_STORE = { uploadBytesPerSecond: Infinity, abandonedMs: Infinity }
 
@@ -42,6 +43,7 @@ export class ObjectStorage {
   private readonly damaged: DamagedUploads
   private readonly uploader: Uploader
   private readonly offloader: Offloader
+  private last: { readonly atMs: number; readonly state: ObjectStorageState } | undefined
   private backups: BackupService | undefined
   private housekeeping: Housekeeping | undefined
 
@@ -80,6 +82,7 @@ export class ObjectStorage {
     this.housekeeping = settings && new Housekeeping({ ...shared, settings, backups })
     this.housekeeping?.start()
     this.offloader.start()
+    if (settings !== undefined) exportObjectStorage(parts.ports.metrics, () => this.state())
     return backups.api
   }
 
@@ -87,23 +90,25 @@ export class ObjectStorage {
     this.offloader.onTopicChanged(topicId)
   }
 
-  /** Visits the segments of the tiered topics that this broker leads. */
+  /** Kept for a moment, because it visits the segments of the tiered topics that this broker leads. */
   state(): ObjectStorageState {
     const nowMs = this.parts.ports.clock.monotonic()
-    const failures = Array.from(this.housekeeping?.failures ?? [], ([task, { sinceMs, why }]) => ({
-      task,
-      forMs: nowMs - sinceMs,
-      why,
-    }))
-    return {
-      isConfigured: this.options.objectStore !== undefined,
-      uploads: this.offloader.backlog(),
-      conflict: this.connection.conflict?.message,
-      failures,
-      damaged: this.damaged.list(),
+    if (this.last !== undefined && nowMs - this.last.atMs < STATE_AGE_MS) return this.last.state
+    const { housekeeping } = this
+    const { pendingBytes, lagMs, failingMs } = this.offloader.backlog()
+    const failing = (task: HousekeepingTask): number => housekeeping?.failingMs(task) ?? 0
+    const state = {
+      pendingBytes,
+      uploadLagMs: lagMs,
+      isRefused: this.connection.conflict !== undefined,
+      failingMs: Math.max(failingMs, failing('connect'), failing('collect')),
+      damagedSegments: this.damaged.count(),
       cachedBytes: this.reader.cachedBytes,
-      latestScheduledBackupMs: this.housekeeping?.latestScheduledBackupMs,
+      backupFailingMs: failing('backup'),
+      latestBackupMs: housekeeping?.latestScheduledBackupMs ?? 0,
     }
+    this.last = { atMs: nowMs, state }
+    return state
   }
 
   async stop(): Promise<void> {

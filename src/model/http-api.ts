@@ -2,6 +2,7 @@
 
 import type { Grant, Quota, TokenInfo } from './access/types.ts'
 import type { Alert, BrokerResources, BrokerSample } from './cluster/monitoring.ts'
+import { type RemoteStorageStatus } from './topic/remote-storage.ts'
 import type { TopicUsage } from './topic/usage.ts'
 
 /** Text if the bytes are valid UTF-8, otherwise base64. */
@@ -94,6 +95,10 @@ export interface ApiTopicSummary {
 }
 
 export type WithUsage<Topic> = Topic & { readonly usage: TopicUsage }
+
+export type ApiDescribedTopic = WithUsage<ApiTopic> & {
+  readonly remoteStorage: RemoteStorageStatus
+}
 
 export interface ApiPartition {
   readonly partition: number

@@ -30,9 +30,8 @@ interface Dependencies {
 }
 
 export class Housekeeping {
-  /** The tasks whose last run failed. */
-  readonly failures: Map<HousekeepingTask, { readonly sinceMs: number; readonly why: string }> =
-    new Map()
+  /** Since when each task has been failing. */
+  private readonly failures = new Map<HousekeepingTask, number>()
   /** When the latest scheduled backup started. Known only to the leader. */
   private lastBackupMs: number | undefined
   private readonly deps: Dependencies
@@ -46,6 +45,11 @@ export class Housekeeping {
 
   get latestScheduledBackupMs(): number | undefined {
     return this.leads ? this.lastBackupMs : undefined
+  }
+
+  failingMs(task: HousekeepingTask): number {
+    const nowMs = this.deps.ports.clock.monotonic()
+    return nowMs - (this.failures.get(task) ?? nowMs)
   }
 
   start(): void {
@@ -93,7 +97,7 @@ export class Housekeeping {
     // During a rolling upgrade the store is simply not used yet.
     if (this.stopped || (code === 'UNSUPPORTED_VERSION' && task === 'connect')) return
     const before = this.failures.get(task)
-    this.failures.set(task, { sinceMs: before?.sinceMs ?? clock.monotonic(), why })
+    this.failures.set(task, before ?? clock.monotonic())
     if (before === undefined && code !== 'OBJECT_STORE_MISCONFIGURED')
       log.warn(FAILED[task], { why })
   }

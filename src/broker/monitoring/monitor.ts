@@ -21,7 +21,12 @@ import { localDamageAlerts } from './describe-cluster.ts'
 import { GroupLagMeter } from './group-lag.ts'
 import { type ObjectStorageState } from './object-storage-state.ts'
 import { RequestMeter } from './requests.ts'
-import { brokerConditions, clusterConditions, groupConditions } from './rules.ts'
+import {
+  brokerConditions,
+  clusterConditions,
+  groupConditions,
+  objectStorageConditions,
+} from './rules.ts'
 import { type StorageState, storageStateOf } from './storage-state.ts'
 import type { TopicTotals } from './topic-totals.ts'
 import { Trend } from './trend.ts'
@@ -36,7 +41,6 @@ const QUEUE_GAUGES = [
 ]
 
 interface Dependencies {
-  objectStorage(): ObjectStorageState
   readonly options: BrokerOptions
   readonly ports: BrokerPorts
   readonly metadata: MetadataLog
@@ -49,6 +53,7 @@ interface Dependencies {
   readonly offsets: OffsetCoordinator
   readonly records: RecordsApi
   space(): Promise<DiskSpace>
+  objectStorage(): ObjectStorageState
 }
 
 export class Monitor {
@@ -117,10 +122,11 @@ export class Monitor {
   alerts(): readonly Alert[] {
     const { options, metadata, store, ports } = this.deps
     const freeShare = this.diskTotalBytes === 0 ? 1 : store.freeBytes / this.diskTotalBytes
+    const number = metadata.state.nodes.get(options.nodeId)?.number ?? 0
     const conditions = [
       ...clusterConditions(this.cluster()),
       ...brokerConditions({
-        number: metadata.state.nodes.get(options.nodeId)?.number ?? 0,
+        number,
         queue: { depth: this.queueDepth(), rises: this.queueTrend.rises },
         disk: { freeShare, isFull: store.isFull },
         damaged: this.damagedSegments(),
@@ -129,6 +135,7 @@ export class Monitor {
         compactionDelaySeconds: ports.metrics.readGauge('eastguard_compaction_delay_seconds') ?? 0,
         stalledPartitions: ports.metrics.readGauge('eastguard_transaction_stalled_partitions') ?? 0,
       }),
+      ...objectStorageConditions(number, this.deps.objectStorage()),
       ...groupConditions(this.lag.groups),
     ]
     return this.tracker.update(conditions.slice(0, ALERTS_MAX), ports.clock.monotonic())

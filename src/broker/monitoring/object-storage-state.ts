@@ -1,24 +1,41 @@
-// The state of this broker's uploads and backups, for metrics and alerts.
+// The state of this broker's uploads and backups, and its metrics.
 
-import type { HousekeepingTask } from '../backup/housekeeping.ts'
-import type { DamagedUpload } from '../tiering/damaged-uploads.ts'
-import type { UploadBacklog } from '../tiering/offloader.ts'
+import type { Metrics } from '../../ports/metrics.ts'
 
 export interface ObjectStorageState {
-  readonly isConfigured: boolean
-  /** Of the ranges that this broker leads. */
-  readonly uploads: UploadBacklog
-  /** Why the broker refuses its store, if it does. */
-  readonly conflict: string | undefined
-  /** The periodic tasks whose last run failed. */
-  readonly failures: readonly {
-    readonly task: HousekeepingTask
-    readonly forMs: number
-    readonly why: string
-  }[]
-  readonly damaged: readonly DamagedUpload[]
-  /** The memory that reads from the store use. */
+  /** Of the ranges that this broker leads: the sealed bytes to upload, and the age of the oldest. */
+  readonly pendingBytes: number
+  readonly uploadLagMs: number
+  /** The store belongs to another cluster, or this cluster has another store. */
+  readonly isRefused: boolean
+  /** How long connecting, some topic's uploads, or deleting unused objects have been failing. */
+  readonly failingMs: number
+  readonly damagedSegments: number
   readonly cachedBytes: number
-  /** When it started. Only the broker that takes scheduled backups knows. */
-  readonly latestScheduledBackupMs: number | undefined
+  /** Only the broker that takes the scheduled backups knows these. Elsewhere they are 0. */
+  readonly backupFailingMs: number
+  readonly latestBackupMs: number
+}
+
+export function exportObjectStorage(metrics: Metrics, state: () => ObjectStorageState): void {
+  for (const [name, field, help] of [
+    [
+      'upload_pending_bytes',
+      'pendingBytes',
+      'Sealed bytes of the ranges led here that are not uploaded',
+    ],
+    ['upload_lag_seconds', 'uploadLagMs', 'Age of the oldest such segment'],
+    ['failing_seconds', 'failingMs', 'How long work on the object store has been failing'],
+    [
+      'damaged_segments',
+      'damagedSegments',
+      'Segments in which a read met a missing or corrupt object',
+    ],
+    ['cached_bytes', 'cachedBytes', 'Memory that reads from the object store use'],
+    ['backup_failing_seconds', 'backupFailingMs', 'How long scheduled backups have been failing'],
+    ['backup_timestamp_seconds', 'latestBackupMs', 'When the latest scheduled backup started'],
+  ] as const) {
+    const unit = name.endsWith('_seconds') ? 1000 : 1
+    metrics.gauge(`eastguard_object_store_${name}`, help, () => state()[field] / unit)
+  }
 }

@@ -3,6 +3,7 @@
 import type { Alert } from '../../model/cluster/monitoring.ts'
 import type { ClusterState } from './cluster-state.ts'
 import type { GroupLag } from './group-lag.ts'
+import { type ObjectStorageState } from './object-storage-state.ts'
 
 const DISK_FREE_SHARE_MIN = 0.15
 /** Below these values a rise is noise. */
@@ -12,6 +13,8 @@ const LAG_MIN = 1000
 const QUEUE_RISES = 3
 const LAG_RISES = 5
 const REPAIR_STALLED_SECONDS = 300
+const STORE_FAILING_MS = 300_000
+const UPLOAD_LAG_MS = 3_600_000
 
 export type AlertName =
   | 'RangesUnavailable'
@@ -26,6 +29,10 @@ export type AlertName =
   | 'CompactionFailing'
   | 'CompactionOverdue'
   | 'TransactionStalled'
+  | 'ObjectStoreFailing'
+  | 'ObjectDamaged'
+  | 'UploadLagging'
+  | 'BackupFailing'
   | 'LagGrowing'
 
 interface Rule extends Pick<Alert, 'severity' | 'scope' | 'hint'> {
@@ -105,6 +112,30 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     scope: 'broker',
     forMs: 0,
     hint: "start any broker that is down; search the broker's log for 'transaction is stalled'",
+  },
+  ObjectStoreFailing: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: "search the broker's log for 'object store'; local copies stay meanwhile, so watch the disks",
+  },
+  ObjectDamaged: {
+    severity: 'critical',
+    scope: 'broker',
+    forMs: 0,
+    hint: "the broker's log names the objects; put them back from the store's versions or replicas",
+  },
+  UploadLagging: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: 'start any broker that is down; if uploads are too slow, raise object_store_upload_bytes_per_second',
+  },
+  BackupFailing: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: 'run eg-cli backup to see the cause',
   },
   LagGrowing: {
     severity: 'warning',
@@ -196,6 +227,33 @@ export function* brokerConditions(broker: BrokerState): Generator<Condition> {
   if (broker.stalledPartitions > 0) {
     const message = `partitions on broker ${subject} whose last stable offset is stalled: ${broker.stalledPartitions}`
     yield { name: 'TransactionStalled', subject, message }
+  }
+}
+
+export function* objectStorageConditions(
+  broker: number,
+  state: ObjectStorageState,
+): Generator<Condition> {
+  const subject = String(broker)
+  const seconds = (ms: number): number => Math.round(ms / 1000)
+  if (state.isRefused) {
+    const message = `the object store of broker ${subject} is not this cluster's`
+    yield { name: 'ObjectStoreFailing', subject, message }
+  } else if (state.failingMs >= STORE_FAILING_MS) {
+    const message = `work on the object store has been failing on broker ${subject} for ${seconds(state.failingMs)} s`
+    yield { name: 'ObjectStoreFailing', subject, message }
+  }
+  if (state.damagedSegments > 0) {
+    const message = `segments in which broker ${subject} has met a missing or corrupt object: ${state.damagedSegments}`
+    yield { name: 'ObjectDamaged', subject, message }
+  }
+  if (state.uploadLagMs >= UPLOAD_LAG_MS) {
+    const message = `a segment of broker ${subject} has waited ${seconds(state.uploadLagMs)} s for its upload`
+    yield { name: 'UploadLagging', subject, message }
+  }
+  if (state.backupFailingMs >= STORE_FAILING_MS) {
+    const message = `scheduled backups have been failing for ${seconds(state.backupFailingMs)} s`
+    yield { name: 'BackupFailing', subject, message }
   }
 }
 

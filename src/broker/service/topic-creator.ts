@@ -45,7 +45,7 @@ export interface TopicCreatorDeps {
   readonly store: Pick<LogStore, 'capacity'>
   readonly ports: Pick<BrokerPorts, 'random'>
   readonly wallClocks: Pick<WallClocks, 'latest'>
-  readonly storeConnection: Pick<StoreConnection, 'checkUsable'>
+  readonly storeConnection: Pick<StoreConnection, 'knownFault'>
 }
 
 type BrokerStatus = Pick<CoordinatorClient, 'isStopping' | 'diskFull' | 'loadOf'>
@@ -163,8 +163,7 @@ export class TopicCreator {
    * back, and until level 2 the texts of Kafka configs. Throws if remote storage cannot be enabled.
    */
   storable(changes: StoredChanges, current: StoredPolicy | undefined): StoredChanges {
-    if (hasRemoteStorage(changes) && !hasRemoteStorage(current ?? {}))
-      this.parts.storeConnection.checkUsable()
+    if (hasRemoteStorage(changes) && !hasRemoteStorage(current ?? {})) this.checkObjectStore()
     const storesTexts =
       featureLevel(this.parts.metadata.state) >= FEATURE_LEVEL_2 ||
       current?.kafkaConfigs !== undefined
@@ -174,6 +173,13 @@ export class TopicCreator {
       if (level > BASE_FEATURE_LEVEL && isUnchanged) delete kept[property]
     }
     return kept
+  }
+
+  private checkObjectStore(): void {
+    const fault = this.parts.storeConnection.knownFault
+    if (fault === undefined) return
+    const message = `remote_storage cannot be enabled: ${fault.message}`
+    throw new EastGuardError('INVALID_POLICY', message, { hint: fault.hint })
   }
 
   private replicasByDefault(): number {

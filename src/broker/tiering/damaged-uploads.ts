@@ -13,8 +13,7 @@ const REMEMBERED_MAX = 100
 /** An operator may have put the object back, so damage counts only this long after a failed read. */
 const REMEMBERED_MS = 3_600_000
 
-export interface DamagedUpload {
-  readonly topic: string
+interface DamagedUpload {
   readonly key: SegmentKey
   readonly uploadId: string | undefined
   readonly message: string
@@ -40,7 +39,6 @@ export class DamagedUploads {
   async confirm(topic: Topic, of: SegmentOfRange, error: EastGuardError): Promise<EastGuardError> {
     const { topicId, name } = topic
     const damage = {
-      topic: name,
       key: keyOf(topic, of),
       uploadId: of.segment.upload?.id,
       message: `topic ${name}, segment ${of.segment.segment}: ${error.message}`,
@@ -58,14 +56,14 @@ export class DamagedUploads {
     return new EastGuardError('DAMAGED', damage.message, { hint, detail })
   }
 
-  list(): readonly DamagedUpload[] {
+  count(): number {
     const nowMs = this.ports.clock.monotonic()
     for (const [text, damage] of this.found) {
       const topic = this.metadata.topic(damage.key.topicId)
       const isGone = topic === 'absent' || (topic !== 'unknown' && !isReferenced(topic, damage))
       if (isGone || nowMs - damage.foundMs > REMEMBERED_MS) this.found.delete(text)
     }
-    return [...this.found.values()]
+    return this.found.size
   }
 }
 

@@ -51,17 +51,14 @@ interface Tracked {
   failures: number
   retry: Timer | undefined
   /** Set from a failed turn until one succeeds. */
-  failing: { readonly sinceMs: number; readonly why: string } | undefined
+  failingSinceMs: number | undefined
 }
 
-export interface UploadBacklog {
+interface UploadBacklog {
   readonly pendingBytes: number
-  /** The age of the oldest sealed segment that is not uploaded, and its topic. */
   readonly lagMs: number
-  readonly topic: string | undefined
-  /** How long the uploads of some topic have been failing, and why. */
+  /** How long the uploads of some topic have been failing. */
   readonly failingMs: number
-  readonly why: string | undefined
 }
 
 export class Offloader {
@@ -103,7 +100,7 @@ export class Offloader {
       hasChanged: false,
       failures: 0,
       retry: undefined,
-      failing: undefined,
+      failingSinceMs: undefined,
     }
     this.tracked.set(topicId, tracked)
     this.enqueue(topicId, tracked)
@@ -113,19 +110,16 @@ export class Offloader {
   backlog(): UploadBacklog {
     const { ports, wallClocks } = this.deps
     const nowMs = wallClocks.latest()
-    let oldest: Pick<UploadBacklog, 'lagMs' | 'topic'> = { lagMs: 0, topic: undefined }
-    let longest: Pick<UploadBacklog, 'failingMs' | 'why'> = { failingMs: 0, why: undefined }
-    let pendingBytes = 0
-    for (const [topicId, { failing }] of this.tracked) {
+    const backlog = { pendingBytes: 0, lagMs: 0, failingMs: 0 }
+    for (const [topicId, { failingSinceMs = Infinity }] of this.tracked) {
       const topic = this.topicOf(topicId)
       if (topic === undefined) continue
-      const status = remoteStatusOf(topic, nowMs, this.rangesOf(topic))
-      pendingBytes += status.pendingBytes
-      if (status.lagMs > oldest.lagMs) oldest = { lagMs: status.lagMs, topic: topic.name }
-      const failingMs = ports.clock.monotonic() - (failing?.sinceMs ?? Infinity)
-      if (failingMs > longest.failingMs) longest = { failingMs, why: failing?.why }
+      const { pendingBytes, lagMs } = remoteStatusOf(topic, nowMs, this.rangesOf(topic))
+      backlog.pendingBytes += pendingBytes
+      backlog.lagMs = Math.max(backlog.lagMs, lagMs)
+      backlog.failingMs = Math.max(backlog.failingMs, ports.clock.monotonic() - failingSinceMs)
     }
-    return { pendingBytes, ...oldest, ...longest }
+    return backlog
   }
 
   private topicOf(topicId: TopicId): Topic | undefined {
@@ -184,7 +178,7 @@ export class Offloader {
     const failed = results.find((result) => result.status === 'rejected')
     if (failed !== undefined) return this.onFailure(topic, tracked, asBrokerError(failed.reason))
     tracked.failures = 0
-    tracked.failing = undefined
+    tracked.failingSinceMs = undefined
     // Every upload and offload changes the topic, which asks for the next turn.
     if (tracked.hasChanged) this.enqueue(topicId, tracked)
   }
@@ -192,7 +186,7 @@ export class Offloader {
   private onFailure({ topicId, name }: Topic, tracked: Tracked, error: EastGuardError): void {
     const { clock, log } = this.deps.ports
     const nowMs = clock.monotonic()
-    tracked.failing = { sinceMs: tracked.failing?.sinceMs ?? nowMs, why: error.message }
+    tracked.failingSinceMs ??= nowMs
     if (this.logged.next(error.code, nowMs) !== undefined) {
       const what = 'an upload to the object store failed and will be tried again; local copies stay'
       log.warn(what, { topic: name, why: error.message })

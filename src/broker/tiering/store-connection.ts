@@ -39,13 +39,12 @@ export class StoreConnection {
     this.store = deps.objectStore && meteredStore(deps.objectStore, deps.ports.metrics)
   }
 
-  /** Throws OBJECT_STORE_MISCONFIGURED or UNSUPPORTED_VERSION, without a request to the store. */
-  checkUsable(): void {
-    this.checkConfigured()
-    if (this.conflict !== undefined) throw this.conflict
+  /** Why the store cannot be used, as far as that is known without a request. */
+  get knownFault(): EastGuardError | undefined {
+    return this.store === undefined ? noStore() : this.conflict
   }
 
-  /** Rejects like `checkUsable`, or with a retriable error. */
+  /** Rejects with OBJECT_STORE_MISCONFIGURED, UNSUPPORTED_VERSION or a retriable error. */
   ready(): Promise<ObjectStore> {
     return this.isVerified && this.store !== undefined ? Promise.resolve(this.store) : this.verify()
   }
@@ -63,13 +62,9 @@ export class StoreConnection {
     this.store?.close()
   }
 
-  /** Like `checkUsable`, but ignores an earlier conflict, which an operator may have resolved. */
+  /** Throws if there is no store, or the feature level is too low. */
   checkConfigured(): ObjectStore {
-    if (this.store === undefined) {
-      throw new EastGuardError('OBJECT_STORE_MISCONFIGURED', 'this broker has no object store', {
-        hint: 'set object_store_url on every broker: see docs/operate/object-storage.md',
-      })
-    }
+    if (this.store === undefined) throw noStore()
     requireFeatureLevel(this.deps.metadata, { feature: 'the object store', level: FEATURE_LEVEL_2 })
     return this.store
   }
@@ -168,6 +163,11 @@ export async function putUnlessPresent(
     if (error instanceof ObjectStoreError && error.fault === 'exists') return false
     throw error
   }
+}
+
+function noStore(): EastGuardError {
+  const hint = 'set object_store_url on every broker: see docs/operate/object-storage.md'
+  return misconfigured('this broker has no object store', hint)
 }
 
 function misconfigured(message: string, hint: string): EastGuardError {

@@ -43,6 +43,10 @@ export function whyIdle({ name }: PolicyKey, { cleanupPolicy, policy }: ApiTopic
     return 'the topic is only compacted'
   if (/^retention_(ms|bytes)/.test(name))
     return policy['retention_mode'] === 'disabled' && 'retention is disabled'
+  if (name.startsWith('local_retention_')) {
+    if (policy['remote_storage'] !== 'enabled') return 'remote storage is disabled'
+    return cleanupPolicy !== 'delete' && 'a compacted topic keeps its local copies'
+  }
   if (COMPACTION_KEYS.test(name)) return cleanupPolicy === 'delete' && 'the topic is not compacted'
   return SCALING_KEYS.test(name) && policy['range_mode'] === 'fixed' && 'the ranges are fixed'
 }

@@ -34,7 +34,7 @@ function Segment({
   return (
     <div
       class={`segment ${segment.state}`}
-      title={`Range ${range.range}, segment ${segment.segment}, partitions ${partitionSpan(range)}\nOpened ${dateTime(segment.openedAtMs)}\nOn ${names}`}
+      title={`Range ${range.range}, segment ${segment.segment}, partitions ${partitionSpan(range)}\nOpened ${dateTime(segment.openedAtMs)}\n${names === '' ? 'In the object store' : `On ${names}`}`}
       style={{
         ...hueOf(brokers.get(segment.replicas[0] ?? '')),
         left: percent(left),

@@ -1,6 +1,6 @@
 // A topic's figures as text.
 
-import type { ApiTopicSummary } from '../../model/http-api.ts'
+import type { ApiDescribedTopic, ApiTopicSummary } from '../../model/http-api.ts'
 import type { TopicUsage } from '../../model/topic/usage.ts'
 import { bytes, count, exactDuration } from '../format.ts'
 
@@ -25,4 +25,18 @@ export function retentionText({ retention, cleanupPolicy }: ApiTopicSummary): st
   return (
     limits.filter(Boolean).join(' or ') || (cleanupPolicy === 'delete' ? 'Unlimited' : 'Compacted')
   )
+}
+
+export function usesObjectStore({ policy, remoteStorage }: ApiDescribedTopic): boolean {
+  return policy['remote_storage'] === 'enabled' || remoteStorage.uploadedSegments > 0
+}
+
+export function remoteFigures({ remoteStorage }: ApiDescribedTopic): Record<string, string> {
+  const { uploadedBytes, offloadedBytes, pendingBytes, pendingSegments, lagMs } = remoteStorage
+  return {
+    Uploaded: bytes(uploadedBytes),
+    'Only in the object store': bytes(offloadedBytes),
+    'To upload': bytes(pendingBytes),
+    'Upload lag': pendingSegments === 0 ? 'None' : `${count(Math.ceil(lagMs / 1000))} s`,
+  }
 }

@@ -1,7 +1,7 @@
 // One topic: its figures, tabs and main actions.
 
 import type { VNode } from 'preact'
-import type { ApiTopic, WithUsage } from '../../model/http-api.ts'
+import type { ApiDescribedTopic, ApiTopic, WithUsage } from '../../model/http-api.ts'
 import { pathOf } from '../api.ts'
 import { bytes, count, dateTime } from '../format.ts'
 import { usePoll } from '../hooks.ts'
@@ -14,7 +14,14 @@ import { Publish } from './publish.tsx'
 import { Ranges } from './ranges.tsx'
 import { Records } from './records.tsx'
 import { DeleteTopic } from './topic-actions.tsx'
-import { rateText, recordsText, retentionText, UNMEASURED } from './topic-figures.ts'
+import {
+  rateText,
+  recordsText,
+  remoteFigures,
+  retentionText,
+  UNMEASURED,
+  usesObjectStore,
+} from './topic-figures.ts'
 
 const TABS = {
   records: 'Records',
@@ -35,7 +42,7 @@ function tabOf(tab: string, topic: WithUsage<ApiTopic>, denied: Denied): VNode {
 
 export function TopicPage({ name, tab }: { name: string; tab: string }): VNode {
   const path = pathOf('topics', name)
-  const polled = usePoll<WithUsage<ApiTopic>>(path)
+  const polled = usePoll<ApiDescribedTopic>(path)
   const denied = useDenied('topic', name)
   const topic = polled.data
   const note = topic && (
@@ -67,6 +74,7 @@ export function TopicPage({ name, tab }: { name: string; tab: string }): VNode {
               Retention: retentionText(topic),
             }}
           />
+          {usesObjectStore(topic) && <Stats values={remoteFigures(topic)} />}
           {topic.usage.records === null && <p class="muted">{UNMEASURED}</p>}
           <nav class="tabs" aria-label="Topic">
             {Object.entries(TABS).map(([id, label]) => (

@@ -35,6 +35,7 @@ function Chip({ broker }: { broker: ApiBroker | undefined }): VNode {
 }
 
 export function Replicas({ ids, brokers }: { ids: readonly string[]; brokers: Brokers }): VNode {
+  if (ids.length === 0) return <span class="muted">object store</span>
   return (
     <span class="replicas">
       {ids.map((id) => (

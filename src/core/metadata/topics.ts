@@ -28,6 +28,9 @@ import type { Step } from './machine.ts'
 import { openRange, openSegment, placementFault, refuse, withRanges, zeros } from './topic.ts'
 import type { MetadataView, Placement, Range, Topic } from './types.ts'
 
+/** The limits that Kafka sets per partition. */
+const SIZE_LIMITS = ['retentionBytes', 'localRetentionBytes'] as const
+
 export function createTopic(
   state: MetadataView,
   command: CommandOf<'CreateTopic'>,
@@ -170,14 +173,17 @@ export function addPartitions(
   const first = openSegment(1, zeros(added), command.placement, command.timeMs)
   const range = openRange(topic.nextRange, partitions, [], first)
   // Unless the limit grows too, each partition's share of it shrinks.
-  const keepsShare = command.scaleRetention || topic.policy.retentionBytes < 0
+  const limits = SIZE_LIMITS.filter((key) => (topic.policy[key] ?? -1) >= 0)
+  const scaled = limits.map((key) => {
+    const retentionBytes = topic.policy[key] as number
+    return [key, scaledRetentionBytes({ retentionBytes, partitions }, requested)] as const
+  })
+  const outdated = command.scaleRetention ? [] : limits.map((key) => POLICY_TABLE[key].kafka)
   const policy: StoredPolicy = {
-    ...withKafkaConfigs(topic.policy, keepsShare ? [] : [POLICY_TABLE.retentionBytes.kafka]),
+    ...withKafkaConfigs(topic.policy, outdated),
     partitions: requested,
     ranges: rangeMode === 'fixed' ? ranges + 1 : ranges,
-    ...(command.scaleRetention && {
-      retentionBytes: scaledRetentionBytes(topic.policy, requested),
-    }),
+    ...(command.scaleRetention && Object.fromEntries(scaled)),
   }
   const changed: Topic = {
     ...withRanges(topic, [...topic.ranges, range]),

@@ -179,7 +179,18 @@ const topic = topicSummary.extend({
 })
 
 export const TOPIC: z.ZodType<Api.ApiTopic> = topic
-export const MEASURED_TOPIC: z.ZodType<Api.WithUsage<Api.ApiTopic>> = topic.extend({ usage })
+export const MEASURED_TOPIC: z.ZodType<Api.ApiDescribedTopic> = topic.extend({
+  usage,
+  remoteStorage: z.object({
+    uploadedBytes: int.describe('One copy of the segments in the object store.'),
+    uploadedSegments: int,
+    offloadedBytes: int.describe('The part of those that no broker has on disk.'),
+    offloadedSegments: int,
+    pendingBytes: int.describe('Sealed segments that remote_storage has yet to upload.'),
+    pendingSegments: int,
+    lagMs: int.describe('How long ago the oldest of those was sealed.'),
+  }),
+})
 
 export const PARTITIONS: z.ZodType<Api.ApiList<Api.ApiPartition>> = listOf(
   z.object({

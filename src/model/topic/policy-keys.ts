@@ -28,7 +28,8 @@ export function isCompletePolicy(policy: Partial<TopicPolicy>): policy is TopicP
 /** Returns undefined if the text is not of the row's type. Does not check bounds. */
 export function parseValue(row: PolicyRow, text: string): number | string | undefined {
   if ('choices' in row) {
-    const wanted = row.type === 'list' ? sortedList(text) : text
+    const wanted =
+      row.type === 'list' ? sortedList(text) : (row.aliases?.[text.toLowerCase()] ?? text)
     return row.choices.find((choice) => choice === wanted)
   }
   const value = Number(text)

@@ -23,6 +23,8 @@ export interface IntegerRow extends Columns {
   readonly default?: number
   /** How Kafka's value differs: it is for one partition, or its maximum stands for -1. */
   readonly kafkaValue?: 'per partition' | 'max is unlimited'
+  /** What Kafka's clients see for -1, if that differs. */
+  readonly kafkaNoLimit?: number
 }
 
 /** A number from 0 to 1. */
@@ -36,6 +38,8 @@ export interface ChoiceRow extends Columns {
   readonly type: 'choice' | 'list'
   readonly choices: readonly string[]
   readonly default?: string
+  /** Other spellings of the choices, in lower case. */
+  readonly aliases?: Readonly<Record<string, string>>
   /** Kafka's words for the choices, in the same order, if they differ. */
   readonly kafkaChoices?: readonly string[]
 }

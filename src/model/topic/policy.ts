@@ -278,7 +278,10 @@ const OPTIONAL_KEYS = {
   remoteStorage: {
     type: 'choice',
     choices: ['disabled', 'enabled'],
+    aliases: { false: 'disabled', off: 'disabled', true: 'enabled', on: 'enabled' },
     default: 'disabled',
+    kafka: 'remote.storage.enable',
+    kafkaChoices: ['false', 'true'],
     level: FEATURE_LEVEL_2,
   },
   /** With `remote_storage`, brokers delete their copies of an uploaded segment this long after it was sealed. */
@@ -287,6 +290,8 @@ const OPTIONAL_KEYS = {
     min: 0,
     unlimited: 'no limit',
     default: -1,
+    kafka: 'local.retention.ms',
+    kafkaNoLimit: -2,
     level: FEATURE_LEVEL_2,
   },
   /** With `remote_storage`, they also delete them once the topic has this much newer data. */
@@ -295,6 +300,9 @@ const OPTIONAL_KEYS = {
     min: 0,
     unlimited: 'no limit',
     default: -1,
+    kafka: 'local.retention.bytes',
+    kafkaValue: 'per partition',
+    kafkaNoLimit: -2,
     level: FEATURE_LEVEL_2,
   },
 } as const satisfies Record<string, PolicyRow>
@@ -425,7 +433,7 @@ export function localRetentionLimits(policy: TopicPolicy): RetentionLimits {
 
 /** The topic-wide size limit that keeps each partition's share when there are `total` partitions. */
 export function scaledRetentionBytes(
-  { retentionBytes, partitions }: TopicPolicy,
+  { retentionBytes, partitions }: Pick<TopicPolicy, 'retentionBytes' | 'partitions'>,
   total: number,
 ): number {
   if (retentionBytes < 0) return retentionBytes

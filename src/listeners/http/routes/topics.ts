@@ -110,7 +110,8 @@ export const TOPIC_ROUTES: readonly Route[] = [
     async ({ api, context, name }) => {
       const topic = await api.topics.describe(context, { name })
       const [usage] = await api.topics.usage(context, [topic])
-      return { usage: usage as TopicUsage, ...detailsOf(topic) }
+      const remoteStorage = await api.topics.remoteStorage(context, { topicId: topic.topicId })
+      return { usage: usage as TopicUsage, remoteStorage, ...detailsOf(topic) }
     },
   ),
   jsonRoute(

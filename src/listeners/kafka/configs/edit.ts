@@ -2,7 +2,7 @@
 
 import { utf8 } from '../../../base/bytes.ts'
 import { EastGuardError, messageOf } from '../../../base/errors.ts'
-import { POLICY_ROWS, type TopicPolicy } from '../../../model/topic/policy.ts'
+import { hasRemoteStorage, POLICY_ROWS, type TopicPolicy } from '../../../model/topic/policy.ts'
 import { checkPolicy } from '../../../model/topic/policy-check.ts'
 import {
   alteredPolicy,
@@ -11,7 +11,7 @@ import {
 } from '../../../model/topic/stored-policy.ts'
 import { impliedValue, topicText } from './describe.ts'
 import { TOPIC_CONFIGS, type TopicConfig } from './table.ts'
-import { CONFIG_TYPE, editList } from './values.ts'
+import { BOOLEAN, CONFIG_TYPE, editList } from './values.ts'
 
 /** Kafka's limit, and the longest string that the protocol can return. */
 const VALUE_BYTES_MAX = 32_767
@@ -62,12 +62,34 @@ export function changesOf(
     ...(Object.keys(texts).length > 0 && { kafkaConfigs: texts }),
     ...(deleted.length > 0 && { deletedKafkaConfigs: deleted }),
   }
+  const altered = alteredPolicy(current, changes)
   try {
-    checkPolicy(alteredPolicy(current, changes))
+    checkPolicy(altered)
   } catch (error) {
     throw invalid(withKafkaNames(messageOf(error)))
   }
+  checkRemoteStorage(current, altered)
   return changes
+}
+
+/** Refuses the two switches of Kafka's tiered storage where they would have an effect there. */
+function checkRemoteStorage(before: StoredPolicy, after: StoredPolicy): void {
+  const isSet = (name: string): boolean =>
+    BOOLEAN.normalize(after.kafkaConfigs?.[name] ?? '') === 'true'
+  if (hasRemoteStorage(after) && isSet('remote.log.copy.disable')) {
+    throw invalid(
+      'remote.log.copy.disable cannot be true; set remote.storage.enable to false, which stops uploads and keeps offloaded records readable',
+    )
+  }
+  if (
+    hasRemoteStorage(before) &&
+    !hasRemoteStorage(after) &&
+    isSet('remote.log.delete.on.disable')
+  ) {
+    throw invalid(
+      'remote.log.delete.on.disable cannot be true; disable remote storage without it, and remove offloaded records with DeleteRecords or retention',
+    )
+  }
 }
 
 /** Throws INVALID_POLICY if an edit appends to or subtracts from anything but a list. */

@@ -27,6 +27,7 @@ function integer(row: PolicyKey & IntegerRow, unlimited: string): Effect {
   return {
     read(policy) {
       const value = Number(policy[property] ?? row.default)
+      if (value === -1 && row.kafkaNoLimit !== undefined) return String(row.kafkaNoLimit)
       if (maxIsUnlimited && (value === -1 || value > Number(unlimited))) return unlimited
       return String(perPartition && value > 0 ? Math.ceil(value / policy.partitions) : value)
     },

@@ -42,15 +42,10 @@ const SEGMENT_BYTES = int(
   BigInt(POLICY_TABLE.segmentBytes.min),
   BigInt(POLICY_TABLE.segmentBytes.max),
 )
-const ONLY_FALSE: ValueType = {
-  ...BOOLEAN,
-  allowed: 'without tiered storage, only false',
-  normalize: (text) => (BOOLEAN.normalize(text) === 'false' ? 'false' : undefined),
-}
 
 const AS_SENT = 'No effect: batches are stored as they were sent.'
 const FILES = 'No effect: it tunes the files of a Kafka broker.'
-const NO_TIERS = 'No effect: there is no tiered storage.'
+const UPLOAD_LAG = 'No effect: a segment is uploaded once it is sealed and verified.'
 const REMOVED = 'No effect: Kafka 4.0 removed it.'
 const SYNCED = 'No effect: every write is synced to disk at once.'
 const THROTTLE = 'No effect: the brokers limit the rate of their own copying.'
@@ -119,15 +114,13 @@ const ROWS: Readonly<Record<string, Row>> = {
   'leader.replication.throttled.replicas': { type: REPLICA_LIST, default: '', doc: THROTTLE },
   'local.retention.bytes': {
     type: long(-2n),
-    default: '-2',
     synonym: 'log.local.retention.bytes',
-    doc: NO_TIERS,
+    doc: 'Brokers keep at least this much of each partition on their disks, on average. -2 and -1 keep all of it.',
   },
   'local.retention.ms': {
     type: long(-2n),
-    default: '-2',
     synonym: 'log.local.retention.ms',
-    doc: NO_TIERS,
+    doc: 'Brokers delete their copies of an uploaded segment this long after it was sealed. -2 and -1 keep them.',
   },
   'max.compaction.lag.ms': {
     type: long(1n),
@@ -182,20 +175,27 @@ const ROWS: Readonly<Record<string, Row>> = {
     type: long(-1n),
     default: '-1',
     synonym: 'log.remote.copy.lag.bytes',
-    doc: NO_TIERS,
+    doc: UPLOAD_LAG,
   },
   'remote.copy.lag.ms': {
     type: long(-1n),
     default: '0',
     synonym: 'log.remote.copy.lag.ms',
-    doc: NO_TIERS,
+    doc: UPLOAD_LAG,
   },
-  'remote.log.copy.disable': { type: BOOLEAN, default: 'false', doc: NO_TIERS },
-  'remote.log.delete.on.disable': { type: BOOLEAN, default: 'false', doc: NO_TIERS },
-  'remote.storage.enable': {
-    type: ONLY_FALSE,
+  'remote.log.copy.disable': {
+    type: BOOLEAN,
     default: 'false',
-    doc: 'Must be false: there is no tiered storage.',
+    doc: 'Must be false while remote storage is enabled. Disable that to stop uploads.',
+  },
+  'remote.log.delete.on.disable': {
+    type: BOOLEAN,
+    default: 'false',
+    doc: 'Must be false when remote storage is disabled. Offloaded records stay until retention or DeleteRecords removes them.',
+  },
+  'remote.storage.enable': {
+    type: BOOLEAN,
+    doc: 'Uploads sealed segments to the object store. Unlike in Kafka, compacted topics may enable it; they keep their local copies.',
   },
   'retention.bytes': {
     type: long(),
