@@ -21,5 +21,7 @@ export const bundleOptions = {
   platform: 'node',
   target: 'node20',
   plugins: [requireNative],
+  // An optional peer dependency, loaded only for an s3:// object store.
+  external: ['@aws-sdk/client-s3'],
   logLevel: 'warning',
 }
