@@ -11,6 +11,7 @@ import { fileDisk } from '../../io/disk/file-disk.ts'
 import { HostCache } from '../../io/dns/host-cache.ts'
 import { nodeHttp } from '../../io/http/node-http.ts'
 import { promMetrics } from '../../io/metrics/prom-metrics.ts'
+import { openObjectStore } from '../../io/object-store/open.ts'
 import { systemRandom } from '../../io/random/system-random.ts'
 import { nodeSecrets } from '../../io/secrets/node-secrets.ts'
 import { nodeStreamsWith } from '../../io/tcp/node-streams.ts'
@@ -24,6 +25,7 @@ import type { BrokerHooks, RunningBroker, ServerSettings } from '../../server/ty
 import { authOptions } from '../config/auth.ts'
 import type { ResolvedConfig } from '../config/key.ts'
 import { CLUSTER_PORT_DEFAULT, defaultPolicy } from '../config/load.ts'
+import { objectStoreOptions, objectStoreSettings } from '../config/object-storage.ts'
 import { packageRoot } from '../version.ts'
 import { clientsMax, delayedOpenLogger, openFilesMax, segmentFilesWithin } from './open-files.ts'
 import { startServerWithTls } from './tls.ts'
@@ -70,6 +72,7 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
       compute: options.processMetrics ? collectingCompute(nodeCompute) : nodeCompute,
       compactionWorker: () =>
         new ThreadWorker(join(packageRoot(), 'build/bin/compaction-worker.js')),
+      openObjectStore: (url) => openObjectStore(url, objectStoreOptions(config)),
       secrets: nodeSecrets,
       disk: options.wrapDisk?.(disk) ?? disk,
       streams: nodeStreamsWith(hosts.lookup),
@@ -174,6 +177,7 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
       bytesPerSecond: config.compactionBytesPerSecond,
     },
     scrub: { intervalMs: config.scrubIntervalMs, bytesPerSecond: config.scrubBytesPerSecond },
+    objectStore: objectStoreSettings(config),
     producerIdExpiryMs: config.producerIdExpiryMs,
     drainTimeoutMs: config.drainTimeoutMs,
     defaultPolicy: (replicationFactor) => defaultPolicy(config, replicationFactor),

@@ -12,6 +12,7 @@ import { IDENTITY_KEYS } from './keys/identity.ts'
 import { KAFKA_KEYS } from './keys/kafka.ts'
 import { MAINTENANCE_KEYS } from './keys/maintenance.ts'
 import { MEMORY_KEYS } from './keys/memory.ts'
+import { OBJECT_STORAGE_KEYS } from './keys/object-storage.ts'
 import { PORT_KEYS } from './keys/ports.ts'
 import { REPLICATION_KEYS } from './keys/replication.ts'
 import { TLS_KEYS } from './keys/tls.ts'
@@ -31,6 +32,7 @@ type Keys = typeof IDENTITY_KEYS &
   typeof CONNECTION_KEYS &
   typeof KAFKA_KEYS &
   typeof WALRUS_KEYS &
+  typeof OBJECT_STORAGE_KEYS &
   typeof MAINTENANCE_KEYS
 
 export const KEYS: Keys = {
@@ -46,5 +48,6 @@ export const KEYS: Keys = {
   ...CONNECTION_KEYS,
   ...KAFKA_KEYS,
   ...WALRUS_KEYS,
+  ...OBJECT_STORAGE_KEYS,
   ...MAINTENANCE_KEYS,
 }

@@ -29,6 +29,7 @@ import {
 } from './key.ts'
 import { KEYS } from './keys.ts'
 import { availableMemory, deriveMemory, memoryWarnings } from './memory.ts'
+import { objectStorageFaults } from './object-storage.ts'
 import { expandPath, looksLikePath } from './paths.ts'
 import { tlsFaults } from './tls.ts'
 import { parseValue } from './values.ts'
@@ -102,7 +103,7 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
         )
       } else if (found.warning !== undefined) warnings.push(`${key}: ${found.warning}`)
       values[camelKey(key)] = found.path ?? ''
-    } else if (spec.secret === true) {
+    } else if (key === 'cluster_key') {
       // Removing it would change the key, and a restarted broker could not reach the others.
       if (/[\r\n]$/.test(parsed.value))
         warnings.push(`${key} ends with a line break, which counts as part of it`)
@@ -115,7 +116,7 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
   const { availableBytes = availableMemory() } = inputs
   const sized = { ...values, ...deriveMemory(values, availableBytes) }
   const config = derive(sized, inputs.machineName ?? hostname())
-  faults.push(...relationFaults(config), ...tlsFaults(config))
+  faults.push(...relationFaults(config), ...tlsFaults(config), ...objectStorageFaults(config))
   const clusterKeys = readClusterKeys(config, inputs.readFile, faults)
   faults.push(...authFaults(config, clusterKeys.length === 0 && !LOOPBACK.test(config.host)))
   if (faults.length > 0) throw invalidConfig(faults)
@@ -228,6 +229,7 @@ function derive(values: Record<string, ConfigValue>, machineName: string): Resol
   const advertiseHost = values['advertiseHost'] as string | undefined
   const label = (key: string, fallback: string): string =>
     shortLabel((values[key] as string | undefined) ?? fallback)
+  const trimmed = (key: string): string => ((values[key] as string | undefined) ?? '').trim()
   return {
     ...values,
     host,
@@ -246,6 +248,11 @@ function derive(values: Record<string, ConfigValue>, machineName: string): Resol
     tlsKeyFile: values['tlsKeyFile'] ?? '',
     tlsCaFile: values['tlsCaFile'] ?? '',
     clusterKeyFile: values['clusterKeyFile'] ?? '',
+    objectStoreUrl: trimmed('objectStoreUrl'),
+    objectStoreEndpoint: trimmed('objectStoreEndpoint'),
+    objectStoreRegion: trimmed('objectStoreRegion'),
+    objectStoreAccessKeyId: trimmed('objectStoreAccessKeyId'),
+    objectStoreSecretAccessKey: trimmed('objectStoreSecretAccessKey'),
   } as unknown as ResolvedConfig
 }
 
