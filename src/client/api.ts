@@ -19,6 +19,7 @@ import type {
 import type { Acks, TopicPolicy } from '../model/topic/policy.ts'
 import type { Log } from '../ports/log.ts'
 import type { Access, Credentials } from './admin/access-api.ts'
+import type { BackupAdmin } from './admin/backups-api.ts'
 import type {
   GroupDescription,
   OffsetReset,
@@ -380,7 +381,7 @@ export interface ForceableEnd extends Forceable {
   readonly segment: number
 }
 
-export interface Admin {
+export interface Admin extends BackupAdmin {
   /**
    * Creates a topic; internal retries are idempotent. Rejects with TOPIC_EXISTS,
    * INVALID_TOPIC_NAME, INVALID_POLICY, NOT_ENOUGH_BROKERS, or NOT_ENOUGH_REPLICAS if too few

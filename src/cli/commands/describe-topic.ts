@@ -4,7 +4,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { ClusterInfo } from '../../client/api.ts'
 import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
-import { isCompacted, type TopicPolicy } from '../../model/topic/policy.ts'
+import { hasRemoteStorage, isCompacted, type TopicPolicy } from '../../model/topic/policy.ts'
 import { policyKeyName } from '../../model/topic/policy-keys.ts'
 import type { CommandContext } from '../context.ts'
 import { plural, showBytesCount } from '../output.ts'
@@ -13,6 +13,7 @@ import {
   type ComparedSegment,
   type ComparedTopic,
   compared,
+  isOffloaded,
 } from './in-sync.ts'
 import { policyJson, showPolicyValue } from './policy.ts'
 
@@ -28,6 +29,14 @@ export async function describeTopic(context: CommandContext, name: string): Prom
   const topic = compared(view, await admin.describeReplicas(view, call))
   const { brokers: list } = await admin.describeCluster(call)
   const brokers: Brokers = new Map(list.map((broker) => [broker.nodeId, broker]))
+  const remote = await admin.describeRemoteStorage(name, call).catch((error: unknown) => {
+    if (error instanceof EastGuardError && error.code === 'UNSUPPORTED_VERSION') return undefined
+    throw error
+  })
+  const uploads =
+    remote !== undefined && (remote.uploadedSegments > 0 || hasRemoteStorage(topic.policy))
+      ? remote
+      : undefined
   let lost: unknown
   const ends = await admin.listOffsets(name, 'latest', call).catch((error: unknown) => {
     // Still show the metadata when the partition leaders are unreachable.
@@ -41,13 +50,31 @@ export async function describeTopic(context: CommandContext, name: string): Prom
     end: offset,
   }))
   if (out.json) {
-    await out.document({ ...topicJson(topic), offsets: lost === undefined ? partitions : null })
+    await out.document({
+      ...topicJson(topic),
+      offsets: lost === undefined ? partitions : null,
+      ...(uploads && {
+        remote_storage: {
+          uploaded_bytes: uploads.uploadedBytes,
+          offloaded_bytes: uploads.offloadedBytes,
+          pending_bytes: uploads.pendingBytes,
+          upload_lag_ms: uploads.lagMs,
+        },
+      }),
+    })
     if (lost !== undefined) throw outOfReach(name, lost)
     return
   }
   await out.line(`${name}  ${topic.topicId}  created ${new Date(topic.createdAtMs).toISOString()}`)
   await out.table(['policy', 'value'], policyRows(topic.policy))
   await showRanges(context, topic, brokers)
+  if (uploads !== undefined) {
+    const sizes = [uploads.uploadedBytes, uploads.offloadedBytes, uploads.pendingBytes]
+    await out.table(
+      ['uploaded', 'offloaded', 'pending', 'upload lag'],
+      [[...sizes.map((bytes) => showBytesCount(bytes)), `${Math.floor(uploads.lagMs / 1000)} s`]],
+    )
+  }
   if (lost !== undefined) throw outOfReach(name, lost)
   const used = partitions.filter(({ end }) => end > 0)
   if (used.length === 0) await out.line('no records yet')
@@ -106,12 +133,14 @@ function shownOf(
       (segment, at) =>
         at >= segments.length - SEGMENTS_SHOWN ||
         isSettling(segment) ||
-        segment.inSync.length < Math.max(replicationFactor, segment.replicas.length),
+        (!isOffloaded(segment) &&
+          segment.inSync.length < Math.max(replicationFactor, segment.replicas.length)),
     )
     .map((segment) => ({ range, segment }))
 }
 
 function stateOf(segment: ComparedSegment, replicationFactor: number): string {
+  if (isOffloaded(segment)) return 'offloaded'
   const state = isSettling(segment) ? 'settling' : segment.state
   const count = segment.inSync.length
   return count < replicationFactor
@@ -125,6 +154,7 @@ export function isSettling({ state, digest = '', tail, replicas }: SegmentView):
 }
 
 function replicasOf(segment: ComparedSegment, brokers: Brokers): string {
+  if (isOffloaded(segment)) return 'object store'
   const inSync = segment.inSync
   return segment.replicas
     .map((node) =>

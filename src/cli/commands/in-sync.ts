@@ -44,6 +44,11 @@ export function compared(topic: TopicView, views: ReadonlyMap<NodeId, TopicView>
   return { ...topic, ranges }
 }
 
+/** Whether only the object store has the segment. */
+export function isOffloaded({ state, replicas }: Pick<SegmentView, 'state' | 'replicas'>): boolean {
+  return state === 'sealed' && replicas.length === 0
+}
+
 function isInSync({ endEntry }: SegmentView, held: Held, most: Held): boolean {
   if (endEntry !== undefined) return (held?.entries ?? 0) >= endEntry
   return held !== undefined || (most?.entries ?? 0) === 0

@@ -6,10 +6,13 @@ import type { RangeIssue, TopicView } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
 import { type Cell, showBytesCount } from '../output.ts'
 import { ifAvailable, isLive, surveyBrokers } from './broker-survey.ts'
+import { isOffloaded } from './in-sync.ts'
 
 /** The figures that take longer are left out. */
 const FIGURES_WITHIN_MS = 20_000
 const UNKNOWN = -1
+/** The one entry of `segmentBytes` for all segments that only the object store has. */
+const OFFLOADED = 'offloaded'
 
 type State = 'ok' | RangeIssue['kind']
 
@@ -63,15 +66,20 @@ async function figuresOf(
     },
   })
   for (const { nodeNumber } of silent) out.note(`broker ${nodeNumber} did not report its sizes`)
+  for (const [name, { segmentBytes }] of all) {
+    if (!segmentBytes.has(OFFLOADED)) continue
+    const remote = await ifAvailable(client.admin().describeRemoteStorage(name, call))
+    segmentBytes.set(OFFLOADED, remote?.offloadedBytes ?? UNKNOWN)
+  }
   return all
 }
 
 function addSizes(sizes: Map<string, number>, topic: TopicView, { nodeId }: BrokerInfo): void {
   for (const { range, segments } of topic.ranges) {
-    for (const { segment, replicas, held, endEntry = 0 } of segments) {
+    for (const { segment, state, replicas, held, endEntry = 0 } of segments) {
       // A replica has no file for an empty segment, and a part of a sealed one says nothing.
       const knows = replicas.includes(nodeId) && (held?.entries ?? 0) >= endEntry
-      const key = `${range}/${segment}`
+      const key = isOffloaded({ state, replicas }) ? OFFLOADED : `${range}/${segment}`
       sizes.set(key, Math.max(sizes.get(key) ?? UNKNOWN, knows ? (held?.bytes ?? 0) : UNKNOWN))
     }
   }
@@ -82,6 +90,7 @@ function stateOf(topic: TopicView, info: ClusterInfo, live: ReadonlySet<NodeId>)
   const { replicationFactor, minInsyncReplicas } = topic.policy
   const kinds = info.issues.filter((issue) => issue.topic === topic.name).map(({ kind }) => kind)
   for (const { replicas, state, endEntry } of topic.ranges.flatMap(({ segments }) => segments)) {
+    if (isOffloaded({ state, replicas })) continue
     const count = replicas.filter((node) => live.has(node)).length
     const cannotRoll = state === 'open' && count < replicas.length && live.size < minInsyncReplicas
     if ((count === 0 && endEntry !== 0) || cannotRoll) return 'unavailable'

@@ -8,6 +8,7 @@ const SUBJECTS: Readonly<Record<string, string>> = {
   'Consumer groups:': 'list-groups describe-group reset-offsets delete-group',
   'Transactions:': 'list-transactions abort-transaction',
   'Cluster:': 'describe-cluster health drain-broker remove-broker',
+  'Backups:': 'backup restore list-backups delete-backup',
   'Ranges and repair:': 'split-range merge-ranges scrub force-end',
   'Users:': 'whoami list-users create-user set-password set-quota delete-user',
   'Grants and tokens:': 'list-grants grant revoke can-i list-tokens create-token revoke-token',

@@ -2,6 +2,7 @@
 // for each command, because Commander keeps the options of the last parse.
 
 import type { Command } from 'commander'
+import { addBackupCommands } from '../commands/backups.ts'
 import { addClusterCommands } from '../commands/cluster.ts'
 import { addCompactCommand } from '../commands/compact.ts'
 import { addCompletionCommand } from '../commands/completion.ts'
@@ -56,6 +57,7 @@ export function buildProgram(
   addRangeCommands(program, makeContext)
   addGroupCommands(program, makeContext)
   addTransactionCommands(program, makeContext)
+  addBackupCommands(program, makeContext)
   addClusterCommands(program, makeContext)
   addHealthCommand(program, makeContext)
   addDeleteRecordsCommand(program, makeContext)

@@ -48,7 +48,6 @@ import type {
   PartitionOffset,
   PolicyChanges,
 } from '../api.ts'
-import type { Cluster } from '../network/cluster.ts'
 import { offsetsAt, recordEndsOf } from '../offsets/lookup.ts'
 import {
   type Fields,
@@ -69,6 +68,7 @@ import {
   offsetAtArgument,
   policyArgument,
 } from './arguments.ts'
+import { ClusterBackups } from './backups.ts'
 import { compactAndWait } from './compact.ts'
 import { deleteRecordsBefore } from './delete-records.ts'
 import { deleteGroup, describeGroup, resetOffsets } from './groups.ts'
@@ -93,13 +93,7 @@ const CREATE_OPTIONS: readonly (keyof CreateTopicOptions)[] = [
   'signal',
 ]
 
-export class ClusterAdmin implements Admin {
-  private readonly cluster: Cluster
-
-  constructor(cluster: Cluster) {
-    this.cluster = cluster
-  }
-
+export class ClusterAdmin extends ClusterBackups implements Admin {
   async createTopic(name: string, options: CreateTopicOptions = {}): Promise<CreatedTopic> {
     checkTopicName(topicArgument(name))
     const input = optionalObject('the options argument of createTopic', options)
@@ -433,7 +427,7 @@ export class ClusterAdmin implements Admin {
     return this.deadlineOf(this.cluster.callOptions.read(call, options, CALL_OPTIONS))
   }
 
-  private deadlineOf(options: Fields): Deadline {
+  protected deadlineOf(options: Fields): Deadline {
     const { ports, settings } = this.cluster
     return deadlineIn(
       ports.clock,

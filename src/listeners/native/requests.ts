@@ -2,6 +2,7 @@
 // connection and are dispatched in connection.ts.
 
 import { ACCESS_HANDLERS } from './handlers/access.ts'
+import { BACKUP_HANDLERS } from './handlers/backups.ts'
 import { CLUSTER_HANDLERS } from './handlers/cluster.ts'
 import { GROUP_HANDLERS } from './handlers/groups.ts'
 import type { Handler } from './handlers/handler.ts'
@@ -11,6 +12,7 @@ import { TRANSACTION_HANDLERS } from './handlers/transactions.ts'
 
 const HANDLERS: ReadonlyMap<number, Handler> = new Map([
   ...ACCESS_HANDLERS,
+  ...BACKUP_HANDLERS,
   ...CLUSTER_HANDLERS,
   ...GROUP_HANDLERS,
   ...RECORD_HANDLERS,

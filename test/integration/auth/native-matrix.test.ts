@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { EastGuardError, type ErrorCode } from '../../../src/base/errors.ts'
 import type { BrokerConnection } from '../../../src/client/network/connection.ts'
 import { ADMINISTER } from '../../../src/model/access/grants.ts'
+import { nodeId } from '../../../src/model/ids.ts'
 import { groupPartition } from '../../../src/model/topic/system-topics.ts'
 import {
   alterAccess,
@@ -13,6 +14,7 @@ import {
   listUsers,
   whoami,
 } from '../../../src/wire/native/access.ts'
+import * as backups from '../../../src/wire/native/backups.ts'
 import {
   describeCluster,
   describeUsage,
@@ -308,6 +310,48 @@ const CASES: Partial<Record<OperationName, Case>> = {
     })),
     inTransaction: true,
   },
+  START_BACKUP: {
+    ...needing(['admin cluster'], backups.startBackup, () => ({ token: NAME })),
+    allowed: 'OBJECT_STORE_MISCONFIGURED',
+  },
+  START_RESTORE: {
+    ...needing(['admin cluster'], backups.startRestore, () => ({
+      token: NAME,
+      from: NAME,
+      backupId: NAME,
+      topic: NAME,
+      newName: NAME,
+      replicationFactor: 0,
+    })),
+    allowed: 'OBJECT_STORE_MISCONFIGURED',
+  },
+  DESCRIBE_BACKUP_JOB: {
+    ...needing(['admin cluster'], backups.describeBackupJob, () => ({
+      broker: nodeId('0'.repeat(32)),
+      token: NAME,
+    })),
+    // No broker has this node id.
+    allowed: 'CONNECTION_FAILED',
+  },
+  CANCEL_BACKUP_JOB: {
+    ...needing(['admin cluster'], backups.cancelBackupJob, () => ({
+      broker: nodeId('0'.repeat(32)),
+      token: NAME,
+    })),
+    // No broker has this node id.
+    allowed: 'CONNECTION_FAILED',
+  },
+  LIST_BACKUPS: {
+    ...needing(['admin cluster'], backups.listBackups, () => ({ from: NAME })),
+    allowed: 'OBJECT_STORE_MISCONFIGURED',
+  },
+  DELETE_BACKUP: {
+    ...needing(['admin cluster'], backups.deleteBackup, () => ({ backupId: NAME })),
+    allowed: 'OBJECT_STORE_MISCONFIGURED',
+  },
+  DESCRIBE_REMOTE_STORAGE: needing(['describe topic'], backups.describeRemoteStorage, () => ({
+    name,
+  })),
   ABORT_HANGING_TRANSACTION: {
     ...needing(['admin cluster', 'delete topic'], abortHangingTransaction, ({ topicId }) => ({
       topicId,

@@ -7,6 +7,7 @@ import { nodeId } from '../../../src/model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../../src/model/limits.ts'
 import { PARTITIONS_MAX } from '../../../src/model/topic/policy.ts'
 import * as access from '../../../src/wire/native/access.ts'
+import * as backups from '../../../src/wire/native/backups.ts'
 import * as cluster from '../../../src/wire/native/cluster.ts'
 import { consume, consumeClose, consumeCredit } from '../../../src/wire/native/consume.ts'
 import { DESCRIBE_TOPICS_MAX, describeTopics } from '../../../src/wire/native/describe-topics.ts'
@@ -210,6 +211,26 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
       epoch: 0,
       commit: true,
     })),
+    START_BACKUP: one(backups.startBackup, () => ({ token: TEXT })),
+    START_RESTORE: one(backups.startRestore, () => ({
+      token: TEXT,
+      from: TEXT,
+      backupId: TEXT,
+      topic: TEXT,
+      newName: TEXT,
+      replicationFactor: 0,
+    })),
+    DESCRIBE_BACKUP_JOB: one(backups.describeBackupJob, () => ({
+      broker: nodeId('0'.repeat(32)),
+      token: TEXT,
+    })),
+    CANCEL_BACKUP_JOB: one(backups.cancelBackupJob, () => ({
+      broker: nodeId('0'.repeat(32)),
+      token: TEXT,
+    })),
+    LIST_BACKUPS: one(backups.listBackups, () => ({ from: TEXT })),
+    DELETE_BACKUP: one(backups.deleteBackup, () => ({ backupId: TEXT })),
+    DESCRIBE_REMOTE_STORAGE: one(backups.describeRemoteStorage, () => ({ name: TEXT })),
     LIST_TRANSACTIONS: one(transactions.listTransactions, () => ({ logPartition: 0, all: true })),
     ABORT_TRANSACTION: one(transactions.abortTransaction, () => ({ transactionalId: TEXT })),
     ABORT_HANGING_TRANSACTION: one(transactions.abortHangingTransaction, () => ({

@@ -48,6 +48,7 @@ import {
   resizeRanges,
 } from '../../../../src/wire/native/topics.ts'
 import { ACCESS_MESSAGES } from './access-messages.ts'
+import { BACKUP_MESSAGES } from './backup-messages.ts'
 import { GROUP_LOG_MESSAGES } from './group-log-messages.ts'
 import { OFFSET_MESSAGES } from './offset-messages.ts'
 import { TRANSACTION_MESSAGES } from './transaction-messages.ts'
@@ -169,6 +170,7 @@ export const MESSAGES = [
   ...ACCESS_MESSAGES,
   ...OFFSET_MESSAGES,
   ...TRANSACTION_MESSAGES,
+  ...BACKUP_MESSAGES,
   ...GROUP_LOG_MESSAGES,
   messageCase(
     'HELLO',

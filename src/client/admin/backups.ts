@@ -1,0 +1,173 @@
+// Implements the backup and remote storage calls of Admin.
+
+import { toHex } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import { type Deadline, deadlineIn, sleep } from '../../base/timing.ts'
+import type { BackupJobStatus, BackupSummary } from '../../model/cluster/backup.ts'
+import type { RemoteStorageStatus } from '../../model/topic/remote-storage.ts'
+import * as wire from '../../wire/native/backups.ts'
+import type { Message } from '../../wire/native/message.ts'
+import type { Cluster } from '../network/cluster.ts'
+import {
+  type Fields,
+  invalidArgument,
+  isOmitted,
+  TEXT_LENGTH_MAX,
+  topicArgument,
+  wholeArgument,
+} from '../validation/arguments.ts'
+import type { BackupAdmin, BackupOptions, RestoreOptions } from './backups-api.ts'
+
+const TOKEN_BYTES = 16
+const POLL_FIRST_MS = 20
+const POLL_MAX_MS = 500
+const CANCEL_MS = 2000
+const CALL_OPTIONS = ['timeoutMs', 'signal']
+const JOB_OPTIONS = [...CALL_OPTIONS, 'onProgress']
+const RESTORE_OPTIONS = [
+  ...JOB_OPTIONS,
+  'from',
+  'backupId',
+  'topic',
+  'newName',
+  'replicationFactor',
+]
+
+export abstract class ClusterBackups implements BackupAdmin {
+  protected readonly cluster: Cluster
+
+  constructor(cluster: Cluster) {
+    this.cluster = cluster
+  }
+
+  protected abstract deadlineOf(input: Fields): Deadline
+
+  async backup(options: BackupOptions = {}): Promise<BackupJobStatus> {
+    const input = this.cluster.callOptions.read('backup', options, JOB_OPTIONS)
+    return await this.runJob('backing up', input, (what, token) =>
+      this.send(what, wire.startBackup, { token }, input),
+    )
+  }
+
+  async restore(options: RestoreOptions = {}): Promise<BackupJobStatus> {
+    const input = this.cluster.callOptions.read('restore', options, RESTORE_OPTIONS)
+    const replicationFactor = wholeArgument('replicationFactor', input['replicationFactor'] ?? 0)
+    if (replicationFactor > 0xffff)
+      throw invalidArgument('replicationFactor', replicationFactor, 'it is too large')
+    const request = {
+      from: textOption(input, 'from'),
+      backupId: textOption(input, 'backupId'),
+      topic: textOption(input, 'topic'),
+      newName: textOption(input, 'newName'),
+      replicationFactor,
+    }
+    return await this.runJob('restoring', input, (what, token) =>
+      this.send(what, wire.startRestore, { token, ...request }, input),
+    )
+  }
+
+  async listBackups(options: object = {}): Promise<readonly BackupSummary[]> {
+    const input = this.cluster.callOptions.read('listBackups', options, [...CALL_OPTIONS, 'from'])
+    const request = { from: textOption(input, 'from') }
+    return (await this.send('listing backups', wire.listBackups, request, input)).backups
+  }
+
+  async deleteBackup(id: string, options: object = {}): Promise<void> {
+    const input = this.cluster.callOptions.read('deleteBackup', options, CALL_OPTIONS)
+    const backupId = textOption({ id }, 'id')
+    if (backupId === '') throw invalidArgument('id', id, 'an id from listBackups() is needed')
+    const what = `deleting backup ${backupId}`
+    await this.cluster.checkSeeds(what, this.deadlineOf(input))
+    await this.send(what, wire.deleteBackup, { backupId }, input)
+  }
+
+  async describeRemoteStorage(topic: string, options: object = {}): Promise<RemoteStorageStatus> {
+    const input = this.cluster.callOptions.read('describeRemoteStorage', options, CALL_OPTIONS)
+    const name = topicArgument(topic)
+    return await this.send(
+      `describing the uploads of '${name}'`,
+      wire.describeRemoteStorage,
+      { name },
+      input,
+    )
+  }
+
+  private async runJob(
+    what: string,
+    input: Fields,
+    start: (what: string, token: string) => Promise<BackupJobStatus>,
+  ): Promise<BackupJobStatus> {
+    const onProgress = input['onProgress'] ?? (() => undefined)
+    if (typeof onProgress !== 'function')
+      throw invalidArgument('onProgress', onProgress, 'a function is needed')
+    const { clock, random } = this.cluster.ports
+    const deadline = this.deadlineOf(input)
+    await this.cluster.checkSeeds(what, deadline)
+    let status = await start(what, toHex(random.bytes(TOKEN_BYTES)))
+    const job = { broker: status.broker, token: status.token }
+    try {
+      for (let waitMs = POLL_FIRST_MS; ; waitMs = Math.min(2 * waitMs, POLL_MAX_MS)) {
+        onProgress(status)
+        if (status.state !== 'running') break
+        await sleep(clock, waitMs, deadline.signal)
+        status = await this.send(what, wire.describeBackupJob, job, input).catch(
+          (cause: unknown) => {
+            throw lostJob(what, cause)
+          },
+        )
+      }
+    } catch (error) {
+      // The caller needs the first error, whether or not the cancellation arrives.
+      if (deadline.signal?.aborted)
+        await Promise.allSettled([
+          this.cluster.call(what, wire.cancelBackupJob, job, deadlineIn(clock, CANCEL_MS)),
+        ])
+      throw error
+    }
+    if (status.error === undefined) return status
+    const { code, message, hint } = status.error
+    throw new EastGuardError(code, message, hint === '' ? {} : { hint })
+  }
+
+  private async send<Request, Response>(
+    what: string,
+    message: Message<Request, Response>,
+    request: NoInfer<Request>,
+    input: Fields,
+  ): Promise<Response> {
+    try {
+      return await this.cluster.call(what, message, request, this.deadlineOf(input))
+    } catch (cause) {
+      if (!(cause instanceof EastGuardError) || cause.code !== 'UNKNOWN_OPERATION') throw cause
+      throw new EastGuardError(
+        'UNSUPPORTED_VERSION',
+        `${what}: the broker is too old for object storage`,
+        { cause, hint: 'upgrade all brokers' },
+      )
+    }
+  }
+}
+
+function lostJob(what: string, cause: unknown): unknown {
+  if (!(cause instanceof EastGuardError) || cause.code === 'ABORTED') return cause
+  if (!cause.retriable && cause.code !== 'UNKNOWN_BACKUP' && cause.code !== 'TIMEOUT') return cause
+  return new EastGuardError(
+    cause.code,
+    `${what}: the job's broker has restarted or cannot be reached`,
+    {
+      cause,
+      hint: 'running it again is safe and repeats no finished work',
+    },
+  )
+}
+
+/** The error leaves the value out, because a URL can contain credentials. */
+function textOption(input: Fields, name: string): string {
+  const value = input[name]
+  if (isOmitted(value)) return ''
+  if (typeof value === 'string' && value.length <= TEXT_LENGTH_MAX) return value
+  throw new EastGuardError(
+    'INVALID_ARGUMENT',
+    `${name} must be a string of at most ${TEXT_LENGTH_MAX} characters`,
+  )
+}
