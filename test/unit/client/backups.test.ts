@@ -1,0 +1,55 @@
+// How the SDK follows a backup job, against scripted answers.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EastGuardError } from '../../../src/base/errors.ts'
+import { ClusterAdmin } from '../../../src/client/admin/admin.ts'
+import type { Cluster } from '../../../src/client/network/cluster.ts'
+import { systemClock } from '../../../src/io/clock/system-clock.ts'
+import { operationName } from '../../../src/wire/native/operations.ts'
+
+const RUNNING = { broker: 'b', token: 't', state: 'running', error: undefined }
+
+function scripted(...answers: readonly object[]) {
+  const sent: string[] = []
+  const cluster = {
+    ports: {
+      clock: systemClock({ keepAlive: true }),
+      random: { bytes: (n: number) => new Uint8Array(n) },
+    },
+    settings: { requestTimeoutMs: 1000 },
+    callOptions: { read: (_call: string, input: object) => input },
+    checkSeeds: async () => undefined,
+    async call(_what: string, { operation }: { operation: number }) {
+      const answer = answers[sent.push(operationName(operation)) - 1]
+      if (answer instanceof Error) throw answer
+      return answer
+    },
+  }
+  return { admin: new ClusterAdmin(cluster as unknown as Cluster), sent }
+}
+
+test('an aborted signal cancels the job', async () => {
+  const { admin, sent } = scripted(RUNNING, RUNNING)
+  const stop = new AbortController()
+  await assert.rejects(admin.backup({ signal: stop.signal, onProgress: () => stop.abort() }), {
+    code: 'ABORTED',
+  })
+  assert.deepEqual(sent, ['START_BACKUP', 'CANCEL_BACKUP_JOB'])
+})
+
+test("a failed job's error is thrown", async () => {
+  const error = { code: 'UNKNOWN_BACKUP', message: 'none', hint: 'list them' }
+  const { admin } = scripted(RUNNING, { ...RUNNING, state: 'failed', error })
+  await assert.rejects(admin.restore(), { code: 'UNKNOWN_BACKUP', hint: 'list them' })
+})
+
+test('a lost job says that running it again is safe', async () => {
+  const { admin } = scripted(RUNNING, new EastGuardError('UNKNOWN_BACKUP', 'no such job'))
+  await assert.rejects(admin.backup(), { hint: /again is safe/ })
+})
+
+test('a broker without the operation gives UNSUPPORTED_VERSION', async () => {
+  const { admin } = scripted(new EastGuardError('UNKNOWN_OPERATION', 'no such operation'))
+  await assert.rejects(admin.listBackups(), { code: 'UNSUPPORTED_VERSION' })
+})
