@@ -4,7 +4,11 @@ WORKDIR /opt/eastguard
 COPY package.json package-lock.json ./
 RUN npm ci --ignore-scripts
 COPY . .
-RUN npm run build && npm prune --omit=dev --ignore-scripts && rm -rf build/test build/bench
+# The AWS SDK, for s3:// object stores, becomes a dependency so that pruning keeps it.
+RUN npm run build \
+  && npm pkg set "dependencies.@aws-sdk/client-s3=$(node -p "require('@aws-sdk/client-s3/package.json').version")" \
+  && npm pkg delete devDependencies.@aws-sdk/client-s3 peerDependencies peerDependenciesMeta \
+  && npm prune --omit=dev --ignore-scripts && rm -rf build/test build/bench
 
 FROM node:26-slim
 WORKDIR /opt/eastguard

@@ -18,7 +18,7 @@ import {
 } from '../../ports/object-store.ts'
 
 /** `refuse` fails each request after the usual latency, and `hang` after the time-out. */
-export type Outage = 'none' | 'refuse' | 'hang'
+type Outage = 'none' | 'refuse' | 'hang'
 
 export interface ObjectStoreFaults {
   /** The bounds of a round trip. */

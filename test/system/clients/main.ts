@@ -16,6 +16,7 @@ import { Harness } from './harness.ts'
 import { java, kcat } from './install.ts'
 import { writeKafkaScripts } from './kafka-scripts.ts'
 import { mirror } from './mirror.ts'
+import { testObjectStore } from './object-store.ts'
 import { order } from './order.ts'
 import { sasl } from './sasl.ts'
 import { streams } from './streams.ts'
@@ -37,6 +38,7 @@ const PARTS = [
   ...CLIENTS.map(({ part }) => part),
   ...new Set(WORKERS.map(({ part }) => part)),
   'differential',
+  'object-store',
   'docs',
 ]
 
@@ -85,6 +87,7 @@ for (const worker of WORKERS.filter(({ part }) => wanted.has(part))) {
 }
 if (wanted.has('differential'))
   test('differential: EastGuard answers as Apache Kafka does', () => Harness.run(differential))
+if (wanted.has('object-store')) testObjectStore()
 if (wanted.has('docs')) {
   kcat()
   java()
