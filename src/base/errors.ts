@@ -2,6 +2,7 @@
 // `retriable` means that the same request may succeed later. docs/reference/errors.md is generated
 // from this file.
 
+import { OBJECT_STORE_ERRORS } from './object-store-errors.ts'
 import { STARTUP_ERRORS } from './startup-errors.ts'
 import { TRANSACTION_ERRORS } from './transaction-errors.ts'
 
@@ -296,25 +297,6 @@ const REQUEST_ERRORS = {
     meaning: 'this broker has no replica of the data, or has lost contact with the leader',
     hint: 'read from one of the brokers listed in the error',
   },
-  // The object store.
-  OBJECT_STORE_UNAVAILABLE: {
-    number: 130,
-    retriable: true,
-    meaning: 'the object store cannot be reached or has refused a request',
-    hint: 'check the store and its credentials: see docs/operate/object-storage.md',
-  },
-  OBJECT_STORE_MISCONFIGURED: {
-    number: 131,
-    retriable: false,
-    meaning: "the broker has no object store, or one that is not this cluster's",
-    hint: 'give every broker the same object_store_url, which no other cluster uses',
-  },
-  UNKNOWN_BACKUP: {
-    number: 132,
-    retriable: false,
-    meaning: 'there is no such backup, or no such running backup or restore',
-    hint: 'list the backups with eg-cli list-backups',
-  },
   // Availability and time.
   NOT_READY: {
     number: 80,
@@ -449,9 +431,13 @@ const REQUEST_ERRORS = {
   },
 } as const
 
-export const ERRORS: typeof REQUEST_ERRORS & typeof TRANSACTION_ERRORS & typeof STARTUP_ERRORS = {
+export const ERRORS: typeof REQUEST_ERRORS &
+  typeof TRANSACTION_ERRORS &
+  typeof OBJECT_STORE_ERRORS &
+  typeof STARTUP_ERRORS = {
   ...REQUEST_ERRORS,
   ...TRANSACTION_ERRORS,
+  ...OBJECT_STORE_ERRORS,
   ...STARTUP_ERRORS,
 }
 

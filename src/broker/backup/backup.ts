@@ -5,7 +5,6 @@
 //
 // The offsets come first, so that they lie within the records and their transactions are included.
 
-import { toHex } from '../../base/bytes.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { isOffloaded, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
@@ -34,6 +33,7 @@ import {
   encodeObject,
   MANIFEST,
   type Manifest,
+  newBackupId,
   pinsPage,
   readObject,
   topicsPage,
@@ -79,8 +79,7 @@ export class Backup {
     this.store = store
     this.job = job
     this.startedAtMs = deps.wallClocks.latest()
-    const time = new Date(this.startedAtMs).toISOString().replace(/[-:]|\.\d+/g, '')
-    job.backupId = `${time}-${toHex(deps.ports.random.bytes(3))}`
+    job.backupId = newBackupId(this.startedAtMs, deps.ports.random)
   }
 
   async run(scheduled: boolean): Promise<Manifest> {

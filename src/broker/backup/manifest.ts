@@ -9,7 +9,7 @@
 // Each begins with the line "eastguard-backup <format> <CRC32C of the rest>".
 
 import * as z from 'zod'
-import { concatBytes, fromUtf8, utf8 } from '../../base/bytes.ts'
+import { concatBytes, fromUtf8, toHex, utf8 } from '../../base/bytes.ts'
 import { crc32c } from '../../base/checksum.ts'
 import { Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -17,6 +17,7 @@ import * as s from '../../base/schema.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../core/metadata/snapshot.ts'
 import type { MetadataState } from '../../core/metadata/types.ts'
 import { RESET_REQUEST } from '../../model/group/offsets.ts'
+import { type Random } from '../../ports/random.ts'
 import {
   damagedObject,
   isNotFound,
@@ -97,6 +98,14 @@ export function groupsPage(page: number): BackupObject<s.ValueOf<typeof GROUPS>>
     encode: (groups) => encodeBody(GROUPS, groups),
     decode: (bytes) => decodeBody(GROUPS, bytes),
   }
+}
+
+/** Such as 20260101T120000Z-0a1b2c. */
+export function newBackupId(timeMs: number, random: Random): string {
+  const options = { timeZone: 'UTC', dateStyle: 'short', timeStyle: 'medium' } as const
+  // This locale writes the fields in the order of ISO 8601.
+  const digits = new Intl.DateTimeFormat('sv-SE', options).format(timeMs).replace(/\D/g, '')
+  return `${digits.slice(0, 8)}T${digits.slice(8)}Z-${toHex(random.bytes(3))}`
 }
 
 export function backupKey(id: string, { name }: { readonly name: string }): string {

@@ -12,7 +12,7 @@ import { loginOf } from '../../../src/client/network/login.ts'
 import type { ClientPorts } from '../../../src/client/ports.ts'
 import { nodeHashes } from '../../../src/io/secrets/node-hashes.ts'
 import { startServer } from '../../../src/server/server.ts'
-import type { RunningBroker, ServerSettings } from '../../../src/server/types.ts'
+import type { RunningBroker, ServerPorts, ServerSettings } from '../../../src/server/types.ts'
 import { brokerHost } from '../../../src/sim/cluster/step.ts'
 import { membershipOf } from '../../../src/sim/membership/brokers.ts'
 import type { SimDisk } from '../../../src/sim/ports/disk.ts'
@@ -73,6 +73,7 @@ export class SecuredCluster {
     index: number,
     auth: AuthOptions | undefined,
     settings: Partial<ServerSettings> = {},
+    openObjectStore?: ServerPorts['openObjectStore'],
   ): Promise<void> {
     await this.brokers[index]?.stop()
     const host = brokerHost(index)
@@ -85,7 +86,7 @@ export class SecuredCluster {
     )
     this.brokers[index] = await startServer({
       auth,
-      ports: { ...ports, disk },
+      ports: { ...ports, disk, openObjectStore },
       settings: {
         ...brokerSettings(host, SIZES),
         membership: membershipOf([0], 60_000),
