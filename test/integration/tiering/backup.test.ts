@@ -14,7 +14,7 @@ test('a backup taken with a failing store outlives its topics, and another clust
     await admin.createTopic('tiered', { policy: TIERED })
     await admin.createTopic('keyed', { policy: { ...TIERED, cleanupPolicy: 'compact' } })
     await Promise.all(['plain', 'tiered', 'keyed'].map((topic) => c.write(topic, 2, 'a')))
-    await admin.splitRange('tiered', { range: 0 })
+    await admin.splitRange('tiered', 0)
     await admin.compactTopic('keyed')
     await Promise.all(['plain', 'tiered'].map((topic) => c.write(topic, 1, 'b')))
     for (const topic of ['plain', 'tiered', 'keyed']) saved[topic] = await recordsOf(c.admin, topic)
@@ -51,6 +51,9 @@ test('a restored topic has only the committed transactions, at their offsets', (
   withStore(async (c) => {
     const admin = c.admin.admin()
     await admin.createTopic('t', { policy: TIERED })
+    await c.access.grant('admin', [
+      { operation: 'produce', resource: 'transactional-id', name: 'tx' },
+    ])
     const producer = c.admin.producer({ transactionalId: 'tx' })
     for (const value of ['kept-1', 'aborted', 'kept-2']) {
       const outcome = producer.transaction(async (tx) => {

@@ -8,7 +8,7 @@ test('offloaded records are read by offset and by time, also after every broker 
   withStore(async (c) => {
     await c.admin.admin().createTopic('t', { policy: TIERED })
     const early = await c.write('t', 2, 'a')
-    const timestamp = c.world.clock.wall()
+    const timestampMs = c.world.clock.wall()
     const late = await c.write('t', 2, 'b')
     await c.offloaded('t', 4)
     await c.until('the files are gone', () => c.segmentFiles('t').length === 0)
@@ -19,7 +19,7 @@ test('offloaded records are read by offset and by time, also after every broker 
     const values: string[] = []
     for await (const { value } of c.admin.consumer({
       topic: 't',
-      from: { timestamp },
+      from: { timestampMs },
       stopAtEnd: true,
     }))
       values.push(Buffer.from(value ?? []).toString())
