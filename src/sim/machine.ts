@@ -17,6 +17,7 @@ import type { Crash, DiskImage, SimDisk } from './ports/disk.ts'
 import type { FaultPlan } from './ports/disk-faults.ts'
 import type { LogLine } from './ports/log.ts'
 import { type MachineClock, trueClock } from './ports/machine-clock.ts'
+import { type SimObjectStore } from './ports/object-store.ts'
 import type { SimProcess } from './process.ts'
 import type { DiskTiming, World } from './world.ts'
 
@@ -45,6 +46,8 @@ export interface MachineOptions {
   readonly host: string
   /** Called on each start. */
   readonly settings: () => ServerSettings
+  /** Connects each new process to an object store. */
+  readonly objectStore?: SimObjectStore | undefined
   /** Defaults to a clock without skew. */
   readonly clock?: MachineClock
   /** A start that takes longer is reported as a violation. */
@@ -129,8 +132,10 @@ export class Machine {
         this.watcher.violation(`start-up timed out after ${startMsMax} ms`)
       }
     })
+    const { objectStore } = this.options
+    const openObjectStore = objectStore && (async () => objectStore.connect(life.ports.clock))
     startServer({
-      ports: { ...life.ports, disk: life.disk },
+      ports: { ...life.ports, disk: life.disk, openObjectStore },
       // Simulations have few segments, so half of the seeds pack even a single one.
       settings: { packSegmentsMin: this.world.seed % 2 === 1 ? 1 : undefined, ...settings() },
       version: '0.0.0',

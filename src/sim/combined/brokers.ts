@@ -1,5 +1,6 @@
 // The brokers of the combined scenario, each with a Kafka listener, and their faults.
 
+import { prng } from '../../base/prng.ts'
 import { CAPABILITIES } from '../../broker/capabilities.ts'
 import { activeRange, openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
@@ -14,6 +15,7 @@ import { Machine } from '../machine.ts'
 import { membershipOf } from '../membership/brokers.ts'
 import { Operator } from '../membership/operator.ts'
 import { type MachineClock, plannedClock } from '../ports/machine-clock.ts'
+import { SimObjectStore } from '../ports/object-store.ts'
 import { DataFaults } from '../replication/data-faults.ts'
 import { brokerSettings, SMALL_FILES } from '../storage/machine.ts'
 import type { Context, Workload } from './context.ts'
@@ -23,10 +25,19 @@ import { memberHost } from './plan.ts'
 import type { Step } from './step.ts'
 
 const HOUR_MS = 3_600_000
+const OBJECT_STORE = {
+  url: 'simulated',
+  uploadBytesPerSecond: 4 * MIB,
+  deleteDelayMs: 2000,
+  abandonedMs: 60_000,
+  backupIntervalMs: 0,
+  backupsKept: 1,
+}
 const WATCH_LIMITS = { watchesMax: 2, expiryMs: 1500, minimumMs: 200 }
 
 export class Brokers implements Workload {
   readonly machines: readonly Machine[]
+  readonly objectStore: SimObjectStore | undefined
   private readonly context: Context
   private readonly faults: FaultInjector
   private readonly dataFaults: DataFaults
@@ -39,6 +50,9 @@ export class Brokers implements Workload {
     const clocks = plan.brokers.map(plannedClock)
     this.context = context
     this.wrongClock = clocks[plan.wrongClock] as MachineClock
+    const objectStore =
+      plan.objectStore && new SimObjectStore(world.clock, prng(plan.seed), { timeoutMs: 3000 })
+    this.objectStore = objectStore
     const machines = clocks.map((clock, broker) => {
       const host = brokerHost(broker)
       // A broker that starts without peers has nothing to compare its clock with. One of two
@@ -48,7 +62,11 @@ export class Brokers implements Workload {
           this.setClockError(0)
       }
       const settings = (): ServerSettings => this.settingsOf(host)
-      return new Machine(world, { host, settings, clock, onStart, startMsMax: Infinity }, context)
+      return new Machine(
+        world,
+        { host, settings, clock, onStart, startMsMax: Infinity, objectStore },
+        context,
+      )
     })
     this.machines = machines
     const members = plan.groups.flatMap(({ name, members: length }) =>
@@ -168,6 +186,7 @@ export class Brokers implements Workload {
       leaseSyncMs: 250,
       membership: membershipOf([0], 60_000),
       compaction,
+      objectStore: plan.objectStore && OBJECT_STORE,
       memory: pools && { ...memoryLimits(DEFAULT_MEMORY_BYTES), pools },
       capabilities: { ...CAPABILITIES, featureLevel },
       kafka: {

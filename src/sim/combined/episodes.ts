@@ -152,6 +152,19 @@ export function drawTransactionSteps(rng: Prng): TimedStep[] {
   return rng.below(6) === 0 ? [...races, aborts] : races
 }
 
+export function drawStoreSteps(rng: Prng): TimedStep[] {
+  const atMs = (): number => rng.below(FAULTS_END_MS - 4000)
+  return [0, 1].flatMap((): TimedStep[] => [
+    { atMs: atMs(), kind: 'backup' },
+    {
+      atMs: atMs(),
+      kind: 'store-outage',
+      outage: oneOf(rng, ['refuse', 'hang']),
+      forMs: 200 + rng.below(4000),
+    },
+  ])
+}
+
 /** A member that restarts may change its protocol. */
 export function drawMemberSteps(rng: Prng, group: GroupPlan): TimedStep[] {
   return Array.from({ length: 10 }, () => {

@@ -4,7 +4,13 @@ import { type Prng, prng } from '../../base/prng.ts'
 import { POOL_NAMES, type PoolName } from '../../model/memory-limits.ts'
 import { MIB, type TopicPolicy } from '../../model/topic/policy.ts'
 import { type ClockPlan, drawnClock } from '../ports/machine-clock.ts'
-import { drawMemberSteps, drawSteps, drawTransactionSteps, oneOf } from './episodes.ts'
+import {
+  drawMemberSteps,
+  drawSteps,
+  drawStoreSteps,
+  drawTransactionSteps,
+  oneOf,
+} from './episodes.ts'
 import type { Cleanup, TimedStep } from './step.ts'
 
 export interface TopicPlan {
@@ -47,6 +53,8 @@ export interface CombinedPlan extends Setup {
   readonly steps: readonly TimedStep[]
   /** Whether tellers run transactions (bank.ts). */
   readonly hasTransactions?: boolean
+  /** The slowest round trip of the object store, and the share of its requests that fail. */
+  readonly objectStore?: { readonly latencyMs: number; readonly failures: number }
   /** Replaces the sizes of the memory pools, so that requests wait for memory. */
   readonly pools?: Readonly<Record<PoolName, number>>
 }
@@ -93,8 +101,23 @@ function drawPlan(seed: number, isWide: boolean): CombinedPlan {
     setup.groups.push(group)
     steps.push(...drawMemberSteps(other, group))
   }
+  const store = prng(seed * 7919 + 400)
+  const objectStore = store.below(2) === 0 &&
+    !isUpgrading && {
+      objectStore: { latencyMs: oneOf(store, [20, 300]), failures: oneOf(store, [0, 0.1]) },
+    }
+  if (objectStore !== false) {
+    setup.topics = setup.topics.map((topic) => withRemoteStorage(store, topic))
+    steps.push(...drawStoreSteps(store))
+  }
   steps.sort((a, b) => a.atMs - b.atMs)
-  return { seed, ...setup, steps, hasTransactions: !isUpgrading, ...pools }
+  return { seed, ...setup, steps, hasTransactions: !isUpgrading, ...pools, ...objectStore }
+}
+
+function withRemoteStorage(rng: Prng, topic: TopicPlan): TopicPlan {
+  const localRetentionMs = oneOf(rng, [0, 0, 3000])
+  if (rng.below(4) === 0) return topic
+  return { ...topic, policy: { ...topic.policy, remoteStorage: 'enabled', localRetentionMs } }
 }
 
 function drawPools(rng: Prng): Record<PoolName, number> {

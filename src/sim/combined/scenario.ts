@@ -5,6 +5,7 @@ import type { Client } from '../../client/api.ts'
 import { ViewChecker } from '../cluster/view-checker.ts'
 import { connect } from '../replication/client.ts'
 import { type Loop, Simulation } from '../simulation.ts'
+import { Backups } from './backups.ts'
 import { Bank } from './bank.ts'
 import { Brokers } from './brokers.ts'
 import { Browser } from './browser.ts'
@@ -145,6 +146,7 @@ class CombinedRun extends Simulation implements Context {
     )
     return [
       brokers,
+      ...(brokers.objectStore ? [new Backups(this, brokers.objectStore, client, written)] : []),
       new CompactionRace(this, brokers, admins),
       new Resizer(this, client.admin()),
       ...admins.values(),

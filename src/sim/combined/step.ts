@@ -44,7 +44,11 @@ export type TransactionStep =
   /** Aborts transactions in one partition, so that its index of aborts gets pages. */
   | { readonly kind: 'aborts'; readonly count: number }
 
-export type Step = TopicStep | MemberStep | BrokerStep | TransactionStep
+export type StoreStep =
+  | { readonly kind: 'backup' }
+  | { readonly kind: 'store-outage'; readonly outage: 'refuse' | 'hang'; readonly forMs: number }
+
+export type Step = StoreStep | TopicStep | MemberStep | BrokerStep | TransactionStep
 
 /** `atMs` counts from the start of the workload. */
 export type TimedStep = Step & { readonly atMs: number }

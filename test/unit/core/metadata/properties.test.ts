@@ -18,8 +18,9 @@ import { randomCommand, randomRun } from './support.ts'
 const seeds = fc.integer({ min: 0, max: 2 ** 31 })
 const STEPS = 120
 
-/** These change no topic. cluster.test.ts, features.test.ts and integration/auth cover them. */
+/** These change no topic. cluster.test.ts, features.test.ts integration/auth and integration/tiering cover them. */
 const NOT_GENERATED = [
+  'SetObjectStore',
   'FoundCluster',
   'AddNode',
   'SetNodeRole',

@@ -16,6 +16,7 @@ import type {
 import { type NodeId, nodeId, type TopicId, topicId } from '../../../../src/model/ids.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import { dropOf, randomCompaction } from './random-compaction.ts'
+import { randomStoreCommand } from './random-uploads.ts'
 
 const NODES: readonly NodeId[] = [1, 2, 3, 4].map(node)
 
@@ -92,7 +93,10 @@ export function randomCommand(state: MetadataView, chance: Prng): Command {
   const range = pick(chance, one.active) as Range
   const segments = range.segments
   const timeMs = chance.below(1e9)
-  switch (chance.below(26)) {
+  switch (chance.below(28)) {
+    case 26:
+    case 27:
+      return randomStoreCommand(one, chance)
     case 0:
       return chance.below(4) === 0 ? { kind: 'DeleteTopic', topicId } : alter(topicId, chance)
     case 1:

@@ -1,0 +1,41 @@
+// Random object store commands for the property tests.
+
+import type { Prng } from '../../../../src/base/prng.ts'
+import type { Command } from '../../../../src/core/metadata/commands.ts'
+import type { Range, Segment, Topic } from '../../../../src/core/metadata/types.ts'
+import { topicId } from '../../../../src/model/ids.ts'
+import { storageNumber } from '../../../../src/model/segment/key.ts'
+
+export function randomStoreCommand(topic: Topic, chance: Prng): Command {
+  const range = topic.ranges[chance.below(topic.ranges.length)] as Range
+  const segment = range.segments[chance.below(range.segments.length)] as Segment
+  const target = { topicId: topic.topicId, range: range.range }
+  const id = (): string => String(chance.below(2)).repeat(16)
+  switch (chance.below(8)) {
+    case 0: {
+      const copyId = topicId(chance.below(1e9).toString(16).padStart(32, '0'))
+      const copy = { ...topic, topicId: copyId, name: `topic-${1 + chance.below(6)}` }
+      return { kind: 'RestoreTopic', topicId: copyId, topic: copy }
+    }
+    case 1:
+    case 2:
+      return {
+        kind: 'AlterTopic',
+        topicId: topic.topicId,
+        changes: { remoteStorage: 'enabled', cleanupPolicy: 'delete' },
+      }
+    case 3:
+    case 4: {
+      const segments = range.segments.map((each) => ({
+        segment: storageNumber(each),
+        uploadId: each.upload?.id ?? '',
+      }))
+      return { kind: 'OffloadSegments', ...target, segments }
+    }
+    default: {
+      const upload = { id: id(), parts: 1, bytes: 200, maxTimestamp: 5, hasTransactions: false }
+      const replaces = chance.below(3) === 0 ? id() : ''
+      return { kind: 'RecordUpload', ...target, segment: storageNumber(segment), upload, replaces }
+    }
+  }
+}
