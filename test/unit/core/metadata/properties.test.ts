@@ -20,10 +20,10 @@ const STEPS = 120
 
 /** These change no topic. cluster.test.ts, features.test.ts integration/auth and integration/tiering cover them. */
 const NOT_GENERATED = [
-  'SetObjectStore',
   'FoundCluster',
   'AddNode',
   'SetNodeRole',
+  'SetObjectStore',
   'AlterAccess',
   'BootstrapAdmin',
   'AddNumberedNode',
