@@ -23,6 +23,7 @@ import {
 import { KAFKA_MUTATIONS } from './kafka.ts'
 import { KAFKA_GROUP_MUTATIONS } from './kafka-groups.ts'
 import { MEMBERSHIP_MUTATIONS } from './membership.ts'
+import { OBJECT_STORAGE_MUTATIONS } from './object-storage.ts'
 import { OFFSETS_MUTATIONS } from './offsets.ts'
 import { RAFT_MUTATIONS } from './raft.ts'
 import { REPLICATION_MUTATIONS } from './replication.ts'
@@ -45,6 +46,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   'broker/groups/kafka/mixed': judgedBy(MIXED_GROUPS, CONSUMER_PROTOCOL_MUTATIONS),
   compaction: COMPACTION_MUTATIONS,
   combined: judgedBy(COMBINED, COMBINED_MUTATIONS),
+  'object-storage': judgedBy(COMBINED, OBJECT_STORAGE_MUTATIONS),
   views: VIEW_MUTATIONS,
   elastic: ELASTIC_MUTATIONS,
   'exactly-once': EXACTLY_ONCE_MUTATIONS,

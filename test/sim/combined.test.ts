@@ -33,6 +33,7 @@ const IN_SOME_RUNS = [
   'commits that race with a crash',
   'mixed records',
   'stale commits',
+  'restored records',
 ]
 
 test('consumers miss only records that the topic policy removes, and expired data is deleted', async () => {

@@ -24,6 +24,7 @@ import type { MetadataLog } from '../metadata/types.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { requestUpload, type SegmentOfRange } from '../tiering/request-upload.ts'
 import { putUnlessPresent } from '../tiering/store-connection.ts'
+import { CompactionPauses } from './compaction-pauses.ts'
 import { saveGroups } from './groups.ts'
 import type { Job } from './job.ts'
 import {
@@ -47,7 +48,8 @@ const UPLOADS_PER_TOPIC = 4
 const TOPICS_PER_PAGE = 100
 /** Longer than Kafka's longest transaction, and than the wait for a lost replica. */
 const WAIT_MS = 20 * 60_000
-const PIN_ATTEMPTS = 20
+/** How often a topic's segments may be replaced before they are pinned. */
+const REPLACEMENTS_MAX = 20
 
 export interface BackupDeps {
   readonly options: BrokerOptions
@@ -72,17 +74,23 @@ export class Backup {
   private readonly job: Job
   private readonly startedAtMs: number
   private readonly topics: Manifest['topics'] = []
+  private readonly pauses: CompactionPauses
   private pages = 0
 
   constructor(deps: BackupDeps, store: ObjectStore, job: Job) {
     this.deps = deps
     this.store = store
     this.job = job
+    this.pauses = new CompactionPauses(deps.ports.clock, deps.calls)
     this.startedAtMs = deps.wallClocks.latest()
     job.backupId = newBackupId(this.startedAtMs, deps.ports.random)
   }
 
-  async run(scheduled: boolean): Promise<Manifest> {
+  run(scheduled: boolean): Promise<Manifest> {
+    return this.take(scheduled).finally(() => this.pauses.releaseAll())
+  }
+
+  private async take(scheduled: boolean): Promise<Manifest> {
     const { deps, job } = this
     job.step = 'reading the committed offsets'
     const groupPages = await saveGroups(deps.offsets, job)
@@ -98,6 +106,7 @@ export class Backup {
     await forEachConcurrently(targets, TOPICS_AT_ONCE, async (target) => {
       await this.replaceIncomplete(target)
       await this.upload(target)
+      this.pauses.release(target.topicId)
       job.topicsDone++
     })
     job.step = 'writing the manifest'
@@ -148,9 +157,11 @@ export class Backup {
   /** Returns the topic once the store has all that the target needs, or undefined if it was deleted. */
   private async upload(target: Target): Promise<Topic | undefined> {
     const { deps, job } = this
+    const compactions = new Set<string>()
     for (;;) {
       const { topic, ready } = await job.retry(async () => {
         const found = await this.fresh(target)
+        if (found !== undefined) this.pauses.pause(found)
         const missing = found === undefined ? [] : missingSegments(found, target.ends)
         const settled = missing.filter(({ segment }) => segment.digest !== '')
         if (found === undefined || missing.length === 0 || settled.length > 0)
@@ -161,6 +172,8 @@ export class Backup {
         throw new EastGuardError('NOT_READY', message)
       }, WAIT_MS)
       if (topic === undefined || ready.length === 0) return topic
+      compactions.add(topic.ranges.map(({ segments }) => segments[0]?.generation).join())
+      if (compactions.size > REPLACEMENTS_MAX * topic.active.length) throw replacedTooOften(topic)
       await forEachConcurrently(ready, UPLOADS_PER_TOPIC, (of) => this.uploadSegment(topic, of))
     }
   }
@@ -217,10 +230,6 @@ export class Backup {
    */
   private async pin(targets: readonly Target[]): Promise<void> {
     for (let attempt = 1, left = targets; left.length > 0; attempt++) {
-      if (attempt > PIN_ATTEMPTS) {
-        const message = 'retention or compaction replaces segments faster than they are backed up'
-        throw new EastGuardError('TIMEOUT', message)
-      }
       const state = emptyState()
       await forEachConcurrently(left, TOPICS_AT_ONCE, async (target) => {
         const topic = await this.upload(target)
@@ -239,9 +248,11 @@ export class Backup {
         const current = this.dirsOf(await this.fresh(cut))
         const uploads = uploadsOf(cut)
         const bytes = uploads.reduce((sum, { upload }) => sum + upload.bytes, 0)
-        if (uploads.every(({ dir }) => current.has(dir)))
+        if (uploads.every(({ dir }) => current.has(dir))) {
           this.topics.push({ name, topicId, page, bytes })
-        else outdated.add(topicId)
+          this.pauses.release(topicId)
+        } else if (attempt < REPLACEMENTS_MAX) outdated.add(topicId)
+        else throw replacedTooOften(cut)
       })
       left = left.filter(({ topicId }) => outdated.has(topicId))
     }
@@ -261,4 +272,11 @@ export class Backup {
     if ((await readObject(job.reader(store), manifest.id, MANIFEST)) !== ABANDONED) return manifest
     throw new EastGuardError('TIMEOUT', 'the backup stalled for so long that it was given up')
   }
+}
+
+function replacedTooOften({ name }: Topic): EastGuardError {
+  const message = `retention or compaction replaces the segments of topic ${name} faster than they are backed up`
+  const hint =
+    'raise object_store_upload_bytes_per_second, or the max_compaction_lag_ms or retention of the topic'
+  return new EastGuardError('TIMEOUT', message, { hint })
 }

@@ -4,6 +4,7 @@ import { activeOf } from '../../core/metadata/lookup.ts'
 import { lastSegment, openSegment } from '../../core/metadata/topic.ts'
 import type { Placement, Range, Segment, Topic } from '../../core/metadata/types.ts'
 import { MIB } from '../../model/topic/policy.ts'
+import { segmentTimes } from '../maintenance/segment-times.ts'
 
 /** One metadata command carries the whole topic. */
 export const TOPIC_BYTES_MAX: number = 12 * MIB
@@ -62,18 +63,31 @@ export interface RestoredParts
   readonly nowMs: number
 }
 
-/** All ages count from now, so that nothing expires before its readers are back. */
+/**
+ * All ages count from now, so that nothing expires before its readers are back. Segments stay a
+ * millisecond apart, because size retention drops them in the order of their times.
+ */
 export function restoredTopic(
   saved: Topic,
   plan: RestorePlan,
   { copies, placements, nowMs, ...identity }: RestoredParts,
 ): Topic {
   const byRange = new Map(saved.ranges.map((range) => [range, [] as Segment[]]))
-  for (const [i, { range }] of plan.segments.entries())
-    byRange.get(range)?.push({ ...(copies[i] as Segment), openedAtMs: nowMs })
+  const timeOf = segmentTimes(saved, nowMs)
+  const sealedTimes = plan.segments.map(({ range, from }) => timeOf(range, from).openedMs)
+  const openTimes = saved.active.map((range) => timeOf(range, range.segments.length - 1).openedMs)
+  const newestFirst = [...new Set([...sealedTimes, ...openTimes])].sort((a, b) => b - a)
+  const newTimes = new Map<number | undefined, number>(newestFirst.map((ms, i) => [ms, nowMs - i]))
+  for (const [i, { range }] of plan.segments.entries()) {
+    const openedAtMs = newTimes.get(sealedTimes[i]) as number
+    byRange.get(range)?.push({ ...(copies[i] as Segment), openedAtMs })
+  }
   for (const [i, range] of saved.active.entries()) {
     const { segment, firstOffsets } = lastSegment(range)
-    byRange.get(range)?.push(openSegment(segment, firstOffsets, placements[i] as Placement, nowMs))
+    const openedAtMs = newTimes.get(openTimes[i]) as number
+    byRange
+      .get(range)
+      ?.push(openSegment(segment, firstOffsets, placements[i] as Placement, openedAtMs))
   }
   const ranges = Array.from(byRange, ([range, segments]) => ({ ...range, segments }))
   const nextGeneration = plan.nextGeneration ?? saved.compaction?.nextGeneration
@@ -84,7 +98,7 @@ export function restoredTopic(
     ...saved,
     ...identity,
     ...(nextGeneration !== undefined && { compaction: { nextGeneration, jobs: [], checkpoints } }),
-    createdAtMs: nowMs,
+    createdAtMs: nowMs - newestFirst.length,
     version: 1,
     ranges,
     active: activeOf(ranges),

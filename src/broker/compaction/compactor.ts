@@ -28,7 +28,14 @@ import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { ChunkBuffer } from './chunk-buffer.ts'
 import { Job, type JobDeps } from './job.ts'
 import { lagDeadline } from './lag-deadline.ts'
-import { type CompactionRequest, IS_COMPACTING, REQUEST, STATUS_MS } from './methods.ts'
+import {
+  type CompactionRequest,
+  IS_COMPACTING,
+  PAUSE,
+  PAUSE_MS,
+  REQUEST,
+  STATUS_MS,
+} from './methods.ts'
 import { OnDemandWorker } from './on-demand-worker.ts'
 import {
   hasPendingWork,
@@ -67,6 +74,8 @@ interface Tracked {
   lagTimer?: Timer
   /** The monotonic time at which that lag is exceeded. */
   missedAtMs?: number
+  /** Monotonic. Set while a backup uploads the segments that a job would replace. */
+  pausedUntilMs?: number
 }
 
 export class Compactor {
@@ -123,6 +132,11 @@ export class Compactor {
     )
     calls.register(IS_COMPACTING, (topicId) => this.job?.plan.topic.topicId === topicId)
     calls.register(REQUEST, (request) => this.onRequest(request))
+    calls.register(PAUSE, (topicId) => {
+      const tracked = this.topics.get(topicId)
+      if (tracked !== undefined) tracked.pausedUntilMs = clock.monotonic() + PAUSE_MS
+      return null
+    })
     for (const topicId of parts.metadata.localTopics().keys()) this.onTopicChanged(topicId)
   }
 
@@ -221,12 +235,13 @@ export class Compactor {
     await this.abortOrphans(topicId)
     const tracked = this.topics.get(topicId)
     if (tracked === undefined) return
-    const { requested, failures } = tracked
+    const { requested, failures, pausedUntilMs = 0 } = tracked
+    const isPaused = this.deps.ports.clock.monotonic() < pausedUntilMs
     const topic = this.topic(topicId)
     const isLeader = topic?.active.some((range) => this.leads(topic, range)) === true
     const isDue = (plan: Plan): boolean =>
       this.leads(plan.topic, plan) &&
-      (isDirty(plan) ||
+      ((isDirty(plan) && !isPaused) ||
         hasPendingWork(plan, requested) ||
         lagDeadline(plan.topic, plan.ranges, plan.now).dueInMs <= 0)
     let due = (isLeader ? this.plans(topic) : []).filter(isDue)

@@ -4,13 +4,24 @@
 import type { Client } from '../../client/api.ts'
 import type { SimObjectStore } from '../ports/object-store.ts'
 import { type Context, expected, retry, type Workload } from './context.ts'
+import { FAULTS_END_MS } from './episodes.ts'
+import { mayBeRemoved } from './removal.ts'
+import { missedKey } from './scanner.ts'
 import type { Step } from './step.ts'
-import type { TopicHistory } from './topic-history.ts'
+import type { Gap, TopicHistory, Write } from './topic-history.ts'
 
 interface Taken {
   readonly backupId: string
-  /** By topic and partition, the end of what was acknowledged before the backup began. */
-  readonly ends: ReadonlyMap<TopicHistory, readonly number[]>
+  readonly startMs: number
+  readonly endMs: number
+  readonly topics: ReadonlyMap<TopicHistory, Before>
+}
+
+/** What the clients knew of a topic when a backup began. */
+interface Before {
+  /** By partition, the end of what was acknowledged. */
+  readonly ends: readonly number[]
+  readonly gaps: readonly Gap[]
 }
 
 export class Backups implements Workload {
@@ -36,6 +47,7 @@ export class Backups implements Workload {
   start(): void {
     const { latencyMs = 2, failures = 0 } = this.context.plan.objectStore ?? {}
     this.setFaults(latencyMs, failures)
+    this.context.world.clock.after(FAULTS_END_MS, () => this.setFaults(20, 0))
   }
 
   take(step: Step): void {
@@ -47,30 +59,23 @@ export class Backups implements Workload {
     })
   }
 
-  async recover(): Promise<void> {
-    this.setFaults(20, 0)
-  }
-
   async stop(): Promise<void> {
+    const { context } = this
+    const admin = this.client.admin()
     await Promise.all(this.running)
-    const copies = this.taken.flatMap(({ backupId, ends }, i) =>
-      Array.from(ends, ([topic, end]) => ({
-        backupId,
-        topic,
-        end,
-        name: `${topic.plan.name}-${i}`,
-      })),
+    const copies = this.taken.flatMap((taken, i) =>
+      this.topics.map(async (topic) => {
+        const name = `${topic.plan.name}-${i}`
+        const request = { backupId: taken.backupId, topic: topic.plan.name, newName: name }
+        const restoredMs = context.nowMs()
+        await retry(context, () => admin.restore(request))
+        await this.check(taken, topic, name, restoredMs)
+        await retry(context, () => admin.deleteTopic(name))
+        context.count('restored topics')
+      }),
     )
-    for (const { backupId, topic, end, name } of copies) {
-      const admin = this.client.admin()
-      await retry(this.context, () =>
-        admin.restore({ backupId, topic: topic.plan.name, newName: name }),
-      )
-      await this.check(topic, name, end)
-      await retry(this.context, () => admin.deleteTopic(name))
-      this.context.count('restored topics')
-    }
-    this.context.count('bytes read from the object store', this.store.counts.bytesGot)
+    await Promise.all(copies)
+    context.count('bytes read from the object store', this.store.counts.bytesGot)
   }
 
   private setFaults(latencyMs: number, failures: number): void {
@@ -80,37 +85,72 @@ export class Backups implements Workload {
   }
 
   private async backUp(): Promise<void> {
-    const ends = new Map(
-      this.topics.map((topic) => [topic, topic.partitions.map((p) => topic.endOf(p))]),
+    const { context } = this
+    const startMs = context.nowMs()
+    const topics = new Map(
+      this.topics.map((topic) => [
+        topic,
+        { ends: topic.partitions.map((p) => topic.endOf(p)), gaps: [...topic.gaps] },
+      ]),
     )
     try {
-      this.taken.push({ backupId: (await this.client.admin().backup()).backupId, ends })
-      this.context.count('backups')
+      const { backupId } = await this.client.admin().backup()
+      this.taken.push({ backupId, startMs, endMs: context.nowMs(), topics })
+      context.count('backups')
     } catch (error) {
       // Its broker may have been stopped or killed.
-      expected(error, 'UNKNOWN_BACKUP', 'BROKER_STOPPED')
-      this.context.count('failed backups')
+      context.count(
+        `backups that failed with ${expected(error, 'UNKNOWN_BACKUP', 'BROKER_STOPPED').code}`,
+      )
     }
   }
 
-  /** The copy has the topic's policy, so the same removals explain its gaps. */
-  private async check(topic: TopicHistory, name: string, ends: readonly number[]): Promise<void> {
+  /** The copy has the topic's policy, and ages only from the restore. */
+  private async check(
+    taken: Taken,
+    topic: TopicHistory,
+    name: string,
+    restoredMs: number,
+  ): Promise<void> {
     const { context } = this
-    const seen = new Set<number>()
-    const partitions = [...ends.keys()]
-    const consumer = this.client.consumer({
-      topic: name,
-      partitions,
-      stopAtEnd: true,
-      onOffsetOutOfRange: 'earliest',
-    })
-    for await (const record of consumer) seen.add(topic.onRead(record).id)
-    topic.gaps.push({
-      reader: `the restored copy ${name}`,
-      atMs: context.nowMs(),
-      causes: ['retention', 'compaction'],
-      writes: () =>
-        ends.flatMap((end, p) => topic.between(p, 0, end)).filter(({ id }) => !seen.has(id)),
-    })
+    const { ends, gaps } = taken.topics.get(topic) as Before
+    const read = await this.read(topic, name, [...ends.keys()])
+    const atMs = taken.endMs + context.nowMs() - restoredMs
+    const seen = new Set(read)
+    const lost = ends
+      .flatMap((end, partition) => topic.between(partition, 0, end))
+      .find(
+        (write) =>
+          !seen.has(write) &&
+          mayBeRemoved(topic, write, atMs, ['retention', 'compaction']) === 'no',
+      )
+    const returned = gaps.flatMap(({ writes }) => writes()).find((write) => seen.has(write))
+    const wrong =
+      (lost && `lacks ${topic.describe(lost)}`) ??
+      (returned && `has ${topic.describe(returned)}, which was removed before the backup`) ??
+      missedKey(topic, read, taken.startMs, atMs) ??
+      (await this.reusedOffset(name, ends))
+    if (wrong !== undefined) context.violation(`the restored copy ${name} ${wrong}`)
+    context.count('restored records', read.length)
+  }
+
+  private async read(topic: TopicHistory, name: string, partitions: number[]): Promise<Write[]> {
+    const read: Write[] = []
+    const options = { partitions, stopAtEnd: true, onOffsetOutOfRange: 'earliest' } as const
+    for await (const record of this.client.consumer({ topic: name, ...options }))
+      read.push(topic.onRead(record))
+    return read
+  }
+
+  private async reusedOffset(name: string, ends: readonly number[]): Promise<string | undefined> {
+    const producer = this.client.producer()
+    const sent = await Promise.all(
+      ends.map((_, partition) =>
+        retry(this.context, () => producer.send({ topic: name, partition, key: 'new', value: '' })),
+      ),
+    )
+    await producer.close()
+    const reused = sent.find(({ offset }, partition) => offset < (ends[partition] ?? 0))
+    return reused && `uses offset ${reused.offset} of partition ${reused.partition} again`
   }
 }

@@ -25,6 +25,7 @@ const TELLERS: readonly TellerPlan[] = [
   { name: 'east', raisesEpoch: true },
 ]
 const POLICY = { partitions: BANK_PARTITIONS, retentionMs: -1, segmentEntries: 40 }
+const TIERED = { remoteStorage: 'enabled', localRetentionMs: 0 } as const
 const POLL_MS_MAX = 400
 const REREAD_MS = 5000
 const PROCESS_MS_MAX = 15_000
@@ -89,9 +90,10 @@ export class Bank implements Workload {
 
   private async open(): Promise<void> {
     const { context, admin } = this
-    const compacted = { ...POLICY, cleanupPolicy: 'compact', minCleanableRatio: 0.1 } as const
+    const plain = { ...POLICY, ...(context.plan.objectStore && TIERED) }
+    const compacted = { ...plain, cleanupPolicy: 'compact', minCleanableRatio: 0.1 } as const
     for (const name of BANK_TOPICS) {
-      const policy = name === LATEST_TOPIC ? compacted : POLICY
+      const policy = name === LATEST_TOPIC ? compacted : plain
       await retry(context, () => admin.createTopic(name, { policy, ifNotExists: true }))
     }
     this.running.push(...TELLERS.map((plan) => this.employ(plan)), this.resize(), this.watch())

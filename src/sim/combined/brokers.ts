@@ -29,7 +29,7 @@ const OBJECT_STORE = {
   url: 'simulated',
   uploadBytesPerSecond: 4 * MIB,
   deleteDelayMs: 2000,
-  abandonedMs: 60_000,
+  abandonedMs: 20_000,
   backupIntervalMs: 0,
   backupsKept: 1,
 }

@@ -98,23 +98,32 @@ export class Scanner implements Workload {
     }
     for (const [partition, end] of ends.entries()) moveTo(partition, end)
     context.count('scans')
-    this.checkKeys(reader, read, startMs)
+    const missed = missedKey(topic, read, startMs, context.nowMs())
+    if (missed !== undefined) context.violation(`${reader} ${missed}`)
     return read
   }
+}
 
-  /** Compaction may replace the records of a key during a scan, but never hide its state. */
-  private checkKeys(reader: string, read: readonly Write[], startMs: number): void {
-    const { context, topic } = this
-    const received = byKey(read)
-    const mayMissDeletions = (topic.policy.deleteRetentionMs ?? Infinity) <= REPLICA_LAG_MS
-    for (const [key, newest] of byKey(topic.writes.filter(({ storedMs }) => storedMs < startMs))) {
-      const found = received.get(key)
-      if ((found?.offset ?? -1) >= (newest.offset ?? 0)) continue
-      if (mayBeRemoved(topic, newest, context.nowMs(), ['retention']) !== 'no') continue
-      if (((found?.value ?? null) === null || mayMissDeletions) && mayBeDeleted(newest)) continue
-      context.violation(`${reader} ended without ${topic.describe(newest)} or a later write`)
-    }
+/**
+ * Compaction may replace the records of a key during a read, but never hide its state. Describes a
+ * key for which `read` lacks the state at `startMs`, although retention could not remove it by `endMs`.
+ */
+export function missedKey(
+  topic: TopicHistory,
+  read: readonly Write[],
+  startMs: number,
+  endMs: number,
+): string | undefined {
+  const received = byKey(read)
+  const mayMissDeletions = (topic.policy.deleteRetentionMs ?? Infinity) <= REPLICA_LAG_MS
+  for (const [key, newest] of byKey(topic.writes.filter(({ storedMs }) => storedMs < startMs))) {
+    const found = received.get(key)
+    if ((found?.offset ?? -1) >= (newest.offset ?? 0)) continue
+    if (mayBeRemoved(topic, newest, endMs, ['retention']) !== 'no') continue
+    if (((found?.value ?? null) === null || mayMissDeletions) && mayBeDeleted(newest)) continue
+    return `ended without ${topic.describe(newest)} or a later write`
   }
+  return undefined
 }
 
 /** The last write of each key. */

@@ -146,7 +146,6 @@ class CombinedRun extends Simulation implements Context {
     )
     return [
       brokers,
-      ...(brokers.objectStore ? [new Backups(this, brokers.objectStore, client, written)] : []),
       new CompactionRace(this, brokers, admins),
       new Resizer(this, client.admin()),
       ...admins.values(),
@@ -155,6 +154,7 @@ class CombinedRun extends Simulation implements Context {
       ...written.map((topic) => new Scanner(this, scanning, topic)),
       ...(plan.isWide === true ? [new Browser(this)] : []),
       ...(plan.hasTransactions === true ? [new Bank(this, brokers, this.clientsOn('bank'))] : []),
+      ...(brokers.objectStore ? [new Backups(this, brokers.objectStore, client, written)] : []),
     ]
   }
 

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { prng } from '../../../src/base/prng.ts'
 import type { ObjectStoreSettings } from '../../../src/broker/common/options.ts'
 import type { Client } from '../../../src/client/api.ts'
+import type { ServerSettings } from '../../../src/server/types.ts'
 import { SimObjectStore } from '../../../src/sim/ports/object-store.ts'
 import { driven } from '../../unit/ports/support.ts'
 import { REQUIRED, SecuredCluster } from '../auth/support.ts'
@@ -32,7 +33,11 @@ export class StoreCluster extends SecuredCluster {
     return this.storeAt('own')
   }
 
-  startWithStore(index: number, changes: Partial<ObjectStoreSettings> = {}): Promise<void> {
+  startWithStore(
+    index: number,
+    changes: Partial<ObjectStoreSettings> = {},
+    others: Partial<ServerSettings> = {},
+  ): Promise<void> {
     const objectStore = {
       url: 'own',
       uploadBytesPerSecond: 1e9,
@@ -42,7 +47,7 @@ export class StoreCluster extends SecuredCluster {
       backupsKept: 2,
       ...changes,
     }
-    const settings = { objectStore, retentionCheckMs: 500, defaultReplicationFactor: 3 }
+    const settings = { objectStore, retentionCheckMs: 500, defaultReplicationFactor: 3, ...others }
     return this.start(index, REQUIRED, settings, async (url) => this.storeAt(url).connect())
   }
 

@@ -1,0 +1,59 @@
+// Bugs in tiering and backups. The combined scenario finds them in its runs with an object store.
+
+import type { Mutation } from './storage.ts'
+
+export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'local copies are deleted before the upload is recorded',
+    seed: 1,
+    file: 'src/broker/tiering/offloader.js',
+    find: '!(isOffloaded(one) || needsUpload(one))',
+    replace: '!isOffloaded(one)',
+    also: {
+      file: 'src/core/metadata/uploads.js',
+      find: '(segment.upload !== undefined || segment.endEntry === 0)',
+      replace: 'true',
+    },
+  },
+  {
+    name: 'objects are deleted although a manifest needs them',
+    seed: 1,
+    file: 'src/broker/backup/object-collector.js',
+    find: 'due.delete(dir);',
+    replace: ';',
+  },
+  {
+    name: 'a backup has the uploaded inputs of a compaction instead of its outputs',
+    seed: 2,
+    file: 'src/core/metadata/compaction.js',
+    find: 'const segments = [...outputs.map(sealedSegment),',
+    replace: `const old = range.segments.slice(0, inputs.length);
+      if (old.every(({ upload }) => upload !== undefined))
+        for (const [i, { generation }] of outputs.entries())
+          (globalThis.inputs ??= new Map()).set(topic.topicId + generation, i === 0 ? old : []);
+      const segments = [...outputs.map(sealedSegment),`,
+    also: [
+      {
+        file: 'src/broker/backup/backup.js',
+        find: 'this.job.retry(() => this.deps.metadata.readBarrier({ topicId }))',
+        replace: `this.job.retry(() => this.deps.metadata.readBarrier({ topicId })).then((topic) => {
+          const stale = (one) => globalThis.inputs?.get(topicId + one.generation) ?? one;
+          const ranges = topic?.ranges.map((of) => ({ ...of, segments: of.segments.flatMap(stale) }));
+          return topic && { ...topic, ranges };
+        })`,
+      },
+      {
+        file: 'src/broker/backup/object-collector.js',
+        find: 'await removeAll(store, keys);',
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'a backup leaves out the open segments',
+    seed: 1,
+    file: 'src/broker/backup/backup.js',
+    find: 'target.ends = committed;',
+    replace: 'target.ends = [];',
+  },
+]
