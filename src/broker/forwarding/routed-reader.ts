@@ -76,6 +76,14 @@ export class RoutedReader implements PartitionReader {
     return this.cursor.isTopicDeleted
   }
 
+  get usesObjectStore(): boolean {
+    return this.cursor.usesObjectStore
+  }
+
+  prefetch(maxBytes: number): boolean {
+    return this.cursor.prefetch(maxBytes)
+  }
+
   highWatermark(): number | Promise<number> {
     const pending = this.opening ?? this.cursor.highWatermark()
     return pending instanceof Promise

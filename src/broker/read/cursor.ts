@@ -8,6 +8,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import {
   activeRange,
+  isOffloaded,
   rangeByNumber,
   type SegmentOfPartition,
   segmentAt,
@@ -48,6 +49,7 @@ export class Cursor implements PartitionReader {
   readonly runtime: TopicRuntime
   readonly partition: number
   offset: number
+  usesObjectStore = false
   private readonly context: CursorDeps
   private readonly reads: FileReads
   private readonly account: ReadAccount
@@ -259,6 +261,7 @@ export class Cursor implements PartitionReader {
     maxBytes: number,
   ): Promise<readonly Entry[]> {
     this.log = undefined
+    this.usesObjectStore = true
     try {
       return detached(this.withoutHoles(await source.read(this.partition, this.offset, maxBytes)))
     } catch (error) {
@@ -266,6 +269,14 @@ export class Cursor implements PartitionReader {
       this.replica()
       throw this.offset < this.logStart ? this.outOfRange(this.committedEnd()) : error
     }
+  }
+
+  prefetch(maxBytes: number): boolean {
+    const { runtime, partition, offset } = this
+    const located = segmentAt(runtime.topic, partition, offset)
+    if (located === undefined || !isOffloaded(located.segment)) return false
+    this.context.offloaded.prefetch(runtime.topic, located, partition, { offset, maxBytes })
+    return true
   }
 
   /** Runs a file read once the read budget can cover `bytes` plus one batch. */

@@ -1,6 +1,9 @@
 // Fetch with long polling. If fewer than `minBytes` are available, it waits for new records or the
 // deadline and reads again. An error in one partition does not affect the others. When memory is
 // scarce, it returns fewer records, or waits for the memory of the first ones.
+//
+// An error ends the wait, unless it is that the object store does not answer: the fetch then keeps
+// trying, and waits for the records of its other partitions.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { recordCount } from '../../model/batch/header.ts'
@@ -57,6 +60,9 @@ const NO_ENTRIES: readonly Entry[] = []
 const COUNTED_BYTES_MIN = 64 * 1024
 /** The reads that one fetch spends on looking for a record after a gap. */
 const GAP_READS_MAX = 64
+/** Partitions are read in turn, so this many offloaded ones are loaded ahead of their turn. */
+const PREFETCHES_MAX = 16
+const STORE_RETRY_MS = 500
 
 export class Fetch implements Watcher {
   /** When the latest read began. Earlier time was spent waiting for records. */
@@ -182,7 +188,7 @@ export class Fetch implements Watcher {
   private wait(read: readonly FetchedPartition[]): void {
     for (let i = 0; i < this.parts.length; i++) {
       const { cursor } = this.parts[i] as FetchPart
-      if (cursor instanceof EastGuardError) continue
+      if (cursor instanceof EastGuardError || awaitsStore(read[i])) continue
       try {
         cursor.watch(this)
         // A commit between the read and the watch triggers no wake-up, so check for one.
@@ -191,9 +197,9 @@ export class Fetch implements Watcher {
         this.rerun = true
       }
     }
-    this.timer = this.clock.after(Math.max(0, this.deadline - this.clock.monotonic()), () =>
-      this.wake(),
-    )
+    const leftMs = Math.max(0, this.deadline - this.clock.monotonic())
+    const waitMs = read.some(awaitsStore) ? Math.min(leftMs, STORE_RETRY_MS) : leftMs
+    this.timer = this.clock.after(waitMs, () => this.wake())
   }
 
   private release(): void {
@@ -213,6 +219,7 @@ export class Fetch implements Watcher {
     const { memory, minBytes } = this.limits
     const readable = memory === undefined ? Infinity : Math.max(readableBytes(memory), minBytes)
     const totalMax = Math.min(this.limits.maxBytes, readable)
+    let prefetchFrom = 0
     for (const { cursor, maxBytes } of this.parts) {
       if (this.completed) break
       const max = this.missingBytes > 0 ? 0 : Math.min(maxBytes, totalMax - bytes)
@@ -224,10 +231,26 @@ export class Fetch implements Watcher {
       }
       // Empty batches do not end the wait, or a client that ignores them would poll in a loop.
       if (hasRecords(fetched)) bytes += bytesOf(fetched.entries)
-      if (fetched.error !== undefined) blocked = true
+      if (fetched.error !== undefined && !awaitsStore(fetched)) blocked = true
       partitions.push(fetched)
+      if (max > 0 && !(cursor instanceof EastGuardError) && cursor.usesObjectStore === true) {
+        const count = prefetchFrom === 0 ? PREFETCHES_MAX : 1
+        const from = Math.max(prefetchFrom, partitions.length)
+        prefetchFrom = this.prefetch(from, count, totalMax - bytes)
+      }
     }
     return { partitions, bytes, blocked }
+  }
+
+  /** For the next `count` offloaded parts. Returns the index after the last of them. */
+  private prefetch(from: number, count: number, bytesLeft: number): number {
+    let at = from
+    for (let started = 0; started < count && bytesLeft > 0 && at < this.parts.length; at++) {
+      const { cursor, maxBytes } = this.parts[at] as FetchPart
+      if (cursor instanceof EastGuardError || maxBytes <= 0) continue
+      if (cursor.prefetch?.(Math.min(maxBytes, bytesLeft)) === true) started++
+    }
+    return at
   }
 
   private wantsMore(
@@ -267,7 +290,8 @@ export class Fetch implements Watcher {
       if (error !== undefined && this.limits.skipsGaps === true && !hasRecords(partition))
         partition = next
       const total = bytesRead + bytesOf(entries)
-      blocked = error !== undefined || otherBytes + total > this.limits.maxBytes
+      const hasFailed = error !== undefined && !awaitsStore(partition)
+      blocked = hasFailed || otherBytes + total > this.limits.maxBytes
       if (entries.length === 0 || (total > maxBytes && !needsRecord)) break
       partition = withEntries(cursor, partition.highWatermark, partition.entries.concat(entries))
     }
@@ -295,13 +319,14 @@ export class Fetch implements Watcher {
       return withEntries(cursor, highWatermark, this.covered(entries))
     } catch (error) {
       const known = toEastGuardError(error)
-      const { end, nextOffset } = known.detail
+      const { end, nextOffset, isOffloaded } = known.detail
       const isSkipped = known.code === 'RECORDS_LOST' && this.limits.skipsGaps === true
       if (isSkipped && typeof nextOffset === 'number')
         return withEntries(cursor, highWatermark, [
           gapEntry(cursor.partition, cursor.offset, nextOffset),
         ])
-      return failure(known, typeof end === 'number' ? end : -1, cursor.logStart)
+      const knownEnd = isOffloaded === true ? highWatermark : -1
+      return failure(known, typeof end === 'number' ? end : knownEnd, cursor.logStart)
     }
   }
 
@@ -323,6 +348,10 @@ function withEntries(
   entries: readonly Entry[],
 ): FetchedPartition {
   return { error: undefined, highWatermark: Math.max(knownEnd, endOf(entries)), logStart, entries }
+}
+
+function awaitsStore(fetched: FetchedPartition | undefined): boolean {
+  return fetched?.error?.detail['isOffloaded'] === true
 }
 
 function hasRecords({ entries }: FetchedPartition): boolean {

@@ -5,11 +5,16 @@ import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 
 /**
- * Its reads have a memory budget of their own. They reject with DAMAGED, with NOT_READY while the
- * store does not answer, or with NOT_REPLICA if the segment is gone.
+ * Its reads have a memory budget of their own. They reject with DAMAGED, with NOT_READY and
+ * `detail.isOffloaded` while the store does not answer, or with NOT_REPLICA if the segment is gone.
  */
 export interface OffloadedSegment extends Pick<SegmentLog, 'read' | 'readByTime'> {
   readonly isOffloaded: true
+}
+
+export interface Position {
+  readonly offset: number
+  readonly maxBytes: number
 }
 
 export interface OffloadedReads {
@@ -17,4 +22,6 @@ export interface OffloadedReads {
   serves(segment: Segment): boolean
   /** For one partition of an uploaded segment. */
   open(topic: Topic, located: SegmentOfPartition): OffloadedSegment
+  /** Starts to load what a read will soon ask for, if there is room. */
+  prefetch(topic: Topic, located: SegmentOfPartition, partition: number, at: Position): void
 }

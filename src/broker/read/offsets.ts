@@ -87,7 +87,8 @@ async function firstInSegment(
     const found = await search.inBatch(entry.batch, timestamp, logStart, isRepeated)
     if (found !== undefined) return found
     // The batch's matches are below the log start offset, or its maximum timestamp is wrong.
-    const next = await log.read(partition, entry.baseOffset + entry.recordCount, 1)
+    const from = Math.max(entry.baseOffset + entry.recordCount, logStart)
+    const next = await log.read(partition, from, 1)
     entry = next.find((candidate) => maxTimestamp(candidate.batch) >= timestamp)
     if (entry === undefined && next.length > 0) entry = next[0]
   }

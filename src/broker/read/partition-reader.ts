@@ -24,6 +24,10 @@ export interface PartitionReader {
    * OFFSET_OUT_OF_RANGE, NOT_REPLICA, RECORDS_LOST or DAMAGED.
    */
   next(maxBytes: number): readonly Entry[] | Promise<readonly Entry[]>
+  /** Whether `next` has turned to the object store. */
+  readonly usesObjectStore?: boolean
+  /** If only the object store has `offset`, starts to load it for `next` and returns true. */
+  prefetch?(maxBytes: number): boolean
   seek(offset: number): void
   /** Advances `offset` past the entries, and counts them as consumed. */
   advance(entries: readonly Entry[]): void

@@ -4,7 +4,7 @@
 // fetch. The request to the store goes on, and the client's retry finds its result.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { deadlineIn, within } from '../../base/timing.ts'
+import { type Deadline, deadlineIn, within } from '../../base/timing.ts'
 import { isOffloaded, type SegmentOfPartition, segmentAt } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import { maxTimestamp } from '../../model/batch/header.ts'
@@ -15,7 +15,7 @@ import { RemoteSegment, type RemoteSpan } from '../../storage/remote/remote-segm
 import { PIECE_BYTES } from '../../storage/remote/remote-writer.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import { endOf } from '../read/committed.ts'
-import type { OffloadedReads, OffloadedSegment } from '../read/offloaded.ts'
+import type { OffloadedReads, OffloadedSegment, Position } from '../read/offloaded.ts'
 import type { DamagedUploads } from './damaged-uploads.ts'
 import { IndexCache } from './index-cache.ts'
 import { isAlive, keyOf } from './request-upload.ts'
@@ -23,6 +23,8 @@ import { type CachedSpan, SpanCache } from './span-cache.ts'
 import { asBrokerError, type StoreConnection } from './store-connection.ts'
 
 const WAIT_MS = 3000
+/** A stall is forgotten if no read has failed for this long. */
+const STALL_MS = 10_000
 const SPAN_BYTES_MAX = 4 * MIB
 const SPANS_AHEAD = 3
 /** The indexes get this share of the memory. */
@@ -47,8 +49,8 @@ export class OffloadedReader implements OffloadedReads {
   private readonly deps: Dependencies
   private readonly indexes: IndexCache
   private readonly spans: SpanCache
-  /** From a time-out until the store answers again. Clients then do not wait at all. */
-  private isStalled = false
+  /** From a time-out or failure until the store answers again. Clients then do not wait at all. */
+  private stall: { readonly why: string; readonly atMs: number } | undefined
 
   constructor(deps: Dependencies) {
     this.deps = deps
@@ -84,23 +86,47 @@ export class OffloadedReader implements OffloadedReads {
     }
   }
 
+  prefetch(topic: Topic, located: SegmentOfPartition, partition: number, at: Position): void {
+    const source = { topic, located, partition }
+    if (this.stallReason() !== undefined) return
+    const bytes = Math.min(at.maxBytes, SPAN_BYTES_MAX)
+    this.segmentOf(source)
+      .then((segment) => this.spanAt(source, segment, at.offset, bytes, false))
+      .catch(() => {})
+  }
+
+  private stallReason(): string | undefined {
+    const { stall } = this
+    return stall && this.deps.clock.monotonic() - stall.atMs < STALL_MS ? stall.why : undefined
+  }
+
+  /** A failure after the client's deadline does not show that the store is still down. */
+  private stalled(topic: Topic, why: string, deadline: Deadline): EastGuardError {
+    const failedMs = Math.min(this.deps.clock.monotonic(), deadline.atMs)
+    this.stall = { why, atMs: Math.max(failedMs, this.stall?.atMs ?? failedMs) }
+    return unavailable(topic, why)
+  }
+
   private async guarded<T>(
     source: Source,
     read: (source: Source, untilMs: number) => Promise<T>,
   ): Promise<T> {
     const { clock, damaged } = this.deps
     const { topic, located } = source
-    const deadline = deadlineIn(clock, this.isStalled ? 0 : WAIT_MS)
+    const deadline = deadlineIn(clock, this.stallReason() === undefined ? WAIT_MS : 0)
     const reading = read(source, deadline.atMs).catch(async (thrown: unknown) => {
       const error = asBrokerError(thrown)
-      if (error.code === 'DAMAGED') throw await damaged.confirm(topic, located, error)
-      // Released clients know that this code is retriable.
+      if (error.code === 'OBJECT_STORE_UNAVAILABLE')
+        throw this.stalled(topic, error.message, deadline)
+      if (error.code === 'DAMAGED') {
+        this.stall = undefined
+        throw await damaged.confirm(topic, located, error)
+      }
       throw error.code === 'INTERNAL' ? error : unavailable(topic, error.message)
     })
-    return await within(clock, deadline, 'reading', reading, () => {
-      this.isStalled = true
-      return unavailable(topic, 'it is slow to respond')
-    })
+    return await within(clock, deadline, 'reading', reading, () =>
+      this.stalled(topic, this.stallReason() ?? 'it is slow to respond', deadline),
+    )
   }
 
   private async read(
@@ -180,7 +206,7 @@ export class OffloadedReader implements OffloadedReads {
     const pieces = segment.piecesAt(await this.indexes.get(segment), partition, offset, bytes)
     const load = async (): Promise<RemoteSpan> => {
       const span = await segment.loadSpan(pieces)
-      this.isStalled = false
+      this.stall = undefined
       return span
     }
     return this.spans.find(reader, offset) ?? this.spans.add(reader, pieces, isAwaited, load)
@@ -214,9 +240,11 @@ function entriesFrom(
   return entries
 }
 
+/** Released clients know that this code is retriable. */
 function unavailable({ name }: Topic, why: string): EastGuardError {
   const message = `these records of topic ${name} are in the object store, which cannot be read now: ${why}`
   return new EastGuardError('NOT_READY', message, {
     hint: 'retry; if it persists, see docs/operate/object-storage.md',
+    detail: { isOffloaded: true },
   })
 }

@@ -99,8 +99,11 @@ export class RecordPager {
       missingBytes: 0,
     }
     let atEnd = true
+    let storeError: EastGuardError | undefined
     for (const [i, { error, entries, highWatermark }] of fetched.entries()) {
-      if (error !== undefined) throw error
+      // While the object store is down, the partitions with local records go on.
+      if (error?.detail['isOffloaded'] === true) storeError = error
+      else if (error !== undefined) throw error
       const partition = order[i] as number
       let offset = positions.get(partition) as number
       for (const entry of entries) {
@@ -113,6 +116,7 @@ export class RecordPager {
       atEnd &&= highWatermark >= 0 && offset >= highWatermark
     }
     if (page.missingBytes > 0 && page.scanned === 0) return usedBytes + page.missingBytes
+    if (storeError !== undefined && usedBytes === 0) throw storeError
     const cursor = [this.topicId, ...Array.from(positions, (pair) => pair.join('-'))].join('.')
     return { records: page.records, scanned: page.scanned, cursor, atEnd }
   }

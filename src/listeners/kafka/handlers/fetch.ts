@@ -147,9 +147,11 @@ async function readAll(
       },
     })
   })
+  const servesSome = result.some(({ error }) => error === undefined)
   let bytes = 0
-  for (const [index, fetched] of result.entries()) {
+  for (const [index, outcome] of result.entries()) {
     const read = partitions[index] as PartitionRead
+    const fetched = servesSome ? withoutStoreError(outcome) : outcome
     const response =
       read.isolation === 'stable' && hasTransactions(fetched.entries)
         ? await responseWithAborts(session, read, fetched, version)
@@ -160,6 +162,14 @@ async function readAll(
     if (fits) bytes += size
     read.response = withBounds(session, read, fits ? response : { ...response, records: [] })
   }
+}
+
+/**
+ * A partition that waits for the object store has no records for now. At any partition's error,
+ * kafkajs would drop the records of the others and rebalance its group.
+ */
+function withoutStoreError(fetched: FetchedPartition): FetchedPartition {
+  return fetched.error?.detail['isOffloaded'] === true ? { ...fetched, error: undefined } : fetched
 }
 
 async function responseWithAborts(
