@@ -63,7 +63,14 @@ export class ObjectStorage {
       damaged: this.damaged,
       memoryBytes: memory.limits.fileReadBytes,
     })
-    this.uploader = new Uploader({ context, ports, calls, connection, settings })
+    this.uploader = new Uploader({
+      context,
+      ports,
+      calls,
+      connection,
+      settings,
+      limits: memory.limits,
+    })
     this.offloader = new Offloader({ ...parts, options, context, calls, connection })
   }
 

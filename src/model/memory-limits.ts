@@ -69,3 +69,10 @@ export function memoryLimits(memoryBytes: number): MemoryLimits {
     compactionBytes: units(1 / 4),
   }
 }
+
+const TRANSFERS_MAX = 4
+
+/** How many segments a broker sends to the object store at a time, if each needs this much memory. */
+export function transfersAtOnce({ fileReadBytes }: MemoryLimits, eachBytes: number): number {
+  return Math.min(TRANSFERS_MAX, Math.ceil(fileReadBytes / eachBytes))
+}

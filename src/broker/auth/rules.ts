@@ -117,7 +117,11 @@ async function describable<T extends NamedTopic>(
 /** A backup holds every topic and the users' keys, and a restore creates both. */
 export const BACKUP_RULES: Rules<BackupsApi> = {
   start: audited(() => [ADMINISTER]),
-  restore: audited(() => [ADMINISTER]),
+  // The URL has not been checked yet, and could hold credentials.
+  restore: audited(
+    () => [ADMINISTER],
+    ([token, request]) => [token, { ...request, from: request.from.replace(/^.*@|[?#].*$/gs, '') }],
+  ),
   status: requires(() => [ADMINISTER]),
   cancel: audited(() => [ADMINISTER]),
   list: requires(() => [ADMINISTER]),

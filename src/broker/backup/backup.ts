@@ -100,11 +100,12 @@ export class Backup {
       .filter(({ name }) => !isSystemTopic(name))
       .map(({ topicId }): Target => ({ topicId, ends: [] }))
     job.topicsTotal = targets.length
+    job.step = 'checking the earlier uploads'
+    await forEachConcurrently(targets, TOPICS_AT_ONCE, (target) => this.replaceIncomplete(target))
     job.step = 'rolling the open segments'
     await forEachConcurrently(targets, TOPICS_AT_ONCE, (target) => this.seal(target))
     job.step = 'uploading'
     await forEachConcurrently(targets, TOPICS_AT_ONCE, async (target) => {
-      await this.replaceIncomplete(target)
       await this.upload(target)
       this.pauses.release(target.topicId)
       job.topicsDone++

@@ -3,7 +3,7 @@
 // brokers that both believe they lead only repeat work.
 
 import { toHex } from '../../base/bytes.ts'
-import { TIMER_MS_MAX } from '../../base/timing.ts'
+import { backoffMs, TIMER_MS_MAX } from '../../base/timing.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { BrokerOptions, BrokerPorts, ObjectStoreSettings } from '../common/options.ts'
@@ -12,6 +12,7 @@ import type { MetadataLog } from '../metadata/types.ts'
 import { asBrokerError, type StoreConnection } from '../tiering/store-connection.ts'
 import type { BackupService } from './backup-service.ts'
 import { deleteBackup, listBackups } from './catalog.ts'
+import { markCollection } from './collection-marks.ts'
 import { ObjectCollector } from './object-collector.ts'
 
 const CONNECT_RETRY_MS = 2000
@@ -34,6 +35,8 @@ export class Housekeeping {
   private readonly failures = new Map<HousekeepingTask, number>()
   /** When the latest scheduled backup started. Known only to the leader. */
   private lastBackupMs: number | undefined
+  /** After a failed backup. Attempts grow rarer, because each rolls all open segments. */
+  private retry: { failures: number; error: unknown; atMs: number } | undefined
   private readonly deps: Dependencies
   private collector: ObjectCollector | undefined
   private readonly timers = new Map<HousekeepingTask, Timer>()
@@ -93,13 +96,14 @@ export class Housekeeping {
 
   private onFailure(task: HousekeepingTask, thrown: unknown): void {
     const { clock, log } = this.deps.ports
-    const { code, message: why } = asBrokerError(thrown)
+    const { code, message: why, hint } = asBrokerError(thrown)
     // During a rolling upgrade the store is simply not used yet.
     if (this.stopped || (code === 'UNSUPPORTED_VERSION' && task === 'connect')) return
     const before = this.failures.get(task)
     this.failures.set(task, before ?? clock.monotonic())
-    if (before === undefined && code !== 'OBJECT_STORE_MISCONFIGURED')
-      log.warn(FAILED[task], { why })
+    // The connection has logged its own conflict.
+    if (before === undefined && why !== this.deps.connection.conflict?.message)
+      log.warn(FAILED[task], { why, hint })
   }
 
   private async collect(): Promise<void> {
@@ -109,17 +113,29 @@ export class Housekeeping {
       return
     }
     this.collector ??= new ObjectCollector({ clock: ports.clock, metadata, settings })
-    const segments = await this.collector.collect(await connection.verify())
+    const store = await connection.verify()
+    await markCollection(store, metadata, ports.random)
+    const segments = await this.collector.collect(store)
     if (segments > 0) ports.log.info('deleted unused segments from the object store', { segments })
   }
 
   private async backUpIfDue(): Promise<void> {
-    const { backups, ports } = this.deps
+    const { backups, ports, options, settings } = this.deps
     if (!this.leads || !this.isDue()) return
+    const { retry } = this
+    if (retry !== undefined && ports.clock.monotonic() < retry.atMs) throw retry.error
     // Another leader may have taken one.
     await this.prune()
     if (!this.isDue()) return
-    await backups.runScheduled(toHex(ports.random.bytes(8)))
+    try {
+      await backups.runScheduled(toHex(ports.random.bytes(8)))
+    } catch (error) {
+      const failures = (retry?.failures ?? 0) + 1
+      const waitMs = backoffMs(failures, options.retentionCheckMs, settings.backupIntervalMs / 2)
+      this.retry = { failures, error, atMs: ports.clock.monotonic() + waitMs }
+      throw error
+    }
+    this.retry = undefined
     await this.prune()
   }
 
@@ -141,6 +157,8 @@ export class Housekeeping {
         isPlausibleTime(backup.startedAtMs, 0, nowMs),
     )
     this.lastBackupMs = scheduled.at(-1)?.startedAtMs
+    // The collector may have found that a copy of the cluster takes backups here too.
+    if (this.failures.has('collect')) return
     for (const { id } of scheduled.slice(0, -settings.backupsKept)) await deleteBackup(store, id)
   }
 }

@@ -7,6 +7,7 @@
 
 import { isObsolete } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
+import { shardOfTopic } from '../../model/cluster/shards.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { RESTORED_ID_PREFIX } from '../../model/segment/upload.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -62,12 +63,15 @@ export class ObjectCollector {
   async collect(store: ObjectStore): Promise<number> {
     this.next = new Map()
     const due = new Set<string>()
+    const { metadata } = this.deps
+    const silent = new Set<number>()
     for await (const [topicId, uploads] of uploadsByTopic(store)) {
       // A topic whose shard does not answer keeps its objects.
-      const topic = await this.deps.metadata
-        .readBarrier({ topicId })
-        .catch(() => 'unknown' as const)
-      if (topic !== 'unknown') for (const dir of this.dueOf(topic, uploads)) due.add(dir)
+      const shard = shardOfTopic(topicId, metadata.state.cluster?.shards ?? 1)
+      if (silent.has(shard)) continue
+      const topic = await metadata.readBarrier({ topicId }).catch(() => 'unknown' as const)
+      if (topic === 'unknown') silent.add(shard)
+      else for (const dir of this.dueOf(topic, uploads)) due.add(dir)
     }
     for (const [id, names] of await backupDirs(store)) await this.applyPins(store, id, names, due)
     this.unused = this.next

@@ -16,6 +16,7 @@ import type { AccessChange } from '../../model/access/codec.ts'
 import type { RestoreRequest } from '../../model/cluster/backup.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/cluster/shards.ts'
 import type { TopicId } from '../../model/ids.ts'
+import { type MemoryLimits, transfersAtOnce } from '../../model/memory-limits.ts'
 import { segmentRefOf, storageNumber } from '../../model/segment/key.ts'
 import { RESTORED_ID_PREFIX, UPLOAD_ID_BYTES } from '../../model/segment/upload.ts'
 import { checkTopicName, isSystemTopic } from '../../model/topic/name.ts'
@@ -40,8 +41,8 @@ import { SavedTopic } from './saved-topic.ts'
 
 const TOPICS_AT_ONCE = 8
 const SEGMENTS_PER_TOPIC = 4
-/** Copies at a time that need up to 36 MiB of memory each. */
-const LARGE_MAX = 2
+/** The memory that the copy of a large segment can need. */
+const COPY_BYTES = 36 * MIB
 const SMALL_BYTES_MAX = MIB
 
 export interface RestoreDeps {
@@ -50,6 +51,7 @@ export interface RestoreDeps {
   readonly wallClocks: WallClocks
   readonly offsets: OffsetsApi
   readonly abandonedMs: number
+  readonly memory: { readonly limits: MemoryLimits }
   readonly creator: {
     checkBrokers(replicas: number): void
     placements(topicId: TopicId, ranges: number, policy: TopicPolicy): readonly Placement[]
@@ -66,7 +68,7 @@ export class Restore {
   private readonly source: ObjectReader
   private readonly target: Pick<ObjectStore, 'put'>
   private readonly job: Job
-  private readonly large = new PrioritySemaphore(LARGE_MAX)
+  private readonly large: PrioritySemaphore
   private readonly restored = new Map<TopicId, RestoredTopic>()
 
   constructor(deps: RestoreDeps, source: ObjectReader, target: ObjectStore, job: Job) {
@@ -74,6 +76,7 @@ export class Restore {
     this.source = job.reader(source)
     this.target = job.writer(target)
     this.job = job
+    this.large = new PrioritySemaphore(transfersAtOnce(deps.memory.limits, COPY_BYTES))
   }
 
   async run(request: RestoreRequest): Promise<void> {
@@ -237,8 +240,11 @@ export class Restore {
         job.retry(() =>
           this.propose({ kind: 'AlterAccess', change, timeMs: deps.wallClocks.latest() }),
         )
-      if (deps.metadata.state.access.users.has(user)) {
-        job.warn(`the user '${user}' exists, and was left as it is`)
+      const existing = deps.metadata.state.access.users.get(user)
+      if (existing !== undefined) {
+        const lacksGrants =
+          existing.grants.length < grants.length ? ', with fewer grants than in the backup' : ''
+        job.warn(`the user '${user}' exists, and was left as it is${lacksGrants}`)
         continue
       }
       await alter({ kind: 'createUser', user, credentials })

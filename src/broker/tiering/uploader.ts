@@ -9,6 +9,8 @@ import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
 import { waitAtMost } from '../../base/timing.ts'
 import { endOffsetsOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
+import { isHole } from '../../model/batch/hole.ts'
+import { type MemoryLimits, transfersAtOnce } from '../../model/memory-limits.ts'
 import { keyText } from '../../model/segment/key.ts'
 import { UPLOAD_ID_BYTES } from '../../model/segment/upload.ts'
 import { MIB } from '../../model/topic/policy.ts'
@@ -28,8 +30,8 @@ import { UploadDeadline } from './upload-deadline.ts'
 /** A call returns after this long, and the caller repeats it until the upload is done. */
 export const UPLOAD_POLL_MS = 2000
 const READ_BYTES = MIB
-/** Uploads at a time. A large one needs up to 24 MiB of memory. */
-const LARGE_MAX = 2
+/** The memory that the upload of a large segment can need. */
+const LARGE_BYTES = 32 * MIB
 const SMALL_MAX = 8
 const SMALL_BYTES_MAX = MIB
 const JOBS_MAX = 256
@@ -53,6 +55,7 @@ interface Dependencies {
   readonly context: Pick<RangeContext, 'damaged' | 'metadata' | 'nodeId' | 'store'>
   readonly ports: BrokerPorts
   readonly calls: PeerCalls
+  readonly limits: MemoryLimits
   readonly connection: StoreConnection
   readonly settings: Pick<ObjectStoreSettings, 'uploadBytesPerSecond' | 'abandonedMs'>
 }
@@ -73,12 +76,15 @@ export class Uploader {
   private readonly deps: Dependencies
   private readonly pacer: ScrubPacer
   private readonly jobs = new Map<string, { progress: Progress; done: Promise<void> }>()
-  private readonly large = new PrioritySemaphore(LARGE_MAX)
+  /** Copies that differ from their settled segments. A repair replaces them. */
+  private readonly differing = new WeakSet<SegmentLog>()
+  private readonly large: PrioritySemaphore
   private readonly small = new PrioritySemaphore(SMALL_MAX)
 
   constructor(deps: Dependencies) {
     this.deps = deps
     this.pacer = new ScrubPacer(deps.ports.clock, deps.settings.uploadBytesPerSecond)
+    this.large = new PrioritySemaphore(transfersAtOnce(deps.limits, LARGE_BYTES))
     deps.calls.register(UPLOAD_SEGMENT, (request) => this.poll(request))
   }
 
@@ -139,6 +145,7 @@ export class Uploader {
   private async upload({ key }: UploadRequest, copy: LocalCopy, progress: Progress): Promise<void> {
     const { connection, context, ports, settings } = this.deps
     const { segment, log } = copy
+    if (this.differing.has(log)) throw differs()
     const store = await connection.ready()
     const deadline = new UploadDeadline(ports.clock, settings.abandonedMs)
     const writer = new RemoteWriter({
@@ -147,13 +154,15 @@ export class Uploader {
       expectedBytes: log.bytes,
       put: (name, bytes) => deadline.extendBy(() => this.retried(() => store.put(name, bytes))),
     })
-    await this.copyEntries(copy, writer, progress)
+    const { hasHoles } = await this.copyEntries(copy, writer, progress)
     const upload = await writer.finish()
     // Last, so that attempts during an outage of the store cost little.
     const pause = digestPacer(ports.clock, () => false)
     const digest = await log.digest(undefined, () => pause().then(() => this.checkRunning()))
-    if (digest !== segment.digest || context.store.find(key) !== log)
-      throw new EastGuardError('DAMAGED', "a replica's copy differs from the settled segment")
+    // An operator has accepted that loss, and there is no better copy.
+    const isRepaired = hasHoles && segment.replicas.length === 1
+    if (digest !== segment.digest && !isRepaired) this.differing.add(log)
+    if (this.differing.has(log) || context.store.find(key) !== log) throw differs()
     deadline.check()
     const replaces = segment.upload?.id ?? ''
     const result = await context.metadata.propose({
@@ -170,7 +179,8 @@ export class Uploader {
     { topic, range, segment, log }: LocalCopy,
     writer: RemoteWriter,
     progress: Progress,
-  ): Promise<void> {
+  ): Promise<{ hasHoles: boolean }> {
+    let hasHoles = false
     const ends = endOffsetsOf(topic, range, range.segments.indexOf(segment)) ?? []
     for (const [i, firstOffset] of segment.firstOffsets.entries()) {
       const partition = range.firstPartition + i
@@ -186,6 +196,7 @@ export class Uploader {
           throw new EastGuardError('DAMAGED', message)
         }
         offset = endOf(entries)
+        hasHoles ||= entries.some(({ batch }) => isHole(batch))
         await writer.add(entries)
         const bytes = entries.reduce((sum, { batch }) => sum + batch.length, 0)
         progress.bytes += bytes
@@ -193,6 +204,7 @@ export class Uploader {
         this.checkRunning()
       }
     }
+    return { hasHoles }
   }
 
   /** One failed request should not waste a whole segment's upload. */
@@ -210,4 +222,11 @@ export class Uploader {
   private checkRunning(): void {
     if (this.pacer.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
   }
+}
+
+function differs(): EastGuardError {
+  const hint = 'run eg-cli scrub, which repairs it from the other replicas'
+  return new EastGuardError('DAMAGED', "a replica's copy differs from the settled segment", {
+    hint,
+  })
 }

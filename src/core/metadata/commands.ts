@@ -248,6 +248,8 @@ export const COMMANDS = {
   }),
   /** Names the cluster's object store, unless it has one. */
   SetObjectStore: command({ number: 73, level: FEATURE_LEVEL_2, fields: { storeId: s.text } }),
+  /** `seen` is the highest number that the store has. */
+  CountCollection: command({ number: 74, level: FEATURE_LEVEL_2, fields: { seen: s.u53 } }),
   /** Changes one user, its grants or its tokens. */
   AlterAccess: command({
     number: 30,
@@ -309,6 +311,7 @@ interface Answers {
   RestoreTopic: { readonly topic: Topic }
   /** The id that the cluster has, which may be another. */
   SetObjectStore: { readonly storeId: string }
+  CountCollection: { readonly collection: number }
   FoundCluster: object
   AddNode: { readonly number: number }
   AddNumberedNode: object

@@ -22,7 +22,13 @@ import { cancelEnd, reassignSegment, rollSegment, settleSegment } from './segmen
 import { refuse } from './topic.ts'
 import { addPartitions, alterTopic, createTopic, deleteTopic } from './topics.ts'
 import type { MetadataState, Topic } from './types.ts'
-import { offloadSegments, recordUpload, restoreTopic, setObjectStore } from './uploads.ts'
+import {
+  countCollection,
+  offloadSegments,
+  recordUpload,
+  restoreTopic,
+  setObjectStore,
+} from './uploads.ts'
 
 /** The largest producer id block. 2^53 ids allow nine billion such blocks. */
 const PRODUCER_IDS_MAX = 1_000_000
@@ -84,6 +90,7 @@ function stepOf(state: MetadataState, command: Command): Step {
   if (command.kind === 'CreateTopic') return createTopic(state, command)
   if (command.kind === 'RestoreTopic') return restoreTopic(state, command)
   if (command.kind === 'SetObjectStore') return { result: setObjectStore(state, command) }
+  if (command.kind === 'CountCollection') return { result: countCollection(state, command) }
   if (command.kind === 'AllocateProducerIds') return { result: allocate(state, command) }
   if (command.kind === 'FoundCluster') return { result: foundCluster(state, command) }
   if (command.kind === 'AlterAccess') return { result: alterAccess(state.access, command) }

@@ -4,7 +4,7 @@
 //   bool founded, then 16B cluster id, u32 shards, i64 founded at; u32 next node number, u32 nodes, then each:
 //     16B node id, u32 number, u8 role
 //   [from version 5, the cluster and each node end with a u16 feature level; 0: none recorded]
-//   [from version 7, the cluster then has the text id of its object store; empty: none]
+//   [from version 7, the cluster then has the text id of its object store (empty: none), i64 collections]
 //   [from version 5: the users, see ACCESS below]
 //   u32 topics, then each topic:
 //     16B id, text name, policy, i64 created at, i64 version, u32 next range, text creation token,
@@ -120,7 +120,8 @@ function writeCluster(
     w.u32(cluster.shards)
       .i64(cluster.foundedAtMs)
       .u16(cluster.featureLevel ?? 0)
-    if (snapshot >= VERSION_WITH_UPLOADS) w.text(cluster.objectStoreId ?? '')
+    if (snapshot >= VERSION_WITH_UPLOADS)
+      w.text(cluster.objectStoreId ?? '').i64(cluster.collections ?? 0)
   }
   w.u32(nextNodeNumber).u32(nodes.size)
   for (const [node, { number, role, supportedLevel }] of nodes) {
@@ -137,7 +138,9 @@ function readCluster(r: ByteReader, state: MetadataState, snapshot: number): voi
     const featureLevel = readLevel()
     if (featureLevel > 0) state.cluster = { ...state.cluster, featureLevel }
     const objectStoreId = snapshot >= VERSION_WITH_UPLOADS ? r.text() : ''
+    const collections = snapshot >= VERSION_WITH_UPLOADS ? r.i64() : 0
     if (objectStoreId !== '') state.cluster = { ...state.cluster, objectStoreId }
+    if (collections !== 0) state.cluster = { ...state.cluster, collections }
   }
   state.nextNodeNumber = r.u32()
   for (let left = r.count(NODE_BYTES); left > 0; left--) {

@@ -74,6 +74,8 @@ interface ClusterRecord {
   readonly featureLevel?: number
   /** Names the object store, once a broker has used one. */
   readonly objectStoreId?: string
+  /** How many passes the object collector has begun. */
+  readonly collections?: number
 }
 
 /** A broker as the cluster knows it. */

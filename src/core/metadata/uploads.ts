@@ -90,3 +90,17 @@ export function setObjectStore(
   state.cluster = { ...cluster, objectStoreId }
   return { ok: true, answer: { storeId: objectStoreId } }
 }
+
+/** Numbers a pass of the object collector. A store that is ahead has been used by a copy of the cluster. */
+export function countCollection(
+  state: MetadataState,
+  { seen }: CommandOf<'CountCollection'>,
+): ResultOf<'CountCollection'> {
+  const { cluster } = state
+  if (cluster?.objectStoreId === undefined)
+    return refuse('INTERNAL', 'the cluster has no object store')
+  const { collections = 0 } = cluster
+  if (seen > collections) return refuse('METADATA_CONFLICT', 'the object store is ahead')
+  state.cluster = { ...cluster, collections: collections + 1 }
+  return { ok: true, answer: { collection: collections + 1 } }
+}

@@ -86,7 +86,10 @@ test('a second backup uploads only what is new, and deleting both frees the obje
       assert.deepEqual(c.store.keys('segments/'), keys)
       await admin.deleteBackup(id)
     }
-    await c.until('only the owner is left', () => c.store.keys().join() === 'cluster.json')
+    await c.until(
+      'all are gone',
+      () => [...c.store.keys('segments/'), ...c.store.keys('backups/')].length === 0,
+    )
   }))
 
 test('scheduled backups keep only the latest', () =>

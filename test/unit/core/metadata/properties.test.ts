@@ -24,6 +24,7 @@ const NOT_GENERATED = [
   'AddNode',
   'SetNodeRole',
   'SetObjectStore',
+  'CountCollection',
   'AlterAccess',
   'BootstrapAdmin',
   'AddNumberedNode',
