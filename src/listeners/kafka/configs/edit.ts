@@ -69,6 +69,7 @@ export function changesOf(
     throw invalid(withKafkaNames(messageOf(error)))
   }
   checkRemoteStorage(current, altered)
+  checkLocalRetention(edits, altered, defaults)
   return changes
 }
 
@@ -89,6 +90,31 @@ function checkRemoteStorage(before: StoredPolicy, after: StoredPolicy): void {
     throw invalid(
       'remote.log.delete.on.disable cannot be true; disable remote storage without it, and remove offloaded records with DeleteRecords or retention',
     )
+  }
+}
+
+/**
+ * As in Kafka, a local limit must lie within the total one. Other protocols allow it to be higher,
+ * which must not keep a client from editing other configs.
+ */
+function checkLocalRetention(
+  edits: readonly ConfigEdit[],
+  policy: StoredPolicy,
+  defaults: TopicPolicy,
+): void {
+  if (!hasRemoteStorage(policy)) return
+  const limitOf = (name: string): bigint => {
+    const config = TOPIC_CONFIGS.get(name) as TopicConfig
+    const text = topicText(config, policy, defaults) ?? impliedValue(config, policy) ?? ''
+    return BigInt(config.type.normalize(text) ?? text)
+  }
+  for (const totalName of ['retention.bytes', 'retention.ms']) {
+    const localName = `local.${totalName}`
+    const names = [totalName, localName, 'remote.storage.enable']
+    if (!edits.some(({ name }) => names.includes(name))) continue
+    const [local, total] = [limitOf(localName), limitOf(totalName)]
+    if (total < 0n || (local !== -1n && local <= total)) continue
+    throw invalid(`${localName} is ${local}; -2, or 0 to ${totalName}, ${total}, is allowed`)
   }
 }
 

@@ -1,0 +1,99 @@
+// Kafka's configs of tiered storage. The expected refusals are those of Kafka's LogConfig.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
+import { CREATE_PARTITIONS } from '../../../src/wire/kafka/messages/create-partitions.ts'
+import { LEVEL_1 } from '../auth/support.ts'
+import { ConfigClient, DELETE, SET } from '../listeners/kafka/config-client.ts'
+import { NO_STORE, type ReadCluster, withListeners } from './read-support.ts'
+
+const { NONE, INVALID_CONFIG } = KAFKA_ERROR
+const REMOTE = 'remote.storage.enable'
+const ENABLED = { [REMOTE]: 'true' }
+
+async function policyOf(c: ReadCluster): Promise<unknown[]> {
+  const { policy } = await c.admin.admin().describeTopic('t')
+  const { remoteStorage = 'disabled', localRetentionMs = -1, localRetentionBytes = -1 } = policy
+  return [remoteStorage, localRetentionMs, localRetentionBytes]
+}
+
+test('the configs of tiered storage are created, altered and described, and take effect', () =>
+  withListeners(1, async (c) => {
+    const topic = new ConfigClient(await c.kafka())
+    const given = { ...ENABLED, 'local.retention.ms': '0', 'local.retention.bytes': '1000' }
+    assert.equal((await topic.create(given, 1)).errorCode, NONE)
+    assert.deepEqual([await topic.explicit(), await policyOf(c)], [given, ['enabled', 0, 3000]])
+    await (await c.kafka()).call(CREATE_PARTITIONS, { topics: [{ name: 't', count: 4 }] })
+    assert.deepEqual([await topic.explicit(), await policyOf(c)], [given, ['enabled', 0, 4000]])
+    await c.append([0])
+    await c.offload()
+
+    const edits = [
+      [SET, 'local.retention.ms', '-2'],
+      [DELETE, 'local.retention.bytes'],
+    ] as const
+    assert.equal(await topic.edit(edits), NONE)
+    assert.deepEqual(await policyOf(c), ['enabled', -1, -1])
+    const { configs } = await topic.describe()
+    const values = configs.filter(({ name }) => name.startsWith('local.')).map(({ value }) => value)
+    assert.deepEqual(values, ['-2', '-2'])
+    assert.equal(await topic.edit([[SET, 'remote.log.copy.disable', 'true']]), INVALID_CONFIG)
+    const deleting = { [REMOTE]: 'false', 'remote.log.delete.on.disable': 'true' }
+    assert.equal(await topic.replace(deleting), INVALID_CONFIG)
+    assert.equal(await topic.replace({}), NONE)
+    assert.deepEqual([await topic.explicit(), await policyOf(c)], [{}, ['disabled', -1, -1]])
+  }))
+
+for (const unit of ['ms', 'bytes']) {
+  const [totalName, localName] = [`retention.${unit}`, `local.retention.${unit}`]
+
+  test(`with remote storage, ${localName} must lie within ${totalName}`, () =>
+    withListeners(1, async (c) => {
+      const client = await c.kafka()
+      const topic = new ConfigClient(client)
+      await topic.create({}, 1)
+      const cases = [
+        ['5000000', '5000000', NONE],
+        ['5000000', '5000001', INVALID_CONFIG],
+        ['5000000', '9223372036854775807', INVALID_CONFIG],
+        ['5000000', '-1', INVALID_CONFIG],
+        ['5000000', '-2', NONE],
+        ['5000000', '-3', INVALID_CONFIG],
+        ['-1', '-1', NONE],
+        ['-1', '5000001', NONE],
+      ] as const
+      for (const [i, [total, local, code]] of cases.entries()) {
+        const configs = { ...ENABLED, [totalName]: total, [localName]: local }
+        const { errorCode } = await new ConfigClient(client, `t${i}`).create(configs, 1)
+        assert.deepEqual([configs, errorCode, await topic.replace(configs)], [configs, code, code])
+      }
+      // The local limit is now 5000001.
+      const lowering = [SET, totalName, '5000000'] as const
+      assert.equal(await topic.edit([lowering]), INVALID_CONFIG)
+      assert.equal(await topic.edit([lowering, [SET, REMOTE, 'false']]), NONE)
+      assert.equal(await topic.edit([[SET, REMOTE, 'true']]), INVALID_CONFIG)
+      await c.admin.admin().alterTopic('t', { remoteStorage: 'enabled' })
+      assert.equal(await topic.edit([[SET, 'max.message.bytes', '100000']]), NONE)
+    }))
+}
+
+for (const [when, settings, reason] of [
+  ['without an object store', NO_STORE, /no object store/],
+  ['at feature level 1', LEVEL_1, /feature level/],
+] as const) {
+  test(`remote storage is refused ${when}, and its defaults are accepted`, () => {
+    const run = async (c: ReadCluster): Promise<void> => {
+      const topic = new ConfigClient(await c.kafka())
+      const refused = await topic.create(ENABLED, 1)
+      assert.equal(refused.errorCode, INVALID_CONFIG)
+      assert.match(refused.errorMessage ?? '', reason)
+      const defaults = { [REMOTE]: 'false', 'local.retention.ms': '-2' }
+      assert.equal((await topic.create(defaults, 1)).errorCode, NONE)
+      for (const validateOnly of [true, false])
+        assert.equal(await topic.edit([[SET, REMOTE, 'true']], validateOnly), INVALID_CONFIG)
+      assert.deepEqual(await policyOf(c), ['disabled', -1, -1])
+    }
+    return withListeners(1, run, settings)
+  })
+}
