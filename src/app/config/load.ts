@@ -29,7 +29,7 @@ import {
 } from './key.ts'
 import { KEYS } from './keys.ts'
 import { availableMemory, deriveMemory, memoryWarnings } from './memory.ts'
-import { objectStorageFaults } from './object-storage.ts'
+import { objectStorageFaults, objectStorageWarnings } from './object-storage.ts'
 import { expandPath, looksLikePath } from './paths.ts'
 import { tlsFaults } from './tls.ts'
 import { parseValue } from './values.ts'
@@ -128,6 +128,7 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
       ...warnings,
       ...warningsOf(config, clusterKeys.length > 0),
       ...memoryWarnings(config, availableBytes),
+      ...objectStorageWarnings(config),
     ],
   }
 }
