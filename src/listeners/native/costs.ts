@@ -32,6 +32,8 @@ const PARTITIONS = list(REQUEST_PARTITIONS_MAX, 28, 2048)
 /** Above the size of a stored group, so that a group's own limit is what refuses a commit. */
 const OFFSETS = { ...list(PARTITIONS_MAX, 20, 384), frameBytesMax: 8 * MIB }
 const CLUSTER_STATE: NativeCost = { ...NO_LIST, build: 'encode' }
+/** Not a query, which would keep other queries waiting while the object store hangs. */
+const BACKUP_STATE: NativeCost = { ...NO_LIST, build: 'encode' }
 const QUERY: NativeCost = { ...NO_LIST, build: 'query' }
 const STATUS: NativeCost = { ...NO_LIST, build: 'status' }
 
@@ -84,11 +86,11 @@ export const NATIVE_COSTS: Readonly<Record<Decoded, NativeCost>> = {
   DESCRIBE_USERS: QUERY,
   WHOAMI: NO_LIST,
   CHECK_ACCESS: NO_LIST,
-  START_BACKUP: NO_LIST,
-  START_RESTORE: NO_LIST,
-  DESCRIBE_BACKUP_JOB: NO_LIST,
-  CANCEL_BACKUP_JOB: NO_LIST,
-  LIST_BACKUPS: NO_LIST,
+  START_BACKUP: BACKUP_STATE,
+  START_RESTORE: BACKUP_STATE,
+  DESCRIBE_BACKUP_JOB: BACKUP_STATE,
+  CANCEL_BACKUP_JOB: BACKUP_STATE,
+  LIST_BACKUPS: BACKUP_STATE,
   DELETE_BACKUP: NO_LIST,
   DESCRIBE_REMOTE_STORAGE: NO_LIST,
 }
