@@ -15,6 +15,9 @@ const percent = (share: number): string => `${share * 100}%`
 const keyOf = ({ range, segment }: Pick<Block, 'range' | 'segment'>): string =>
   `${range.range}/${segment.segment}`
 
+const stateOf = ({ state, replicas }: Block['segment']): string =>
+  replicas.length === 0 ? 'offloaded' : state
+
 function originOf({ parents }: ApiRange): string {
   if (parents.length === 0) return 'Created'
   return parents.length === 1 ? `Split from ${parents[0]}` : `Merged from ${parents.join(' and ')}`
@@ -33,7 +36,7 @@ function Segment({
   const names = segment.replicas.map((id) => brokers.get(id)?.displayName ?? id).join(', ')
   return (
     <div
-      class={`segment ${segment.state}`}
+      class={`segment ${stateOf(segment)}`}
       title={`Range ${range.range}, segment ${segment.segment}, partitions ${partitionSpan(range)}\nOpened ${dateTime(segment.openedAtMs)}\n${names === '' ? 'In the object store' : `On ${names}`}`}
       style={{
         ...hueOf(brokers.get(segment.replicas[0] ?? '')),
@@ -131,8 +134,8 @@ export function Ranges({ topic, denied }: TopicProps): VNode {
             Partitions: ({ range }) => partitionSpan(range),
             Origin: ({ range }) => originOf(range),
             Segment: ({ segment }) => segment.segment,
-            State: ({ segment: { state } }) => (
-              <Badge tone={state === 'open' ? 'good' : 'muted'}>{state}</Badge>
+            State: ({ segment }) => (
+              <Badge tone={segment.state === 'open' ? 'good' : 'muted'}>{stateOf(segment)}</Badge>
             ),
             Replicas: ({ segment }) => <Replicas ids={segment.replicas} brokers={brokers} />,
             Opened: ({ segment }) => dateTime(segment.openedAtMs),

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CODECS } from '../../../src/base/compression/codecs.ts'
+import type { ApiDescribedTopic } from '../../../src/model/http-api.ts'
 import { outcomeOf, REQUIRED, topicGrant } from '../auth/support.ts'
 import { HttpClient } from '../listeners/http/client.ts'
 import { first } from '../listeners/kafka/partition.ts'
@@ -230,4 +231,22 @@ test('a fetch of many offloaded partitions does not wait for them one by one', (
     })
     assert.deepEqual(records, c.expected())
     assert.ok(tookMs < 3000, `the fetch took ${tookMs} ms`)
+  }))
+
+test('offloaded segments have a size, and do not count as under-replicated', () =>
+  withListeners(3, async (c) => {
+    await c.create()
+    await c.append(BOTH)
+    await c.offload()
+    const admin = c.admin.admin()
+    const { offloadedBytes } = await admin.describeRemoteStorage('t')
+    const { held, replicas } = first(first((await admin.describeTopic('t')).ranges).segments)
+    assert.deepEqual([held, replicas], [{ entries: 2, bytes: offloadedBytes }, []])
+    await c.pause(5000)
+    const { underReplicated, unavailable, issues } = await admin.describeCluster()
+    assert.deepEqual([underReplicated, unavailable, issues], [0, 0, []])
+    const alerts = await admin.listAlerts()
+    assert.doesNotMatch(JSON.stringify(alerts), /replica|unavailable/i)
+    const { usage } = await new HttpClient(c).ok<ApiDescribedTopic>('GET /v1/topics/t')
+    assert.deepEqual([usage.records, usage.bytes], [c.written.length, offloadedBytes])
   }))

@@ -1,6 +1,8 @@
 // Handlers for topic administration requests.
 
 import { type BrokerApi, type RequestContext, toEastGuardError } from '../../../broker/api.ts'
+import type { Upload } from '../../../model/segment/upload.ts'
+import type { SegmentView, TopicView } from '../../../model/topic/metadata.ts'
 import { describeTopics, type TopicDescription } from '../../../wire/native/describe-topics.ts'
 import {
   addPartitions,
@@ -66,9 +68,9 @@ async function describe(
   brief: boolean,
 ): Promise<TopicDescription> {
   try {
-    const topic = await (brief
-      ? topics.route(context, { name })
-      : topics.describe(context, { name }))
+    const topic = brief
+      ? await topics.route(context, { name })
+      : withOffloadedSizes(await topics.describe(context, { name }))
     return { topic, brief }
   } catch (error) {
     const known = toEastGuardError(error)
@@ -76,4 +78,15 @@ async function describe(
     if (known.retriable) throw known
     return { error: known.code, message: known.message, name }
   }
+}
+
+/** No broker has a copy of an offloaded segment, so its `held` describes the object store's. */
+function withOffloadedSizes(topic: TopicView): TopicView {
+  const sized = (segment: SegmentView & { readonly upload?: Upload }): SegmentView => {
+    const { upload, replicas, endEntry = 0 } = segment
+    if (upload === undefined || replicas.length > 0) return segment
+    return { ...segment, held: { entries: endEntry, bytes: upload.bytes } }
+  }
+  const ranges = topic.ranges.map((range) => ({ ...range, segments: range.segments.map(sized) }))
+  return { ...topic, ranges }
 }
