@@ -187,3 +187,21 @@ test('an object that went missing during an outage is reported as damage afterwa
     await c.until('the outage is over', async () => (await outcome()) !== 'NOT_READY')
     assert.equal(await outcome(), 'DAMAGED')
   }))
+
+test('an uploaded segment whose only local copy is corrupt is read from the store', () =>
+  withListeners(1, async (c) => {
+    await c.create({ partitions: 1, segmentEntries: 1, localRetentionMs: -1 })
+    await c.append([0])
+    const status = () => c.admin.admin().describeRemoteStorage('t')
+    await c.until('uploaded', async () => (await status()).uploadedSegments === 1)
+    await c.startWithListeners(0)
+    await c.broker(0).stop()
+    const disk = first(c.disks)
+    const path = first(c.segmentFiles('t'))
+    disk.flipBit(path, Buffer.from(disk.bytesOf(path)).indexOf('record-1'), 0)
+    await c.startWithListeners(0)
+    await c.pause(1000)
+    const before = c.store.counts.bytesGot
+    await assertReadable(c)
+    assert.ok(c.store.counts.bytesGot - before > 200)
+  }))

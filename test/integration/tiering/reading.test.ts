@@ -2,8 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { isDeepStrictEqual } from 'node:util'
 import { CODECS } from '../../../src/base/compression/codecs.ts'
 import type { ApiDescribedTopic } from '../../../src/model/http-api.ts'
+import { memoryLimits } from '../../../src/model/memory-limits.ts'
 import { outcomeOf, REQUIRED, topicGrant } from '../auth/support.ts'
 import { HttpClient } from '../listeners/http/client.ts'
 import { first } from '../listeners/kafka/partition.ts'
@@ -15,6 +17,7 @@ import {
   EARLIEST,
   KafkaReader,
   MAX_TIMESTAMP,
+  viaHttp,
   viaKafka,
   viaWalrus,
   walrusOf,
@@ -250,3 +253,24 @@ test('offloaded segments have a size, and do not count as under-replicated', () 
     const { usage } = await new HttpClient(c).ok<ApiDescribedTopic>('GET /v1/topics/t')
     assert.deepEqual([usage.records, usage.bytes], [c.written.length, offloadedBytes])
   }))
+
+test('concurrent readers get all records through a cache that holds few of them', () => {
+  const run = async (c: ReadCluster): Promise<void> => {
+    await c.create({ partitions: 20 })
+    await using producer = c.admin.producer()
+    for (let round = 0; round < 3; round++) {
+      for (let partition = 0; partition < 20; partition++) {
+        const value = `${round}-${partition}`.padEnd(140_000)
+        c.written.push({ ...(await producer.send({ topic: 't', partition, value })), value })
+      }
+    }
+    await c.offload()
+    const reads = await Promise.all([
+      viaKafka(c, EARLIEST),
+      viaHttp(new HttpClient(c), 'from=earliest'),
+      collect(c.admin.consumer({ topic: 't', stopAtEnd: true })),
+    ])
+    for (const records of reads) assert.ok(isDeepStrictEqual(records, c.expected()))
+  }
+  return withListeners(1, run, { memory: { ...memoryLimits(2 ** 31), fileReadBytes: 2 ** 20 } })
+})
