@@ -46,6 +46,10 @@ export interface ObjectPage {
 /**
  * Keys are relative to the store's prefix. They consist of `/`-separated names of ASCII letters,
  * digits, `.`, `_` and `-`. No name begins with a dot, and no key is a directory of another.
+ *
+ * No name may continue that of a directory beside it with `-` or `.`, as in `a/x` and `a-b`. Servers
+ * that keep a tree, such as SeaweedFS, list exactly those keys out of byte order. `list` then fails
+ * as `unavailable`, so that it never skips or repeats an object.
  */
 export interface ObjectStore {
   /** The location, for logs and messages. */

@@ -118,8 +118,13 @@ class S3Backend implements Backend {
           throw unavailable(NOT_S3)
         const key = Key.slice(this.prefix.length)
         if (!isObjectKey(key)) continue
-        if (key <= (objects.at(-1)?.key ?? after))
-          throw unavailable('the server does not list keys in byte order')
+        const previous = objects.at(-1)?.key ?? after
+        if (key <= previous) {
+          throw unavailable(
+            `the server lists ${key} after ${previous}, which is not byte order; ` +
+              'if one of them was not written by EastGuard, move it out of the prefix',
+          )
+        }
         objects.push({ key, bytes: Size, modifiedMs: LastModified.getTime() })
       }
       if (objects.length > 0 || !page.IsTruncated) return { objects, more: page.IsTruncated }
