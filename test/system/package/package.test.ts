@@ -7,6 +7,7 @@ import { dirname, join, resolve } from 'node:path'
 import { test } from 'node:test'
 import { runInNewContext } from 'node:vm'
 import { errorCode } from '../../../src/io/disk/faults.ts'
+import { checkAwsSdkIsOptional } from './aws-sdk.ts'
 import { checkInstalled, compile, Project, run } from './project.ts'
 
 type Manifest = Record<'dependencies' | 'bin', Record<string, string>>
@@ -29,6 +30,7 @@ test('the packed files work from ESM, CommonJS and TypeScript', async () => {
   for (const [name, path] of Object.entries(bin)) link(join(installed, path), `.bin/${name}`)
 
   await checkInstalled(project)
+  await checkAwsSdkIsOptional(project)
   await compile(project, resolve('node_modules/.bin/tsc'), 'node16')
   await project.run(resolve('node_modules/.bin/publint'), 'run', tarball)
 })

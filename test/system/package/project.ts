@@ -44,7 +44,7 @@ export class Project {
   }
 }
 
-const IMPORTS = `
+export const IMPORTS = `
 import { EastGuard, EastGuardError } from 'eastguard'
 import { startBroker, startCluster } from 'eastguard/testing'`
 

@@ -1,8 +1,5 @@
 import assert from 'node:assert/strict'
-import { once } from 'node:events'
 import { mkdir, readdir, utimes, writeFile } from 'node:fs/promises'
-import { createServer, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
 import { test } from 'node:test'
 import { prng } from '../../../src/base/prng.ts'
 import { parseObjectStoreUrl } from '../../../src/io/object-store/location.ts'
@@ -12,7 +9,6 @@ import { SimObjectStore } from '../../../src/sim/ports/object-store.ts'
 import { fails, objectStoreSuite } from './object-store.suite.ts'
 import { driven, inTempDir, settle } from './support.ts'
 
-process.env['AWS_EC2_METADATA_DISABLED'] = 'true'
 const ONE = Uint8Array.of(1)
 
 objectStoreSuite('file', (body) =>
@@ -66,50 +62,4 @@ test('a simulated put can land after it has failed', async () => {
   assert.deepEqual(bucket.keys(), [])
   await clock.advance(11_000, settle)
   assert.deepEqual(bucket.keys(), ['k'])
-})
-
-test('the S3 store maps errors, checks bodies, times out and reveals nothing', async (t) => {
-  const warn = t.mock.method(process, 'emitWarning')
-  let answer: (response: ServerResponse) => unknown
-  const server = createServer((request, response) =>
-    request.resume().on('end', () => void answer(response)),
-  )
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  t.after(() => server.close().closeAllConnections())
-  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const store = await openObjectStore('s3://bucket', {
-    endpoint,
-    accessKeyId: 'SECRETID',
-    secretAccessKey: 'SECRET',
-    timeoutMs: 2000,
-  })
-  const error = (status: number, code: string): void => {
-    answer = (r) =>
-      r.writeHead(status).end(`<Error><Code>${code}</Code><Message>SECRETID</Message></Error>`)
-  }
-  for (const [status, code, fault] of [
-    [404, 'NoSuchKey', 'not-found'],
-    [404, 'NoSuchBucket', 'unavailable'],
-    [403, 'SECRETID', 'denied'],
-    [503, 'SlowDown', 'unavailable'],
-  ] as const) {
-    error(status, code)
-    await fails(fault, store.get('k'), /^(?!.*SECRET)/s)
-  }
-  error(416, 'InvalidRange')
-  assert.equal((await store.get('k', { from: 9, bytes: 1 })).length, 0)
-  error(412, 'PreconditionFailed')
-  await fails('exists', store.put('k', ONE, { ifAbsent: true }))
-  answer = (r) =>
-    r.end('<DeleteResult><Error><Key>k</Key><Code>AccessDenied</Code></Error></DeleteResult>')
-  await fails('denied', store.remove(['k']))
-  answer = (r) => r.end('<html></html>')
-  await fails('unavailable', store.get('k', { from: 1, bytes: 1 }), /ignored the Range/)
-  await fails('unavailable', store.list('d/'))
-  await fails('unavailable', store.put('k', ONE))
-  answer = (r) => r.writeHead(200, { 'content-length': 9 }).write('a', () => r.destroy())
-  await fails('unavailable', store.get('k'), /ECONNRESET/)
-  answer = (r) => r.writeHead(200, { 'content-length': 9 }).write('a')
-  await fails('unavailable', store.get('k'), /timed out/)
-  assert.equal(warn.mock.callCount(), 0)
 })
