@@ -1,6 +1,6 @@
 // npm run bench -- append|tiny|replicated|platform|overload|failover|elastic|range-load|groups|compaction|sharing|tail|catchup|metadata|creates|bystander|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
 // npm run bench -- failover --topics N [--client C] [--events E...] [--profile D]
-// npm run bench -- peers|control [--help]
+// npm run bench -- peers|control|tiering [--help]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
 
@@ -24,6 +24,7 @@ import { replicated } from './cases/replicated.ts'
 import { sdk } from './cases/sdk.ts'
 import { sharing } from './cases/sharing.ts'
 import { tail } from './cases/tail.ts'
+import { tiering } from './cases/tiering.ts'
 import { auth, tls } from './cases/tls.ts'
 import { walrus } from './cases/walrus.ts'
 import { print, printProgress, type Result } from './report.ts'
@@ -91,9 +92,11 @@ const program = new Command('bench')
   .option('--json', 'one JSON object per result')
   .addHelpText('after', '\nTo compare with other systems, see: bench peers --help')
   .addHelpText('after', 'To count control traffic, see: bench control --help')
+  .addHelpText('after', 'To measure object storage, see: bench tiering --help')
 
 if (process.argv[2] === 'peers') await peers(process.argv.slice(3))
 else if (process.argv[2] === 'control') await control(process.argv.slice(3))
+else if (process.argv[2] === 'tiering') await tiering(process.argv.slice(3))
 else await runCases()
 
 async function runCases(): Promise<void> {

@@ -21,7 +21,12 @@ export function readInProcess(options: ReaderOptions): Promise<Reading> {
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   const began = performance.now()
-  const reader = new RawReader(JSON.parse(process.argv[2] as string) as ReaderOptions)
+  const reader = new RawReader({
+    ...(JSON.parse(process.argv[2] as string) as ReaderOptions),
+    onError(code) {
+      throw new Error(`the broker answered ${code}`)
+    },
+  })
   await reader.done
   process.send?.({ bytes: reader.bytes, ms: performance.now() - began })
   process.disconnect()

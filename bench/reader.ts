@@ -2,11 +2,12 @@
 // counts batch bytes and grants credit. At the end offset it starts over or stops.
 
 import { connect, type Socket } from 'node:net'
+import { type ErrorCode, errorCodeOf } from '../src/base/errors.ts'
 import { LENGTH_BYTES } from '../src/model/frame-reader.ts'
 import type { TopicId } from '../src/model/ids.ts'
 import { consume, consumeClose, consumeCredit } from '../src/wire/native/consume.ts'
 import { CONSUME_DATA_HEAD_BYTES, readConsumeData } from '../src/wire/native/consume-data.ts'
-import { operationOf, requestFrame, requestIdOf } from '../src/wire/native/header.ts'
+import { operationOf, requestFrame, requestIdOf, statusOf } from '../src/wire/native/header.ts'
 import { OPERATION, VERSION_MAX } from '../src/wire/native/operations.ts'
 import { HELLO_FRAME } from './workload.ts'
 
@@ -24,6 +25,8 @@ export interface ReaderOptions {
   readonly again: boolean
   /** Called after each complete push. */
   readonly onRead?: (nextOffset: number) => void
+  /** Called when the broker ends a partition's stream with an error. */
+  readonly onError?: (code: ErrorCode) => void
 }
 
 export class RawReader {
@@ -103,6 +106,7 @@ export class RawReader {
 
   private take(head: Uint8Array, batchBytes: number): void {
     if (operationOf(head) !== OPERATION.CONSUME_DATA || requestIdOf(head) !== this.stream) return
+    if (statusOf(head) !== 0) this.options.onError?.(errorCodeOf(statusOf(head)))
     const data = readConsumeData(head)
     this.options.onRead?.(data.nextOffset)
     this.bytes += batchBytes
