@@ -301,7 +301,8 @@ const REQUEST_ERRORS = {
   NOT_READY: {
     number: 80,
     retriable: true,
-    meaning: 'the broker is starting or stopping, or cannot reach the data for now',
+    meaning:
+      'the broker is starting or stopping, or cannot reach the data or its object store for now',
     hint: 'retry in a moment',
   },
   NOT_LEADER: {

@@ -188,7 +188,7 @@ export class Broker {
     const { verifier } = this.transactions
     this.partitions = new LocalPartitions({
       ...local,
-      context: { ...context, offloaded },
+      context: Object.assign(context, { offloaded }),
       outcomes,
       verifier,
     })

@@ -80,7 +80,7 @@ async function lossesOf(context: CommandContext, named: string): Promise<readonl
   const unreplicated = await countUnreplicatedTopics(context, nodeId)
   if (unreplicated === undefined) {
     losses.push(
-      'metadata is unavailable, so records stored only on this broker cannot be identified',
+      'metadata is unavailable or too large, so records stored only on this broker cannot be identified',
     )
   } else if (unreplicated > 0) {
     losses.push(
@@ -90,16 +90,17 @@ async function lossesOf(context: CommandContext, named: string): Promise<readonl
   return losses
 }
 
-/** Counts topics with a segment only on this broker. Undefined if metadata is unavailable. */
+/** Counts topics with a segment only on this broker. Undefined if that cannot be told. */
 async function countUnreplicatedTopics(
   { client, call }: CommandContext,
   nodeId: BrokerView['nodeId'],
 ): Promise<number | undefined> {
   try {
     const topics = await client.admin().describeTopics(undefined, call)
+    if (topics.some(({ isPartial }) => isPartial)) return undefined
     const segments = topics.map(({ ranges }) => ranges.flatMap((range) => range.segments))
     return segments.filter((all) =>
-      all.some(({ replicas }) => replicas.every((replica) => replica === nodeId)),
+      all.some(({ replicas }) => replicas.length === 1 && replicas[0] === nodeId),
     ).length
   } catch (error) {
     if (!(error instanceof EastGuardError) || !error.retriable) throw error

@@ -38,15 +38,22 @@ export async function describeTopic(context: CommandContext, name: string): Prom
       ? remote
       : undefined
   let lost: unknown
-  const ends = await admin.listOffsets(name, 'latest', call).catch((error: unknown) => {
-    // Still show the metadata when the partition leaders are unreachable.
-    if (!(error instanceof EastGuardError) || !error.retriable) throw error
-    lost = error
-    return []
-  })
+  const offsetsAt = (at: 'earliest' | 'latest') =>
+    admin.listOffsets(name, at, call).catch((error: unknown) => {
+      // Still show the metadata when the partition leaders are unreachable.
+      if (!(error instanceof EastGuardError) || !error.retriable) throw error
+      lost = error
+      return []
+    })
+  const ends = await offsetsAt('latest')
+  const starts = view.isPartial
+    ? (await offsetsAt('earliest')).map(({ offset }) => offset)
+    : topic.logStartOffsets
+  if (view.isPartial)
+    out.warn("the topic has too many segments to describe; only each range's last one is shown")
   const partitions = ends.map(({ partition, offset }) => ({
     partition,
-    start: topic.logStartOffsets[partition] ?? 0,
+    start: starts[partition] ?? 0,
     end: offset,
   }))
   if (out.json) {

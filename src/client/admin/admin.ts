@@ -188,7 +188,9 @@ export class ClusterAdmin extends ClusterBackups implements Admin {
       const request = { names: all.slice(at, at + DESCRIBE_TOPICS_MAX), brief: false }
       const answer = await this.cluster.call('describing topics', describeTopics, request, deadline)
       for (const item of answer.topics) {
-        if (!('error' in item)) views.push(item.topic)
+        // A topic that did not fit beside the others may fit alone.
+        if (!('error' in item))
+          views.push(item.brief ? await this.describe(item.topic.name, deadline) : item.topic)
         // When describing all topics, skip those deleted since they were listed.
         else if (named !== undefined) throw new EastGuardError(item.error, item.message)
       }
@@ -443,7 +445,7 @@ export class ClusterAdmin extends ClusterBackups implements Admin {
     const item = answer.topics[0]
     if (item === undefined) throw new EastGuardError('DECODE_FAILED', `${what}: no answer`)
     if ('error' in item) throw new EastGuardError(item.error, item.message)
-    return item.topic
+    return item.brief ? { ...item.topic, isPartial: true } : item.topic
   }
 
   private async names(deadline: Deadline): Promise<readonly string[]> {

@@ -31,8 +31,9 @@ export async function scrubCluster(
   const { signal } = deadline
   const { brokers } = await cluster.call('describing the cluster', describeCluster, {}, deadline)
   const replicas = new Set(topic?.ranges.flatMap((r) => r.segments.flatMap((s) => s.replicas)))
+  const asksAll = topic === undefined || topic.isPartial === true
   const pollers = brokers
-    .filter(({ nodeId, role }) => role !== 'removed' && (!topic || replicas.has(nodeId)))
+    .filter(({ nodeId, role }) => role !== 'removed' && (asksAll || replicas.has(nodeId)))
     .map((broker) => new ScrubPoller(cluster, broker, timeoutMs))
   const request = { scrubId: toHex(random.bytes(SCRUB_ID_BYTES)), topic: topic?.name ?? '' }
   for (;;) {

@@ -7,7 +7,7 @@ export const RESTORED_ID_PREFIX = 'r'
 export const UPLOAD_ID_BYTES = 8
 
 /** An id becomes part of object keys, so it is validated. */
-export const UPLOAD_ID = s.checked(s.text, (id) =>
+const UPLOAD_ID = s.checked(s.text, (id) =>
   /^r?[0-9a-f]{16}$/.test(id) ? undefined : 'invalid upload id',
 )
 

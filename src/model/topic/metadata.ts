@@ -21,7 +21,7 @@ export interface SegmentView {
   readonly generation?: number
   /** Until the segment is settled, entries from here on may exist only on other brokers. */
   readonly tail?: { readonly from: number } | undefined
-  /** Size of the responding broker's local copy. */
+  /** Size of the responding broker's local copy, or of the object store's for an offloaded segment. */
   readonly held?: HeldSegment
 }
 
@@ -65,6 +65,8 @@ export interface TopicView {
   readonly ranges: readonly RangeView[]
   /** Per partition: offsets below it are gone (retention, DeleteRecords). */
   readonly logStartOffsets: readonly number[]
+  /** Set if the topic is too large for one response. Each range then has only its last segment, without offsets. */
+  readonly isPartial?: true
 }
 
 export const NODE_ROLES = ['member', 'draining', 'removed'] as const

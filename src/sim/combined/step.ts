@@ -44,7 +44,7 @@ export type TransactionStep =
   /** Aborts transactions in one partition, so that its index of aborts gets pages. */
   | { readonly kind: 'aborts'; readonly count: number }
 
-export type StoreStep =
+type StoreStep =
   | { readonly kind: 'backup' }
   | { readonly kind: 'store-outage'; readonly outage: 'refuse' | 'hang'; readonly forMs: number }
 

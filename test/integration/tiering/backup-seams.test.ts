@@ -69,7 +69,7 @@ test('a backup finishes although compaction rewrites a topic faster than it is u
       await admin.restore({ topic: 't', newName: 'copy' })
       const keys = new Set<string>()
       for await (const { key } of c.admin.consumer({ topic: 'copy', stopAtEnd: true }))
-        keys.add(`${key}`)
+        keys.add(Buffer.from(key ?? []).toString())
       assert.equal(keys.size, 20)
       await c.until('compaction goes on', async () => (await recordsOf(c.admin, 't')).length === 20)
     },

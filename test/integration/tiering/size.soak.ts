@@ -41,3 +41,27 @@ test('a topic with too many segments for one metadata command is restored with f
     assert.equal(records.length, 601)
     assert.deepEqual(records, await recordsOf(c.admin, 't'))
   }))
+
+test('a topic with too many segments for one response is described in part, and says so', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    const policy = { partitions: 10_000, ranges: 1, rangeMode: 'fixed', segmentEntries: 1 } as const
+    const producer = c.admin.producer()
+    for (const [topic, segments] of [
+      ['a', 120],
+      ['b', 120],
+      ['c', 220],
+    ] as const) {
+      await admin.createTopic(topic, { policy })
+      for (let i = 0; i < segments; i++) await producer.send({ topic, partition: 0, value: `${i}` })
+    }
+    const views = await admin.describeTopics(['a', 'b', 'c'])
+    assert.deepEqual(
+      views.map(({ isPartial, ranges }) => [isPartial, (ranges[0]?.segments.length ?? 0) > 1]),
+      [
+        [undefined, true],
+        [undefined, true],
+        [true, false],
+      ],
+    )
+  }))

@@ -115,12 +115,12 @@ const ROWS: Readonly<Record<string, Row>> = {
   'local.retention.bytes': {
     type: long(-2n),
     synonym: 'log.local.retention.bytes',
-    doc: 'Brokers keep at least this much of each partition on their disks, on average. -2 and -1 keep all of it.',
+    doc: 'Brokers keep at least this much of each partition on their disks, on average. -2 keeps all of it. It may not exceed `retention.bytes`.',
   },
   'local.retention.ms': {
     type: long(-2n),
     synonym: 'log.local.retention.ms',
-    doc: 'Brokers delete their copies of an uploaded segment this long after it was sealed. -2 and -1 keep them.',
+    doc: 'Brokers delete their copies of an uploaded segment this long after it was sealed. -2 keeps them. It may not exceed `retention.ms`.',
   },
   'max.compaction.lag.ms': {
     type: long(1n),

@@ -118,6 +118,7 @@ test('values are accepted, refused and printed as in Kafka', () =>
       retentionMode: 'enabled',
       minCleanableRatio: 0.5,
       timestampType: 'create',
+      localRetentionMs: -1,
     })
   }))
 
