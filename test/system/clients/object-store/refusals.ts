@@ -55,7 +55,8 @@ export async function refusals(harness: Harness, server: SeaweedFs): Promise<voi
     await site.cluster.stop()
   }
 
-  const owner = await startSite(harness, config)
+  // Its collector stays idle, so any change to the objects comes from another cluster.
+  const owner = await startSite(harness, { ...config, object_store_delete_delay_ms: '1h' })
   await useLocally(owner)
   await eg(owner, 'backup')
   await eg(owner, 'list-backups --json')
