@@ -68,7 +68,7 @@ export {
 export type { Charge } from './memory/pool.ts'
 export * from './memory/request-cost.ts'
 export type { TopicRef } from './metadata/topic-lookup.ts'
-export { hasTransactions } from './read/committed.ts'
+export { endOf, hasTransactions } from './read/committed.ts'
 export type { FetchedPartition } from './read/fetch.ts'
 export type { PartitionReader } from './read/partition-reader.ts'
 export { memoryOf } from './read/response-memory.ts'

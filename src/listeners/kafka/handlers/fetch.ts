@@ -2,6 +2,7 @@
 
 import {
   disconnected,
+  endOf,
   type FetchedPartition,
   hasTransactions,
   startFetch,
@@ -25,6 +26,7 @@ import { type Handler, handler, type KafkaClientSession, perSession } from '../h
 import { isolationOf } from '../isolation.ts'
 import { mapInChunks } from '../items.ts'
 import { checkRole, findTopicAt } from '../leader-check.ts'
+import { type StaleRead, staleFetchesOf } from '../stale-fetches.ts'
 import { localTopic, openSegment, type TopicRef, topicFailure } from '../topics.ts'
 
 type Request = RequestOf<typeof FETCH>
@@ -39,6 +41,7 @@ interface PartitionRead {
   readonly topicId: TopicId
   readonly partition: number
   readonly offset: number
+  readonly currentLeaderEpoch: number
   readonly isolation: Isolation
   readonly maxBytes: number
   /** The replica in the client's rack, which serves the records instead of this broker. */
@@ -71,6 +74,7 @@ export const fetchRecords: Handler = handler(FETCH, async (request, session, { v
         topicId: id,
         partition,
         offset: requested.fetchOffset,
+        currentLeaderEpoch: requested.currentLeaderEpoch,
         isolation,
         maxBytes: preferredReadReplica === undefined ? Math.max(1, requested.partitionMaxBytes) : 0,
         preferredReadReplica,
@@ -148,6 +152,7 @@ async function readAll(
     })
   })
   const servesSome = result.some(({ error }) => error === undefined)
+  const stale: StaleRead[] = []
   let bytes = 0
   for (const [index, outcome] of result.entries()) {
     const read = partitions[index] as PartitionRead
@@ -161,7 +166,23 @@ async function readAll(
     const fits = bytes === 0 || bytes + size <= request.maxBytes
     if (fits) bytes += size
     read.response = withBounds(session, read, fits ? response : { ...response, records: [] })
+    if (fits && size > 0 && hasOldEpoch(session, read))
+      stale.push({
+        topicId: read.topicId,
+        partition: read.partition,
+        endOffset: endOf(fetched.entries),
+      })
   }
+  staleFetchesOf(session).onFetch(stale)
+}
+
+function hasOldEpoch(
+  session: KafkaClientSession,
+  { ref, partition, currentLeaderEpoch }: PartitionRead,
+): boolean {
+  const topic = currentLeaderEpoch < 0 ? undefined : localTopic(session, ref)
+  if (topic === undefined || 'errorCode' in topic) return false
+  return currentLeaderEpoch < (openSegment(topic, partition)?.segment ?? 0)
 }
 
 /**
@@ -211,7 +232,7 @@ function withBounds(
 
 function responseTo(
   session: KafkaClientSession,
-  { ref, partition, preferredReadReplica }: PartitionRead,
+  { ref, partition, currentLeaderEpoch, preferredReadReplica }: PartitionRead,
   { error, entries, highWatermark, logStart: logStartOffset }: FetchedPartition,
   version: number,
 ): PartitionResponse {
@@ -224,5 +245,8 @@ function responseTo(
   // Segments may have been rolled or compacted while the fetch waited.
   const topic = localTopic(session, ref) ?? { errorCode: KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER }
   if ('errorCode' in topic) return topic
+  // The client may already be checking its position with a new leader, see stale-fetches.ts.
+  const errorCode = checkRole(session, topic, { partition, currentLeaderEpoch }, 'replica')
+  if (errorCode === KAFKA_ERROR.FENCED_LEADER_EPOCH) return { errorCode }
   return { highWatermark, logStartOffset, records: withLeaderEpochs(topic, partition, batches) }
 }

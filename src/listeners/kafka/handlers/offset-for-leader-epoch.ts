@@ -11,6 +11,7 @@ import { findOffset } from '../find-offset.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
 import { checkRole, findTopicAt } from '../leader-check.ts'
+import { staleFetchesOf } from '../stale-fetches.ts'
 import { openSegment } from '../topics.ts'
 
 type PartitionRequest = Item<
@@ -46,7 +47,10 @@ async function lookUp(
   if (errorCode !== KAFKA_ERROR.NONE || leaderEpoch < 0) return { errorCode }
   const endOffset = endOfEpoch(topic, partition, leaderEpoch)
   // Clients continue with the epoch in the answer, so it must not be lower than the one they saw.
-  if (endOffset !== undefined) return { leaderEpoch, endOffset }
+  if (endOffset !== undefined) {
+    const sentOffset = staleFetchesOf(session).endOf(topic.topicId, partition)
+    return { leaderEpoch, endOffset: Math.max(endOffset, sentOffset) }
+  }
   try {
     const { offset } = await findOffset(session, {
       topicId: topic.topicId,

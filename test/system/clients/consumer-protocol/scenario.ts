@@ -115,7 +115,7 @@ class Run {
 
   async createTopic(topic: string, partitions: number): Promise<void> {
     console.log(`creating ${topic}`)
-    await this.admin.createTopic(topic, { policy: { partitions } })
+    await this.admin.createTopic(topic, { policy: { partitions, segmentMs: 5000 } })
     this.feed(topic, partitions)
   }
 

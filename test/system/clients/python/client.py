@@ -85,6 +85,9 @@ def member(brokers, pattern, group, mode):
             "group.id": group,
             "auto.offset.reset": "earliest",
             "auto.commit.interval.ms": 1000,
+            # Each refresh that shows a new leader epoch makes librdkafka check its position.
+            "topic.metadata.refresh.interval.ms": 100,
+            "metadata.max.age.ms": 100_000,
             **group_mode(mode),
         }
     )
