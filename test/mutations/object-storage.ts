@@ -27,12 +27,27 @@ export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
     seed: 2,
     file: 'src/core/metadata/compaction.js',
     find: 'const segments = [...outputs.map(sealedSegment),',
-    replace: `const old = range.segments.slice(0, inputs.length);
-      if (old.every(({ upload }) => upload !== undefined))
+    replace: `const old = range.segments
+        .slice(0, inputs.length)
+        .flatMap((one) => globalThis.inputs?.get(topic.topicId + one.generation) ?? one);
+      if (topic.policy.cleanupPolicy === 'compact' && old.every((one) => one.upload || !one.endEntry))
         for (const [i, { generation }] of outputs.entries())
           (globalThis.inputs ??= new Map()).set(topic.topicId + generation, i === 0 ? old : []);
       const segments = [...outputs.map(sealedSegment),`,
     also: [
+      // The next two are harmless. They keep the uploads of the inputs available.
+      {
+        file: 'src/broker/compaction/compactor.js',
+        find: 'if (isTaken ||',
+        replace: `const isTiered = plan.topic.policy.remoteStorage === 'enabled';
+          if (isTiered && inputsOf(plan).some((one) => one.endEntry > 0 && !one.upload)) continue;
+          if (isTaken ||`,
+      },
+      {
+        file: 'src/broker/backup/object-collector.js',
+        find: 'await removeAll(store, keys);',
+        replace: '',
+      },
       {
         file: 'src/broker/backup/backup.js',
         find: 'this.job.retry(() => this.deps.metadata.readBarrier({ topicId }))',
@@ -41,11 +56,6 @@ export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
           const ranges = topic?.ranges.map((of) => ({ ...of, segments: of.segments.flatMap(stale) }));
           return topic && { ...topic, ranges };
         })`,
-      },
-      {
-        file: 'src/broker/backup/object-collector.js',
-        find: 'await removeAll(store, keys);',
-        replace: '',
       },
     ],
   },

@@ -176,6 +176,8 @@ function misconfigured(message: string, hint: string): EastGuardError {
 
 export function asBrokerError(error: unknown): EastGuardError {
   return error instanceof ObjectStoreError
-    ? new EastGuardError('OBJECT_STORE_UNAVAILABLE', error.message)
+    ? new EastGuardError('OBJECT_STORE_UNAVAILABLE', error.message, {
+        retriable: error.fault !== 'denied',
+      })
     : toEastGuardError(error)
 }
