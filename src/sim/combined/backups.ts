@@ -59,10 +59,17 @@ export class Backups implements Workload {
     })
   }
 
+  /** A backup must succeed once the faults have ended. */
+  async recover(): Promise<void> {
+    await Promise.all(this.running)
+    const { length } = this.taken
+    await this.backUp()
+    if (this.taken.length === length) this.context.violation('a backup failed after the faults')
+  }
+
   async stop(): Promise<void> {
     const { context } = this
     const admin = this.client.admin()
-    await Promise.all(this.running)
     const copies = this.taken.flatMap((taken, i) =>
       this.topics.map(async (topic) => {
         const name = `${topic.plan.name}-${i}`
