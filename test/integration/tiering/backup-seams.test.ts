@@ -5,6 +5,8 @@ import { test } from 'node:test'
 import type { Client } from '../../../src/client/api.ts'
 import { driven } from '../../unit/ports/support.ts'
 import { LEVEL_1, login, outcomeOf } from '../auth/support.ts'
+import { withListeners } from './read-support.ts'
+import { viaWalrus, walrusOf } from './readers.ts'
 import { recordsOf, StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
 
 /** Reads and commits this many records as a member of the group. */
@@ -41,6 +43,29 @@ test('a group resumes in a restored topic where it was, and a running one is lef
     assert.deepEqual((await admin.restore({ topic: 't' })).warnings, [])
     assert.deepEqual((await consume(c.admin, 'running', 't', 6)).sort(), written)
     assert.equal((await admin.describeGroup('stopped')).lag, 0)
+  }))
+
+test('a Walrus cursor is restored, and an offset beyond the records is restored as their end', () =>
+  withListeners(1, async (c) => {
+    const admin = c.admin.admin()
+    const walrus = await walrusOf(c, 0)
+    await c.create({ partitions: 1 })
+    for (const value of ['a', 'b', 'c']) await walrus.request(`PUT t ${value}`)
+    assert.equal(await walrus.request('GET t'), 'OK a')
+    const member = c.admin.consumer({ group: 'ahead', topics: ['t'] })
+    for await (const _ of member) {
+      member.seek({ topic: 't', partition: 0, offset: 100 })
+      member.pause()
+      await member.commit([{ topic: 't', partition: 0, offset: 100 }])
+      break
+    }
+    const committed = async () => (await admin.describeGroup('ahead')).partitions[0]?.committed
+    assert.equal(await committed(), 100)
+    await admin.backup()
+    await admin.deleteTopic('t')
+    assert.deepEqual((await admin.restore()).warnings, [])
+    assert.deepEqual(await viaWalrus(await walrusOf(c, 0)), ['b', 'c'])
+    assert.equal(await committed(), 3)
   }))
 
 test('a backup finishes although compaction rewrites a topic faster than it is uploaded', () =>
