@@ -282,7 +282,7 @@ const REQUEST_ERRORS = {
   DAMAGED: {
     number: 61,
     retriable: false,
-    meaning: 'the requested data is damaged on disk',
+    meaning: 'the requested data is damaged on disk or in the object store',
     hint: 'see the broker log and docs/operate/damage.md',
   },
   RECORDS_LOST: {

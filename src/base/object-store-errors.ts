@@ -17,6 +17,6 @@ export const OBJECT_STORE_ERRORS = {
     number: 132,
     retriable: false,
     meaning: 'there is no such backup, or no such running backup or restore',
-    hint: 'list the backups with eg-cli list-backups',
+    hint: 'list the backups with eg-cli list-backups, and --from for those of another cluster',
   },
 } as const

@@ -89,7 +89,7 @@ export class ObjectStorage {
     this.housekeeping = settings && new Housekeeping({ ...shared, settings, backups })
     this.housekeeping?.start()
     this.offloader.start()
-    if (settings !== undefined) exportObjectStorage(parts.ports.metrics, () => this.state())
+    exportObjectStorage(parts.ports.metrics, () => this.state())
     return backups.api
   }
 

@@ -11,16 +11,19 @@ import type { ObjectStore } from '../../ports/object-store.ts'
 import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
 import type { BackupsApi } from '../api/backups.ts'
 import { JSON_NODE_ID, json } from '../rpc/json.ts'
-import { asBrokerError, type StoreConnection } from '../tiering/store-connection.ts'
+import { asBrokerError } from '../tiering/store-connection.ts'
 import { Backup, type BackupDeps } from './backup.ts'
 import { deleteBackup, listBackups } from './catalog.ts'
 import { Job } from './job.ts'
+import { BACKUPS_DIR } from './manifest.ts'
 import { checkRestoreRequest, Restore, type RestoreDeps } from './restore.ts'
 
 const RUNNING_MAX = 2
 const FINISHED_MAX = 32
 const TOKEN_LENGTH_MAX = 64
 const CALL_MS = 3000
+/** Short, because a source that fails from the start is most likely mistyped. */
+const SOURCE_RETRY_MS = 3000
 
 const CODE = z.custom<ErrorCode>((code) => typeof code === 'string' && code in ERRORS)
 const JOB_STATUS = {
@@ -45,7 +48,7 @@ const JOB_STATUS = {
   ),
 }
 
-type Dependencies = BackupDeps & RestoreDeps & { readonly connection: StoreConnection }
+type Dependencies = BackupDeps & RestoreDeps
 
 export class BackupService {
   readonly api: BackupsApi
@@ -62,9 +65,10 @@ export class BackupService {
       restore: async (_context, token, request) => {
         checkRestoreRequest(request)
         return this.start('restore', token, (store, job) =>
-          this.withSource(request.from, (source) =>
-            new Restore(deps, source, store, job).run(request),
-          ),
+          this.withSource(request.from, async (source) => {
+            await job.retry(() => source.list(BACKUPS_DIR), SOURCE_RETRY_MS)
+            await new Restore(deps, source, store, job).run(request)
+          }),
         ).job.status
       },
       status: (_context, job) => this.status(job, false),
@@ -75,7 +79,7 @@ export class BackupService {
         ),
       delete: (_context, id) =>
         deps.connection
-          .ready()
+          .verify()
           .then((store) => deleteBackup(store, id))
           .catch(rethrow),
     }
@@ -158,7 +162,7 @@ export class BackupService {
 
   private async withSource<T>(url: string, work: (source: ObjectReader) => Promise<T>): Promise<T> {
     const { connection, ports } = this.deps
-    if (url === '') return await connection.ready().then(work).catch(rethrow)
+    if (url === '') return await connection.verify().then(work).catch(rethrow)
     connection.checkConfigured()
     const source = await ports.openObjectStore?.(url).catch((error: unknown) => {
       throw new EastGuardError('INVALID_ARGUMENT', messageOf(error))

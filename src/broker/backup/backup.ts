@@ -23,7 +23,7 @@ import type { TopicList } from '../listing/topic-list.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { requestUpload, type SegmentOfRange } from '../tiering/request-upload.ts'
-import { putUnlessPresent } from '../tiering/store-connection.ts'
+import { putUnlessPresent, type StoreConnection } from '../tiering/store-connection.ts'
 import { CompactionPauses } from './compaction-pauses.ts'
 import { saveGroups } from './groups.ts'
 import type { Job } from './job.ts'
@@ -57,6 +57,7 @@ export interface BackupDeps {
   readonly metadata: MetadataLog
   readonly wallClocks: WallClocks
   readonly calls: PeerCalls
+  readonly connection: StoreConnection
   readonly rangeEnds: RangeEnds
   readonly topicList: Pick<TopicList, 'read'>
   readonly offsets: OffsetsApi
@@ -266,6 +267,7 @@ export class Backup {
 
   private async finish(manifest: Manifest): Promise<Manifest> {
     const { job, store } = this
+    await job.retry(() => this.deps.connection.verify())
     const bytes = encodeObject(MANIFEST, manifest)
     if (await putUnlessPresent(job.writer(store), backupKey(manifest.id, MANIFEST), bytes))
       return manifest

@@ -16,6 +16,7 @@ import { markCollection } from './collection-marks.ts'
 import { ObjectCollector } from './object-collector.ts'
 
 const CONNECT_RETRY_MS = 2000
+const VERIFY_MS = 60_000
 const INTERVAL_MS_MAX = 3_600_000
 
 export type HousekeepingTask = 'connect' | 'collect' | 'backup'
@@ -40,6 +41,7 @@ export class Housekeeping {
   private readonly deps: Dependencies
   private collector: ObjectCollector | undefined
   private readonly timers = new Map<HousekeepingTask, Timer>()
+  private verifiedMs = -Infinity
   private stopped = false
 
   constructor(deps: Dependencies) {
@@ -56,11 +58,11 @@ export class Housekeeping {
   }
 
   start(): void {
-    const { options, settings, connection } = this.deps
+    const { options, settings } = this.deps
     const { retentionCheckMs } = options
     const bounded = (ms: number): number =>
       Math.max(retentionCheckMs, Math.min(INTERVAL_MS_MAX, ms))
-    this.repeat('connect', 0, CONNECT_RETRY_MS, () => connection.ready())
+    this.repeat('connect', 0, CONNECT_RETRY_MS, () => this.connect())
     const collectMs = bounded(settings.deleteDelayMs / 2)
     this.repeat('collect', collectMs, collectMs, () => this.collect())
     const checkMs = Math.min(retentionCheckMs, settings.backupIntervalMs / 4)
@@ -104,6 +106,14 @@ export class Housekeeping {
     // The connection has logged its own conflict.
     if (before === undefined && why !== this.deps.connection.conflict?.message)
       log.warn(FAILED[task], { why, hint })
+  }
+
+  private async connect(): Promise<void> {
+    const { connection, ports } = this.deps
+    const nowMs = ports.clock.monotonic()
+    if (connection.conflict === undefined && nowMs - this.verifiedMs < VERIFY_MS) return
+    await connection.verify()
+    this.verifiedMs = nowMs
   }
 
   private async collect(): Promise<void> {

@@ -88,11 +88,22 @@ export class Restore {
     job.topicsTotal = wanted.length
     const left = await this.withoutRestored(wanted)
     job.topicsDone = wanted.length - left.length
+    const done = wanted
+      .filter((topic) => this.restored.has(topic.saved.topicId))
+      .map(({ name }) => name)
+    if (done.length > 0)
+      job.warn(`restored from this backup earlier, and left as they are: ${listOf(done)}`)
     job.bytesTotal = left.reduce((sum, { bytes }) => sum + bytes, 0)
     job.step = 'copying'
+    const damaged = new Map<string, EastGuardError>()
     await forEachConcurrently(left, TOPICS_AT_ONCE, async (topic) => {
-      await this.restoreTopic(topic)
-      job.topicsDone++
+      try {
+        await this.restoreTopic(topic)
+        job.topicsDone++
+      } catch (error) {
+        if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
+        damaged.set(topic.saved.name, error)
+      }
     })
     job.step = 'restoring the committed offsets'
     for (let page = 0; page < manifest.groupPages; page++) {
@@ -100,6 +111,12 @@ export class Restore {
       await restoreGroups(deps.offsets, job, groups, this.restored)
     }
     if (request.topic === '') await this.restoreUsers(manifest)
+    const [first] = damaged.values()
+    if (first === undefined) return
+    const message = `all was restored except ${listOf([...damaged.keys()])}, because ${first.message}`
+    const hint =
+      'put the object back and run the restore again, or restore the topic from another backup with --topic'
+    throw new EastGuardError('DAMAGED', message, { hint })
   }
 
   /** Checks all topics before anything is copied. */
@@ -160,10 +177,9 @@ export class Restore {
       else if (topic !== undefined) taken.push(name)
     })
     if (taken.length === 0) return wanted.filter(({ saved }) => !this.restored.has(saved.topicId))
-    const names = taken.sort().slice(0, 5).join(', ') + (taken.length > 5 ? ' and others' : '')
     throw new EastGuardError(
       'TOPIC_EXISTS',
-      `nothing was restored, because these topics exist: ${names}`,
+      `nothing was restored, because these topics exist: ${listOf(taken)}`,
       {
         hint: 'restore one topic at a time with --topic, under another name with --as',
       },
@@ -259,6 +275,10 @@ export class Restore {
     if (result.ok) return result.answer
     throw new EastGuardError(result.code, result.message, { detail: result.detail })
   }
+}
+
+function listOf(names: readonly string[]): string {
+  return names.toSorted().slice(0, 5).join(', ') + (names.length > 5 ? ' and others' : '')
 }
 
 /** Throws INVALID_ARGUMENT, INVALID_TOPIC_NAME or TOPIC_PROTECTED. */

@@ -6,7 +6,7 @@ export interface ObjectStorageState {
   /** Of the ranges that this broker leads: the sealed bytes to upload, and the age of the oldest. */
   readonly pendingBytes: number
   readonly uploadLagMs: number
-  /** The store belongs to another cluster, or this cluster has another store. */
+  /** The store belongs to another cluster, or is not the one that this cluster has used. */
   readonly isRefused: boolean
   /** How long connecting, some topic's uploads, or deleting unused objects have been failing. */
   readonly failingMs: number

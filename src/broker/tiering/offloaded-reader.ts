@@ -111,7 +111,7 @@ export class OffloadedReader implements OffloadedReads {
     source: Source,
     read: (source: Source, untilMs: number) => Promise<T>,
   ): Promise<T> {
-    const { clock, damaged } = this.deps
+    const { clock, connection, damaged } = this.deps
     const { topic, located } = source
     const deadline = deadlineIn(clock, this.stallReason() === undefined ? WAIT_MS : 0)
     const reading = read(source, deadline.atMs).catch(async (thrown: unknown) => {
@@ -120,6 +120,9 @@ export class OffloadedReader implements OffloadedReads {
         throw this.stalled(topic, error.message, deadline)
       if (error.code === 'DAMAGED') {
         this.stall = undefined
+        await connection.verify().catch((cause: Error) => {
+          throw unavailable(topic, cause.message)
+        })
         throw await damaged.confirm(topic, located, error)
       }
       throw error.code === 'INTERNAL' ? error : unavailable(topic, error.message)

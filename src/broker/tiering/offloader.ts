@@ -253,6 +253,7 @@ export class Offloader {
       if (upload !== undefined && !isComplete(upload, objects)) incomplete.push(segment)
       else segments.push({ segment: storageNumber(segment), uploadId: upload?.id ?? '' })
     }
+    await connection.verify()
     if (segments.length > 0) {
       const command = { topicId: topic.topicId, range: range.range, segments }
       const result = await context.metadata.propose({ kind: 'OffloadSegments', ...command })

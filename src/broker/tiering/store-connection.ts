@@ -49,7 +49,10 @@ export class StoreConnection {
     return this.isVerified && this.store !== undefined ? Promise.resolve(this.store) : this.verify()
   }
 
-  /** Like `ready`, but always asks the store. */
+  /**
+   * Like `ready`, but always asks the store. Call it before relying on what the store has or lacks:
+   * an unmounted volume or a recreated bucket looks like an empty store.
+   */
   verify(): Promise<ObjectStore> {
     this.verifying ??= this.checkOwner().finally(() => {
       this.verifying = undefined
@@ -70,8 +73,11 @@ export class StoreConnection {
   }
 
   private async checkOwner(): Promise<ObjectStore> {
-    const store = this.checkConfigured()
+    // The lack of a store is a conflict only in a cluster that has one.
+    if (this.deps.metadata.state.cluster?.objectStoreId === undefined) this.checkConfigured()
+    let store: ObjectStore
     try {
+      store = this.checkConfigured()
       await this.claim(store)
     } catch (thrown) {
       const error = asBrokerError(thrown)
@@ -106,7 +112,7 @@ export class StoreConnection {
     if (owner !== undefined && owner.storeId === storeId) return
     throw misconfigured(
       `${store.url} is not the object store that this cluster has used so far`,
-      `give every broker the same object_store_url; its ${OWNER_KEY} must read ${JSON.stringify({ format: 1, clusterId, storeId })}`,
+      `check that it is mounted, and that every broker has the same object_store_url; its ${OWNER_KEY} must read ${JSON.stringify({ format: 1, clusterId, storeId })}`,
     )
   }
 

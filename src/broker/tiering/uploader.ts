@@ -163,6 +163,7 @@ export class Uploader {
     const isRepaired = hasHoles && segment.replicas.length === 1
     if (digest !== segment.digest && !isRepaired) this.differing.add(log)
     if (this.differing.has(log) || context.store.find(key) !== log) throw differs()
+    await connection.verify()
     deadline.check()
     const replaces = segment.upload?.id ?? ''
     const result = await context.metadata.propose({

@@ -67,7 +67,7 @@ async function follow(
   run: (options: BackupOptions) => Promise<BackupJobStatus>,
 ): Promise<void> {
   let bar: Progress | undefined
-  let total = 0
+  let total: number | undefined
   const onProgress = ({ bytesDone, bytesTotal, step }: BackupJobStatus): void => {
     if (bytesTotal !== total) {
       total = bytesTotal

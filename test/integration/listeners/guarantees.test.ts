@@ -55,6 +55,7 @@ test('every policy value is refused for the system topics, or leaves groups work
         'segment_records',
         'idempotence',
         'cleanup_policy',
+        'remote_storage',
       ],
     )
   }))

@@ -1,7 +1,11 @@
 // Every row of the policy table through the SDK, the CLI, HTTP and Kafka, against one broker.
 
 import assert from 'node:assert/strict'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 import { after, before, describe, it } from 'node:test'
+import { pathToFileURL } from 'node:url'
 import { EastGuard } from '../../../src/index.ts'
 import { POLICY_ROWS, type PolicyKey } from '../../../src/model/topic/policy.ts'
 import { startBroker, type TestBroker } from '../../../src/testing.ts'
@@ -11,6 +15,7 @@ import { CREATE_TOPICS } from '../../../src/wire/kafka/messages/create-topics.ts
 import { DESCRIBE_CONFIGS } from '../../../src/wire/kafka/messages/describe-configs.ts'
 import { Rig } from '../../unit/cli/rig.ts'
 import { allowedValues, refusedValues, type Value } from '../../unit/model/topic/policy-samples.ts'
+import { OBJECT_STORE } from '../tiering/read-support.ts'
 import { withKafkaCluster } from './kafka/client.ts'
 import { first } from './kafka/partition.ts'
 
@@ -30,14 +35,18 @@ describe('a policy key', () => {
   let broker: TestBroker
   let client: EastGuard
   const rig = new Rig()
+  const storeDir = mkdtempSync(join(tmpdir(), 'eastguard-store-'))
   before(async () => {
-    broker = await startBroker({ config: { http_api: true } })
+    broker = await startBroker({
+      config: { http_api: true, object_store_url: pathToFileURL(storeDir).href },
+    })
     client = new EastGuard({ seeds: [broker.address] })
     rig.connect = () => new EastGuard({ seeds: [broker.address] })
   })
   after(async () => {
     await client.close()
     await broker.stop()
+    rmSync(storeDir, { recursive: true })
   })
 
   for (const row of POLICY_ROWS) {
@@ -108,37 +117,41 @@ describe('a policy key', () => {
 })
 
 it('every Kafka topic config is set, described, refused and reset', () =>
-  withKafkaCluster(async ({ connect, native }) => {
-    const client = await connect()
-    for (const row of POLICY_ROWS) {
-      const { kafka: name, property } = row
-      if (name === undefined) continue
-      const sample = sampleOf(row)
-      const word = 'choices' in row && row.kafkaChoices?.[row.choices.indexOf(String(sample))]
-      const value = word || (row.type === 'ratio' ? Number(sample).toFixed(1) : String(sample))
-      const resource = { resourceType: 2, resourceName: name }
-      const described = async (): Promise<{ value: string | null; configSource: number }> => {
-        const resources = [{ ...resource, configurationKeys: [name] }]
-        return first(first((await client.call(DESCRIBE_CONFIGS, { resources })).results).configs)
+  withKafkaCluster(
+    async ({ connect, native }) => {
+      const client = await connect()
+      for (const row of POLICY_ROWS) {
+        const { kafka: name, property } = row
+        if (name === undefined) continue
+        const sample = sampleOf(row)
+        const word = 'choices' in row && row.kafkaChoices?.[row.choices.indexOf(String(sample))]
+        const value = word || (row.type === 'ratio' ? Number(sample).toFixed(1) : String(sample))
+        const resource = { resourceType: 2, resourceName: name }
+        const described = async (): Promise<{ value: string | null; configSource: number }> => {
+          const resources = [{ ...resource, configurationKeys: [name] }]
+          return first(first((await client.call(DESCRIBE_CONFIGS, { resources })).results).configs)
+        }
+        const alter = async (
+          configs: { name: string; value: string }[],
+        ): Promise<{ errorCode: number; errorMessage: string | null }> =>
+          first(
+            (await client.call(ALTER_CONFIGS, { resources: [{ ...resource, configs }] })).responses,
+          )
+
+        await client.call(CREATE_TOPICS, {
+          topics: [{ name, numPartitions: 1, replicationFactor: 3, configs: [{ name, value }] }],
+        })
+        assert.equal((await native.admin().describeTopic(name)).policy[property], sample, name)
+        assert.equal((await described()).value, value, name)
+
+        const refusal = await alter([{ name, value: 'other' }])
+        assert.equal(refusal.errorCode, KAFKA_ERROR.INVALID_CONFIG, name)
+        assert.ok(refusal.errorMessage?.startsWith(`${name} `), name)
+
+        assert.equal((await alter([])).errorCode, KAFKA_ERROR.NONE, name)
+        assert.equal((await described()).configSource, 5, `${name} has its default again`)
       }
-      const alter = async (
-        configs: { name: string; value: string }[],
-      ): Promise<{ errorCode: number; errorMessage: string | null }> =>
-        first(
-          (await client.call(ALTER_CONFIGS, { resources: [{ ...resource, configs }] })).responses,
-        )
-
-      await client.call(CREATE_TOPICS, {
-        topics: [{ name, numPartitions: 1, replicationFactor: 3, configs: [{ name, value }] }],
-      })
-      assert.equal((await native.admin().describeTopic(name)).policy[property], sample, name)
-      assert.equal((await described()).value, value, name)
-
-      const refusal = await alter([{ name, value: 'other' }])
-      assert.equal(refusal.errorCode, KAFKA_ERROR.INVALID_CONFIG, name)
-      assert.ok(refusal.errorMessage?.startsWith(`${name} `), name)
-
-      assert.equal((await alter([])).errorCode, KAFKA_ERROR.NONE, name)
-      assert.equal((await described()).configSource, 5, `${name} has its default again`)
-    }
-  }))
+    },
+    1,
+    { objectStore: OBJECT_STORE },
+  ))

@@ -40,7 +40,9 @@ test('a group resumes in a restored topic where it was, and a running one is lef
     assert.deepEqual([...before, ...(await consume(c.admin, 'stopped', 't', 4))].sort(), written)
     await member.close()
     await running
-    assert.deepEqual((await admin.restore({ topic: 't' })).warnings, [])
+    assert.deepEqual((await admin.restore({ topic: 't' })).warnings, [
+      'restored from this backup earlier, and left as they are: t',
+    ])
     assert.deepEqual((await consume(c.admin, 'running', 't', 6)).sort(), written)
     assert.equal((await admin.describeGroup('stopped')).lag, 0)
   }))

@@ -6,9 +6,9 @@ import { prng } from '../../../src/base/prng.ts'
 import { repairDataDir } from '../../../src/server/offline-repair.ts'
 import type { SimDisk } from '../../../src/sim/ports/disk.ts'
 import { brokerSettings } from '../../../src/sim/storage/machine.ts'
-import { outcomeOf } from '../auth/support.ts'
+import { login, outcomeOf, REQUIRED } from '../auth/support.ts'
 import { SIZES } from '../server/brokers.ts'
-import { StoreCluster, TIERED, withStore } from './support.ts'
+import { StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
 
 const BROKERS = [0, 1, 2]
 const DAY_MS = 86_400_000
@@ -64,6 +64,80 @@ for (const [what, key] of [
       assert.ok(c.store.keys().includes('collections/conflict'))
     }))
 }
+
+test('nothing is offloaded into an empty store that has taken the place of the real one', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await admin.createTopic('t', { policy: TIERED })
+    const old = await c.write('t', 1, 'a')
+    await c.offloaded('t', 1)
+    const real = c.store.keys().map((key) => [key, c.store.peek(key) as Uint8Array] as const)
+    for (const key of c.store.keys()) c.store.delete(key)
+    await assert.rejects(valuesOf(c.admin, 't'), { retriable: true })
+    const fresh = await c.write('t', 3, 'b')
+    await c.pause(3000)
+    assert.equal((await admin.describeRemoteStorage('t')).pendingSegments, 3)
+    assert.equal(await outcomeOf(admin.listBackups()), 'OBJECT_STORE_MISCONFIGURED')
+    assert.match(JSON.stringify(await admin.listAlerts()), /ObjectStoreFailing/)
+    for (const key of c.store.keys()) c.store.delete(key)
+    for (const [key, bytes] of real) await c.store.connect().put(key, bytes)
+    await c.offloaded('t', 4)
+    assert.deepEqual(await valuesOf(c.admin, 't'), [...old, ...fresh])
+    await c.until('the alert clears', async () => (await admin.listAlerts()).length === 0)
+  }))
+
+test('a broker that is asked for an upload but has no store raises an alert', () =>
+  withStore(async (c) => {
+    await c.start(2, REQUIRED)
+    await c.start(1, REQUIRED)
+    await c.pause(5000)
+    await c.admin.admin().createTopic('t', { policy: TIERED })
+    await c.write('t', 3)
+    await c.offloaded('t', 0)
+    assert.match(
+      JSON.stringify(await c.admin.admin().listAlerts()),
+      /broker [23] has no object store/,
+    )
+  }))
+
+test('a restore brings back all but a damaged topic, names it, and adds it once it is mended', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    const { topicId } = await admin.createTopic('bad', { policy: { partitions: 2 } })
+    await admin.createTopic('good', { policy: { partitions: 2 } })
+    const [written] = await Promise.all([c.write('bad', 1), c.write('good', 1)])
+    await admin.resetOffsets('g', 'latest', { topic: 'good' })
+    await c.user('reader')
+    await admin.backup()
+    for (const topic of ['bad', 'good']) await admin.deleteTopic(topic)
+    await c.access.deleteUser('reader')
+    const key = c.store.keys(`segments/${topicId}/`)[0] ?? ''
+    const bytes = (c.store.peek(key) as Uint8Array).slice()
+    c.store.corrupt(key)
+    await assert.rejects(admin.restore(), {
+      code: 'DAMAGED',
+      message: /^all was restored except bad, /,
+    })
+    assert.deepEqual(await admin.listTopics(), ['good'])
+    assert.deepEqual(
+      (await admin.describeGroup('g')).partitions.map((p) => p.committed),
+      [1, 1],
+    )
+    assert.equal((await c.client(login('reader')).access().whoami()).user, 'reader')
+    await c.store.connect().put(key, bytes)
+    await admin.restore()
+    assert.deepEqual(await valuesOf(c.admin, 'bad'), written)
+  }))
+
+test('a restore from a store that does not answer fails within seconds', () =>
+  withStore(async (c) => {
+    c.storeAt('typo').faults.outage = 'refuse'
+    const restore = () =>
+      assert.rejects(c.admin.admin().restore({ from: 'typo' }), {
+        code: 'OBJECT_STORE_UNAVAILABLE',
+      })
+    assert.ok((await c.timed(restore)) < 10_000)
+  }))
 
 test('a scheduled backup that keeps failing is tried ever more rarely', () =>
   withStore(async (c) => {

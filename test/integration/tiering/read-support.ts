@@ -20,7 +20,7 @@ export interface Stored {
   readonly value: string
 }
 
-const OBJECT_STORE = {
+export const OBJECT_STORE = {
   url: 'own',
   uploadBytesPerSecond: 1e9,
   deleteDelayMs: 2000,

@@ -1,6 +1,7 @@
 // A minimal Kafka client, and three brokers with Kafka listeners, in virtual time.
 
 import assert from 'node:assert/strict'
+import { prng } from '../../../../src/base/prng.ts'
 import { EastGuardClient } from '../../../../src/client/client.ts'
 import { FrameReader } from '../../../../src/model/frame-reader.ts'
 import type { Address, Connection } from '../../../../src/ports/streams.ts'
@@ -10,6 +11,7 @@ import { brokerHost } from '../../../../src/sim/cluster/step.ts'
 import { decodeResponse, requestFrame } from '../../../../src/sim/combined/kafka-client.ts'
 import { membershipOf } from '../../../../src/sim/membership/brokers.ts'
 import type { SimDisk } from '../../../../src/sim/ports/disk.ts'
+import { SimObjectStore } from '../../../../src/sim/ports/object-store.ts'
 import { brokerSettings } from '../../../../src/sim/storage/machine.ts'
 import { simWorld, type World } from '../../../../src/sim/world.ts'
 import type { ApiSchema, Decoded, Encodable } from '../../../../src/wire/kafka/schema.ts'
@@ -90,6 +92,7 @@ export function withKafkaCluster(
     new Promise((resolve) => world.clock.after(ms, resolve))
   const problems: string[] = []
   const disks = new Map<string, SimDisk>()
+  const store = new SimObjectStore(world.clock, prng(seed))
   const setDiskFull = (host: string, isFull: boolean): void => {
     const disk = disks.get(host) ?? assert.fail(`there is no broker ${host}`)
     disk.capacityBytes = isFull ? disk.usedBytes() + FULL_FREE_BYTES : Number.POSITIVE_INFINITY
@@ -101,7 +104,7 @@ export function withKafkaCluster(
       if (message.startsWith('a Kafka request failed')) problems.push(message)
     })
     return startServer({
-      ports: { ...ports, disk },
+      ports: { ...ports, disk, openObjectStore: async () => store.connect() },
       settings: {
         ...brokerSettings(host, SIZES),
         metadataShards: 2,
