@@ -40,6 +40,7 @@ interface Options {
   readonly uploadRate?: number
   readonly seconds: number
   readonly dir: string
+  readonly storeDir?: string
   readonly json?: true
 }
 
@@ -69,7 +70,7 @@ export async function tiering(args: readonly string[]): Promise<void> {
       if (options.json) print([result], true)
       else printProgress(result)
     }
-    await withStore(options.store, options.dir, (store, storeFlags) => {
+    await withStore(options.store, options.storeDir ?? options.dir, (store, storeFlags) => {
       const run = async (measured: Measured): Promise<void> => {
         for await (const figure of measure(measured, store, bytes, options.seconds)) report(figure)
       }
@@ -95,6 +96,7 @@ function parse(args: readonly string[]): Options {
     .option('--upload-rate <size>', "each broker's limit per second; default: the broker's", size)
     .option('--seconds <n>', 'how long the producer runs alone', wholeNumber(1), 10)
     .option('--dir <path>', 'a directory on the disk to measure', '.')
+    .option('--store-dir <path>', 'a directory for the store; default: --dir')
     .option('--json', 'one JSON object per result')
   const options = command.parse(args, { from: 'user' }).opts<Options>()
   if (options.sizes.some((bytes) => bytes < MIB)) command.error('--sizes takes 1MiB or more')

@@ -25,8 +25,9 @@ import { asBrokerError, type StoreConnection } from './store-connection.ts'
 const WAIT_MS = 3000
 /** A stall is forgotten if no read has failed for this long. */
 const STALL_MS = 10_000
-const SPAN_BYTES_MAX = 4 * MIB
-const SPANS_AHEAD = 3
+/** A response that uses less than half of a span would have to copy its part. */
+const SPAN_BYTES_MAX = 2 * MIB
+const SPANS_AHEAD = 6
 /** The indexes get this share of the memory. */
 const INDEX_SHARE = 1 / 8
 

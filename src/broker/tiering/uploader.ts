@@ -29,7 +29,8 @@ import { UploadDeadline } from './upload-deadline.ts'
 
 /** A call returns after this long, and the caller repeats it until the upload is done. */
 export const UPLOAD_POLL_MS = 2000
-const READ_BYTES = MIB
+/** Handled in one turn of the event loop. */
+const READ_BYTES = 256 * 1024
 /** The memory that the upload of a large segment can need. */
 const LARGE_BYTES = 32 * MIB
 const SMALL_MAX = 8
