@@ -98,6 +98,14 @@ export class GuardedReader implements PartitionReader {
     this.reader.cancelRead()
   }
 
+  get usesObjectStore(): boolean {
+    return this.reader.usesObjectStore === true
+  }
+
+  prefetch(maxBytes: number): boolean {
+    return this.reader.prefetch?.(maxBytes) === true
+  }
+
   get partition(): number {
     return this.reader.partition
   }

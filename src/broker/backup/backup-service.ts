@@ -77,11 +77,13 @@ export class BackupService {
         this.withSource(from, (source) =>
           listBackups(source, (_id, error) => deps.ports.log.error(error.message)),
         ),
-      delete: (_context, id) =>
-        deps.connection
+      delete: async (_context, id) => {
+        deps.connection.checkConfigured()
+        await deps.connection
           .verify()
           .then((store) => deleteBackup(store, id))
-          .catch(rethrow),
+          .catch(rethrow)
+      },
     }
   }
 
@@ -162,8 +164,8 @@ export class BackupService {
 
   private async withSource<T>(url: string, work: (source: ObjectReader) => Promise<T>): Promise<T> {
     const { connection, ports } = this.deps
-    if (url === '') return await connection.verify().then(work).catch(rethrow)
     connection.checkConfigured()
+    if (url === '') return await connection.verify().then(work).catch(rethrow)
     const source = await ports.openObjectStore?.(url).catch((error: unknown) => {
       throw new EastGuardError('INVALID_ARGUMENT', messageOf(error))
     })

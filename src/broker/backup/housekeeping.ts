@@ -131,11 +131,13 @@ export class Housekeeping {
 
   private async backUpIfDue(): Promise<void> {
     const { backups, ports, options, settings } = this.deps
+    if (!this.leads) this.retry = undefined
     if (!this.leads || !this.isDue()) return
     const { retry } = this
     if (retry !== undefined && ports.clock.monotonic() < retry.atMs) throw retry.error
     // Another leader may have taken one.
     await this.prune()
+    this.retry = undefined
     if (!this.isDue()) return
     try {
       await backups.runScheduled(toHex(ports.random.bytes(8)))
@@ -145,7 +147,6 @@ export class Housekeeping {
       this.retry = { failures, error, atMs: ports.clock.monotonic() + waitMs }
       throw error
     }
-    this.retry = undefined
     await this.prune()
   }
 
@@ -156,7 +157,7 @@ export class Housekeeping {
 
   /** Deletes the oldest scheduled backups, and notes the latest. */
   private async prune(): Promise<void> {
-    const { connection, options, settings, wallClocks } = this.deps
+    const { connection, metadata, options, ports, settings, wallClocks } = this.deps
     const store = await connection.ready()
     const nowMs = wallClocks.latest()
     // A backup that a wrong clock has dated ahead must not pass for the latest.
@@ -167,9 +168,16 @@ export class Housekeeping {
         isPlausibleTime(backup.startedAtMs, 0, nowMs),
     )
     this.lastBackupMs = scheduled.at(-1)?.startedAtMs
-    // The collector may have found that a copy of the cluster takes backups here too.
-    if (this.failures.has('collect')) return
-    for (const { id } of scheduled.slice(0, -settings.backupsKept)) await deleteBackup(store, id)
+    const old = scheduled.slice(0, -settings.backupsKept)
+    if (old.length === 0) return
+    try {
+      await markCollection(store, metadata, ports.random)
+    } catch (error) {
+      // A copy of the cluster takes backups here too. The collector reports that.
+      if (asBrokerError(error).code === 'OBJECT_STORE_MISCONFIGURED') return
+      throw error
+    }
+    for (const { id } of old) await deleteBackup(store, id)
   }
 }
 

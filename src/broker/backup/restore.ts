@@ -31,6 +31,7 @@ import type { OffsetsApi } from '../api/offsets.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+import { type StoreConnection } from '../tiering/store-connection.ts'
 import { UploadDeadline } from '../tiering/upload-deadline.ts'
 import { findBackup } from './catalog.ts'
 import { type RestoredTopic, restoreGroups } from './groups.ts'
@@ -50,6 +51,7 @@ export interface RestoreDeps {
   readonly metadata: MetadataLog
   readonly wallClocks: WallClocks
   readonly offsets: OffsetsApi
+  readonly connection: Pick<StoreConnection, 'verify'>
   readonly abandonedMs: number
   readonly memory: { readonly limits: MemoryLimits }
   readonly creator: {
@@ -199,6 +201,7 @@ export class Restore {
       copies[i] = await this.copy(records, topicId, planned, deadline)
     })
     const { topic } = await job.retry(async () => {
+      await deps.connection.verify()
       deadline.check()
       const placements = creator.placements(topicId, saved.active.length, identity.policy)
       const parts = { ...identity, topicId, copies, placements, nowMs: wallClocks.latest() }

@@ -25,6 +25,8 @@ import { asBrokerError, type StoreConnection } from './store-connection.ts'
 const WAIT_MS = 3000
 /** A stall is forgotten if no read has failed for this long. */
 const STALL_MS = 10_000
+/** During a stall, one read in this time tries the store. */
+const PROBE_MS = 500
 /** A response that uses less than half of a span would have to copy its part. */
 const SPAN_BYTES_MAX = 2 * MIB
 const SPANS_AHEAD = 6
@@ -52,6 +54,7 @@ export class OffloadedReader implements OffloadedReads {
   private readonly spans: SpanCache
   /** From a time-out or failure until the store answers again. Clients then do not wait at all. */
   private stall: { readonly why: string; readonly atMs: number } | undefined
+  private probedMs = -Infinity
 
   constructor(deps: Dependencies) {
     this.deps = deps
@@ -114,7 +117,12 @@ export class OffloadedReader implements OffloadedReads {
   ): Promise<T> {
     const { clock, connection, damaged } = this.deps
     const { topic, located } = source
-    const deadline = deadlineIn(clock, this.stallReason() === undefined ? WAIT_MS : 0)
+    const why = this.stallReason()
+    if (why !== undefined) {
+      if (clock.monotonic() - this.probedMs < PROBE_MS) throw unavailable(topic, why)
+      this.probedMs = clock.monotonic()
+    }
+    const deadline = deadlineIn(clock, why === undefined ? WAIT_MS : 0)
     const reading = read(source, deadline.atMs).catch(async (thrown: unknown) => {
       const error = asBrokerError(thrown)
       if (error.code === 'OBJECT_STORE_UNAVAILABLE')

@@ -77,7 +77,7 @@ export class Uploader {
   private readonly deps: Dependencies
   private readonly pacer: ScrubPacer
   private readonly jobs = new Map<string, { progress: Progress; done: Promise<void> }>()
-  /** Copies that differ from their settled segments. A repair replaces them. */
+  /** Copies that differ from their settled segments. Another replica has to upload those. */
   private readonly differing = new WeakSet<SegmentLog>()
   private readonly large: PrioritySemaphore
   private readonly small = new PrioritySemaphore(SMALL_MAX)
@@ -227,8 +227,5 @@ export class Uploader {
 }
 
 function differs(): EastGuardError {
-  const hint = 'run eg-cli scrub, which repairs it from the other replicas'
-  return new EastGuardError('DAMAGED', "a replica's copy differs from the settled segment", {
-    hint,
-  })
+  return new EastGuardError('DAMAGED', "a replica's copy differs from the settled segment")
 }

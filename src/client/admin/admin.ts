@@ -24,7 +24,11 @@ import {
   listAlerts,
   setBrokerRole,
 } from '../../wire/native/cluster.ts'
-import { DESCRIBE_TOPICS_MAX, describeTopics } from '../../wire/native/describe-topics.ts'
+import {
+  DESCRIBE_TOPICS_MAX,
+  describeTopics,
+  type TopicDescription,
+} from '../../wire/native/describe-topics.ts'
 import { listGroups } from '../../wire/native/groups.ts'
 import {
   addPartitions,
@@ -187,10 +191,13 @@ export class ClusterAdmin extends ClusterBackups implements Admin {
     for (let at = 0; at < all.length; at += DESCRIBE_TOPICS_MAX) {
       const request = { names: all.slice(at, at + DESCRIBE_TOPICS_MAX), brief: false }
       const answer = await this.cluster.call('describing topics', describeTopics, request, deadline)
-      for (const item of answer.topics) {
+      for (const found of answer.topics) {
         // A topic that did not fit beside the others may fit alone.
-        if (!('error' in item))
-          views.push(item.brief ? await this.describe(item.topic.name, deadline) : item.topic)
+        const item =
+          'topic' in found && found.brief
+            ? await this.describeOne(found.topic.name, deadline)
+            : found
+        if (!('error' in item)) views.push(item.topic)
         // When describing all topics, skip those deleted since they were listed.
         else if (named !== undefined) throw new EastGuardError(item.error, item.message)
       }
@@ -439,13 +446,17 @@ export class ClusterAdmin extends ClusterBackups implements Admin {
   }
 
   private async describe(name: string, deadline: Deadline): Promise<TopicView> {
+    const item = await this.describeOne(name, deadline)
+    if ('error' in item) throw new EastGuardError(item.error, item.message)
+    return item.topic
+  }
+
+  private async describeOne(name: string, deadline: Deadline): Promise<TopicDescription> {
     const what = `describing topic '${name}'`
     const request = { names: [name], brief: false }
-    const answer = await this.cluster.call(what, describeTopics, request, deadline)
-    const item = answer.topics[0]
+    const [item] = (await this.cluster.call(what, describeTopics, request, deadline)).topics
     if (item === undefined) throw new EastGuardError('DECODE_FAILED', `${what}: no answer`)
-    if ('error' in item) throw new EastGuardError(item.error, item.message)
-    return item.brief ? { ...item.topic, isPartial: true } : item.topic
+    return 'topic' in item && item.brief ? { topic: { ...item.topic, isPartial: true } } : item
   }
 
   private async names(deadline: Deadline): Promise<readonly string[]> {

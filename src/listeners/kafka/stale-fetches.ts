@@ -10,6 +10,7 @@ import { type KafkaClientSession, perSession } from './handler.ts'
 export interface StaleRead {
   readonly topicId: TopicId
   readonly partition: number
+  readonly offset: number
   readonly endOffset: number
 }
 
@@ -17,23 +18,31 @@ class StaleFetches {
   /** The client may have sent one more fetch before it asks. */
   private previous: readonly StaleRead[] = []
   private latest: readonly StaleRead[] = []
-  private ends: Map<string, number> | undefined
+  private byPartition: Map<string, StaleRead[]> | undefined
 
   onFetch(reads: readonly StaleRead[]): void {
     this.previous = this.latest
     this.latest = reads
-    this.ends = undefined
+    this.byPartition = undefined
   }
 
-  /** 0 if the last two fetches had no such read. */
-  endOf(topicId: TopicId, partition: number): number {
-    this.ends ??= new Map(
-      [...this.previous, ...this.latest].map((read) => [
-        `${read.topicId} ${read.partition}`,
-        read.endOffset,
-      ]),
+  /** Extends an epoch's end. A read that began beyond it shows a real truncation, and does not count. */
+  extend(topicId: TopicId, partition: number, endOffset: number): number {
+    const reads = (this.byPartition ??= this.index()).get(`${topicId} ${partition}`) ?? []
+    return reads.reduce(
+      (end, read) => (read.offset <= end ? Math.max(end, read.endOffset) : end),
+      endOffset,
     )
-    return this.ends.get(`${topicId} ${partition}`) ?? 0
+  }
+
+  private index(): Map<string, StaleRead[]> {
+    const byPartition = new Map<string, StaleRead[]>()
+    for (const read of [...this.previous, ...this.latest]) {
+      const key = `${read.topicId} ${read.partition}`
+      // A request can name a partition many times.
+      byPartition.set(key, [...(byPartition.get(key) ?? []).slice(-1), read])
+    }
+    return byPartition
   }
 }
 

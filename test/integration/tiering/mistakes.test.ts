@@ -6,8 +6,10 @@ import { prng } from '../../../src/base/prng.ts'
 import { repairDataDir } from '../../../src/server/offline-repair.ts'
 import type { SimDisk } from '../../../src/sim/ports/disk.ts'
 import { brokerSettings } from '../../../src/sim/storage/machine.ts'
+import { FETCH } from '../../../src/wire/kafka/messages/fetch.ts'
 import { login, outcomeOf, REQUIRED } from '../auth/support.ts'
 import { SIZES } from '../server/brokers.ts'
+import { withListeners } from './read-support.ts'
 import { StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
 
 const BROKERS = [0, 1, 2]
@@ -137,6 +139,37 @@ test('a restore from a store that does not answer fails within seconds', () =>
         code: 'OBJECT_STORE_UNAVAILABLE',
       })
     assert.ok((await c.timed(restore)) < 10_000)
+  }))
+
+test('no scheduled backup is deleted while a copy of the cluster shares the store', () =>
+  withStore(
+    async (c) => {
+      await c.store.connect().put('collections/conflict', new Uint8Array(0))
+      const count = async () => (await c.admin.admin().listBackups()).length
+      await c.until('more are kept', async () => (await count()) >= 4)
+      c.store.delete('collections/conflict')
+      await c.until('they are deleted', async () => (await count()) === 2)
+    },
+    { backupIntervalMs: 3000 },
+  ))
+
+test('readers that retry at once send few requests to a store that refuses them', () =>
+  withListeners(1, async (c) => {
+    await c.create({ partitions: 8 })
+    await c.append([0, 1, 2, 3, 4, 5, 6, 7])
+    await c.offload()
+    c.store.faults.outage = 'refuse'
+    const kafka = await c.kafka()
+    const partitions = Array.from({ length: 8 }, (_, partition) => ({
+      partition,
+      partitionMaxBytes: 10_000,
+    }))
+    const before = c.store.counts.get
+    for (let i = 0; i < 100; i++) {
+      await kafka.call(FETCH, { topics: [{ topic: 't', partitions }] }, 12)
+      await c.pause(30)
+    }
+    assert.ok(c.store.counts.get - before < 50, `${c.store.counts.get - before} requests`)
   }))
 
 test('a scheduled backup that keeps failing is tried ever more rarely', () =>

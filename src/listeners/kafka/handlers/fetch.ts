@@ -170,6 +170,7 @@ async function readAll(
       stale.push({
         topicId: read.topicId,
         partition: read.partition,
+        offset: read.offset,
         endOffset: endOf(fetched.entries),
       })
   }

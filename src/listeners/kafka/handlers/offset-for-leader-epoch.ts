@@ -48,8 +48,10 @@ async function lookUp(
   const endOffset = endOfEpoch(topic, partition, leaderEpoch)
   // Clients continue with the epoch in the answer, so it must not be lower than the one they saw.
   if (endOffset !== undefined) {
-    const sentOffset = staleFetchesOf(session).endOf(topic.topicId, partition)
-    return { leaderEpoch, endOffset: Math.max(endOffset, sentOffset) }
+    return {
+      leaderEpoch,
+      endOffset: staleFetchesOf(session).extend(topic.topicId, partition, endOffset),
+    }
   }
   try {
     const { offset } = await findOffset(session, {

@@ -27,6 +27,12 @@ test('an old epoch includes the later records that a fetch just ahead of the que
     assert.deepEqual([await end, await endOfEpoch(producer, epoch)], [3, 1])
     for (let i = 0; i < 2; i++) await poll(consumer, 3, { maxWaitMs: 0 })
     assert.equal(await endOfEpoch(consumer, epoch), 1)
+    // As after a forced end: the consumer was beyond the end of its epoch before it fetched.
+    assert.deepEqual(
+      timestampsIn(await poll(consumer, 2, { currentLeaderEpoch: epoch })),
+      [200, 300],
+    )
+    assert.equal(await endOfEpoch(consumer, epoch), 1)
   }))
 
 test("a fetch that waits through a change of leader does not return the new leader's records", () =>
