@@ -6,6 +6,7 @@ import { isDeepStrictEqual } from 'node:util'
 import { CODECS } from '../../../src/base/compression/codecs.ts'
 import type { ApiDescribedTopic } from '../../../src/model/http-api.ts'
 import { memoryLimits } from '../../../src/model/memory-limits.ts'
+import { loggedIn } from '../auth/kafka-support.ts'
 import { outcomeOf, REQUIRED, topicGrant } from '../auth/support.ts'
 import { HttpClient } from '../listeners/http/client.ts'
 import { first } from '../listeners/kafka/partition.ts'
@@ -212,8 +213,18 @@ test('offloaded records need the same grant as local ones', () => {
     assert.equal(await outcomeOf(stranger.admin().describeRemoteStorage('t')), 'NOT_AUTHORIZED')
     assert.equal((await new HttpClient(c).send('GET /v1/topics/t/records')).status, 401)
     assert.match(await (await walrusOf(c, 0)).request('GET t'), /^ERR /)
+    const kafkaAs = async (user: string): Promise<KafkaReader> =>
+      new KafkaReader(c, await loggedIn(c, user))
+    // As in Kafka, a producer may look up offsets.
+    for (const { errorCode } of [
+      await (await kafkaAs('stranger')).list(0, 0),
+      ...(await (await kafkaAs('stranger')).fetch({ 0: 0 })),
+      ...(await (await kafkaAs('writer')).fetch({ 0: 0 })),
+    ])
+      assert.equal(errorName(errorCode), 'TOPIC_AUTHORIZATION_FAILED')
     assert.equal(c.store.counts.bytesGot, before)
     assert.deepEqual(await collect(reader.consumer(options)), c.written)
+    assert.deepEqual(await (await kafkaAs('reader')).read(0, EARLIEST), c.written)
   }
   return withListeners(1, run, {}, REQUIRED)
 })
