@@ -34,6 +34,8 @@ const LEAVE_MS = 3000
 const WATCH_PAUSE_MS = 0.25
 /** Slots per heartbeat interval. */
 const HEARTBEAT_SLOTS = 10
+export const DELIVERY_PAUSED =
+  'delivery is paused until a heartbeat succeeds: the event loop was blocked, or the group is unreachable'
 
 export class GroupSession {
   memberId = -1
@@ -135,10 +137,7 @@ export class GroupSession {
       const waitMs = dueMs - clock.monotonic()
       if (waitMs > 0) await sleep(clock, waitMs, this.signal)
       const leaseTimer = clock.after(Math.max(0, liveness.leaseEndMs - clock.monotonic()), () =>
-        log.warn(
-          'delivery is paused until a heartbeat succeeds: the event loop was blocked, or the group is unreachable',
-          { group: this.settings.group },
-        ),
+        log.warn(DELIVERY_PAUSED, { group: this.settings.group }),
       )
       const { response, sentMs } = await this.limited((deadline) =>
         this.send({ kind: 'heartbeat', memberId }, deadline, previous),

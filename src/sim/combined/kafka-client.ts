@@ -81,6 +81,10 @@ export class KafkaClient {
     return decodeResponse(api, version, frame).response
   }
 
+  close(): void {
+    for (const { socket } of this.links.values()) socket.destroy()
+  }
+
   private async open(host: string): Promise<Link> {
     const socket = await this.ports.streams
       .connect({ host, port: KAFKA_PORT }, { timeoutMs: CONNECT_MS })

@@ -3,6 +3,7 @@
 import type { Client } from '../../client/api.ts'
 import type { GroupConsumer, GroupConsumerOptions } from '../../client/group/api.ts'
 import { isTransient } from '../../client/group/member-offsets.ts'
+import { DELIVERY_PAUSED } from '../../client/group/session.ts'
 import { OFFSET_RESET } from '../../client/offsets/lookup.ts'
 import type { LogLine } from '../ports/log.ts'
 import { connect } from '../replication/client.ts'
@@ -34,6 +35,8 @@ export class NativeMember implements Member {
   /** Pauses and revocations, which may discard what the reader has fetched. */
   private interruptions = 0
   private working = false
+  /** From the end of the member's lease until the next record. Fetched records wait meanwhile. */
+  private isDeliveryPaused = false
   private closed = false
 
   constructor(options: MemberOptions) {
@@ -59,6 +62,7 @@ export class NativeMember implements Member {
       if (record.offset < (this.positions.get(name) ?? 0))
         context.violation(`${host} received ${history.topic.describe(write)} out of order`)
       this.positions.set(name, record.offset + 1)
+      this.isDeliveryPaused = false
       this.working = true
       await work()
       this.working = false
@@ -81,6 +85,7 @@ export class NativeMember implements Member {
 
   /** The warning is the only way in which an application learns of a reset. */
   onLog({ message, fields }: LogLine): void {
+    if (message === DELIVERY_PAUSED) this.isDeliveryPaused = true
     if (message !== OFFSET_RESET) return
     const { topic, partition, offset, to } = fields as {
       topic: string
@@ -95,7 +100,7 @@ export class NativeMember implements Member {
     if (this.working) return
     const { interruptions } = this
     this.options.ports.clock.after(ADOPT_MS, () => {
-      if (this.interruptions !== interruptions) return
+      if (this.interruptions !== interruptions || this.isDeliveryPaused) return
       this.positions.set(name, Math.max(to, this.positions.get(name) ?? 0))
       this.consumer.commit().then(
         () => history.onCommitted(partition, to),

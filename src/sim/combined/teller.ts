@@ -156,6 +156,8 @@ export class Teller {
       await work()
     } catch (error) {
       if (!(error instanceof GaveUp)) throw error
+    } finally {
+      this.client.close()
     }
   }
 
@@ -319,8 +321,7 @@ export class Teller {
       const code = await attempt(request(this.client, host))
       if (code === KAFKA_ERROR.NONE) {
         if (isUncertain && !plan.raisesEpoch) break
-        if (this.repeatsLater && rng.below(10) === 0)
-          void context.sleep(rng.below(2000)).then(() => attempt(request(this.newClient(), host)))
+        if (this.repeatsLater && rng.below(10) === 0) void this.repeatLater(request, host)
         return
       }
       if (code !== undefined && FENCED.has(code)) break
@@ -334,6 +335,13 @@ export class Teller {
       await context.sleep(100)
     }
     throw new GaveUp()
+  }
+
+  private async repeatLater(request: Request, host: string): Promise<void> {
+    await this.context.sleep(this.rng.below(2000))
+    const client = this.newClient()
+    await attempt(request(client, host))
+    client.close()
   }
 }
 
