@@ -3,12 +3,15 @@
 //
 //   listen ──> port bound ── open ──> clients served ── stop ──> closed
 
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { type BrokerApi, msUntilAlignedTick } from '../../broker/api.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { Address, Connection, Listener, Streams } from '../../ports/streams.ts'
 import type { ClientConnection } from './client-connection.ts'
+
+const LOG_EVERY_MS = 60_000
 
 export interface ListenerPorts {
   readonly streams: Streams
@@ -36,11 +39,14 @@ export abstract class TcpListener<
   protected stopped = false
   /** Whether timeouts still disconnect clients while `stop` waits for them. */
   protected readonly timesOutWhileDraining: boolean = false
+  private readonly protocol: string
+  private readonly refusals = new LogRateLimiter(LOG_EVERY_MS, 1)
   private listener: Listener | undefined
   private timer: Timer | undefined
   private onEmpty: (() => void) | undefined
 
   constructor(protocol: string, ports: Ports, settings: Settings) {
+    this.protocol = protocol
     this.ports = ports
     this.settings = settings
     ports.metrics.gauge(
@@ -67,12 +73,25 @@ export abstract class TcpListener<
       if (client !== undefined) this.connections.delete(client)
       if (this.connections.size === 0) this.onEmpty?.()
     }
-    const hasRoom = !this.stopped && this.connections.size < this.settings.connectionsMax
-    const client = hasRoom ? this.connect(socket, onClosed) : undefined
+    const isFull = this.connections.size >= this.settings.connectionsMax
+    if (isFull) this.logRefusal(socket.remote)
+    const client = isFull || this.stopped ? undefined : this.connect(socket, onClosed)
     if (client === undefined) {
       socket.handle({ onData: () => {}, onClose: () => {} })
       socket.destroy()
     } else this.connections.add(client)
+  }
+
+  private logRefusal({ host, port }: Address): void {
+    const suppressed = this.refusals.next('', this.ports.clock.monotonic())
+    if (suppressed === undefined) return
+    this.ports.log.warn('a client was refused, because its listener has too many connections', {
+      listener: this.protocol,
+      client: `${host}:${port}`,
+      limit: this.settings.connectionsMax,
+      suppressed,
+      hint: 'look for a client that does not close its connections, or raise connections_max',
+    })
   }
 
   protected scheduleTimeoutChecks(periodMs: number = 1000): void {

@@ -7,7 +7,7 @@ const walrus = { host: '', port: 9091, user: '', initialTopic: '', maxSegmentEnt
 for (const listener of ['client', 'kafka', 'walrus'] as const) {
   test(`the ${listener} port rejects clients above connections_max and closes the rest at stop`, () =>
     withKafkaCluster(
-      async ({ brokers: [broker], connect, sleep }) => {
+      async ({ brokers: [broker], connect, sleep, warnings }) => {
         const port = broker?.[listener]?.port
         assert.ok(broker && port)
         const join = (): Promise<RawClient> => connect({ host: broker.client.host, port })
@@ -16,7 +16,8 @@ for (const listener of ['client', 'kafka', 'walrus'] as const) {
 
         const [first, second] = [await join(), await join()]
         assert.deepEqual([await isClosed(first), await isClosed(second)], [false, false])
-        assert.equal(await isClosed(await join()), true)
+        assert.deepEqual([await isClosed(await join()), await isClosed(await join())], [true, true])
+        assert.equal(warnings.filter((text) => text.includes('too many connections')).length, 1)
 
         first.socket.end()
         await sleep(100)

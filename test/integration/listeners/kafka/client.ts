@@ -74,6 +74,8 @@ export interface KafkaCluster {
   readonly world: World
   readonly brokers: readonly RunningBroker[]
   readonly native: EastGuardClient
+  /** The messages that the brokers have logged at that level. */
+  readonly warnings: readonly string[]
   /** Leaves the broker less free space than its reserve, or all that it needs. */
   readonly setDiskFull: (host: string, isFull: boolean) => void
   /** Connects to the first broker by default. */
@@ -91,6 +93,7 @@ export function withKafkaCluster(
   const sleep = (ms: number): Promise<void> =>
     new Promise((resolve) => world.clock.after(ms, resolve))
   const problems: string[] = []
+  const warnings: string[] = []
   const disks = new Map<string, SimDisk>()
   const store = new SimObjectStore(world.clock, prng(seed))
   const setDiskFull = (host: string, isFull: boolean): void => {
@@ -100,7 +103,8 @@ export function withKafkaCluster(
   const start = (host: string): Promise<RunningBroker> => {
     const ownDisk = world.disk()
     disks.set(host, ownDisk)
-    const { ports, disk } = world.process(host, ownDisk, ({ message }) => {
+    const { ports, disk } = world.process(host, ownDisk, ({ level, message }) => {
+      if (level === 'warn') warnings.push(message)
       if (message.startsWith('a Kafka request failed')) problems.push(message)
     })
     return startServer({
@@ -126,7 +130,7 @@ export function withKafkaCluster(
     ): Promise<RawClient> =>
       new RawClient(await ports.streams.connect({ host, port }, { timeoutMs: 1000 }))
     const native = new EastGuardClient({ seeds }, ports)
-    await body({ world, brokers, native, setDiskFull, connect, sleep })
+    await body({ world, brokers, native, warnings, setDiskFull, connect, sleep })
     assert.deepEqual(problems, [])
   }
   return driven(world.clock, () =>
