@@ -117,7 +117,11 @@ export class Uploader {
     try {
       await (isSmall ? this.small : this.large).run(async () => {
         const copy = await this.localCopy(request)
-        if (copy !== undefined) await this.upload(request, copy, progress)
+        if (copy === undefined) return
+        await this.upload(request, copy, progress).catch(async (error: unknown) => {
+          // It is no failure if retention or compaction has dropped the segment meanwhile.
+          if (store.find(key) === copy.log || (await this.localCopy(request))) throw error
+        })
       })
       progress.isDone = true
     } catch (error) {

@@ -109,3 +109,19 @@ test("another cluster's prefix is refused and left alone", async () => {
   }
   await withStore(run, {}, cluster)
 })
+
+test('a segment that retention drops during its upload is not reported as a failure', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await admin.createTopic('t', { policy: { ...TIERED, replicationFactor: 1 } })
+    c.store.faults.latencyMs = [10_000, 10_000]
+    await c.write('t', 1)
+    await c.until('the upload has begun', () => c.store.keys('segments/').length > 0)
+    await admin.alterTopic('t', { retentionMs: 1000 })
+    await c.pause(30_000)
+    assert.equal((await admin.describeRemoteStorage('t')).uploadedSegments, 0)
+    assert.deepEqual(
+      c.logs.filter(({ message }) => message.includes('upload')).map(({ fields }) => fields),
+      [],
+    )
+  }))
