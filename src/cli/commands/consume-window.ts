@@ -9,8 +9,7 @@ import type {
   OffsetAt,
 } from '../../client/api.ts'
 import { GapTracker } from '../../client/consumer/gaps.ts'
-import type { TopicView } from '../../model/topic/metadata.ts'
-import { isCompacted } from '../../model/topic/policy.ts'
+import { mayHaveCompactionGaps, type TopicView } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
 import { parseTimestamp } from './timestamp.ts'
 
@@ -79,7 +78,7 @@ export async function resolveWindow(
       for (const [p, end] of ends) tracker.reach(p, end)
       if (tracker.gaps.size === 0) return
       const after = await client.admin().describeTopic(topic, call)
-      if (!isCompacted(after.policy) || tracker.newGaps(before, after).length === 0) return
+      if (!mayHaveCompactionGaps(after) || tracker.newGaps(before, after).length === 0) return
       throw new EastGuardError(
         'OFFSET_OUT_OF_RANGE',
         `${topic} was compacted during the read, so keys that were overwritten after --until may be missing`,

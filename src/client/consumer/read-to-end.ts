@@ -7,8 +7,8 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { deadlineIn } from '../../base/timing.ts'
-import type { TopicView } from '../../model/topic/metadata.ts'
-import { compactionPolicy, isCompacted } from '../../model/topic/policy.ts'
+import { mayHaveCompactionGaps, type TopicView } from '../../model/topic/metadata.ts'
+import { compactionPolicy } from '../../model/topic/policy.ts'
 import { ClusterAdmin } from '../admin/admin.ts'
 import type { Consumer, ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -148,10 +148,10 @@ export class ReadToEnd implements Consumer {
   }
 
   private describeIfCompacted(): Promise<TopicView | undefined> {
-    const policy = this.cluster.routeIfKnown(this.settings.topic)?.view.policy
-    if (policy !== undefined && !isCompacted(policy)) return Promise.resolve(undefined)
+    const known = this.cluster.routeIfKnown(this.settings.topic)?.view
+    if (known !== undefined && !mayHaveCompactionGaps(known)) return Promise.resolve(undefined)
     return this.describe(this.closing.signal).then(
-      (topic) => (isCompacted(topic.policy) ? topic : undefined),
+      (topic) => (mayHaveCompactionGaps(topic) ? topic : undefined),
       () => undefined,
     )
   }
@@ -202,7 +202,7 @@ export class ReadToEnd implements Consumer {
     if (before === undefined) {
       const deadline = deadlineIn(cluster.ports.clock, cluster.settings.requestTimeoutMs, signal)
       const { view } = await cluster.freshRoute(settings.topic, deadline)
-      if (!isCompacted(view.policy)) return undefined
+      if (!mayHaveCompactionGaps(view)) return undefined
     }
     const after = await this.describe(signal)
     if (after.topicId !== (before ?? after).topicId) {

@@ -3,7 +3,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { deadlineIn } from '../../base/timing.ts'
-import { isCompacted } from '../../model/topic/policy.ts'
+import { mayHaveCompactionGaps } from '../../model/topic/metadata.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
 import { LogConsumer } from '../consumer/consumer.ts'
@@ -174,7 +174,7 @@ export class TopicReader {
     const [owned] = partitions.values()
     if (!sawGap || owned === undefined) return false
     const deadline = deadlineIn(cluster.ports.clock, cluster.settings.requestTimeoutMs)
-    return isCompacted((await cluster.freshRoute(owned.topic, deadline)).view.policy)
+    return mayHaveCompactionGaps((await cluster.freshRoute(owned.topic, deadline)).view)
   }
 
   /** Continues to the current end. */

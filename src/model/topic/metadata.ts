@@ -2,7 +2,7 @@
 
 import type { MemberState } from '../cluster/swim.ts'
 import type { NodeId, TopicId } from '../ids.ts'
-import type { TopicPolicy } from './policy.ts'
+import { isCompacted, type TopicPolicy } from './policy.ts'
 
 export interface SegmentView {
   /** The segment number, which increases with each roll and serves as the leader epoch. */
@@ -67,6 +67,13 @@ export interface TopicView {
   readonly logStartOffsets: readonly number[]
   /** Set if the topic is too large for one response. Each range then has only its last segment, without offsets. */
   readonly isPartial?: true
+  /** Set if the policy no longer compacts, but segments remain that compaction wrote. */
+  readonly wasCompacted?: true
+}
+
+/** The policy alone does not tell, because it can change during a read. */
+export function mayHaveCompactionGaps({ policy, wasCompacted }: TopicView): boolean {
+  return wasCompacted === true || isCompacted(policy)
 }
 
 export const NODE_ROLES = ['member', 'draining', 'removed'] as const

@@ -21,12 +21,18 @@ const TEXTS = s.checked(s.list(s.pair(s.text), { max: [KEYS_MAX, 'policy keys'] 
 /** For requests. Decoding throws INVALID_POLICY. */
 export const PARTIAL_POLICY = s.convert(TEXTS, { decode: parsePolicy, encode: policyTexts })
 
+/** The view of a topic has no field for it, so it travels as a key that older clients ignore. */
+const WAS_COMPACTED = 'was_compacted'
+
+export type DescribedPolicy = TopicPolicy & { readonly wasCompacted?: true }
+
 /** For responses. */
 export const POLICY = s.convert(TEXTS, {
-  decode(texts): TopicPolicy {
+  decode(texts): DescribedPolicy {
     const policy = parsePolicy(texts.filter(([key]) => POLICY_KEYS.includes(key)))
     if (!isCompletePolicy(policy)) throw new Truncated('a topic policy lacks a required key')
-    return policy
+    return texts.some(([key]) => key === WAS_COMPACTED) ? { ...policy, wasCompacted: true } : policy
   },
-  encode: policyTexts,
+  encode: ({ wasCompacted, ...policy }) =>
+    wasCompacted ? [...policyTexts(policy), [WAS_COMPACTED, 'true'] as const] : policyTexts(policy),
 })

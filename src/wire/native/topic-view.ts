@@ -57,7 +57,7 @@ const RANGE = s.struct({
   segments: s.list(SEGMENT),
 })
 
-export const TOPIC_VIEW: s.Schema<TopicView> = s.struct({
+const TOPIC_FIELDS = s.struct({
   name: s.text,
   topicId: TOPIC_ID,
   policy: s.memoized(POLICY),
@@ -65,6 +65,16 @@ export const TOPIC_VIEW: s.Schema<TopicView> = s.struct({
   version: s.i64,
   logStartOffsets: s.list(s.i64),
   ranges: s.list(RANGE),
+})
+
+export const TOPIC_VIEW: s.Schema<TopicView> = s.convert(TOPIC_FIELDS, {
+  decode(view): TopicView {
+    if (view.policy.wasCompacted === undefined) return view
+    const { wasCompacted, ...policy } = view.policy
+    return { ...view, policy, wasCompacted }
+  },
+  encode: (view) =>
+    view.wasCompacted ? { ...view, policy: { ...view.policy, wasCompacted: true as const } } : view,
 })
 
 /** Upper bound on the encoded size of a view. */

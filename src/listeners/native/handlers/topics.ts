@@ -3,6 +3,7 @@
 import { type BrokerApi, type RequestContext, toEastGuardError } from '../../../broker/api.ts'
 import type { Upload } from '../../../model/segment/upload.ts'
 import type { SegmentView, TopicView } from '../../../model/topic/metadata.ts'
+import { isCompacted } from '../../../model/topic/policy.ts'
 import { describeTopics, type TopicDescription } from '../../../wire/native/describe-topics.ts'
 import {
   addPartitions,
@@ -71,13 +72,23 @@ async function describe(
     const topic = brief
       ? await topics.route(context, { name })
       : withOffloadedSizes(await topics.describe(context, { name }))
-    return { topic, brief }
+    return { topic: wasCompacted(topic) ? { ...topic, wasCompacted: true } : topic, brief }
   } catch (error) {
     const known = toEastGuardError(error)
     // A retriable error fails the whole request, so that the client resends it.
     if (known.retriable) throw known
     return { error: known.code, message: known.message, name }
   }
+}
+
+/** Compaction replaces a range's first segments. A restore, too, can give segments a generation. */
+function wasCompacted(
+  topic: TopicView & {
+    readonly compaction?: { readonly checkpoints: readonly unknown[] } | undefined
+  },
+): boolean {
+  if (isCompacted(topic.policy) || !topic.compaction?.checkpoints.length) return false
+  return topic.ranges.some(({ segments }) => segments[0]?.generation !== undefined)
 }
 
 /** No broker has a copy of an offloaded segment, so its `held` describes the object store's. */

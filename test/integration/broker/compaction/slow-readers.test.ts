@@ -97,6 +97,32 @@ onCluster(
   },
 )
 
+for (const group of [undefined, 'g']) {
+  onCluster(
+    `a read ${group ? 'with' : 'without'} a group gets every key if compaction is turned on and off meanwhile`,
+    { cleanupPolicy: 'delete' },
+    async (rig) => {
+      const admin = rig.client.admin()
+      const keys = Array.from({ length: 8 }, (_, n) => `k${n}`)
+      for (const key of keys) await rig.put(`${key}=${'0'.repeat(3000)}`)
+      const options = { topic: TOPIC, stopAtEnd: true, prefetchBytes: 1024 }
+      const seen = new Set<string>()
+      const consumer = group
+        ? rig.client.consumer({ ...options, group })
+        : rig.client.consumer(options)
+      for await (const { key } of consumer) {
+        if (seen.size === 0) {
+          await admin.alterTopic(TOPIC, { cleanupPolicy: 'compact' })
+          await overwrite(rig, keys.map((one) => `${one}=2`).join(' '))
+          await admin.alterTopic(TOPIC, { cleanupPolicy: 'delete' })
+        }
+        seen.add(fromUtf8(key ?? assert.fail('no key')))
+      }
+      assert.deepEqual([...seen].sort(), keys)
+    },
+  )
+}
+
 onCluster(
   'earlier compaction gaps and a roll neither extend nor fail a read to the end',
   { deleteRetentionMs: 0, segmentEntries: 1, minCleanableRatio: 1 },
