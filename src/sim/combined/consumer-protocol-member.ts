@@ -170,10 +170,12 @@ export class ConsumerProtocolMember extends KafkaConsumer {
     return this.attempt(this.commit(moved, 9, this.epoch))
   }
 
-  private async release(partitions: readonly Assigned[]): Promise<void> {
-    if (partitions.length === 0) return
+  private async release(revoked: readonly Assigned[]): Promise<void> {
+    if (revoked.length === 0) return
     const { context, ports } = this.options
     await sleep(ports.clock, Math.ceil(ports.random.float() * CALLBACK_MS_MAX))
+    // It may have been fenced meanwhile. As in Kafka, its new epoch could commit any partition.
+    const partitions = revoked.filter((each) => this.owned.includes(each))
     const read = partitions.filter(({ position }) => position >= 0)
     if (read.length > 0) {
       context.count('revocations')
