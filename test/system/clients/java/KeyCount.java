@@ -1,3 +1,4 @@
+import java.util.HashMap;
 import java.util.Map;
 import org.apache.kafka.common.serialization.Serdes;
 import org.apache.kafka.streams.KafkaStreams;
@@ -17,7 +18,7 @@ public class KeyCount {
                         Materialized.as("counts"))
                 .toStream()
                 .to(args[2]);
-        var config = new StreamsConfig(Map.of(
+        var config = new HashMap<String, Object>(Map.of(
                 "application.id", args[3],
                 "bootstrap.servers", args[0],
                 "state.dir", args[4],
@@ -30,7 +31,9 @@ public class KeyCount {
                 "commit.interval.ms", 500,
                 "default.key.serde", Serdes.StringSerde.class,
                 "default.value.serde", Serdes.StringSerde.class));
-        try (var streams = new KafkaStreams(builder.build(), config)) {
+        // The test compares the whole changelog with the input, so compaction must leave it alone.
+        config.put("topic.min.compaction.lag.ms", "3600000");
+        try (var streams = new KafkaStreams(builder.build(), new StreamsConfig(config))) {
             streams.setStateListener((state, previous) -> {
                 if (state == KafkaStreams.State.ERROR) Runtime.getRuntime().halt(1);
             });
