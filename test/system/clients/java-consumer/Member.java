@@ -8,6 +8,7 @@ import java.util.regex.Pattern;
 import org.apache.kafka.clients.consumer.ConsumerRebalanceListener;
 import org.apache.kafka.clients.consumer.CooperativeStickyAssignor;
 import org.apache.kafka.clients.consumer.KafkaConsumer;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
 import org.apache.kafka.clients.consumer.SubscriptionPattern;
 import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
@@ -15,6 +16,7 @@ import org.apache.kafka.common.serialization.StringDeserializer;
 /** A group member. See ../consumer-protocol/members.ts for the arguments and the output. */
 public class Member implements ConsumerRebalanceListener {
     private final KafkaConsumer<?, ?> consumer;
+    private final HashMap<TopicPartition, OffsetAndMetadata> nextOffsets = new HashMap<>();
 
     private Member(KafkaConsumer<?, ?> consumer) {
         this.consumer = consumer;
@@ -37,8 +39,10 @@ public class Member implements ConsumerRebalanceListener {
             if (mode.equals("consumer")) consumer.subscribe(new SubscriptionPattern(args[1]), listener);
             else consumer.subscribe(Pattern.compile(args[1]), listener);
             while (!stop.isDone()) {
-                for (var record : consumer.poll(Duration.ofMillis(100)))
+                var records = consumer.poll(Duration.ofMillis(100));
+                for (var record : records)
                     print("record", record.topic(), record.partition(), record.value());
+                listener.nextOffsets.putAll(records.nextOffsets());
             }
         }
     }
@@ -65,8 +69,10 @@ public class Member implements ConsumerRebalanceListener {
         } catch (InterruptedException error) {
             throw new IllegalStateException(error);
         }
-        // A cooperative member reads on after the automatic commit that begins a rebalance.
-        consumer.commitSync();
+        // A cooperative member reads on after the automatic commit that begins a rebalance. Without
+        // arguments, a commit omits a partition whose position is being validated after a roll.
+        consumer.commitSync(new HashMap<>(nextOffsets));
+        nextOffsets.keySet().removeAll(partitions);
         print("revoked", partitions);
     }
 
