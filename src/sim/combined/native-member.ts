@@ -100,7 +100,8 @@ export class NativeMember implements Member {
     if (this.working) return
     const { interruptions } = this
     this.options.ports.clock.after(ADOPT_MS, () => {
-      if (this.interruptions !== interruptions || this.isDeliveryPaused) return
+      const hasUndelivered = this.isDeliveryPaused && (this.positions.get(name) ?? 0) < offset
+      if (this.interruptions !== interruptions || hasUndelivered) return
       this.positions.set(name, Math.max(to, this.positions.get(name) ?? 0))
       this.consumer.commit().then(
         () => history.onCommitted(partition, to),
