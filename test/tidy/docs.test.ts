@@ -74,7 +74,7 @@ ${rows.join('\n')}
 })
 
 test('the table of differences from Kafka is the list that the differential test allows', () => {
-  const path = 'docs/coming-from-kafka.md'
+  const path = 'docs/kafka/start.md'
   const page = readFileSync(path, 'utf8')
   const generated = /(?<=<!-- Made from test\/system\/clients\/differential\/.*\n\n)(\|.*\n)+/
   assert.match(page, generated)
@@ -111,7 +111,7 @@ test('the tables of policy keys match the policy table', () => {
 })
 
 test("the tables of Kafka's topic configs match the listener's table", () => {
-  const path = 'docs/kafka-configs.md'
+  const path = 'docs/kafka/configs.md'
   const tables = [effectiveConfigsTable(), ineffectiveConfigsTable()]
   const generated = /(?<=<!-- Made from .*\n\n)(\|.*\n)+/g
   const made = readFileSync(path, 'utf8').replace(generated, () => tables.shift() ?? '')

@@ -1,4 +1,4 @@
-// The public types of group consumers, documented in docs/consumer-groups.md.
+// The public types of group consumers, documented in docs/develop/groups.md.
 
 import type { ConsumerBatch, ConsumerOptions, ConsumerRecord, OffsetAt } from '../api.ts'
 import type { RunOptions } from '../run/api.ts'

@@ -1,4 +1,4 @@
-// The public types of exactly-once pipelines, documented in docs/exactly-once.md.
+// The public types of exactly-once pipelines, documented in docs/develop/exactly-once.md.
 
 import type { ConsumerRecord, Data, Partitioner, ProducerRecord } from '../api.ts'
 import type { GroupConsumerOptions } from '../group/api.ts'

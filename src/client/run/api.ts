@@ -1,4 +1,4 @@
-// The public types of `consumer.run`, documented in docs/processing.md.
+// The public types of `consumer.run`, documented in docs/develop/processing.md.
 
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
 

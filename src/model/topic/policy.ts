@@ -180,11 +180,11 @@ const OPTIONAL_KEYS = {
    * brokers, up to their defaults.
    */
   replicationMode: { type: 'choice', choices: ['fixed', 'auto'], default: 'fixed', level: 1 },
-  /** `required` accepts only idempotent writes with acks `all` (docs/exactly-once.md). */
+  /** `required` accepts only idempotent writes with acks `all` (docs/develop/exactly-once.md). */
   idempotence: { type: 'choice', choices: ['optional', 'required'], default: 'optional', level: 1 },
   /**
    * `delete`, the default, applies retention. `compact` keeps the newest record of each key
-   * (docs/compaction.md).
+   * (docs/develop/compaction.md).
    */
   cleanupPolicy: {
     type: 'list',
@@ -213,7 +213,7 @@ const OPTIONAL_KEYS = {
   minCleanableRatio: { type: 'ratio', default: 0.5, kafka: 'min.cleanable.dirty.ratio', level: 1 },
   /**
    * A record is compacted within this time, whatever the dirty ratio
-   * (docs/compaction.md#a-deadline-for-erasure). At least the minimum lag, or -1 for no limit.
+   * (docs/develop/compaction.md#a-deadline-for-erasure). At least the minimum lag, or -1 for no limit.
    */
   maxCompactionLagMs: {
     type: 'duration',

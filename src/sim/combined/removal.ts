@@ -1,5 +1,5 @@
 // When a record may be removed, and which records must be gone in the end. The rules restate
-// docs/reference/topics.md and docs/compaction.md, and share no code with the broker [I1].
+// docs/reference/topics.md and docs/develop/compaction.md, and share no code with the broker [I1].
 //
 // Each rule uses the bound that favours the broker: a record is as old as its send, a request
 // takes effect when it is made, and a write with an unknown outcome is stored.

@@ -1,4 +1,4 @@
-// Runs the shell commands of docs/migrating-from-kafka.md as they are written there.
+// Runs the shell commands of docs/kafka/migration.md as they are written there.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -25,7 +25,7 @@ export class Manual {
 
   /** `variables` replace the examples in the first block. */
   constructor(harness: Harness, variables: Record<'KAFKA' | 'EASTGUARD' | 'TOPICS', string>) {
-    const page = readFileSync('docs/migrating-from-kafka.md', 'utf8')
+    const page = readFileSync('docs/kafka/migration.md', 'utf8')
     this.harness = harness
     this.blocks = Array.from(page.matchAll(/```sh\n([^]*?)\s*```/g), ([, block = '']) => block)
     assert.equal(this.blocks.length, STEPS.length)

@@ -15,7 +15,7 @@ export const SEPARATE_PAGES: readonly Page[] = [
   { page: 'docs/operate/cluster-key.md' },
   { page: 'docs/reference/walrus.md' },
   {
-    page: 'docs/kafka-security.md',
+    page: 'docs/kafka/security.md',
     before: `echo admin-password-1234 > admin.password
       printf '%s\\n' security.protocol=SASL_PLAINTEXT sasl.mechanism=SCRAM-SHA-512 \\
         'sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="admin-password-1234";' > admin.properties
@@ -60,25 +60,29 @@ export const SPECIAL_CASES: readonly SpecialCase[] = [
   },
   { page: 'docs/reference/sdk.md', containing: 'two lemons', prints: /two books/ },
   {
-    page: 'docs/consumer-groups.md',
+    page: 'docs/develop/groups.md',
     containing: 'settlement',
     until: 'eg-cli describe-group settlement --json | grep \'"lag":0\'',
   },
-  { page: 'docs/processing.md', containing: 'shipping', until: /shipping two lemons/ },
-  { page: 'docs/processing.md', containing: 'not JSON', prints: /^refunded 20$/m },
+  { page: 'docs/develop/processing.md', containing: 'shipping', until: /shipping two lemons/ },
+  { page: 'docs/develop/processing.md', containing: 'not JSON', prints: /^refunded 20$/m },
   {
-    page: 'docs/processing.md',
+    page: 'docs/develop/processing.md',
     containing: '--group replay',
     prints: /not JSON[^]*-5.*a refund must be positive/,
   },
   {
-    page: 'docs/exactly-once.md',
+    page: 'docs/develop/exactly-once.md',
     containing: 'client.pipeline',
     until: 'eg-cli consume totals --raw | grep -x 449',
   },
-  { page: 'docs/compaction.md', containing: 'client.table', prints: /^3.25 false 1\ntea 3.25\n$/ },
   {
-    page: 'docs/migrating-from-kafka.md',
+    page: 'docs/develop/compaction.md',
+    containing: 'client.table',
+    prints: /^3.25 false 1\ntea 3.25\n$/,
+  },
+  {
+    page: 'docs/kafka/migration.md',
     containing: '',
     skip: 'make test-clients PARTS=mirror runs it',
   },

@@ -1,5 +1,5 @@
 // The differences from Kafka that follow from EastGuard's design. The table in
-// docs/coming-from-kafka.md is generated from this list, and the differential test fails if a row
+// docs/kafka/start.md is generated from this list, and the differential test fails if a row
 // no longer occurs.
 
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
@@ -67,7 +67,7 @@ export const ALLOWED: readonly Allowed[] = [
     subject: 'features',
     kafka: '`metadata.version` and others',
     eastguard:
-      'only `transaction.version` and `eastguard.version`, the [feature level](operate/upgrade.md)',
+      'only `transaction.version` and `eastguard.version`, the [feature level](../operate/upgrade.md)',
     matches: (d) => at(d, /^ApiVersions (supported|finalized)Features/),
   },
   {
@@ -291,7 +291,7 @@ export const ALLOWED: readonly Allowed[] = [
   {
     subject: 'quotas without authentication',
     kafka: 'can be set',
-    eastguard: '`SECURITY_DISABLED`; only [users](kafka-security.md#quotas) have quotas',
+    eastguard: '`SECURITY_DISABLED`; only [users](security.md#quotas) have quotas',
     matches: (d) => d.api === 'AlterClientQuotas' && refusedWith(d, 'SECURITY_DISABLED'),
   },
   {
@@ -324,7 +324,7 @@ export const ALLOWED: readonly Allowed[] = [
   {
     subject: 'the defaults of four topic configs',
     kafka: "Kafka's",
-    eastguard: '[its own](kafka-configs.md#differences-from-kafka-44)',
+    eastguard: '[its own](configs.md#differences-from-kafka-44)',
     matches: (d) =>
       /configs(\.synonyms)?\.value$/.test(d.path) &&
       d.within.some(({ name }) => OWN_DEFAULTS.includes(String(name))) &&
