@@ -4,6 +4,8 @@
 export const BASE_FEATURE_LEVEL = 1
 /** The level of everything that release 0.1.0 cannot read or would apply differently. */
 export const FEATURE_LEVEL_2 = 2
+/** The same for release 0.2.0. */
+export const FEATURE_LEVEL_3 = 3
 
 /** The feature level that something needs, with its name for error messages. */
 export interface Requirement {
