@@ -77,7 +77,8 @@ export function combinedPlan(seed: number): CombinedPlan {
 function drawPlan(seed: number, isWide: boolean): CombinedPlan {
   const rng = prng(seed)
   const brokers = oneOf(rng, isWide ? [7, 7, 8] : [1, 1, 2, 3, 3, 4, 4, 4])
-  const isUpgrading = rng.below(5) === 0 && !isWide
+  const featureLevel = oneOf(rng, [isWide ? undefined : 1, 2, undefined, undefined, undefined])
+  const isLevel1 = featureLevel === 1
   const setup = {
     brokers: Array.from({ length: brokers }, () => drawnClock(rng)),
     wrongClock: rng.below(brokers),
@@ -86,24 +87,24 @@ function drawPlan(seed: number, isWide: boolean): CombinedPlan {
       { memoryBytes: 400, bytesPerSecond: 4 * MIB },
       { memoryBytes: 64 * KIB, bytesPerSecond: 400 * KIB },
     ]),
-    ...(isUpgrading && { featureLevel: 1 }),
+    ...(featureLevel !== undefined && { featureLevel }),
     ...(isWide && { isWide }),
-    topics: drawTopics(rng, isUpgrading),
+    topics: drawTopics(rng, isLevel1),
     groups: drawGroups(rng),
   }
   const steps = drawSteps(rng, setup)
   const pools = rng.below(3) === 0 && { pools: drawPools(rng) }
-  if (!isUpgrading) steps.push(...drawTransactionSteps(rng))
+  if (!isLevel1) steps.push(...drawTransactionSteps(rng))
   // A stream of its own, so that the choices above do not depend on it.
   const other = prng(seed * 7919 + 270)
-  if (other.below(3) > 0 && !isUpgrading) {
+  if (other.below(3) > 0 && !isLevel1) {
     const group = drawMixedGroup(other)
     setup.groups.push(group)
     steps.push(...drawMemberSteps(other, group))
   }
   const store = prng(seed * 7919 + 400)
   const objectStore = store.below(2) === 0 &&
-    !isUpgrading && {
+    !isLevel1 && {
       objectStore: { latencyMs: oneOf(store, [20, 300]), failures: oneOf(store, [0, 0.1]) },
     }
   if (objectStore !== false) {
@@ -111,7 +112,7 @@ function drawPlan(seed: number, isWide: boolean): CombinedPlan {
     steps.push(...drawStoreSteps(store))
   }
   steps.sort((a, b) => a.atMs - b.atMs)
-  return { seed, ...setup, steps, hasTransactions: !isUpgrading, ...pools, ...objectStore }
+  return { seed, ...setup, steps, hasTransactions: !isLevel1, ...pools, ...objectStore }
 }
 
 function withRemoteStorage(rng: Prng, topic: TopicPlan): TopicPlan {
@@ -135,7 +136,7 @@ function drawPools(rng: Prng): Record<PoolName, number> {
   return Object.fromEntries(sizes) as Record<PoolName, number>
 }
 
-function drawTopics(rng: Prng, isUpgrading: boolean): TopicPlan[] {
+function drawTopics(rng: Prng, isLevel1: boolean): TopicPlan[] {
   const topic = (name: string, valueBytes: number, policy: Partial<TopicPolicy>): TopicPlan => ({
     name,
     valueBytes,
@@ -168,7 +169,7 @@ function drawTopics(rng: Prng, isUpgrading: boolean): TopicPlan[] {
       cleanupPolicy: oneOf(rng, ['compact', 'compact,delete']),
       retentionMs: 10_000 + rng.below(10_000),
       segmentEntries: 8 + rng.below(24),
-      ...(!isUpgrading && { maxCompactionLagMs: oneOf(rng, [-1, 4000]) }),
+      ...(!isLevel1 && { maxCompactionLagMs: oneOf(rng, [-1, 4000]) }),
     }),
     topic(OUTPUT_TOPIC, 0, { segmentMs: 10_000 }),
     topic(DEAD_LETTER_TOPIC, 0, { partitions: 1, segmentMs: HOUR_MS }),

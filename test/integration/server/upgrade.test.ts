@@ -1,4 +1,4 @@
-// A rolling upgrade from the previous feature level, with imagined newer protocol versions, on
+// A rolling upgrade from each earlier feature level, with imagined newer protocol versions, on
 // whole brokers under load in virtual time.
 
 import assert from 'node:assert/strict'
@@ -25,11 +25,11 @@ import { driven } from '../../unit/ports/support.ts'
 import { onCluster, TOPIC } from '../broker/maintenance/cluster.ts'
 import { SIZES } from './brokers.ts'
 
-const OLD: Capabilities = { ...CAPABILITIES, featureLevel: CAPABILITIES.featureLevel - 1 }
+const { peerVersions, dataVersions } = CAPABILITIES
 const NEXT: Capabilities = {
-  featureLevel: OLD.featureLevel + 1,
-  peerVersions: { min: OLD.peerVersions.max, max: OLD.peerVersions.max + 1 },
-  dataVersions: { min: OLD.dataVersions.max, max: OLD.dataVersions.max + 1 },
+  featureLevel: CAPABILITIES.featureLevel,
+  peerVersions: { min: peerVersions.max, max: peerVersions.max + 1 },
+  dataVersions: { min: dataVersions.max, max: dataVersions.max + 1 },
 }
 
 function withNewerFields(message: Uint8Array): Uint8Array {
@@ -118,29 +118,30 @@ class Cluster {
   }
 }
 
-async function upgrade(cluster: Cluster): Promise<void> {
+async function upgrade(cluster: Cluster, old: Capabilities): Promise<void> {
   await cluster.restart(0, NEXT)
-  cluster.assertNegotiated(OLD)
-  await assert.rejects(cluster.useNewPolicyKey(), {
-    code: 'UNSUPPORTED_VERSION',
-    message: /^max_compaction_lag_ms needs feature level 2; .* first: \d, \d$/,
-  })
+  cluster.assertNegotiated(old)
+  if (old.featureLevel === 1)
+    await assert.rejects(cluster.useNewPolicyKey(), {
+      code: 'UNSUPPORTED_VERSION',
+      message: /^max_compaction_lag_ms needs feature level 2; .* first: \d, \d$/,
+    })
   await cluster.restart(1, NEXT)
-  await cluster.restart(1, OLD)
+  await cluster.restart(1, old)
   await cluster.restart(2, NEXT)
-  cluster.assertLevel(OLD)
+  cluster.assertLevel(old)
   await cluster.restart(1, NEXT)
   cluster.assertLevel(NEXT)
-  cluster.assertNegotiated(OLD, NEXT)
+  cluster.assertNegotiated(old, NEXT)
   await cluster.useNewPolicyKey()
   // Neither a rollback nor a new broker of the old release is possible now.
-  await assert.rejects(cluster.restart(2, OLD), { code: 'UNSUPPORTED_VERSION' })
+  await assert.rejects(cluster.restart(2, old), { code: 'UNSUPPORTED_VERSION' })
   await cluster.restart(2, NEXT)
-  await assert.rejects(cluster.restart(3, OLD), { code: 'UNSUPPORTED_VERSION' })
+  await assert.rejects(cluster.restart(3, old), { code: 'UNSUPPORTED_VERSION' })
 }
 
-async function upgradeUnderLoad(cluster: Cluster): Promise<void> {
-  await Promise.all([0, 1, 2].map((index) => cluster.restart(index, OLD)))
+async function upgradeUnderLoad(cluster: Cluster, old: Capabilities): Promise<void> {
+  await Promise.all([0, 1, 2].map((index) => cluster.restart(index, old)))
   await using client = cluster.client()
   await client.admin().createTopic('spare')
   await client.admin().createTopic('t', {
@@ -175,16 +176,17 @@ async function upgradeUnderLoad(cluster: Cluster): Promise<void> {
       assert.equal(offset, stored++)
     assert.equal(stored, count + 1)
   }
-  await Promise.all([...[0, 1, 2].map(load), upgrade(cluster).finally(() => upgraded.abort())])
+  await Promise.all([...[0, 1, 2].map(load), upgrade(cluster, old).finally(() => upgraded.abort())])
 }
 
-for (let seed = 1; seed <= seedCount(5, 1); seed++) {
-  test(`a rolling upgrade with a rollback fails no write and loses no record (seed ${seed})`, () => {
+for (let seed = 1; seed <= seedCount(10, 2); seed++) {
+  const level = 1 + (seed % (NEXT.featureLevel - 1))
+  test(`a rolling upgrade with a rollback fails no write and loses no record (from level ${level}, seed ${seed})`, () => {
     const world = simWorld(seed)
     const cluster = new Cluster(world)
     return driven(world.clock, async () => {
       const deadline = world.clock.after(200_000, () => assert.fail('the test did not finish'))
-      await upgradeUnderLoad(cluster)
+      await upgradeUnderLoad(cluster, { ...CAPABILITIES, featureLevel: level })
       await Promise.all(cluster.brokers.map((broker) => broker.stop()))
       deadline.cancel()
     })

@@ -15,7 +15,7 @@ async function fiveSegments(cluster: Cluster): Promise<void> {
   })
 }
 
-for (const featureLevel of [1, 2]) {
+for (const featureLevel of [1, 2, 3]) {
   onCluster(
     `deleteRecords keeps the output of a running compaction job (feature level ${featureLevel})`,
     { featureLevel, policy: { segmentEntries: 1 } },

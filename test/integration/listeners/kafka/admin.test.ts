@@ -70,7 +70,7 @@ test('retention.bytes is per partition, and only AlterConfigs resets other keys'
     assert.deepEqual(await retention(), [-1, 5000])
   }))
 
-for (const featureLevel of [1, 2]) {
+for (const featureLevel of [1, 2, 3]) {
   const settings = { capabilities: { ...CAPABILITIES, featureLevel } }
 
   test(`a failed CreatePartitions leaves retention.bytes as it was (level ${featureLevel})`, () =>

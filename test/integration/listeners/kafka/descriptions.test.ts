@@ -47,7 +47,7 @@ async function committed(client: RawClient): Promise<number[]> {
   return [committedOffset, committedLeaderEpoch]
 }
 
-for (const featureLevel of [1, 2]) {
+for (const featureLevel of [1, 2, 3]) {
   const atLevel = (body: (cluster: KafkaCluster) => Promise<void>): Promise<void> =>
     withKafkaCluster(body, 1, { capabilities: { ...CAPABILITIES, featureLevel } })
 
@@ -60,16 +60,17 @@ for (const featureLevel of [1, 2]) {
         const { supportedFeatures, finalizedFeatures } = await client.call(API_VERSIONS, {})
         const name = 'eastguard.version'
         const features = featureLevel === 1 ? [name] : [name, 'transaction.version']
+        const levelOf = (each: string): number => (each === name ? featureLevel : 2)
         assert.deepEqual(
           supportedFeatures,
-          features.map((each) => ({ name: each, minVersion: 1, maxVersion: featureLevel })),
+          features.map((each) => ({ name: each, minVersion: 1, maxVersion: levelOf(each) })),
         )
         assert.deepEqual(
           finalizedFeatures,
           features.map((each) => ({
             name: each,
-            maxVersionLevel: featureLevel,
-            minVersionLevel: featureLevel,
+            maxVersionLevel: levelOf(each),
+            minVersionLevel: levelOf(each),
           })),
         )
         const response = await client.call(DESCRIBE_QUORUM, { topics })
