@@ -6,6 +6,7 @@ import { POLICY } from '../../core/metadata/policy-codec.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { leaderEpochOf } from '../../model/topic/metadata.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import { withoutKafkaConfigs } from '../../model/topic/stored-policy.ts'
 import {
@@ -95,11 +96,14 @@ export const HELD: PeerMethod<PageRequest & { readonly node: NodeId }, Page<Held
   ),
 }
 
-/** Leaves out the segments that no listing uses. */
-export function trimmed({ name, topicId, policy, createdAtMs, active }: Topic): TopicSummary {
+/** Leaves out the segments that no listing uses. The others are numbered by their leader epochs. */
+export function trimmed(topic: Topic): TopicSummary {
+  const { name, topicId, policy, createdAtMs, active } = topic
   const ranges = active.map(({ firstPartition, endPartition, segments }) => {
     const isShort = (segments.at(-1)?.replicas.length ?? 0) < policy.replicationFactor
-    const recent = segments.slice(isShort ? -RECENT_SEGMENTS_MAX : -1)
+    const recent = segments
+      .slice(isShort ? -RECENT_SEGMENTS_MAX : -1)
+      .map((each) => ({ segment: leaderEpochOf(topic, each), replicas: each.replicas }))
     return { firstPartition, endPartition, segments: recent }
   })
   return { name, topicId, policy, createdAtMs, active: ranges }

@@ -8,7 +8,7 @@ import type { CommandOf } from '../../core/metadata/commands.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import { alterTopic, policyConflict } from '../../core/metadata/topics.ts'
 import type { Topic } from '../../core/metadata/types.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
+import { FEATURE_LEVEL_2, FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { storageNumber } from '../../model/segment/key.ts'
 import { COMPACTION_PHASES } from '../../model/topic/compaction.ts'
@@ -44,7 +44,11 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
     create: (_context, request) => creator.create(request),
     async delete(_context, ref) {
       const { topicId } = await findFresh(metadata, ref)
-      const result = await metadata.propose({ kind: 'DeleteTopic', topicId })
+      const result = await metadata.propose({
+        kind: 'DeleteTopic',
+        topicId,
+        ...(featureLevel(metadata.state) >= FEATURE_LEVEL_3 && { reserveEpochs: true }),
+      })
       if (!result.ok) throw refused(result)
       await deps.dropping.get(topicId)
     },

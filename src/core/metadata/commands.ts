@@ -4,7 +4,11 @@
 import type { ErrorCode } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
 import { ACCESS_CHANGE, CREDENTIAL } from '../../model/access/codec.ts'
-import { BASE_FEATURE_LEVEL as BASE, FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
+import {
+  BASE_FEATURE_LEVEL as BASE,
+  FEATURE_LEVEL_2,
+  FEATURE_LEVEL_3,
+} from '../../model/cluster/versions.ts'
 import { CLUSTER_ID, NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { UPLOAD } from '../../model/segment/upload.ts'
@@ -50,6 +54,9 @@ const CREATE_TOPIC = {
   system: s.bool,
   timeMs: s.u53,
 }
+
+/** Never in the log: the source of a partial view adds it. See epoch-base.ts. */
+const EPOCH_BASE = { level: FEATURE_LEVEL_3, fields: { epochBase: s.u32 } }
 
 const ROLL_SEGMENT = {
   ...TOPIC,
@@ -97,8 +104,15 @@ export const COMMANDS = {
     fields: CREATE_TOPIC,
     older: [s.struct({ ...CREATE_TOPIC, policy: { ...POLICY, read: readPositionalPolicy } }).read],
     policyOf: ({ policy }) => policy,
+    extension: EPOCH_BASE,
   }),
-  DeleteTopic: command({ number: 2, level: BASE, fields: TOPIC }),
+  DeleteTopic: command({
+    number: 2,
+    level: BASE,
+    fields: TOPIC,
+    // Later topics start above this one's leader epochs.
+    extension: { level: FEATURE_LEVEL_3, fields: { reserveEpochs: s.constant(true) } },
+  }),
   AlterTopic: command({
     number: 3,
     level: BASE,
@@ -245,6 +259,7 @@ export const COMMANDS = {
     level: FEATURE_LEVEL_2,
     fields: { ...TOPIC, topic: WHOLE_TOPIC },
     policyOf: ({ topic }) => topic.policy,
+    extension: EPOCH_BASE,
   }),
   /** Names the cluster's object store, unless it has one. */
   SetObjectStore: command({ number: 73, level: FEATURE_LEVEL_2, fields: { storeId: s.text } }),

@@ -54,6 +54,7 @@ export function emptyState(): MetadataState {
   return {
     topics: new Map(),
     topicsByName: new Map(),
+    deletedEpoch: 0,
     nextProducerId: FIRST_PRODUCER_ID,
     cluster: undefined,
     nodes: new Map(),
@@ -106,7 +107,7 @@ function stepOf(state: MetadataState, command: Command): Step {
   }
   switch (command.kind) {
     case 'DeleteTopic':
-      return deleteTopic(topic)
+      return deleteTopic(state, topic, command)
     case 'AlterTopic':
       return alterTopic(topic, command)
     case 'AddPartitions':

@@ -1,6 +1,6 @@
 // The metadata snapshot format, used for checkpoints and for lagging Raft members.
 //
-//   u16 version (5 to 7), i64 applied index, i64 next producer id,
+//   u16 version (5 to 8), i64 applied index, i64 next producer id, [from version 8: u32 deleted epoch],
 //   bool founded, then 16B cluster id, u32 shards, i64 founded at; u32 next node number, u32 nodes, then each:
 //     16B node id, u32 number, u8 role
 //   [from version 5, the cluster and each node end with a u16 feature level; 0: none recorded]
@@ -15,6 +15,7 @@
 //         [from version 4: bool size, then i64 bytes], [from version 5: bool, then i64 generation],
 //         [from version 7: bool, then the upload, see model/segment/upload.ts]
 //     [from version 5: bool, then the compaction state, see topic-codec.ts]
+//     [from version 8: bool, then i64 epoch base]
 //
 // Topics are written in creation order, so equal states have equal bytes. Decoding checks the
 // invariants. Older versions are still read: 4 has a positional policy, 3 has no sizes, and 2 has
@@ -23,13 +24,14 @@
 // Version 6 has the layout of version 5 and may hold policy keys of feature level 2 and Kafka
 // configs. It is written only for a state that needs it. Such a state comes only from commands of
 // that level, so a snapshot never outruns the cluster's level, which most shards do not know. The same
-// goes for version 7, which is written once the state refers to the object store.
+// goes for version 7, which is written once the state refers to the object store, and for version 8,
+// which holds everything of feature level 3.
 
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
 import { CREDENTIAL, GRANT, QUOTA, TOKEN } from '../../model/access/codec.ts'
 import type { User } from '../../model/access/types.ts'
-import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
+import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import { CLUSTER_ID, NODE_ID } from '../../model/id-bytes.ts'
 import { storedRequirement } from '../../model/topic/stored-policy.ts'
 import { putUser } from './access.ts'
@@ -37,10 +39,10 @@ import { NODE_ROLE } from './fields.ts'
 import { stateFault } from './invariants.ts'
 import { isOffloaded } from './lookup.ts'
 import { emptyState, putTopic } from './machine.ts'
-import { readTopic, VERSION_WITH_UPLOADS, writeTopic } from './topic-codec.ts'
-import type { AccessState, MetadataState, Segment } from './types.ts'
+import { readTopic, VERSION_OF_LEVEL_3, VERSION_WITH_UPLOADS, writeTopic } from './topic-codec.ts'
+import type { AccessState, MetadataState, Segment, Topic } from './types.ts'
 
-const VERSION = VERSION_WITH_UPLOADS
+const VERSION = VERSION_OF_LEVEL_3
 const VERSION_OF_LEVEL_2_POLICY = 6
 const VERSION_OF_BASE_LEVEL = 5
 const VERSION_OLDEST = 2
@@ -61,6 +63,7 @@ export function encodeSnapshot(state: MetadataState): Uint8Array {
   const w = new ByteWriter(4096)
   const version = versionFor(state)
   w.u16(version).i64(state.appliedIndex).i64(state.nextProducerId)
+  if (version >= VERSION_OF_LEVEL_3) w.u32(state.deletedEpoch)
   writeCluster(w, state, version)
   ACCESS.write(w, { ...state.access, users: [...state.access.users.values()] })
   w.u32(state.topics.size)
@@ -68,14 +71,18 @@ export function encodeSnapshot(state: MetadataState): Uint8Array {
   return w.finish()
 }
 
-function versionFor({ cluster, topics }: MetadataState): number {
-  if (cluster?.objectStoreId !== undefined) return VERSION_WITH_UPLOADS
-  let version = VERSION_OF_BASE_LEVEL
-  for (const { policy, ranges } of topics.values()) {
-    if (ranges.some(({ segments }) => segments.some(usesObjectStore))) return VERSION_WITH_UPLOADS
-    if (storedRequirement(policy).level > BASE_FEATURE_LEVEL) version = VERSION_OF_LEVEL_2_POLICY
-  }
+function versionFor({ cluster, topics, deletedEpoch }: MetadataState): number {
+  if (deletedEpoch > 0) return VERSION_OF_LEVEL_3
+  let version = cluster?.objectStoreId === undefined ? VERSION_OF_BASE_LEVEL : VERSION_WITH_UPLOADS
+  for (const topic of topics.values()) version = Math.max(version, versionForTopic(topic))
   return version
+}
+
+function versionForTopic({ policy, ranges, epochBase }: Topic): number {
+  const { level } = storedRequirement(policy)
+  if (epochBase !== undefined || level >= FEATURE_LEVEL_3) return VERSION_OF_LEVEL_3
+  if (ranges.some(({ segments }) => segments.some(usesObjectStore))) return VERSION_WITH_UPLOADS
+  return level > BASE_FEATURE_LEVEL ? VERSION_OF_LEVEL_2_POLICY : VERSION_OF_BASE_LEVEL
 }
 
 function usesObjectStore(segment: Segment): boolean {
@@ -92,6 +99,7 @@ export function decodeSnapshot(bytes: Uint8Array): MetadataState {
   const state = emptyState()
   state.appliedIndex = r.u53()
   state.nextProducerId = r.u53()
+  if (version >= VERSION_OF_LEVEL_3) state.deletedEpoch = r.u32()
   readCluster(r, state, version)
   if (version >= 5) readAccess(r, state.access)
   const topics = r.count(TOPIC_BYTES_MIN)

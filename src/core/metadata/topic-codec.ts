@@ -17,6 +17,7 @@ import { POLICY, readPositionalPolicy } from './policy-codec.ts'
 import type { Range, Segment, Tail, Topic } from './types.ts'
 
 export const VERSION_WITH_UPLOADS = 7
+export const VERSION_OF_LEVEL_3 = 8
 const OPEN = -1
 const RANGE_BYTES_MIN = 24
 const SEGMENT_BYTES_MIN = 37
@@ -34,7 +35,7 @@ const COMPACTION: s.Schema<CompactionState> = s.struct({
   checkpoints: CHECKPOINTS,
 })
 
-/** A whole topic in a command. */
+/** A whole topic in a command, without its epoch base. */
 export const WHOLE_TOPIC: s.Schema<Topic> = {
   minBytes: TOPIC_ID.minBytes,
   write: (w, topic) => writeTopic(w, topic, VERSION_WITH_UPLOADS),
@@ -51,6 +52,7 @@ export function writeTopic(w: ByteWriter, topic: Topic, snapshot: number): void 
   for (const range of topic.ranges) writeRange(w, range, snapshot)
   w.bool(topic.compaction !== undefined)
   if (topic.compaction !== undefined) COMPACTION.write(w, topic.compaction)
+  if (snapshot >= VERSION_OF_LEVEL_3) OPTIONAL_NUMBER.write(w, topic.epochBase)
 }
 export function readTopic(r: ByteReader, snapshot: number): Topic {
   const topicId = TOPIC_ID.read(r)
@@ -74,6 +76,7 @@ export function readTopic(r: ByteReader, snapshot: number): Topic {
     logStartOffsets,
     creationToken,
     ...(snapshot >= 5 && r.bool() && { compaction: COMPACTION.read(r) }),
+    ...(snapshot >= VERSION_OF_LEVEL_3 && r.bool() && { epochBase: r.u53() }),
   }
 }
 

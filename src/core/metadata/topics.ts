@@ -22,11 +22,12 @@ import {
   withoutKafkaConfigs,
 } from '../../model/topic/stored-policy.ts'
 import type { CommandOf, Refusal, ResultOf } from './commands.ts'
+import { reserveEpochs, withEpochBase } from './epoch-base.ts'
 import { requireTiles } from './invariants.ts'
 import { activeOf } from './lookup.ts'
 import type { Step } from './machine.ts'
 import { openRange, openSegment, placementFault, refuse, withRanges, zeros } from './topic.ts'
-import type { MetadataView, Placement, Range, Topic } from './types.ts'
+import type { MetadataState, MetadataView, Placement, Range, Topic } from './types.ts'
 
 /** The limits that Kafka sets per partition. */
 const SIZE_LIMITS = ['retentionBytes', 'localRetentionBytes'] as const
@@ -40,7 +41,7 @@ export function createTopic(
   const fault = createFault(state, command)
   if (fault !== undefined) return { result: fault }
   const ranges = firstRanges(command.policy, command.placement, command.timeMs)
-  const topic: Topic = {
+  const created: Topic = {
     name: command.name,
     topicId: command.topicId,
     policy: command.policy,
@@ -52,6 +53,7 @@ export function createTopic(
     logStartOffsets: zeros(command.policy.partitions),
     creationToken: command.creationToken,
   }
+  const topic = withEpochBase(state, created, command.epochBase)
   requireTiles(topic)
   return { result: { ok: true, answer: { topic, outcome: 'created' } }, topic }
 }
@@ -126,9 +128,14 @@ function firstRanges(
   })
 }
 
-export function deleteTopic(topic: Topic): Step<ResultOf<'DeleteTopic'>> {
+export function deleteTopic(
+  state: MetadataState,
+  topic: Topic,
+  command: CommandOf<'DeleteTopic'>,
+): Step<ResultOf<'DeleteTopic'>> {
   const fault = protectedFault(topic, 'deleted')
   if (fault !== undefined) return { result: fault }
+  if (command.reserveEpochs) reserveEpochs(state, topic)
   return { result: { ok: true, answer: { topic } }, deleted: topic.topicId }
 }
 

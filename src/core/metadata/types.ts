@@ -115,11 +115,14 @@ export interface ClusterView {
 export interface MetadataView extends ClusterView {
   readonly topics: ReadonlyMap<TopicId, Topic>
   readonly topicsByName: ReadonlyMap<string, Topic>
+  /** The highest leader epoch of the shard's deleted topics. See epoch-base.ts. */
+  readonly deletedEpoch: number
 }
 
 export interface MetadataState extends MetadataView {
   readonly topics: Map<TopicId, Topic>
   readonly topicsByName: Map<string, Topic>
+  deletedEpoch: number
   nextProducerId: number
   cluster: ClusterRecord | undefined
   readonly nodes: Map<NodeId, NodeRecord>

@@ -6,6 +6,7 @@ import { storageNumber } from '../../model/segment/key.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { hasRemoteStorage, isCompacted } from '../../model/topic/policy.ts'
 import type { CommandOf, ResultOf } from './commands.ts'
+import { withEpochBase } from './epoch-base.ts'
 import { topicFault } from './invariants.ts'
 import { isOffloaded, openOf, rangeByNumber, segmentByNumber } from './lookup.ts'
 import type { Step } from './machine.ts'
@@ -58,8 +59,9 @@ export function offloadSegments(
 
 export function restoreTopic(
   state: MetadataView,
-  { topicId, topic }: CommandOf<'RestoreTopic'>,
+  { topicId, topic: saved, epochBase }: CommandOf<'RestoreTopic'>,
 ): Step<ResultOf<'RestoreTopic'>> {
+  const topic = withEpochBase(state, saved, epochBase)
   const { name, policy } = topic
   const existing = state.topicsByName.get(name)
   if (existing?.topicId === topicId) return { result: { ok: true, answer: { topic: existing } } }

@@ -2,6 +2,7 @@
 
 import type { BrokerEndpoint } from '../../broker/api.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { leaderEpochOf } from '../../model/topic/metadata.ts'
 import { type RangeSummary, RECENT_SEGMENTS_MAX } from '../../model/topic/summary.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import type { KafkaClientSession } from './handler.ts'
@@ -97,6 +98,6 @@ export class Brokers {
     if (view === undefined || 'errorCode' in view) return undefined
     const open = openSegment(view, partition)
     const leader = this.node(open?.replicas[0])
-    return open && leader && { leaderId: leader.nodeId, leaderEpoch: open.segment }
+    return open && leader && { leaderId: leader.nodeId, leaderEpoch: leaderEpochOf(view, open) }
   }
 }

@@ -9,7 +9,7 @@ import {
   recordCount,
 } from '../../model/batch/header.ts'
 import { emptyBatch } from '../../model/batch/sparse.ts'
-import type { TopicView } from '../../model/topic/metadata.ts'
+import { leaderEpochOf, type TopicView } from '../../model/topic/metadata.ts'
 import { type EpochSpan, epochAt } from './epochs.ts'
 
 /**
@@ -25,9 +25,9 @@ export function withoutEmptyBatches(batches: readonly Uint8Array[]): readonly Ui
 }
 
 /**
- * The bytes of the batches, in parts, with the epochs of their segments. Release 0.1.0 stored the
- * first epoch of a compacted segment. A higher one than the segment's is kept: it was stored after
- * a merge, or the local metadata is stale.
+ * The bytes of the batches, in parts, with the epochs of their segments. A stored batch has a segment
+ * number instead; release 0.1.0 stored the first one of a compacted segment. A higher one than the
+ * segment's is kept: it was stored after a merge, or the local metadata is stale.
  */
 export function withLeaderEpochs(
   topic: TopicView,
@@ -40,13 +40,15 @@ export function withLeaderEpochs(
     const lastOffset = batchEndOffset(batch) - 1
     if (span === undefined || lastOffset >= span.endOffset)
       span = epochAt(topic, partition, lastOffset)
-    if (span === undefined || leaderEpoch(batch) >= span.epoch) {
+    const stored = leaderEpoch(batch)
+    const epoch = Math.max(leaderEpochOf(topic, { segment: stored }), span?.epoch ?? stored)
+    if (epoch === stored) {
       parts.push(batch)
       continue
     }
     // The batch is shared with the cache.
     const header = new Uint8Array(batch.subarray(0, BATCH_HEADER_BYTES))
-    placeBatch(header, baseOffset(batch), span.epoch)
+    placeBatch(header, baseOffset(batch), epoch)
     parts.push(header, batch.subarray(BATCH_HEADER_BYTES))
   }
   return parts

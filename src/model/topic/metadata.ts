@@ -5,7 +5,7 @@ import type { NodeId, TopicId } from '../ids.ts'
 import { isCompacted, type TopicPolicy } from './policy.ts'
 
 export interface SegmentView {
-  /** The segment number, which increases with each roll and serves as the leader epoch. */
+  /** The segment number, which increases with each roll. */
   readonly segment: number
   readonly state: 'open' | 'sealed'
   /** replicas[0] leads while the segment is open. Empty if only the object store has the segment. */
@@ -60,6 +60,8 @@ export interface TopicView {
   readonly topicId: TopicId
   readonly policy: TopicPolicy
   readonly createdAtMs: number
+  /** See `leaderEpochOf`. Absent: 0. It is not sent to native clients. */
+  readonly epochBase?: number | undefined
   /** Raised by every change of this topic. */
   readonly version: number
   readonly ranges: readonly RangeView[]
@@ -69,6 +71,14 @@ export interface TopicView {
   readonly isPartial?: true
   /** Set if the policy no longer compacts, but segments remain that compaction wrote. */
   readonly wasCompacted?: true
+}
+
+/** The leader epoch that Kafka clients see. It is above those of earlier topics of that name. */
+export function leaderEpochOf(
+  { epochBase = 0 }: Pick<TopicView, 'epochBase'>,
+  { segment }: Pick<SegmentView, 'segment'>,
+): number {
+  return epochBase + segment
 }
 
 /** The policy alone does not tell, because it can change during a read. */

@@ -19,7 +19,7 @@ export interface NamedTopic {
   readonly topicId: TopicId
 }
 
-export interface TopicSummary extends NamedTopic {
+export interface TopicSummary extends NamedTopic, Pick<TopicView, 'epochBase'> {
   readonly policy: TopicPolicy
   readonly createdAtMs: number
   readonly active: readonly RangeSummary[]
@@ -38,9 +38,10 @@ export interface HeldTopic extends NamedTopic {
   readonly ranges: readonly HeldRange[]
 }
 
-export function summarize({ name, topicId, policy, createdAtMs, ranges }: TopicView): TopicSummary {
+export function summarize(topic: TopicView): TopicSummary {
+  const { name, topicId, policy, createdAtMs, epochBase, ranges } = topic
   const active = ranges.filter(({ state }) => state === 'active')
-  return { name, topicId, policy, createdAtMs, active }
+  return { name, topicId, policy, createdAtMs, epochBase, active }
 }
 
 /** Undefined if the broker has no segment of the topic. */

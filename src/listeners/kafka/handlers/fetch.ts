@@ -21,6 +21,7 @@ import {
   ZERO_UUID,
 } from '../../../wire/kafka/schema.ts'
 import { Brokers } from '../brokers.ts'
+import { currentEpoch } from '../epochs.ts'
 import { withLeaderEpochs, withoutEmptyBatches } from '../fetched-batches.ts'
 import { type Handler, handler, type KafkaClientSession, perSession } from '../handler.ts'
 import { isolationOf } from '../isolation.ts'
@@ -183,7 +184,7 @@ function hasOldEpoch(
 ): boolean {
   const topic = currentLeaderEpoch < 0 ? undefined : localTopic(session, ref)
   if (topic === undefined || 'errorCode' in topic) return false
-  return currentLeaderEpoch < (openSegment(topic, partition)?.segment ?? 0)
+  return currentLeaderEpoch < (currentEpoch(topic, partition) ?? 0)
 }
 
 /**

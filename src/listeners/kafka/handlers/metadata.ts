@@ -1,6 +1,6 @@
 import { EastGuardError, type ErrorCode } from '../../../base/errors.ts'
 import { topicId } from '../../../model/ids.ts'
-import type { TopicView } from '../../../model/topic/metadata.ts'
+import { leaderEpochOf, type TopicView } from '../../../model/topic/metadata.ts'
 import { checkTopicName, isSystemTopic } from '../../../model/topic/name.ts'
 import type { Tier } from '../../../model/topic/policy.ts'
 import { summarize, type TopicSummary } from '../../../model/topic/summary.ts'
@@ -162,7 +162,7 @@ function describe(topic: TopicSummary, brokers: Brokers): TopicResponse {
         errorCode: leader === undefined ? KAFKA_ERROR.LEADER_NOT_AVAILABLE : KAFKA_ERROR.NONE,
         partitionIndex: index,
         leaderId: leader?.nodeId ?? -1,
-        leaderEpoch: open.segment,
+        leaderEpoch: leaderEpochOf(topic, open),
         replicaNodes,
         isrNodes,
         offlineReplicas,

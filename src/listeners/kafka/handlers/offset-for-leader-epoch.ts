@@ -5,14 +5,13 @@ import type { TopicView } from '../../../model/topic/metadata.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../wire/kafka/messages/offset-for-leader-epoch.ts'
 import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
-import { endOfEpoch } from '../epochs.ts'
+import { currentEpoch, endOfEpoch } from '../epochs.ts'
 import { failureOf } from '../errors.ts'
 import { findOffset } from '../find-offset.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
 import { checkRole, findTopicAt } from '../leader-check.ts'
 import { staleFetchesOf } from '../stale-fetches.ts'
-import { openSegment } from '../topics.ts'
 
 type PartitionRequest = Item<
   Item<RequestOf<typeof OFFSET_FOR_LEADER_EPOCH>['topics']>['partitions']
@@ -42,7 +41,6 @@ async function lookUp(
   topic: TopicView,
   { partition, currentLeaderEpoch, leaderEpoch }: PartitionRequest,
 ): Promise<PartitionResponse> {
-  const open = openSegment(topic, partition)
   const errorCode = checkRole(session, topic, { partition, currentLeaderEpoch }, 'leader')
   if (errorCode !== KAFKA_ERROR.NONE || leaderEpoch < 0) return { errorCode }
   const endOffset = endOfEpoch(topic, partition, leaderEpoch)
@@ -60,7 +58,7 @@ async function lookUp(
       at: 'latest',
       isolation: 'uncommitted',
     })
-    return { leaderEpoch: open?.segment, endOffset: offset }
+    return { leaderEpoch: currentEpoch(topic, partition), endOffset: offset }
   } catch (error) {
     return failureOf(error, 'NOT_LEADER_OR_FOLLOWER')
   }

@@ -1,4 +1,4 @@
-// A minimal Kafka client, and three brokers with Kafka listeners, in virtual time.
+// A minimal Kafka client, and brokers with Kafka listeners, in virtual time.
 
 import assert from 'node:assert/strict'
 import { prng } from '../../../../src/base/prng.ts'
@@ -88,6 +88,7 @@ export function withKafkaCluster(
   body: (cluster: KafkaCluster) => Promise<void>,
   seed: number = 1,
   settings: Partial<ServerSettings> = {},
+  brokerCount: number = 3,
 ): Promise<void> {
   const world = simWorld(seed)
   const sleep = (ms: number): Promise<void> =>
@@ -121,7 +122,9 @@ export function withKafkaCluster(
     })
   }
   const run = async (): Promise<void> => {
-    const brokers = await Promise.all([0, 1, 2].map((index) => start(brokerHost(index))))
+    const brokers = await Promise.all(
+      Array.from({ length: brokerCount }, (_, index) => start(brokerHost(index))),
+    )
     await sleep(8000)
     const { ports } = world.process('client')
     const seeds = brokers.map(({ client }) => `${client.host}:${client.port}`)

@@ -98,7 +98,9 @@ export function randomCommand(state: MetadataView, chance: Prng): Command {
     case 27:
       return randomStoreCommand(one, chance)
     case 0:
-      return chance.below(4) === 0 ? { kind: 'DeleteTopic', topicId } : alter(topicId, chance)
+      return chance.below(4) === 0
+        ? { kind: 'DeleteTopic', topicId, ...(one.version % 2 === 0 && { reserveEpochs: true }) }
+        : alter(topicId, chance)
     case 1:
       return {
         kind: 'AddPartitions',

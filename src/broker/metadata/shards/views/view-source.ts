@@ -3,7 +3,7 @@
 
 import { EMPTY } from '../../../../base/bytes.ts'
 import { ByteWriter } from '../../../../base/cursor.ts'
-import { decodeCommand } from '../../../../core/metadata/command-codec.ts'
+import { decodeCommand, encodeCommand } from '../../../../core/metadata/command-codec.ts'
 import { emptyState, putTopic } from '../../../../core/metadata/machine.ts'
 import { encodeSnapshot } from '../../../../core/metadata/snapshot.ts'
 import type { Topic } from '../../../../core/metadata/types.ts'
@@ -82,7 +82,9 @@ export class ViewSource {
       if (missed === undefined) subscriber.added.add(hash)
       else this.cover(subscriber, hash)
     }
-    subscriber.entries = missed?.filter((entry) => isFor(subscriber, entry)) ?? []
+    subscriber.entries = (missed ?? [])
+      .filter((entry) => isFor(subscriber, entry))
+      .map((entry) => this.withEpochBase(entry))
     for (const topic of this.machine.topics.values()) {
       if (isHeldBy(topic, node)) this.watch(subscriber, hashOfTopic(topic.topicId))
     }
@@ -118,7 +120,7 @@ export class ViewSource {
     }
     const hash = hashOfTopic(topicId)
     for (const subscriber of this.byHash.get(hash) ?? []) {
-      subscriber.entries.push(entry)
+      subscriber.entries.push(before === undefined ? this.withEpochBase(entry) : entry)
       this.onNews(subscriber)
     }
     const topic = this.machine.topics.get(topicId)
@@ -128,6 +130,17 @@ export class ViewSource {
       const holder = this.subscribers.get(node)
       if (holder !== undefined) this.watch(holder, hash)
     }
+  }
+
+  /** A view cannot derive a new topic's epoch base, because it misses the deletions of others. */
+  private withEpochBase(entry: Entry): Entry {
+    const { payload } = entry
+    if (payload.kind !== 'command' || this.machine.state.deletedEpoch === 0) return entry
+    const command = decodeCommand(payload.data)
+    if (command.kind !== 'CreateTopic' && command.kind !== 'RestoreTopic') return entry
+    const epochBase = this.machine.topics.get(command.topicId)?.epochBase
+    if (epochBase === undefined) return entry
+    return { ...entry, payload: { ...payload, data: encodeCommand({ epochBase, ...command }) } }
   }
 
   private updateIndex(topicId: TopicId): void {

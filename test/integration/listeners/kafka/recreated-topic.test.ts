@@ -1,0 +1,93 @@
+// A topic that is deleted and created again continues above its earlier leader epochs.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EMPTY } from '../../../../src/base/bytes.ts'
+import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
+import { batchesIn } from '../../../../src/model/batch/decode.ts'
+import { leaderEpoch as epochOfBatch } from '../../../../src/model/batch/header.ts'
+import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
+import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
+import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
+import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
+import { type KafkaCluster, withKafkaCluster } from './client.ts'
+import { batchAt, first, locate, poll, send, withTopic } from './partition.ts'
+
+/** Resolves with the last epoch of the deleted topic. */
+async function rollAndDelete(cluster: KafkaCluster): Promise<number> {
+  const { leader } = await withTopic(cluster, { segmentEntries: 1, retentionMs: -1 })
+  for (const time of [1, 2, 3]) await send(leader, batchAt([time]))
+  await cluster.sleep(1000)
+  const { epoch } = await locate(cluster)
+  await cluster.native.admin().deleteTopic('t')
+  return epoch
+}
+
+test('a consumer of the deleted topic is fenced, and sent to the start of the new one', () =>
+  withKafkaCluster(async (cluster) => {
+    assert.deepEqual([await rollAndDelete(cluster), await rollAndDelete(cluster)], [4, 8])
+    const { leader, epoch } = await withTopic(cluster)
+    assert.equal(epoch, 9)
+    await send(leader, batchAt([1, 2, 3, 4]))
+    assert.equal(
+      (await poll(leader, 3, { currentLeaderEpoch: 8 })).errorCode,
+      KAFKA_ERROR.FENCED_LEADER_EPOCH,
+    )
+    const ends = await leader.call(OFFSET_FOR_LEADER_EPOCH, {
+      topics: [
+        {
+          topic: 't',
+          partitions: [7, 9].map((leaderEpoch) => ({ leaderEpoch, currentLeaderEpoch: 9 })),
+        },
+      ],
+    })
+    assert.deepEqual(
+      first(ends.topics).partitions.map((each) => [each.leaderEpoch, each.endOffset]),
+      [
+        [7, 0],
+        [9, 4],
+      ],
+    )
+    const { records } = await poll(leader, 0, { currentLeaderEpoch: 9 })
+    assert.deepEqual(batchesIn(records ?? EMPTY).map(epochOfBatch), [9])
+    const listed = await leader.call(LIST_OFFSETS, {
+      topics: [{ name: 't', partitions: [{ timestamp: -1 }] }],
+    })
+    assert.equal(first(first(listed.topics).partitions).leaderEpoch, 9)
+    const { ranges } = await cluster.native.admin().describeTopic('t')
+    assert.equal(first(first(ranges).segments).segment, 1)
+  }))
+
+test('brokers that did not see the deletion report the same epoch, also in a listing', () =>
+  withKafkaCluster(
+    async (cluster) => {
+      const last = await rollAndDelete(cluster)
+      const clients = await Promise.all(
+        cluster.brokers.map(({ client }) => cluster.connect({ host: client.host, port: 9092 })),
+      )
+      const named = { topics: [{ name: 't' }], allowAutoTopicCreation: false }
+      // Their views now cover the name, and so apply its creation themselves.
+      for (const client of clients) await client.call(METADATA, named)
+      await withTopic(cluster)
+      for (const client of clients) {
+        for (const request of [named, { topics: null }]) {
+          const { topics } = await client.call(METADATA, request)
+          const { partitions } = first(topics.filter(({ name }) => name === 't'))
+          assert.equal(first(partitions).leaderEpoch, last + 1)
+        }
+      }
+    },
+    1,
+    {},
+    9,
+  ))
+
+test('below feature level 3 a deletion works and reserves no epochs', () =>
+  withKafkaCluster(
+    async (cluster) => {
+      await rollAndDelete(cluster)
+      assert.equal((await withTopic(cluster)).epoch, 1)
+    },
+    1,
+    { capabilities: { ...CAPABILITIES, featureLevel: 2 } },
+  ))
