@@ -23,7 +23,12 @@ import {
   type PartitionSpan,
   partitionsOf,
 } from '../../model/topic/compaction.ts'
-import { compactionPolicy, retentionLimits, type TopicPolicy } from '../../model/topic/policy.ts'
+import {
+  compactionPolicy,
+  rangeLimitBytes,
+  retentionLimits,
+  type TopicPolicy,
+} from '../../model/topic/policy.ts'
 import { type ClusterTime, isPlausibleTime } from '../common/wall-clocks.ts'
 import { relatives, segmentTimes } from '../maintenance/segment-times.ts'
 
@@ -113,7 +118,7 @@ export function planJobs(
         return { ...input, openedAtMs: openedMs, sealedMs }
       }),
     )
-    return groupInputs(topic.policy, sizes)
+    return groupInputs(topic.policy, sources.at(-1), sizes)
   }
   const moved = new Set(complete)
   const sourcesOf = (range: Range): Range[] =>
@@ -175,13 +180,15 @@ function connect(topic: Topic, now: ClusterTime, ranges: readonly RangePlan[]): 
 
 function groupInputs(
   policy: TopicPolicy,
+  range: Range | undefined,
   inputs: readonly (Segment & { sealedMs: number })[],
 ): PlannedOutput[] {
   const { retentionMs, retentionBytes } = retentionLimits(policy)
   const share = (limit: number): number =>
     limit >= 0 ? limit * RETENTION_SHARE : Number.POSITIVE_INFINITY
   const targetBytes = Math.max(policy.segmentBytes, totalBytes(inputs) / OUTPUTS_TARGET)
-  const bytesMax = Math.min(targetBytes, share(retentionBytes))
+  const limitBytes = range ? rangeLimitBytes(policy, range, retentionBytes) : retentionBytes
+  const bytesMax = Math.min(targetBytes, share(limitBytes))
   const outputs: PlannedOutput[] = []
   let size = 0
   let sinceMs = 0

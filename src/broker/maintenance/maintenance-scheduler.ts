@@ -13,6 +13,7 @@ import type { ClusterTime, WallClocks } from '../common/wall-clocks.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
+import { warnOfEmptiedPartitions } from './emptied-partitions.ts'
 import { applyRetention } from './retention.ts'
 import { segmentTimes } from './segment-times.ts'
 
@@ -111,12 +112,14 @@ export class MaintenanceScheduler {
     try {
       await this.pinProducerExpiry(runtime)
       await dropEmptySegments(this.context, runtime.topic, () => this.allBrokersUp())
-      const dropped = await applyRetention(this.context, runtime, now)
+      const before = runtime.topic
+      const { dropped, after } = await applyRetention(this.context, runtime, now)
       if (dropped > 0) {
         this.context.log.info('segments past their retention were dropped', {
           topic: runtime.topic.name,
           segments: dropped,
         })
+        warnOfEmptiedPartitions(this.context.log, runtime, { before, after }, now)
       }
     } catch (error) {
       this.context.log.warn('retention failed and will be tried again', {

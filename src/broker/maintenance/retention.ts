@@ -14,6 +14,7 @@ import { storageNumber } from '../../model/segment/key.ts'
 import { overlap } from '../../model/topic/compaction.ts'
 import {
   type RetentionLimits,
+  rangeLimitBytes,
   retentionLimits,
   type TopicPolicy,
 } from '../../model/topic/policy.ts'
@@ -61,7 +62,10 @@ export function dropsOf(
     const newerBytes = bytesAfterSealing(topic, timeOf, (range, segment) =>
       segment.segment < (below.get(range) ?? 0) ? 0 : batchBytes(range, segment, localBytes),
     )
-    dropWhile((range, index) => newerBytes(range, index) >= retentionBytes)
+    dropWhile(
+      (range, index) =>
+        newerBytes(range, index) >= rangeLimitBytes(topic.policy, range, retentionBytes),
+    )
   }
   return [...below]
     .map(([range, belowSegment]) => ({ range, belowSegment }))
@@ -75,7 +79,8 @@ function batchBytes(range: number, segment: Segment, localBytes: LocalBytes): nu
 
 /**
  * For a sealed segment, the size of the topic's segments that were opened after its sealing. They
- * outlive it, whichever leader drops them, and all their records are newer than its own.
+ * outlive it, whichever leader drops them, and all their records are newer than its own. With
+ * `retention_scope=range`, only those of its own range count.
  */
 function bytesAfterSealing(
   topic: Topic,
@@ -86,9 +91,11 @@ function bytesAfterSealing(
     .flatMap((of) => of.segments.map((one, i) => ({ range: of.range, one, ...timeOf(of, i) })))
     .sort((a, b) => b.openedMs - a.openedMs || b.one.segment - a.one.segment || b.range - a.range)
   const bytesFrom = new Map<Segment | undefined, number>()
-  let total = 0
+  const totals = new Map<number, number>()
   for (const { range, one } of newestFirst) {
-    total += bytesOf(range, one)
+    const scope = topic.policy.retentionScope === 'range' ? range : 0
+    const total = (totals.get(scope) ?? 0) + bytesOf(range, one)
+    totals.set(scope, total)
     bytesFrom.set(one, total)
   }
   return ({ segments, children }, index) =>
@@ -97,13 +104,14 @@ function bytesAfterSealing(
 }
 
 /**
- * Applies retention to the ranges that this broker leads. Returns the number of dropped segments.
+ * Applies retention to the ranges that this broker leads. Returns the number of dropped segments,
+ * and the topic after the last drop.
  */
 export async function applyRetention(
   deps: RetentionDeps,
   runtime: Pick<TopicRuntime, 'topic' | 'replicaOfRange'>,
   now: ClusterTime,
-): Promise<number> {
+): Promise<{ dropped: number; after: Topic }> {
   const { store, metadata, nodeId } = deps
   const { topic } = runtime
   const { topicId } = topic
@@ -116,15 +124,18 @@ export async function applyRetention(
     return Math.max(0, log.bytes - (pending?.bytes ?? 0) - committed * ENVELOPE_BYTES)
   }
   let dropped = 0
+  let after = topic
   for (const drop of dropsOf(topic, now, localBytes)) {
     const range = rangeByNumber(topic, drop.range) as Range
     if (!leadsRange(topic, range, nodeId)) continue
     const command = await guardedDrop(deps, topic, range, drop.belowSegment)
     const result = command && (await metadata.propose(command))
     // After a change of the topic, the next pass uses the new metadata.
-    if (result?.ok === true) dropped += result.answer.dropped.length
+    if (result?.ok !== true) continue
+    dropped += result.answer.dropped.length
+    after = result.answer.topic
   }
-  return dropped
+  return { dropped, after }
 }
 
 /**
@@ -155,7 +166,8 @@ async function guardedDrop(
 }
 
 function basisOf(policy: TopicPolicy, range: Range | undefined, belowSegment: number): DropBasis {
-  const { retentionMs, retentionBytes } = retentionLimits(policy)
+  const { retentionMs, retentionBytes: total } = retentionLimits(policy)
+  const retentionBytes = range === undefined ? total : rangeLimitBytes(policy, range, total)
   const below = range?.segments.filter(({ segment }) => segment < belowSegment) ?? []
   return { segments: below.map(storageNumber), retentionMs, retentionBytes }
 }

@@ -95,7 +95,7 @@ export class RangeLeader implements RangeRole {
   constructor(context: LeaderDeps, replica: RangeReplica) {
     this.replica = replica
     this.context = context
-    this.limits = segmentLimits(replica.topic)
+    this.limits = segmentLimits(replica.topic, replica.range)
     const budget = replica.isSystem ? context.systemProduceBudget : context.produceBudget
     this.queue = new ProduceQueue(budget)
     this.pendingRoll = new PendingRoll(context, this)
@@ -301,7 +301,7 @@ export class RangeLeader implements RangeRole {
   }
 
   private updateLimits(): void {
-    this.limits = segmentLimits(this.replica.topic)
+    this.limits = segmentLimits(this.replica.topic, this.replica.range)
     this.startAgeTimer()
   }
 

@@ -2,12 +2,13 @@
 // only, so their limits can make a segment roll before `segment_bytes` and `segment_ms`.
 // Every broker keeps each segment's metadata in memory, so a small one may roll later instead.
 
-import type { Topic } from '../../core/metadata/types.ts'
+import type { Range, Topic } from '../../core/metadata/types.ts'
 import {
   compactionLagLimit,
   compactionPolicy,
   isCompacted,
   MIB,
+  rangeLimitBytes,
   retentionLimits,
   type TopicPolicy,
 } from '../../model/topic/policy.ts'
@@ -38,11 +39,12 @@ export interface SegmentLimits {
   readonly needsTimer: boolean
 }
 
-export function segmentLimits({ policy, active }: Topic): SegmentLimits {
+export function segmentLimits({ policy, active }: Topic, range: Range): SegmentLimits {
   const { retentionBytes } = retentionLimits(policy)
+  const sharers = policy.retentionScope === 'range' ? 1 : active.length
   const shareBytes = Math.max(
     EARLY_ROLL_BYTES_MIN,
-    (retentionBytes * RETENTION_SHARE) / active.length,
+    (rangeLimitBytes(policy, range, retentionBytes) * RETENTION_SHARE) / sharers,
   )
   // Half of the time between the two lags is left for settling and for the job.
   const maxMs = compactionLagLimit(policy)

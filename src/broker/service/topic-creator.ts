@@ -11,6 +11,7 @@ import { checkTopicName } from '../../model/topic/name.ts'
 import {
   hasRemoteStorage,
   minInsyncDefault,
+  OWN_RANGE_PARTITIONS_MAX,
   POLICY_ROWS,
   type TopicPolicy,
 } from '../../model/topic/policy.ts'
@@ -134,8 +135,13 @@ export class TopicCreator {
     const requested = overrides.replicationFactor ?? 0
     const replicationFactor = requested > 0 ? requested : this.replicasByDefault()
     this.checkBrokers(replicationFactor)
-    const ranges = overrides.ranges ?? 1
     const { segmentMsMode, ...defaults } = this.options.defaultPolicy(replicationFactor)
+    const isPerRange = overrides.retentionScope === 'range' && overrides.rangeMode !== 'auto'
+    const ownRanges = Math.min(
+      overrides.partitions ?? defaults.partitions,
+      OWN_RANGE_PARTITIONS_MAX,
+    )
+    const ranges = overrides.ranges ?? (isPerRange ? ownRanges : 1)
     const isAdaptive =
       segmentMsMode === 'adaptive' &&
       (overrides.segmentMs ?? overrides.segmentMsMode) === undefined &&
@@ -152,7 +158,7 @@ export class TopicCreator {
       minInsyncReplicas:
         overrides.minInsyncReplicas ?? Math.min(defaults.minInsyncReplicas, minInsyncMax),
       ranges,
-      rangeMode: overrides.rangeMode ?? (ranges > 1 ? 'fixed' : 'auto'),
+      rangeMode: overrides.rangeMode ?? (ranges > 1 || isPerRange ? 'fixed' : 'auto'),
     }
     checkPolicy(policy)
     return policy

@@ -122,7 +122,7 @@ export const COMMANDS = {
     // The policy from which the changes were computed. They apply only if it is unchanged.
     extension: { level: FEATURE_LEVEL_2, fields: { seen: POLICY } },
   }),
-  /** `partitions` is the new total. The new partitions form a range; the others are unchanged. */
+  /** `partitions` is the new total. The new partitions form new ranges; the others are unchanged. */
   AddPartitions: command({
     number: 4,
     level: BASE,

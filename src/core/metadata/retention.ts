@@ -3,7 +3,7 @@
 // metadata and are not part of the range state (docs/internals/protocols.md §2).
 
 import { storageNumber } from '../../model/segment/key.ts'
-import { retentionLimits } from '../../model/topic/policy.ts'
+import { rangeLimitBytes, retentionLimits } from '../../model/topic/policy.ts'
 import type { CommandOf, DropBasis, Refusal, ResultOf } from './commands.ts'
 import { rangeByNumber } from './lookup.ts'
 import type { Step } from './machine.ts'
@@ -19,7 +19,7 @@ export function dropSegments(
   // The range was already dropped, so this is a retry.
   if (range === undefined) return { result: { ok: true, answer: { topic, dropped: [] } } }
   const { belowSegment, seen } = command
-  if (seen !== undefined && !hasLimits(topic, seen)) {
+  if (seen !== undefined && !hasLimits(topic, range, seen)) {
     return { result: refuse('METADATA_CONFLICT', `the retention of '${topic.name}' has changed`) }
   }
   const named = seen && new Set(seen.segments)
@@ -38,9 +38,12 @@ export function dropSegments(
   return { result: { ok: true, answer: { topic: changed, dropped } }, topic: changed }
 }
 
-function hasLimits({ policy }: Topic, seen: DropBasis): boolean {
+function hasLimits({ policy }: Topic, range: Range, seen: DropBasis): boolean {
   const { retentionMs, retentionBytes } = retentionLimits(policy)
-  return retentionMs === seen.retentionMs && retentionBytes === seen.retentionBytes
+  return (
+    retentionMs === seen.retentionMs &&
+    rangeLimitBytes(policy, range, retentionBytes) === seen.retentionBytes
+  )
 }
 
 function olderFirst(topic: Topic, range: Range, older: number): Refusal {
@@ -75,8 +78,10 @@ export function setLogStart(
 ): Step<ResultOf<'SetLogStart'>> {
   const fault = protectedFault(topic, 'trimmed by offset') ?? startsFault(topic, command)
   if (fault !== undefined) return { result: fault }
-  let starts = topic.logStartOffsets
-  for (const { partition, offset } of command.starts) starts = raised(starts, partition, [offset])
+  const wanted = topic.logStartOffsets.slice()
+  for (const { partition, offset } of command.starts)
+    wanted[partition] = Math.max(offset, wanted[partition] as number)
+  const starts = raised(topic.logStartOffsets, 0, wanted)
   if (starts === topic.logStartOffsets) return { result: { ok: true, answer: { topic } } }
   const changed: Topic = { ...topic, version: topic.version + 1, logStartOffsets: starts }
   return { result: { ok: true, answer: { topic: changed } }, topic: changed }

@@ -1,11 +1,12 @@
 // Topic commands: create, delete, alter and add partitions.
 //
-// Added partitions form a new range. Widening the last range would require a roll, which can fail,
+// Added partitions form new ranges. Widening the last range would require a roll, which can fail,
 // because a segment covers a fixed set of partitions.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { isSystemTopic, topicNameFault } from '../../model/topic/name.ts'
 import {
+  OWN_RANGE_PARTITIONS_MAX,
   PARTITIONS_MAX,
   POLICY_ROWS,
   POLICY_TABLE,
@@ -177,29 +178,45 @@ export function addPartitions(
   const placement = placementFault(command.placement, topic.policy)
   if (placement !== undefined) return { result: placement }
   const added = requested - partitions
-  const first = openSegment(1, zeros(added), command.placement, command.timeMs)
-  const range = openRange(topic.nextRange, partitions, [], first)
+  const opened = addedRanges(topic, command)
+  const scales = command.scaleRetention === true || topic.policy.retentionScope === 'range'
   // Unless the limit grows too, each partition's share of it shrinks.
   const limits = SIZE_LIMITS.filter((key) => (topic.policy[key] ?? -1) >= 0)
   const scaled = limits.map((key) => {
     const retentionBytes = topic.policy[key] as number
     return [key, scaledRetentionBytes({ retentionBytes, partitions }, requested)] as const
   })
-  const outdated = command.scaleRetention ? [] : limits.map((key) => POLICY_TABLE[key].kafka)
+  const outdated = scales ? [] : limits.map((key) => POLICY_TABLE[key].kafka)
   const policy: StoredPolicy = {
     ...withKafkaConfigs(topic.policy, outdated),
     partitions: requested,
-    ranges: rangeMode === 'fixed' ? ranges + 1 : ranges,
-    ...(command.scaleRetention && Object.fromEntries(scaled)),
+    ranges: rangeMode === 'fixed' ? ranges + opened.length : ranges,
+    ...(scales && Object.fromEntries(scaled)),
   }
   const changed: Topic = {
-    ...withRanges(topic, [...topic.ranges, range]),
+    ...withRanges(topic, [...topic.ranges, ...opened]),
     policy,
-    nextRange: topic.nextRange + 1,
+    nextRange: topic.nextRange + opened.length,
     logStartOffsets: [...topic.logStartOffsets, ...zeros(added)],
   }
   requireTiles(changed)
   return { result: { ok: true, answer: { topic: changed } }, topic: changed }
+}
+
+/** The ranges start on the same brokers, and the balancer spreads them. */
+function addedRanges(
+  { policy, nextRange }: Topic,
+  { partitions, placement, timeMs }: CommandOf<'AddPartitions'>,
+): Range[] {
+  const ownBelow = policy.retentionScope === 'range' ? OWN_RANGE_PARTITIONS_MAX : 0
+  const ranges: Range[] = []
+  for (let at = policy.partitions; at < partitions; ) {
+    const width = at < ownBelow ? 1 : partitions - at
+    const first = openSegment(1, zeros(width), placement, timeMs)
+    ranges.push(openRange(nextRange + ranges.length, at, [], first))
+    at += width
+  }
+  return ranges
 }
 
 /** Refuses the operation if the topic is a system topic. */

@@ -4,6 +4,7 @@ import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import type { StoredPolicy } from '../../model/topic/stored-policy.ts'
 import { type ConfigEdit, changesOf, checkOperations } from './configs/edit.ts'
+import { withRetentionScope } from './configs/partition-limit.ts'
 import { type Failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 import { distinct, mapInChunks } from './items.ts'
@@ -74,7 +75,8 @@ async function alterTopic(
   checkTopicName(name)
   for (let attempt = 1; ; attempt++) {
     const policy = await policyOf(session, name, edits)
-    const changes = changesOf(edits, policy, defaultsFor(session, policy))
+    const edited = changesOf(edits, policy, defaultsFor(session, policy))
+    const changes = withRetentionScope(session, edited, policy)
     try {
       if (validateOnly) await broker.topics.checkAlter(context, { name }, changes)
       else await broker.topics.alter(context, { name }, changes, policy)

@@ -38,6 +38,9 @@ function checkCombination(policy: TopicPolicy): void {
     throw invalid(policy, 'ranges', `at most partitions, ${partitions}, is allowed`)
   if (rangeMode === 'auto' && ranges !== 1)
     throw invalid(policy, 'ranges', 'more than one range requires range_mode fixed')
+  // A merge would let one partition use up the share of another.
+  if (rangeMode === 'auto' && policy.retentionScope === 'range')
+    throw invalid(policy, 'retentionScope', 'that requires a topic created with range_mode fixed')
   if (minInsyncReplicas > replicationFactor) {
     const rule = `at most replication_factor, ${replicationFactor}, is allowed`
     throw invalid(policy, 'minInsyncReplicas', rule)

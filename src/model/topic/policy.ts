@@ -5,7 +5,7 @@
 // A row's doc comment is its help text, in editors and in docs/reference/topics.md. Keys are
 // encoded in the order of the rows, so a new key goes at the end of OPTIONAL_KEYS.
 
-import { FEATURE_LEVEL_2 } from '../cluster/versions.ts'
+import { FEATURE_LEVEL_2, FEATURE_LEVEL_3 } from '../cluster/versions.ts'
 import type { PolicyRow, ValuesOf } from './policy-row.ts'
 
 export const MIB: number = 1024 * 1024
@@ -14,6 +14,8 @@ const HOUR = 3600 * SECOND
 const DAY = 24 * HOUR
 
 export const PARTITIONS_MAX = 100_000
+/** Up to this many partitions, `retention_scope=range` gives each new partition its own range. */
+export const OWN_RANGE_PARTITIONS_MAX = 256
 const REPLICATION_FACTOR_MAX = 7
 
 export const ACKS = ['0', '1', 'all'] as const
@@ -305,6 +307,16 @@ const OPTIONAL_KEYS = {
     kafkaNoLimit: -2,
     level: FEATURE_LEVEL_2,
   },
+  /**
+   * With `range`, each range keeps its partitions' share of `retention_bytes` and
+   * `local_retention_bytes` (docs/reference/topics.md#a-size-limit-per-range).
+   */
+  retentionScope: {
+    type: 'choice',
+    choices: ['topic', 'range'],
+    default: 'topic',
+    level: FEATURE_LEVEL_3,
+  },
 } as const satisfies Record<string, PolicyRow>
 
 /** Durations are in milliseconds and sizes in bytes. Where allowed, -1 means unlimited. */
@@ -429,6 +441,17 @@ export function localRetentionLimits(policy: TopicPolicy): RetentionLimits {
     retentionMs: policy.localRetentionMs ?? -1,
     retentionBytes: policy.localRetentionBytes ?? -1,
   }
+}
+
+/** The part of a topic's size limit that decides about a range's segments. -1 stays -1. */
+export function rangeLimitBytes(
+  { retentionScope, partitions }: TopicPolicy,
+  range: { readonly firstPartition: number; readonly endPartition: number },
+  retentionBytes: number,
+): number {
+  if (retentionScope !== 'range') return retentionBytes
+  const width = range.endPartition - range.firstPartition
+  return scaledRetentionBytes({ retentionBytes, partitions }, width)
 }
 
 /** The topic-wide size limit that keeps each partition's share when there are `total` partitions. */

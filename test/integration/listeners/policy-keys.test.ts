@@ -70,7 +70,9 @@ describe('a policy key', () => {
       const admin = client.admin()
       const topic = `alter-${name}`
       if (row.changes === undefined) {
-        await admin.createTopic(topic)
+        await admin.createTopic(topic, {
+          policy: { rangeMode: property === 'retentionScope' ? 'fixed' : 'auto' },
+        })
         await admin.alterTopic(topic, { [property]: sample })
       } else {
         await admin.createTopic(topic, { policy: { [property]: sample } })

@@ -101,7 +101,7 @@ class Cluster {
 
   async useNewPolicyKey(): Promise<void> {
     await using client = this.client()
-    await client.admin().alterTopic('spare', { maxCompactionLagMs: 5000 })
+    await client.admin().alterTopic('spare', { retentionScope: 'range' })
   }
 
   assertLevel(expected: Capabilities): void {
@@ -121,11 +121,10 @@ class Cluster {
 async function upgrade(cluster: Cluster, old: Capabilities): Promise<void> {
   await cluster.restart(0, NEXT)
   cluster.assertNegotiated(old)
-  if (old.featureLevel === 1)
-    await assert.rejects(cluster.useNewPolicyKey(), {
-      code: 'UNSUPPORTED_VERSION',
-      message: /^max_compaction_lag_ms needs feature level 2; .* first: \d, \d$/,
-    })
+  await assert.rejects(cluster.useNewPolicyKey(), {
+    code: 'UNSUPPORTED_VERSION',
+    message: /^retention_scope needs feature level 3; .* first: \d, \d$/,
+  })
   await cluster.restart(1, NEXT)
   await cluster.restart(1, old)
   await cluster.restart(2, NEXT)
@@ -143,7 +142,7 @@ async function upgrade(cluster: Cluster, old: Capabilities): Promise<void> {
 async function upgradeUnderLoad(cluster: Cluster, old: Capabilities): Promise<void> {
   await Promise.all([0, 1, 2].map((index) => cluster.restart(index, old)))
   await using client = cluster.client()
-  await client.admin().createTopic('spare')
+  await client.admin().createTopic('spare', { policy: { rangeMode: 'fixed' } })
   await client.admin().createTopic('t', {
     policy: {
       partitions: 3,

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { TopicView } from '../../../src/model/topic/metadata.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { CREATE_PARTITIONS } from '../../../src/wire/kafka/messages/create-partitions.ts'
 import { LEVEL_1 } from '../auth/support.ts'
@@ -97,3 +98,31 @@ for (const [when, settings, reason] of [
     return withListeners(1, run, settings)
   })
 }
+
+test('each partition keeps its own local amount, and a restored topic its limit per partition', () =>
+  withListeners(1, async (c) => {
+    const admin = c.admin.admin()
+    const limits = { 'retention.bytes': '400000', 'local.retention.bytes': '50000' }
+    await new ConfigClient(await c.kafka()).create(
+      { ...ENABLED, ...limits, 'segment.ms': '1000' },
+      1,
+    )
+    const fill = async (records: number): Promise<TopicView> => {
+      await using producer = c.admin.producer()
+      for (let i = 0; i < records; i++)
+        await producer.send({ topic: 't', partition: 1, value: 'x'.repeat(100_000) })
+      await c.pause(8000)
+      return await admin.describeTopic('t')
+    }
+    await c.append([0])
+    await c.pause(3000)
+    const { ranges } = await fill(4)
+    assert.deepEqual(
+      ranges.map(({ segments }) => segments[0]?.replicas.length),
+      [1, 0, 1],
+    )
+    await admin.backup()
+    await admin.deleteTopic('t')
+    await admin.restore()
+    assert.deepEqual((await fill(18)).logStartOffsets, [0, 16, 0])
+  }))

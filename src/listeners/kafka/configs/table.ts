@@ -200,7 +200,7 @@ const ROWS: Readonly<Record<string, Row>> = {
   'retention.bytes': {
     type: long(),
     synonym: 'log.retention.bytes',
-    doc: 'Multiplied by the partition count, raised to 1 MiB, and enforced for the topic as a whole. Negative: no limit.',
+    doc: 'Each partition keeps this much if the topic was created with it. Otherwise the partitions share the sum. Negative: no limit.',
   },
   'retention.ms': {
     type: long(-1n),

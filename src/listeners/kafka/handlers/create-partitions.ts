@@ -58,7 +58,7 @@ async function grow(
       `at most ${MANUAL_RANGES_MAX} added partitions can have differing replicas`,
     )
   if (validateOnly) return undefined
-  // Each call adds one range. Kafka's size limit is per partition, so the topic's limit grows too.
+  // Kafka's size limit is per partition, so the topic's limit grows too.
   let total = policy.partitions
   for (const { partitions, replicas } of runs) {
     total += partitions

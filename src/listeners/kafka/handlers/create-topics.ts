@@ -5,6 +5,7 @@ import { PARTITIONS_MAX, type TopicPolicy, withChanges } from '../../../model/to
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { CREATE_TOPICS } from '../../../wire/kafka/messages/create-topics.ts'
 import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
+import { rangesFor, withRetentionScope } from '../configs/partition-limit.ts'
 import { type Failure, failure } from '../errors.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { distinct, mapInChunks, repeated } from '../items.ts'
@@ -32,6 +33,7 @@ const ABOUT_SETTINGS: ReadonlySet<number | undefined> = new Set([
 /** The partition and replica layout in a CreateTopics request. */
 interface Layout {
   readonly policy: Partial<TopicPolicy>
+  /** By partition. */
   readonly replicas?: readonly (readonly NodeId[])[]
 }
 
@@ -113,18 +115,13 @@ function manualLayout(
   const policy = { partitions: lists.length, replicationFactor: lists[0]?.length ?? 0 }
   const runs = resolveRuns(session, lists, policy.replicationFactor)
   if ('errorCode' in runs) return runs
-  if (runs.length === 1)
-    return { policy: { rangeMode: 'auto', ...policy }, replicas: runs.map((run) => run.replicas) }
+  const replicas = runs.flatMap((run) => Array.from({ length: run.partitions }, () => run.replicas))
+  if (runs.length === 1) return { policy: { rangeMode: 'auto', ...policy }, replicas }
   if (lists.length > MANUAL_RANGES_MAX)
     return invalidAssignment(
       `at most ${MANUAL_RANGES_MAX} partitions can have differing replicas; give a partition count and a replication factor instead`,
     )
-  return {
-    policy: { rangeMode: 'fixed', ranges: lists.length, ...policy },
-    replicas: runs.flatMap(({ partitions, replicas }) =>
-      Array.from({ length: partitions }, () => replicas),
-    ),
-  }
+  return { policy: { rangeMode: 'fixed', ranges: lists.length, ...policy }, replicas }
 }
 
 async function create(
@@ -135,7 +132,9 @@ async function create(
 ): Promise<TopicResponse> {
   const { broker, context, ports } = session
   const defaults = broker.topics.resolvePolicy(context, layout.policy)
-  const policy = withChanges(defaults, parseConfigs(configs, defaults, defaults))
+  const changes = parseConfigs(configs, defaults, defaults)
+  const shaped = { ...defaults, ...rangesFor(changes, defaults.partitions) }
+  const policy = withChanges(shaped, withRetentionScope(session, changes, shaped))
   const described = {
     numPartitions: policy.partitions,
     replicationFactor: policy.replicationFactor,
@@ -153,7 +152,7 @@ async function create(
     policy,
     creationToken,
     ifNotExists: false,
-    replicas: layout.replicas,
+    replicas: layout.replicas?.slice(0, policy.ranges),
   })
   return { ...described, topicId: topic.topicId }
 }

@@ -68,6 +68,23 @@ for (const changes of [{ retentionMs: -1 }, { cleanupPolicy: 'compact' }] as con
   )
 }
 
+onCluster(
+  "a delayed drop for a range's share deletes nothing once the limit is for the whole topic",
+  {
+    policy: { partitions: 8, retentionScope: 'range', retentionBytes: 2 ** 20, segmentEntries: 1 },
+  },
+  async (cluster) => {
+    const drop = holdNext('DropSegments')
+    await cluster.put('a=1')
+    await cluster.put(`b=${'x'.repeat(200_000)}`)
+    await cluster.waitFor('the drop', () => drop.isHeld)
+    await cluster.admin.alterTopic(TOPIC, { retentionScope: 'topic' })
+    drop.release()
+    await cluster.pause(3000)
+    assert.equal((await cluster.records()).length, 2)
+  },
+)
+
 /** Drains a follower of the open segment while `hold` keeps a job from committing. */
 async function drainDuringJob(cluster: Cluster, isHeld: () => boolean, release: () => void) {
   await cluster.put('a=1 a=2')

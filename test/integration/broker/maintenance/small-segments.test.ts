@@ -5,7 +5,7 @@ import { mock, test } from 'node:test'
 import { ShardedLog } from '../../../../src/broker/metadata/sharded-log.ts'
 import { ifPresent } from '../../../../src/broker/metadata/topic-lookup.ts'
 import { segmentLimits } from '../../../../src/broker/range/segment-limits.ts'
-import type { Topic } from '../../../../src/core/metadata/types.ts'
+import type { Range, Topic } from '../../../../src/core/metadata/types.ts'
 import { EastGuard } from '../../../../src/index.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import type { ServerSettings } from '../../../../src/server/types.ts'
@@ -49,7 +49,9 @@ onCluster(
 test('the longer age of a small segment is bounded, and never delays compaction', () => {
   const hoursOf = (changes: Partial<TopicPolicy>): number => {
     const policy = { ...POLICY_DEFAULTS, segmentMsMode: 'adaptive', ...changes }
-    return segmentLimits({ policy, active: [{}] } as unknown as Topic).smallMs / HOUR_MS
+    return (
+      segmentLimits({ policy, active: [{}] } as unknown as Topic, {} as Range).smallMs / HOUR_MS
+    )
   }
   assert.equal(hoursOf({}), 10.5)
   assert.equal(hoursOf({ retentionMs: HOUR_MS }), 1)

@@ -215,7 +215,8 @@ test('a native change replaces the stored value of its own key only', () =>
       'retention.bytes': '100',
       'retention.ms': '5',
     }
-    const topic = await newTopic(cluster, values)
+    const topic = await newTopic(cluster, {})
+    await topic.replace(values)
     await admin.alterTopic('t', { retentionMs: 1000, tier: 'low' })
     await (await cluster.connect()).call(CREATE_PARTITIONS, { topics: [{ name: 't', count: 4 }] })
     assert.deepEqual(await topic.explicit(), values)

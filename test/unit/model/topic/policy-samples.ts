@@ -29,6 +29,7 @@ export function policyWith({ property }: PolicyKey, value: Value): TopicPolicy {
     ...POLICY_DEFAULTS,
     replicationFactor: 7,
     minInsyncReplicas: 1,
+    ...(property === 'retentionScope' && { rangeMode: 'fixed' }),
     ...(property === 'ranges' && { partitions: 100_000, rangeMode: 'fixed' }),
     [property]: value,
   }

@@ -51,6 +51,7 @@ describe('a topic policy', () => {
     { partitions: 1.5 },
     { partitions: 2, rangeMode: 'fixed', ranges: 3 },
     { ranges: 2 },
+    { retentionScope: 'range' },
     { replicationFactor: 0 },
     { replicationFactor: 8 },
     { minInsyncReplicas: 4 },

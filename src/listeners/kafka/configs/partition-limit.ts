@@ -1,0 +1,43 @@
+// Kafka's retention.bytes is a limit per partition. Retention drops whole segments, which hold all
+// partitions of a range, so the limit needs a range per partition and `retention_scope=range`.
+
+import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
+import {
+  OWN_RANGE_PARTITIONS_MAX,
+  POLICY_TABLE,
+  type TopicPolicy,
+} from '../../../model/topic/policy.ts'
+import type { StoredChanges } from '../../../model/topic/stored-policy.ts'
+import type { KafkaClientSession } from '../handler.ts'
+
+const NAME = POLICY_TABLE.retentionBytes.kafka
+
+function setsLimit({ kafkaConfigs, retentionBytes = -1 }: StoredChanges): boolean {
+  // Some programs write Long.MAX_VALUE for no limit.
+  const isLimit = retentionBytes >= 0 && retentionBytes < Number.MAX_SAFE_INTEGER
+  return isLimit && kafkaConfigs?.[NAME] !== undefined
+}
+
+/** The ranges that a new topic needs for these configs. */
+export function rangesFor(configs: StoredChanges, partitions: number): Partial<TopicPolicy> {
+  return setsLimit(configs) && partitions <= OWN_RANGE_PARTITIONS_MAX
+    ? { rangeMode: 'fixed', ranges: partitions }
+    : {}
+}
+
+/** Adds the scope that the changes imply for a topic with this policy. */
+export function withRetentionScope(
+  { broker, context }: KafkaClientSession,
+  changes: StoredChanges,
+  { rangeMode, ranges, partitions }: TopicPolicy,
+): StoredChanges {
+  if (broker.cluster.featureLevels(context).current < FEATURE_LEVEL_3) return changes
+  if (setsLimit(changes) && rangeMode === 'fixed' && ranges === partitions)
+    return { ...changes, retentionScope: 'range' }
+  // The broker's default is a limit for the whole topic. Without one the scope stays, so that added
+  // partitions still get their own ranges.
+  const { deletedKafkaConfigs = [], retentionBytes = -1 } = changes
+  return deletedKafkaConfigs.includes(NAME) && retentionBytes >= 0
+    ? { ...changes, retentionScope: 'topic' }
+    : changes
+}
