@@ -68,6 +68,7 @@ export {
 export type { Charge } from './memory/pool.ts'
 export * from './memory/request-cost.ts'
 export type { TopicRef } from './metadata/topic-lookup.ts'
+export { STALE_METADATA_MS } from './range/leadership-terms.ts'
 export { endOf, hasTransactions } from './read/committed.ts'
 export type { FetchedPartition } from './read/fetch.ts'
 export type { PartitionReader } from './read/partition-reader.ts'

@@ -20,6 +20,11 @@ export interface ReadPosition {
   readonly isolation?: Isolation | undefined
 }
 
+/** The records that a fetch has returned of one partition. */
+export interface ReadSpan extends ReadPosition {
+  readonly endOffset: number
+}
+
 export interface OffsetQuery {
   readonly topicId: TopicId
   readonly partition: number
@@ -38,6 +43,8 @@ export const ANY_CLIENT = 0
 export interface ProducerInput {
   /** A 32-bit hash that is equal for a client's connections to all brokers, or ANY_CLIENT. */
   client(): number
+  /** Whether it retries its idempotent batches correctly after NOT_LEADER. */
+  handlesLeaderChanges(): boolean
   /** The total since the connection was opened. */
   receivedBytes(): number
   /** Whether it holds such batches, or has stopped reading its socket. */
@@ -53,11 +60,20 @@ export interface RecordsApi {
   /** Why `produce` would deny the caller this topic. Ask before preparing batches. */
   produceDenial(context: RequestContext, topicId: TopicId): EastGuardError | undefined
   /**
-   * Keeps the order of this caller's batches without a producer id when a leader moves, by
-   * forwarding them (docs/internals/routing.md). For `remote-reads`; `setReadState` ends it. Call it
-   * again when the input's client changes.
+   * Keeps the order of this caller's batches when a leader moves, by forwarding those that it
+   * cannot retry safely (docs/internals/routing.md). For `remote-reads`; `setReadState` ends it. Call
+   * it again when the input's client changes.
    */
   keepOrder(context: RequestContext, input: ProducerInput): void
+  /**
+   * For a caller of `keepOrder` that former leaders serve. Resolves with the positions for which the
+   * fetch must return no records, because another broker may be delivering them to the same client.
+   */
+  beginFetch(
+    context: RequestContext,
+    positions: readonly ReadPosition[],
+  ): Promise<ReadonlySet<ReadPosition>>
+  endFetch(context: RequestContext, spans: readonly ReadSpan[]): void
   /**
    * Whether many batches are waiting to be appended. A full queue does not refuse those of
    * `keepOrder`, so such a caller must then send one request at a time.

@@ -35,6 +35,9 @@ export const RECORD_RULES: Rules<RecordsApi> = {
   produce: produceRule,
   produceDenial: produceDenialRule,
   keepOrder: unrestricted,
+  // These affect only the connections of the caller's own user and client id.
+  beginFetch: unrestricted,
+  endFetch: unrestricted,
   isCongested: unrestricted,
   chargeQuota: chargeQuotaRule,
   commit: unrestricted,

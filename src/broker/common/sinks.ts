@@ -50,7 +50,7 @@ export interface ProduceSink {
   produced(slot: number, baseOffset: number, logTimeMs: number, rejection?: EastGuardError): void
   /** With NOT_LEADER, `redirect` names the leader. */
   refused(slot: number, code: ErrorCode, message: string, redirect?: Redirect): void
-  /** Asked at append time: whether an unknown producer may start at a sequence other than 0. */
+  /** Asked at append time if the producer is unknown and the sequence is not 0. */
   allowsAnyFirstSequence?(slot: number): boolean
   /**
    * A retry would reorder its batches, so a full queue takes them all the same. The caller must

@@ -9,6 +9,7 @@ import type { Clock } from '../../ports/clock.ts'
 import { type AppendResult, collectResults } from '../api/append.ts'
 import type { ReadPosition, RecordsApi } from '../api/records.ts'
 import { type RequestContext, requestContext } from '../api/request-context.ts'
+import type { TransactionalWrite } from '../common/sinks.ts'
 import type { PartitionReader } from '../read/partition-reader.ts'
 import type { FoundOffset } from '../read/time-search.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
@@ -16,6 +17,7 @@ import {
   FIND_OFFSET,
   PRODUCE,
   PRODUCE_EACH,
+  PRODUCE_SEQUENCED,
   type ProduceCall,
   type ProduceOutcome,
   type ProduceReply,
@@ -53,28 +55,53 @@ export function serveRecords(calls: PeerCalls, records: RecordsApi, clock: Clock
     return orThrow(found) as FoundOffset
   })
   calls.register(PRODUCE, (call, { from, timeoutMs }) =>
-    produce(records, contextOf(from), call, { timeoutMs, isOrderedByArrival: false }).then(
-      produceReply,
-    ),
+    produce(records, contextOf(from), call, { timeoutMs }).then(produceReply),
   )
-  calls.register(PRODUCE_EACH, async (call, { from, timeoutMs }) => {
-    const options = { timeoutMs, isOrderedByArrival: true }
-    const results = await produce(records, contextOf(from), call, options)
-    return call.batches.map(({ batch }, i) => outcomeOf(results[i] as AppendResult, batch))
-  })
+  calls.register(PRODUCE_EACH, (call, { from, timeoutMs }) =>
+    produceEach(records, contextOf(from), call, { timeoutMs }),
+  )
+  calls.register(PRODUCE_SEQUENCED, ({ call, ...producer }, { from, timeoutMs }) =>
+    produceEach(records, contextOf(from), call, { timeoutMs, ...producer }),
+  )
+}
+
+interface ProduceOptions {
+  readonly timeoutMs: number
+  readonly isOrderedByArrival?: boolean
+  readonly transaction?: TransactionalWrite | undefined
+  readonly allowsAnyFirstSequence?: boolean
+}
+
+async function produceEach(
+  records: RecordsApi,
+  context: RequestContext,
+  call: ProduceCall,
+  options: ProduceOptions,
+): Promise<ProduceOutcome[]> {
+  const results = await produce(records, context, call, { isOrderedByArrival: true, ...options })
+  return call.batches.map(({ batch }, i) => outcomeOf(results[i] as AppendResult, batch))
 }
 
 function produce(
   records: RecordsApi,
   context: RequestContext,
   { topicId, partition, acks, batches }: ProduceCall,
-  { timeoutMs, isOrderedByArrival }: { timeoutMs: number; isOrderedByArrival: boolean },
+  {
+    timeoutMs,
+    isOrderedByArrival = false,
+    transaction,
+    allowsAnyFirstSequence = false,
+  }: ProduceOptions,
 ): Promise<AppendResult[]> {
   const { sink: collector, done } = collectResults(batches.length)
-  const sink = { isOrderedByArrival, ...collector }
+  const sink = {
+    isOrderedByArrival,
+    allowsAnyFirstSequence: (slot: number) => slot === 0 && allowsAnyFirstSequence,
+    ...collector,
+  }
   const topicIdBytes = fromHex(topicId)
   for (const [slot, { batch, leastKeyHash, greatestKeyHash }] of batches.entries()) {
-    records.produce(context, {
+    const request = {
       topicIdBytes,
       topicIdAt: 0,
       partition,
@@ -86,7 +113,8 @@ function produce(
       deadline: 0,
       sink,
       slot,
-    })
+    }
+    records.produce(context, transaction ? { transaction, ...request } : request)
   }
   records.commit()
   return done

@@ -117,6 +117,18 @@ export const PRODUCE_EACH = {
 }
 export type ProduceOutcome = s.ValueOf<typeof PRODUCE_EACH.response>[number]
 
+/** PRODUCE_EACH for batches with a producer id. Release 0.2.0 answers UNKNOWN_OPERATION. */
+export const PRODUCE_SEQUENCED = {
+  name: 'records.produceSequenced',
+  request: s.struct({
+    call: PRODUCE.request,
+    transaction: s.optional(s.struct({ transactionalId: s.text, addsPartition: s.bool })),
+    /** For the first batch. See ProduceSink. */
+    allowsAnyFirstSequence: s.bool,
+  }),
+  response: PRODUCE_EACH.response,
+}
+
 /**
  * Returns when the batches that a Kafka client has sent for these partitions are answered. `epoch`
  * is that of the caller's leadership term, and `movedAtMs` the start of the latest of those terms.
@@ -131,3 +143,16 @@ export const DRAIN = {
   response: s.struct({}),
 }
 export type DrainedPartition = s.ValueOf<typeof DRAIN.request>['partitions'][number]
+
+/**
+ * For each position, whether this broker may be delivering its record to that Kafka client. Release
+ * 0.2.0 answers UNKNOWN_OPERATION.
+ */
+export const DELIVERING = {
+  name: 'records.delivering',
+  request: s.struct({
+    client: s.u32,
+    positions: s.list(s.struct({ topicId: TOPIC_ID, partition: s.u32, offset: s.u53 })),
+  }),
+  response: s.list(s.bool),
+}

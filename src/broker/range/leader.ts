@@ -30,7 +30,7 @@ import { ACKS_ALL, type ProduceRequest, type ProduceSink } from '../common/sinks
 import { DuplicateBatchWaiters } from './duplicate-batch-waiters.ts'
 import type { PartitionMeter } from './partition-meter.ts'
 import { PendingRoll, type RollDeps } from './pending-roll.ts'
-import { producedBatchFault, replicaShortage } from './produce-checks.ts'
+import { checkSequence, producedBatchFault, replicaShortage } from './produce-checks.ts'
 import { type BlockedLeaders, ProduceQueue, type ProduceQueueBudget } from './produce-queue.ts'
 import type { Fault, RangeReplica, RangeRole } from './range-replica.ts'
 import type { ReplicaIndex } from './replica-index.ts'
@@ -211,11 +211,11 @@ export class RangeLeader implements RangeRole {
   }
 
   private check(request: ProduceRequest, state: RangeState): Verdict {
-    const { partition, batch, sink, slot } = request
+    const { partition, batch } = request
     if (isTransactional(batch)) return this.transactions.check(request, state)
     return isPipelineBatch(batch)
       ? state.sources.check(partition, batch, this.replica.topic.policy.partitions)
-      : state.check(partition, batch, sink.allowsAnyFirstSequence?.(slot))
+      : checkSequence(state, request)
   }
 
   get transactions(): VerifiedTransactions {
@@ -352,9 +352,10 @@ export class RangeLeader implements RangeRole {
   }
 
   private failQueued({ code, message, redirect }: Fault): void {
-    for (let h = this.queue.shift(); h !== undefined; h = this.queue.shift()) {
-      h.sink.refused(h.slot, code, message, redirect)
-    }
+    // A redirect tells an ordered queue that the batch is not stored, so that it can send it again.
+    const here = { segment: this.replica.open.segment, brokers: [] }
+    for (const { sink, slot } of this.takeQueued())
+      sink.refused(slot, code, message, redirect ?? (sink.isOrderedByArrival ? here : undefined))
     this.context.blockedLeaders.delete(this)
   }
 

@@ -4,6 +4,10 @@
 import { activeRange, openOf } from '../../core/metadata/lookup.ts'
 import type { Range, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { mayHaveMoved } from '../../model/topic/metadata.ts'
+
+/** Longer than the interval at which common clients refresh their metadata, 5 to 10 minutes. */
+export const STALE_METADATA_MS = 900_000
 
 export interface LeadershipTerm {
   /** The number of the term's first segment. */
@@ -12,6 +16,11 @@ export interface LeadershipTerm {
   readonly openedAtMs: number
   /** When it began, on the monotonic clock. Undefined if the partition had no earlier leader. */
   readonly movedAtMs: number | undefined
+}
+
+/** Whether clients may still be using the previous leader. */
+export function isRecentMove({ movedAtMs }: LeadershipTerm, nowMs: number): boolean {
+  return movedAtMs !== undefined && nowMs - movedAtMs < STALE_METADATA_MS
 }
 
 export class LeadershipTerms {
@@ -28,14 +37,13 @@ export class LeadershipTerms {
   }
 
   /** Call it when the range's local replica becomes its leader. `before` is the previous metadata. */
-  onLeading(range: Range, before: Topic | undefined, nowMs: number): void {
+  onLeading(topic: Topic, range: Range, before: Topic | undefined, nowMs: number): void {
     const open = openOf(range)
     if (open === undefined) return
-    // Only the first segment of a partition starts without staged state.
     const term = {
       epoch: open.segment,
       openedAtMs: open.openedAtMs,
-      movedAtMs: open.token === '' ? undefined : nowMs,
+      movedAtMs: mayHaveMoved(topic, open) ? nowMs : undefined,
     }
     for (let partition = range.firstPartition; partition < range.endPartition; partition++) {
       const previous = before && activeRange(before, partition)

@@ -1,5 +1,7 @@
-// The checks of a produced batch that need only the topic's metadata.
+// The checks of a produced batch against the topic's metadata and its producer's sequence.
 
+import type { RangeState } from '../../core/producers/range-state.ts'
+import type { Verdict } from '../../core/producers/types.ts'
 import { type BatchFault, producerId } from '../../model/batch/header.ts'
 import { validateProducedBatch } from '../../model/batch/validate.ts'
 import { isPipelineBatch } from '../../model/group/source-span.ts'
@@ -26,4 +28,13 @@ export function replicaShortage(replica: RangeReplica): string | undefined {
   const { minInsyncReplicas } = replica.topic.policy
   if (length >= minInsyncReplicas) return undefined
   return `${replica.name} has ${length} replicas, min_insync_replicas is ${minInsyncReplicas}`
+}
+
+export function checkSequence(
+  state: RangeState,
+  { partition, batch, sink, slot }: ProduceRequest,
+): Verdict {
+  const verdict = state.check(partition, batch)
+  const isUnknown = verdict !== 'accept' && state.check(partition, batch, true) === 'accept'
+  return isUnknown && sink.allowsAnyFirstSequence?.(slot) === true ? 'accept' : verdict
 }

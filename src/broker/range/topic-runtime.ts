@@ -198,7 +198,8 @@ export class TopicRuntime {
     const leader = replica?.role instanceof RangeLeader ? replica.role : undefined
     this.replicaByPartition.fill(replica, firstPartition, endPartition)
     this.leaderBy.fill(leader, firstPartition, endPartition)
-    if (leader !== undefined) this.terms.onLeading(range, before, this.context.clock.monotonic())
+    if (leader !== undefined)
+      this.terms.onLeading(this.topic, range, before, this.context.clock.monotonic())
   }
 
   /** The open segment that the partition is written to; undefined when there is no such partition. */

@@ -11,6 +11,7 @@ import type { RangeState } from '../../core/producers/range-state.ts'
 import type { Verdict } from '../../core/producers/types.ts'
 import { baseSequence, producerEpoch, producerId } from '../../model/batch/header.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
+import { checkSequence } from './produce-checks.ts'
 import type { RangeReplica } from './range-replica.ts'
 
 /** Answers a marker whose transaction has already ended here. */
@@ -88,7 +89,7 @@ export class VerifiedTransactions {
   }
 
   check(request: ProduceRequest, state: RangeState): Verdict {
-    const { partition, batch, markerSerial, sink, slot } = request
+    const { partition, batch, markerSerial } = request
     const id = producerId(batch)
     const section = state.transactionsOf(partition)
     const open = section?.open.get(id)
@@ -111,7 +112,7 @@ export class VerifiedTransactions {
         return 'TRANSACTION_LIMIT'
     }
     if (isSystem && baseSequence(batch) < 0) return 'accept'
-    return state.check(partition, batch, sink.allowsAnyFirstSequence?.(slot))
+    return checkSequence(state, request)
   }
 
   onMarkerAppended({ partition, batch }: ProduceRequest, serial: number): void {

@@ -91,10 +91,10 @@ export class Cursor implements PartitionReader {
     return this.loaded(replica, loading).then(() => this.highWatermark())
   }
 
-  /** Ignores a load failure that broke the replica: its sealed segments are still readable. */
+  /** Ignores the failure if the replica is broken or was replaced: sealed segments stay readable. */
   private loaded(replica: RangeReplica, loading: Promise<void>): Promise<void> {
     return loading.catch((error: unknown) => {
-      if (replica.status !== 'broken') throw error
+      if (replica.status !== 'broken' && this.replica() === replica) throw error
     })
   }
 

@@ -15,7 +15,10 @@ import type { RequestContext } from '../api/request-context.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import { Forwarder } from '../forwarding/forwarder.ts'
+import { Connections } from '../forwarding/ordered/connections.ts'
+import { OrderedReads } from '../forwarding/ordered/ordered-reads.ts'
 import { OrderedWrites } from '../forwarding/ordered/ordered-writes.ts'
+import type { OrderedDeps } from '../forwarding/ordered/types.ts'
 import { ProducerPool } from '../forwarding/producer-pool.ts'
 import { serveRecords } from '../forwarding/record-handlers.ts'
 import { findRemoteOffset } from '../forwarding/remote-offsets.ts'
@@ -51,12 +54,14 @@ interface Dependencies {
 export function recordsApi(deps: Dependencies): RecordsApi {
   const { partitions, store, router, producerIds } = deps
   const forwarder = new Forwarder(router, new ProducerPool(() => producerIds.allocate()))
-  const ordered = orderedWrites(deps)
+  const connections = new Connections()
+  const writes = new OrderedWrites(orderedDeps(deps), connections)
+  const reads = new OrderedReads(orderedDeps(deps), connections)
   const records: RecordsApi = {
     produce(context, request) {
       if (context.routing === undefined) return partitions.produce(request)
       // `reads` identifies the connection even if the context was copied.
-      if (context.routing !== 'forward') return ordered.produce(context.reads, request)
+      if (context.routing !== 'forward') return writes.produce(context.reads, request)
       const { topicIdBytes, topicIdAt, partition, sink, slot } = request
       const topicId = toHex(topicIdBytes.subarray(topicIdAt, topicIdAt + ID_BYTES)) as TopicId
       const ref = partitions.cursor(topicId, partition, 0, context.reads)
@@ -64,7 +69,9 @@ export function recordsApi(deps: Dependencies): RecordsApi {
       forwarder.produce(context.reads, ref, request)
     },
     produceDenial: () => undefined,
-    keepOrder: (context, input) => ordered.open(context.reads, input),
+    keepOrder: (context, input) => connections.open(context.reads, input),
+    beginFetch: (context, positions) => reads.begin(context.reads, positions),
+    endFetch: (context, spans) => reads.end(context.reads, spans),
     isCongested: () => deps.produceBudget.isCongested,
     chargeQuota: () => 0,
     commit: () => store.commit(),
@@ -72,16 +79,16 @@ export function recordsApi(deps: Dependencies): RecordsApi {
     producers: (_context, topicId, partition) => partitions.producers(topicId, partition),
     // RequestMeter replaces this for clients; the broker's own reads are not measured.
     observeFetch: () => {},
-    ...readCalls(deps, ordered),
+    ...readCalls(deps, connections),
     ...transactionCalls(deps),
   }
   serveRecords(router.calls, records, router.clock)
   return records
 }
 
-function orderedWrites(deps: Dependencies): OrderedWrites {
+function orderedDeps(deps: Dependencies): OrderedDeps {
   const { partitions, store, router, options } = deps
-  return new OrderedWrites({
+  return {
     clock: router.clock,
     calls: router.calls,
     runtimes: deps.runtimes,
@@ -92,16 +99,17 @@ function orderedWrites(deps: Dependencies): OrderedWrites {
         .flatMap(({ nodeId, state, kafka }) =>
           (state === 'alive' || state === 'suspect') && kafka ? [nodeId] : [],
         ),
+    isStopped: () => deps.isStopped(),
     produceLocally: (request) => partitions.produce(request),
     commit: () => {
       if (!deps.isStopped()) store.commit()
     },
-  })
+  }
 }
 
 function readCalls(
   { partitions, router, reads, memory }: Dependencies,
-  ordered: OrderedWrites,
+  connections: Connections,
 ): Pick<RecordsApi, 'openReader' | 'setReadState' | 'findOffsets'> {
   const budget = new FileReads(memory.limits.fileReadBytes)
   const remote = { router, budget, tails: new RemoteTails(router) }
@@ -117,7 +125,7 @@ function readCalls(
       reads.setState(context.reads, state)
       // A seek adds little to the unsent responses, so it goes on while they wait.
       if (state === 'closed') partitions.seeks.setState(seekAccountOf(context), state)
-      if (state === 'closed') ordered.close(context.reads)
+      if (state === 'closed') connections.close(context.reads)
       if (context.routing !== undefined) budget.setState(accountOf(context), state)
     },
     async findOffsets(context, queries) {

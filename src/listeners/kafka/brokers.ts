@@ -4,8 +4,8 @@ import type { BrokerEndpoint } from '../../broker/api.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { leaderEpochOf } from '../../model/topic/metadata.ts'
 import { type RangeSummary, RECENT_SEGMENTS_MAX } from '../../model/topic/summary.ts'
-import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import type { KafkaClientSession } from './handler.ts'
+import { isLeaderChange } from './leader-check.ts'
 import { localTopic, openSegment, type TopicRef } from './topics.ts'
 
 export interface KafkaNode {
@@ -91,10 +91,8 @@ export class Brokers {
 
   /** The hint that lets a client change leader without a Metadata request. */
   currentLeader(topic: TopicRef, partition: number, errorCode: number): CurrentLeader | undefined {
-    const hasMoved =
-      errorCode === KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER ||
-      errorCode === KAFKA_ERROR.FENCED_LEADER_EPOCH
-    const view = hasMoved ? localTopic(this.session, topic) : undefined
+    const isUseful = this.session.handlesLeaderChanges && isLeaderChange(errorCode)
+    const view = isUseful ? localTopic(this.session, topic) : undefined
     if (view === undefined || 'errorCode' in view) return undefined
     const open = openSegment(view, partition)
     const leader = this.node(open?.replicas[0])

@@ -21,6 +21,7 @@ import {
 import { FrameReader } from '../../model/frame-reader.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Connection } from '../../ports/streams.ts'
+import { OFFSET_FOR_LEADER_EPOCH } from '../../wire/kafka/messages/offset-for-leader-epoch.ts'
 import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
 import { totalBytes } from '../../wire/kafka/primitives.ts'
 import { ClientConnection } from '../common/client-connection.ts'
@@ -56,7 +57,7 @@ interface ConnectionEvents {
 
 export class KafkaConnection extends ClientConnection {
   /** When it last sent batches that a former leader would forward. */
-  nonIdempotentWriteAt: number = Number.NEGATIVE_INFINITY
+  forwardableWriteAt: number = Number.NEGATIVE_INFINITY
   private readonly events: ConnectionEvents
   private readonly session: KafkaClientSession
   private readonly frames = new FrameReader(FRAME_BYTES_BEFORE_LOGIN)
@@ -114,13 +115,16 @@ export class KafkaConnection extends ClientConnection {
       memory: this.memory,
       responseCharge: this.memory.charge('responses'),
       isPreparingBatches: false,
+      handlesLeaderChanges: false,
       delay: (request) => {
         this.delayed = request
         if (this.phase === 'closed') request.cancel()
         else if (this.phase !== 'open') request.finish()
+        else this.makeWayForValidation()
       },
       onProduce: (acks, isIdempotent) => {
-        if (!isIdempotent) this.nonIdempotentWriteAt = this.now()
+        if (!isIdempotent || !this.session.handlesLeaderChanges)
+          this.forwardableWriteAt = this.now()
         this.usesNoAcks = acks === 0 && this.usesNoAcks !== false
       },
       close: (reason) => this.reject(reason),
@@ -182,6 +186,17 @@ export class KafkaConnection extends ClientConnection {
     if (chunk !== undefined) this.startedSinceRead = 0
     this.read(chunk)
     this.advance()
+    this.makeWayForValidation()
+  }
+
+  /**
+   * Ends a long poll that an OffsetForLeaderEpoch request waits for. Until that is answered, the Java
+   * consumer leaves the partition out of its commits, so a rebalance would repeat records.
+   */
+  private makeWayForValidation(): void {
+    if (this.delayed?.isFetch !== true) return
+    const next = this.backlog.peek()
+    if (next !== undefined && getI16(next, 0) === OFFSET_FOR_LEADER_EPOCH.key) this.delayed.finish()
   }
 
   /** Without a chunk, continues with the bytes that were held back. */
@@ -296,6 +311,7 @@ export class KafkaConnection extends ClientConnection {
     if (this.phase === 'closed') return
     this.session.broker.records.keepOrder(this.session.context, {
       client: () => this.clientHash.value,
+      handlesLeaderChanges: () => this.session.handlesLeaderChanges,
       receivedBytes: () => this.reader.transfer.doneBytes,
       hasUnread: () => this.hasUnreadBatches,
     })

@@ -34,7 +34,9 @@ export interface Services {
 
 /** A request that is waiting for an event, such as a long poll. */
 interface DelayedRequest {
-  /** The broker is stopping: respond now. */
+  /** A fetch may end early at any time. */
+  readonly isFetch?: true
+  /** Respond now, normally because the broker is stopping. */
   finish(): void
   /** The client has disconnected. */
   cancel(): void
@@ -49,6 +51,8 @@ export interface KafkaClientSession extends Services {
   readonly responseCharge: Charge
   /** Whether the batches of a Produce request that has started have not all reached the broker. */
   isPreparingBatches: boolean
+  /** If false, the client gets no leader hints, and former leaders serve it. */
+  handlesLeaderChanges: boolean
   /** Registers the current request as waiting. The registration ends with its response. */
   delay(request: DelayedRequest): void
   /** Tells the connection what kind of producer it has, which decides how it is closed. */

@@ -1,12 +1,18 @@
 // Checks that this broker may serve a read, given the leader epoch that the client knows. Every roll
 // raises the epoch, so an old one is refused only if the client must find another leader.
+//
+// A client that does not handle leader changes is served by a former leader instead, until it
+// refreshes its metadata.
 
-import { leaderEpochOf, type TopicView } from '../../model/topic/metadata.ts'
+import { STALE_METADATA_MS } from '../../broker/api.ts'
+import { leaderEpochOf, mayHaveMoved, type TopicView } from '../../model/topic/metadata.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import { currentEpoch, segmentOfEpoch } from './epochs.ts'
 import type { Failure } from './errors.ts'
-import type { KafkaClientSession } from './handler.ts'
+import { type KafkaClientSession, perSession } from './handler.ts'
 import { findTopic, openSegment, type TopicRef } from './topics.ts'
+
+type Role = 'leader' | 'replica'
 
 interface Asked {
   readonly partition: number
@@ -14,7 +20,7 @@ interface Asked {
   readonly currentLeaderEpoch: number
 }
 
-/** Like `findTopic`, but also catches up if the client has learnt a later epoch from another broker. */
+/** Like `findTopic`, but also catches up if the client may have learnt more from another broker. */
 export async function findTopicAt(
   session: KafkaClientSession,
   ref: TopicRef,
@@ -22,27 +28,69 @@ export async function findTopicAt(
 ): Promise<TopicView | Failure> {
   const found = await findTopic(session, ref)
   if ('errorCode' in found) return found
+  const { nodeId } = session.broker.identity
   const isBehind = asked.some(
-    ({ partition, currentLeaderEpoch: epoch }) => epoch > (currentEpoch(found, partition) ?? epoch),
+    ({ partition, currentLeaderEpoch: epoch }) =>
+      epoch > (currentEpoch(found, partition) ?? epoch) ||
+      // These clients do not send the epoch of their metadata.
+      (!session.handlesLeaderChanges && openSegment(found, partition)?.replicas[0] !== nodeId),
   )
   return isBehind
     ? await session.broker.topics.route(session.context, ref).catch(() => found)
     : found
 }
 
-/** The error code for a read that needs this broker in `role`. */
+/** Since when each of the connection's fetches has needed another broker, on the monotonic clock. */
+const misdirectedOf = perSession(() => ({ sinceMs: Infinity }))
+
+/** Some clients change leader only after an error, so they get one in the end. */
+export function onFetchRouted(session: KafkaClientSession, isMisdirected: boolean): void {
+  const state = misdirectedOf(session)
+  state.sinceMs = isMisdirected
+    ? Math.min(state.sinceMs, session.ports.clock.monotonic())
+    : Infinity
+}
+
+/** The error code for a read that needs this broker in `role`, or as a former leader. */
 export function checkRole(
+  session: KafkaClientSession,
+  topic: TopicView,
+  asked: Asked,
+  role: Role,
+): number {
+  const errorCode = roleError(session, topic, asked, role)
+  const isServed =
+    isLeaderChange(errorCode) &&
+    !session.handlesLeaderChanges &&
+    !isOfDeletedTopic(topic, asked.currentLeaderEpoch) &&
+    mayHaveMoved(topic, openSegment(topic, asked.partition)) &&
+    session.ports.clock.monotonic() - misdirectedOf(session).sinceMs < STALE_METADATA_MS
+  return isServed ? KAFKA_ERROR.NONE : errorCode
+}
+
+export function isLeaderChange(errorCode: number): boolean {
+  return (
+    errorCode === KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER ||
+    errorCode === KAFKA_ERROR.FENCED_LEADER_EPOCH
+  )
+}
+
+export function isOfDeletedTopic({ epochBase = 0 }: TopicView, epoch: number): boolean {
+  return epoch > 0 && epoch <= epochBase
+}
+
+/** The error code for a client that handles leader changes. */
+export function roleError(
   { broker }: KafkaClientSession,
   topic: TopicView,
   { partition, currentLeaderEpoch: epoch }: Asked,
-  role: 'leader' | 'replica',
+  role: Role,
 ): number {
   const open = openSegment(topic, partition)
   if (open === undefined) return KAFKA_ERROR.UNKNOWN_TOPIC_OR_PARTITION
   const current = leaderEpochOf(topic, open)
   if (epoch > current) return KAFKA_ERROR.UNKNOWN_LEADER_EPOCH
-  // The client's offsets belong to a deleted topic of this name.
-  if (epoch > 0 && epoch <= (topic.epochBase ?? 0)) return KAFKA_ERROR.FENCED_LEADER_EPOCH
+  if (isOfDeletedTopic(topic, epoch)) return KAFKA_ERROR.FENCED_LEADER_EPOCH
   const index = open.replicas.indexOf(broker.identity.nodeId)
   if (index === 0) return KAFKA_ERROR.NONE
   const isOld = epoch >= 0 && epoch < current

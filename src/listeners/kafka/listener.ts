@@ -36,7 +36,7 @@ export class KafkaListener extends TcpListener<KafkaConnection, Ports, Services[
     const startMs = clock.monotonic()
     const untilMs = startMs + Math.min(REFRESH_MS, withinMs)
     const isUnaware = (each: KafkaConnection): boolean =>
-      each.nonIdempotentWriteAt >= startMs - REFRESH_MS
+      each.forwardableWriteAt >= startMs - REFRESH_MS
     while (clock.monotonic() < untilMs && [...this.connections].some(isUnaware))
       await sleep(clock, POLL_MS)
   }

@@ -10,7 +10,7 @@ import {
   type ProduceSink,
   type TransactionalWrite,
 } from '../../broker/api.ts'
-import type { TopicView } from '../../model/topic/metadata.ts'
+import { mayHaveMoved, type TopicView } from '../../model/topic/metadata.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import {
   batchFailure,
@@ -22,7 +22,7 @@ import { type Failure, failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
 import { mapInChunks } from './items.ts'
 import { type SequencedBatch, SequenceGaps } from './sequence-gaps.ts'
-import { findTopic } from './topics.ts'
+import { findTopic, openSegment } from './topics.ts'
 
 /** A connection with more failed producers than this is closed. */
 const GAPS_MAX = 100_000
@@ -41,17 +41,25 @@ const RETRIABLE: ReadonlySet<number> = new Set([
   KAFKA_ERROR.KAFKA_STORAGE_ERROR,
 ])
 
+const TIMED_OUT = failure(
+  'REQUEST_TIMED_OUT',
+  'the batch was not acknowledged in time, and may still be stored',
+)
+
 /** One partition's batch, with its outcome once `run` has resolved. */
 export interface PartitionWrite extends SequencedBatch {
   /** Undefined while the topic has not been found. */
   view: TopicView | undefined
   failed: Failure | undefined
   baseOffset: number
+  /** Set if it was refused because its predecessor may be on its way to a former leader. */
+  mayHaveOvertaken?: true
 }
 
 interface WriteOptions {
   readonly acks: number
-  readonly timeoutMs: number
+  /** When the request times out, on the monotonic clock. */
+  readonly deadline: number
   readonly version: number
   readonly transaction: TransactionalWrite | undefined
 }
@@ -132,20 +140,30 @@ export class ProducePipeline {
 
   private submit(
     writes: readonly PartitionWrite[],
-    { acks, timeoutMs, transaction }: WriteOptions,
+    { acks, deadline, transaction }: WriteOptions,
   ): Promise<void> {
-    const { broker, context } = this.session
+    const { broker, context, ports } = this.session
     return new Promise((resolve) => {
       let pending = writes.length
-      if (pending === 0) resolve()
+      if (pending === 0) return resolve()
+      const timeoutMs = Math.max(0, Math.ceil(deadline - this.now()))
+      const isSettled = writes.map(() => false)
       const at = (slot: number): PartitionWrite => writes[slot] as PartitionWrite
       const settle = (slot: number, failed?: Failure): void => {
+        if (isSettled[slot] === true) return
+        isSettled[slot] = true
         if (failed === undefined) this.gaps.onStored(at(slot))
         else this.onFailed(at(slot), failed)
         if (--pending > 0) return
+        timer?.cancel()
         this.gapsCharge.set(Math.min(this.gapsCharge.bytes, this.gaps.size * GAP_BYTES))
         resolve()
       }
+      const expire = (): void => {
+        for (const slot of writes.keys()) settle(slot, TIMED_OUT)
+      }
+      // An appended batch has no time-out of its own: it waits for its replicas or for a roll.
+      const timer = acks === 0 ? undefined : ports.clock.after(timeoutMs, expire)
       const sink: ProduceSink = {
         produced(slot, offset) {
           at(slot).baseOffset = offset
@@ -153,7 +171,7 @@ export class ProducePipeline {
         },
         refused: (slot, code, message) =>
           settle(slot, batchFailure(at(slot).batch, { code, message })),
-        allowsAnyFirstSequence: (slot) => !this.gaps.isAfterGap(at(slot), this.now()),
+        allowsAnyFirstSequence: (slot) => this.mayBeFirst(at(slot)),
       }
       for (const [slot, { view, failed, partition, batch }] of writes.entries()) {
         if (view === undefined || failed !== undefined) {
@@ -178,14 +196,28 @@ export class ProducePipeline {
     })
   }
 
+  /**
+   * A client that changes leader with its first batch in flight sends the second one here. That one
+   * is refused once, after which the client sends its oldest unacknowledged batch. For other clients,
+   * the broker waits until former leaders have forwarded their batches.
+   */
+  private mayBeFirst(write: PartitionWrite): boolean {
+    const { view, partition } = write
+    if (this.gaps.has(write)) return !this.gaps.isAfterGap(write, this.now())
+    const hasMoved = view !== undefined && mayHaveMoved(view, openSegment(view, partition))
+    if (!hasMoved || !this.session.handlesLeaderChanges) return true
+    write.mayHaveOvertaken = true
+    return false
+  }
+
   private onFailed(write: PartitionWrite, failed: Failure): void {
     const { gaps } = this
     const isOutOfOrder = failed.errorCode === KAFKA_ERROR.OUT_OF_ORDER_SEQUENCE_NUMBER
     write.failed =
-      isOutOfOrder && gaps.isAfterGap(write, this.now())
+      isOutOfOrder && (write.mayHaveOvertaken || gaps.isAfterGap(write, this.now()))
         ? failure('NOT_LEADER_OR_FOLLOWER', "the producer's previous batch must be retried first")
         : failed
-    if (!RETRIABLE.has(failed.errorCode)) return
+    if (!RETRIABLE.has(write.failed.errorCode)) return
     gaps.onRetriableError(write, this.now())
     if (gaps.size > GAPS_MAX || !this.gapsCharge.tryCover(gaps.size * GAP_BYTES))
       this.session.close(`${gaps.size} of its producers are failing`)

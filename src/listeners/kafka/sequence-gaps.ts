@@ -31,6 +31,11 @@ export class SequenceGaps {
     return this.gaps.size
   }
 
+  /** Whether a batch of the same producer and partition has failed, and none was stored since. */
+  has(sent: SequencedBatch): boolean {
+    return this.gaps.has(keyOf(sent))
+  }
+
   /** Whether an earlier batch of the same producer and partition awaits its retry. */
   isAfterGap(sent: SequencedBatch, nowMs: number): boolean {
     const gap = this.gaps.size === 0 ? undefined : this.gaps.get(keyOf(sent))

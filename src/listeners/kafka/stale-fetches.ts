@@ -3,24 +3,17 @@
 // behind that fetch. librdkafka compares the answer with its newer position, takes the difference for
 // a truncation, and delivers those records again. The answer must therefore include them.
 
+import type { ReadSpan } from '../../broker/api.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { type KafkaClientSession, perSession } from './handler.ts'
 
-/** What a fetch with an old epoch has returned of one partition. */
-export interface StaleRead {
-  readonly topicId: TopicId
-  readonly partition: number
-  readonly offset: number
-  readonly endOffset: number
-}
-
 class StaleFetches {
   /** The client may have sent one more fetch before it asks. */
-  private previous: readonly StaleRead[] = []
-  private latest: readonly StaleRead[] = []
-  private byPartition: Map<string, StaleRead[]> | undefined
+  private previous: readonly ReadSpan[] = []
+  private latest: readonly ReadSpan[] = []
+  private byPartition: Map<string, ReadSpan[]> | undefined
 
-  onFetch(reads: readonly StaleRead[]): void {
+  onFetch(reads: readonly ReadSpan[]): void {
     this.previous = this.latest
     this.latest = reads
     this.byPartition = undefined
@@ -35,8 +28,8 @@ class StaleFetches {
     )
   }
 
-  private index(): Map<string, StaleRead[]> {
-    const byPartition = new Map<string, StaleRead[]>()
+  private index(): Map<string, ReadSpan[]> {
+    const byPartition = new Map<string, ReadSpan[]>()
     for (const read of [...this.previous, ...this.latest]) {
       const key = `${read.topicId} ${read.partition}`
       // A request can name a partition many times.

@@ -81,6 +81,11 @@ export function leaderEpochOf(
   return epochBase + segment
 }
 
+/** Whether a client may know another leader, of an earlier segment or of a deleted topic. */
+export function mayHaveMoved(topic: TopicView, open: SegmentView | undefined): boolean {
+  return open !== undefined && leaderEpochOf(topic, open) > 1
+}
+
 /** The policy alone does not tell, because it can change during a read. */
 export function mayHaveCompactionGaps({ policy, wasCompacted }: TopicView): boolean {
   return wasCompacted === true || isCompacted(policy)

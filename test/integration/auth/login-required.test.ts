@@ -60,6 +60,8 @@ test('every broker API call that accesses a resource requires a login', async ()
     // Kafka's ApiVersions reports them before the login.
     'cluster.featureLevels',
     'records.keepOrder',
+    'records.beginFetch',
+    'records.endFetch',
     'records.isCongested',
     'records.chargeQuota',
     'records.commit',

@@ -7,7 +7,7 @@ import { MIB } from '../../../model/topic/policy.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
 import { DRAIN, type DrainedPartition } from '../record-methods.ts'
-import type { OrderedWritesDeps, ProducerConnection } from './types.ts'
+import type { OrderedDeps, ProducerConnection } from './types.ts'
 
 const POLL_MS = 25
 /** A connection that has written to the topic this recently may have more batches on their way. */
@@ -24,13 +24,18 @@ interface LedPartition extends DrainedPartition {
 }
 
 export function serveDrains(
-  { calls, clock, runtimes }: OrderedWritesDeps,
+  { calls, clock, runtimes }: OrderedDeps,
   connectionsOf: (client: number) => readonly ProducerConnection[],
 ): void {
   calls.register(DRAIN, async ({ client, movedAtMs, partitions }, { timeoutMs }) => {
+    const connections = connectionsOf(client)
     const led = partitions.flatMap((asked): LedPartition[] => {
       const runtime = runtimes.get(asked.topicId)
-      return runtime?.terms.of(asked.partition) === undefined ? [] : [{ ...asked, runtime }]
+      if (runtime === undefined) return []
+      const mayHaveBatches =
+        runtime.terms.of(asked.partition) !== undefined ||
+        connections.some(({ topics }) => topics.get(runtime)?.hasWrittenWithoutTerm)
+      return mayHaveBatches ? [{ ...asked, runtime }] : []
     })
     if (led.length === 0) return {}
     const untilMs = clock.monotonic() + timeoutMs
@@ -59,7 +64,7 @@ async function waitForAll(clock: Clock, untilMs: number, checks: readonly Check[
 }
 
 /** Every socket that is not paused is read between two turns. */
-async function afterSocketReads(clock: Clock): Promise<void> {
+export async function afterSocketReads(clock: Clock): Promise<void> {
   await nextTurn(clock)
   await nextTurn(clock)
 }
@@ -87,7 +92,7 @@ function isRead(clock: Clock, { input, awaited }: ProducerConnection, movedAtMs:
   // earlier move gives way: a client that knew of the later one had already stopped writing here.
   const givesWay = (): boolean =>
     Array.from(awaited).some(
-      (round) => round.movedAtMs >= movedAtMs && clock.monotonic() - round.startedMs >= CYCLE_MS,
+      (drain) => drain.movedAtMs >= movedAtMs && clock.monotonic() - drain.startedMs >= CYCLE_MS,
     )
   return () => {
     const bytes = input.receivedBytes()

@@ -2,70 +2,77 @@
 // leads the partition, and forwarded once it has handed it over. Batches are in flight to only one
 // broker at a time, and those that a move turns away are sent again ahead of the rest.
 //
-// A batch is sent again only if it is known not to be stored. Every other failure goes to the
-// client. The connection's own limits bound the queue.
+// A batch without a sequence is sent again only if it is known not to be stored. The connection's
+// limits and the requests' time-outs bound the queue.
 
+import { assert } from '../../../base/assert.ts'
 import type { EastGuardError, ErrorCode } from '../../../base/errors.ts'
 import { backoffMs, nextTurn, sleep, waitAtMost } from '../../../base/timing.ts'
 import { setLogAppendTime } from '../../../model/batch/validate.ts'
 import type { NodeId } from '../../../model/ids.ts'
+import { PRODUCER_WINDOW } from '../../../model/limits.ts'
+import { mayHaveMoved } from '../../../model/topic/metadata.ts'
 import { MIB } from '../../../model/topic/policy.ts'
 import { type Redirect, redirectIn, SEGMENT_UNKNOWN } from '../../../model/topic/redirect.ts'
 import { toEastGuardError } from '../../common/errors.ts'
 import type { ProduceRequest, ProduceSink } from '../../common/sinks.ts'
-import type { LeadershipTerm } from '../../range/leadership-terms.ts'
+import { isRecentMove, type LeadershipTerm } from '../../range/leadership-terms.ts'
 import { type PartitionRef, partitionName } from '../locations.ts'
-import { PRODUCE_EACH, type ProduceOutcome } from '../record-methods.ts'
+import { PRODUCE_EACH, PRODUCE_SEQUENCED, type ProduceOutcome } from '../record-methods.ts'
 import type { DrainBarrier } from './drain-barrier.ts'
-import type { OrderedWritesDeps, ProducerConnection, TopicWrites, Unanswered } from './types.ts'
+import {
+  allowsAnyFirstSequence,
+  isSequenced,
+  mayRetry,
+  mayShareCall,
+  type QueuedBatch,
+} from './queued-batch.ts'
+import type { OrderedDeps, ProducerConnection, TopicWrites, Unanswered } from './types.ts'
 
-/** Longer than the interval at which common clients refresh their metadata, 5 to 10 minutes. */
-const DRAIN_WINDOW_MS = 900_000
-/** A drain ends before the client would send its request again. */
-const DRAIN_TIMEOUT_SHARE = 2 / 3
+/** The part of a request's time-out that is not spent on drains, catching up or retries. */
+const APPEND_TIMEOUT_SHARE = 1 / 3
 const CATCH_UP_MS_MAX = 2000
-/** Time-out for retries without progress. The queued batches then fail with NOT_LEADER. */
+/** After this long without progress, a client that handles leader changes looks for one itself. */
 const RETRY_FOR_MS = 5000
 const BACKOFF_MS_MIN = 5
 const BACKOFF_MS_MAX = 200
-const CALL_MS_MIN = 1000
 /** The limits of one call. Its first batch may exceed them. */
 const CALL_BYTES_MAX = 4 * MIB
 const CALL_BATCHES_MAX = 1000
 /** A call that fails with one of these did not run. */
 const NOT_RUN: ReadonlySet<ErrorCode> = new Set(['CONNECTION_FAILED', 'TOO_MANY_REQUESTS'])
-
-interface Entry {
-  readonly number: number
-  readonly request: ProduceRequest
-  /** This broker's latest term when the batch arrived. Pending while its metadata may be behind. */
-  term: LeadershipTerm | undefined | 'pending'
-}
+const NOT_APPLIED: ReadonlySet<ErrorCode> = new Set([
+  'UNKNOWN_TOPIC',
+  'UNKNOWN_PARTITION',
+  'METADATA_UNAVAILABLE',
+])
 
 export class PartitionQueue implements ProduceSink, Unanswered {
   readonly isOrderedByArrival = true
   nextNumber = 0
-  private readonly deps: OrderedWritesDeps
+  private readonly deps: OrderedDeps
   private readonly barrier: DrainBarrier
   private readonly ref: PartitionRef
   private readonly connection: ProducerConnection
   private readonly writes: TopicWrites
   private readonly onEmpty: () => void
   /** In the order of arrival. */
-  private readonly entries = new Map<number, Entry>()
+  private readonly entries = new Map<number, QueuedBatch>()
   /** The number of the first batch that has not been sent. */
   private unsent = 0
   /** Batches that the local leader has not answered. */
   private appending = 0
-  /** Whether a sent batch must be sent again, once all others in flight are answered. */
-  private mustResend = false
+  /** Set if a sent batch must be sent again, once all others in flight are answered. */
+  private resendReason: string | undefined
   private isWaiting = false
   private hasCurrentMetadata: boolean
-  private retries = 0
-  private retryingSinceMs = 0
+  /** The attempts that have failed since a batch was answered or the segment was opened. */
+  private retries:
+    | { count: number; readonly sinceMs: number; readonly segment: number | undefined }
+    | undefined
 
   constructor(
-    deps: OrderedWritesDeps,
+    deps: OrderedDeps,
     barrier: DrainBarrier,
     ref: PartitionRef,
     { connection, writes }: { connection: ProducerConnection; writes: TopicWrites },
@@ -86,7 +93,10 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     this.entries.set(number, {
       number,
       request,
+      deadline: this.deps.clock.monotonic() + request.timeoutMs,
+      batch: request.batch,
       term: this.hasCurrentMetadata ? this.term : 'pending',
+      wasOldest: false,
     })
     this.advance()
   }
@@ -105,35 +115,66 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     return this.ref.runtime.terms.of(this.ref.partition)
   }
 
+  /** Otherwise no client can have been told that another broker leads the partition. */
+  private get mayForward(): boolean {
+    const { runtime, partition } = this.ref
+    return mayHaveMoved(runtime.topic, runtime.openSegment(partition))
+  }
+
   private advance(): void {
     while (!this.isWaiting) {
       const entry = this.nextEntry()
-      if (entry === undefined) return
-      const { term } = entry
-      if (term === 'pending') return this.waitFor(this.catchUp())
-      if (term !== undefined && this.needsDrain(term))
-        return this.waitFor(this.drain(term, entry.request))
-      const leader = term === undefined ? undefined : this.otherLeader()
-      if (leader === undefined) this.append(entry)
-      else if (this.appending > 0) return
-      else this.waitFor(this.forward(leader, entry))
+      if (this.resendReason !== undefined) {
+        if (this.appending === 0) this.waitFor(this.backOff(this.resendReason))
+        return
+      }
+      if (entry === undefined || !this.start(entry)) return
     }
   }
 
-  private nextEntry(): Entry | undefined {
-    if (this.mustResend) {
-      if (this.appending > 0) return undefined
-      const [oldest = this.nextNumber] = this.entries.keys()
-      this.unsent = oldest
-      this.mustResend = false
+  /** Starts the batch's next step. Returns false if the local leader must first answer earlier ones. */
+  private start(entry: QueuedBatch): boolean {
+    const { term } = entry
+    const leader = this.otherLeader()
+    const needsDrain = typeof term === 'object' && this.needsDrain(term)
+    if (this.appending > 0 && (needsDrain || leader !== undefined)) return false
+    // The leader recognises only that many batches as duplicates.
+    if (this.appending >= PRODUCER_WINDOW && isSequenced(entry)) return false
+    if (term === 'pending') this.waitFor(this.catchUp(entry))
+    else if (needsDrain) this.waitFor(this.drain(term, entry))
+    else if (leader === undefined) this.append(entry)
+    else this.waitFor(this.forward(leader, entry))
+    return true
+  }
+
+  /** Fails the unsent batches that have timed out: their client may already have resent them. */
+  private nextEntry(): QueuedBatch | undefined {
+    for (; this.unsent < this.nextNumber; this.unsent++) {
+      const entry = this.entries.get(this.unsent)
+      if (entry === undefined) continue
+      if (this.leftMs(entry) > 0) return entry
+      const { sink, slot } = this.remove(entry)
+      sink.refused(
+        slot,
+        'TIMEOUT',
+        `timed out while waiting for the leader of ${partitionName(this.ref)}`,
+      )
     }
-    while (this.unsent < this.nextNumber && !this.entries.has(this.unsent)) this.unsent++
-    return this.entries.get(this.unsent)
+    return undefined
+  }
+
+  private leftMs({ deadline }: QueuedBatch): number {
+    return Math.ceil(deadline - this.deps.clock.monotonic())
+  }
+
+  private spareMs(entry: QueuedBatch): number {
+    return Math.max(0, this.leftMs(entry) - entry.request.timeoutMs * APPEND_TIMEOUT_SHARE)
   }
 
   private otherLeader(): NodeId | undefined {
     const { runtime, partition } = this.ref
-    return this.leads || runtime.deleted ? undefined : runtime.openSegment(partition)?.replicas[0]
+    if (this.leads || runtime.deleted || !this.mayForward) return undefined
+    return runtime.openSegment(partition)?.replicas[0]
   }
 
   private waitFor(work: Promise<void>): void {
@@ -145,84 +186,90 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     })
   }
 
-  private async catchUp(): Promise<void> {
+  private async catchUp(first: QueuedBatch): Promise<void> {
     const { clock, metadata } = this.deps
     const current = metadata.readBarrier({ topicId: this.ref.runtime.topic.topicId })
-    await waitAtMost(clock, CATCH_UP_MS_MAX, Promise.allSettled([current]))
+    await waitAtMost(
+      clock,
+      Math.min(CATCH_UP_MS_MAX, this.spareMs(first)),
+      Promise.allSettled([current]),
+    )
     this.hasCurrentMetadata = true
     for (const entry of this.entries.values()) entry.term = this.term
   }
 
-  private needsDrain({ epoch, movedAtMs }: LeadershipTerm): boolean {
-    if (movedAtMs === undefined) return false
-    const isDrained = (this.writes.drainedEpochs.get(this.ref.partition) ?? 0) >= epoch
-    return !isDrained && this.deps.clock.monotonic() - movedAtMs < DRAIN_WINDOW_MS
+  private needsDrain(term: LeadershipTerm): boolean {
+    const isDrained = (this.writes.drainedEpochs.get(this.ref.partition) ?? 0) >= term.epoch
+    return !isDrained && isRecentMove(term, this.deps.clock.monotonic())
   }
 
-  private async drain(
-    { epoch, openedAtMs }: LeadershipTerm,
-    { timeoutMs }: ProduceRequest,
-  ): Promise<void> {
+  private async drain({ epoch, openedAtMs }: LeadershipTerm, first: QueuedBatch): Promise<void> {
     const { runtime, partition } = this.ref
-    const { input, awaited } = this.connection
     const drained = { topicId: runtime.topic.topicId, partition, epoch }
-    const round = this.barrier.join(input.client(), drained, openedAtMs)
-    awaited.add(round)
-    await waitAtMost(
-      this.deps.clock,
-      Math.max(CALL_MS_MIN, timeoutMs * DRAIN_TIMEOUT_SHARE),
-      round.done,
-    )
-    awaited.delete(round)
+    await this.barrier.drain(this.connection, drained, openedAtMs, this.spareMs(first))
     this.writes.drainedEpochs.set(partition, epoch)
   }
 
   // The local leader.
 
-  private append({ number, request }: Entry): void {
+  private append(entry: QueuedBatch): void {
+    const { number, request, batch } = entry
+    const { transaction } = request
     this.unsent = number + 1
-    this.appending++
-    this.deps.produceLocally({
+    entry.wasOldest = this.appending++ === 0
+    const attempt = {
       topicIdBytes: request.topicIdBytes,
       topicIdAt: request.topicIdAt,
       partition: request.partition,
-      batch: request.batch,
+      batch,
       leastKeyHash: request.leastKeyHash,
       greatestKeyHash: request.greatestKeyHash,
       acks: request.acks,
-      timeoutMs: request.timeoutMs,
+      timeoutMs: this.leftMs(entry),
       deadline: 0,
       sink: this,
       slot: number,
-    })
+    }
+    this.deps.produceLocally(transaction ? { transaction, ...attempt } : attempt)
+  }
+
+  allowsAnyFirstSequence(number: number): boolean {
+    return allowsAnyFirstSequence(this.entryAt(number))
   }
 
   produced(number: number, baseOffset: number, logTimeMs: number): void {
-    this.retries = 0
     this.onAppendEnded()
-    const { sink, slot } = this.remove(number)
+    const { sink, slot } = this.remove(this.entryAt(number))
     sink.produced(slot, baseOffset, logTimeMs)
   }
 
   refused(number: number, code: ErrorCode, message: string, redirect?: Redirect): void {
-    const hasMoved = code === 'NOT_LEADER' && redirect !== undefined
-    const mayResend = hasMoved && this.entries.get(number)?.term !== undefined
-    this.mustResend ||= mayResend
+    const entry = this.entryAt(number)
+    const isRedirected = code === 'NOT_LEADER' && redirect !== undefined
+    const mayResend = isRedirected ? this.leads || this.mayForward : mayRetry(entry, code)
+    if (mayResend) this.resendReason ??= message
+    // The log may still hold the batch, and another append would change its header.
+    if (mayResend && !isRedirected && code === 'NOT_LEADER')
+      entry.batch = new Uint8Array(entry.batch)
     this.onAppendEnded()
     if (mayResend) return
-    const { sink, slot } = this.remove(number)
+    const { sink, slot } = this.remove(entry)
     sink.refused(slot, code, message, redirect)
   }
 
   /** Continues in a later turn, because the leader may be in the middle of a roll. */
   private onAppendEnded(): void {
-    const hasMore = this.mustResend || this.unsent < this.nextNumber
+    const hasMore = this.resendReason !== undefined || this.unsent < this.nextNumber
     if (--this.appending === 0 && hasMore && !this.isWaiting)
       this.waitFor(nextTurn(this.deps.clock))
   }
 
-  private remove(number: number): ProduceRequest {
-    const { request } = this.entries.get(number) as Entry
+  private entryAt(number: number): QueuedBatch {
+    return this.entries.get(number) as QueuedBatch
+  }
+
+  private remove({ number, request }: QueuedBatch): ProduceRequest {
+    this.retries = undefined
     this.entries.delete(number)
     if (this.entries.size === 0) this.onEmpty()
     return request
@@ -230,66 +277,84 @@ export class PartitionQueue implements ProduceSink, Unanswered {
 
   // Another leader.
 
-  private async forward(leader: NodeId, first: Entry): Promise<void> {
-    const { runtime, partition } = this.ref
-    const { acks, timeoutMs } = first.request
+  private async forward(leader: NodeId, first: QueuedBatch): Promise<void> {
     const sent = this.takeForCall(first)
-    const batches = sent.map(({ request }) => request)
-    const call = { topicId: runtime.topic.topicId, partition, acks, batches }
     try {
-      const callMs = Math.max(timeoutMs, CALL_MS_MIN)
-      const outcomes = await this.deps.calls.call(leader, PRODUCE_EACH, call, callMs)
+      const outcomes = await this.call(leader, first, sent)
       for (const [i, entry] of sent.entries()) this.onOutcome(entry, outcomes[i] as ProduceOutcome)
     } catch (error) {
       const { code, message } = toEastGuardError(error)
-      if (!NOT_RUN.has(code)) return this.failAll(message)
-      this.mustResend = true
+      if (NOT_RUN.has(code) || mayRetry(first, code)) this.resendReason = message
+      else this.failAll(message)
     }
-    if (this.mustResend) await this.backOff()
   }
 
-  private takeForCall(first: Entry): Entry[] {
-    const taken: Entry[] = []
+  private call(
+    leader: NodeId,
+    first: QueuedBatch,
+    sent: readonly QueuedBatch[],
+  ): Promise<readonly ProduceOutcome[]> {
+    const { calls } = this.deps
+    const { runtime, partition } = this.ref
+    const { acks, transaction } = first.request
+    const batches = sent.map(({ request }) => request)
+    const call = { topicId: runtime.topic.topicId, partition, acks, batches }
+    if (!isSequenced(first)) return calls.call(leader, PRODUCE_EACH, call, this.leftMs(first))
+    const request = { call, transaction, allowsAnyFirstSequence: allowsAnyFirstSequence(first) }
+    return calls.call(leader, PRODUCE_SEQUENCED, request, this.leftMs(first))
+  }
+
+  private takeForCall(first: QueuedBatch): QueuedBatch[] {
+    const taken: QueuedBatch[] = []
+    const countMax = isSequenced(first) ? PRODUCER_WINDOW : CALL_BATCHES_MAX
     let bytes = 0
     for (const entry of this.entries.values()) {
-      const { acks, batch } = entry.request
-      const fits = bytes + batch.length <= CALL_BYTES_MAX && taken.length < CALL_BATCHES_MAX
-      if (entry !== first && !(fits && acks === first.request.acks && entry.term === first.term))
-        break
+      bytes += entry.batch.length
+      const fits = bytes <= CALL_BYTES_MAX && taken.length < countMax
+      if (entry !== first && !(fits && mayShareCall(first, entry))) break
       taken.push(entry)
-      bytes += batch.length
+      entry.wasOldest = entry === first
       this.unsent = entry.number + 1
     }
     return taken
   }
 
-  private onOutcome({ number }: Entry, outcome: ProduceOutcome): void {
+  private onOutcome(entry: QueuedBatch, outcome: ProduceOutcome): void {
     const { error, baseOffset, logTimeMs, maxTimestamp } = outcome
-    if (error !== undefined && isRedirect(error)) {
-      this.mustResend = true
+    if (error !== undefined && (isRedirect(error) || mayRetry(entry, error.code))) {
+      this.resendReason ??= error.message
       return
     }
-    const { sink, slot, batch } = this.remove(number)
-    this.retries = 0
+    const { sink, slot } = this.remove(entry)
     if (error !== undefined) return sink.refused(slot, error.code, error.message)
     // The listener reads the time from the batch.
     if (this.ref.runtime.topic.policy.timestampType === 'log_append')
-      setLogAppendTime(batch, maxTimestamp)
+      setLogAppendTime(entry.batch, maxTimestamp)
     sink.produced(slot, baseOffset, logTimeMs)
   }
 
-  private async backOff(): Promise<void> {
+  /** Returns to the oldest unanswered batch after a pause. */
+  private async backOff(reason: string): Promise<void> {
     const { clock } = this.deps
-    if (this.retries++ === 0) this.retryingSinceMs = clock.monotonic()
-    if (clock.monotonic() - this.retryingSinceMs >= RETRY_FOR_MS)
-      this.failAll('its leader does not accept them')
-    else await sleep(clock, backoffMs(this.retries, BACKOFF_MS_MIN, BACKOFF_MS_MAX))
+    const { runtime, partition } = this.ref
+    const [oldest] = this.entries.values()
+    assert(oldest !== undefined, 'a batch that must be sent again stays queued')
+    this.unsent = oldest.number
+    this.resendReason = undefined
+    const segment = runtime.openSegment(partition)?.segment
+    if (this.retries === undefined || this.retries.segment !== segment)
+      this.retries = { count: 0, sinceMs: clock.monotonic(), segment }
+    const hasFailed = this.connection.input.handlesLeaderChanges()
+      ? clock.monotonic() - this.retries.sinceMs >= RETRY_FOR_MS
+      : this.spareMs(oldest) === 0 && this.retries.count > 0
+    if (hasFailed || this.deps.isStopped()) this.failAll(reason)
+    else await sleep(clock, backoffMs(++this.retries.count, BACKOFF_MS_MIN, BACKOFF_MS_MAX))
   }
 
   private failAll(reason: string): void {
-    const message = `the batches for ${partitionName(this.ref)} could not be forwarded: ${reason}`
-    for (const number of Array.from(this.entries.keys())) {
-      const { sink, slot } = this.remove(number)
+    const message = `the leader of ${partitionName(this.ref)} did not take the batch: ${reason}`
+    for (const entry of Array.from(this.entries.values())) {
+      const { sink, slot } = this.remove(entry)
       sink.refused(slot, 'NOT_LEADER', message)
     }
   }
@@ -297,6 +362,6 @@ export class PartitionQueue implements ProduceSink, Unanswered {
 
 /** Whether the broker has not applied the move to it yet, or has applied a later one. */
 function isRedirect(error: EastGuardError): boolean {
-  if (error.code === 'UNKNOWN_TOPIC' || error.code === 'UNKNOWN_PARTITION') return true
+  if (NOT_APPLIED.has(error.code)) return true
   return error.code === 'NOT_LEADER' && redirectIn(error).segment !== SEGMENT_UNKNOWN
 }

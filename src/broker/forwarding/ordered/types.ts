@@ -6,8 +6,9 @@ import type { MetadataLog } from '../../metadata/types.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
 import type { TopicRuntimes } from '../../range/topic-runtimes.ts'
 import type { PeerCalls } from '../../rpc/peer-calls.ts'
+import type { Deliveries } from './deliveries.ts'
 
-export interface OrderedWritesDeps {
+export interface OrderedDeps {
   readonly clock: Clock
   readonly calls: PeerCalls
   readonly runtimes: TopicRuntimes
@@ -17,15 +18,14 @@ export interface OrderedWritesDeps {
   /** Appends to a local leader, or refuses the batch with a redirect. */
   produceLocally(request: ProduceRequest): void
   commit(): void
+  isStopped(): boolean
 }
 
-/** One call to every other broker. */
-export interface DrainRound {
+interface AwaitedDrain {
   /** On the monotonic clock. */
   readonly startedMs: number
-  /** The latest move of its partitions, by the metadata's wall clock. */
+  /** The partition's move, by the metadata's wall clock. */
   readonly movedAtMs: number
-  readonly done: Promise<void>
 }
 
 /** A queue, as a drain sees it. */
@@ -43,15 +43,36 @@ export interface TopicWrites<Queue = Unanswered> {
   /** By partition, the epoch of the term for which earlier leaders have been drained. */
   readonly drainedEpochs: Map<number, number>
   lastWriteMs: number
+  /** Whether it has written to a partition that this broker has not led since it started. */
+  hasWrittenWithoutTerm: boolean
 }
 
 export interface ProducerConnection<Queue = Unanswered> {
   readonly input: ProducerInput
   readonly topics: WeakMap<TopicRuntime, TopicWrites<Queue>>
   /** The drains that its batches wait for. */
-  readonly awaited: Set<DrainRound>
+  readonly awaited: Set<AwaitedDrain>
+  /** The drains that held up its unread requests one after another, on the monotonic clock. */
+  heldUp: { readonly sinceMs: number; readonly untilMs: number } | undefined
   /** Whether a batch has reached the broker, with a producer id or without. */
   hasProduced: boolean
   queueCount: number
   isClosed: boolean
+}
+
+/** A consumer's change from a former leader of a partition to this broker. */
+export interface Handover {
+  /** That of this broker's term. */
+  readonly epoch: number
+  /** The offset that the consumer has asked for since `sinceMs`, on the monotonic clock. */
+  readonly offset: number
+  readonly sinceMs: number
+  isDone: boolean
+}
+
+export interface ConsumerConnection {
+  readonly input: ProducerInput
+  readonly deliveries: Deliveries
+  /** By partition. */
+  readonly handovers: WeakMap<TopicRuntime, Map<number, Handover>>
 }

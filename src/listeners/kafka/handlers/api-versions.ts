@@ -3,6 +3,7 @@ import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { encodeResponse, type RequestHeader } from '../../../wire/kafka/frame.ts'
 import { API_VERSIONS } from '../../../wire/kafka/messages/api-versions.ts'
 import type { ApiSchema, Item, ResponseOf } from '../../../wire/kafka/schema.ts'
+import { handlesLeaderChanges } from '../client-software.ts'
 import { type Handler, handler } from '../handler.ts'
 
 /** The cluster's feature level. Kafka's metadata.version does not apply. */
@@ -19,7 +20,9 @@ function versionRange({
 
 export function apiVersions(others: readonly Handler[]): Handler {
   const apis = [API_VERSIONS, ...others.map(({ api }) => api)].sort((a, b) => a.key - b.key)
-  return handler(API_VERSIONS, (_request, { broker, context }) => {
+  return handler(API_VERSIONS, ({ clientSoftwareName, clientSoftwareVersion }, session) => {
+    const { broker, context } = session
+    session.handlesLeaderChanges ||= handlesLeaderChanges(clientSoftwareName, clientSoftwareVersion)
     const { current, supported } = broker.cluster.featureLevels(context)
     const { name, version } = TRANSACTIONS
     return {

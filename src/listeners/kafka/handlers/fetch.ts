@@ -5,51 +5,29 @@ import {
   endOf,
   type FetchedPartition,
   hasTransactions,
+  type ReadSpan,
   startFetch,
 } from '../../../broker/api.ts'
 import { batchCodec } from '../../../model/batch/header.ts'
-import { type TopicId, topicId } from '../../../model/ids.ts'
-import type { SegmentView } from '../../../model/topic/metadata.ts'
-import type { Isolation } from '../../../model/transaction/types.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { FETCH } from '../../../wire/kafka/messages/fetch.ts'
 import { totalBytes } from '../../../wire/kafka/primitives.ts'
-import {
-  type Item,
-  type RequestOf,
-  type ResponseOf,
-  ZERO_UUID,
-} from '../../../wire/kafka/schema.ts'
+import type { RequestOf } from '../../../wire/kafka/schema.ts'
 import { Brokers } from '../brokers.ts'
 import { currentEpoch } from '../epochs.ts'
+import { type PartitionRead, type PartitionResponse, planFetch } from '../fetch-plan.ts'
 import { withLeaderEpochs, withoutEmptyBatches } from '../fetched-batches.ts'
 import { type Handler, handler, type KafkaClientSession, perSession } from '../handler.ts'
 import { isolationOf } from '../isolation.ts'
-import { mapInChunks } from '../items.ts'
-import { checkRole, findTopicAt } from '../leader-check.ts'
-import { type StaleRead, staleFetchesOf } from '../stale-fetches.ts'
-import { localTopic, openSegment, type TopicRef, topicFailure } from '../topics.ts'
+import { checkRole } from '../leader-check.ts'
+import { staleFetchesOf } from '../stale-fetches.ts'
+import { localTopic, topicFailure } from '../topics.ts'
 
 type Request = RequestOf<typeof FETCH>
-type PartitionResponse = Item<Item<ResponseOf<typeof FETCH>['responses']>['partitions']>
 
 const ZSTD_VERSION = 10
-const FOLLOWER_VERSION = 11
-const TOPIC_ID_VERSION = 13
-
-interface PartitionRead {
-  readonly ref: TopicRef
-  readonly topicId: TopicId
-  readonly partition: number
-  readonly offset: number
-  readonly currentLeaderEpoch: number
-  readonly isolation: Isolation
-  readonly maxBytes: number
-  /** The replica in the client's rack, which serves the records instead of this broker. */
-  readonly preferredReadReplica: number | undefined
-  /** Undefined until the partition has been rejected or read. */
-  response: PartitionResponse | undefined
-}
+/** The longest wait of a fetch with a partition that another broker may still be delivering. */
+const HELD_WAIT_MS = 100
 
 const rotationOf = perSession(() => ({ fetches: 0 }))
 
@@ -58,32 +36,7 @@ export const fetchRecords: Handler = handler(FETCH, async (request, session, { v
     return { errorCode: KAFKA_ERROR.FETCH_SESSION_ID_NOT_FOUND }
   const brokers = new Brokers(session)
   const isolation = isolationOf(request)
-  const role = version >= FOLLOWER_VERSION ? 'replica' : 'leader'
-  const topics = await mapInChunks(session, request.topics, async (asked) => {
-    const ref =
-      version >= TOPIC_ID_VERSION ? { topicId: topicId(asked.topicId) } : { name: asked.topic }
-    const found = await findTopicAt(session, ref, asked.partitions)
-    const id = 'errorCode' in found ? topicId(ZERO_UUID) : found.topicId
-    const reads = asked.partitions.map((requested): PartitionRead => {
-      const { partition } = requested
-      const open = 'errorCode' in found ? undefined : openSegment(found, partition)
-      const errorCode =
-        'errorCode' in found ? found.errorCode : checkRole(session, found, requested, role)
-      const preferredReadReplica = open && replicaInRack(session, brokers, open, request.rackId)
-      return {
-        ref,
-        topicId: id,
-        partition,
-        offset: requested.fetchOffset,
-        currentLeaderEpoch: requested.currentLeaderEpoch,
-        isolation,
-        maxBytes: preferredReadReplica === undefined ? Math.max(1, requested.partitionMaxBytes) : 0,
-        preferredReadReplica,
-        response: errorCode === KAFKA_ERROR.NONE ? undefined : { errorCode },
-      }
-    })
-    return { asked, reads }
-  })
+  const topics = await planFetch(session, brokers, request, version)
   await readAll(
     session,
     request,
@@ -107,18 +60,6 @@ export const fetchRecords: Handler = handler(FETCH, async (request, session, { v
   return { responses, nodeEndpoints: hasMoved ? brokers.nodes() : undefined }
 })
 
-/** Only a leader outside the client's rack redirects it. */
-function replicaInRack(
-  { broker }: KafkaClientSession,
-  brokers: Brokers,
-  { replicas }: SegmentView,
-  rack: string,
-): number | undefined {
-  if (rack === '' || replicas[0] !== broker.identity.nodeId) return undefined
-  const nearest = replicas.find((replica) => brokers.node(replica)?.rack === rack)
-  return nearest === replicas[0] ? undefined : brokers.node(nearest)?.nodeId
-}
-
 async function readAll(
   session: KafkaClientSession,
   request: Request,
@@ -133,27 +74,15 @@ async function readAll(
   const mayWait = all.every(
     (read) => read.response === undefined && read.preferredReadReplica === undefined,
   )
-  const pending = startFetch(session.broker.records, session.context, session.ports.clock, {
+  const result = await poll(
+    session,
     partitions,
-    minBytes: request.minBytes,
-    maxBytes: Math.max(1, request.maxBytes),
-    maxWaitMs: mayWait ? Math.max(0, request.maxWaitMs) : 0,
-    // Kafka has no error for lost records.
-    skipsGaps: true,
-    memory: session.responseCharge,
-  })
-  const result = await new Promise<readonly FetchedPartition[]>((resolve, reject) => {
-    void pending.result.then(resolve)
-    session.delay({
-      finish: () => pending.finish(),
-      cancel() {
-        pending.cancel()
-        reject(disconnected())
-      },
-    })
-  })
+    request,
+    mayWait ? Math.max(0, request.maxWaitMs) : 0,
+  )
   const servesSome = result.some(({ error }) => error === undefined)
-  const stale: StaleRead[] = []
+  const stale: ReadSpan[] = []
+  const spans: ReadSpan[] = []
   let bytes = 0
   for (const [index, outcome] of result.entries()) {
     const read = partitions[index] as PartitionRead
@@ -167,15 +96,49 @@ async function readAll(
     const fits = bytes === 0 || bytes + size <= request.maxBytes
     if (fits) bytes += size
     read.response = withBounds(session, read, fits ? response : { ...response, records: [] })
-    if (fits && size > 0 && hasOldEpoch(session, read))
-      stale.push({
-        topicId: read.topicId,
-        partition: read.partition,
-        offset: read.offset,
-        endOffset: endOf(fetched.entries),
-      })
+    if (!fits || size === 0) continue
+    const { partition, offset } = read
+    const span = { topicId: read.topicId, partition, offset, endOffset: endOf(fetched.entries) }
+    spans.push(span)
+    if (hasOldEpoch(session, read)) stale.push(span)
   }
   staleFetchesOf(session).onFetch(stale)
+  if (!session.handlesLeaderChanges) session.broker.records.endFetch(session.context, spans)
+}
+
+async function poll(
+  session: KafkaClientSession,
+  reads: readonly PartitionRead[],
+  { minBytes, maxBytes }: Request,
+  maxWaitMs: number,
+): Promise<readonly FetchedPartition[]> {
+  const { broker, context, ports } = session
+  const held = session.handlesLeaderChanges
+    ? undefined
+    : await broker.records.beginFetch(context, reads)
+  const holdsSome = held !== undefined && held.size > 0
+  const pending = startFetch(broker.records, context, ports.clock, {
+    partitions: holdsSome
+      ? reads.map((read) => (held.has(read) ? { ...read, maxBytes: 0 } : read))
+      : reads,
+    minBytes,
+    maxBytes: Math.max(1, maxBytes),
+    maxWaitMs: holdsSome ? Math.min(maxWaitMs, HELD_WAIT_MS) : maxWaitMs,
+    // Kafka has no error for lost records.
+    skipsGaps: true,
+    memory: session.responseCharge,
+  })
+  return await new Promise((resolve, reject) => {
+    void pending.result.then(resolve)
+    session.delay({
+      isFetch: true,
+      finish: () => pending.finish(),
+      cancel() {
+        pending.cancel()
+        reject(disconnected())
+      },
+    })
+  })
 }
 
 function hasOldEpoch(

@@ -26,6 +26,8 @@ type PartitionResponse = Item<Item<ResponseOf<typeof PRODUCE>['responses']>['par
 
 /** Older versions are advertised only because librdkafka otherwise disables compression. */
 const VERSION_MIN = 3
+/** Kafka applies the time-out only to replication, so clients may send 0. */
+const TIMEOUT_MS_MIN = 1000
 const NO_BATCH = failure('INVALID_RECORD', 'a partition needs exactly one record batch v2')
 const NO_PARTITION = failure('UNKNOWN_TOPIC_OR_PARTITION', 'there is no such partition')
 const ABORTABLE_VERSION = 11
@@ -67,8 +69,8 @@ export const produce: Handler = handler(PRODUCE, async (request, session, { vers
     transactionalId === null
       ? undefined
       : { transactionalId, addsPartition: version >= IMPLICIT_ADD_VERSION }
-  const timeoutMs = Math.max(0, request.timeoutMs)
-  await pipelineOf(session).run(all, { acks, timeoutMs, version, transaction })
+  const deadline = session.ports.clock.monotonic() + Math.max(TIMEOUT_MS_MIN, request.timeoutMs)
+  await pipelineOf(session).run(all, { acks, deadline, version, transaction })
   if (transactionalId !== null) {
     for (const write of all)
       write.failed &&= transactionalFailure(session, transactionalId, write.failed, version)

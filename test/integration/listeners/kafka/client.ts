@@ -14,6 +14,7 @@ import type { SimDisk } from '../../../../src/sim/ports/disk.ts'
 import { SimObjectStore } from '../../../../src/sim/ports/object-store.ts'
 import { brokerSettings } from '../../../../src/sim/storage/machine.ts'
 import { simWorld, type World } from '../../../../src/sim/world.ts'
+import { API_VERSIONS } from '../../../../src/wire/kafka/messages/api-versions.ts'
 import type { ApiSchema, Decoded, Encodable } from '../../../../src/wire/kafka/schema.ts'
 import { driven } from '../../../unit/ports/support.ts'
 import { SIZES } from '../../server/brokers.ts'
@@ -54,6 +55,12 @@ export class RawClient {
       new Promise<Uint8Array>((resolve) => this.waiting.push(resolve)),
       this.closed,
     ])
+  }
+
+  /** A client that does not name itself is treated as kafkajs is. */
+  async identifyAs(clientSoftwareName: string): Promise<this> {
+    await this.call(API_VERSIONS, { clientSoftwareName, clientSoftwareVersion: '1' })
+    return this
   }
 
   async call<A extends ApiSchema>(

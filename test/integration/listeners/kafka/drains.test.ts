@@ -23,11 +23,10 @@ async function put(client: RawClient, ...args: Parameters<typeof request>): Prom
 }
 
 /** Resolves with the leaders of two partitions, each of which every broker has led. */
-async function afterRotation({
-  native,
-  sleep,
-  connect,
-}: KafkaCluster): Promise<[Address, Address]> {
+async function afterRotation(
+  { native, sleep, connect }: KafkaCluster,
+  moves = [0, 1, 0, 1, 0, 1],
+): Promise<[Address, Address]> {
   const admin = native.admin()
   await admin.createTopic('t', {
     policy: {
@@ -45,7 +44,7 @@ async function afterRotation({
     const { leaderId } = first(topics).partitions[index] ?? assert.fail()
     return brokers.find(({ nodeId }) => nodeId === leaderId) ?? assert.fail()
   }
-  for (const index of [0, 1, 0, 1, 0, 1]) {
+  for (const index of moves) {
     const client = await connect(await leaderOf(index))
     await put(client, index)
     client.socket.end()
@@ -107,4 +106,31 @@ test("a drain waits for its client's unread batches, but not until the request t
     await cluster.sleep(100)
     const tookMs = await timeOf(cluster, [put(await cluster.connect(leader), 0, 6000)])
     assert.ok(tookMs >= 4000 && tookMs < 5000, `${tookMs} ms`)
+  }))
+
+test('drains that cover moves of different ages do not wait for each other', () =>
+  withKafkaCluster(async (cluster) => {
+    const leaders = await afterRotation(cluster, [0, 0, 0, 1, 1, 1])
+    const hosts = cluster.brokers.map(({ client }) => client.host)
+    const host = first(hosts.filter((each) => leaders.every((leader) => leader.host !== each)))
+    const former = await cluster.connect({ host, port: 9092 })
+    const leader = await cluster.connect(leaders[0])
+    const partitionData = [0, 1].map((index) => ({ index, records: [batchAt([1])] }))
+    void former.call(PRODUCE, { ...request(0), topicData: [{ name: 't', partitionData }] })
+    const before = put(leader, 0)
+    void leader.call(METADATA, TOPIC)
+    const tookMs = await timeOf(cluster, [before, put(leader, 0)])
+    assert.ok(tookMs < 3000, `${tookMs} ms`)
+  }))
+
+test('the drains of requests that wait behind each other share one limit', () =>
+  withKafkaCluster(async (cluster) => {
+    const [leader, former] = await afterRotation(cluster)
+    holdBatch(await cluster.connect(former), 'test')
+    await cluster.sleep(100)
+    const client = await cluster.connect(leader)
+    const before = put(client, 0, 6000)
+    void client.call(METADATA, TOPIC)
+    const tookMs = await timeOf(cluster, [before, put(client, 1, 6000)])
+    assert.ok(tookMs < 6000, `${tookMs} ms`)
   }))

@@ -9,22 +9,22 @@ import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { type KafkaCluster, withKafkaCluster } from './client.ts'
-import { batchAt, first, locate, poll, send, timestampsIn, withTopic } from './partition.ts'
+import {
+  batchAt,
+  first,
+  locate,
+  poll,
+  send,
+  splitOrMerge,
+  timestampsIn,
+  withTopic,
+} from './partition.ts'
 import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
 
 const HOSTS = [0, 1, 2].map(brokerHost)
 const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
 const DEFAULT_DRAIN = { drainTimeoutMs: 10_000 }
 const at = (host: string | undefined): Address => ({ host: host ?? '', port: 9092 })
-
-async function splitOrMerge({ native }: KafkaCluster): Promise<void> {
-  const admin = native.admin()
-  const [left, right] = (await admin.describeTopic('t')).ranges.filter(
-    ({ state }) => state === 'active',
-  )
-  if (right === undefined) await admin.splitRange('t', left?.range ?? 0)
-  else await admin.mergeRanges('t', left?.range ?? 0, right.range)
-}
 
 /** Each roll moves the leader, and the links between brokers are slower than those of the client. */
 async function writeThroughMoves(cluster: KafkaCluster, seed: number): Promise<void> {
@@ -180,11 +180,15 @@ test('a stopping broker forwards until a producer has refreshed its metadata by 
     DEFAULT_DRAIN,
   ))
 
-test('only a former leader forwards, and only batches without a producer id', () =>
+test('for librdkafka, a former leader forwards only the batches without a producer id', () =>
   withKafkaCluster(async (cluster) => {
     const policy = { ...ROTATING, segmentEntries: 2, timestampType: 'log_append' } as const
     const { leader: former, other, node } = await withTopic(cluster, policy)
-    const refused = await send(await cluster.connect(other), batchAt([1]))
+    await former.identifyAs('librdkafka')
+    const refused = await send(
+      await (await cluster.connect(other)).identifyAs('librdkafka'),
+      batchAt([1]),
+    )
     assert.deepEqual(
       [refused.errorCode, refused.currentLeader.leaderId],
       [KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER, -1],
@@ -232,6 +236,7 @@ test('a roll that keeps its leader fences no reader, and a move does', () =>
       retentionMs: -1,
     })
     const follower = await cluster.connect(other)
+    for (const client of [leader, follower]) await client.identifyAs('apache-kafka-java')
     for (const time of [1, 2]) await send(leader, batchAt([time]))
     await cluster.sleep(1000)
     assert.equal((await locate(cluster)).epoch, epoch + 2)

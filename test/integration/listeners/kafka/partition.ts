@@ -99,3 +99,12 @@ export async function withTopic(
   await cluster.sleep(500)
   return await locate(cluster)
 }
+
+export async function splitOrMerge({ native }: KafkaCluster): Promise<void> {
+  const admin = native.admin()
+  const [left, right] = (await admin.describeTopic('t')).ranges.filter(
+    ({ state }) => state === 'active',
+  )
+  if (right === undefined) await admin.splitRange('t', left?.range ?? 0)
+  else await admin.mergeRanges('t', left?.range ?? 0, right.range)
+}

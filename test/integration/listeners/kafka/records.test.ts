@@ -64,7 +64,7 @@ test('invalid writes get their Kafka error and store nothing', () =>
       KAFKA_ERROR.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
     )
 
-    const follower = await cluster.connect(other)
+    const follower = await (await cluster.connect(other)).identifyAs('apache-kafka-java')
     const moved = await send(follower, batchAt([1], 0))
     assert.equal(moved.errorCode, KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER)
     assert.deepEqual(moved.currentLeader, { leaderId: node.nodeId, leaderEpoch: epoch })

@@ -4,9 +4,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
-import { batchesIn } from '../../../../src/model/batch/decode.ts'
+import { batchEndOffset, batchesIn } from '../../../../src/model/batch/decode.ts'
 import { leaderEpoch as epochOfBatch } from '../../../../src/model/batch/header.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
+import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
@@ -91,3 +92,26 @@ test('below feature level 3 a deletion works and reserves no epochs', () =>
     1,
     { capabilities: { ...CAPABILITIES, featureLevel: 2 } },
   ))
+
+test('a consumer that keeps its topic id and then its offset is led to the start of the new topic', () =>
+  withKafkaCluster(async (cluster) => {
+    const { leader: consumer, epoch } = await withTopic(cluster)
+    const admin = cluster.native.admin()
+    const fetch = async (topicId: string) => {
+      const partitions = [{ fetchOffset: 2, currentLeaderEpoch: epoch, partitionMaxBytes: 1000 }]
+      const { responses } = await consumer.call(FETCH, { topics: [{ topicId, partitions }] })
+      const { errorCode, records } = first(first(responses).partitions)
+      return [errorCode, batchesIn(records ?? EMPTY).map(batchEndOffset)]
+    }
+    const deleted = (await admin.describeTopic('t')).topicId
+    await send(consumer, batchAt([1, 2]))
+    assert.deepEqual(await fetch(deleted), [0, []])
+    await admin.deleteTopic('t')
+    await cluster.sleep(100)
+    assert.deepEqual(await fetch(deleted), [KAFKA_ERROR.UNKNOWN_TOPIC_ID, []])
+    await send((await withTopic(cluster)).leader, batchAt([1, 2, 3]))
+    assert.deepEqual(await fetch(deleted), [0, []])
+    assert.deepEqual(await fetch((await admin.describeTopic('t')).topicId), [0, [0]])
+    await cluster.sleep(30_000)
+    assert.deepEqual(await fetch(deleted), [KAFKA_ERROR.UNKNOWN_TOPIC_ID, []])
+  }))

@@ -19,10 +19,9 @@ test('an old epoch includes the later records that a fetch just ahead of the que
     const { leader: producer } = await locate(cluster)
     await send(producer, batchAt([100]))
     await cluster.sleep(1000)
-    const waiting = poll(consumer, 1, { currentLeaderEpoch: epoch, maxWaitMs: 5000 })
-    await cluster.sleep(100)
-    const end = endOfEpoch(consumer, epoch)
     await send(producer, batchAt([200, 300]))
+    const waiting = poll(consumer, 1, { currentLeaderEpoch: epoch, maxWaitMs: 5000 })
+    const end = endOfEpoch(consumer, epoch)
     assert.deepEqual(timestampsIn(await waiting), [200, 300])
     assert.deepEqual([await end, await endOfEpoch(producer, epoch)], [3, 1])
     for (let i = 0; i < 2; i++) await poll(consumer, 3, { maxWaitMs: 0 })
@@ -39,6 +38,7 @@ test("a fetch that waits through a change of leader does not return the new lead
   withKafkaCluster(async (cluster) => {
     await withTopic(cluster, { segmentEntries: 1, leaderRotation: 'round-robin' })
     const { leader: consumer, epoch, node } = await locate(cluster)
+    await consumer.identifyAs('librdkafka')
     const waiting = poll(consumer, 0, {
       currentLeaderEpoch: epoch,
       minBytes: 10_000,
@@ -54,4 +54,17 @@ test("a fetch that waits through a change of leader does not return the new lead
       [fetched.errorCode, timestampsIn(fetched)],
       [KAFKA_ERROR.FENCED_LEADER_EPOCH, []],
     )
+  }))
+
+test("a consumer's validation of its position does not wait for its long poll", () =>
+  withKafkaCluster(async (cluster) => {
+    const { leader, epoch } = await withTopic(cluster)
+    for (const delayMs of [0, 100]) {
+      const startMs = cluster.world.clock.monotonic()
+      const waiting = poll(leader, 0, { maxWaitMs: 5000 })
+      if (delayMs > 0) await cluster.sleep(delayMs)
+      assert.equal(await endOfEpoch(leader, epoch), 0)
+      assert.ok(cluster.world.clock.monotonic() - startMs < delayMs + 50)
+      assert.equal((await waiting).errorCode, 0)
+    }
   }))

@@ -1,0 +1,61 @@
+// The records that one connection's fetches may be delivering to its consumer.
+
+import type { ReadPosition } from '../../api/records.ts'
+import type { TopicRuntime } from '../../range/topic-runtime.ts'
+
+/** The consumer's next fetch may be on its way for this long after a response. */
+const NEXT_FETCH_MS = 250
+/** A consumer that fetches again is done with a response, but an older fetch may still be asked about. */
+const DONE_MS = 1000
+
+/** On the monotonic clock; Infinity until it has happened. */
+interface FetchTimes {
+  answeredMs: number
+  nextFetchMs: number
+}
+
+interface Delivery {
+  readonly offset: number
+  /** Equal to the offset while there are no records. */
+  endOffset: number
+  readonly times: FetchTimes
+}
+
+export class Deliveries {
+  /** By partition, its latest fetch. */
+  private readonly topics = new WeakMap<TopicRuntime, Map<number, Delivery>>()
+  private times: FetchTimes = { answeredMs: 0, nextFetchMs: 0 }
+
+  onFetch(nowMs: number): void {
+    this.times.nextFetchMs = nowMs
+    this.times = { answeredMs: Infinity, nextFetchMs: Infinity }
+  }
+
+  /** Adds a partition to the current fetch. */
+  add(runtime: TopicRuntime, { partition, offset }: ReadPosition): void {
+    const partitions = this.topics.get(runtime) ?? new Map<number, Delivery>()
+    this.topics.set(
+      runtime,
+      partitions.set(partition, { offset, endOffset: offset, times: this.times }),
+    )
+  }
+
+  onRecords(runtime: TopicRuntime, partition: number, endOffset: number): void {
+    const delivery = this.topics.get(runtime)?.get(partition)
+    if (delivery !== undefined) delivery.endOffset = endOffset
+  }
+
+  onAnswered(nowMs: number): void {
+    this.times.answeredMs = nowMs
+  }
+
+  mayInclude(runtime: TopicRuntime, { partition, offset }: ReadPosition, nowMs: number): boolean {
+    const delivery = this.topics.get(runtime)?.get(partition)
+    if (delivery === undefined || offset < delivery.offset || offset > delivery.endOffset)
+      return false
+    const { answeredMs, nextFetchMs } = delivery.times
+    return (
+      nowMs < (offset < delivery.endOffset ? nextFetchMs + DONE_MS : answeredMs + NEXT_FETCH_MS)
+    )
+  }
+}

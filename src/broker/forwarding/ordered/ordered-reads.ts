@@ -1,0 +1,117 @@
+// Keeps a consumer from getting the same records from a former leader and from the new one. After a
+// metadata refresh, kafkajs and @platformatic/kafka fetch from the new leader without waiting for
+// their fetch from the old one, and deliver both responses. So a new leader first asks the other
+// brokers, and returns no records while one of them may be delivering that offset to the client.
+
+import type { ReadPosition, ReadSpan } from '../../api/records.ts'
+import { isRecentMove } from '../../range/leadership-terms.ts'
+import type { TopicRuntime } from '../../range/topic-runtime.ts'
+import { DELIVERING } from '../record-methods.ts'
+import type { Connections } from './connections.ts'
+import { afterSocketReads } from './drain-handler.ts'
+import type { ConsumerConnection, Handover, OrderedDeps } from './types.ts'
+
+const CALL_MS = 2000
+/** A consumer that stays at one offset for this long has probably discarded the other response. */
+const HOLD_MS_MAX = 6000
+
+interface Asked {
+  readonly runtime: TopicRuntime
+  readonly position: ReadPosition
+  readonly handover: Handover
+}
+
+export class OrderedReads {
+  private readonly deps: OrderedDeps
+  private readonly connections: Connections
+
+  constructor(deps: OrderedDeps, all: Connections) {
+    this.connections = all
+    this.deps = deps
+    const { calls, clock, runtimes } = deps
+    calls.register(DELIVERING, async ({ client, positions }) => {
+      await afterSocketReads(clock)
+      const connections = all.ofClient(client)
+      const nowMs = clock.monotonic()
+      return positions.map((position) => {
+        const runtime = connections.length > 0 ? runtimes.get(position.topicId) : undefined
+        return (
+          runtime !== undefined &&
+          connections.some(({ deliveries }) => deliveries.mayInclude(runtime, position, nowMs))
+        )
+      })
+    })
+  }
+
+  /** See RecordsApi.beginFetch. */
+  async begin(id: object, positions: readonly ReadPosition[]): Promise<ReadonlySet<ReadPosition>> {
+    const { clock, runtimes } = this.deps
+    const held = new Set<ReadPosition>()
+    const connection = this.connections.get(id)
+    if (connection === undefined) return held
+    const { deliveries, input } = connection
+    const nowMs = clock.monotonic()
+    const asked: Asked[] = []
+    deliveries.onFetch(nowMs)
+    for (const position of positions) {
+      const runtime = runtimes.get(position.topicId)
+      if (runtime === undefined || !Number.isSafeInteger(position.offset) || position.offset < 0)
+        continue
+      const handover = pendingHandover(connection, runtime, position, nowMs)
+      if (handover === undefined) deliveries.add(runtime, position)
+      else asked.push({ runtime, position, handover })
+    }
+    if (asked.length === 0) return held
+    const answers = await this.ask(
+      input.client(),
+      asked.map(({ position }) => position),
+    )
+    for (const [i, { runtime, position, handover }] of asked.entries()) {
+      handover.isDone = !answers.some((isDelivering) => isDelivering[i])
+      if (handover.isDone) deliveries.add(runtime, position)
+      else held.add(position)
+    }
+    return held
+  }
+
+  end(id: object, spans: readonly ReadSpan[]): void {
+    const deliveries = this.connections.get(id)?.deliveries
+    if (deliveries === undefined) return
+    for (const { topicId, partition, endOffset } of spans) {
+      const runtime = this.deps.runtimes.get(topicId)
+      if (runtime !== undefined) deliveries.onRecords(runtime, partition, endOffset)
+    }
+    deliveries.onAnswered(this.deps.clock.monotonic())
+  }
+
+  /** A broker that does not answer counts as delivering nothing. */
+  private ask(client: number, positions: readonly ReadPosition[]): Promise<(readonly boolean[])[]> {
+    const { calls } = this.deps
+    return Promise.all(
+      this.deps
+        .kafkaPeers()
+        .map((node) =>
+          calls.call(node, DELIVERING, { client, positions }, CALL_MS).catch(() => []),
+        ),
+    )
+  }
+}
+
+function pendingHandover(
+  { handovers }: ConsumerConnection,
+  runtime: TopicRuntime,
+  { partition, offset }: ReadPosition,
+  nowMs: number,
+): Handover | undefined {
+  const term = runtime.terms.of(partition)
+  if (term === undefined || !isRecentMove(term, nowMs)) return undefined
+  const partitions = handovers.get(runtime) ?? new Map<number, Handover>()
+  const known = partitions.get(partition)
+  if (known?.epoch === term.epoch && (known.isDone || known.offset === offset)) {
+    known.isDone ||= nowMs - known.sinceMs >= HOLD_MS_MAX
+    return known.isDone ? undefined : known
+  }
+  const handover = { epoch: term.epoch, offset, sinceMs: nowMs, isDone: false }
+  handovers.set(runtime, partitions.set(partition, handover))
+  return handover
+}

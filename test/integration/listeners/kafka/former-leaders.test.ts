@@ -1,0 +1,269 @@
+// Former leaders serve the clients that do not handle leader changes.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { prng } from '../../../../src/base/prng.ts'
+import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
+import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
+import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
+import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
+import { seedCount } from '../../../support/seed-count.ts'
+import { type KafkaCluster, withKafkaCluster } from './client.ts'
+import { NaiveConsumer, NaiveProducer, PRODUCER_MODES, Routes } from './naive-clients.ts'
+import {
+  batchAt,
+  first,
+  locate,
+  poll,
+  produceRequest,
+  send,
+  splitOrMerge,
+  timestampsIn,
+  withTopic,
+} from './partition.ts'
+import { errorName, RawTransaction } from './raw-transaction.ts'
+
+const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
+const PARTITIONS = 4
+const hostsOf = ({ brokers }: KafkaCluster): string[] => brokers.map(({ client }) => client.host)
+
+async function runThroughMoves(cluster: KafkaCluster, seed: number): Promise<void> {
+  const { world, sleep, connect } = cluster
+  const chance = prng(seed)
+  const mode = PRODUCER_MODES[seed % 3]
+  const cleanupPolicy = seed % 5 === 0 ? 'compact' : 'delete'
+  await withTopic(cluster, {
+    ...ROTATING,
+    partitions: PARTITIONS,
+    segmentEntries: 120,
+    cleanupPolicy,
+  })
+  const [writing, reading] = [
+    await new Routes(cluster).refresh(),
+    await new Routes(cluster).refresh(),
+  ]
+  const producer = new NaiveProducer(writing, await connect(), mode === 'transactional')
+  if (mode !== 'plain') await producer.init()
+  for (const from of hostsOf(cluster)) {
+    for (const to of hostsOf(cluster).filter((host) => host !== from))
+      world.network.change(from, to, { latencyMs: [1, 2 + chance.below(20)] })
+  }
+  const untilMs = world.clock.monotonic() + 10_000
+  const repeat = async (pauseMs: number, step: () => unknown): Promise<void> => {
+    while (world.clock.monotonic() < untilMs || Math.min(writing.switches, reading.switches) < 2) {
+      await sleep(1 + chance.below(pauseMs))
+      await step()
+    }
+  }
+  const overlappingSends = (): Promise<unknown> =>
+    Promise.all(
+      Array.from({ length: 1 + chance.below(7) }, () =>
+        sleep(chance.below(80)).then(() => producer.send()),
+      ),
+    )
+  const consumer = new NaiveConsumer()
+  const work = async (): Promise<void> => {
+    await Promise.all([
+      repeat(80, () => producer.atomically(overlappingSends)),
+      repeat(seed % 2 === 0 ? 5000 : 500, () => writing.refresh()),
+      repeat(seed % 4 < 2 ? 5000 : 500, () => reading.refresh()),
+      repeat(4000, () => splitOrMerge(cluster)),
+    ])
+    await sleep(3000)
+    consumer.isStopped = true
+  }
+  await Promise.all([work(), consumer.run(cluster, reading, chance.below(5))])
+  const expected = Array.from({ length: producer.sent }, (_, i) => i)
+  assert.deepEqual(consumer.delivered, Array(PARTITIONS).fill(expected))
+}
+
+for (let seed = 1; seed <= seedCount(90, 3); seed++) {
+  test(`a ${PRODUCER_MODES[seed % 3]} producer and a consumer notice no move, split or merge (seed ${seed})`, () =>
+    withKafkaCluster((cluster) => runThroughMoves(cluster, seed), seed, {}, 5))
+}
+
+/** Moves partition 0, which then has one record with the timestamp 0. */
+async function afterMove(cluster: KafkaCluster, policy: Partial<TopicPolicy> = {}) {
+  const before = await withTopic(cluster, { ...ROTATING, segmentEntries: 1, ...policy })
+  await send(before.leader, batchAt([0]))
+  await cluster.sleep(1000)
+  await cluster.native
+    .admin()
+    .alterTopic('t', { segmentEntries: 100_000, leaderRotation: 'sticky' })
+  const { leader, node } = await locate(cluster)
+  assert.notEqual(node.host, before.node.host)
+  return { former: before.leader, formerHost: before.node.host, leader, leaderHost: node.host }
+}
+
+function isolate(cluster: KafkaCluster, host: string): void {
+  for (const other of hostsOf(cluster).filter((each) => each !== host)) {
+    cluster.world.network.cut(host, other)
+    cluster.world.network.cut(other, host)
+  }
+}
+
+test("a producer's second batch waits for its first one, which a former leader forwards", () =>
+  withKafkaCluster(async (cluster) => {
+    const { former, formerHost, leader, leaderHost } = await afterMove(cluster)
+    cluster.world.network.change(formerHost, leaderHost, { latencyMs: [40, 40] })
+    // As after an expiry of the producer, its first sequence is not 0.
+    const answers = await Promise.all([
+      send(former, batchAt([1], 5)),
+      send(leader, batchAt([2], 6)),
+    ])
+    assert.deepEqual(
+      answers.map(({ errorCode, baseOffset }) => [errorCode, baseOffset]),
+      [
+        [0, 1],
+        [0, 2],
+      ],
+    )
+    assert.equal((await send(former, batchAt([1], 5))).baseOffset, 1, 'a retry is a duplicate')
+    for (const neverStored of [4, 8])
+      assert.equal(
+        errorName((await send(former, batchAt([3], neverStored))).errorCode),
+        'OUT_OF_ORDER_SEQUENCE_NUMBER',
+      )
+    assert.deepEqual(timestampsIn(await poll(leader, 1)), [1, 2])
+  }))
+
+for (const start of [0, 5]) {
+  test(`the Java producer's second batch does not overtake a refused first one with sequence ${start}`, () =>
+    withKafkaCluster(async (cluster) => {
+      const { former, leader } = await afterMove(cluster)
+      for (const client of [former, leader]) await client.identifyAs('apache-kafka-java')
+      const answers = [
+        await send(leader, batchAt([2], start + 1)),
+        await send(former, batchAt([1], start)),
+        await send(leader, batchAt([1], start)),
+        await send(leader, batchAt([2], start + 1)),
+      ]
+      assert.deepEqual(
+        answers.map(({ errorCode }) => errorName(errorCode)),
+        ['NOT_LEADER_OR_FOLLOWER', 'NOT_LEADER_OR_FOLLOWER', 'NONE', 'NONE'],
+      )
+      assert.deepEqual(timestampsIn(await poll(leader, 1)), [1, 2])
+    }))
+}
+
+test('a forwarded transactional batch is verified with its coordinator', () =>
+  withKafkaCluster(async (cluster) => {
+    const { former, leader } = await afterMove(cluster)
+    const via = {
+      coordinator: leader,
+      groupCoordinator: leader,
+      leader: former,
+      topic: 't',
+      sleep: cluster.sleep,
+    }
+    const producer = await RawTransaction.start(via, 'tx')
+    assert.equal(await producer.produce(7), 'INVALID_TXN_STATE')
+    assert.deepEqual([await producer.addPartition(), await producer.produce(7)], ['NONE', 'NONE'])
+    assert.equal((await poll(former, 1, { isolationLevel: 1 })).lastStableOffset, 1)
+    const successor = await RawTransaction.start(via, 'tx')
+    assert.equal(await producer.produce(7), 'INVALID_PRODUCER_EPOCH')
+    assert.equal(await successor.produce(12), 'NONE', 'the write adds its partition')
+  }))
+
+test('forwarded idempotent batches are stored once through a fail-over of the leader', () =>
+  withKafkaCluster(async (cluster) => {
+    const { former, leaderHost } = await afterMove(cluster)
+    const sends = []
+    for (let sequence = 0; sequence < 40; sequence++) {
+      if (sequence === 20) isolate(cluster, leaderHost)
+      sends.push(send(former, batchAt([sequence], sequence)))
+      await cluster.sleep(1)
+    }
+    assert.deepEqual(
+      (await Promise.all(sends)).map(({ baseOffset }) => baseOffset - 1),
+      [...sends.keys()],
+    )
+  }))
+
+test('every broker serves a topic that was created again', () =>
+  withKafkaCluster(async (cluster) => {
+    await withTopic(cluster)
+    await cluster.native.admin().deleteTopic('t')
+    await withTopic(cluster, { replicationFactor: 1 })
+    for (const [i, host] of hostsOf(cluster).entries()) {
+      const client = await cluster.connect({ host, port: 9092 })
+      assert.equal((await send(client, batchAt([i], 100 + i))).baseOffset, i)
+      assert.deepEqual(timestampsIn(await poll(client, i)), [i])
+      client.socket.end()
+    }
+  }))
+
+test('only clients that are known to parse leader hints get them', () =>
+  withKafkaCluster(async (cluster) => {
+    const { node, other } = await withTopic(cluster, { replicationFactor: 1 })
+    for (const [name, leaderId] of [
+      ['platformatic-kafka', -1],
+      ['apache-kafka-java', node.nodeId],
+      ['confluent-kafka-javascript', node.nodeId],
+      ['kgo', node.nodeId],
+    ] as const) {
+      const client = await (await cluster.connect(other)).identifyAs(name)
+      for (const { errorCode, currentLeader } of [
+        await send(client, batchAt([1], 0)),
+        await poll(client, 0),
+      ])
+        assert.deepEqual(
+          [errorCode, currentLeader.leaderId],
+          [KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER, leaderId],
+          name,
+        )
+    }
+  }))
+
+test('a new leader serves an offset that the consumer has fetched elsewhere and discarded, after a while', () =>
+  withKafkaCluster(async (cluster) => {
+    const { former, leader } = await afterMove(cluster)
+    assert.deepEqual(timestampsIn(await poll(former, 0)), [0])
+    assert.deepEqual(timestampsIn(await poll(leader, 0)), [])
+    await cluster.sleep(6000)
+    assert.deepEqual(timestampsIn(await poll(leader, 0)), [0])
+  }))
+
+test('a former leader that reaches no replica fails a fetch of many partitions after one time-out', () =>
+  withKafkaCluster(async (cluster) => {
+    const { former, formerHost } = await afterMove(cluster, { partitions: 8, replicationFactor: 1 })
+    isolate(cluster, formerHost)
+    const startMs = cluster.world.clock.monotonic()
+    const partitions = Array.from({ length: 7 }, (_, i) => ({
+      partition: i + 1,
+      partitionMaxBytes: 1000,
+    }))
+    const { responses } = await former.call(FETCH, { topics: [{ topic: 't', partitions }] }, 11)
+    assert.equal(errorName(first(first(responses).partitions).errorCode), 'NOT_LEADER_OR_FOLLOWER')
+    assert.ok(cluster.world.clock.monotonic() - startMs < 15_000)
+  }))
+
+test('a Produce request is answered within its time-out while its batch waits for replicas', () =>
+  withKafkaCluster(async (cluster) => {
+    const { leader, node } = await withTopic(cluster)
+    isolate(cluster, node.host)
+    const startMs = cluster.world.clock.monotonic()
+    const { responses } = await leader.call(PRODUCE, {
+      ...produceRequest(batchAt([1])),
+      timeoutMs: 1200,
+    })
+    assert.equal(
+      errorName(first(first(responses).partitionResponses).errorCode),
+      'REQUEST_TIMED_OUT',
+    )
+    assert.ok(cluster.world.clock.monotonic() - startMs < 1250)
+  }))
+
+test('batches without a sequence wait in order for a leader whose lease has lapsed', () =>
+  withKafkaCluster(async (cluster) => {
+    const { leader, node } = await withTopic(cluster)
+    isolate(cluster, node.host)
+    await cluster.sleep(4000)
+    const sends = [1, 2, 3].map((time) => send(leader, batchAt([time])))
+    await cluster.sleep(2500)
+    cluster.world.network.healAll()
+    assert.deepEqual(
+      (await Promise.all(sends)).map(({ baseOffset }) => baseOffset),
+      [0, 1, 2],
+    )
+  }))
