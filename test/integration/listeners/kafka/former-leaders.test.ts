@@ -95,10 +95,10 @@ async function afterMove(cluster: KafkaCluster, policy: Partial<TopicPolicy> = {
   return { former: before.leader, formerHost: before.node.host, leader, leaderHost: node.host }
 }
 
-function isolate(cluster: KafkaCluster, host: string): void {
+function setLinks(cluster: KafkaCluster, host: string, change: 'cut' | 'heal'): void {
   for (const other of hostsOf(cluster).filter((each) => each !== host)) {
-    cluster.world.network.cut(host, other)
-    cluster.world.network.cut(other, host)
+    cluster.world.network[change](host, other)
+    cluster.world.network[change](other, host)
   }
 }
 
@@ -170,7 +170,7 @@ test('forwarded idempotent batches are stored once through a fail-over of the le
     const { former, leaderHost } = await afterMove(cluster)
     const sends = []
     for (let sequence = 0; sequence < 40; sequence++) {
-      if (sequence === 20) isolate(cluster, leaderHost)
+      if (sequence === 20) setLinks(cluster, leaderHost, 'cut')
       sends.push(send(former, batchAt([sequence], sequence)))
       await cluster.sleep(1)
     }
@@ -227,7 +227,7 @@ test('a new leader serves an offset that the consumer has fetched elsewhere and 
 test('a former leader that reaches no replica fails a fetch of many partitions after one time-out', () =>
   withKafkaCluster(async (cluster) => {
     const { former, formerHost } = await afterMove(cluster, { partitions: 8, replicationFactor: 1 })
-    isolate(cluster, formerHost)
+    setLinks(cluster, formerHost, 'cut')
     const startMs = cluster.world.clock.monotonic()
     const partitions = Array.from({ length: 7 }, (_, i) => ({
       partition: i + 1,
@@ -241,7 +241,7 @@ test('a former leader that reaches no replica fails a fetch of many partitions a
 test('a Produce request is answered within its time-out while its batch waits for replicas', () =>
   withKafkaCluster(async (cluster) => {
     const { leader, node } = await withTopic(cluster)
-    isolate(cluster, node.host)
+    setLinks(cluster, node.host, 'cut')
     const startMs = cluster.world.clock.monotonic()
     const { responses } = await leader.call(PRODUCE, {
       ...produceRequest(batchAt([1])),
@@ -257,11 +257,11 @@ test('a Produce request is answered within its time-out while its batch waits fo
 test('batches without a sequence wait in order for a leader whose lease has lapsed', () =>
   withKafkaCluster(async (cluster) => {
     const { leader, node } = await withTopic(cluster)
-    isolate(cluster, node.host)
+    setLinks(cluster, node.host, 'cut')
     await cluster.sleep(4000)
     const sends = [1, 2, 3].map((time) => send(leader, batchAt([time])))
     await cluster.sleep(2500)
-    cluster.world.network.healAll()
+    setLinks(cluster, node.host, 'heal')
     assert.deepEqual(
       (await Promise.all(sends)).map(({ baseOffset }) => baseOffset),
       [0, 1, 2],
