@@ -15,6 +15,7 @@ import { TransactionOutcomes } from './forwarding/transaction-outcomes.ts'
 import { registerGauges } from './gauges.ts'
 import { GroupService } from './groups/group-log.ts'
 import { KafkaGroupCoordinator } from './groups/kafka/coordinator.ts'
+import { kafkaGroupsApi } from './groups/kafka/forwarding.ts'
 import { OffsetCoordinator } from './groups/offset-coordinator.ts'
 import { nativeMembers, offsetsApi } from './groups/offset-service.ts'
 import { SystemTopics } from './groups/system-topics.ts'
@@ -223,7 +224,7 @@ export class Broker {
       monitor: this.monitor,
       dropping: this.lifecycle.dropping,
     }
-    const offsetsService = offsetsApi({ systemTopics, calls }, offsets)
+    const offsetsService = offsetsApi({ systemTopics, calls, clock }, offsets)
     const { partitions } = this
     const services: Services = {
       identity: { nodeId: options.nodeId, clusterId: options.clusterId, version: options.version },
@@ -239,7 +240,7 @@ export class Broker {
         offsets: offsetsService,
       }),
       groups: this.groups.api,
-      kafkaGroups: this.kafkaGroups.api,
+      kafkaGroups: kafkaGroupsApi({ systemTopics, calls, clock }, this.kafkaGroups),
       transactions: this.transactions.api,
       cluster: clusterApi(deps),
     }

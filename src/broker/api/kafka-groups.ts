@@ -33,7 +33,8 @@ export interface ViewedHeartbeat extends ConsumerHeartbeat {
 
 /**
  * Calls work on the group's coordinator (see `OffsetsApi.findCoordinator`) and reject with
- * NOT_LEADER elsewhere. Outcomes of the protocol itself are returned as a status.
+ * NOT_LEADER elsewhere, unless `hidesMoves` has them forwarded. Outcomes of the protocol itself are
+ * returned as a status.
  */
 export interface KafkaGroupsApi {
   /** Waits for the other members. Rejects with GROUP_ACTIVE if native consumers use the group. */

@@ -43,8 +43,8 @@ export const ANY_CLIENT = 0
 export interface ProducerInput {
   /** A 32-bit hash that is equal for a client's connections to all brokers, or ANY_CLIENT. */
   client(): number
-  /** Whether it retries its idempotent batches correctly after NOT_LEADER. */
-  handlesLeaderChanges(): boolean
+  /** See RequestContext. */
+  hidesMoves(): boolean
   /** The total since the connection was opened. */
   receivedBytes(): number
   /** Whether it holds such batches, or has stopped reading its socket. */
@@ -66,7 +66,7 @@ export interface RecordsApi {
    */
   keepOrder(context: RequestContext, input: ProducerInput): void
   /**
-   * For a caller of `keepOrder` that former leaders serve. Resolves with the positions for which the
+   * For a caller of `keepOrder` with `hidesMoves`. Resolves with the positions for which the
    * fetch must return no records, because another broker may be delivering them to the same client.
    */
   beginFetch(

@@ -24,6 +24,11 @@ export interface RequestContext {
    * to the leader and retries until their timeout, in order and without duplicates.
    */
   readonly routing?: 'remote-reads' | 'forward'
+  /**
+   * Set for a Kafka client that is not known to handle leader changes. Former leaders and
+   * coordinators serve it, and retry in its place (docs/internals/routing.md).
+   */
+  hidesMoves?: boolean
   /** The listener calls `chargeQuota` and pauses the client, so `produce` delays and refuses nothing. */
   readonly appliesQuota?: true
 }

@@ -1,7 +1,10 @@
 // Calls that run on the leader of a system topic's partition.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import { backoffMs, sleep } from '../../base/timing.ts'
 import { type RedirectBroker, redirectIn } from '../../model/topic/redirect.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { RequestContext } from '../api/request-context.ts'
 import type { PeerHandler, PeerMethod } from '../rpc/method.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import type { SystemTopics } from './system-topics.ts'
@@ -13,6 +16,11 @@ const LEADER_UNREACHABLE = new Set<ErrorCode>([
   'BROKER_STOPPED',
   'NOT_LEADER',
 ])
+const TRANSIENT = new Set<ErrorCode>(['NOT_LEADER', 'NOT_READY', 'CONCURRENT_TRANSACTIONS'])
+/** Half of the shortest session, so that a member of an isolated broker can still look for another. */
+const GROUP_RETRY_MS = 3000
+const BACKOFF_MS_MIN = 10
+const BACKOFF_MS_MAX = 200
 
 export interface LeaderCallDeps {
   readonly systemTopics: SystemTopics
@@ -35,18 +43,41 @@ export function leaderCall<Q, R>(
   topic: string,
   method: PeerMethod<Q, R>,
   handler: PeerHandler<Q, R>,
+  timeoutMs: number = CALL_TIMEOUT_MS,
 ): (partition: number, request: Q) => Promise<R> {
   calls.register(method, handler)
   return async (partition, request) => {
     const { nodeId } = await findLeader(systemTopics, topic, partition)
     try {
-      return await calls.call(nodeId, method, request, CALL_TIMEOUT_MS)
+      return await calls.call(nodeId, method, request, timeoutMs)
     } catch (error) {
       if (!(error instanceof EastGuardError) || !LEADER_UNREACHABLE.has(error.code)) throw error
       if (redirectIn(error).brokers.length > 0) throw error
       // This broker may be the isolated one. NOT_READY makes the client try another.
       const message = `partition ${partition} of ${topic} is unavailable: ${error.message}`
       throw new EastGuardError('NOT_READY', message, { cause: error })
+    }
+  }
+}
+
+/** For a caller with `hidesMoves`, repeats a call while its coordinator is changing or busy. */
+export async function withHiddenRetries<R>(
+  clock: Clock,
+  context: RequestContext,
+  call: () => Promise<R>,
+  retryForMs: number = GROUP_RETRY_MS,
+): Promise<R> {
+  let untilMs: number | undefined
+  for (let failures = 1; ; failures++) {
+    try {
+      return await call()
+    } catch (error) {
+      untilMs ??= clock.monotonic() + retryForMs
+      const isTransient = error instanceof EastGuardError && TRANSIENT.has(error.code)
+      if (context.hidesMoves !== true || !isTransient || clock.monotonic() >= untilMs) throw error
+      await sleep(clock, backoffMs(failures, BACKOFF_MS_MIN, BACKOFF_MS_MAX))
+      // The call must not follow what the client sends on its next connection.
+      if (context.reads.closed) throw error
     }
   }
 }

@@ -9,10 +9,11 @@ import {
   groupPartition,
   OFFSETS_TOPIC,
 } from '../../model/topic/system-topics.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import type { PeerMethod } from '../rpc/method.ts'
-import { findLeader, type LeaderCallDeps, leaderCall } from './leader-call.ts'
+import { findLeader, type LeaderCallDeps, leaderCall, withHiddenRetries } from './leader-call.ts'
 import {
   ADVANCE,
   CLAIM,
@@ -30,7 +31,10 @@ import {
 import { forKafka } from './negative-offsets.ts'
 import type { OffsetCoordinator } from './offset-coordinator.ts'
 
-export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): OffsetsApi {
+export function offsetsApi(
+  deps: LeaderCallDeps & { readonly clock: Clock },
+  local: OffsetCoordinator,
+): OffsetsApi {
   const { systemTopics } = deps
   const remove = forwarded(deps, DELETE, ({ group }) => local.delete(group))
   const removeOffsets = forwarded(deps, DELETE_OFFSETS, ({ group, partitions }) =>
@@ -62,7 +66,7 @@ export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): Offs
     async fetchForKafka(context, group) {
       if (!(await mayExist(group))) return undefined
       const found = systemTopics.hasLevel2
-        ? await readWithEpochs(context, { group })
+        ? await withHiddenRetries(deps.clock, context, () => readWithEpochs(context, { group }))
         : await read(context, { group, isQuery: true })
       return found && { ...found, offsets: found.offsets.map(forKafka) }
     },

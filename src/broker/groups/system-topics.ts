@@ -10,7 +10,7 @@ import { activeRange, openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { BatchBuilder, type BatchFinish, recordBytesMax } from '../../model/batch/encode.ts'
 import { BATCH_HEADER_BYTES, TRANSACTIONAL } from '../../model/batch/header.ts'
-import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
+import { FEATURE_LEVEL_2, FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import { USER_HEADER } from '../../model/group/shares.ts'
 import {
   batchLevel,
@@ -71,6 +71,10 @@ export class SystemTopics {
     return featureLevel(this.context.metadata.state) >= FEATURE_LEVEL_2
   }
 
+  get hasLevel3(): boolean {
+    return featureLevel(this.context.metadata.state) >= FEATURE_LEVEL_3
+  }
+
   /** Throws UNSUPPORTED_VERSION. */
   requireLevel2(feature: string): void {
     requireFeatureLevel(this.context.metadata, { feature, level: FEATURE_LEVEL_2 })
@@ -109,6 +113,12 @@ export class SystemTopics {
     const topic = this.known(name)
     const range = topic && activeRange(topic, partition)
     return (range && openOf(range)?.firstOffsets[partition - range.firstPartition]) ?? 0
+  }
+
+  /** Whether another broker may have led the partition, according to local metadata. */
+  hasRolled(name: string, partition: number): boolean {
+    const topic = this.known(name)
+    return topic !== undefined && this.redirect(topic, partition).segment > 1
   }
 
   leads(name: string, partition: number): boolean {

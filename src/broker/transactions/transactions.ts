@@ -11,13 +11,16 @@ import {
   TRANSACTIONS_TOPIC,
 } from '../../model/topic/system-topics.ts'
 import { checkTransactionalId, type TransactionalProducer } from '../../model/transaction/types.ts'
+import type { RequestContext } from '../api/request-context.ts'
 import type { TransactionsApi } from '../api/transactions.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { ClusterTime, WallClocks } from '../common/wall-clocks.ts'
 import { openReplicas } from '../forwarding/locations.ts'
 import type { Router } from '../forwarding/router.ts'
 import type { KafkaGroupCoordinator } from '../groups/kafka/coordinator.ts'
-import { findLeader, leaderCall } from '../groups/leader-call.ts'
+import { atCoordinator } from '../groups/kafka/forwarding.ts'
+import { COMMIT_IN_TRANSACTION } from '../groups/kafka/methods.ts'
+import { findLeader, leaderCall, withHiddenRetries } from '../groups/leader-call.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
 import type { SystemTopics, TransactionalAppend } from '../groups/system-topics.ts'
 import type { MetadataLog } from '../metadata/types.ts'
@@ -50,6 +53,9 @@ interface Dependencies {
   /** Starts a group commit. */
   commit(): void
 }
+
+/** Below the 30 s after which clients give a request up. */
+const HIDDEN_RETRY_MS = 15_000
 
 export class Transactions {
   readonly api: TransactionsApi
@@ -96,6 +102,10 @@ export class Transactions {
     this.deadlines.stop()
   }
 
+  private retrying<R>(context: RequestContext, call: () => Promise<R>): Promise<R> {
+    return withHiddenRetries(this.deps.router.clock, context, call, HIDDEN_RETRY_MS)
+  }
+
   private producerCalls(): Pick<
     TransactionsApi,
     'findCoordinator' | 'init' | 'addPartitions' | 'end'
@@ -108,12 +118,17 @@ export class Transactions {
         systemTopics.requireLevel2('a transaction')
         return await findLeader(systemTopics, TRANSACTIONS_TOPIC, groupPartition(transactionalId))
       },
-      init: ({ principal }, request) => coordinators.init({ ...request, user: principal?.name }),
-      addPartitions: async (_context, producer, partitions) => {
+      init: (context, request) =>
+        this.retrying(context, () =>
+          coordinators.init({ ...request, user: context.principal?.name }),
+        ),
+      addPartitions: async (context, producer, partitions) => {
         await this.checkPartitions(partitions)
-        await coordinators.join({ ...producer, partitions, adds: true })
+        await this.retrying(context, () =>
+          coordinators.join({ ...producer, partitions, adds: true }),
+        )
       },
-      end: (_context, request) => coordinators.end(request),
+      end: (context, request) => this.retrying(context, () => coordinators.end(request)),
     }
   }
 
@@ -122,7 +137,13 @@ export class Transactions {
     'addGroup' | 'commitOffsets' | 'commitKafkaOffsets'
   > {
     const { systemTopics, offsets, kafkaGroups, router } = this.deps
-    const deps = { systemTopics, calls: router.calls }
+    const deps = { systemTopics, calls: router.calls, clock: router.clock }
+    const commitAsMember = atCoordinator(
+      deps,
+      COMMIT_IN_TRANSACTION,
+      ({ producer, addsPartition, user, ...request }) =>
+        kafkaGroups.commitInTransaction(request, this.appendAs(producer, addsPartition), user),
+    )
     const commit = leaderCall(
       deps,
       OFFSETS_TOPIC,
@@ -138,20 +159,21 @@ export class Transactions {
       systemTopics.requireLevel2('a transaction')
     }
     return {
-      addGroup: async (_context, producer, group) => {
+      addGroup: async (context, producer, group) => {
         check(producer, group)
         const { topicId } = await systemTopics.ensure(OFFSETS_TOPIC)
         const partitions = [{ topicId, partition: groupPartition(group) }]
-        await this.coordinators.join({ ...producer, partitions, adds: true })
+        await this.retrying(context, () =>
+          this.coordinators.join({ ...producer, partitions, adds: true }),
+        )
       },
       async commitOffsets({ principal }, producer, request) {
         check(producer, request.group)
         await commit(groupPartition(request.group), { ...request, producer, user: principal?.name })
       },
-      commitKafkaOffsets: async ({ principal }, { addsPartition, ...producer }, request) => {
+      commitKafkaOffsets: async (context, { addsPartition, ...producer }, request) => {
         check(producer, request.group)
-        const transaction = this.appendAs(producer, addsPartition)
-        return await kafkaGroups.commitInTransaction(request, transaction, principal?.name)
+        return await commitAsMember(context, { producer, addsPartition, ...request })
       },
     }
   }

@@ -91,7 +91,7 @@ export class Brokers {
 
   /** The hint that lets a client change leader without a Metadata request. */
   currentLeader(topic: TopicRef, partition: number, errorCode: number): CurrentLeader | undefined {
-    const isUseful = this.session.handlesLeaderChanges && isLeaderChange(errorCode)
+    const isUseful = this.session.context.hidesMoves !== true && isLeaderChange(errorCode)
     const view = isUseful ? localTopic(this.session, topic) : undefined
     if (view === undefined || 'errorCode' in view) return undefined
     const open = openSegment(view, partition)

@@ -56,8 +56,8 @@ interface ConnectionEvents {
 }
 
 export class KafkaConnection extends ClientConnection {
-  /** When it last sent batches that a former leader would forward. */
-  forwardableWriteAt: number = Number.NEGATIVE_INFINITY
+  /** When it last sent a request that a former leader would serve. */
+  forwardableRequestAt: number = Number.NEGATIVE_INFINITY
   private readonly events: ConnectionEvents
   private readonly session: KafkaClientSession
   private readonly frames = new FrameReader(FRAME_BYTES_BEFORE_LOGIN)
@@ -101,6 +101,7 @@ export class KafkaConnection extends ClientConnection {
       ...requestContext(socket.remote),
       routing: 'remote-reads',
       appliesQuota: true,
+      hidesMoves: true,
     }
     const login = services.broker.login.open(context, {
       listener: 'kafka',
@@ -115,16 +116,15 @@ export class KafkaConnection extends ClientConnection {
       memory: this.memory,
       responseCharge: this.memory.charge('responses'),
       isPreparingBatches: false,
-      handlesLeaderChanges: false,
       delay: (request) => {
         this.delayed = request
+        if (request.isFetch && context.hidesMoves === true) this.forwardableRequestAt = this.now()
         if (this.phase === 'closed') request.cancel()
         else if (this.phase !== 'open') request.finish()
         else this.makeWayForValidation()
       },
       onProduce: (acks, isIdempotent) => {
-        if (!isIdempotent || !this.session.handlesLeaderChanges)
-          this.forwardableWriteAt = this.now()
+        if (!isIdempotent || context.hidesMoves === true) this.forwardableRequestAt = this.now()
         this.usesNoAcks = acks === 0 && this.usesNoAcks !== false
       },
       close: (reason) => this.reject(reason),
@@ -311,7 +311,7 @@ export class KafkaConnection extends ClientConnection {
     if (this.phase === 'closed') return
     this.session.broker.records.keepOrder(this.session.context, {
       client: () => this.clientHash.value,
-      handlesLeaderChanges: () => this.session.handlesLeaderChanges,
+      hidesMoves: () => this.session.context.hidesMoves === true,
       receivedBytes: () => this.reader.transfer.doneBytes,
       hasUnread: () => this.hasUnreadBatches,
     })

@@ -53,14 +53,14 @@ export async function planFetch(
 ): Promise<{ readonly asked: TopicRequest; readonly reads: PartitionRead[] }[]> {
   const isolation = isolationOf(request)
   const role = version >= FOLLOWER_VERSION ? 'replica' : 'leader'
-  const followsRecreation = version >= TOPIC_ID_VERSION && !session.handlesLeaderChanges
+  const followsRecreation = version >= TOPIC_ID_VERSION && session.context.hidesMoves === true
   let isMisdirected = false
   let mustRefresh = false
   const answer = (
     topic: TopicView,
     asked: Item<TopicRequest['partitions']>,
   ): PartitionResponse | undefined => {
-    if (!session.handlesLeaderChanges)
+    if (session.context.hidesMoves === true)
       isMisdirected ||= isLeaderChange(roleError(session, topic, asked, role))
     const errorCode = checkRole(session, topic, asked, role)
     if (errorCode === KAFKA_ERROR.NONE) return undefined

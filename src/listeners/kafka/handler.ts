@@ -51,8 +51,6 @@ export interface KafkaClientSession extends Services {
   readonly responseCharge: Charge
   /** Whether the batches of a Produce request that has started have not all reached the broker. */
   isPreparingBatches: boolean
-  /** If false, the client gets no leader hints, and former leaders serve it. */
-  handlesLeaderChanges: boolean
   /** Registers the current request as waiting. The registration ends with its response. */
   delay(request: DelayedRequest): void
   /** Tells the connection what kind of producer it has, which decides how it is closed. */

@@ -33,7 +33,8 @@ export async function findTopicAt(
     ({ partition, currentLeaderEpoch: epoch }) =>
       epoch > (currentEpoch(found, partition) ?? epoch) ||
       // These clients do not send the epoch of their metadata.
-      (!session.handlesLeaderChanges && openSegment(found, partition)?.replicas[0] !== nodeId),
+      (session.context.hidesMoves === true &&
+        openSegment(found, partition)?.replicas[0] !== nodeId),
   )
   return isBehind
     ? await session.broker.topics.route(session.context, ref).catch(() => found)
@@ -61,7 +62,7 @@ export function checkRole(
   const errorCode = roleError(session, topic, asked, role)
   const isServed =
     isLeaderChange(errorCode) &&
-    !session.handlesLeaderChanges &&
+    session.context.hidesMoves === true &&
     !isOfDeletedTopic(topic, asked.currentLeaderEpoch) &&
     mayHaveMoved(topic, openSegment(topic, asked.partition)) &&
     session.ports.clock.monotonic() - misdirectedOf(session).sinceMs < STALE_METADATA_MS

@@ -30,13 +30,13 @@ export class KafkaListener extends TcpListener<KafkaConnection, Ports, Services[
     this.scheduleTimeoutChecks()
   }
 
-  /** Gives the producers that were not told of a hand-over time to find the new leaders. */
+  /** Gives the clients that were not told of a hand-over time to find the new leaders. */
   override async awaitClients(withinMs: number): Promise<void> {
     const { clock } = this.ports
     const startMs = clock.monotonic()
     const untilMs = startMs + Math.min(REFRESH_MS, withinMs)
     const isUnaware = (each: KafkaConnection): boolean =>
-      each.forwardableWriteAt >= startMs - REFRESH_MS
+      each.forwardableRequestAt >= startMs - REFRESH_MS
     while (clock.monotonic() < untilMs && [...this.connections].some(isUnaware))
       await sleep(clock, POLL_MS)
   }

@@ -205,7 +205,7 @@ export class ProducePipeline {
     const { view, partition } = write
     if (this.gaps.has(write)) return !this.gaps.isAfterGap(write, this.now())
     const hasMoved = view !== undefined && mayHaveMoved(view, openSegment(view, partition))
-    if (!hasMoved || !this.session.handlesLeaderChanges) return true
+    if (!hasMoved || this.session.context.hidesMoves === true) return true
     write.mayHaveOvertaken = true
     return false
   }

@@ -6,19 +6,21 @@ import type { GroupMember } from './summary.ts'
 export const CONSUMER_PROTOCOL_TYPE = 'consumer'
 
 /** Named after the Kafka error codes. */
-export type GroupError =
-  | 'COORDINATOR_LOAD_IN_PROGRESS'
-  | 'FENCED_INSTANCE_ID'
-  | 'GROUP_ID_NOT_FOUND'
-  | 'GROUP_MAX_SIZE_REACHED'
-  | 'ILLEGAL_GENERATION'
-  | 'INCONSISTENT_GROUP_PROTOCOL'
-  | 'INVALID_SESSION_TIMEOUT'
-  | 'MEMBER_ID_REQUIRED'
-  | 'REBALANCE_IN_PROGRESS'
-  | 'STALE_MEMBER_EPOCH'
-  | 'UNKNOWN_MEMBER_ID'
-  | 'UNSUPPORTED_VERSION'
+export const GROUP_ERRORS = [
+  'COORDINATOR_LOAD_IN_PROGRESS',
+  'FENCED_INSTANCE_ID',
+  'GROUP_ID_NOT_FOUND',
+  'GROUP_MAX_SIZE_REACHED',
+  'ILLEGAL_GENERATION',
+  'INCONSISTENT_GROUP_PROTOCOL',
+  'INVALID_SESSION_TIMEOUT',
+  'MEMBER_ID_REQUIRED',
+  'REBALANCE_IN_PROGRESS',
+  'STALE_MEMBER_EPOCH',
+  'UNKNOWN_MEMBER_ID',
+  'UNSUPPORTED_VERSION',
+] as const
+export type GroupError = (typeof GROUP_ERRORS)[number]
 export type GroupStatus = GroupError | 'NONE'
 
 /** Stored by index. */

@@ -55,11 +55,14 @@ interface Link {
 export class KafkaClient {
   private readonly ports: ProcessPorts
   private readonly clientId: string
+  /** Brokers tell Java of a move, and serve an unnamed client through the former leader. */
+  private readonly isJava: boolean
   private readonly links = new Map<string, Link>()
 
   constructor(ports: ProcessPorts, clientId: string) {
     this.ports = ports
     this.clientId = clientId
+    this.isJava = ports.random.float() < 0.5
   }
 
   /** Rejects with KafkaRetry if the broker does not respond. */
@@ -99,6 +102,15 @@ export class KafkaClient {
       },
     })
     this.links.set(host, link)
+    if (this.isJava)
+      await this.call(
+        host,
+        API_VERSIONS,
+        3,
+        { clientSoftwareName: 'apache-kafka-java' },
+        CONNECT_MS,
+      )
+    if (this.links.get(host) !== link) throw new KafkaRetry(`${host} has closed the connection`)
     return link
   }
 }

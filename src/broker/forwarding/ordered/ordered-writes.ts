@@ -29,7 +29,7 @@ export class OrderedWrites {
     connection.hasProduced = true
     const isQueued =
       batch.length >= BATCH_HEADER_BYTES &&
-      (producerId(batch) === NO_PRODUCER || !connection.input.handlesLeaderChanges())
+      (producerId(batch) === NO_PRODUCER || connection.input.hidesMoves())
     const runtime = isQueued ? this.deps.runtimes.find(topicIdBytes, topicIdAt) : undefined
     if (runtime === undefined) return this.deps.produceLocally(request)
     runtime.use()

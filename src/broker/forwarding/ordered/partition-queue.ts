@@ -15,7 +15,7 @@ import { mayHaveMoved } from '../../../model/topic/metadata.ts'
 import { MIB } from '../../../model/topic/policy.ts'
 import { type Redirect, redirectIn, SEGMENT_UNKNOWN } from '../../../model/topic/redirect.ts'
 import { toEastGuardError } from '../../common/errors.ts'
-import type { ProduceRequest, ProduceSink } from '../../common/sinks.ts'
+import { ACKS_NONE, type ProduceRequest, type ProduceSink } from '../../common/sinks.ts'
 import { isRecentMove, type LeadershipTerm } from '../../range/leadership-terms.ts'
 import { type PartitionRef, partitionName } from '../locations.ts'
 import { PRODUCE_EACH, PRODUCE_SEQUENCED, type ProduceOutcome } from '../record-methods.ts'
@@ -344,10 +344,14 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     const segment = runtime.openSegment(partition)?.segment
     if (this.retries === undefined || this.retries.segment !== segment)
       this.retries = { count: 0, sinceMs: clock.monotonic(), segment }
-    const hasFailed = this.connection.input.handlesLeaderChanges()
-      ? clock.monotonic() - this.retries.sinceMs >= RETRY_FOR_MS
-      : this.spareMs(oldest) === 0 && this.retries.count > 0
-    if (hasFailed || this.deps.isStopped()) this.failAll(reason)
+    const { input, isClosed } = this.connection
+    const isLate = input.hidesMoves()
+      ? this.spareMs(oldest) === 0
+      : clock.monotonic() - this.retries.sinceMs >= RETRY_FOR_MS
+    // A client that has disconnected sends its unacknowledged batches again itself.
+    const isAbandoned = isClosed && oldest.request.acks !== ACKS_NONE
+    if (((isLate || isAbandoned) && this.retries.count > 0) || this.deps.isStopped())
+      this.failAll(reason)
     else await sleep(clock, backoffMs(++this.retries.count, BACKOFF_MS_MIN, BACKOFF_MS_MAX))
   }
 

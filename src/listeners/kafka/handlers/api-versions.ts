@@ -22,7 +22,7 @@ export function apiVersions(others: readonly Handler[]): Handler {
   const apis = [API_VERSIONS, ...others.map(({ api }) => api)].sort((a, b) => a.key - b.key)
   return handler(API_VERSIONS, ({ clientSoftwareName, clientSoftwareVersion }, session) => {
     const { broker, context } = session
-    session.handlesLeaderChanges ||= handlesLeaderChanges(clientSoftwareName, clientSoftwareVersion)
+    if (handlesLeaderChanges(clientSoftwareName, clientSoftwareVersion)) context.hidesMoves = false
     const { current, supported } = broker.cluster.featureLevels(context)
     const { name, version } = TRANSACTIONS
     return {

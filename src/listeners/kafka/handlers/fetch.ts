@@ -103,7 +103,7 @@ async function readAll(
     if (hasOldEpoch(session, read)) stale.push(span)
   }
   staleFetchesOf(session).onFetch(stale)
-  if (!session.handlesLeaderChanges) session.broker.records.endFetch(session.context, spans)
+  if (session.context.hidesMoves === true) session.broker.records.endFetch(session.context, spans)
 }
 
 async function poll(
@@ -113,9 +113,8 @@ async function poll(
   maxWaitMs: number,
 ): Promise<readonly FetchedPartition[]> {
   const { broker, context, ports } = session
-  const held = session.handlesLeaderChanges
-    ? undefined
-    : await broker.records.beginFetch(context, reads)
+  const held =
+    context.hidesMoves === true ? await broker.records.beginFetch(context, reads) : undefined
   const holdsSome = held !== undefined && held.size > 0
   const pending = startFetch(broker.records, context, ports.clock, {
     partitions: holdsSome

@@ -16,6 +16,7 @@ import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.t
 import { SYNC_GROUP } from '../../../../src/wire/kafka/messages/sync-group.ts'
 import type { ApiSchema } from '../../../../src/wire/kafka/schema.ts'
 import { type KafkaCluster, type RawClient, withKafkaCluster } from './client.ts'
+import { RawTransaction } from './raw-transaction.ts'
 
 const groupId = 'g'
 const JOIN = {
@@ -291,3 +292,57 @@ for (const [action, attempt] of Object.entries({
       { defaultReplicationFactor: 3 },
     ))
 }
+
+test('a drained coordinator serves its members on, unless they can look for the new one', () =>
+  withKafkaCluster(
+    async (cluster) => {
+      const client = await setUp(cluster)
+      const find = () => client.call(FIND_COORDINATOR, { key: groupId }, 0)
+      const former = await find()
+      const member = await join(client)
+      const commitAt = async (committedOffset: number): Promise<number | undefined> => {
+        const topics = [{ name: 't', partitions: [{ committedOffset, committedLeaderEpoch: 1 }] }]
+        const request = { ...member, generationIdOrMemberEpoch: member.generationId, topics }
+        return (await client.call(OFFSET_COMMIT, request)).topics[0]?.partitions[0]?.errorCode
+      }
+      const committed = async (): Promise<unknown[]> => {
+        const groups = [{ groupId, memberId: member.memberId, topics: null }]
+        const [found] =
+          (await client.call(OFFSET_FETCH, { groups })).groups[0]?.topics[0]?.partitions ?? []
+        return [found?.committedOffset, found?.committedLeaderEpoch]
+      }
+      const drained =
+        cluster.brokers.find((broker) => broker.client.host === former.host) ?? assert.fail()
+      await cluster.native.admin().setBrokerRole(drained.nodeId, 'draining')
+      for (let offset = 0, left = 5; left > 0; offset++) {
+        assert.deepEqual(
+          [await commitAt(offset), (await client.call(HEARTBEAT, member)).errorCode],
+          [0, 0],
+        )
+        assert.deepEqual(await committed(), [offset, 1])
+        if ((await find()).nodeId !== former.nodeId) left--
+      }
+      const via = {
+        coordinator: client,
+        leader: client,
+        groupCoordinator: client,
+        topic: 't',
+        sleep: cluster.sleep,
+      }
+      const producer = await RawTransaction.start(via, 'tx')
+      assert.deepEqual(
+        [await producer.commitOffset(groupId, 77, 5), await producer.end('commit', 5)],
+        ['NONE', 'NONE'],
+      )
+      await cluster.sleep(500)
+      assert.deepEqual(await committed(), [77, -1])
+      assert.equal((await client.call(LEAVE_GROUP, member, 1)).errorCode, 0)
+      assert.equal(await commitAt(1), KAFKA_ERROR.UNKNOWN_MEMBER_ID)
+      const next = await join(client)
+      await client.identifyAs('apache-kafka-java')
+      assert.equal((await client.call(HEARTBEAT, next)).errorCode, KAFKA_ERROR.NOT_COORDINATOR)
+    },
+    1,
+    {},
+    4,
+  ))

@@ -55,6 +55,7 @@ async function fetchLost(...after: Uint8Array[]): Promise<number[][]> {
   }
   const session = {
     broker,
+    context: {},
     ports: { clock: new SimClock() },
     delay() {},
   } as unknown as KafkaClientSession

@@ -1,0 +1,81 @@
+// Lets a former coordinator serve the members of a classic group, for callers with `hidesMoves`.
+// @platformatic/kafka 1.35 never looks for a new coordinator, and kafkajs rejoins and repeats records.
+
+import { EastGuardError } from '../../../base/errors.ts'
+import { MIB } from '../../../model/topic/policy.ts'
+import { groupPartition, OFFSETS_TOPIC } from '../../../model/topic/system-topics.ts'
+import type { Clock } from '../../../ports/clock.ts'
+import type { KafkaGroupsApi } from '../../api/kafka-groups.ts'
+import { type RequestContext, requestContext } from '../../api/request-context.ts'
+import { encodeBody, type PeerMethod } from '../../rpc/method.ts'
+import { type LeaderCallDeps, leaderCall, withHiddenRetries } from '../leader-call.ts'
+import type { KafkaGroupCoordinator } from './coordinator.ts'
+import { CHECK_FETCH, COMMIT, HEARTBEAT, JOIN, LEAVE, SYNC } from './methods.ts'
+
+/** The coordinator ends a rebalance by its members' time-outs, and a lost link ends the call. */
+const REBALANCE_CALL_MS = 3_600_000
+/** Per method. Waiting members must leave room for the other calls between brokers. */
+const FORWARDED_BYTES_MAX = 8 * MIB
+const OVERHEAD_BYTES = 4096
+
+type Dependencies = LeaderCallDeps & { readonly clock: Clock }
+
+interface GroupCall {
+  readonly group: string
+  readonly user: string | undefined
+}
+
+export function kafkaGroupsApi(deps: Dependencies, local: KafkaGroupCoordinator): KafkaGroupsApi {
+  const { api } = local
+  const commit = atCoordinator(deps, COMMIT, (call) => api.commit(callerOf(call), call))
+  return {
+    ...api,
+    join: atCoordinator(deps, JOIN, (call) => api.join(callerOf(call), call), REBALANCE_CALL_MS),
+    sync: atCoordinator(deps, SYNC, (call) => api.sync(callerOf(call), call), REBALANCE_CALL_MS),
+    heartbeat: atCoordinator(deps, HEARTBEAT, (call) => api.heartbeat(callerOf(call), call)),
+    leave: atCoordinator(deps, LEAVE, (call) => api.leave(callerOf(call), call)),
+    checkFetch: atCoordinator(deps, CHECK_FETCH, (call) => api.checkFetch(callerOf(call), call)),
+    commit: (context, request) => commit(context, { mayHaveMemberEpoch: false, ...request }),
+  }
+}
+
+/** The caller is already authorised. The coordinator needs its name only to charge its share. */
+function callerOf({ user }: GroupCall): RequestContext {
+  const context = requestContext()
+  if (user !== undefined)
+    context.principal = { name: user, method: '', tokenId: undefined, usedPassword: false }
+  return context
+}
+
+/** Registers `serve`, and returns a function that runs it here or on the group's coordinator. */
+export function atCoordinator<Q extends GroupCall, R>(
+  deps: Dependencies,
+  method: PeerMethod<Q, R>,
+  serve: (call: Q) => Promise<R>,
+  timeoutMs?: number,
+): (context: RequestContext, request: Omit<Q, 'user'>) => Promise<R> {
+  const { systemTopics, clock } = deps
+  const callLeader = leaderCall(deps, OFFSETS_TOPIC, method, serve, timeoutMs)
+  let forwardedBytes = 0
+  const forward = async (partition: number, call: Q): Promise<R> => {
+    if (forwardedBytes >= FORWARDED_BYTES_MAX)
+      throw new EastGuardError('NOT_READY', 'too many requests wait for other group coordinators')
+    const bytes = encodeBody(method.request, call).length + OVERHEAD_BYTES
+    forwardedBytes += bytes
+    try {
+      return await callLeader(partition, call)
+    } finally {
+      forwardedBytes -= bytes
+    }
+  }
+  return async (context, request) => {
+    const call = { user: context.principal?.name, ...request } as Q
+    if (context.hidesMoves !== true || !systemTopics.hasLevel3) return await serve(call)
+    const partition = groupPartition(call.group)
+    const leads = (): boolean => systemTopics.leads(OFFSETS_TOPIC, partition)
+    if (!leads() && !systemTopics.hasRolled(OFFSETS_TOPIC, partition)) return await serve(call)
+    return await withHiddenRetries(clock, context, () =>
+      leads() ? serve(call) : forward(partition, call),
+    )
+  }
+}
