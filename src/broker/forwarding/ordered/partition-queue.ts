@@ -29,8 +29,10 @@ import {
 } from './queued-batch.ts'
 import type { OrderedDeps, ProducerConnection, TopicWrites, Unanswered } from './types.ts'
 
-/** The part of a request's time-out that is not spent on drains, catching up or retries. */
+/** The part of a request's time-out that is not spent on drains or on catching up. */
 const APPEND_TIMEOUT_SHARE = 1 / 3
+/** Retries end this long before the time-out, so that the client learns to look for the leader. */
+const ANSWER_MS = 500
 const CATCH_UP_MS_MAX = 2000
 /** After this long without progress, a client that handles leader changes looks for one itself. */
 const RETRY_FOR_MS = 5000
@@ -346,7 +348,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
       this.retries = { count: 0, sinceMs: clock.monotonic(), segment }
     const { input, isClosed } = this.connection
     const isLate = input.hidesMoves()
-      ? this.spareMs(oldest) === 0
+      ? this.leftMs(oldest) <= ANSWER_MS
       : clock.monotonic() - this.retries.sinceMs >= RETRY_FOR_MS
     // A client that has disconnected sends its unacknowledged batches again itself.
     const isAbandoned = isClosed && oldest.request.acks !== ACKS_NONE
