@@ -1,5 +1,6 @@
 // The topic administration calls of BrokerApi.
 
+import type { EastGuardError } from '../../base/errors.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { CompactionStatus } from '../../model/topic/compaction.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
@@ -61,12 +62,14 @@ export interface TopicsApi {
   ): Promise<TopicView>
   /**
    * Raises the log start offsets of all the given partitions, or of none, and returns them. Rejects
-   * with OFFSET_OUT_OF_RANGE, UNKNOWN_PARTITION or TOPIC_PROTECTED.
+   * with OFFSET_OUT_OF_RANGE, UNKNOWN_PARTITION or TOPIC_PROTECTED. With `onFailed`, partitions
+   * fail one by one, and the call rejects if none succeeds.
    */
   deleteRecords(
     context: RequestContext,
     ref: TopicRef,
     before: readonly { readonly partition: number; readonly offset: number | 'latest' }[],
+    onFailed?: (partition: number, error: EastGuardError) => void,
   ): Promise<readonly { readonly partition: number; readonly offset: number }[]>
   /** Starts compaction if `endOffsets` is empty. Repeat with the returned ones until it is done. */
   compact(

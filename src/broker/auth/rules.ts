@@ -55,7 +55,10 @@ export const RECORD_RULES: Rules<RecordsApi> = {
 export const TOPIC_RULES: Rules<TopicsApi> = {
   create: audited(([{ name }]) => [onTopic('create', name)]),
   delete: audited(([ref]) => [onTopic('delete', ref)]),
-  deleteRecords: audited(([ref]) => [onTopic('delete', ref)]),
+  deleteRecords: audited(
+    ([ref]) => [onTopic('delete', ref)],
+    ([ref, before]) => [ref, before],
+  ),
   // The current tier decides, so lowering it needs a grant that names the topic.
   alter: audited(
     ([ref]) => [onTopic('reshape', ref)],

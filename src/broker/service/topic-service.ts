@@ -61,7 +61,7 @@ export function topicsApi(deps: ServiceDeps): TopicsApi {
       requireFeatureLevel(metadata, requirementOf(command))
     },
     addPartitions: (_context, ...request) => addPartitions(deps, ...request),
-    deleteRecords: (context, ref, before) => deleteRecords(deps, context, ref, before),
+    deleteRecords: (...request) => deleteRecords(deps, ...request),
     compact: (context, ref, endOffsets) => compact(deps, context, ref, endOffsets),
     async describe(_context, ref) {
       const topic = await findFresh(metadata, ref)
@@ -185,25 +185,31 @@ async function growInTwoSteps(
  */
 async function deleteRecords(
   { metadata, records }: ServiceDeps,
-  ...[context, ref, before]: Parameters<TopicsApi['deleteRecords']>
+  ...[context, ref, before, onFailed]: Parameters<TopicsApi['deleteRecords']>
 ): ReturnType<TopicsApi['deleteRecords']> {
   const { topicId, name } = await findFresh(metadata, ref)
   const ends = await records.findOffsets(
     { ...context, routing: 'remote-reads' },
     before.map(({ partition }) => ({ topicId, partition, at: 'latest', isolation: 'uncommitted' })),
   )
-  const starts = before.map(({ partition, offset }, i) => {
+  const checked = before.map(({ partition, offset }, i) => {
     const found = ends[i] as (typeof ends)[number]
-    if (found instanceof EastGuardError) throw found
+    if (found instanceof EastGuardError) return { partition, error: found }
     const end = found.offset
     if (offset === 'latest') return { partition, offset: end }
     if (Number.isInteger(offset) && offset >= 0 && offset <= end) return { partition, offset }
-    throw new EastGuardError(
+    const error = new EastGuardError(
       'OFFSET_OUT_OF_RANGE',
       `cannot delete before offset ${offset}: partition ${partition} of topic ${name} ends at ${end}`,
       { hint: `use an offset from 0 to ${end}`, detail: { partition, end } },
     )
+    return { partition, error }
   })
+  const failed = checked.filter((each) => each.error !== undefined)
+  const starts = checked.filter((each) => each.error === undefined)
+  for (const { partition, error } of failed) onFailed?.(partition, error)
+  if (failed[0] !== undefined && (onFailed === undefined || starts.length === 0))
+    throw failed[0].error
   const result = await metadata.propose({ kind: 'SetLogStart', topicId, starts })
   if (!result.ok) throw refused(result)
   const { logStartOffsets } = result.answer.topic

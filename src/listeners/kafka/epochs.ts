@@ -4,7 +4,7 @@
 // it sees an epoch fall.
 
 import { leaderEpochOf, type SegmentView, type TopicView } from '../../model/topic/metadata.ts'
-import { contains, openSegment } from './topics.ts'
+import { openSegment, rangesOf } from './topics.ts'
 
 export interface EpochSpan {
   readonly epoch: number
@@ -58,7 +58,7 @@ function bisect(
   isBefore: (boundary: Boundary) => boolean,
 ): { last: Boundary | undefined; next: Boundary | undefined } {
   let next: Boundary | undefined
-  for (const range of topic.ranges.filter((each) => contains(each, partition)).reverse()) {
+  for (const range of rangesOf(topic, partition).reverse()) {
     let last: Boundary | undefined
     for (let low = 0, high = range.segments.length; low < high; ) {
       const middle = (low + high) >>> 1

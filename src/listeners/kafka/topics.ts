@@ -1,5 +1,6 @@
 // Topic and leader lookups for handlers.
 
+import { countWhere } from '../../base/binary-search.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { TopicsApi } from '../../broker/api.ts'
 import type { RangeView, SegmentView, TopicView } from '../../model/topic/metadata.ts'
@@ -57,12 +58,45 @@ export function topicFailure(
   return isUnknownId ? failure('UNKNOWN_TOPIC_ID', error.message) : failureOf(error, transient)
 }
 
-export function contains({ firstPartition, endPartition }: RangeView, partition: number): boolean {
+function contains({ firstPartition, endPartition }: RangeView, partition: number): boolean {
   return partition >= firstPartition && partition < endPartition
 }
 
-export function activeRange(topic: TopicView, partition: number): RangeView | undefined {
-  return topic.ranges.findLast((range) => contains(range, partition) && range.state === 'active')
+/** More ranges are indexed, so that a request about every partition takes linear time. */
+const SCANNED_RANGES_MAX = 16
+
+type RangeIndex = Readonly<Record<RangeView['state'], readonly RangeView[]>>
+
+/** A topic's list of ranges is immutable. */
+const indexes = new WeakMap<readonly RangeView[], RangeIndex>()
+
+function indexOf(ranges: readonly RangeView[]): RangeIndex {
+  let index = indexes.get(ranges)
+  if (index === undefined) {
+    const active = ranges.filter(({ state }) => state === 'active')
+    active.sort((a, b) => a.firstPartition - b.firstPartition)
+    index = { active, sealed: ranges.filter(({ state }) => state === 'sealed') }
+    indexes.set(ranges, index)
+  }
+  return index
+}
+
+export function activeRange({ ranges }: TopicView, partition: number): RangeView | undefined {
+  if (ranges.length <= SCANNED_RANGES_MAX)
+    return ranges.findLast((range) => contains(range, partition) && range.state === 'active')
+  const { active } = indexOf(ranges)
+  const range =
+    active[countWhere(active.length, (i) => (active[i] as RangeView).endPartition <= partition)]
+  return range !== undefined && contains(range, partition) ? range : undefined
+}
+
+/** The ranges that hold the partition or have held it, oldest first. */
+export function rangesOf(topic: TopicView, partition: number): RangeView[] {
+  const holds = (range: RangeView): boolean => contains(range, partition)
+  if (topic.ranges.length <= SCANNED_RANGES_MAX) return topic.ranges.filter(holds)
+  return indexOf(topic.ranges)
+    .sealed.filter(holds)
+    .concat(activeRange(topic, partition) ?? [])
 }
 
 export function openSegment(topic: TopicView, partition: number): SegmentView | undefined {
