@@ -31,6 +31,7 @@ import {
   type Reply,
   sameProtocols,
   sessionDeadline,
+  settingsError,
 } from './members.ts'
 
 export class ClassicGroup {
@@ -85,7 +86,7 @@ export class ClassicGroup {
       this.phase === 'Empty' ? protocolType !== '' : protocolType === this.protocolType
     const status = isCompatible
       ? this.members.admissionError(request)
-      : 'INCONSISTENT_GROUP_PROTOCOL'
+      : (settingsError(request) ?? 'INCONSISTENT_GROUP_PROTOCOL')
     if (status !== undefined) reply({ status })
     else if (memberId === '') this.joinWithoutId(request, newId, now, reply)
     else if (groupInstanceId === null && this.pendingIds.delete(memberId))

@@ -96,6 +96,7 @@ test('invalid joins are refused and leave a Kafka group stable', () => {
   const cases: [Partial<JoinRequest>, string][] = [
     [{ sessionTimeoutMs: 5999 }, 'INVALID_SESSION_TIMEOUT'],
     [{ sessionTimeoutMs: 1_800_001 }, 'INVALID_SESSION_TIMEOUT'],
+    [{ sessionTimeoutMs: 1, protocolType: 'connect' }, 'INVALID_SESSION_TIMEOUT'],
     [{ protocolType: 'connect' }, 'INCONSISTENT_GROUP_PROTOCOL'],
     [{ protocols: protocols('sticky') }, 'INCONSISTENT_GROUP_PROTOCOL'],
     [{ protocols: [] }, 'INCONSISTENT_GROUP_PROTOCOL'],
