@@ -11,6 +11,7 @@ import { validateProducedBatch } from '../../model/batch/validate.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { PRODUCER_WINDOW } from '../../model/limits.ts'
 import { MIB } from '../../model/topic/policy.ts'
+import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
 import { openReplicas, type PartitionRef, partitionName } from './locations.ts'
@@ -52,7 +53,7 @@ export class Forwarder {
     const fault =
       this.bytes >= QUEUED_BYTES_MAX
         ? new EastGuardError('TOO_MANY_REQUESTS', 'too many batches are waiting to be forwarded')
-        : validateProducedBatch(request.batch, ref.runtime.topic.policy.maxMessageBytes)
+        : validateProducedBatch(request.batch, batchBytesMax(ref.runtime.topic.policy))
     if (fault !== undefined) {
       request.sink.refused(request.slot, fault.code, fault.message)
       return

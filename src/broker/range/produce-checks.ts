@@ -6,6 +6,7 @@ import { type BatchFault, producerId } from '../../model/batch/header.ts'
 import { validateProducedBatch } from '../../model/batch/validate.ts'
 import { isPipelineBatch } from '../../model/group/source-span.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
+import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import { ACKS_ALL, type ProduceRequest } from '../common/sinks.ts'
 import type { RangeReplica } from './range-replica.ts'
 
@@ -13,7 +14,7 @@ export function producedBatchFault(
   policy: TopicPolicy,
   { batch, acks }: ProduceRequest,
 ): BatchFault | undefined {
-  const fault = validateProducedBatch(batch, policy.maxMessageBytes)
+  const fault = validateProducedBatch(batch, batchBytesMax(policy))
   if (fault !== undefined || policy.idempotence !== 'required') return fault
   if (acks === ACKS_ALL && (producerId(batch) >= 0 || isPipelineBatch(batch))) return undefined
   return {

@@ -20,6 +20,7 @@ import type { Entry } from '../../model/segment/entry.ts'
 import { GENERATION_BASE, storageNumber } from '../../model/segment/key.ts'
 import { isCompacted } from '../../model/topic/policy.ts'
 import { redirectError } from '../../model/topic/redirect.ts'
+import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import type { Isolation } from '../../model/transaction/types.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { Watcher } from '../common/sinks.ts'
@@ -73,7 +74,7 @@ export class Cursor implements PartitionReader {
   }
 
   get batchBytesMax(): number {
-    return this.runtime.topic.policy.maxMessageBytes
+    return batchBytesMax(this.runtime.topic.policy)
   }
 
   get isTopicDeleted(): boolean {
@@ -281,8 +282,7 @@ export class Cursor implements PartitionReader {
 
   /** Runs a file read once the read budget can cover `bytes` plus one batch. */
   withReadBudget<T>(bytes: number, read: () => Promise<T>): Promise<T> {
-    const { maxMessageBytes } = this.runtime.topic.policy
-    const max = Math.max(bytes, READ_AHEAD_BYTES) + maxMessageBytes
+    const max = Math.max(bytes, READ_AHEAD_BYTES) + this.batchBytesMax
     return this.reads.run(this.account, this, max, read)
   }
 

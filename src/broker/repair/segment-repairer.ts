@@ -14,6 +14,7 @@ import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
 import type { InspectAnswer } from '../../model/segment/ends.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { keyText, type SegmentKey, storageNumber } from '../../model/segment/key.ts'
+import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { LogFields } from '../../ports/log.ts'
 import type { SegmentLog } from '../../storage/types.ts'
@@ -131,7 +132,9 @@ export class SegmentRepairer {
     const topic = ifPresent(this.context.metadata.topic(key.topicId))
     const job: RepairJob = {
       key,
-      queue: isTinyCopy(segment, log, topic?.policy.maxMessageBytes) ? this.tiny : this.large,
+      queue: isTinyCopy(segment, log, topic && batchBytesMax(topic.policy))
+        ? this.tiny
+        : this.large,
       reason: repairReason(log, endEntry),
       copied: 0,
       sources: new Set(),

@@ -7,6 +7,7 @@ import { BATCH_HEADER_BYTES, batchFault, isTransactional } from '../../model/bat
 import type { TopicId } from '../../model/ids.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { redirectError, redirectIn } from '../../model/topic/redirect.ts'
+import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import type { Isolation } from '../../model/transaction/types.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
@@ -83,7 +84,7 @@ export class LocalPartitions {
     const { batch, partition, sink, slot } = request
     if (batch.length < BATCH_HEADER_BYTES || !isTransactional(batch)) return leader.produce(request)
     // A damaged batch must not add its partition to a transaction.
-    const fault = batchFault(batch, runtime.topic.policy.maxMessageBytes)
+    const fault = batchFault(batch, batchBytesMax(runtime.topic.policy))
     if (fault !== undefined) return sink.refused(slot, fault.code, fault.message)
     this.deps.verifier.admit(leader, request, (refusal) => {
       if (refusal !== undefined) return sink.refused(slot, refusal.code, refusal.message)

@@ -19,6 +19,7 @@ import {
 import type { TopicView } from '../../model/topic/metadata.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import { hasRecordRules, recordRule } from '../../model/topic/record-rules.ts'
+import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
 
@@ -59,7 +60,7 @@ export class RecordChecker {
     const isPlain = batch.length < BATCH_HEADER_BYTES || batchCodec(batch) === 'none'
     if (previous === undefined && isPlain) {
       return done(
-        batchFault(batch, topic.policy.maxMessageBytes) ??
+        batchFault(batch, batchBytesMax(topic.policy)) ??
           runStepsSync(recordFault(topic, batch, this.ports.clock.wall())),
       )
     }
@@ -77,7 +78,7 @@ export class RecordChecker {
   }
 
   private async examine(topic: TopicView, batch: Uint8Array): Promise<Verdict> {
-    const fault = batchFault(batch, topic.policy.maxMessageBytes)
+    const fault = batchFault(batch, batchBytesMax(topic.policy))
     if (fault !== undefined || !hasRecordRules(topic.policy)) return fault
     const { compute, clock } = this.ports
     const codec = batchCodec(batch) ?? 'none'

@@ -10,7 +10,11 @@ import {
   OFFSETS_TOPIC,
   TRANSACTIONS_TOPIC,
 } from '../../model/topic/system-topics.ts'
-import { checkTransactionalId, type TransactionalProducer } from '../../model/transaction/types.ts'
+import {
+  checkTransactionalId,
+  TRANSACTION_LIMITS,
+  type TransactionalProducer,
+} from '../../model/transaction/types.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import type { TransactionsApi } from '../api/transactions.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
@@ -34,7 +38,6 @@ import { MarkerWriter } from './marker-writer.ts'
 import { ABORT_HANGING, COMMIT_OFFSETS, WRITE_MARKERS } from './methods.ts'
 import { reportStalls } from './stalls.ts'
 
-const DEFAULTS = { timeoutMsMax: 900_000, idExpiryMs: 7 * 86_400_000 }
 const ABORT_HANGING_MS = 10_000
 
 interface Dependencies {
@@ -69,7 +72,7 @@ export class Transactions {
     const { ports, systemTopics } = deps
     const { clock, log, metrics } = ports
     const { calls } = deps.router
-    const { timeoutMsMax, idExpiryMs } = deps.options.transactions ?? DEFAULTS
+    const { timeoutMsMax, idExpiryMs } = deps.options.transactions ?? TRANSACTION_LIMITS
     const committed = metrics.counter(
       'eastguard_transactions_committed_total',
       'Committed transactions',

@@ -7,12 +7,12 @@ import {
   type MemberIdentity,
   type MemberProfile,
   metadataFor,
+  SESSION_MS_MAX,
+  SESSION_MS_MIN,
   type SyncResult,
 } from '../../model/group/kafka-group.ts'
 
 export const MEMBERS_MAX = 1000
-const SESSION_MS_MIN = 6000
-const SESSION_MS_MAX = 1_800_000
 const PROTOCOLS_MAX = 32
 /** Half of a stored group's limit; the rest is for assignments and offsets. */
 export const PROFILE_BYTES_MAX: number = 2 ** 20

@@ -30,11 +30,10 @@ import { ClientHash } from './client-hash.ts'
 import type { KafkaClientSession, Services } from './handler.ts'
 import { measure } from './requests.ts'
 import { SaslState } from './sasl.ts'
+import { IDLE_MS_MAX } from './settings.ts'
 
 /** Reading continues up to this backlog, so that a disconnect is noticed during a long poll. */
 const BACKLOG_BYTES_MAX = 64 * 1024
-/** The default of Kafka's connections.max.idle.ms. Clients expect it and reconnect. */
-const IDLE_MS_MAX = 600_000
 const FRAME_BYTES_BEFORE_LOGIN = 8 * 1024
 /** A quota may be raised while a producer is throttled. */
 const THROTTLE_CHECK_MS = 1000

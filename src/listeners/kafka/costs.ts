@@ -37,6 +37,8 @@ const KAFKA_COSTS: Readonly<Record<string, RequestCost>> = {
   OffsetFetch: QUERY,
   OffsetDelete: ITEMS,
   Metadata: { ...ITEMS, build: 'encode' },
+  DescribeTopicPartitions: { ...ITEMS, build: 'encode' },
+  ListConfigResources: { ...SMALL, build: 'status' },
   DescribeCluster: SMALL,
   DescribeLogDirs: QUERY,
   DescribeQuorum: SMALL,

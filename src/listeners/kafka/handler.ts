@@ -16,7 +16,7 @@ import { decodeRequest, encodeResponse, type RequestHeader } from '../../wire/ka
 import type { ApiSchema, RequestOf, ResponseOf } from '../../wire/kafka/schema.ts'
 import { costOf } from './costs.ts'
 import type { SaslState } from './sasl.ts'
-import type { KafkaSettings, RequestLimits } from './settings.ts'
+import type { DescribedSettings, KafkaSettings, RequestLimits } from './settings.ts'
 
 export interface KafkaPorts {
   readonly clock: Clock
@@ -29,7 +29,7 @@ export interface KafkaPorts {
 export interface Services {
   readonly broker: BrokerApi
   readonly ports: KafkaPorts
-  readonly settings: KafkaSettings & RequestLimits
+  readonly settings: KafkaSettings & RequestLimits & DescribedSettings
 }
 
 /** A request that is waiting for an event, such as a long poll. */

@@ -11,6 +11,7 @@ import {
   type TransactionalWrite,
 } from '../../broker/api.ts'
 import { mayHaveMoved, type TopicView } from '../../model/topic/metadata.ts'
+import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import {
   batchFailure,
@@ -133,7 +134,7 @@ export class ProducePipeline {
     write.failed =
       denial === undefined
         ? await this.decompressions.run(() =>
-            validateCompressed(this.session, write.batch, found.policy.maxMessageBytes, shared),
+            validateCompressed(this.session, write.batch, batchBytesMax(found.policy), shared),
           )
         : failureOf(denial, 'NOT_LEADER_OR_FOLLOWER')
   }

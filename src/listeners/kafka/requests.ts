@@ -29,6 +29,7 @@ import { describeGroups } from './handlers/describe-groups.ts'
 import { describeLogDirs } from './handlers/describe-log-dirs.ts'
 import { describeProducers } from './handlers/describe-producers.ts'
 import { describeQuorum } from './handlers/describe-quorum.ts'
+import { describeTopicPartitions } from './handlers/describe-topic-partitions.ts'
 import { describeTransactions } from './handlers/describe-transactions.ts'
 import { describeUserScramCredentials } from './handlers/describe-user-scram-credentials.ts'
 import { electLeaders } from './handlers/elect-leaders.ts'
@@ -40,6 +41,7 @@ import { incrementalAlterConfigs } from './handlers/incremental-alter-configs.ts
 import { initProducerId } from './handlers/init-producer-id.ts'
 import { joinGroup } from './handlers/join-group.ts'
 import { leaveGroup } from './handlers/leave-group.ts'
+import { listConfigResources } from './handlers/list-config-resources.ts'
 import { listGroups } from './handlers/list-groups.ts'
 import { listOffsets } from './handlers/list-offsets.ts'
 import { listPartitionReassignments } from './handlers/list-partition-reassignments.ts'
@@ -81,6 +83,7 @@ const SERVED: readonly Handler[] = [
   offsetFetch,
   offsetDelete,
   metadata,
+  describeTopicPartitions,
   describeCluster,
   describeLogDirs,
   describeQuorum,
@@ -93,6 +96,7 @@ const SERVED: readonly Handler[] = [
   deleteRecords,
   createPartitions,
   describeConfigs,
+  listConfigResources,
   alterConfigs,
   incrementalAlterConfigs,
   saslHandshake,

@@ -1,5 +1,6 @@
 // Settings of the Kafka listener, named after the keys in docs/reference/config.md.
 
+import type { TRANSACTION_LIMITS } from '../../model/transaction/types.ts'
 import type { ConnectionLimits } from '../common/tcp-listener.ts'
 
 export interface KafkaSettings {
@@ -15,10 +16,21 @@ export interface KafkaSettings {
   readonly consumerTiming?: typeof CONSUMER_TIMING
 }
 
+/** The default of Kafka's connections.max.idle.ms. Clients expect it and reconnect. */
+export const IDLE_MS_MAX = 600_000
 export const CONSUMER_TIMING = { sessionTimeoutMs: 45_000, heartbeatIntervalMs: 5000 }
 
 /** The limits that the listener has in common with the native one. */
 export interface RequestLimits extends ConnectionLimits {
   readonly requestsInFlightMax: number
   readonly connectionBytesMax: number
+}
+
+/** What the listener needs only to describe the broker's configs. */
+export interface DescribedSettings {
+  readonly host: string
+  readonly hasTls: boolean
+  readonly hasSasl: boolean
+  readonly offsetsRetentionMs?: number | undefined
+  readonly transactions?: typeof TRANSACTION_LIMITS | undefined
 }

@@ -120,7 +120,7 @@ const REQUIRED_KEYS = {
     kafka: 'segment.ms',
     level: 1,
   },
-  /** The largest record batch accepted. */
+  /** The largest record batch accepted. At 1 MiB, 12 more bytes pass, as with Kafka's default. */
   maxMessageBytes: {
     type: 'size',
     min: 1024,

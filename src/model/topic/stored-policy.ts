@@ -33,6 +33,19 @@ export function storedRequirement(changes: StoredChanges): Requirement {
     : keys
 }
 
+/** A batch starts with its offset and its length. */
+const BATCH_PREFIX_BYTES = 12
+
+/**
+ * The largest batch that a topic accepts. Kafka's default limit is 1 MiB after a batch's prefix, so
+ * ours admits the prefix too, unless a Kafka client has asked for exactly 1 MiB.
+ */
+export function batchBytesMax({ maxMessageBytes, kafkaConfigs }: StoredPolicy): number {
+  const row = POLICY_TABLE.maxMessageBytes
+  const isDefault = maxMessageBytes === row.default && kafkaConfigs?.[row.kafka] === undefined
+  return isDefault ? maxMessageBytes + BATCH_PREFIX_BYTES : maxMessageBytes
+}
+
 /** Leaves only the policy keys. */
 export function withoutKafkaConfigs<Policy extends StoredChanges>(
   policy: Policy,

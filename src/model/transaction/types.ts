@@ -86,3 +86,6 @@ export function checkTransactionalId(id: string): void {
     throw new EastGuardError('INVALID_ARGUMENT', message)
   }
 }
+
+/** For a broker whose settings have none. */
+export const TRANSACTION_LIMITS = { timeoutMsMax: 900_000, idExpiryMs: 604_800_000 }

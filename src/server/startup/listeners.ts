@@ -17,7 +17,7 @@ export interface Listeners extends Pick<TcpListener, 'open' | 'awaitClients' | '
 }
 
 export async function bindListeners(
-  { ports: serverPorts, settings, memory }: Startup,
+  { ports: serverPorts, settings, memory, auth }: Startup,
   shutdown: ShutdownStack,
 ): Promise<Listeners> {
   // With TLS configured, every listener gets it through these ports.
@@ -40,7 +40,12 @@ export async function bindListeners(
       kafka:
         settings.kafka &&
         (await bind(
-          new KafkaListener(ports, { ...settings, ...settings.kafka }),
+          new KafkaListener(ports, {
+            ...settings,
+            ...settings.kafka,
+            hasTls: serverPorts.clientStreams !== undefined,
+            hasSasl: auth !== undefined,
+          }),
           settings.kafka.port,
         )),
     },

@@ -28,6 +28,7 @@ import { DESCRIBE_GROUPS } from '../../../src/wire/kafka/messages/describe-group
 import { DESCRIBE_LOG_DIRS } from '../../../src/wire/kafka/messages/describe-log-dirs.ts'
 import { DESCRIBE_PRODUCERS } from '../../../src/wire/kafka/messages/describe-producers.ts'
 import { DESCRIBE_QUORUM } from '../../../src/wire/kafka/messages/describe-quorum.ts'
+import { DESCRIBE_TOPIC_PARTITIONS } from '../../../src/wire/kafka/messages/describe-topic-partitions.ts'
 import { DESCRIBE_TRANSACTIONS } from '../../../src/wire/kafka/messages/describe-transactions.ts'
 import { DESCRIBE_USER_SCRAM_CREDENTIALS } from '../../../src/wire/kafka/messages/describe-user-scram-credentials.ts'
 import { ELECT_LEADERS } from '../../../src/wire/kafka/messages/elect-leaders.ts'
@@ -39,6 +40,7 @@ import { INCREMENTAL_ALTER_CONFIGS } from '../../../src/wire/kafka/messages/incr
 import { INIT_PRODUCER_ID } from '../../../src/wire/kafka/messages/init-producer-id.ts'
 import { JOIN_GROUP } from '../../../src/wire/kafka/messages/join-group.ts'
 import { LEAVE_GROUP } from '../../../src/wire/kafka/messages/leave-group.ts'
+import { LIST_CONFIG_RESOURCES } from '../../../src/wire/kafka/messages/list-config-resources.ts'
 import { LIST_GROUPS } from '../../../src/wire/kafka/messages/list-groups.ts'
 import { LIST_OFFSETS } from '../../../src/wire/kafka/messages/list-offsets.ts'
 import { LIST_PARTITION_REASSIGNMENTS } from '../../../src/wire/kafka/messages/list-partition-reassignments.ts'
@@ -209,6 +211,9 @@ const CASES: readonly Case[] = [
     { topicPartitions: [{ topic: name, partitions: [0] }] },
     { allowed: 'ELECTION_NOT_NEEDED' },
   ),
+  needing(['describe topic'], DESCRIBE_TOPIC_PARTITIONS, { topics: [{ name }] }),
+  needing(['describe topic'], DESCRIBE_TOPIC_PARTITIONS, {}, { isList: true }),
+  needing(['describe topic'], LIST_CONFIG_RESOURCES, {}, { isList: true }),
   needing(['describe topic'], ELECT_LEADERS, {}, { isList: true }),
   needing(['reshape topic'], ALTER_PARTITION_REASSIGNMENTS, {
     topics: [{ name, partitions: [{ replicas: [1] }] }],

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import type { TopicView } from '../../../src/model/topic/metadata.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { CREATE_PARTITIONS } from '../../../src/wire/kafka/messages/create-partitions.ts'
+import { LIST_OFFSETS } from '../../../src/wire/kafka/messages/list-offsets.ts'
 import { LEVEL_1 } from '../auth/support.ts'
 import { ConfigClient, DELETE, SET } from '../listeners/kafka/config-client.ts'
 import { NO_STORE, type ReadCluster, withListeners } from './read-support.ts'
@@ -125,4 +126,25 @@ test('each partition keeps its own local amount, and a restored topic its limit 
     await admin.deleteTopic('t')
     await admin.restore()
     assert.deepEqual((await fill(18)).logStartOffsets, [0, 16, 0])
+  }))
+
+test('earliest-local follows offloading, across a split, and the log start', () =>
+  withListeners(1, async (c) => {
+    const client = await c.kafka()
+    const offsets = async (timestamp: number): Promise<number[] | undefined> => {
+      const partitions = [0, 1].map((partitionIndex) => ({ partitionIndex, timestamp }))
+      const { topics } = await client.call(LIST_OFFSETS, { topics: [{ name: 't', partitions }] })
+      return topics[0]?.partitions.map(({ offset }) => offset)
+    }
+    await c.create({ partitions: 2 })
+    await c.append([0, 1])
+    assert.deepEqual(await offsets(-4), [0, 0])
+    await c.admin.admin().splitRange('t', 0)
+    await c.append([1])
+    await c.offload()
+    await c.append([0, 1])
+    assert.deepEqual(await offsets(-4), [3, 6])
+    assert.deepEqual(await offsets(-2), [0, 0])
+    await c.admin.admin().deleteRecords('t', 4, { partitions: [0] })
+    assert.deepEqual(await offsets(-4), [4, 6])
   }))

@@ -37,11 +37,30 @@ export async function tools(harness: Harness): Promise<void> {
   )
   assert.equal(await harness.tool('console-consumer', consume), 'b\nc')
 
+  await descriptions(harness)
   await consumerProtocol(harness)
   await unsupported(harness)
 
   await harness.tool('topics', '--delete --topic orders')
   await assert.rejects(native.admin().describeTopic('orders'), { code: 'UNKNOWN_TOPIC' })
+}
+
+async function descriptions(harness: Harness): Promise<void> {
+  // More than two pages of DescribeTopicPartitions.
+  await harness.tool('topics', '--create --topic wide --partitions 4500')
+  const described = await harness.tool('topics', '--describe')
+  assert.equal(new Set(described.match(/Topic: \w+\s+Partition: \d+\s+Leader: \d/g)).size, 4501)
+  assert.doesNotMatch(described, /Elr: N\/A/)
+  assert.equal(
+    await harness.tool('get-offsets', '--topic orders --time earliest-local'),
+    'orders:0:0',
+  )
+  assert.match(
+    await harness.tool('configs', '--describe --broker 1 --all'),
+    /transaction.max.timeout.ms=900000/,
+  )
+  // Needs ListConfigResources.
+  assert.equal(await harness.tool('configs', '--describe --entity-type client-metrics'), '')
 }
 
 async function consumerProtocol(harness: Harness): Promise<void> {

@@ -131,7 +131,8 @@ function restoreDefault(
   { name, effect }: TopicConfig,
   defaults: TopicPolicy,
 ): Partial<TopicPolicy> {
-  const { segmentMs, segmentMsMode = 'exact', retentionBytes } = defaults
+  const { segmentMs, segmentMsMode = 'exact', retentionBytes, maxMessageBytes } = defaults
+  if (name === 'max.message.bytes') return { maxMessageBytes }
   if (name === 'segment.ms') return { segmentMs, segmentMsMode }
   // The share of a partition is rounded.
   if (name === 'retention.bytes') return { retentionBytes }

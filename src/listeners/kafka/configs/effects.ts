@@ -3,6 +3,7 @@
 
 import { POLICY_ROWS, type PolicyKey, type TopicPolicy } from '../../../model/topic/policy.ts'
 import type { ChoiceRow, IntegerRow } from '../../../model/topic/policy-row.ts'
+import { batchBytesMax } from '../../../model/topic/stored-policy.ts'
 
 export interface Effect {
   /** The value of the config that corresponds to the policy. */
@@ -26,6 +27,7 @@ function integer(row: PolicyKey & IntegerRow, unlimited: string): Effect {
   const maxIsUnlimited = kafkaValue === 'max is unlimited'
   return {
     read(policy) {
+      if (property === 'maxMessageBytes') return String(batchBytesMax(policy))
       const value = Number(policy[property] ?? row.default)
       if (value === -1 && row.kafkaNoLimit !== undefined) return String(row.kafkaNoLimit)
       if (maxIsUnlimited && (value === -1 || value > Number(unlimited))) return unlimited

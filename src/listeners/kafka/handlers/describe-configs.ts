@@ -3,13 +3,8 @@ import { checkTopicName } from '../../../model/topic/name.ts'
 import { DESCRIBE_CONFIGS } from '../../../wire/kafka/messages/describe-configs.ts'
 import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
 import { Brokers } from '../brokers.ts'
-import {
-  CONFIG_SOURCE,
-  type DescribedConfig,
-  describeDefaults,
-  describeTopic,
-} from '../configs/describe.ts'
-import { CONFIG_TYPE } from '../configs/values.ts'
+import { describeBroker } from '../configs/broker.ts'
+import { CONFIG_SOURCE, type DescribedConfig, describeTopic } from '../configs/describe.ts'
 import { failureOf } from '../errors.ts'
 import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
@@ -18,9 +13,6 @@ import { defaultsFor, RESOURCE_TYPE } from '../topic-configs.ts'
 type Request = RequestOf<typeof DESCRIBE_CONFIGS>
 type Resource = Item<Request['resources']>
 type Result = Item<ResponseOf<typeof DESCRIBE_CONFIGS>['results']>
-
-/** The Kafka release whose API versions are closest. Some web consoles choose features by it. */
-const PROTOCOL_VERSION = '3.7'
 
 export const describeConfigs: Handler = handler(DESCRIBE_CONFIGS, async (request, session) => {
   const builders = await mapInChunks(session, merged(request.resources), async (resource) => {
@@ -89,35 +81,6 @@ async function lookUp(
   const id = brokers.controllerId
   if (name !== String(id))
     throw new EastGuardError('INVALID_ARGUMENT', `this is broker ${id}, not '${name}'`)
-  const configs = brokerConfigs(session, id, brokers.node(session.broker.identity.nodeId)?.rack)
+  const configs = describeBroker(session, brokers.node(session.broker.identity.nodeId))
   return () => configs
-}
-
-function brokerConfigs(
-  { broker, context, settings }: KafkaClientSession,
-  id: number,
-  rack: string | null | undefined,
-): DescribedConfig[] {
-  const defaults = broker.topics.resolvePolicy(context, {})
-  const own = Object.entries({
-    'auto.create.topics.enable': settings.autoCreateTopics,
-    'broker.id': id,
-    ...(rack && { 'broker.rack': rack }),
-    'default.replication.factor': defaults.replicationFactor,
-    'delete.topic.enable': true,
-    'inter.broker.protocol.version': PROTOCOL_VERSION,
-    'num.partitions': defaults.partitions,
-    'socket.request.max.bytes': settings.requestBytesMax,
-  }).map(([name, typed]): DescribedConfig => {
-    const [value, source] = [String(typed), CONFIG_SOURCE.STATIC_BROKER]
-    const synonyms = [{ name, value, source }]
-    const configType = typeOf(typed)
-    return { name, value, configSource: source, configType, synonyms, documentation: null }
-  })
-  return [...own, ...describeDefaults(defaults)]
-}
-
-function typeOf(value: boolean | number | string): number {
-  if (typeof value === 'boolean') return CONFIG_TYPE.BOOLEAN
-  return typeof value === 'number' ? CONFIG_TYPE.INT : CONFIG_TYPE.STRING
 }

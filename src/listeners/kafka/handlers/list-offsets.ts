@@ -11,7 +11,7 @@ import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { isolationOf } from '../isolation.ts'
 import { mapInChunks } from '../items.ts'
 import { checkRole, findTopicAt } from '../leader-check.ts'
-import { findTopic } from '../topics.ts'
+import { findTopic, rangesOf } from '../topics.ts'
 
 type TopicRequest = Item<RequestOf<typeof LIST_OFFSETS>['topics']>
 type PartitionRequest = Item<TopicRequest['partitions']>
@@ -20,10 +20,15 @@ type PartitionResponse = Item<Item<ResponseOf<typeof LIST_OFFSETS>['topics']>['p
 const LATEST = -1
 const EARLIEST = -2
 const MAX_TIMESTAMP = -3
-const MAX_TIMESTAMP_VERSION = 7
+const EARLIEST_LOCAL = -4
+
+function leastTimestampOf(version: number): number {
+  if (version >= 8) return EARLIEST_LOCAL
+  return version >= 7 ? MAX_TIMESTAMP : EARLIEST
+}
 
 export const listOffsets: Handler = handler(LIST_OFFSETS, async (request, session, { version }) => {
-  const leastTimestamp = version >= MAX_TIMESTAMP_VERSION ? MAX_TIMESTAMP : EARLIEST
+  const leastTimestamp = leastTimestampOf(version)
   const requested = groupByTopic(request.topics)
   return {
     topics: await mapInChunks(session, [...requested], async ([name, partitions]) => {
@@ -77,10 +82,25 @@ async function lookUp(
     // The segment may have rolled meanwhile, and too old an epoch looks like a truncated log.
     const current = await findTopic(session, { name: topic.name })
     if ('errorCode' in current) return current
-    return { ...found, leaderEpoch: epochAt(current, partition, found.offset)?.epoch }
+    const least = timestamp === EARLIEST_LOCAL ? offloadedEnd(current, partition) : 0
+    const offset = Math.max(found.offset, least)
+    return { ...found, offset, leaderEpoch: epochAt(current, partition, offset)?.epoch }
   } catch (error) {
     return failureOf(error, 'NOT_LEADER_OR_FOLLOWER')
   }
+}
+
+/** The offset after the partition's last record that only the object store has, or 0. */
+function offloadedEnd(topic: TopicView, partition: number): number {
+  let end = Infinity
+  for (const { segments, firstPartition } of rangesOf(topic, partition).reverse()) {
+    for (const { firstOffsets, replicas } of segments.toReversed()) {
+      const start = firstOffsets[partition - firstPartition] ?? 0
+      if (replicas.length === 0 && start < end) return end
+      end = start
+    }
+  }
+  return 0
 }
 
 async function search(
@@ -88,7 +108,7 @@ async function search(
   timestamp: number,
 ): Promise<TimedOffset | undefined> {
   if (timestamp === LATEST) return await find('latest')
-  if (timestamp === EARLIEST) return await find('earliest')
+  if (timestamp === EARLIEST || timestamp === EARLIEST_LOCAL) return await find('earliest')
   let found = await find(Math.max(0, timestamp))
   if (found.timestamp < 0) return undefined
   if (timestamp !== MAX_TIMESTAMP) return found

@@ -55,7 +55,7 @@ async function respond(
   session: KafkaClientSession,
   { version }: RequestHeader,
 ): Promise<(() => Promise<ResponseOf<typeof METADATA>>) | undefined> {
-  const { broker, context, settings } = session
+  const { broker, settings } = session
   const brokers = new Brokers(session)
   const mayCreate = request.allowAutoTopicCreation && settings.autoCreateTopics
   const named = distinct(request.topics ?? [], (requested) => requested.name || requested.topicId)
@@ -69,17 +69,14 @@ async function respond(
       topicAuthorizedOperations: operationsOn(topic.name, topic.policy.tier ?? 'standard'),
       ...describe(topic, brokers),
     })
-  const { clock } = session.ports
-  const freshUntilMs = clock.monotonic() + FRESH_MS_MAX
-  const creations = { left: CREATIONS_MAX }
+  const find = topicFinder(session, mayCreate)
   const found = await mapInChunks(session, named, async (requested) => {
     const ref =
       requested.name || requested.topicId === ZERO_UUID
         ? { name: requested.name ?? '' }
         : { topicId: topicId(requested.topicId) }
     try {
-      const local = clock.monotonic() < freshUntilMs ? undefined : broker.topics.local(context, ref)
-      return summarize(local ?? (await findOrCreate(session, ref, mayCreate, creations)))
+      return await find(ref)
     } catch (error) {
       const failed = topicFailure(ref, error, 'LEADER_NOT_AVAILABLE')
       return { topicAuthorizedOperations: operationsOn(ref.name), ...requested, ...failed }
@@ -104,13 +101,30 @@ async function respond(
  * The response cannot say that the list is missing, and clients take an omitted topic for a deleted
  * one. So a failure closes the connection, after which every client asks again.
  */
-async function listAll(session: KafkaClientSession): Promise<readonly TopicSummary[] | undefined> {
+export async function listAll(
+  session: KafkaClientSession,
+): Promise<readonly TopicSummary[] | undefined> {
   try {
     return await session.broker.topics.list(session.context)
   } catch (error) {
     if (!hasCode(error, 'METADATA_UNAVAILABLE')) throw error
     session.close((error as Error).message)
     return undefined
+  }
+}
+
+/** Looks up the topics of one request. */
+export function topicFinder(
+  session: KafkaClientSession,
+  mayCreate: boolean,
+): (ref: TopicRef) => Promise<TopicSummary> {
+  const { broker, context } = session
+  const { clock } = session.ports
+  const freshUntilMs = clock.monotonic() + FRESH_MS_MAX
+  const creations = { left: CREATIONS_MAX }
+  return async (ref) => {
+    const local = clock.monotonic() < freshUntilMs ? undefined : broker.topics.local(context, ref)
+    return summarize(local ?? (await findOrCreate(session, ref, mayCreate, creations)))
   }
 }
 
@@ -144,21 +158,25 @@ function hasCode(error: unknown, code: ErrorCode): boolean {
   return error instanceof EastGuardError && error.code === code
 }
 
-function describe(topic: TopicSummary, brokers: Brokers): TopicResponse {
-  const partitions = Array.from<Item<TopicResponse['partitions']>>({
-    length: topic.policy.partitions,
-  })
+/** With the partitions [from, to). */
+export function describe(
+  topic: TopicSummary,
+  brokers: Brokers,
+  from: number = 0,
+  to: number = topic.policy.partitions,
+): TopicResponse {
+  const partitions = Array.from<Item<TopicResponse['partitions']>>({ length: to - from })
   for (const range of topic.active) {
     const { segments, firstPartition, endPartition } = range
     const open = segments.at(-1)
-    if (open === undefined) continue
+    if (open === undefined || endPartition <= from || firstPartition >= to) continue
     const leader = brokers.node(open.replicas[0])
     const { replicaNodes, isrNodes, offlineReplicas } = brokers.replicasOf(
       range,
       topic.policy.replicationFactor,
     )
-    for (let index = firstPartition; index < endPartition; index++) {
-      partitions[index] = {
+    for (let index = Math.max(from, firstPartition); index < Math.min(to, endPartition); index++) {
+      partitions[index - from] = {
         errorCode: leader === undefined ? KAFKA_ERROR.LEADER_NOT_AVAILABLE : KAFKA_ERROR.NONE,
         partitionIndex: index,
         leaderId: leader?.nodeId ?? -1,

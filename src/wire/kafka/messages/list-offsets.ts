@@ -1,7 +1,7 @@
 export const LIST_OFFSETS = {
   name: 'ListOffsets',
   key: 2,
-  versions: [1, 7],
+  versions: [1, 8],
   flexibleFrom: 6,
   request: {
     replicaId: 'int32',

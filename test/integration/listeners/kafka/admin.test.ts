@@ -6,10 +6,13 @@ import { ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/alter-configs
 import { CREATE_PARTITIONS } from '../../../../src/wire/kafka/messages/create-partitions.ts'
 import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
 import { DELETE_TOPICS } from '../../../../src/wire/kafka/messages/delete-topics.ts'
+import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/incremental-alter-configs.ts'
+import { LIST_CONFIG_RESOURCES } from '../../../../src/wire/kafka/messages/list-config-resources.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { withKafkaCluster } from './client.ts'
-import { first } from './partition.ts'
+import { ConfigClient, documentedBrokerConfigs } from './config-client.ts'
+import { batchOfSize, first, poll, send, withTopic } from './partition.ts'
 
 test('CreateTopics explains each invalid setting, and validateOnly creates nothing', () =>
   withKafkaCluster(async ({ connect, native }) => {
@@ -123,4 +126,50 @@ test('Metadata auto-creates a topic only if allowed, and reports a deleted topic
       first((await client.call(METADATA, byId)).topics).errorCode,
       KAFKA_ERROR.UNKNOWN_TOPIC_ID,
     )
+  }))
+
+test('a listed broker describes every config that the manual maps', () =>
+  withKafkaCluster(
+    async ({ connect, brokers }) => {
+      const client = await connect()
+      const { configResources } = await client.call(LIST_CONFIG_RESOURCES, { resourceTypes: [4] })
+      assert.equal(configResources.length, 3)
+      const { results } = await client.call(DESCRIBE_CONFIGS, { resources: configResources })
+      const values = new Map(
+        results.flatMap(({ configs }) => configs.map(({ name, value }) => [name, value])),
+      )
+      const documented = documentedBrokerConfigs()
+      assert.ok(documented.length > 15)
+      assert.deepEqual(
+        documented.filter((name) => !values.has(name)),
+        [],
+      )
+      assert.equal(
+        values.get('advertised.listeners'),
+        `PLAINTEXT://${first(brokers).client.host}:9092`,
+      )
+      assert.equal(values.get('transaction.max.timeout.ms'), '5000')
+      assert.equal(values.get('transactional.id.expiration.ms'), '2147483647')
+    },
+    1,
+    { transactions: { timeoutMsMax: 5000, idExpiryMs: 2 ** 34 } },
+  ))
+
+test("a topic stored with a limit of 1 MiB takes Kafka's largest default batch, unless Kafka set it", () =>
+  withKafkaCluster(async (cluster) => {
+    const { leader } = await withTopic(cluster, { maxMessageBytes: 1_048_576 })
+    const assertLargest = async (bytes: number): Promise<void> => {
+      const { errorCode, baseOffset } = await send(leader, batchOfSize(bytes))
+      assert.equal(errorCode, KAFKA_ERROR.NONE)
+      assert.equal((await poll(leader, baseOffset)).records?.length, bytes)
+      assert.equal(
+        (await send(leader, batchOfSize(bytes + 1))).errorCode,
+        KAFKA_ERROR.MESSAGE_TOO_LARGE,
+      )
+    }
+    await assertLargest(1_048_588)
+    await new ConfigClient(leader).replace({ 'max.message.bytes': '1048576' })
+    await assertLargest(1_048_576)
+    await new ConfigClient(leader).replace({})
+    await assertLargest(1_048_588)
   }))

@@ -1,5 +1,6 @@
 // Shorthand for Kafka's config requests about one topic.
 
+import { readFileSync } from 'node:fs'
 import { ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/alter-configs.ts'
 import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
 import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
@@ -62,6 +63,13 @@ export class ConfigClient {
 export function explicitIn(configs: Created['configs']): Values {
   const set = (configs ?? []).filter(({ configSource }) => configSource === TOPIC_SOURCE)
   return Object.fromEntries(set.map(({ name, value }) => [name, value]))
+}
+
+/** The Kafka names in the manual's table of broker configs. */
+export function documentedBrokerConfigs(): string[] {
+  const [, rest = ''] = readFileSync('docs/kafka/start.md', 'utf8').split('## Broker configs')
+  const cells = rest.split('\n## ')[0]?.match(/^\| `[^|]+/gm) ?? []
+  return cells.join().match(/[a-z.]+/g) ?? []
 }
 
 function listOf(values: Values): { name: string; value: string | null }[] {

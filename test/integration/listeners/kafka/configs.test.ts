@@ -33,9 +33,8 @@ async function newTopic(
 test("a new topic has Kafka's configs, types and synonyms, and four defaults of its own", () =>
   withKafkaCluster(
     async (cluster) => {
-      const { maxMessageBytes, segmentMs } = POLICY_DEFAULTS
+      const { segmentMs } = POLICY_DEFAULTS
       const own: Record<string, string> = {
-        'max.message.bytes': String(maxMessageBytes),
         'message.timestamp.after.max.ms': LONG_MAX,
         'min.insync.replicas': '2',
         'segment.ms': String(segmentMs),

@@ -31,6 +31,19 @@ export function batchAt(timestamps: readonly number[], sequence?: number): Uint8
   )
 }
 
+/** One record, in a batch of exactly this size. */
+export function batchOfSize(bytes: number): Uint8Array {
+  const withValue = (length: number): Uint8Array => {
+    const builder = new BatchBuilder()
+    builder.append(null, new Uint8Array(length), [], 1)
+    return builder.finish()
+  }
+  const guess = bytes - 100
+  const batch = withValue(guess + bytes - withValue(guess).length)
+  assert.equal(batch.length, bytes)
+  return batch
+}
+
 export function produceRequest(
   batch: Uint8Array,
   acks: number = -1,
@@ -43,7 +56,7 @@ export function produceRequest(
 }
 
 export async function send(
-  client: RawClient,
+  client: Pick<RawClient, 'call'>,
   batch: Uint8Array,
   acks: number = -1,
 ): Promise<Produced> {
@@ -52,7 +65,7 @@ export async function send(
 }
 
 export async function poll(
-  client: RawClient,
+  client: Pick<RawClient, 'call'>,
   fetchOffset: number,
   options: Encodable<typeof FETCH.request> & { currentLeaderEpoch?: number } = {},
 ): Promise<Fetched> {

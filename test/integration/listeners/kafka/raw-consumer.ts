@@ -28,14 +28,14 @@ export async function coordinatorFor(
   return cluster.connect(found)
 }
 
-export async function describeGroup(client: RawClient): Promise<Group> {
+export async function describeGroup(client: Pick<RawClient, 'call'>): Promise<Group> {
   return (
     (await client.call(CONSUMER_GROUP_DESCRIBE, { groupIds: [groupId] })).groups[0] ?? assert.fail()
   )
 }
 
 export async function commitAs(
-  client: RawClient,
+  client: Pick<RawClient, 'call'>,
   { memberId, memberEpoch }: { readonly memberId: string; readonly memberEpoch: number },
   partitionIndex: number,
   version: number = 9,
@@ -48,14 +48,14 @@ export async function commitAs(
 }
 
 export class RawConsumer {
-  client: RawClient
+  client: Pick<RawClient, 'call'>
   readonly memberId: string
   memberEpoch = 0
   /** The latest assignment. */
   assigned: NonNullable<Response['assignment']>['topicPartitions'] = []
   private readonly settings: Heartbeat
 
-  constructor(client: RawClient, memberId: string, settings: Heartbeat = {}) {
+  constructor(client: Pick<RawClient, 'call'>, memberId: string, settings: Heartbeat = {}) {
     this.client = client
     this.memberId = memberId
     this.settings = { rebalanceTimeoutMs: 20_000, subscribedTopicNames: ['t'], ...settings }

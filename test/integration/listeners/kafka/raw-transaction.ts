@@ -35,9 +35,9 @@ export function transactionalBatch(
 }
 
 export interface Connections {
-  readonly coordinator: RawClient
-  readonly leader: RawClient
-  readonly groupCoordinator: RawClient
+  readonly coordinator: Pick<RawClient, 'call'>
+  readonly leader: Pick<RawClient, 'call'>
+  readonly groupCoordinator: Pick<RawClient, 'call'>
   readonly topic: string
   readonly sleep: (ms: number) => Promise<void>
 }

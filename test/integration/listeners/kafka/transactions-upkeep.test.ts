@@ -53,7 +53,7 @@ async function hang(t: TestContext, via: Connections): Promise<RawTransaction> {
 }
 
 /** `aborted` has the first offset of each aborted transaction. */
-async function view(replica: RawClient): Promise<object> {
+async function view(replica: Pick<RawClient, 'call'>): Promise<object> {
   const fetched = await poll(replica, 0, { isolationLevel: 1 })
   return {
     aborted: fetched.abortedTransactions?.map(({ firstOffset }) => firstOffset),

@@ -18,12 +18,7 @@ interface Allowed {
   readonly matches: (difference: Difference) => boolean
 }
 
-const OWN_DEFAULTS = [
-  'max.message.bytes',
-  'message.timestamp.after.max.ms',
-  'min.insync.replicas',
-  'segment.ms',
-]
+const OWN_DEFAULTS = ['message.timestamp.after.max.ms', 'min.insync.replicas', 'segment.ms']
 const TOPIC_SOURCE = 1
 const CLUSTER_SOURCE = 3
 const DEFAULT_SOURCE = 5
@@ -46,7 +41,7 @@ function inGroup({ request }: Difference, name: string): boolean {
 /** The name of a list's item that only one of the brokers has. */
 function onlyItem({ kafka, eastguard }: Difference): string {
   const item = (kafka === undefined ? eastguard : eastguard === undefined && kafka) as Struct
-  return String(item['name'] ?? item['topic'])
+  return String(item['name'] ?? item['topic'] ?? item['resourceName'])
 }
 
 export const ALLOWED: readonly Allowed[] = [
@@ -77,13 +72,13 @@ export const ALLOWED: readonly Allowed[] = [
     matches: (d) =>
       at(
         d,
-        /^(Metadata topics|ElectLeaders replicaElectionResults|DescribeTransactions .*topics)$/,
+        /^(Metadata topics|ListConfigResources configResources|ElectLeaders replicaElectionResults|DescribeTransactions .*topics)$/,
       ) && onlyItem(d).startsWith('__'),
   },
   {
     subject: 'leader epochs',
     kafka: 'start at 0 and rise with each election',
-    eastguard: 'start at 1 and rise with each segment',
+    eastguard: 'start at 1, or above those of deleted topics, and rise with each segment',
     matches: (d) => d.path.endsWith('.leaderEpoch') && d.kafka === 0 && d.eastguard === 1,
   },
   {
@@ -315,6 +310,26 @@ export const ALLOWED: readonly Allowed[] = [
       [d.within[0], d.kafka as Struct | undefined].some((each) => each?.['lastSequence'] === -1),
   },
   {
+    subject: 'ListConfigResources',
+    kafka: 'lists a logger resource for each broker',
+    eastguard: 'lists none, because loggers have no configs',
+    matches: (d) =>
+      at(d, /^ListConfigResources configResources$/) &&
+      (d.kafka as Struct | undefined)?.['resourceType'] === 8,
+  },
+  {
+    subject: 'broker configs',
+    kafka: 'have their source, and some can be altered',
+    eastguard:
+      '[a subset](#broker-configs), with its own addresses and limits; all are read-only, and most are reported as `STATIC_BROKER_CONFIG`',
+    matches: (d) =>
+      d.api === 'DescribeConfigs' &&
+      d.within[1]?.['resourceType'] === 4 &&
+      (/(readOnly|configSource)$/.test(d.path) ||
+        (d.path.endsWith('value') &&
+          /listeners|max.connections|socket/.test(String(d.within[0]?.['name'])))),
+  },
+  {
     subject: 'DescribeQuorum',
     kafka: 'the controllers and their log',
     eastguard: 'the brokers and the log of metadata shard 0',
@@ -322,7 +337,7 @@ export const ALLOWED: readonly Allowed[] = [
       at(d, /^DescribeQuorum .*(highWatermark|leaderEpoch|logEndOffset|Timestamp|listeners)$/),
   },
   {
-    subject: 'the defaults of four topic configs',
+    subject: 'the defaults of three topic configs',
     kafka: "Kafka's",
     eastguard: '[its own](configs.md#differences-from-kafka-44)',
     matches: (d) =>

@@ -61,6 +61,19 @@ const NO_ID: readonly unknown[] = ['', ZERO_UUID, null, -1]
 export class Ids {
   private readonly toEastGuard = new Map<unknown, unknown>()
   private readonly toKafka = new Map<unknown, unknown>()
+  /** By topic name and by EastGuard's topic id: its epoch before the first. */
+  private readonly epochBases = new Map<unknown, number>()
+
+  /** Only the first call for a topic id counts, so a later rise of its epoch is a difference. */
+  learnEpoch(name: string | null, topicId: string, leaderEpoch: number): void {
+    if (this.epochBases.has(topicId)) return
+    this.epochBases.set(topicId, leaderEpoch - 1).set(name, leaderEpoch - 1)
+  }
+
+  /** For a struct of Kafka's that names a topic. */
+  epochBaseOf({ name, topic, topicId }: Struct): number | undefined {
+    return this.epochBases.get(name || topic || this.toEastGuard.get(topicId))
+  }
 
   /** Whether the two values stand for the same thing. */
   pair(kafka: unknown, eastguard: unknown): boolean {
@@ -77,15 +90,21 @@ export class Ids {
     return ID_FIELDS.test(field) ? (this.toKafka.get(value) ?? value) : value
   }
 
-  /** The same request for EastGuard, whose leader epochs start at 1. */
-  translate<T>(value: T, field: string = ''): T {
-    if (Array.isArray(value)) return value.map((item) => this.translate(item, field)) as T
+  /** The same request for EastGuard, whose leader epochs start higher. */
+  translate<T>(value: T, field: string = '', epochBase: number = 0): T {
+    if (Array.isArray(value))
+      return value.map((item) => this.translate(item, field, epochBase)) as T
     if (field === 'records' && value instanceof Uint8Array) return this.translateBatch(value) as T
     if (isStruct(value)) {
-      const entries = Object.entries(value).map(([key, item]) => [key, this.translate(item, key)])
+      const base = this.epochBaseOf(value) ?? epochBase
+      const entries = Object.entries(value).map(([key, item]) => [
+        key,
+        this.translate(item, key, base),
+      ])
       return Object.fromEntries(entries) as T
     }
-    if (EPOCH_FIELDS.test(field) && typeof value === 'number' && value >= 0) return (value + 1) as T
+    if (EPOCH_FIELDS.test(field) && typeof value === 'number' && value >= 0)
+      return (value + epochBase + 1) as T
     return ID_FIELDS.test(field) ? ((this.toEastGuard.get(value) ?? value) as T) : value
   }
 
@@ -141,6 +160,9 @@ export function compare(ids: Ids, kafka: unknown, eastguard: unknown): Mismatch[
       // The other fields follow from the error code.
       const fields = a['errorCode'] === b['errorCode'] ? Object.keys(a) : ['errorCode']
       for (const key of fields) walk([...path, key], [a, ...within], a[key], b[key])
+    } else if (field === 'leaderEpoch' && typeof b === 'number' && b > 0) {
+      const [base = 0] = within.flatMap((struct) => ids.epochBaseOf(struct) ?? [])
+      found.push({ path: path.join('.'), kafka: a, eastguard: b - base, within })
     } else if (ID_FIELDS.test(field) ? !ids.pair(a, b) : a !== b) differ()
   }
   walk([], [], kafka, eastguard)

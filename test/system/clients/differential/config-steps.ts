@@ -1,12 +1,15 @@
-// Requests about topic configs. They use a topic without records, so no value has a side effect.
+// Requests about configs. The edits use a topic without records, so no value has a side effect.
 
 import { ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/alter-configs.ts'
 import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
 import { DELETE_TOPICS } from '../../../../src/wire/kafka/messages/delete-topics.ts'
 import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/incremental-alter-configs.ts'
+import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { DEFAULTS, VALUES } from '../../../integration/listeners/kafka/config-answers.ts'
-import { type Sequence, TOPIC_RESOURCE } from './sequence.ts'
+import { documentedBrokerConfigs } from '../../../integration/listeners/kafka/config-client.ts'
+import { batchOfSize } from '../../../integration/listeners/kafka/partition.ts'
+import { BROKER, type Sequence, TOPIC_RESOURCE } from './sequence.ts'
 
 const NAMES = DEFAULTS.map(([name]) => name)
 const TEXTS = [
@@ -101,4 +104,27 @@ export async function configs(run: Sequence): Promise<void> {
   }
   await run.ask(DELETE_TOPICS, { topicNames: [name], timeoutMs: 30_000 }, 5)
   await run.settle()
+}
+
+/** Neither broker has a rack. */
+export function brokerConfigs(run: Sequence): Promise<unknown> {
+  const mapped = documentedBrokerConfigs().filter((name) => name !== 'broker.rack')
+  const configurationKeys = [...mapped, 'node.id', 'message.max.bytes']
+  const resources = [{ resourceType: 4, resourceName: String(BROKER), configurationKeys }]
+  return run.ask(DESCRIBE_CONFIGS, { resources }, 4)
+}
+
+/** Batches around the default limit, and around a limit of exactly 1 MiB. */
+export async function largestBatch(run: Sequence): Promise<void> {
+  for (const [i, configs] of [[], [{ name: 'max.message.bytes', value: '1048576' }]].entries()) {
+    const name = run.ownTopics[i]
+    await run.ask(CREATE_TOPICS, {
+      topics: [{ name, numPartitions: 1, replicationFactor: 1, configs }],
+    })
+    await run.settle()
+    for (const bytes of [1_048_576, 1_048_577, 1_048_588, 1_048_589]) {
+      const topicData = [{ name, partitionData: [{ records: [batchOfSize(bytes)] }] }]
+      await run.ask(PRODUCE, { acks: -1, timeoutMs: 30_000, topicData }, 9)
+    }
+  }
 }

@@ -18,7 +18,7 @@ import type { Harness } from '../harness.ts'
 import { startKafkaServer } from '../kafka-server.ts'
 import { ALLOWED } from './allowed.ts'
 import { Ids } from './compare.ts'
-import { configs } from './config-steps.ts'
+import { brokerConfigs, configs, largestBatch } from './config-steps.ts'
 import { Connections } from './connection.ts'
 import { consumerGroups } from './consumer-steps.ts'
 import { GROUP_STEPS, lastGroupStep } from './group-steps.ts'
@@ -77,6 +77,7 @@ async function compareWith(
     () => shared.eastguard.close(),
   )
   await prepare(shared)
+  for (const step of [brokerConfigs, largestBatch]) await runSequence(shared, 0, step)
   for (let seed = FIRST_SEED; seed < FIRST_SEED + SEEDS; seed++) {
     await runSequence(shared, seed, mixedSteps)
     await runSequence(shared, seed, transactions)

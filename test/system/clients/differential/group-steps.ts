@@ -247,6 +247,8 @@ function invalidJoin(run: Sequence): Promise<unknown> {
     { groupId: '' },
     { sessionTimeoutMs: 5999 },
     { sessionTimeoutMs: 1_800_001 },
+    { sessionTimeoutMs: 1, protocolType: '' },
+    { sessionTimeoutMs: 1, protocolType: 'other', protocols: [] },
     { memberId: 'stranger' },
   ])
   return run.ask(JOIN_GROUP, { ...joinOf(anyGroup(run), null, 't'), ...fault })

@@ -174,8 +174,7 @@ function listOffsets(run: Sequence): Promise<unknown> {
         partitionIndex: run.partitionOf(name),
         currentLeaderEpoch: anyEpoch(run),
         timestamp: run.mostly(
-          run.pick([-1, -2, -3, 0, START_MS + run.random.below(22)]),
-          -4,
+          run.pick([-1, -2, -3, -4, 0, START_MS + run.random.below(22)]),
           -5,
           -9,
           2 ** 50,
@@ -200,10 +199,12 @@ function offsetForLeaderEpoch(run: Sequence): Promise<unknown> {
 function deleteRecords(run: Sequence): Promise<unknown> {
   const topics = topicPartitions(run).map(({ name, partitionIndexes }) => ({
     name,
-    partitions: partitionIndexes.map((partitionIndex) => ({
-      partitionIndex,
-      offset: anyOffset(run),
-    })),
+    partitions: [...partitionIndexes, ...run.mostly([], partitionIndexes)].map(
+      (partitionIndex) => ({
+        partitionIndex,
+        offset: anyOffset(run),
+      }),
+    ),
   }))
   return run.ask(DELETE_RECORDS, { topics, timeoutMs: 30_000 })
 }

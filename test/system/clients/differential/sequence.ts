@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { type Prng, prng } from '../../../../src/base/prng.ts'
 import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/incremental-alter-configs.ts'
+import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import type { ApiSchema, Decoded, Encodable } from '../../../../src/wire/kafka/schema.ts'
 import { pause } from '../../../support/time.ts'
 import { ALLOWED, type Difference } from './allowed.ts'
@@ -124,6 +125,7 @@ export class Sequence {
       kafka.call(api, version, request),
       eastguard.call(api, version, ids.translate(request)),
     ])
+    if (/^(CreateTopics|Metadata)$/.test(api.name)) await this.learnEpochs()
     const exchange = `${name} ${show(request)}\n    Kafka:     ${show(expected)}\n    EastGuard: ${show(actual)}`
     let hasDiverged = false
     for (const mismatch of compare(ids, expected, actual)) {
@@ -153,6 +155,12 @@ export class Sequence {
     this.history.push(exchange)
     if (hasDiverged) throw new Diverged()
     return expected
+  }
+
+  private async learnEpochs(): Promise<void> {
+    const response = await this.shared.eastguard.call(METADATA, 12, { topics: null })
+    for (const { name, topicId, partitions } of response?.topics ?? [])
+      this.shared.ids.learnEpoch(name, topicId, partitions[0]?.leaderEpoch ?? 1)
   }
 
   /** Sends a request to each broker, without comparing, until both responses satisfy `holds`. */

@@ -13,10 +13,12 @@ import { DESCRIBE_CLIENT_QUOTAS } from '../../../../src/wire/kafka/messages/desc
 import { DESCRIBE_CLUSTER } from '../../../../src/wire/kafka/messages/describe-cluster.ts'
 import { DESCRIBE_LOG_DIRS } from '../../../../src/wire/kafka/messages/describe-log-dirs.ts'
 import { DESCRIBE_QUORUM } from '../../../../src/wire/kafka/messages/describe-quorum.ts'
+import { DESCRIBE_TOPIC_PARTITIONS } from '../../../../src/wire/kafka/messages/describe-topic-partitions.ts'
 import { ELECT_LEADERS } from '../../../../src/wire/kafka/messages/elect-leaders.ts'
+import { LIST_CONFIG_RESOURCES } from '../../../../src/wire/kafka/messages/list-config-resources.ts'
 import { LIST_PARTITION_REASSIGNMENTS } from '../../../../src/wire/kafka/messages/list-partition-reassignments.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
-import { ZERO_UUID } from '../../../../src/wire/kafka/schema.ts'
+import { type RequestOf, ZERO_UUID } from '../../../../src/wire/kafka/schema.ts'
 import { BROKER, type Sequence } from './sequence.ts'
 
 export type Step = (run: Sequence) => Promise<unknown>
@@ -28,6 +30,7 @@ const TOPIC_KINDS = [
   [],
   [{ name: 'cleanup.policy', value: 'compact' }],
   [{ name: 'message.timestamp.type', value: 'LogAppendTime' }],
+  [{ name: 'retention.bytes', value: '100000000' }],
   [{ name: 'max.message.bytes', value: '2048' }],
   [
     { name: 'cleanup.policy', value: 'compact,delete' },
@@ -131,6 +134,24 @@ async function metadata(run: Sequence): Promise<void> {
   await refresh(run)
 }
 
+/** Follows the cursor. A listing starts after Kafka's internal topics, which would fill its pages. */
+async function describeInPages(run: Sequence): Promise<void> {
+  type Request = RequestOf<typeof DESCRIBE_TOPIC_PARTITIONS>
+  const topics = run.chance(0.3) ? [] : run.some(5, () => ({ name: run.anyTopic() }))
+  const responsePartitionLimit = run.mostly(run.pick([1, 2, 3, 2000]), 0, -1)
+  const start = { topicName: run.ownTopic(), partitionIndex: run.pick([0, 0, 1, 9, -1]) }
+  let cursor: Request['cursor'] = topics.length === 0 || run.chance(0.3) ? start : null
+  do {
+    const request: Request = { topics, responsePartitionLimit, cursor }
+    cursor = (await run.ask(DESCRIBE_TOPIC_PARTITIONS, request))?.nextCursor ?? null
+  } while (cursor !== null)
+}
+
+function listConfigResources(run: Sequence): Promise<unknown> {
+  const types = run.some(3, () => run.mostly(run.pick([2, 4, 8, 16, 32]), 0, 3))
+  return run.ask(LIST_CONFIG_RESOURCES, { resourceTypes: run.mostly(types, []) })
+}
+
 export function topicPartitions(run: Sequence): { name: string; partitionIndexes: number[] }[] {
   const names = new Set(run.some(2, () => run.anyTopic()))
   return Array.from(names, (name) => ({
@@ -217,6 +238,8 @@ export const TOPIC_STEPS: readonly Step[] = [
   createPartitions,
   metadata,
   metadata,
+  describeInPages,
+  listConfigResources,
   reassign,
   electLeaders,
   describeQuorum,

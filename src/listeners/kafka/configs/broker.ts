@@ -1,0 +1,66 @@
+// This broker's settings under Kafka's names. docs/kafka/start.md lists them.
+
+import { SESSION_MS_MAX, SESSION_MS_MIN } from '../../../model/group/kafka-group.ts'
+import { TRANSACTION_LIMITS } from '../../../model/transaction/types.ts'
+import type { KafkaNode } from '../brokers.ts'
+import type { KafkaClientSession } from '../handler.ts'
+import { CONSUMER_TIMING, IDLE_MS_MAX } from '../settings.ts'
+import { CONFIG_SOURCE, type DescribedConfig, describeDefaults } from './describe.ts'
+import { CONFIG_TYPE, INT_MAX } from './values.ts'
+
+/** The Kafka release whose API versions are closest. Some web consoles choose features by it. */
+const PROTOCOL_VERSION = '3.7'
+const { BOOLEAN, STRING, INT, LONG, LIST } = CONFIG_TYPE
+
+/** A config without a value is left out. */
+type Row = readonly [
+  name: string,
+  type: number,
+  value: boolean | number | string | null | undefined,
+]
+
+export function describeBroker(
+  { broker, context, settings }: KafkaClientSession,
+  self: KafkaNode | undefined,
+): DescribedConfig[] {
+  const defaults = broker.topics.resolvePolicy(context, {})
+  const { consumerTiming = CONSUMER_TIMING, transactions = TRANSACTION_LIMITS } = settings
+  const { offsetsRetentionMs = Infinity, hasSasl, hasTls } = settings
+  const protocol = `${hasSasl ? 'SASL_' : ''}${hasTls ? 'SSL' : 'PLAINTEXT'}`
+  const listener = (host: string, port: number): string =>
+    `${protocol}://${host.includes(':') ? `[${host}]` : host}:${port}`
+  const rows: readonly Row[] = [
+    ['advertised.listeners', LIST, self && listener(self.host, self.port)],
+    ['auto.create.topics.enable', BOOLEAN, settings.autoCreateTopics],
+    ['broker.id', INT, self?.nodeId],
+    ['broker.rack', STRING, self?.rack],
+    ['connections.max.idle.ms', LONG, IDLE_MS_MAX],
+    ['default.replication.factor', INT, defaults.replicationFactor],
+    ['delete.topic.enable', BOOLEAN, true],
+    ['group.consumer.heartbeat.interval.ms', INT, consumerTiming.heartbeatIntervalMs],
+    ['group.consumer.session.timeout.ms', INT, consumerTiming.sessionTimeoutMs],
+    ['group.initial.rebalance.delay.ms', INT, settings.initialRebalanceDelayMs ?? 0],
+    ['group.max.session.timeout.ms', INT, SESSION_MS_MAX],
+    ['group.min.session.timeout.ms', INT, SESSION_MS_MIN],
+    ['inter.broker.protocol.version', STRING, PROTOCOL_VERSION],
+    ['listeners', LIST, listener(settings.host, settings.port)],
+    ['max.connections', INT, settings.connectionsMax],
+    ['node.id', INT, self?.nodeId],
+    ['num.partitions', INT, defaults.partitions],
+    ['offsets.retention.minutes', INT, Math.floor(offsetsRetentionMs / 60_000)],
+    ['producer.id.expiration.ms', INT, defaults.producerIdExpiryMs],
+    ['socket.request.max.bytes', INT, settings.requestBytesMax],
+    ['transaction.max.timeout.ms', INT, transactions.timeoutMsMax],
+    ['transactional.id.expiration.ms', INT, transactions.idExpiryMs],
+  ]
+  return [...rows.flatMap(describeRow), ...describeDefaults(defaults)]
+}
+
+function describeRow([name, configType, typed]: Row): DescribedConfig[] {
+  if (typed === undefined || typed === null) return []
+  // Clients parse the value as its type.
+  const value = String(configType === INT && Number(typed) > INT_MAX ? INT_MAX : typed)
+  const source = CONFIG_SOURCE.STATIC_BROKER
+  const synonyms = [{ name, value, source }]
+  return [{ name, value, configSource: source, configType, synonyms, documentation: null }]
+}
