@@ -59,9 +59,10 @@ export async function withBroker<T>(
   signal: 'SIGTERM' | 'SIGKILL',
   body: (seeds: [string], broker: BrokerProcess) => Promise<T>,
   flags: readonly string[] = [],
+  nodeFlags: readonly string[] = [],
 ): Promise<T> {
   const program = { path: resolve(root, 'build/bin/eastguard.js'), words: [] }
-  const broker = await spawnBroker({ dataDir, program, flags: [...FLAGS, ...flags] })
+  const broker = await spawnBroker({ dataDir, program, flags: [...FLAGS, ...flags], nodeFlags })
   try {
     await broker.ready(60_000)
     return await body([`127.0.0.1:${broker.port}`], broker)

@@ -116,7 +116,10 @@ for (const release of releases(FORMATS)) {
       assert.deepEqual(snapshot, old.encodeSnapshot(theirs), `seed ${seed}`)
       assert.deepEqual(old.encodeSnapshot(old.decodeSnapshot(snapshot)), snapshot)
     }
-    assert.ok(gated.size >= 4, `only ${[...gated].join(', ')} were gated`)
+    assert.ok(
+      gated.size >= (featureLevel === 1 ? 4 : 1),
+      `only ${[...gated].join(', ')} were gated`,
+    )
   })
 
   test(`exactly the policy keys that ${release} lacks need a higher feature level`, () => {
@@ -128,8 +131,12 @@ for (const release of releases(FORMATS)) {
 
   test(`a snapshot that ${release} cannot read has a newer version`, () => {
     const state = machine.emptyState()
-    machine.apply(state, createTopic({ policy: policy({ maxCompactionLagMs: 5 }) }), 1)
-    assert.throws(() => old.decodeSnapshot(snapshots.encodeSnapshot(state)), /snapshot version 6/)
+    const [keys, error] =
+      featureLevel === 1
+        ? [{ maxCompactionLagMs: 5 }, /snapshot version 6/]
+        : [{ retentionScope: 'topic' as const }, /snapshot version 8/]
+    machine.apply(state, createTopic({ policy: policy(keys) }), 1)
+    assert.throws(() => old.decodeSnapshot(snapshots.encodeSnapshot(state)), error)
   })
 
   for (const [name, type, oldType, recordOf] of [

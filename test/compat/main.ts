@@ -8,6 +8,7 @@ import { within } from '../support/time.ts'
 import { load, type Sdk, withBroker } from './checkout.ts'
 import { FEATURES, writeFeatures } from './features.ts'
 import { FIXTURES, fileWith, pack, tempDir } from './fixtures.ts'
+import { LEVEL_2, writeLevel2 } from './level-2.ts'
 import { POLICY, STORED, write } from './records.ts'
 import { surfaceOf } from './surface.ts'
 
@@ -88,6 +89,7 @@ const checkout = resolve(path)
 const target = join(FIXTURES, version)
 // Fails if the folder exists: the fixtures of a release are never overwritten.
 mkdirSync(target)
+writeFileSync(join(target, LEVEL_2), pack(await writeLevel2(checkout)))
 writeFileSync(join(target, 'data-dir.json.gz'), pack(await writeDataDir(checkout)))
 writeFileSync(join(target, 'client.json.gz'), pack(bundle(checkout, CLIENT_ENTRY, 'client.mjs')))
 writeFileSync(join(target, 'formats.json.gz'), pack(bundle(checkout, FORMATS_ENTRY, 'formats.mjs')))

@@ -134,12 +134,16 @@ for (const release of releases().filter((each) => each !== '0.0.1')) {
     await withSecuredBroker('.', tempDir(), 'SIGTERM', async ({ seeds, client }) => {
       const known = { operation: 'produce', resource: 'topic', name: 't', prefix: false } as const
       await client.access().createUser('app')
-      await client.access().grant('app', [known, { ...known, resource: 'transactional-id' }])
+      const grants = [known, { ...known, resource: 'transactional-id' }] as const
+      await client.access().grant('app', grants)
       await using released = new old.EastGuard({
         seeds,
         credentials: { user: 'admin', password: PASSWORD },
       })
-      assert.deepEqual((await released.access().listUsers()).at(-1)?.grants, [known])
+      assert.deepEqual(
+        (await released.access().listUsers()).at(-1)?.grants,
+        release === '0.1.0' ? [known] : grants,
+      )
     })
   })
 }

@@ -7,6 +7,7 @@ import { within } from '../support/time.ts'
 import { load, type Output, run, type Sdk, withBroker } from './checkout.ts'
 import { FEATURES, withSecuredBroker } from './features.ts'
 import { fileWith, pathsIn, releases, tempDir, unpack } from './fixtures.ts'
+import { LEVEL_2, unpackSite, withStoreBroker } from './level-2.ts'
 import { typeFacts } from './type-facts.ts'
 
 /** Run in this order against the data fixture. The last two fail. */
@@ -46,6 +47,18 @@ const FEATURE_COMMANDS = [
   'list-tokens app',
   'create-token app',
   'whoami',
+]
+
+/** Run in this order against the fixture with transactions and an object store. */
+const LEVEL_2_COMMANDS = [
+  'list-transactions',
+  'abort-transaction early',
+  'describe-group g',
+  'list-backups',
+  'delete-topic offloaded --yes',
+  'restore --topic offloaded',
+  'describe-topic offloaded',
+  'backup',
 ]
 
 const HTTP_READS = [
@@ -194,6 +207,17 @@ async function featureFacts(root: string, release: string): Promise<string[]> {
   })
 }
 
+async function level2Facts(root: string, release: string): Promise<string[]> {
+  if (!releases(LEVEL_2).includes(release)) return []
+  return await withStoreBroker(root, unpackSite(release, 1000), 'SIGKILL', async (broker) => {
+    const facts = LEVEL_2_COMMANDS.flatMap((command) =>
+      outputFacts(command, run(root, `eg-cli --json --seeds ${broker.seeds[0]} ${command}`)),
+    )
+    const metrics = await fetch(`http://127.0.0.1:${broker.process.httpPort}/metrics`)
+    return [...facts, ...metricFacts(await metrics.text())]
+  })
+}
+
 /** Each version that ApiVersions 0 advertises. */
 async function kafkaFacts(port: number): Promise<string[]> {
   const socket = connect(port, '127.0.0.1')
@@ -256,6 +280,7 @@ export async function surfaceOf(
     ...fileToolFacts(root, release),
     ...(await brokerFacts(root, release)),
     ...(await featureFacts(root, release)),
+    ...(await level2Facts(root, release)),
   ]
   return [...new Set(facts)].sort()
 }

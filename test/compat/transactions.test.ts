@@ -6,6 +6,7 @@ import kafkajs from 'kafkajs'
 import { startBroker } from '../../src/testing.ts'
 import { load, type Sdk } from './checkout.ts'
 import { releases, unpack } from './fixtures.ts'
+import { LEVEL_2 } from './level-2.ts'
 
 const topic = 'transfers'
 
@@ -54,5 +55,25 @@ for (const release of releases()) {
     const all = ['2 committed', '6 open', '7 plain']
     assert.deepEqual(await followed, all)
     assert.deepEqual(await read(true), all)
+  })
+}
+
+for (const release of releases(LEVEL_2)) {
+  test(`the ${release} client commits and aborts transactions`, async () => {
+    const old = await load<Sdk>(unpack(release, 'client.json.gz', 'build'), 'client.mjs')
+    await using broker = await startBroker()
+    await using client = new old.EastGuard({ seeds: [broker.address] })
+    await client.admin().createTopic(topic, { policy: { partitions: 1 } })
+    await using producer = client.producer({ transactionalId: 'billing' })
+    const transact = (value: string) =>
+      producer.transaction(async (tx) => {
+        await tx.send({ topic, value })
+        assert.notEqual(value, 'aborted')
+      })
+    await assert.rejects(transact('aborted'), assert.AssertionError)
+    await transact('committed')
+    await using consumer = client.consumer({ topic, from: 'earliest' })
+    const next = await consumer[Symbol.asyncIterator]().next()
+    assert.equal(next.done !== true && String(next.value.value), 'committed')
   })
 }

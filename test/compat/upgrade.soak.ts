@@ -1,30 +1,41 @@
-// Upgrades three broker processes from the previous release under load, with one rollback. The
+// Upgrades three broker processes from each earlier release under load, with one rollback. The
 // release is built from git, and its SDK shares the load and the native group with the current one.
 
 import assert from 'node:assert/strict'
 import { join } from 'node:path'
-import { test } from 'node:test'
+import { type TestContext, test } from 'node:test'
 import { Kafka, logLevel } from 'kafkajs'
+import { CAPABILITIES } from '../../src/broker/capabilities.ts'
 import { EastGuard } from '../../src/index.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { pause, within } from '../support/time.ts'
 import { buildCommit, load as loadModule, type Sdk } from './checkout.ts'
+import { ExactlyOnceWriter } from './exactly-once-writer.ts'
 import { MovingWriter } from './moving-writer.ts'
 import { COMPACTED, LIMIT_BYTES, LIMITED, Load } from './upgrade-load.ts'
 
-/** Release 0.1.0. */
-const PREVIOUS = '8a8702ba'
+const RELEASES = [
+  { version: '0.1.0', commit: '8a8702ba', oldLevel: 1 },
+  { version: '0.2.0', commit: '8f802ab1', oldLevel: 2 },
+] as const
 const FLAGS = [SMALL_WAL, '--metadata-shards=8', '--retention-check-ms=1s']
 /** The older release stops at the feature level, or at the first command that it cannot read. */
-const REFUSAL = /supports only level 1|metadata shard \d+ cannot be read/
+const REFUSAL = /supports only level \d|metadata shard \d+ cannot be read/
 
 async function featureLevelAt({ httpPort }: LocalBroker): Promise<number> {
   const text = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text()
   return Number(/^eastguard_feature_level(?:\{.*\})? (\d+)/m.exec(text)?.[1])
 }
 
-test('a rolling upgrade with a rollback loses and skips no record', async (t) => {
-  const release = buildCommit(PREVIOUS)
+for (const release of RELEASES)
+  test(`a rolling upgrade from ${release.version} with a rollback loses and skips no record`, (t) =>
+    upgrade(t, release))
+
+async function upgrade(
+  t: TestContext,
+  { version, commit, oldLevel }: (typeof RELEASES)[number],
+): Promise<void> {
+  const release = buildCommit(commit)
   const previous = join(release, 'build/bin/eastguard.js')
   const old = await loadModule<Sdk>(release, 'build/src/index.js')
   const cluster = await LocalCluster.form({
@@ -36,10 +47,12 @@ test('a rolling upgrade with a rollback loses and skips no record', async (t) =>
   const [a, b, c] = cluster.brokers as [LocalBroker, LocalBroker, LocalBroker]
   const load = new Load()
   const moving = new MovingWriter()
+  const writers = [new ExactlyOnceWriter('idempotent')]
+  if (oldLevel >= 2) writers.push(new ExactlyOnceWriter('transactional'))
   const oldClient = new old.EastGuard({ seeds: cluster.seeds })
   const client = new EastGuard({ seeds: cluster.seeds })
   t.after(async () => {
-    await Promise.allSettled([load.close(), moving.stop()])
+    await Promise.allSettled([load.close(), moving.stop(), ...writers.map((each) => each.stop())])
     await Promise.allSettled([client.close(), oldClient.close()])
     await cluster.close()
   })
@@ -54,10 +67,11 @@ test('a rolling upgrade with a rollback loses and skips no record', async (t) =>
     await load.progress(4000)
     for (const one of cluster.brokers) assert.equal(await featureLevelAt(one), level, one.name)
     t.diagnostic(
-      `${broker.name} runs ${program === undefined ? 'this build' : PREVIOUS}; ${load.written.length} records; ${moving.report()}`,
+      `${broker.name} runs ${program === undefined ? 'this build' : version}; ${load.written.length} records; ${moving.report()}`,
     )
   }
   const limitLag = () => admin.alterTopic(COMPACTED, { maxCompactionLagMs: 4000 })
+  const limitRanges = () => admin.alterTopic('transfers', { retentionScope: 'range' })
 
   const transactional = client.producer({ transactionalId: 'upgrade' })
   const transact = (value: string) =>
@@ -65,10 +79,16 @@ test('a rolling upgrade with a rollback loses and skips no record', async (t) =>
       await tx.send({ topic: 'transfers', value })
       assert.notEqual(value, 'aborted')
     })
-  await oldClient.admin().createTopic('transfers', { policy: { partitions: 1 } })
-  await assert.rejects(transact('too early'), { code: 'UNSUPPORTED_VERSION' })
+  const transactEarly = () =>
+    oldLevel >= 2
+      ? transact('early')
+      : assert.rejects(transact('early'), { code: 'UNSUPPORTED_VERSION' })
+  await oldClient
+    .admin()
+    .createTopic('transfers', { policy: { partitions: 1, rangeMode: 'fixed' } })
+  await transactEarly()
 
-  // Small segments, because the previous release can keep one segment less than the limit.
+  // Small segments, because 0.1.0 can keep one segment less than the limit.
   const shape = { partitions: 4, replicationFactor: 3, segmentBytes: 256 * 1024 }
   await oldClient
     .admin()
@@ -80,7 +100,7 @@ test('a rolling upgrade with a rollback loses and skips no record', async (t) =>
   const retry = { retries: 60, maxRetryTime: 1000 }
   const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry })
   await load.joinKafka(kafka)
-  await moving.start(kafka, oldClient)
+  for (const writer of [moving, ...writers]) await writer.start(kafka, oldClient)
   for (const [name, one] of Object.entries({ old: oldClient, new: client })) {
     load.joinNative(one)
     load.produce(name, one)
@@ -90,23 +110,25 @@ test('a rolling upgrade with a rollback loses and skips no record', async (t) =>
     return (await admin.describeTopic(LIMITED)).logStartOffsets.every((offset) => offset > 0)
   })
 
-  await restart(a, undefined, 1)
+  await restart(a, undefined, oldLevel)
   // An upgraded broker names the feature level, and an older one does not know the key.
-  await assert.rejects(limitLag(), { code: /^(UNSUPPORTED_VERSION|INVALID_POLICY)$/ })
-  await restart(b, undefined, 1)
-  await assert.rejects(transact('too early'), { code: 'UNSUPPORTED_VERSION' })
+  for (const useNewKey of oldLevel === 1 ? [limitLag, limitRanges] : [limitRanges])
+    await assert.rejects(useNewKey(), { code: /^(UNSUPPORTED_VERSION|INVALID_POLICY)$/ })
+  await restart(b, undefined, oldLevel)
+  await transactEarly()
   for (const topic of [COMPACTED, LIMITED]) await admin.splitRange(topic, 0)
   await admin.compactTopic(COMPACTED)
-  await restart(b, previous, 1)
-  await restart(c, undefined, 1)
-  await restart(b, undefined, 2)
+  await restart(b, previous, oldLevel)
+  await restart(c, undefined, oldLevel)
+  await restart(b, undefined, CAPABILITIES.featureLevel)
+  await limitRanges()
   await limitLag()
   await assert.rejects(transact('aborted'), assert.AssertionError)
   await transact('committed')
   const transfers: string[] = []
   for await (const { value } of oldClient.consumer({ topic: 'transfers', stopAtEnd: true }))
     transfers.push(String(value))
-  assert.deepEqual(transfers, ['committed'])
+  assert.deepEqual(transfers, [...(oldLevel >= 2 ? ['early', 'early'] : []), 'committed'])
   await load.progress(4000)
 
   assert.equal(await c.end('SIGTERM'), 0)
@@ -121,7 +143,8 @@ test('a rolling upgrade with a rollback loses and skips no record', async (t) =>
   await load.progress(4000)
 
   await load.stopProducing()
+  for (const writer of writers) await writer.stop()
   await pause(4000)
   await load.verify(client)
-  await moving.verify(client)
-})
+  for (const writer of [moving, ...writers]) await writer.verify(client)
+}
