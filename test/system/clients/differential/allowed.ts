@@ -310,6 +310,14 @@ export const ALLOWED: readonly Allowed[] = [
       [d.within[0], d.kafka as Struct | undefined].some((each) => each?.['lastSequence'] === -1),
   },
   {
+    subject: 'an empty topic name in DescribeTopicPartitions',
+    kafka: 'every topic gets `UNKNOWN_SERVER_ERROR`',
+    eastguard: 'only that one fails, with `INVALID_TOPIC_EXCEPTION`',
+    matches: (d) =>
+      d.api === 'DescribeTopicPartitions' &&
+      JSON.stringify(d.within.at(-1) ?? {}).includes('{"errorCode":-1,"name":""'),
+  },
+  {
     subject: 'ListConfigResources',
     kafka: 'lists a logger resource for each broker',
     eastguard: 'lists none, because loggers have no configs',

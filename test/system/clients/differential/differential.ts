@@ -37,6 +37,7 @@ const NOT_COMPARED = /^Sasl|UserScram/
 
 const KAFKA_SETTINGS = {
   'num.partitions': 2,
+  'producer.id.expiration.ms': 604_800_000,
   // Neither may change a log while it is compared.
   'log.cleaner.backoff.ms': 86_400_000,
   'log.retention.check.interval.ms': 86_400_000,
