@@ -9,6 +9,7 @@ import { type BrokerProcess, freePort } from '../support/broker-process.ts'
 import { within } from '../support/time.ts'
 import { load, type Sdk, withBroker } from './checkout.ts'
 import { tempDir } from './fixtures.ts'
+import { forceSnapshots } from './metadata-snapshots.ts'
 import { POLICY, write } from './records.ts'
 
 export const FEATURES = 'features.json.gz'
@@ -155,11 +156,7 @@ export async function writeFeatures(root: string): Promise<string> {
     await readAsGroup(client, 'native', 1)
     await readAsKafkaGroup(kafka, 'kafka', 1)
     await runPipeline(client, 5)
-    // Enough journal records for both shards to write a metadata snapshot.
-    for (let i = 0; i < 6900; i++) {
-      for (const topic of ['split', 'compacted', 'copied'])
-        await admin.alterTopic(topic, { maxMessageBytes: 900_000 + (i % 2) })
-    }
+    await forceSnapshots(kafka, dir)
   })
   await withSecuredBroker(root, dir, 'SIGKILL', async ({ client }) => {
     const admin = client.admin()

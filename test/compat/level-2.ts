@@ -20,6 +20,7 @@ import { pause, within } from '../support/time.ts'
 import { Connections } from '../system/clients/differential/connection.ts'
 import { load, type Sdk, withBroker } from './checkout.ts'
 import { fileWith, tempDir, unpack } from './fixtures.ts'
+import { forceSnapshots, kafkaAt } from './metadata-snapshots.ts'
 import { POLICY, write } from './records.ts'
 
 export const LEVEL_2 = 'level-2.json.gz'
@@ -38,6 +39,8 @@ interface Clients {
 interface StoreBroker {
   readonly seeds: [string]
   readonly client: EastGuard
+  /** Of the Kafka listener. */
+  readonly port: number
   readonly kafka: Via['leader']
   /** For transactions on the topic `ledger`. */
   readonly via: Via
@@ -83,8 +86,9 @@ export async function withStoreBroker<T>(
     await using client = new sdk.EastGuard({ seeds })
     const sockets = new Connections(`127.0.0.1:${port}`)
     const kafka: Via['leader'] = {
-      call: async (api, request, version = api.versions[1]) =>
-        (await sockets.call(api, version, request)) ?? assert.fail(`${api.name} got no response`),
+      call: async (api, request, version) =>
+        (await sockets.call(api, version ?? api.versions[1], request)) ??
+        assert.fail(`${api.name} got no response`),
     }
     const via = {
       coordinator: kafka,
@@ -93,7 +97,7 @@ export async function withStoreBroker<T>(
       topic: 'ledger',
       sleep: pause,
     }
-    return await body({ seeds, client, kafka, via, process }).finally(() => sockets.close())
+    return await body({ seeds, client, port, kafka, via, process }).finally(() => sockets.close())
   }
   return await withBroker(root, join(site.dir, 'data'), signal, run, flags, [shift])
 }
@@ -102,10 +106,16 @@ export async function withStoreBroker<T>(
  * Takes five offsets of `ledger`: a committed record and its marker, an aborted one and its marker,
  * and an open one. They commit the offsets 1, 2 and 3 of the group with the same name.
  */
-async function transact(via: Via, name: string, protocol: 1 | 2): Promise<ProducerIdentity> {
+async function transact(
+  via: Via,
+  name: string,
+  protocol: 1 | 2,
+  beforeOpen?: () => Promise<unknown>,
+): Promise<ProducerIdentity> {
   const producer = await RawTransaction.start(via, name, TIMEOUT_MS)
   const [produceVersion, version] = protocol === 1 ? [11, 3] : [12, 5]
   for (const [i, outcome] of (['commit', 'abort', undefined] as const).entries()) {
+    if (outcome === undefined) await beforeOpen?.()
     if (protocol === 1) {
       assert.equal(await producer.addPartition(3), 'NONE')
       assert.equal(await producer.addGroup(name, 3), 'NONE')
@@ -121,28 +131,31 @@ async function transact(via: Via, name: string, protocol: 1 | 2): Promise<Produc
 export async function writeLevel2(root: string): Promise<string> {
   const site = { dir: tempDir(), shiftMs: 0 }
   const data = join(site.dir, 'data')
-  const first = await withStoreBroker(root, site, 'SIGTERM', async ({ client, kafka, via }) => {
-    const admin = client.admin()
-    for (const keyType of [0, 1]) await kafka.call(FIND_COORDINATOR, { key: 'g', keyType }, 1)
-    await admin.createTopic('ledger', { policy: { ...POLICY, partitions: 1 } })
-    const early = await transact(via, 'early', 1)
-    await new ConfigClient(kafka).create(KAFKA_CONFIGS, 1)
-    const member = new RawConsumer(kafka, 'a')
-    await settle(member)
-    assert.equal(await commitAs(kafka, member, 0), 'NONE')
-    await admin.createTopic('offloaded', {
-      policy: { ...POLICY, segmentEntries: 10, remoteStorage: 'enabled', localRetentionMs: 0 },
-    })
-    await write(client, 'offloaded', 0, 25)
-    await admin.backup()
-    // Enough journal records for the topic's shard to write a metadata snapshot.
-    for (let i = 0; i < 6900; i++)
-      await admin.alterTopic('offloaded', { maxMessageBytes: 900_000 + (i % 2) })
-    await within(60_000, 'offloading', () => !fileWith(data, 'topics', 'offloaded record'))
-    for (const topic of TINY_TOPICS) await admin.createTopic(topic, { policy: POLICY })
-    await Promise.all(TINY_TOPICS.map((topic) => write(client, topic, 0, 3)))
-    return { early, member }
-  })
+  const first = await withStoreBroker(
+    root,
+    site,
+    'SIGTERM',
+    async ({ client, port, kafka, via }) => {
+      const admin = client.admin()
+      for (const keyType of [0, 1]) await kafka.call(FIND_COORDINATOR, { key: 'g', keyType }, 1)
+      await admin.createTopic('ledger', { policy: { ...POLICY, partitions: 1 } })
+      await new ConfigClient(kafka).create(KAFKA_CONFIGS, 1)
+      const member = new RawConsumer(kafka, 'a')
+      await settle(member)
+      assert.equal(await commitAs(kafka, member, 0), 'NONE')
+      await admin.createTopic('offloaded', {
+        policy: { ...POLICY, segmentEntries: 10, remoteStorage: 'enabled', localRetentionMs: 0 },
+      })
+      await write(client, 'offloaded', 0, 25)
+      // A backup waits for open transactions.
+      const early = await transact(via, 'early', 1, () => admin.backup())
+      await forceSnapshots(kafkaAt(port), data)
+      await within(60_000, 'offloading', () => !fileWith(data, 'topics', 'offloaded record'))
+      for (const topic of TINY_TOPICS) await admin.createTopic(topic, { policy: POLICY })
+      await Promise.all(TINY_TOPICS.map((topic) => write(client, topic, 0, 3)))
+      return { early, member }
+    },
+  )
   await withStoreBroker(root, site, 'SIGKILL', async ({ client, kafka, via }) => {
     await write(client, 'offloaded', 25, 30)
     const late = await transact(via, 'late', 2)

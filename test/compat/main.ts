@@ -4,11 +4,13 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { Command } from 'commander'
 import { buildSync } from 'esbuild'
+import { freePort } from '../support/broker-process.ts'
 import { within } from '../support/time.ts'
 import { load, type Sdk, withBroker } from './checkout.ts'
 import { FEATURES, writeFeatures } from './features.ts'
 import { FIXTURES, fileWith, pack, tempDir } from './fixtures.ts'
 import { LEVEL_2, writeLevel2 } from './level-2.ts'
+import { forceSnapshots, kafkaAt } from './metadata-snapshots.ts'
 import { POLICY, STORED, write } from './records.ts'
 import { surfaceOf } from './surface.ts'
 
@@ -36,18 +38,23 @@ export { POLICY_KEYS } from './model/topic/policy-keys.js'
 async function writeDataDir(root: string): Promise<string> {
   const { EastGuard } = await load<Sdk>(root, 'build/src/index.js')
   const dir = tempDir()
-  await withBroker(root, dir, 'SIGTERM', async (seeds) => {
-    await using client = new EastGuard({ seeds })
-    const admin = client.admin()
-    await admin.createTopic('sealed', { policy: { ...POLICY, segmentEntries: 16 } })
-    for (const name of ['open', 'empty', 'deleted'])
-      await admin.createTopic(name, { policy: POLICY })
-    await write(client, 'sealed', 0, STORED.sealed)
-    // Enough journal records for the topic's shard to write a metadata snapshot.
-    for (let i = 0; i < 6900; i++)
-      await admin.alterTopic('sealed', { maxMessageBytes: 900_000 + (i % 2) })
-    await write(client, 'deleted', 0, 2)
-  })
+  const port = await freePort()
+  await withBroker(
+    root,
+    dir,
+    'SIGTERM',
+    async (seeds) => {
+      await using client = new EastGuard({ seeds })
+      const admin = client.admin()
+      await admin.createTopic('sealed', { policy: { ...POLICY, segmentEntries: 16 } })
+      for (const name of ['open', 'empty', 'deleted'])
+        await admin.createTopic(name, { policy: POLICY })
+      await write(client, 'sealed', 0, STORED.sealed)
+      await forceSnapshots(kafkaAt(port), dir)
+      await write(client, 'deleted', 0, 2)
+    },
+    [`--kafka-port=${port}`],
+  )
   await withBroker(root, dir, 'SIGKILL', async (seeds) => {
     await using client = new EastGuard({ seeds })
     const admin = client.admin()

@@ -53,6 +53,7 @@ const FEATURE_COMMANDS = [
 const LEVEL_2_COMMANDS = [
   'list-transactions',
   'abort-transaction early',
+  'abort-transaction late',
   'describe-group g',
   'list-backups',
   'delete-topic offloaded --yes',
@@ -214,7 +215,9 @@ async function level2Facts(root: string, release: string): Promise<string[]> {
       outputFacts(command, run(root, `eg-cli --json --seeds ${broker.seeds[0]} ${command}`)),
     )
     const metrics = await fetch(`http://127.0.0.1:${broker.process.httpPort}/metrics`)
-    return [...facts, ...metricFacts(await metrics.text())]
+    // Labelled samples appear only after a periodic report.
+    const types = metricFacts(await metrics.text()).filter((fact) => !fact.includes(' label '))
+    return [...facts, ...types]
   })
 }
 
