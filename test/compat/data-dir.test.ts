@@ -7,6 +7,7 @@ import { test } from 'node:test'
 import { EastGuard } from '../../src/index.ts'
 import { run, withBroker } from './checkout.ts'
 import { fileWith, pathsIn, releases, unpack } from './fixtures.ts'
+import { LEVEL_2 } from './level-2.ts'
 import { FIRST_TIMESTAMP, STORED, verify, write } from './records.ts'
 
 for (const release of releases()) {
@@ -19,7 +20,9 @@ for (const release of releases()) {
       assert.ok(fileWith(dir, 'wal', text) && !fileWith(dir, 'topics', text), text)
     }
     assert.ok(fileWith(dir, 'journal', 'wal-only'))
-    assert.ok(pathsIn(dir).some((path) => path.endsWith('.state')))
+    // From feature level 2, small range states are in the staging log.
+    const suffix = releases(LEVEL_2).includes(release) ? '.stage' : '.state'
+    assert.ok(pathsIn(dir).some((path) => path.endsWith(suffix)))
     assert.ok(pathsIn(dir).some((path) => path.includes('snap')))
   })
 
