@@ -14,7 +14,8 @@ export function randomStoreCommand(topic: Topic, chance: Prng): Command {
   switch (chance.below(8)) {
     case 0: {
       const copyId = topicId(chance.below(1e9).toString(16).padStart(32, '0'))
-      const copy = { ...topic, topicId: copyId, name: `topic-${1 + chance.below(6)}` }
+      const { epochBase: _chosenByShard, ...saved } = topic
+      const copy = { ...saved, topicId: copyId, name: `topic-${1 + chance.below(6)}` }
       return { kind: 'RestoreTopic', topicId: copyId, topic: copy }
     }
     case 1:
