@@ -198,7 +198,7 @@ const REQUEST_ERRORS = {
     number: 42,
     retriable: false,
     meaning: 'the batch uses an unsupported format, codec or attribute',
-    hint: 'send record batches v2 with a known codec and no transaction',
+    hint: 'send record batches v2 with a known codec; a transactional one needs a transactional id',
   },
   KEY_REQUIRED: {
     number: 53,

@@ -1,6 +1,7 @@
 // Finds the manual's pages and their code blocks.
 
 import { readdirSync, readFileSync } from 'node:fs'
+import { posix } from 'node:path'
 
 export interface Block {
   readonly page: string
@@ -9,10 +10,12 @@ export interface Block {
   readonly text: string
 }
 
-/** In the order in which the README's table lists them, followed by any that it lacks. */
+/** In the order in which the manual's index lists them, followed by any that it lacks. */
 export function manualPages(): string[] {
-  const table = readFileSync('README.md', 'utf8').split('## Documentation')[1] ?? ''
-  const linked = Array.from(table.matchAll(/\(([\w/-]+\.md)\)/g), ([, page = '']) => page)
+  const table = readFileSync('docs/README.md', 'utf8')
+  const linked = Array.from(table.matchAll(/\(([\w./-]+\.md)\)/g), ([, page = '']) =>
+    posix.join('docs', page),
+  )
   const all = readdirSync('docs', { recursive: true, encoding: 'utf8' }).map(
     (name) => `docs/${name}`,
   )
