@@ -53,7 +53,14 @@ export function python(...args: string[]): CommandLine {
   const packages = installed('python', (dir) => [
     ['python3', '-m', 'pip', 'install', '-q', '--no-compile', '-t', dir, '-r', 'requirements.txt'],
   ])
-  return ['env', `PYTHONPATH=${packages}`, 'python3', join(SOURCES, 'python/client.py'), ...args]
+  return [
+    'env',
+    `PYTHONPATH=${packages}`,
+    'python3',
+    '-B',
+    join(SOURCES, 'python/client.py'),
+    ...args,
+  ]
 }
 
 export function go(...args: string[]): CommandLine {
@@ -61,6 +68,41 @@ export function go(...args: string[]): CommandLine {
     ['go', 'build', '-buildvcs=false', '-o', `${dir}/client`],
   ])
   return [`${built}/client`, ...args]
+}
+
+function npmInstall(dir: string): CommandLine[] {
+  return [
+    ['cp', 'package.json', dir],
+    ['npm', 'install', `--prefix=${dir}`, '--ignore-scripts', '--no-audit', '--loglevel=error'],
+  ]
+}
+
+/** A Node.js that is new enough for @platformatic/kafka 2, which is in `CLIENT_DIR`. */
+export function nodeWithPlatformatic2(...args: string[]): CommandLine {
+  const root = installed('platformatic', (dir) => [
+    ...npmInstall(dir),
+    ['micromamba', 'create', '-qy', '-p', `${dir}/node`, '-c', 'conda-forge', 'nodejs=26'],
+  ])
+  return ['env', `CLIENT_DIR=${root}`, `${root}/node/bin/node`, ...args]
+}
+
+/** Compiles the client into `CLIENT_DIR`, because its binaries are not in the npm registry. */
+export function nodeWithConfluent(...args: string[]): CommandLine {
+  const root = installed('confluent-js', (dir) => [
+    ...npmInstall(dir),
+    [
+      'env',
+      'CKJS_LINKING=dynamic',
+      'CFLAGS=-O0 -g0',
+      'CXXFLAGS=-O0 -g0',
+      'npm_config_build_from_source=true',
+      `npm_config_nodedir=${resolve(process.execPath, '../..')}`,
+      'npm',
+      'rebuild',
+      `--prefix=${dir}`,
+    ],
+  ])
+  return ['env', `CLIENT_DIR=${root}`, process.execPath, ...args]
 }
 
 export function java(...args: string[]): CommandLine {

@@ -1,4 +1,4 @@
-// A single node of Apache Kafka on loopback, installed from Maven on first use.
+// Apache Kafka on loopback, installed from Maven on first use.
 
 import { mkdtempSync } from 'node:fs'
 import { connect } from 'node:net'
@@ -38,6 +38,50 @@ export async function startKafkaServer(
   const program = harness.start('Apache Kafka', ['java', ...CHEAP_JVM, ...args])
   await harness.until('Apache Kafka answers', () => answers(ports.client))
   return { address: `${HOST}:${ports.client}`, program }
+}
+
+interface KafkaNode {
+  readonly address: string
+  stop(): Promise<void>
+  kill(): Promise<void>
+  restart(): Promise<void>
+}
+
+/** Each node is a broker and a controller. Their ids start at 1, like EastGuard's. */
+export async function startKafkaCluster(
+  harness: Harness,
+  size: number,
+  overrides: KafkaProperties,
+): Promise<KafkaNode[]> {
+  install('kafka')
+  const dir = mkdtempSync(join(harness.dir, 'kafka-'))
+  const ports: Record<'client' | 'controller', number>[] = []
+  while (ports.length < size)
+    ports.push({ client: await harness.ports.take(), controller: await harness.ports.take() })
+  const voters = ports.map(({ controller }, index) => `${index + 1}@${HOST}:${controller}`)
+  return Promise.all(
+    ports.map(async ({ client }, index) => {
+      const name = `Apache Kafka ${index + 1}`
+      const args = await prepareKafkaNode(dir, index, ports, {
+        'node.id': index + 1,
+        'controller.quorum.voters': voters.join(),
+        'log.cleaner.dedupe.buffer.size': 2 ** 23,
+        ...overrides,
+      })
+      let program: Program
+      const restart = (): Promise<void> => {
+        program = harness.start(name, ['java', ...CHEAP_JVM, ...args])
+        return harness.until(`${name} answers`, () => answers(client))
+      }
+      await restart()
+      return {
+        address: `${HOST}:${client}`,
+        stop: () => harness.stop(program, 'SIGTERM'),
+        kill: () => harness.stop(program, 'SIGKILL'),
+        restart,
+      }
+    }),
+  )
 }
 
 function answers(port: number): Promise<boolean> {

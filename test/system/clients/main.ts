@@ -15,6 +15,7 @@ import { failover } from './failover.ts'
 import { Harness } from './harness.ts'
 import { java, kcat } from './install.ts'
 import { writeKafkaScripts } from './kafka-scripts.ts'
+import { testMatrix } from './matrix/matrix.ts'
 import { mirror } from './mirror.ts'
 import { testObjectStore } from './object-store/tests.ts'
 import { order } from './order.ts'
@@ -32,6 +33,7 @@ const JAVA_PARTS = [
   ['mirror', 'MirrorMaker migrates from Apache Kafka and back, as the manual says', mirror],
 ] as const
 const PARTS = [
+  'matrix',
   ...DRIVERS.map(({ name }) => name),
   'order',
   ...JAVA_PARTS.map(([name]) => name),
@@ -47,6 +49,10 @@ const { args } = new Command('test-clients')
   .parse()
 const wanted = new Set(args.length === 0 ? PARTS : args)
 
+if (wanted.has('matrix')) {
+  const { MATRIX_ROWS: rows, MATRIX_EVENTS: events, MATRIX_CLUSTERS: clusters } = process.env
+  testMatrix({ rows, events, clusters })
+}
 const drivers = DRIVERS.filter(({ name }) => wanted.has(name))
 if (drivers.length > 0) {
   const names = drivers.map(({ name }) => name).join(', ')

@@ -40,6 +40,7 @@ export interface SpecialCase extends Page {
 }
 
 export const SPECIAL_CASES: readonly SpecialCase[] = [
+  { page: 'docs/kafka/clients.md', containing: 'export', skip: 'the client matrix runs it' },
   {
     page: 'README.md',
     containing: 'make test',

@@ -54,7 +54,8 @@ export async function kafkaWriter(cluster: LocalCluster): Promise<Writer> {
         const responses = await producer.sendBatch({ topicMessages })
         const stored = new Set(responses.map(({ topicName }) => topicName))
         // A retry of KafkaJS skips the brokers that have answered. It then resolves without having
-        // sent the records of a topic whose leader has moved to one of them.
+        // sent the records of a topic whose leader has moved to one of them because a broker stopped.
+        // See docs/kafka/clients.md; a call per partition would be too slow for 10,000 topics.
         for (const send of taken) {
           if (stored.has(send.topic)) send.resolve(undefined)
           else waiting.push(send)

@@ -49,7 +49,7 @@ export const ALLOWED: readonly Allowed[] = [
     subject: 'API versions',
     kafka: 'has newer versions and further APIs, and has dropped the oldest versions',
     eastguard:
-      'serves the versions that [tested clients](#tested-clients) need; see [Not supported](#not-supported)',
+      'serves the versions that [tested clients](clients.md#tested-clients) need; see [Not supported](#not-supported)',
     matches: (d) => at(d, /^ApiVersions apiKeys/),
   },
   {

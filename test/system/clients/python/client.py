@@ -15,6 +15,7 @@ from confluent_kafka import (
     Producer,
     TopicPartition,
 )
+from matrix import matrix, retried
 
 
 def check(error, _message):
@@ -109,16 +110,6 @@ def member(brokers, pattern, group, mode):
     consumer.close()
 
 
-def retried(call, *arguments):
-    while True:
-        try:
-            return call(*arguments)
-        except KafkaException as exception:
-            if not exception.args[0].retriable():
-                raise
-            print(exception, file=sys.stderr)
-
-
 def rewind(consumer):
     for partition in consumer.committed(consumer.assignment()):
         if partition.offset < 0:
@@ -170,5 +161,5 @@ def copy(brokers, source, target, group, mode):
             rewind(consumer)
 
 
-COMMANDS = {"produce": produce, "consume": consume, "member": member, "copy": copy}
+COMMANDS = {"produce": produce, "consume": consume, "member": member, "copy": copy, "matrix": matrix}
 COMMANDS[sys.argv[1]](*sys.argv[2:])

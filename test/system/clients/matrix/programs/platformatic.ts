@@ -1,0 +1,67 @@
+// Either major version of @platformatic/kafka. See protocol.ts.
+
+import cluster from 'node:cluster'
+import type * as Platformatic from '@platformatic/kafka'
+import { consumeForever } from '../recipes/platformatic-consumer.ts'
+import { sendToOnePartition } from '../recipes/platformatic-producer.ts'
+import { loadClient, type Message, produce, programArguments, transact } from './protocol.ts'
+
+const { Consumer, Producer } = (await loadClient('@platformatic/kafka')) as typeof Platformatic
+const { mode, brokers, topic, name } = programArguments()
+const common = { clientId: name, bootstrapBrokers: brokers }
+
+function request(messages: readonly Message[]) {
+  return {
+    messages: messages.map(({ partition, value }) => ({
+      topic,
+      partition,
+      value: Buffer.from(value),
+    })),
+  }
+}
+
+function print({ partition, value, offset }: Platformatic.Message): void {
+  console.log(`record ${partition} ${String(value)} ${offset}`)
+}
+
+if (mode === 'group' || mode === 'consumer-protocol') {
+  const consumer = new Consumer({
+    ...common,
+    groupId: name,
+    ...(mode === 'consumer-protocol' && { groupProtocol: 'consumer' }),
+  })
+  consumer.on('consumer:group:join', () => console.log('joined'))
+  const stream = await consumer.consume({
+    topics: [topic],
+    mode: 'committed',
+    fallbackMode: 'earliest',
+  })
+  for await (const message of stream) print(message)
+} else if (mode === 'transactional') {
+  const producer = new Producer({ ...common, idempotent: true, transactionalId: name })
+  await transact(async () => {
+    const transaction = await producer.beginTransaction()
+    return {
+      send: (messages) => transaction.send(request(messages)),
+      commit: () => transaction.commit(),
+      abort: () => transaction.abort(),
+    }
+  })
+} else if (mode === 'safe-consumer' && cluster.isPrimary) {
+  // The supervisor that the recipe asks for.
+  cluster.on('exit', () => cluster.fork()).fork()
+} else if (mode === 'safe-consumer') {
+  await consumeForever(
+    () => new Consumer({ ...common, groupId: name, sessionTimeout: 10_000 }),
+    [topic],
+    print,
+  )
+} else if (mode === 'safe-producer') {
+  const producer = new Producer({ ...common, idempotent: true, retries: 2 })
+  await produce(async (messages) => {
+    for (const message of messages) await sendToOnePartition(producer, request([message]))
+  })
+} else {
+  const producer = new Producer({ ...common, idempotent: mode === 'idempotent' })
+  await produce((messages) => producer.send(request(messages)))
+}

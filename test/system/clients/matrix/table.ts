@@ -1,0 +1,163 @@
+// The supported clients and their modes. The table in docs/kafka/clients.md is made from this.
+
+import { fileURLToPath } from 'node:url'
+import {
+  type CommandLine,
+  go,
+  javaConsumer,
+  kcat,
+  nodeWithConfluent,
+  nodeWithPlatformatic2,
+  python,
+} from '../install.ts'
+import type { Harm } from './history.ts'
+
+export const MODES = {
+  plain: 'producer',
+  idempotent: 'producer',
+  transactional: 'transactions',
+  'unflushed-abort': 'transactions',
+  group: 'consumer',
+  'consumer-protocol': 'consumer',
+  'safe-producer': 'producer',
+  'safe-transactions': 'transactions',
+  'safe-consumer': 'consumer',
+} as const
+
+export type Mode = keyof typeof MODES
+
+/** The manual's recipes, and all that a fault may do to them, whatever happens on Kafka. */
+export const RECIPES: Readonly<Partial<Record<Mode, readonly Harm[]>>> = {
+  'safe-producer': [],
+  'safe-transactions': ['errors'],
+  'safe-consumer': ['repeated'],
+}
+
+export type Fault = 'restart' | 'kill'
+
+/**
+ * What the row has suffered from each fault on Apache Kafka. That depends on timing, so one run
+ * shows only a part. Add nothing that a run on Kafka has not shown.
+ */
+type OnKafka = Readonly<Partial<Record<Fault, readonly Harm[]>>>
+
+interface Client {
+  readonly id: string
+  readonly title: string
+  /** Installs the client, if necessary. */
+  command(): CommandLine
+  /** By design, it fails a topic whose id has changed, until the program purges that topic. */
+  readonly refusesRecreatedTopics?: true
+  readonly modes: Readonly<Partial<Record<Mode, OnKafka>>>
+}
+
+export interface Row {
+  readonly name: string
+  readonly client: Client
+  readonly mode: Mode
+  readonly onKafka: OnKafka
+}
+
+export function program(name: string): string {
+  return fileURLToPath(new URL(`programs/${name}.js`, import.meta.url))
+}
+
+const CLIENTS: readonly Client[] = [
+  {
+    id: 'kafkajs',
+    title: 'kafkajs 2.2.4',
+    command: () => [process.execPath, program('kafkajs')],
+    modes: {
+      plain: { restart: ['missing', 'repeated'], kill: ['missing', 'errors'] },
+      idempotent: { restart: ['missing', 'repeated'], kill: ['errors'] },
+      transactional: { restart: ['missing', 'partial', 'errors', 'died'], kill: ['errors'] },
+      group: { restart: ['repeated', 'rejoins'], kill: ['repeated', 'rejoins'] },
+      'safe-producer': {},
+      'safe-transactions': {},
+    },
+  },
+  {
+    id: 'platformatic1',
+    title: '@platformatic/kafka 1.35.0',
+    command: () => [process.execPath, program('platformatic')],
+    modes: {
+      plain: { restart: ['missing', 'repeated', 'errors'], kill: ['errors'] },
+      idempotent: {},
+      transactional: { restart: ['errors', 'stalled'] },
+      group: { restart: ['died'], kill: ['died'] },
+      'consumer-protocol': { restart: ['died'], kill: ['died'] },
+      'safe-producer': {},
+      'safe-consumer': {},
+    },
+  },
+  {
+    id: 'platformatic2',
+    title: '@platformatic/kafka 2.15.0',
+    command: () => nodeWithPlatformatic2(program('platformatic')),
+    modes: {
+      plain: { restart: ['repeated', 'errors'], kill: ['repeated', 'errors'] },
+      idempotent: { restart: ['stalled'], kill: ['stalled'] },
+      transactional: { kill: ['errors', 'died'] },
+      group: { restart: ['repeated', 'died'], kill: ['died'] },
+      'consumer-protocol': { restart: ['repeated', 'died'], kill: ['died'] },
+      'safe-producer': {},
+      'safe-consumer': {},
+    },
+  },
+  {
+    id: 'confluent-js',
+    title: '@confluentinc/kafka-javascript 1.11.1',
+    command: () => nodeWithConfluent(program('confluent')),
+    modes: { plain: {}, idempotent: {}, transactional: {}, group: {}, 'consumer-protocol': {} },
+  },
+  {
+    id: 'kcat',
+    title: 'kcat 1.7.1 with librdkafka 2.0.2',
+    command() {
+      kcat()
+      return [process.execPath, program('kcat')]
+    },
+    modes: { plain: {}, idempotent: {}, transactional: {}, group: {} },
+  },
+  {
+    id: 'python',
+    title: 'confluent-kafka for Python 2.16.2',
+    command: () => python('matrix'),
+    modes: {
+      plain: {},
+      idempotent: {},
+      transactional: {},
+      'unflushed-abort': { restart: ['errors'], kill: ['errors'] },
+      group: {},
+      'consumer-protocol': {},
+    },
+  },
+  {
+    id: 'go',
+    title: 'franz-go 1.22.4',
+    command: () => go('matrix'),
+    refusesRecreatedTopics: true,
+    modes: {
+      plain: { restart: ['repeated'], kill: ['repeated'] },
+      idempotent: {},
+      transactional: {},
+      group: { kill: ['errors', 'rejoins'] },
+      'consumer-protocol': {},
+    },
+  },
+  {
+    id: 'java',
+    title: 'Java 4.4.0',
+    command: () => javaConsumer('Matrix'),
+    modes: { plain: {}, idempotent: {}, transactional: {}, group: {}, 'consumer-protocol': {} },
+  },
+]
+
+export const ROWS: readonly Row[] = CLIENTS.flatMap((client) =>
+  Object.entries(client.modes).map(([mode, onKafka]) => ({
+    name: `${client.id}.${mode}`,
+    client,
+    mode: mode as Mode,
+    onKafka,
+  })),
+)
