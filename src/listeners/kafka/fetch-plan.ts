@@ -41,6 +41,8 @@ export interface PartitionRead {
   readonly maxBytes: number
   /** The replica in the client's rack, which serves the records instead of this broker. */
   readonly preferredReadReplica: number | undefined
+  /** Whether it gets no records, because another broker may be delivering them. */
+  isHeld: boolean
   /** Undefined until the partition has been rejected or read. */
   response: PartitionResponse | undefined
 }
@@ -104,6 +106,7 @@ export async function planFetch(
         isolation,
         maxBytes: preferredReadReplica === undefined ? Math.max(1, requested.partitionMaxBytes) : 0,
         preferredReadReplica,
+        isHeld: false,
         response: 'errorCode' in found ? { errorCode: found.errorCode } : answer(found, requested),
       }
     })

@@ -7,6 +7,8 @@ import type { TopicRuntime } from '../../range/topic-runtime.ts'
 const NEXT_FETCH_MS = 250
 /** A consumer that fetches again is done with a response, but an older fetch may still be asked about. */
 const DONE_MS = 1000
+/** A consumer that stays at one offset for this long has probably discarded the response. */
+export const DISCARDED_MS = 6000
 
 /** On the monotonic clock; Infinity until it has happened. */
 interface FetchTimes {
@@ -49,11 +51,18 @@ export class Deliveries {
     this.times.answeredMs = nowMs
   }
 
+  /** Whether the consumer has taken the records of its latest fetch here. */
+  isContinuedBy(runtime: TopicRuntime, { partition, offset }: ReadPosition): boolean {
+    const delivery = this.topics.get(runtime)?.get(partition)
+    return offset === delivery?.endOffset && offset > delivery.offset
+  }
+
   mayInclude(runtime: TopicRuntime, { partition, offset }: ReadPosition, nowMs: number): boolean {
     const delivery = this.topics.get(runtime)?.get(partition)
     if (delivery === undefined || offset < delivery.offset || offset > delivery.endOffset)
       return false
     const { answeredMs, nextFetchMs } = delivery.times
+    if (offset === delivery.offset && nowMs - answeredMs >= DISCARDED_MS) return false
     return (
       nowMs < (offset < delivery.endOffset ? nextFetchMs + DONE_MS : answeredMs + NEXT_FETCH_MS)
     )

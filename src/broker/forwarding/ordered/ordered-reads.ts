@@ -8,12 +8,11 @@ import { isRecentMove } from '../../range/leadership-terms.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
 import { DELIVERING } from '../record-methods.ts'
 import type { Connections } from './connections.ts'
+import { DISCARDED_MS } from './deliveries.ts'
 import { afterSocketReads } from './drain-handler.ts'
 import type { ConsumerConnection, Handover, OrderedDeps } from './types.ts'
 
 const CALL_MS = 2000
-/** A consumer that stays at one offset for this long has probably discarded the other response. */
-const HOLD_MS_MAX = 6000
 
 interface Asked {
   readonly runtime: TopicRuntime
@@ -67,8 +66,8 @@ export class OrderedReads {
       asked.map(({ position }) => position),
     )
     for (const [i, { runtime, position, handover }] of asked.entries()) {
-      handover.isDone = !answers.some((isDelivering) => isDelivering[i])
-      if (handover.isDone) deliveries.add(runtime, position)
+      handover.isServed = !answers.some((isDelivering) => isDelivering[i])
+      if (handover.isServed) deliveries.add(runtime, position)
       else held.add(position)
     }
     return held
@@ -97,21 +96,30 @@ export class OrderedReads {
   }
 }
 
+/**
+ * The handover if the other brokers must be asked. They are asked again if the offset changes before
+ * the consumer has taken records from here: it is then still handling another broker's response.
+ */
 function pendingHandover(
-  { handovers }: ConsumerConnection,
+  { handovers, deliveries }: ConsumerConnection,
   runtime: TopicRuntime,
-  { partition, offset }: ReadPosition,
+  position: ReadPosition,
   nowMs: number,
 ): Handover | undefined {
+  const { partition, offset } = position
   const term = runtime.terms.of(partition)
   if (term === undefined || !isRecentMove(term, nowMs)) return undefined
   const partitions = handovers.get(runtime) ?? new Map<number, Handover>()
   const known = partitions.get(partition)
-  if (known?.epoch === term.epoch && (known.isDone || known.offset === offset)) {
-    known.isDone ||= nowMs - known.sinceMs >= HOLD_MS_MAX
-    return known.isDone ? undefined : known
+  if (known?.epoch === term.epoch) {
+    known.isDone ||= known.isServed && deliveries.isContinuedBy(runtime, position)
+    if (known.isDone) return undefined
+    if (known.offset === offset) {
+      known.isServed ||= nowMs - known.sinceMs >= DISCARDED_MS
+      return known.isServed ? undefined : known
+    }
   }
-  const handover = { epoch: term.epoch, offset, sinceMs: nowMs, isDone: false }
+  const handover = { epoch: term.epoch, offset, sinceMs: nowMs, isServed: false, isDone: false }
   handovers.set(runtime, partitions.set(partition, handover))
   return handover
 }

@@ -67,6 +67,9 @@ export interface Handover {
   /** The offset that the consumer has asked for since `sinceMs`, on the monotonic clock. */
   readonly offset: number
   readonly sinceMs: number
+  /** Whether that offset gets its records. */
+  isServed: boolean
+  /** Whether the consumer has taken records from this broker. */
   isDone: boolean
 }
 

@@ -26,6 +26,7 @@ import { localTopic, topicFailure } from '../topics.ts'
 type Request = RequestOf<typeof FETCH>
 
 const ZSTD_VERSION = 10
+const KAFKAJS_VERSION = 11
 /** The longest wait of a fetch with a partition that another broker may still be delivering. */
 const HELD_WAIT_MS = 100
 
@@ -37,16 +38,16 @@ export const fetchRecords: Handler = handler(FETCH, async (request, session, { v
   const brokers = new Brokers(session)
   const isolation = isolationOf(request)
   const topics = await planFetch(session, brokers, request, version)
-  await readAll(
-    session,
-    request,
-    version,
-    topics.flatMap(({ reads }) => reads),
-  )
+  const all = topics.flatMap(({ reads }) => reads)
+  await readAll(session, request, version, all)
+  // While kafkajs handles a response, it discards other brokers' records of all the partitions in it.
+  const mayBeKafkajs = version === KAFKAJS_VERSION && all.length > 1
+  const isListed = (read: PartitionRead): boolean =>
+    !(mayBeKafkajs && read.isHeld && read.currentLeaderEpoch < 0)
   const responses = topics.map(({ asked, reads }) => ({
     topic: asked.topic,
     topicId: asked.topicId,
-    partitions: reads.map(({ ref, partition, response }) => ({
+    partitions: reads.filter(isListed).map(({ ref, partition, response }) => ({
       partitionIndex: partition,
       highWatermark: -1,
       lastStableOffset: response?.highWatermark,
@@ -115,10 +116,11 @@ async function poll(
   const { broker, context, ports } = session
   const held =
     context.hidesMoves === true ? await broker.records.beginFetch(context, reads) : undefined
+  if (held !== undefined) for (const read of reads) read.isHeld = held.has(read)
   const holdsSome = held !== undefined && held.size > 0
   const pending = startFetch(broker.records, context, ports.clock, {
     partitions: holdsSome
-      ? reads.map((read) => (held.has(read) ? { ...read, maxBytes: 0 } : read))
+      ? reads.map((read) => (read.isHeld ? { ...read, maxBytes: 0 } : read))
       : reads,
     minBytes,
     maxBytes: Math.max(1, maxBytes),

@@ -78,7 +78,7 @@ async function runThroughMoves(cluster: KafkaCluster, seed: number): Promise<voi
 }
 
 for (let seed = 1; seed <= seedCount(90, 3); seed++) {
-  test(`a ${PRODUCER_MODES[seed % 3]} producer and a consumer notice no move, split or merge (seed ${seed})`, () =>
+  test(`${PRODUCER_MODES[seed % 3]} producers and their consumers notice no move, split or merge (seed ${seed})`, () =>
     withKafkaCluster((cluster) => runThroughMoves(cluster, seed), seed, {}, 5))
 }
 
@@ -266,4 +266,16 @@ test('batches without a sequence wait in order for a leader whose lease has laps
       (await Promise.all(sends)).map(({ baseOffset }) => baseOffset),
       [0, 1, 2],
     )
+  }))
+
+test('a new leader holds a partition again when the consumer begins a long-delayed response', () =>
+  withKafkaCluster(async (cluster) => {
+    const { former, leader } = await afterMove(cluster)
+    await send(leader, batchAt([1, 2]))
+    assert.deepEqual(timestampsIn(await poll(former, 1)), [1, 2])
+    await cluster.sleep(7000)
+    await poll(leader, 1)
+    assert.deepEqual(timestampsIn(await poll(leader, 2)), [])
+    await send(leader, batchAt([3]))
+    assert.deepEqual(timestampsIn(await poll(leader, 3)), [3])
   }))
