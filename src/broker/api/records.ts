@@ -39,16 +39,18 @@ export interface OffsetQuery {
 /** Stands for a client that is not known yet, or for several that share a connection. */
 export const ANY_CLIENT = 0
 
-/** The batches of a connection that have not been passed to `produce` yet. */
-export interface ProducerInput {
+/** A client's connection, as `keepOrder` sees it. */
+export interface ClientInput {
   /** A 32-bit hash that is equal for a client's connections to all brokers, or ANY_CLIENT. */
   client(): number
   /** See RequestContext. */
   hidesMoves(): boolean
   /** The total since the connection was opened. */
   receivedBytes(): number
-  /** Whether it holds such batches, or has stopped reading its socket. */
+  /** Whether it holds batches that it has not passed to `produce`, or has stopped reading its socket. */
   hasUnread(): boolean
+  /** Answers its waiting fetch now, if it has one. */
+  finishFetch(): void
 }
 
 export interface RecordsApi {
@@ -64,7 +66,7 @@ export interface RecordsApi {
    * cannot retry safely (docs/internals/routing.md). For `remote-reads`; `setReadState` ends it. Call
    * it again when the input's client changes.
    */
-  keepOrder(context: RequestContext, input: ProducerInput): void
+  keepOrder(context: RequestContext, input: ClientInput): void
   /**
    * For a caller of `keepOrder` with `hidesMoves`. Resolves with the positions for which the
    * fetch must return no records, because another broker may be delivering them to the same client.

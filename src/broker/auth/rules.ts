@@ -35,7 +35,7 @@ export const RECORD_RULES: Rules<RecordsApi> = {
   produce: produceRule,
   produceDenial: produceDenialRule,
   keepOrder: unrestricted,
-  // These affect only the connections of the caller's own user and client id.
+  // These reveal no records, and can only delay the fetches of the same client.
   beginFetch: unrestricted,
   endFetch: unrestricted,
   isCongested: unrestricted,

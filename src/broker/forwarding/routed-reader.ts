@@ -20,12 +20,16 @@ import type { Router } from './router.ts'
 const READ_BYTES_MAX = 4 * MIB
 const READ_MS = 10_000
 const LEADER_END_MS = 1500
+/** A fetch reads its partitions in turn. After one has timed out, the others must not wait as long. */
+const FAIL_FAST_MS = 1000
 
 export interface RemoteReads {
   readonly router: Router
   readonly tails: RemoteTails
   /** Separate from the file read budget: brokers reading from each other would deadlock on it. */
   readonly budget: FileReads
+  /** When each caller's latest remote read timed out, on the monotonic clock. */
+  readonly timedOutAt: WeakMap<ReadAccount, number>
 }
 
 type Entries = readonly Entry[]
@@ -34,6 +38,7 @@ export class RoutedReader implements PartitionReader {
   private readonly remote: RemoteReads
   private readonly cursor: Cursor
   private readonly account: ReadAccount
+  private readonly openedMs: number
   /** The greatest high watermark reported by another broker. */
   private remoteEnd = 0
   private opening: Promise<void> | undefined
@@ -47,6 +52,7 @@ export class RoutedReader implements PartitionReader {
     this.cursor = cursor
     this.account = account
     const { router } = remote
+    this.openedMs = router.clock.monotonic()
     const [leader] = openReplicas(cursor)
     if (leader === undefined || leader === router.calls.nodeId || router.isSkipped(leader)) return
     this.opening = this.loadEnd(leader)
@@ -156,15 +162,19 @@ export class RoutedReader implements PartitionReader {
   }
 
   private async readRemote(maxBytes: number): Promise<Entries> {
-    const { router, tails, budget } = this.remote
+    const { router, tails, budget, timedOutAt } = this.remote
     const { cursor, offset } = this
     const end = this.committedEnd()
     const endIsCurrent = this.endIsFresh || tails.isWaiting(cursor, end)
     this.endIsFresh = false
     if (offset === end && endIsCurrent) return []
     const bytes = Math.max(1, Math.min(maxBytes, READ_BYTES_MAX))
-    return await router.run({
-      what: `reading offset ${offset} in ${partitionName(cursor)}`,
+    const what = `reading offset ${offset} in ${partitionName(cursor)}`
+    const lastTimeoutMs = timedOutAt.get(this.account) ?? -Infinity
+    if (lastTimeoutMs > this.openedMs && router.clock.monotonic() - lastTimeoutMs < FAIL_FAST_MS)
+      throw new EastGuardError('TIMEOUT', `${what} was skipped because another read timed out`)
+    const read = router.run({
+      what,
       timeoutMs: READ_MS,
       candidates: () =>
         readersOf(cursor, segmentAt(cursor.runtime.topic, cursor.partition, offset)?.segment),
@@ -175,6 +185,11 @@ export class RoutedReader implements PartitionReader {
         if (entries.length > 0 || offset >= end || (await this.isBlocked())) return entries
         throw new EastGuardError('NOT_REPLICA', `the replica on broker ${node} is behind`)
       },
+    })
+    return await read.catch((error: unknown) => {
+      if (toEastGuardError(error).code === 'TIMEOUT')
+        timedOutAt.set(this.account, router.clock.monotonic())
+      throw error
     })
   }
 

@@ -220,11 +220,9 @@ export class Fetch implements Watcher {
     const readable = memory === undefined ? Infinity : Math.max(readableBytes(memory), minBytes)
     const totalMax = Math.min(this.limits.maxBytes, readable)
     let prefetchFrom = 0
-    // Each further partition could wait as long for its unreachable replicas.
-    let hasTimedOut = false
     for (const { cursor, maxBytes } of this.parts) {
       if (this.completed) break
-      const max = this.missingBytes > 0 || hasTimedOut ? 0 : Math.min(maxBytes, totalMax - bytes)
+      const max = this.missingBytes > 0 ? 0 : Math.min(maxBytes, totalMax - bytes)
       let fetched = await this.readPartition(cursor, max)
       if (!(cursor instanceof EastGuardError) && this.wantsMore(fetched, bytes, cursor.offset)) {
         const more = await this.readMore(cursor, fetched, bytes, max)
@@ -233,10 +231,7 @@ export class Fetch implements Watcher {
       }
       // Empty batches do not end the wait, or a client that ignores them would poll in a loop.
       if (hasRecords(fetched)) bytes += bytesOf(fetched.entries)
-      if (fetched.error !== undefined && !awaitsStore(fetched)) {
-        blocked = true
-        hasTimedOut ||= fetched.error.code === 'TIMEOUT'
-      }
+      if (fetched.error !== undefined && !awaitsStore(fetched)) blocked = true
       partitions.push(fetched)
       if (max > 0 && !(cursor instanceof EastGuardError) && cursor.usesObjectStore === true) {
         const count = prefetchFrom === 0 ? PREFETCHES_MAX : 1

@@ -112,7 +112,7 @@ function readCalls(
   connections: Connections,
 ): Pick<RecordsApi, 'openReader' | 'setReadState' | 'findOffsets'> {
   const budget = new FileReads(memory.limits.fileReadBytes)
-  const remote = { router, budget, tails: new RemoteTails(router) }
+  const remote = { router, budget, tails: new RemoteTails(router), timedOutAt: new WeakMap() }
   const accountOf = separateAccounts()
   const seekAccountOf = separateAccounts()
   return {

@@ -193,9 +193,12 @@ export class KafkaConnection extends ClientConnection {
    * consumer leaves the partition out of its commits, so a rebalance would repeat records.
    */
   private makeWayForValidation(): void {
-    if (this.delayed?.isFetch !== true) return
     const next = this.backlog.peek()
-    if (next !== undefined && getI16(next, 0) === OFFSET_FOR_LEADER_EPOCH.key) this.delayed.finish()
+    if (next !== undefined && getI16(next, 0) === OFFSET_FOR_LEADER_EPOCH.key) this.finishFetch()
+  }
+
+  private finishFetch(): void {
+    if (this.delayed?.isFetch === true) this.delayed.finish()
   }
 
   /** Without a chunk, continues with the bytes that were held back. */
@@ -313,6 +316,7 @@ export class KafkaConnection extends ClientConnection {
       hidesMoves: () => this.session.context.hidesMoves === true,
       receivedBytes: () => this.reader.transfer.doneBytes,
       hasUnread: () => this.hasUnreadBatches,
+      finishFetch: () => this.finishFetch(),
     })
   }
 

@@ -19,7 +19,7 @@ import {
   onFetchRouted,
   roleError,
 } from './leader-check.ts'
-import { isRecreated, onTopicFetched, rewindingBatch } from './recreated-topics.ts'
+import { onTopicFetched, rewindingBatch, successorOf } from './recreated-topics.ts'
 import { openSegment, type TopicRef } from './topics.ts'
 
 type Request = RequestOf<typeof FETCH>
@@ -72,26 +72,14 @@ export async function planFetch(
       ? { records: [rewindingBatch(topic, asked.partition)] }
       : { errorCode }
   }
-  const find = async (
-    ref: TopicRef,
-    asked: TopicRequest,
-  ): Promise<TopicView | { errorCode: number }> => {
-    const found = await findTopicAt(session, ref, asked.partitions)
-    if (!followsRecreation) return found
-    if (!('errorCode' in found)) onTopicFetched(session, found)
-    else if (
-      found.errorCode === KAFKA_ERROR.UNKNOWN_TOPIC_ID &&
-      (await isRecreated(session, topicId(asked.topicId)))
-    ) {
-      mustRefresh = true
-      return { errorCode: KAFKA_ERROR.NONE }
-    }
-    return found
-  }
   const topics = await mapInChunks(session, request.topics, async (asked) => {
     const ref =
       version >= TOPIC_ID_VERSION ? { topicId: topicId(asked.topicId) } : { name: asked.topic }
-    const found = await find(ref, asked)
+    const found = await findTopicAt(session, ref, asked.partitions)
+    if (followsRecreation && !('errorCode' in found)) onTopicFetched(session, found)
+    const isDeleted = 'errorCode' in found && found.errorCode === KAFKA_ERROR.UNKNOWN_TOPIC_ID
+    const successor = isDeleted ? await successorOf(session, topicId(asked.topicId)) : undefined
+    mustRefresh ||= successor !== undefined
     const id = 'errorCode' in found ? topicId(ZERO_UUID) : found.topicId
     const reads = asked.partitions.map((requested): PartitionRead => {
       const { partition } = requested
@@ -107,7 +95,10 @@ export async function planFetch(
         maxBytes: preferredReadReplica === undefined ? Math.max(1, requested.partitionMaxBytes) : 0,
         preferredReadReplica,
         isHeld: false,
-        response: 'errorCode' in found ? { errorCode: found.errorCode } : answer(found, requested),
+        response:
+          'errorCode' in found
+            ? withoutTopic(found.errorCode, successor, requested)
+            : answer(found, requested),
       }
     })
     return { asked, reads }
@@ -115,6 +106,18 @@ export async function planFetch(
   onFetchRouted(session, isMisdirected)
   if (mustRefresh) await sleep(session.ports.clock, PAUSE_MS)
   return topics
+}
+
+function withoutTopic(
+  errorCode: number,
+  successor: TopicView | undefined,
+  { partition, fetchOffset, currentLeaderEpoch }: Item<TopicRequest['partitions']>,
+): PartitionResponse {
+  if (successor === undefined) return { errorCode }
+  // Without an epoch, its fetch of the new topic would not show that the offset is an old one.
+  return currentLeaderEpoch < 0 && fetchOffset > 0
+    ? { records: [rewindingBatch(successor, partition)] }
+    : {}
 }
 
 /** Only a leader outside the client's rack redirects it. */

@@ -7,7 +7,7 @@
 import { STALE_METADATA_MS } from '../../broker/api.ts'
 import { leaderEpochOf, mayHaveMoved, type TopicView } from '../../model/topic/metadata.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
-import { currentEpoch, segmentOfEpoch } from './epochs.ts'
+import { segmentOfEpoch } from './epochs.ts'
 import type { Failure } from './errors.ts'
 import { type KafkaClientSession, perSession } from './handler.ts'
 import { findTopic, openSegment, type TopicRef } from './topics.ts'
@@ -29,13 +29,16 @@ export async function findTopicAt(
   const found = await findTopic(session, ref)
   if ('errorCode' in found) return found
   const { nodeId } = session.broker.identity
-  const isBehind = asked.some(
-    ({ partition, currentLeaderEpoch: epoch }) =>
-      epoch > (currentEpoch(found, partition) ?? epoch) ||
-      // These clients do not send the epoch of their metadata.
-      (session.context.hidesMoves === true &&
-        openSegment(found, partition)?.replicas[0] !== nodeId),
-  )
+  const isBehind = asked.some(({ partition, currentLeaderEpoch: epoch }) => {
+    const open = openSegment(found, partition)
+    if (open !== undefined && epoch > leaderEpochOf(found, open)) return true
+    // These clients do not send the epoch of their metadata, and must not be refused in error.
+    return (
+      session.context.hidesMoves === true &&
+      open?.replicas[0] !== nodeId &&
+      !mayHaveMoved(found, open)
+    )
+  })
   return isBehind
     ? await session.broker.topics.route(session.context, ref).catch(() => found)
     : found

@@ -27,11 +27,15 @@ export function onTopicFetched(session: KafkaClientSession, { topicId, name }: T
   fetched.set(topicId, { name, untilMs: nowMs + REFRESH_MS_MAX })
 }
 
-/** Whether the consumer of a deleted topic will find a new one when it refreshes its metadata. */
-export async function isRecreated(session: KafkaClientSession, deleted: TopicId): Promise<boolean> {
+/** The topic that the consumer of a deleted one will find when it refreshes its metadata. */
+export async function successorOf(
+  session: KafkaClientSession,
+  deleted: TopicId,
+): Promise<TopicView | undefined> {
   const known = fetchedOf(session).get(deleted)
-  if (known === undefined || known.untilMs <= session.ports.clock.monotonic()) return false
-  return !('errorCode' in (await findTopic(session, { name: known.name })))
+  if (known === undefined || known.untilMs <= session.ports.clock.monotonic()) return undefined
+  const found = await findTopic(session, { name: known.name })
+  return 'errorCode' in found ? undefined : found
 }
 
 /** A batch without records that ends at the log start offset, where the consumer then continues. */

@@ -1,6 +1,6 @@
 // The Kafka connections of this broker, by the client that they belong to.
 
-import { ANY_CLIENT, type ProducerInput } from '../../api/records.ts'
+import { ANY_CLIENT, type ClientInput } from '../../api/records.ts'
 import { Deliveries } from './deliveries.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import type { ConsumerConnection, ProducerConnection } from './types.ts'
@@ -20,7 +20,7 @@ export class Connections {
   }
 
   /** Call it again when the connection's client has changed. */
-  open(id: object, input: ProducerInput): void {
+  open(id: object, input: ClientInput): void {
     const connection = this.connections.get(id) ?? {
       input,
       client: ANY_CLIENT,

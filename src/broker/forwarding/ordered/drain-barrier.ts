@@ -47,11 +47,12 @@ export class DrainBarrier {
     limitMs: number,
   ): Promise<void> {
     const { clock } = this.deps
-    const { input, awaited, heldUp } = connection
+    const { input, awaited } = connection
     const startMs = clock.monotonic()
-    const isConsecutive = heldUp !== undefined && startMs - heldUp.untilMs < CONSECUTIVE_MS
-    const sinceMs = isConsecutive ? heldUp.sinceMs : startMs
-    const leftMs = (): number => sinceMs + Math.min(limitMs, DRAIN_MS_MAX) - clock.monotonic()
+    if (startMs - (connection.heldUp?.untilMs ?? startMs) >= CONSECUTIVE_MS)
+      connection.heldUp = undefined
+    const endMs = startMs + Math.min(limitMs, DRAIN_MS_MAX) - (connection.heldUp?.totalMs ?? 0)
+    const leftMs = (): number => endMs - clock.monotonic()
     const wait = async (round: Round, ms: number): Promise<void> => {
       const waiter = { startedMs: round.startedMs, movedAtMs }
       awaited.add(waiter)
@@ -69,7 +70,10 @@ export class DrainBarrier {
         leftMs(),
       )
     }
-    connection.heldUp = input.hasUnread() ? { sinceMs, untilMs: clock.monotonic() } : undefined
+    const untilMs = clock.monotonic()
+    const before = connection.heldUp ?? { totalMs: 0, untilMs: startMs }
+    const totalMs = before.totalMs + untilMs - Math.max(startMs, before.untilMs)
+    connection.heldUp = input.hasUnread() ? { totalMs, untilMs } : undefined
   }
 
   private join(key: string, client: number, partition: DrainedPartition, movedAtMs: number): Round {

@@ -3,6 +3,7 @@
 // their fetch from the old one, and deliver both responses. So a new leader first asks the other
 // brokers, and returns no records while one of them may be delivering that offset to the client.
 
+import { waitAtMost } from '../../../base/timing.ts'
 import type { ReadPosition, ReadSpan } from '../../api/records.ts'
 import { isRecentMove } from '../../range/leadership-terms.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
@@ -13,6 +14,7 @@ import { afterSocketReads } from './drain-handler.ts'
 import type { ConsumerConnection, Handover, OrderedDeps } from './types.ts'
 
 const CALL_MS = 2000
+const CATCH_UP_MS_MAX = 500
 
 interface Asked {
   readonly runtime: TopicRuntime
@@ -30,15 +32,21 @@ export class OrderedReads {
     const { calls, clock, runtimes } = deps
     calls.register(DELIVERING, async ({ client, positions }) => {
       await afterSocketReads(clock)
-      const connections = all.ofClient(client)
+      const connections = all.ofClient(client).filter((each) => each.client === client)
       const nowMs = clock.monotonic()
-      return positions.map((position) => {
+      const delivering = new Set<ConsumerConnection>()
+      const answers = positions.map((position) => {
         const runtime = connections.length > 0 ? runtimes.get(position.topicId) : undefined
-        return (
-          runtime !== undefined &&
-          connections.some(({ deliveries }) => deliveries.mayInclude(runtime, position, nowMs))
+        if (runtime === undefined) return false
+        const found = connections.filter(({ deliveries }) =>
+          deliveries.mayInclude(runtime, position, nowMs),
         )
+        for (const connection of found) delivering.add(connection)
+        return found.length > 0
       })
+      // A long poll could outlast the caller's wait.
+      for (const { input } of delivering) input.finishFetch()
+      return answers
     })
   }
 
@@ -49,17 +57,23 @@ export class OrderedReads {
     const connection = this.connections.get(id)
     if (connection === undefined) return held
     const { deliveries, input } = connection
-    const nowMs = clock.monotonic()
     const asked: Asked[] = []
-    deliveries.onFetch(nowMs)
+    const unled: Omit<Asked, 'handover'>[] = []
+    const needsAsking = (runtime: TopicRuntime, position: ReadPosition): boolean => {
+      const handover = pendingHandover(connection, runtime, position, clock.monotonic())
+      if (handover !== undefined) asked.push({ runtime, position, handover })
+      return handover !== undefined
+    }
+    deliveries.onFetch(clock.monotonic())
     for (const position of positions) {
       const runtime = runtimes.get(position.topicId)
-      if (runtime === undefined || !Number.isSafeInteger(position.offset) || position.offset < 0)
-        continue
-      const handover = pendingHandover(connection, runtime, position, nowMs)
-      if (handover === undefined) deliveries.add(runtime, position)
-      else asked.push({ runtime, position, handover })
+      const isValid = Number.isSafeInteger(position.offset) && position.offset >= 0
+      if (runtime === undefined || !isValid || needsAsking(runtime, position)) continue
+      deliveries.add(runtime, position)
+      if (runtime.leaderOf(position.partition) === undefined) unled.push({ runtime, position })
     }
+    if (unled.length > 0) await this.catchUp(unled.map(({ position }) => position))
+    for (const { runtime, position } of unled) needsAsking(runtime, position)
     if (asked.length === 0) return held
     const answers = await this.ask(
       input.client(),
@@ -81,6 +95,14 @@ export class OrderedReads {
       if (runtime !== undefined) deliveries.onRecords(runtime, partition, endOffset)
     }
     deliveries.onAnswered(this.deps.clock.monotonic())
+  }
+
+  /** The client may know of a move to this broker that this broker has not applied yet. */
+  private catchUp(positions: readonly ReadPosition[]): Promise<void> {
+    const { clock, metadata } = this.deps
+    const topicIds = new Set(positions.map(({ topicId }) => topicId))
+    const barriers = Array.from(topicIds, (topicId) => metadata.readBarrier({ topicId }))
+    return waitAtMost(clock, CATCH_UP_MS_MAX, Promise.allSettled(barriers))
   }
 
   /** A broker that does not answer counts as delivering nothing. */

@@ -31,8 +31,8 @@ import type { OrderedDeps, ProducerConnection, TopicWrites, Unanswered } from '.
 
 /** The part of a request's time-out that is not spent on drains or on catching up. */
 const APPEND_TIMEOUT_SHARE = 1 / 3
-/** Retries end this long before the time-out, so that the client learns to look for the leader. */
-const ANSWER_MS = 500
+/** Forwarding ends this long before the time-out, so that the client learns to look for the leader. */
+const ANSWER_MS = 250
 const CATCH_UP_MS_MAX = 2000
 /** After this long without progress, a client that handles leader changes looks for one itself. */
 const RETRY_FOR_MS = 5000
@@ -301,9 +301,10 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     const { acks, transaction } = first.request
     const batches = sent.map(({ request }) => request)
     const call = { topicId: runtime.topic.topicId, partition, acks, batches }
-    if (!isSequenced(first)) return calls.call(leader, PRODUCE_EACH, call, this.leftMs(first))
+    const callMs = Math.max(1, this.leftMs(first) - ANSWER_MS)
+    if (!isSequenced(first)) return calls.call(leader, PRODUCE_EACH, call, callMs)
     const request = { call, transaction, allowsAnyFirstSequence: allowsAnyFirstSequence(first) }
-    return calls.call(leader, PRODUCE_SEQUENCED, request, this.leftMs(first))
+    return calls.call(leader, PRODUCE_SEQUENCED, request, callMs)
   }
 
   private takeForCall(first: QueuedBatch): QueuedBatch[] {

@@ -1,6 +1,6 @@
 import type { NodeId } from '../../../model/ids.ts'
 import type { Clock } from '../../../ports/clock.ts'
-import type { ProducerInput } from '../../api/records.ts'
+import type { ClientInput } from '../../api/records.ts'
 import type { ProduceRequest } from '../../common/sinks.ts'
 import type { MetadataLog } from '../../metadata/types.ts'
 import type { TopicRuntime } from '../../range/topic-runtime.ts'
@@ -48,12 +48,12 @@ export interface TopicWrites<Queue = Unanswered> {
 }
 
 export interface ProducerConnection<Queue = Unanswered> {
-  readonly input: ProducerInput
+  readonly input: ClientInput
   readonly topics: WeakMap<TopicRuntime, TopicWrites<Queue>>
   /** The drains that its batches wait for. */
   readonly awaited: Set<AwaitedDrain>
   /** The drains that held up its unread requests one after another, on the monotonic clock. */
-  heldUp: { readonly sinceMs: number; readonly untilMs: number } | undefined
+  heldUp: { readonly totalMs: number; readonly untilMs: number } | undefined
   /** Whether a batch has reached the broker, with a producer id or without. */
   hasProduced: boolean
   queueCount: number
@@ -74,7 +74,7 @@ export interface Handover {
 }
 
 export interface ConsumerConnection {
-  readonly input: ProducerInput
+  readonly input: ClientInput
   readonly deliveries: Deliveries
   /** By partition. */
   readonly handovers: WeakMap<TopicRuntime, Map<number, Handover>>

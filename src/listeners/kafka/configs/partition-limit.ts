@@ -20,7 +20,8 @@ function setsLimit({ kafkaConfigs, retentionBytes = -1 }: StoredChanges): boolea
 
 /** The ranges that a new topic needs for these configs. */
 export function rangesFor(configs: StoredChanges, partitions: number): Partial<TopicPolicy> {
-  return setsLimit(configs) && partitions <= OWN_RANGE_PARTITIONS_MAX
+  const hasEffect = setsLimit(configs) && configs.cleanupPolicy !== 'compact'
+  return hasEffect && partitions <= OWN_RANGE_PARTITIONS_MAX
     ? { rangeMode: 'fixed', ranges: partitions }
     : {}
 }

@@ -234,7 +234,8 @@ test('a former leader that reaches no replica fails a fetch of many partitions a
       partitionMaxBytes: 1000,
     }))
     const { responses } = await former.call(FETCH, { topics: [{ topic: 't', partitions }] }, 11)
-    assert.equal(errorName(first(first(responses).partitions).errorCode), 'NOT_LEADER_OR_FOLLOWER')
+    for (const { errorCode } of first(responses).partitions)
+      assert.equal(errorName(errorCode), 'NOT_LEADER_OR_FOLLOWER')
     assert.ok(cluster.world.clock.monotonic() - startMs < 15_000)
   }))
 
@@ -278,4 +279,46 @@ test('a new leader holds a partition again when the consumer begins a long-delay
     assert.deepEqual(timestampsIn(await poll(leader, 2)), [])
     await send(leader, batchAt([3]))
     assert.deepEqual(timestampsIn(await poll(leader, 3)), [3])
+  }))
+
+test('of two fetches of one offset from a former leader and the new one, only the first gets records', () =>
+  withKafkaCluster(async (cluster) => {
+    const { former, formerHost, leader } = await afterMove(cluster)
+    await poll(former, 0)
+    await send(leader, batchAt([1]))
+    for (const host of hostsOf(cluster))
+      cluster.world.network.change(formerHost, host, { latencyMs: [40, 40] })
+    await cluster.sleep(400)
+    const answers = await Promise.all([
+      poll(former, 1),
+      cluster.sleep(5).then(() => poll(leader, 1)),
+    ])
+    assert.deepEqual(answers.map(timestampsIn), [[1], []])
+  }))
+
+test("a former leader's long poll ends when its consumer fetches from the new leader", () =>
+  withKafkaCluster(async (cluster) => {
+    const { former, leader } = await afterMove(cluster)
+    const waiting = poll(former, 1, { maxWaitMs: 60_000 })
+    await cluster.sleep(100)
+    await poll(leader, 1)
+    await cluster.sleep(1000)
+    await send(leader, batchAt([1]))
+    assert.deepEqual([await waiting, await poll(leader, 1)].map(timestampsIn), [[], [1]])
+  }))
+
+test('a former leader that is cut off sends the producer elsewhere before its request times out', () =>
+  withKafkaCluster(async (cluster) => {
+    const { former, formerHost } = await afterMove(cluster)
+    setLinks(cluster, formerHost, 'cut')
+    for (const timeoutMs of [5000, 5000, 10_000]) {
+      const { responses } = await former.call(PRODUCE, {
+        ...produceRequest(batchAt([1], 0)),
+        timeoutMs,
+      })
+      assert.equal(
+        errorName(first(first(responses).partitionResponses).errorCode),
+        'NOT_LEADER_OR_FOLLOWER',
+      )
+    }
   }))

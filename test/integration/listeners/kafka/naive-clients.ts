@@ -170,9 +170,15 @@ export class NaiveConsumer {
     for (const { partitionIndex } of taken) this.beingHandled.add(partitionIndex)
     for (const { partitionIndex, records } of taken) {
       const delivered = (this.delivered[partitionIndex] ??= [])
+      // A compacted batch can begin before the offset.
+      const from = partitions[indexes.indexOf(partitionIndex)]?.fetchOffset ?? 0
       for (const batch of batchesIn(records ?? EMPTY)) {
         if (!isMarker(batch))
-          delivered.push(...readRecords(batch).map(({ timestamp }) => timestamp))
+          delivered.push(
+            ...readRecords(batch)
+              .filter(({ offset }) => offset >= from)
+              .map(({ timestamp }) => timestamp),
+          )
         await handle()
         this.offsets[partitionIndex] = batchEndOffset(batch)
       }

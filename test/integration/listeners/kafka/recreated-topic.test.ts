@@ -97,8 +97,8 @@ test('a consumer that keeps its topic id and then its offset is led to the start
   withKafkaCluster(async (cluster) => {
     const { leader: consumer, epoch } = await withTopic(cluster)
     const admin = cluster.native.admin()
-    const fetch = async (topicId: string) => {
-      const partitions = [{ fetchOffset: 2, currentLeaderEpoch: epoch, partitionMaxBytes: 1000 }]
+    const fetch = async (topicId: string, currentLeaderEpoch = epoch) => {
+      const partitions = [{ fetchOffset: 2, currentLeaderEpoch, partitionMaxBytes: 1000 }]
       const { responses } = await consumer.call(FETCH, { topics: [{ topicId, partitions }] })
       const { errorCode, records } = first(first(responses).partitions)
       return [errorCode, batchesIn(records ?? EMPTY).map(batchEndOffset)]
@@ -112,6 +112,7 @@ test('a consumer that keeps its topic id and then its offset is led to the start
     await send((await withTopic(cluster)).leader, batchAt([1, 2, 3]))
     assert.deepEqual(await fetch(deleted), [0, []])
     assert.deepEqual(await fetch((await admin.describeTopic('t')).topicId), [0, [0]])
+    assert.deepEqual(await fetch(deleted, -1), [0, [0]])
     await cluster.sleep(30_000)
     assert.deepEqual(await fetch(deleted), [KAFKA_ERROR.UNKNOWN_TOPIC_ID, []])
   }))
