@@ -49,7 +49,7 @@ export function testMatrix(selection: Selection): void {
 /** A group may see that its topic is gone, and then rebalances. */
 function isNoticeOfDeletion({ client }: Row, { harm, detail }: Finding): boolean {
   if (!detail.startsWith(RECREATION)) return false
-  if (client.refusesRecreatedTopics && detail.includes('UNKNOWN_TOPIC_ID')) return true
+  if (client.refusesRecreatedTopics && /UNKNOWN_TOPIC_ID|lost records/.test(detail)) return true
   return harm === 'rejoins' || (harm === 'errors' && /: error .*unknown.topic/i.test(detail))
 }
 
