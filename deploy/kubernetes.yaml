@@ -40,7 +40,7 @@ spec:
   replicas: 3
   # No broker becomes ready alone, so an ordered start would never finish.
   podManagementPolicy: Parallel
-  # Time for a restarted broker to catch up before an update stops the next one.
+  # Time for clients to find a restarted broker before an update stops the next one.
   minReadySeconds: 60
   selector:
     matchLabels: { app.kubernetes.io/name: eastguard }
@@ -94,8 +94,9 @@ spec:
             httpGet: { path: /healthz, port: http }
             timeoutSeconds: 5
             failureThreshold: 6
+          # Updates and evictions wait until the previous broker has its votes and copies.
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
+            httpGet: { path: /readyz/caught-up, port: http }
             periodSeconds: 5
             timeoutSeconds: 5
           resources:

@@ -283,3 +283,18 @@ tests:
             exp_annotations:
               summary: The lag of a group has grown for 5 minutes in a row.
               runbook: docs/operate/alerts.md#laggrowing
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_margin_reduced{job="eastguard",instance="a"}
+        values: '0 1 1 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardMarginReduced, eval_time: 2m }
+      - { alertname: EastGuardMarginReduced, eval_time: 4m }
+      - alertname: EastGuardMarginReduced
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard' }
+            exp_annotations:
+              summary: The cluster can lose less than its configuration implies.
+              runbook: docs/operate/alerts.md#marginreduced

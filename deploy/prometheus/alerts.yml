@@ -26,6 +26,14 @@ groups:
           summary: Some ranges have had too few replicas for 2 minutes.
           runbook: docs/operate/alerts.md#underreplicated
 
+      - alert: EastGuardMarginReduced
+        expr: max by (job) (eastguard_margin_reduced) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The cluster can lose less than its configuration implies.
+          runbook: docs/operate/alerts.md#marginreduced
+
       - alert: EastGuardBrokerDown
         expr: up{job=~"eastguard.*"} == 0
         for: 1m

@@ -24,6 +24,7 @@ import { clusterUsage } from './listing/usage.ts'
 import { isAlone, MaintenanceScheduler } from './maintenance/maintenance-scheduler.ts'
 import { StorageGarbageCollector } from './maintenance/storage-garbage-collector.ts'
 import { SystemMaintenance } from './maintenance/system-maintenance.ts'
+import { type Margins, startMargins } from './margin/margins.ts'
 import { exportMetrics } from './monitoring/exporter.ts'
 import { Monitor } from './monitoring/monitor.ts'
 import { SegmentReports } from './monitoring/segment-reports.ts'
@@ -64,6 +65,8 @@ export class Broker {
     (topic) => new TopicRuntime(this.context, topic, false),
   )
   readonly replicas: Replicas
+  /** Undefined without `parts.placement`. */
+  readonly margins: Margins | undefined
   private readonly control: CoordinatorClient
   private readonly context: RangeContext
   private readonly kafkaGroups: KafkaGroupCoordinator
@@ -205,8 +208,13 @@ export class Broker {
     const totals = new TopicTotals(parts.metadata)
     const shared = { ...parts, options, context, control: this.control, records, totals }
     serveShardTotals(shared)
+    const { placement } = parts
+    this.margins =
+      placement &&
+      startMargins({ ...shared, placement, calls, repairs, cluster: () => this.monitor.cluster() })
     this.monitor = new Monitor({
       ...shared,
+      margin: this.margins?.meter,
       runtimes,
       offsets,
       objectStorage: () => objectStorage.state(),
@@ -222,6 +230,7 @@ export class Broker {
       clusterUsage: clusterUsage(listing, (topicIds, total) => topicUsage.usage(topicIds, total)),
       scrubber: this.scrubber,
       monitor: this.monitor,
+      margin: this.margins?.meter,
       dropping: this.lifecycle.dropping,
     }
     const offsetsService = offsetsApi({ systemTopics, calls, clock }, offsets)
@@ -294,6 +303,7 @@ export class Broker {
     this.unlisten()
     this.audit.stop()
     this.monitor.stop()
+    this.margins?.arrival.stop()
     this.kafkaGroups.stop()
     this.topicList.stop()
     this.groups.stop()

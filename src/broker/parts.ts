@@ -7,7 +7,7 @@ import type { AuthOptions } from './auth/options.ts'
 import type { BrokerPorts } from './common/options.ts'
 import type { WallClocks } from './common/wall-clocks.ts'
 import type { MemoryBudget } from './memory/budget.ts'
-import type { MetadataLog } from './metadata/types.ts'
+import type { MetadataLog, VoterPlacement } from './metadata/types.ts'
 import type { CoordinatorClient, Replicas } from './range/types.ts'
 import type { DataLinks } from './transport/data/types.ts'
 
@@ -22,6 +22,8 @@ export interface BrokerParts {
   readonly memory: MemoryBudget
   readonly wallClocks: WallClocks
   readonly metadata: MetadataLog
+  /** Absent if the caller manages the members of the shards. */
+  readonly placement?: VoterPlacement | undefined
   readonly store: LogStore
   /** The store at `options.objectStore.url`. */
   readonly objectStore?: ObjectStore | undefined

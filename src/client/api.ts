@@ -4,6 +4,7 @@
 import type { Codec } from '../base/compression/codecs.ts'
 import type { EastGuardError } from '../base/errors.ts'
 import type { BrokerUsage } from '../model/cluster/broker-usage.ts'
+import type { Margin } from '../model/cluster/margin.ts'
 import type { Alert } from '../model/cluster/monitoring.ts'
 import type { GroupSummary } from '../model/group/summary.ts'
 import type { NodeId } from '../model/ids.ts'
@@ -442,6 +443,8 @@ export interface Admin extends BackupAdmin {
   describeCluster(options?: CallOptions): Promise<ClusterInfo>
   /** Ranges led, replicas and bytes per broker. */
   describeUsage(options?: CallOptions): Promise<readonly BrokerUsage[]>
+  /** What the cluster can lose now, and what stopping these brokers together would risk. */
+  describeMargin(stopping?: readonly NodeId[], options?: CallOptions): Promise<Margin>
   /** The pending and firing alerts of the whole cluster, firing ones first. */
   listAlerts(options?: CallOptions): Promise<readonly Alert[]>
   /**

@@ -82,6 +82,7 @@ async function runPhases(startup: Startup): Promise<RunningBroker> {
     memory: startup.memory,
     nodeId: dataDir.nodeId,
     clusterId: member.cluster.id,
+    notCaughtUp: () => startup.notReady ?? startup.arrival?.obstacle,
     stop: () => {
       startup.notReady ??= 'the broker is stopping'
       stopped ??= reportStalls(startup, 'shutdown', startup.shutdown.close())
@@ -101,6 +102,7 @@ async function startAdminListener(startup: Startup): Promise<Address> {
       memory: startup.memory,
       httpApi: startup.httpApi,
       notReady: () => fatal.reason ?? startup.notReady ?? startup.removal?.reason,
+      notCaughtUp: () => startup.arrival?.obstacle,
     },
   )
   shutdown.add(() => http.close())
@@ -213,6 +215,7 @@ async function serve(
   listeners.open(started.broker.api)
   startup.httpApi?.open(started.broker.api)
   discovery.advertiseListeners(listeners.addresses)
+  startup.arrival = started.broker.margins?.arrival
   startup.removal = watchRemoval(startup, dataDir, metadata.log)
   shutdown.add(async () => startup.removal?.stop())
   // The first shutdown step transfers range leadership, so that no produce request fails.

@@ -120,7 +120,7 @@ export interface MembershipSettings {
   readonly seeds: readonly Address[]
   /** The rack failure domain. Empty if unknown. */
   readonly rackLabel: string
-  /** Replicas per metadata shard, capped at the number of brokers. */
+  /** Replicas per metadata shard, capped at the number of brokers. 0: by cluster size. */
   readonly metadataReplicationFactor: number
   /** Virtual nodes per broker on the hash ring. */
   readonly vnodesPerNode: number
@@ -207,6 +207,8 @@ export interface RunningBroker extends ListenerAddresses {
   readonly memory: MemoryBudget
   readonly nodeId: NodeId
   readonly clusterId: ClusterId
+  /** The reason that /readyz/caught-up gives, or undefined once the broker has caught up. */
+  notCaughtUp(): string | undefined
   /**
    * Stops accepting requests, finishes those in flight within the drain timeout, flushes and
    * closes.

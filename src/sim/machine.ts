@@ -12,7 +12,7 @@
 import type { EastGuardError } from '../base/errors.ts'
 import type { NodeId } from '../model/ids.ts'
 import { startServer } from '../server/server.ts'
-import type { RunningBroker, ServerSettings } from '../server/types.ts'
+import type { RunningBroker, ServerOptions, ServerSettings } from '../server/types.ts'
 import type { Crash, DiskImage, SimDisk } from './ports/disk.ts'
 import type { FaultPlan } from './ports/disk-faults.ts'
 import type { LogLine } from './ports/log.ts'
@@ -46,6 +46,7 @@ export interface MachineOptions {
   readonly host: string
   /** Called on each start. */
   readonly settings: () => ServerSettings
+  readonly auth?: ServerOptions['auth']
   /** Connects each new process to an object store. */
   readonly objectStore?: SimObjectStore | undefined
   /** Defaults to a clock without skew. */
@@ -111,6 +112,11 @@ export class Machine {
     return this.running !== undefined
   }
 
+  /** What /readyz/caught-up says; undefined for 200. */
+  get notCaughtUp(): string | undefined {
+    return this.running === undefined ? 'the broker is not ready' : this.running.notCaughtUp()
+  }
+
   start(): void {
     if (this.process !== undefined || this.options.mayStart?.() === false) return
     const start = ++this.starts
@@ -135,6 +141,7 @@ export class Machine {
     const { objectStore } = this.options
     const openObjectStore = objectStore && (async () => objectStore.connect(life.ports.clock))
     startServer({
+      auth: this.options.auth,
       ports: { ...life.ports, disk: life.disk, openObjectStore },
       // Simulations have few segments, so half of the seeds pack even a single one.
       settings: { packSegmentsMin: this.world.seed % 2 === 1 ? 1 : undefined, ...settings() },

@@ -28,14 +28,9 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'keep removed brokers in their shards',
-    file: 'src/broker/metadata/shards/shard-rebalancer.js',
-    find: "isLeaving: (node) => (nodes.get(node)?.role ?? 'member') !== 'member',",
-    replace: 'isLeaving: () => false,',
-    also: {
-      file: 'src/broker/metadata/shards/shard-rebalancer.js',
-      find: "return !late && nodes.get(broker.node)?.role === 'member';",
-      replace: 'return !late;',
-    },
+    file: 'src/broker/metadata/shards/shard-planner.js',
+    find: "registry.nodes.get(node)?.role === 'member'",
+    replace: 'registry.nodes.has(node)',
   },
   {
     name: 'never contact dead brokers again',

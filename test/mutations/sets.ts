@@ -19,6 +19,7 @@ import {
   SHARDS,
   STORAGE,
   SWIM,
+  ZONES,
 } from './judges.ts'
 import { KAFKA_MUTATIONS } from './kafka.ts'
 import { KAFKA_GROUP_MUTATIONS } from './kafka-groups.ts'
@@ -31,6 +32,7 @@ import { SEGMENT_MUTATIONS } from './segment.ts'
 import { type JudgedMutation, type Mutation, STORAGE_MUTATIONS } from './storage.ts'
 import { SWIM_MUTATIONS } from './swim.ts'
 import { VIEW_MUTATIONS } from './views.ts'
+import { ZONES_MUTATIONS } from './zones.ts'
 
 function judgedBy(judge: Judge, mutations: readonly Mutation[]): readonly JudgedMutation[] {
   return mutations.map((mutation) => ({ judge, ...mutation }))
@@ -40,6 +42,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   storage: judgedBy(STORAGE, STORAGE_MUTATIONS),
   cluster: judgedBy(CLUSTER, CLUSTER_MUTATIONS),
   membership: judgedBy(MEMBERSHIP, MEMBERSHIP_MUTATIONS),
+  zones: judgedBy(ZONES, ZONES_MUTATIONS),
   offsets: OFFSETS_MUTATIONS,
   replication: REPLICATION_MUTATIONS,
   'kafka-groups': KAFKA_GROUP_MUTATIONS,

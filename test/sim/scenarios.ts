@@ -23,6 +23,9 @@ import {
 import { runReplication } from '../../src/sim/replication/scenario.ts'
 import { type StoragePlan, storagePlan } from '../../src/sim/storage/plan.ts'
 import { runStorage } from '../../src/sim/storage/scenario.ts'
+import { type ZonesPlan, zonesPlan } from '../../src/sim/zones/plan.ts'
+import { runZones } from '../../src/sim/zones/scenario.ts'
+import { hashes } from '../integration/auth/support.ts'
 import { watched } from './run.ts'
 
 export interface Plan {
@@ -109,6 +112,10 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   wide: {
     planOf: widePlan,
     run: (plan) => watched((loop) => runCombined(plan as CombinedPlan, loop)),
+  },
+  zones: {
+    planOf: zonesPlan,
+    run: (plan) => watched((loop) => runZones(plan as ZonesPlan, loop, hashes)),
   },
   elastic: { ...replication, planOf: elasticPlan },
 }

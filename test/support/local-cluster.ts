@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { unsettled } from '../../src/cli/commands/settled.ts'
 import type { ClusterInfo } from '../../src/client/api.ts'
 import { EastGuard } from '../../src/index.ts'
+import { defaultVoters } from '../../src/model/cluster/quorums.ts'
 import {
   type BrokerProcess,
   freePort,
@@ -21,8 +22,6 @@ import { pause, within } from './time.ts'
 
 const LOOK_MS = 50
 const FORMED_MS = 60_000
-/** Of each shard, unless a flag says otherwise. */
-const VOTERS = 3
 /** A broker that was told to stop and has not by then is killed. */
 const END_MS = 30_000
 
@@ -35,6 +34,8 @@ interface Given {
   readonly nodeFlags?: readonly string[]
   /** Where the first runs, the second, ...; default: here. */
   readonly places?: readonly Place[]
+  /** The `rack_label` of each broker, by name. */
+  readonly zones?: Readonly<Record<string, string>>
   /** Their disks take faults. */
   readonly faulty?: boolean
   /** Each broker has a Kafka listener. */
@@ -96,6 +97,10 @@ export class LocalBroker {
     return `${this.place.host}:${this.port}`
   }
 
+  get zone(): string {
+    return this.given.zones?.[this.name] ?? ''
+  }
+
   get clusterAddress(): string {
     return `${this.place.host}:${this.clusterPort}`
   }
@@ -114,6 +119,7 @@ export class LocalBroker {
       `--join-seed-nodes=${seeds.map(({ clusterAddress }) => clusterAddress).join(',')}`,
       `--host-label=${name}`,
       `--display-name=${name}`,
+      ...(this.zone === '' ? [] : [`--rack-label=${this.zone}`]),
       ...(given.kafka === true ? [`--kafka-port=${this.kafkaPort}`] : []),
     ]
     const options = { dataDir, place, flags: [...own, ...flags], nodeFlags }
@@ -282,7 +288,10 @@ export class LocalCluster {
 
   /** Each broker says that all live, and that each shard has a leader and as many voters as it should. */
   async whole(withinMs: number): Promise<void> {
-    const voters = Math.min(VOTERS, this.brokers.length)
+    const voters = Math.min(
+      defaultVoters(this.brokers.map(({ zone }) => zone)),
+      this.brokers.length,
+    )
     const holds = ({ brokers, shards, shardsLed }: ClusterInfo): boolean =>
       brokers.length === this.brokers.length &&
       brokers.every(({ state }) => state === 'alive') &&

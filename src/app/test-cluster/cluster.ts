@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { inspect } from 'node:util'
 import { EastGuardError } from '../../base/errors.ts'
 import type { ClientOptions, ClusterInfo } from '../../client/api.ts'
+import { defaultVoters } from '../../model/cluster/quorums.ts'
 import { EastGuard } from '../client.ts'
 import { ChildBroker } from './broker.ts'
 import { brokerConfig, loadTestConfig } from './config.ts'
@@ -43,11 +44,16 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
   const dir = await mkdtemp(join(tmpdir(), 'eastguard-'))
   const pool = new PortPool()
   const brokers: ChildBroker[] = []
-  let voters = 1
+  const configs: { readonly rackLabel: string; readonly metadataReplicationFactor: number }[] = []
   const broker = (index: number): ChildBroker =>
     brokers[index] ?? refuse('a broker index', `0 to ${count - 1}`, index)
   const healthy = async (): Promise<void> => {
     const deadline = performance.now() + timeoutMs
+    const byDefault = defaultVoters(configs.map(({ rackLabel }) => rackLabel))
+    const asked = configs.map(
+      ({ metadataReplicationFactor }) => metadataReplicationFactor || byDefault,
+    )
+    const voters = Math.min(count, Math.max(...asked))
     for (const each of brokers) await waitForHealth(each, { brokers, voters, client, deadline })
   }
   const stop = async (): Promise<void> => {
@@ -60,7 +66,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
       const custom = typeof config === 'function' ? config(index) : config
       checkObject('config', custom)
       const own = await brokerConfig(name, kafka ? { kafka_port: 0, ...custom } : custom, pool)
-      voters = Math.min(count, loadTestConfig(own.config).config.metadataReplicationFactor)
+      configs.push(loadTestConfig(own.config).config)
       const peers = (): string[] => brokers.toSpliced(index, 1).map((each) => each.clusterAddress)
       brokers.push(new ChildBroker({ ...own, name, dataDir: join(dir, name), timeoutMs, peers }))
     }

@@ -6,6 +6,7 @@ import type {
   ForceEndResponse,
 } from '../../model/cluster/admin.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
+import type { Margin } from '../../model/cluster/margin.ts'
 import type { Alert, BrokerResources, BrokerSample } from '../../model/cluster/monitoring.ts'
 import type { QuorumProgress, QuorumStatus } from '../../model/cluster/raft-status.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -39,6 +40,8 @@ export interface ClusterApi {
   describe(context: RequestContext): Promise<DescribeClusterResponse>
   /** Ranges led, replicas and bytes of each broker that has not been removed. */
   usage(context: RequestContext): Promise<readonly BrokerUsage[]>
+  /** Asks all brokers. Rejects with UNKNOWN_BROKER, or UNSUPPORTED_VERSION below feature level 3. */
+  margin(context: RequestContext, stopping: readonly NodeId[]): Promise<Margin>
   /** The alerts of all brokers, firing ones first. */
   alerts(context: RequestContext): Promise<readonly Alert[]>
   /** Traffic and latency totals of each broker that responds. */

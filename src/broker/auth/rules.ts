@@ -159,6 +159,7 @@ export const CLUSTER_RULES: Rules<ClusterApi> = {
   },
   sample: requires(() => []),
   resources: requires(() => []),
+  margin: requires(() => []),
   usage: requires(() => []),
   setRole: audited(() => [ADMINISTER]),
   // Forcing an end can lose records.

@@ -89,13 +89,18 @@ export class BrokerStatusTracker {
 
   downFor(ms: number, nowMs: number): ReadonlySet<NodeId> {
     const down = new Set<NodeId>()
-    for (const [node, since] of this.downSince) if (nowMs - since >= ms) down.add(node)
+    for (const node of this.downSince.keys()) {
+      if (nowMs - (this.deadSince(node) ?? nowMs) >= ms) down.add(node)
+    }
     return down
   }
 
-  /** When this broker first saw the node as down. */
+  /** When this broker first saw the node as down. No delay applies to one that was replaced. */
   deadSince(node: NodeId): number | undefined {
-    return this.downSince.get(node)
+    const isReplaced = this.options.nodes().get(node)?.replacedBy !== undefined
+    return isReplaced && this.downSince.has(node)
+      ? Number.NEGATIVE_INFINITY
+      : this.downSince.get(node)
   }
 
   isAlive(node: NodeId): boolean {

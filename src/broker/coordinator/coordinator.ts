@@ -28,6 +28,7 @@ import { EffectExecutor } from './effect-executor.ts'
 import { forceEnd } from './force-end.ts'
 import { LedShard } from './led-shard.ts'
 import { Placer } from './placement/placer.ts'
+import { ZoneSpreader } from './placement/zone-spreader.ts'
 import { type RangeKey, RangeReconcileQueue } from './range-reconcile-queue.ts'
 import { Autoscaler } from './resize/autoscaler.ts'
 import { Resizer } from './resize/resizer.ts'
@@ -77,6 +78,7 @@ export class Coordinator {
   private readonly send: (to: NodeId, message: SegmentMessage) => void
   private readonly ranges: RangeReconcileQueue
   private readonly sealed: SealedReconcileQueue
+  private readonly spreader: ZoneSpreader
   private readonly resizer: Resizer
   private readonly autoscaler: Autoscaler
   private readonly led = new Map<number, LedShard>()
@@ -125,6 +127,7 @@ export class Coordinator {
     })
     this.load = new SegmentLoad(metadata)
     this.placer = new Placer(options, this.brokers, this.load, send)
+    this.spreader = new ZoneSpreader(options, this.brokers, this.placer)
     const common = {
       clock: ports.clock,
       timing,
@@ -264,6 +267,8 @@ export class Coordinator {
     this.scanShards()
     this.sealed.tick(this.ranges.isSaturated || this.isOverloaded)
     this.placer.tick()
+    // Repairs come first.
+    if (this.sealed.waitingCount === 0 && !this.isOverloaded) this.spreader.tick(this.now)
   }
 
   private brokersChanged(): void {
@@ -271,6 +276,7 @@ export class Coordinator {
     for (const led of this.led.values()) this.unscanned.add(led)
     this.ranges.brokersChanged()
     this.sealed.brokersChanged()
+    this.spreader.brokersChanged()
   }
 
   /** Updates the brokers down for longer than the repair delay. Returns whether they changed. */
@@ -351,6 +357,7 @@ export class Coordinator {
   private scanTopic(led: LedShard, topic: Topic, status: ClusterStatus, before?: Topic): void {
     const { topicId } = topic
     this.autoscaler.observe(topic)
+    this.spreader.observe(topic, before)
     for (const { range, priority } of findUnhealthyRanges(topic, status, before)) {
       this.ranges.enqueue(led, { topicId, range }, priority)
     }

@@ -37,7 +37,7 @@ const GROWING: ReadonlySet<CommandKind> = new Set<CommandKind>([
 /** Failed read barriers after which start-up continues without a shard. */
 const ROUNDS_BEFORE_DEFERRING = 2
 
-function deferredShard(shard: number): EastGuardError {
+export function deferredShard(shard: number): EastGuardError {
   return unavailable(shard, 'it has had no quorum since this broker started')
 }
 

@@ -1,8 +1,9 @@
 // Interface of the metadata log: propose, read and subscribe. It hides the Raft shards.
 
+import type { ShardVoters } from '../../core/margin/survey.ts'
 import type { Command, ResultOf } from '../../core/metadata/commands.ts'
 import type { ClusterView, Topic } from '../../core/metadata/types.ts'
-import type { TopicId } from '../../model/ids.ts'
+import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { TopicLookup, TopicRef } from './topic-lookup.ts'
 
 /** Called after a command was applied, before its proposer is answered. Must not throw. */
@@ -56,4 +57,21 @@ export interface MetadataLog {
   onChange(listener: MetadataListener): () => void
   /** Waits briefly for pending proposals, then closes. */
   close(): Promise<void>
+}
+
+/** What a survey of the margin needs from the shards. */
+export interface VoterPlacement {
+  /** This broker's `metadata_replication_factor`; 0 for the default. */
+  readonly configuredVoters: number
+  /** The presumed leader of shard 0. */
+  registryLeader(): NodeId | undefined
+  topicsOf(shard: number): ReadonlyMap<TopicId, Topic>
+  /** Resolves once the shard is applied up to `index`, or by default up to its leader's commit. */
+  reach(shard: number, index?: number): Promise<void>
+  /** The brokers and number of voters in this broker's plan, and the shards that it leads. */
+  outlook(): {
+    readonly ring: readonly NodeId[]
+    readonly voters: number
+    readonly shards: readonly (ShardVoters & { readonly shard: number; readonly index: number })[]
+  }
 }

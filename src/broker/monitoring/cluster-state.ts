@@ -1,5 +1,6 @@
 // This broker's view of cluster health.
 
+import { lacksSuccessors } from '../../core/metadata/voters.ts'
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { LogStore } from '../../storage/types.ts'
@@ -11,7 +12,7 @@ import type { TopicTotals } from './topic-totals.ts'
 
 interface Drain {
   readonly broker: number
-  /** The shards and segments that the broker still holds. */
+  /** The shards and segments that the broker has yet to hand over. */
   readonly remaining: number
 }
 
@@ -20,6 +21,8 @@ export interface ClusterState extends DescribeClusterResponse {
   readonly drains: readonly Drain[]
   /** A drain cannot finish if fewer brokers remain. */
   readonly brokersNeeded: number
+  /** The numbers of replaced brokers, and of those that took their names. */
+  readonly successors: ReadonlyMap<number, number>
 }
 
 interface Dependencies {
@@ -40,10 +43,18 @@ export function clusterStateOf(deps: Dependencies): () => ClusterState {
     const cluster = describeCluster(options, metadata.state, totals, unknownSpace, faults, isFull)
     const drains = cluster.brokers
       .filter(({ role }) => role !== 'member')
-      .map(({ nodeId, nodeNumber, shards }) => ({
+      .map(({ nodeId, nodeNumber, role, shards }) => ({
         broker: nodeNumber,
-        remaining: shards + totals.segmentsOn(nodeId),
+        remaining:
+          (role === 'draining' && lacksSuccessors(metadata.state) ? 0 : shards) +
+          totals.segmentsOn(nodeId),
       }))
-    return { ...cluster, drains, brokersNeeded: totals.minInsyncMax }
+    const { nodes } = metadata.state
+    const successors = new Map<number, number>()
+    for (const { number, replacedBy } of nodes.values()) {
+      const successor = replacedBy && nodes.get(replacedBy)
+      if (successor !== undefined) successors.set(number, successor.number)
+    }
+    return { ...cluster, drains, successors, brokersNeeded: totals.minInsyncMax }
   }
 }

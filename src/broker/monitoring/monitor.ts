@@ -25,6 +25,8 @@ import {
   brokerConditions,
   clusterConditions,
   groupConditions,
+  type MarginState,
+  marginConditions,
   objectStorageConditions,
 } from './rules.ts'
 import { type StorageState, storageStateOf } from './storage-state.ts'
@@ -52,6 +54,7 @@ interface Dependencies {
   readonly runtimes: TopicRuntimes
   readonly offsets: OffsetCoordinator
   readonly records: RecordsApi
+  readonly margin: { readonly state: MarginState | undefined; measure(): Promise<void> } | undefined
   space(): Promise<DiskSpace>
   objectStorage(): ObjectStorageState
 }
@@ -125,6 +128,7 @@ export class Monitor {
     const number = metadata.state.nodes.get(options.nodeId)?.number ?? 0
     const conditions = [
       ...clusterConditions(this.cluster()),
+      ...marginConditions(this.deps.margin?.state),
       ...brokerConditions({
         number,
         queue: { depth: this.queueDepth(), rises: this.queueTrend.rises },
@@ -169,6 +173,7 @@ export class Monitor {
       this.traffic.forgetDeleted()
       this.alerts()
       void this.measureDisk()
+      void this.deps.margin?.measure()
       if (!this.isMeasuringLag) void this.measureLag()
     })
   }

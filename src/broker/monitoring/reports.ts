@@ -44,7 +44,7 @@ const ALERTS = {
   request: NO_REQUEST,
   response: json<readonly Alert[]>(z.array(ALERT)),
 }
-const SAMPLE = { name: 'monitor.sample', request: NO_REQUEST, response: json(BROKER_SAMPLE) }
+export const SAMPLE = { name: 'monitor.sample', request: NO_REQUEST, response: json(BROKER_SAMPLE) }
 const RESOURCES = {
   name: 'monitor.resources',
   request: NO_REQUEST,

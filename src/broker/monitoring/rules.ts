@@ -1,5 +1,6 @@
 // The alert rules. Messages name no topics, because every logged-in user may read them.
 
+import { type Margin, showMargin } from '../../model/cluster/margin.ts'
 import type { Alert } from '../../model/cluster/monitoring.ts'
 import type { ClusterState } from './cluster-state.ts'
 import type { GroupLag } from './group-lag.ts'
@@ -13,6 +14,8 @@ const LAG_MIN = 1000
 const QUEUE_RISES = 3
 const LAG_RISES = 5
 const REPAIR_STALLED_SECONDS = 300
+/** Longer than a restart or a move of shards usually takes. */
+const MARGIN_REDUCED_MS = 120_000
 const STORE_FAILING_MS = 300_000
 const UPLOAD_LAG_MS = 3_600_000
 
@@ -20,6 +23,7 @@ export type AlertName =
   | 'RangesUnavailable'
   | 'ShardsUnavailable'
   | 'UnderReplicated'
+  | 'MarginReduced'
   | 'BrokerDown'
   | 'DrainStalled'
   | 'MetadataQueueRising'
@@ -58,6 +62,12 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     scope: 'cluster',
     forMs: 120_000,
     hint: 'start the missing brokers, or add a broker',
+  },
+  MarginReduced: {
+    severity: 'warning',
+    scope: 'cluster',
+    forMs: 0,
+    hint: 'start or replace the missing brokers, and run can-stop before stopping another',
   },
   BrokerDown: {
     severity: 'warning',
@@ -179,7 +189,12 @@ export function* clusterConditions(cluster: ClusterState): Generator<Condition> 
     if (role === 'removed') continue
     if (role === 'member' && diskFull) obstacles.push(`the disk of broker ${nodeNumber} is full`)
     if (state !== 'dead' && state !== 'left') continue
-    const message = `broker ${nodeNumber} ${state === 'left' ? 'was stopped' : 'is down'}`
+    const successor = cluster.successors.get(nodeNumber)
+    const advice =
+      successor === undefined
+        ? ''
+        : `, and broker ${successor} has taken its name; if its disk is gone, run: eg-cli remove-broker ${nodeNumber}`
+    const message = `broker ${nodeNumber} ${state === 'left' ? 'was stopped' : 'is down'}${advice}`
     obstacles.push(message)
     if (role === 'member') yield { name: 'BrokerDown', subject: String(nodeNumber), message }
   }
@@ -195,6 +210,18 @@ export function* clusterConditions(cluster: ClusterState): Generator<Condition> 
     const message = [subject, ...obstacles].join('; ')
     yield { name: 'DrainStalled', subject: String(broker), message, progress: remaining }
   }
+}
+
+export interface MarginState {
+  readonly margin: Margin
+  /** How long it has been less than the configuration implies. */
+  readonly reducedMs: number
+}
+
+export function* marginConditions(state: MarginState | undefined): Generator<Condition> {
+  if (state === undefined || state.reducedMs < MARGIN_REDUCED_MS) return
+  const message = `the cluster can lose ${showMargin(state.margin)}: ${state.margin.reason}`
+  yield { name: 'MarginReduced', subject: '', message }
 }
 
 export function* brokerConditions(broker: BrokerState): Generator<Condition> {

@@ -64,6 +64,8 @@ export class SegmentRepairer {
   private readonly context: RepairerDeps
   private readonly repairClient: RepairClient
   private readonly jobs = new Map<string, RepairJob>()
+  /** Copies that lack entries, but have no job until their seal is written. */
+  private readonly sealing = new Map<string, SegmentKey>()
   private readonly large: CopyQueue = { ready: new Set(), freeSlots: COPIES_MAX }
   private readonly tiny: CopyQueue = { ready: new Set(), freeSlots: TINY_COPIES_MAX }
   /** Total number of entries copied in this boot. */
@@ -87,6 +89,14 @@ export class SegmentRepairer {
     return this.jobs.size === 0 ? 0 : this.context.clock.monotonic() - this.progressMs
   }
 
+  /** The sealed segments of which this broker should have a complete copy, but does not. */
+  incomplete(): readonly Segment[] {
+    const keys = [...this.sealing.values(), ...Array.from(this.jobs.values(), ({ key }) => key)]
+    return keys
+      .flatMap((key) => this.segmentOf(key) ?? [])
+      .filter(({ replicas }) => replicas.includes(this.context.nodeId))
+  }
+
   onTopicChanged(topic: Topic, before: Topic | undefined): void {
     const { topicId } = topic
     for (const { range, segment } of changedSegments(topic, before)) {
@@ -97,6 +107,7 @@ export class SegmentRepairer {
 
   /** Checks the local copy and queues a repair if it needs one. */
   check(key: SegmentKey): void {
+    this.sealing.delete(keyText(key))
     const segment = this.segmentOf(key)
     if (segment !== undefined) this.checkSegment(key, segment)
   }
@@ -120,6 +131,7 @@ export class SegmentRepairer {
     if (endEntry === undefined || !replicas.includes(nodeId)) return
     const log = store.find(key)
     if (log !== undefined && !log.sealed && !isLost(log, endEntry)) {
+      if (log.durableEnd < endEntry) this.sealing.set(keyText(key), key)
       // The sealer triggers another check when it finishes.
       if (!seals.has(key)) seals.seal(key, log, endEntry)
       return

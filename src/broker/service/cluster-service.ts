@@ -86,6 +86,10 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
       }
     },
     describe: sharedDescription(deps),
+    async margin(_context, stopping) {
+      if (deps.margin !== undefined) return await deps.margin.describe(stopping)
+      throw new EastGuardError('UNKNOWN_OPERATION', 'a broker without membership has no margin')
+    },
     async usage() {
       const nodes = [...metadata.state.nodes].filter(([, { role }]) => role !== 'removed')
       return nodes.map(([node]) => control.usageOf(node))

@@ -9,6 +9,7 @@ import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import type { TopicList } from '../listing/topic-list.ts'
 import type { ClusterUsage } from '../listing/usage.ts'
+import type { MarginMeter } from '../margin/margin-meter.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { Monitor } from '../monitoring/monitor.ts'
 import type { TopicTotals } from '../monitoring/topic-totals.ts'
@@ -37,6 +38,7 @@ export interface ServiceDeps {
   readonly totals: TopicTotals
   readonly scrubber: Scrubber
   readonly monitor: Monitor
+  readonly margin: MarginMeter | undefined
   /** Deleted topics whose local files have not been removed yet. */
   readonly dropping: ReadonlyMap<TopicId, Promise<void>>
   space(): Promise<DiskSpace>

@@ -4,11 +4,21 @@ import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
 import type { BrokerInfo, ClusterInfo } from '../../client/api.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
+import type { Margin } from '../../model/cluster/margin.ts'
 import type { BrokerView, NodeRole } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
 import { sleepUnlessInterrupted, UsageError } from '../failure.ts'
 import { plural, showBytesCount } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
+import { brokerNamed } from './broker-names.ts'
+import { ifAvailable } from './broker-survey.ts'
+import {
+  addCanStopCommand,
+  marginFields,
+  marginIfSupported,
+  marginLine,
+  showRisks,
+} from './margin.ts'
 import { SegmentCopies } from './segment-copies.ts'
 import { issueWarnings, leaderless, unsettled } from './settled.ts'
 
@@ -32,6 +42,7 @@ export function addClusterCommands(program: Command, context: () => CommandConte
       wholeNumber(1),
     )
     .action(async ({ wait }: { readonly wait?: number }) => describeCluster(context(), wait))
+  addCanStopCommand(program, context)
   program
     .command('drain-broker')
     .description("move a broker's replicas to other brokers before a long shutdown")
@@ -87,6 +98,9 @@ async function lossesOf(context: CommandContext, named: string): Promise<readonl
       `the records of ${plural(unreplicated, 'topic')} are stored on broker ${nodeNumber} alone, and are lost with it`,
     )
   }
+  const { risks = [] } = (await marginIfSupported(context, [nodeId])) ?? {}
+  const others = risks.filter(({ kind }) => kind !== 'single-replica')
+  if (others.length > 0) losses.push(`without broker ${nodeNumber}, ${showRisks(others)}`)
   return losses
 }
 
@@ -123,42 +137,26 @@ async function setRole(context: CommandContext, named: string, role: NodeRole): 
   }
   if (out.json) await out.document({ node_id: nodeId, node_number: nodeNumber, role })
   else await out.line(`broker ${nodeNumber} (${displayName || nodeId}) ${DONE[role]}`)
-}
-
-/** Finds a broker by id, number or display name. Display names need not be unique. */
-function brokerNamed<T extends BrokerView>(named: string, brokers: readonly T[]): T {
-  const byId = brokers.find(
-    ({ nodeId, nodeNumber }) => nodeId === named || String(nodeNumber) === named,
-  )
-  if (byId !== undefined) return byId
-  const [first, second] = brokers.filter(({ displayName }) => named !== '' && displayName === named)
-  if (first === undefined) {
-    throw new EastGuardError('UNKNOWN_BROKER', `there is no broker '${named}'`)
-  }
-  if (second !== undefined) {
-    const { nodeNumber: a } = first
-    throw new UsageError(
-      `brokers ${a} and ${second.nodeNumber} are both named ${named}; give a number`,
-    )
-  }
-  return first
+  // The role has changed, so a failure to measure must not fail the command.
+  const margin = role === 'member' ? undefined : await ifAvailable(marginIfSupported(context))
+  if (margin !== undefined) out.note(marginLine(margin))
 }
 
 interface Status {
   readonly info: ClusterInfo
+  readonly margin: Margin | undefined
   /** Why the cluster is not settled. */
   readonly reasons: readonly string[]
 }
 
-async function currentStatus(context: CommandContext): Promise<Status> {
-  const info = await context.client.admin().describeCluster(context.call)
-  return { info, reasons: await problemsOf(context, info) }
-}
-
 async function describeCluster(context: CommandContext, waitS: number = 0): Promise<void> {
-  const { info, reasons } =
-    waitS === 0 ? await currentStatus(context) : await settledWithin(context, waitS * 1000)
-  await show(context, info, reasons)
+  const { client, call } = context
+  const status =
+    waitS === 0
+      ? await statusOf(context, await client.admin().describeCluster(call))
+      : await settledWithin(context, waitS * 1000)
+  await show(context, status)
+  const { reasons } = status
   if (waitS > 0 && reasons.length > 0) {
     throw new EastGuardError(
       'TIMEOUT',
@@ -167,19 +165,25 @@ async function describeCluster(context: CommandContext, waitS: number = 0): Prom
   }
 }
 
-/** Adds the drains that have only segments left, which ClusterInfo does not show. */
-async function problemsOf(
-  { client, call }: CommandContext,
-  info: ClusterInfo,
-): Promise<readonly string[]> {
+/** Adds the plan of the shards and the progress of drains, which ClusterInfo does not show. */
+async function statusOf(context: CommandContext, info: ClusterInfo): Promise<Status> {
+  const { client, call } = context
+  const margin = await marginIfSupported(context)
   const leaving = info.brokers
-    .filter(({ role, state, shards }) => role !== 'member' && state === 'alive' && shards === 0)
+    .filter(
+      ({ role, state, shards }) =>
+        role !== 'member' && state === 'alive' && (shards === 0 || margin !== undefined),
+    )
     .map(({ nodeNumber }) => String(nodeNumber))
   const alerts = leaving.length === 0 ? [] : await ifSupported(client.admin().listAlerts(call))
   const drains = alerts.filter(
     ({ name, subject }) => name === 'DrainStalled' && leaving.includes(subject),
   )
-  return [...new Set([...unsettled(info), ...drains.flatMap(({ message }) => message.split('; '))])]
+  const reasons = [
+    ...unsettled(info, margin),
+    ...drains.flatMap(({ message }) => message.split('; ')),
+  ]
+  return { info, margin, reasons: [...new Set(reasons)] }
 }
 
 /** Empty if the broker's release lacks the operation. */
@@ -202,7 +206,8 @@ async function settledWithin(context: CommandContext, withinMs: number): Promise
   const copies = new SegmentCopies(context)
   for (;;) {
     const info = await describeWhenReachable(context, deadline)
-    let reasons = await problemsOf(context, info)
+    const status = await statusOf(context, info)
+    let { reasons } = status
     const now = performance.now()
     const [before, held] = [shares, info.brokers.map((broker) => [broker.shards, broker.leads])]
     shares = held.join()
@@ -212,7 +217,7 @@ async function settledWithin(context: CommandContext, withinMs: number): Promise
     }
     if (now >= deadline || now - stillSince >= STABLE_MS) {
       if (reasons.length === 0) reasons = await copies.check(info)
-      if (now >= deadline || reasons.length === 0) return { info, reasons }
+      if (now >= deadline || reasons.length === 0) return { ...status, reasons }
     }
     if (reasons.length > 0 && now >= reportAt) {
       reportAt = now + PROGRESS_MS
@@ -259,11 +264,7 @@ function usageCells(usage: BrokerUsage | undefined): readonly (number | string)[
   return [usage?.rangesLed ?? '-', usage?.openReplicas ?? '-', stored]
 }
 
-async function show(
-  context: CommandContext,
-  info: ClusterInfo,
-  reasons: readonly string[],
-): Promise<void> {
+async function show(context: CommandContext, { info, margin, reasons }: Status): Promise<void> {
   const { out, client, call } = context
   const usages = await ifSupported(client.admin().describeUsage(call))
   const usage = new Map(usages.map((broker) => [broker.nodeId, broker]))
@@ -282,6 +283,7 @@ async function show(
       issues: info.issues.map((issue) => ({ ...issue })),
       settled: reasons.length === 0,
       unsettled: reasons,
+      margin: marginFields(margin),
       brokers: info.brokers.map((broker) => ({
         node_id: broker.nodeId,
         node_number: broker.nodeNumber,
@@ -340,5 +342,6 @@ async function show(
   for (const warning of issueWarnings(info.issues)) out.warn(warning)
   const more = info.unavailable + info.underReplicated - info.issues.length
   if (more > 0) out.note(`and ${plural(more, 'range')} more`)
+  if (margin !== undefined) await out.line(marginLine(margin))
   await out.line(reasons.length === 0 ? 'settled' : `not settled: ${reasons.join('; ')}`)
 }

@@ -3,20 +3,26 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../context.ts'
 import { plural } from '../output.ts'
+import { marginFields, marginIfSupported, marginLine } from './margin.ts'
 
 export function addHealthCommand(program: Command, context: () => CommandContext): void {
   program
     .command('health')
-    .description('list alerts; exit with 1 if one is firing')
+    .description('list alerts and what the cluster can lose; exit with 1 if one is firing')
     .action(() => health(context()))
 }
 
-async function health({ out, client, call }: CommandContext): Promise<void> {
-  const alerts = await client.admin().listAlerts(call)
+async function health(context: CommandContext): Promise<void> {
+  const { out, client, call } = context
+  const [alerts, margin] = await Promise.all([
+    client.admin().listAlerts(call),
+    marginIfSupported(context),
+  ])
   const firing = alerts.filter(({ state }) => state === 'firing').length
   if (out.json) {
     await out.document({
       healthy: firing === 0,
+      margin: marginFields(margin),
       alerts: alerts.map(({ activeMs, ...alert }) => ({ ...alert, active_ms: activeMs })),
     })
   } else if (alerts.length === 0) {
@@ -28,6 +34,7 @@ async function health({ out, client, call }: CommandContext): Promise<void> {
     )
     for (const hint of new Set(alerts.map((a) => `${a.name}: ${a.hint}`))) out.note(hint)
   }
+  if (!out.json && margin !== undefined) await out.line(marginLine(margin))
   if (firing > 0) throw new Error(`${plural(firing, 'alert')} firing; see docs/operate/alerts.md`)
 }
 

@@ -1,7 +1,8 @@
 // Cluster health for rolling restarts. A cluster is settled when all brokers are up, all ranges are
-// fully replicated, and metadata shards and their leaders are roughly balanced.
+// fully replicated, and metadata shards and their leaders are as planned.
 
 import type { ClusterInfo } from '../../client/api.ts'
+import type { Margin } from '../../model/cluster/margin.ts'
 import type { RangeIssue } from '../../model/topic/metadata.ts'
 import { plural } from '../output.ts'
 
@@ -10,8 +11,8 @@ const BALANCE_TOLERANCE = 0.5
 /** Minimum allowed deviation, in shards. */
 const BALANCE_SLACK_MIN = 2
 
-/** The reasons why the cluster is not settled; empty if it is. */
-export function unsettled(info: ClusterInfo): readonly string[] {
+/** The reasons why the cluster is not settled; empty if it is. Earlier releases report no margin. */
+export function unsettled(info: ClusterInfo, margin?: Margin): readonly string[] {
   const { brokers, shards, shardsLed, unavailable, underReplicated } = info
   const reasons: string[] = []
   const members = brokers.filter(({ role }) => role === 'member')
@@ -30,23 +31,35 @@ export function unsettled(info: ClusterInfo): readonly string[] {
     const have = underReplicated === 1 ? 'has' : 'have'
     reasons.push(`${plural(underReplicated, 'range')} ${have} too few replicas`)
   }
-  for (const { nodeNumber, role, shards: held } of brokers) {
-    if (role === 'member' || held === 0) continue
+  for (const { nodeNumber, role, state, shards: held } of brokers) {
+    // A draining broker keeps the votes that no other can take.
+    const mayVote = role === 'draining' && state === 'alive' && margin?.movingShards === 0
+    if (role === 'member' || held === 0 || mayVote) continue
     reasons.push(`broker ${nodeNumber} is ${role} and still holds ${plural(held, 'shard')}`)
   }
+  const placement = placementProblem(info, margin)
+  return placement === undefined ? reasons : [...reasons, placement]
+}
+
+function placementProblem(
+  { brokers, shards, shardsLed }: ClusterInfo,
+  margin: Margin | undefined,
+): string | undefined {
+  const members = brokers.filter(({ role }) => role === 'member')
   const present = members.filter(({ state }) => state === 'alive')
   const held = present.map((broker) => broker.shards)
   const led = present.map((broker) => broker.leads)
-  // While replicas are being added, their total is usually not a multiple of the shard count.
-  const whole = sum(brokers.map((broker) => broker.shards)) % Math.max(1, shards) === 0
   // A shard grows from one voter directly to three, because two tolerate no failure.
   if (members.length === 2 && held.includes(0) && held.includes(shards))
-    reasons.push('one broker keeps all metadata until a third one joins')
-  else if (!whole || !isBalanced(held, shards))
-    reasons.push(`shards are being moved: brokers hold ${list(held)}`)
-  else if (shardsLed === shards && !isBalanced(led, shards))
-    reasons.push(`leadership is being spread: brokers lead ${list(led)}`)
-  return reasons
+    return 'one broker keeps all metadata until a third one joins'
+  const moving = `shards are being moved: brokers hold ${list(held)}`
+  if (margin !== undefined)
+    return margin.movingShards > shards - shardsLed ? `${moving} and lead ${list(led)}` : undefined
+  // While replicas are being added, their total is usually not a multiple of the shard count.
+  const whole = sum(brokers.map((broker) => broker.shards)) % Math.max(1, shards) === 0
+  if (!whole || !isBalanced(held, shards)) return moving
+  if (shardsLed < shards || isBalanced(led, shards)) return undefined
+  return `leadership is being spread: brokers lead ${list(led)}`
 }
 
 export function leaderless(count: number, shards: number): string {

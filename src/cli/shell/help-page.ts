@@ -7,7 +7,7 @@ const SUBJECTS: Readonly<Record<string, string>> = {
   'Topics:': 'list-topics describe-topic create-topic alter-topic delete-topic compact',
   'Consumer groups:': 'list-groups describe-group reset-offsets delete-group',
   'Transactions:': 'list-transactions abort-transaction',
-  'Cluster:': 'describe-cluster health drain-broker remove-broker',
+  'Cluster:': 'describe-cluster health can-stop drain-broker remove-broker',
   'Backups:': 'backup restore list-backups delete-backup',
   'Ranges and repair:': 'split-range merge-ranges scrub force-end',
   'Users:': 'whoami list-users create-user set-password set-quota delete-user',

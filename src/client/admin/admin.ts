@@ -5,6 +5,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { type Deadline, deadlineIn } from '../../base/timing.ts'
 import { FORCE_END_DRY_RUN } from '../../model/cluster/admin.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
+import type { Margin } from '../../model/cluster/margin.ts'
 import type { Alert } from '../../model/cluster/monitoring.ts'
 import type { GroupSummary } from '../../model/group/summary.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -19,6 +20,7 @@ import {
 } from '../../model/topic/system-topics.ts'
 import {
   describeCluster,
+  describeMargin,
   describeUsage,
   forceEnd,
   listAlerts,
@@ -287,6 +289,14 @@ export class ClusterAdmin extends ClusterBackups implements Admin {
   async describeUsage(options: CallOptions = {}): Promise<readonly BrokerUsage[]> {
     const deadline = this.deadline('describeUsage', options)
     return (await this.cluster.call('describing broker usage', describeUsage, {}, deadline)).brokers
+  }
+
+  async describeMargin(nodes: readonly NodeId[] = [], options: CallOptions = {}): Promise<Margin> {
+    const deadline = this.deadline('describeMargin', options)
+    if (!Array.isArray(nodes))
+      throw new EastGuardError('INVALID_ARGUMENT', 'describeMargin takes an array of node ids')
+    const request = { stopping: nodes.map(nodeIdArgument) }
+    return await this.cluster.call('measuring the margin', describeMargin, request, deadline)
   }
 
   async setBrokerRole(nodeId: NodeId, role: NodeRole, options: CallOptions = {}): Promise<void> {

@@ -2,6 +2,7 @@
 
 import type { VNode } from 'preact'
 import { useMemo } from 'preact/hooks'
+import { type Margin, showMargin } from '../../model/cluster/margin.ts'
 import type { ApiAlerts, ApiBroker, ApiCluster, ApiTraffic } from '../../model/http-api.ts'
 import { bytes, count, duration, sentence } from '../format.ts'
 import { useHistory, usePoll } from '../hooks.ts'
@@ -42,6 +43,24 @@ function Alerts({ alerts }: ApiAlerts): VNode {
           For: ({ activeMs }) => duration(activeMs),
         }}
       />
+    </Card>
+  )
+}
+
+function FaultTolerance(): VNode {
+  const { data: margin, error } = usePoll<Omit<Margin, 'risks'>>('cluster/margin', 5000)
+  return (
+    <Card title="Fault tolerance">
+      <Note>
+        {error || margin === undefined ? (
+          sentence(error?.message ?? 'asking the brokers')
+        ) : (
+          <>
+            {margin.isReduced && <Badge tone="warn">Reduced</Badge>}{' '}
+            <strong>The cluster can lose {showMargin(margin)}.</strong> {sentence(margin.reason)}
+          </>
+        )}
+      </Note>
     </Card>
   )
 }
@@ -126,6 +145,7 @@ export function ClusterPage(): VNode {
       />
       {!polled.error && <Failure error={alerting.error}>Alerts may be missing.</Failure>}
       {alerts.length > 0 && <Alerts alerts={alerts} />}
+      <FaultTolerance />
       <Traffic />
       <Brokers brokers={brokers} />
       {unhealthy > 0 && (

@@ -71,3 +71,32 @@ export function setNodeRole(
   raiseFeatureLevel(state)
   return { ok: true, answer: { role } }
 }
+
+export function setNodeProfile(
+  { nodes }: MetadataState,
+  { nodeId, profile, replaces }: CommandOf<'SetNodeProfile'>,
+): ResultOf<'SetNodeProfile'> {
+  const known = nodes.get(nodeId)
+  if (known === undefined) {
+    return refuse('UNKNOWN_BROKER', `there is no broker with the node id ${nodeId}`, { nodeId })
+  }
+  if (replaces !== undefined) {
+    const departed = nodes.get(replaces)
+    if (departed === undefined || departed.replacedBy !== undefined)
+      return refuse('METADATA_CONFLICT', `broker ${replaces} is unknown or already replaced`)
+    nodes.set(replaces, { ...departed, replacedBy: nodeId })
+  }
+  const { replacedBy: _disproved, ...record } = known
+  nodes.set(nodeId, { ...record, profile })
+  return { ok: true, answer: {} }
+}
+
+export function setVoters(
+  state: MetadataState,
+  { voters }: CommandOf<'SetVoters'>,
+): ResultOf<'SetVoters'> {
+  if (state.cluster === undefined || voters === 0)
+    return refuse('METADATA_CONFLICT', `the cluster cannot have ${voters} voters per shard`)
+  state.cluster = { ...state.cluster, voters }
+  return { ok: true, answer: {} }
+}

@@ -14,7 +14,7 @@ import type { NodeId } from '../../model/ids.ts'
 import { UPLOAD } from '../../model/segment/upload.ts'
 import type { NodeRole } from '../../model/topic/metadata.ts'
 import { type CommandSchema, command } from './command-schema.ts'
-import { CHECKPOINTS, COMPACTION_JOB, NODE_ROLE, OFFSETS } from './fields.ts'
+import { CHECKPOINTS, COMPACTION_JOB, NODE_PROFILE, NODE_ROLE, OFFSETS } from './fields.ts'
 import { CHANGES, POLICY, readPositionalChanges, readPositionalPolicy } from './policy-codec.ts'
 import { WHOLE_TOPIC } from './topic-codec.ts'
 import type { Topic } from './types.ts'
@@ -285,6 +285,13 @@ export const COMMANDS = {
     level: BASE,
     fields: { nodeId: NODE_ID, level: s.u16 },
   }),
+  /** Proposed by the broker itself. `replaces` is a departed broker of the same name. */
+  SetNodeProfile: command({
+    number: 80,
+    level: FEATURE_LEVEL_3,
+    fields: { nodeId: NODE_ID, profile: NODE_PROFILE, replaces: s.omittable(s.optional(NODE_ID)) },
+  }),
+  SetVoters: command({ number: 81, level: FEATURE_LEVEL_3, fields: { voters: s.u8 } }),
 }
 
 export type CommandKind = keyof typeof COMMANDS
@@ -331,6 +338,8 @@ interface Answers {
   AddNode: { readonly number: number }
   AddNumberedNode: object
   SetSupportedLevel: object
+  SetNodeProfile: object
+  SetVoters: object
   SetNodeRole: { readonly role: NodeRole }
 }
 

@@ -6,7 +6,7 @@ import type { CommandOf, ResultOf } from './commands.ts'
 import { refuse } from './topic.ts'
 import type { ClusterView, MetadataState, NodeRecord } from './types.ts'
 
-export function featureLevel({ cluster }: ClusterView): number {
+export function featureLevel({ cluster }: Pick<ClusterView, 'cluster'>): number {
   return cluster?.featureLevel ?? BASE_FEATURE_LEVEL
 }
 

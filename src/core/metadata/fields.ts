@@ -18,3 +18,10 @@ export const COMPACTION_JOB = {
 export const CHECKPOINTS: s.Schema<readonly CleanerCheckpoint[]> = s.list(
   s.struct({ cleanOffset: s.u53, tombstoneOffset: s.u53, tombstoneTimeMs: s.u53 }),
 )
+
+export const NODE_PROFILE = s.struct({
+  name: s.text,
+  zone: s.text,
+  voters: s.u8,
+  hasCaughtUp: s.bool,
+})

@@ -10,7 +10,9 @@ import {
   addNumberedNode,
   FIRST_NODE_NUMBER,
   foundCluster,
+  setNodeProfile,
   setNodeRole,
+  setVoters,
 } from './cluster.ts'
 import type { Command, CommandOf, Result } from './commands.ts'
 import { abortCompaction, beginCompaction, commitCompaction } from './compaction.ts'
@@ -98,6 +100,8 @@ function stepOf(state: MetadataState, command: Command): Step {
   if (command.kind === 'BootstrapAdmin') return { result: bootstrapAdmin(state.access, command) }
   if (command.kind === 'AddNode') return { result: addNode(state, command) }
   if (command.kind === 'AddNumberedNode') return { result: addNumberedNode(state, command) }
+  if (command.kind === 'SetNodeProfile') return { result: setNodeProfile(state, command) }
+  if (command.kind === 'SetVoters') return { result: setVoters(state, command) }
   if (command.kind === 'SetNodeRole') return { result: setNodeRole(state, command) }
   if (command.kind === 'SetSupportedLevel') return { result: setSupportedLevel(state, command) }
   const topic = state.topics.get(command.topicId)

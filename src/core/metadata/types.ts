@@ -76,6 +76,19 @@ interface ClusterRecord {
   readonly objectStoreId?: string
   /** How many passes the object collector has begun. */
   readonly collections?: number
+  /** The voters per shard. See core/metadata/voters.ts. */
+  readonly voters?: number
+}
+
+/** What the cluster must know about a broker even while it is down. */
+export interface NodeProfile {
+  readonly name: string
+  /** Its `rack_label`. */
+  readonly zone: string
+  /** Its `metadata_replication_factor`; 0 for the default. */
+  readonly voters: number
+  /** Whether it has ever caught up. */
+  readonly hasCaughtUp: boolean
 }
 
 /** A broker as the cluster knows it. */
@@ -86,6 +99,10 @@ export interface NodeRecord {
   readonly role: NodeRole
   /** The highest feature level that the broker supports. Absent: the base level. */
   readonly supportedLevel?: number
+  /** Recorded from feature level 3. */
+  readonly profile?: NodeProfile
+  /** The empty broker that arrived under its name. Cleared if this broker returns. */
+  readonly replacedBy?: NodeId
 }
 
 /** Users with their grants and tokens. Empty outside shard 0. */

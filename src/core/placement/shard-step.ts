@@ -2,26 +2,33 @@
 // Every step keeps a live quorum, and the next is computed after it commits.
 //
 //   1. Add missing members as learners and promote them when they have caught up.
-//   2. Remove surplus voters, dead ones first. A leader transfers leadership first.
+//   2. Remove a surplus voter after each promotion. A leader transfers leadership first.
 //   3. Transfer leadership to the preferred leader.
 //
-// A dead voter without a replacement stays, because it may return and removing it would not improve
-// availability. Only drained or removed brokers are dropped without a replacement.
+// A dead or draining voter without a successor stays, because removing it would not improve
+// availability. Only removed brokers are dropped without a successor.
 
 import type { Members } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'
 
-export interface ShardFacts {
+export interface ShardRules {
+  /** The target replica count, which may exceed the number of brokers. */
+  readonly replicationFactor: number
+  /** How many voters may share a zone. */
+  readonly perZone: number
+  readonly alive: (node: NodeId) => boolean
+  /** Empty if the broker has none. */
+  readonly zoneOf: (node: NodeId) => string
+  /** Whether the broker loses its vote even without a successor. */
+  readonly mustLeave: (node: NodeId) => boolean
+}
+
+export interface ShardFacts extends ShardRules {
   readonly members: Members
   /** This broker, which leads the shard. */
   readonly self: NodeId
   /** The target members, preferred leader first. */
   readonly target: readonly NodeId[]
-  /** The target replica count, which may exceed the number of brokers. */
-  readonly replicationFactor: number
-  alive(node: NodeId): boolean
-  /** Whether the broker is draining or removed. */
-  isLeaving(node: NodeId): boolean
 }
 
 export type ShardStep =
@@ -35,17 +42,18 @@ const LEARNERS_MAX = 2
 export function shardSteps(facts: ShardFacts): readonly ShardStep[] {
   const { members, target } = facts
   const { voters, learners } = members
-  const steps: ShardStep[] = []
+  // A surplus voter may give its zone half of the votes, so it goes before the next one comes.
+  const steps = [...removal(facts)]
+  const mayPromote = steps.length === 0 && (voters.length > 1 || learners.length > 1)
   for (const node of learners) {
     if (!target.includes(node)) steps.push({ kind: 'remove', node })
-    else if (facts.alive(node)) steps.push({ kind: 'promote', node })
+    else if (mayPromote && facts.alive(node)) steps.push({ kind: 'promote', node })
   }
   if (learners.length < LEARNERS_MAX) {
     for (const node of target) {
       if (isNew(members, node) && facts.alive(node)) steps.push({ kind: 'add-learner', node })
     }
   }
-  if (target.every((node) => voters.includes(node))) steps.push(...removals(facts))
   if (steps.length === 0) steps.push(...leaderTransfers(facts))
   return steps
 }
@@ -54,19 +62,26 @@ function isNew({ voters, learners }: Members, node: NodeId): boolean {
   return !voters.includes(node) && !learners.includes(node)
 }
 
-function removals(facts: ShardFacts): readonly ShardStep[] {
-  const { members, target, replicationFactor, self } = facts
-  const surplus = members.voters.filter((node) => !target.includes(node))
-  const complete = target.length >= replicationFactor
-  const removable = surplus.filter((node) => complete || facts.isLeaving(node))
-  removable.sort((a, b) => Number(facts.alive(a)) - Number(facts.alive(b)))
-  const steps: ShardStep[] = []
-  for (const node of removable) {
-    if (!canRemove(facts, node)) continue
-    if (node !== self) steps.push({ kind: 'remove', node })
-    else steps.push(...leaderTransfers(facts))
-  }
-  return steps
+function removal(facts: ShardFacts): readonly ShardStep[] {
+  const { members, target, self, alive, zoneOf, mustLeave } = facts
+  const { voters } = members
+  const isOversized = voters.length > facts.replicationFactor
+  const hasTarget = target.every((node) => voters.includes(node))
+  const isCrowded = (node: NodeId): boolean =>
+    zoneOf(node) !== '' &&
+    voters.filter((other) => zoneOf(other) === zoneOf(node)).length > facts.perZone
+  const surplus = voters
+    .filter((node) => !target.includes(node) && (isOversized || (hasTarget && mustLeave(node))))
+    .sort(
+      (a, b) =>
+        Number(isCrowded(b)) - Number(isCrowded(a)) ||
+        Number(alive(a)) - Number(alive(b)) ||
+        Number(mustLeave(b)) - Number(mustLeave(a)) ||
+        Number(a === self) - Number(b === self),
+    )
+    .find((node) => canRemove(facts, node))
+  if (surplus === undefined) return []
+  return surplus === self ? leaderTransfers(facts) : [{ kind: 'remove', node: surplus }]
 }
 
 /** Whether removal keeps a live quorum, and tolerance of one more (undetected) failure. */
@@ -76,7 +91,7 @@ function canRemove(facts: ShardFacts, removed: NodeId): boolean {
   const tolerance = faultTolerance(facts, left)
   if (tolerance < 0) return false
   // A bare quorum is enough if an operator asked for the removal or all others are alive.
-  if (facts.isLeaving(removed) || left.every((node) => facts.alive(node))) return true
+  if (facts.mustLeave(removed) || left.every((node) => facts.alive(node))) return true
   return tolerance >= Math.min(1, faultTolerance(facts, voters))
 }
 

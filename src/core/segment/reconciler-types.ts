@@ -40,6 +40,8 @@ export interface Candidates {
   stripe?(view: ReconcilerView, without: ReadonlySet<NodeId>, why: EndReason): readonly NodeId[]
   /** Returns `replicas` with `added` as their leader, if that evens out the load. */
   balanceLeader?(replicas: readonly NodeId[], added: NodeId): readonly NodeId[]
+  /** The replicas whose removal costs the fewest zones and hosts. If absent, all are alike. */
+  dispensable?(replicas: readonly NodeId[]): readonly NodeId[]
   /** Whether SWIM considers the broker alive or suspect. */
   alive(node: NodeId): boolean
   /** Since when no broker's status has changed. */

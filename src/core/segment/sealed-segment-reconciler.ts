@@ -111,9 +111,10 @@ export class SealedSegmentReconciler {
     for (const node of this.view.segment.replicas) {
       this.inspections.setBoot(node, candidates.boot(node))
       if (candidates.alive(node)) this.deadSinceMs.delete(node)
-      else if (!this.deadSinceMs.has(node)) {
-        this.deadSinceMs.set(node, candidates.deadSince(node) ?? nowMs)
-        this.inspections.forget(node)
+      else {
+        const known = this.deadSinceMs.get(node)
+        if (known === undefined) this.inspections.forget(node)
+        this.deadSinceMs.set(node, Math.min(known ?? nowMs, candidates.deadSince(node) ?? nowMs))
       }
     }
   }
@@ -296,7 +297,8 @@ export class SealedSegmentReconciler {
     const [lost] = removed
     if (lost !== undefined && proven.length >= replicationFactor) return dropOf(lost, replicas)
     if (removed.length > 0 || remaining.length <= replicationFactor) return undefined
-    const surplus = remaining.findLast((node) => !proven.includes(node)) ?? remaining.at(-1)
+    const crowded = candidates.dispensable?.(remaining) ?? remaining
+    const surplus = crowded.findLast((node) => !proven.includes(node)) ?? crowded.at(-1)
     const without = proven.filter((node) => node !== surplus)
     return surplus !== undefined && without.length >= replicationFactor
       ? dropOf(surplus, replicas)

@@ -1,8 +1,9 @@
 // Health, readiness and metrics over HTTP.
 //
-//   /healthz   200 while the process runs
-//   /readyz    200 when requests are taken; 503 while starting or stopping
-//   /metrics   the Prometheus text format
+//   /healthz            200 while the process runs
+//   /readyz             200 when requests are taken; 503 while starting or stopping
+//   /readyz/caught-up   the same, once the broker has its votes and copies
+//   /metrics            the Prometheus text format
 
 import { utf8 } from '../../base/bytes.ts'
 import type { MemoryBudget } from '../../broker/api.ts'
@@ -11,7 +12,7 @@ import type { Metrics } from '../../ports/metrics.ts'
 import type { Address, Listener } from '../../ports/streams.ts'
 import { memoryOfRequest } from '../common/http-memory.ts'
 
-const PATHS = ['/healthz', '/readyz', '/metrics']
+const PATHS = ['/healthz', '/readyz', '/readyz/caught-up', '/metrics']
 
 export interface AdminState {
   /** Serves all other paths. Undefined unless `http_api` is on. */
@@ -20,6 +21,8 @@ export interface AdminState {
   readonly memory: MemoryBudget
   /** The reason the broker is not ready, or undefined if it is. */
   notReady(): string | undefined
+  /** What a ready broker still waits for, or undefined if it has caught up. */
+  notCaughtUp(): string | undefined
 }
 
 export function serveAdmin(http: Http, address: Address, state: AdminState): Promise<Listener> {
@@ -37,6 +40,10 @@ async function answer(state: AdminState, request: HttpRequest): Promise<HttpResp
     case '/readyz': {
       const reason = state.notReady()
       return reason === undefined ? text(200, 'ready\n') : text(503, `${reason}\n`)
+    }
+    case '/readyz/caught-up': {
+      const reason = state.notReady() ?? state.notCaughtUp()
+      return reason === undefined ? text(200, 'caught up\n') : text(503, `${reason}\n`)
     }
     case '/metrics':
       return {

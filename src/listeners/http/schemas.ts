@@ -2,6 +2,7 @@
 
 import * as z from 'zod'
 import { ACCESS_OPERATIONS, RESOURCE_TYPES } from '../../model/access/types.ts'
+import type { Margin } from '../../model/cluster/margin.ts'
 import type * as Api from '../../model/http-api.ts'
 import {
   TRANSACTION_PHASES,
@@ -100,6 +101,16 @@ export const BROKER_RANGES: z.ZodType<Api.ApiList<Api.ApiBrokerRange>> = listOf(
     segments: int,
   }),
 )
+
+export const MARGIN: z.ZodType<Omit<Margin, 'risks'>> = z.object({
+  brokers: z.number(),
+  zones: z.number(),
+  survivesZone: z.boolean(),
+  isReduced: z.boolean(),
+  reason: text,
+  voters: z.number(),
+  movingShards: z.number(),
+})
 
 export const ALERTS: z.ZodType<Api.ApiAlerts> = z.object({
   alerts: z.array(

@@ -32,12 +32,16 @@ interface Owner extends RingNode {
   led: number
 }
 
-/** Returns up to `replicationFactor` brokers for each shard, preferred leader first. */
+/**
+ * Returns up to `replicationFactor` brokers for each shard, preferred leader first, and at most
+ * `perZone` from one rack. Without `perZone`, it returns the plan of feature levels 1 and 2.
+ */
 export function shardPlan(
   nodes: readonly RingNode[],
   shards: number,
   replicationFactor: number,
   vnodes: number,
+  perZone?: number,
 ): readonly (readonly NodeId[])[] {
   const owners = nodes.map((node) => ({ ...node, held: 0, led: 0 }))
   const tokens = owners.flatMap((owner) => tokensOf(owner, vnodes))
@@ -46,7 +50,11 @@ export function shardPlan(
   const heldMax = Math.ceil((BOUND * shards * perShard) / Math.max(1, owners.length))
   return Array.from({ length: shards }, (_, shard) => {
     const order = clockwise(tokens, positionOf(shard), owners.length)
-    const holders = choose(neededFirst(order, shards - shard, perShard, heldMax), perShard, heldMax)
+    const preferred = neededFirst(order, shards - shard, perShard, heldMax)
+    const holders =
+      perZone === undefined
+        ? chooseByCapacity(preferred, perShard, heldMax)
+        : chooseByDomain(preferred, perShard, heldMax, perZone)
     for (const holder of holders) holder.held++
     return leaderFirst(holders)
   })
@@ -100,11 +108,44 @@ function neededFirst(
   return needed.length === 0 ? order : [...new Set([...needed, ...order])]
 }
 
+/** Spreads over hosts, then over racks. Capacity decides only between brokers that do so equally. */
+function chooseByDomain(
+  order: readonly Owner[],
+  count: number,
+  heldMax: number,
+  perZone: number,
+): readonly Owner[] {
+  const chosen: Owner[] = []
+  const sharing = (owner: Owner, label: 'hostLabel' | 'rackLabel'): number =>
+    owner[label] === '' ? 0 : chosen.filter((other) => other[label] === owner[label]).length
+  while (chosen.length < count) {
+    const allowed = order.filter(
+      (owner) => !chosen.includes(owner) && sharing(owner, 'rackLabel') < perZone,
+    )
+    const byHost = lowest(allowed, (owner) => sharing(owner, 'hostLabel'))
+    const byRack = lowest(byHost, (owner) => sharing(owner, 'rackLabel'))
+    const [found] = lowest(byRack, ({ held }) => (held < heldMax ? 0 : held))
+    if (found === undefined) break
+    chosen.push(found)
+  }
+  return chosen
+}
+
+function lowest(owners: readonly Owner[], cost: (owner: Owner) => number): readonly Owner[] {
+  const costs = owners.map(cost)
+  const least = Math.min(...costs)
+  return owners.filter((_, i) => costs[i] === least)
+}
+
 /**
  * Prefers distinct racks, distinct hosts and free capacity, giving up racks first and hosts last.
  * If all are full, takes the least loaded.
  */
-function choose(order: readonly Owner[], count: number, heldMax: number): readonly Owner[] {
+function chooseByCapacity(
+  order: readonly Owner[],
+  count: number,
+  heldMax: number,
+): readonly Owner[] {
   const chosen: Owner[] = []
   const fits: readonly ((owner: Owner) => boolean)[] = [
     (owner) =>

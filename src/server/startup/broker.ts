@@ -70,6 +70,7 @@ export async function startBroker(
     wallClocks,
     metadata,
     store,
+    placement: opened.placement,
     objectStore,
     space: () => ports.disk.space(),
     ...(links !== undefined && { data: links }),

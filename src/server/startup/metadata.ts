@@ -14,6 +14,8 @@ import {
 import { openShardedLog, type ShardedLog } from '../../broker/metadata/sharded-log.ts'
 import { ShardRebalancer } from '../../broker/metadata/shards/shard-rebalancer.ts'
 import { WATCH_LIMITS } from '../../broker/metadata/shards/views/watches.ts'
+import type { VoterPlacement } from '../../broker/metadata/types.ts'
+import { voterPlacement } from '../../broker/metadata/voter-placement.ts'
 import type { ControlTransportOptions } from '../../broker/transport/control/control-transport.ts'
 import { ControlTransport } from '../../broker/transport/control/control-transport.ts'
 import { CONTROL_TRANSPORT_SETTINGS } from '../../broker/transport/control/settings.ts'
@@ -58,6 +60,8 @@ interface Control {
 
 export interface OpenedMetadata {
   readonly log: ShardedLog
+  /** Undefined without gossip membership. */
+  readonly placement: VoterPlacement | undefined
   /** The cluster port. Undefined for a stand-alone broker. */
   readonly cluster: Address | undefined
   /** Sends to a peer. Messages keep their order but may be lost. */
@@ -97,8 +101,10 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     discovery.onHint(({ shard, leader, term }) => opened.shards.onLeaderHint(shard, leader, term))
     const bound = address === undefined ? undefined : await peers?.listen(address)
     rebalancer = createRebalancer(options, opened, (node) => control?.isRecovering(node) === true)
+    const voters = options.settings.membership?.metadataReplicationFactor ?? 0
     return {
       log,
+      placement: rebalancer && voterPlacement(opened, rebalancer, dataDir.nodeId, voters),
       cluster: bound?.address,
       send: (to, messages) => {
         peers?.send(to, messages)
@@ -195,7 +201,8 @@ function createRebalancer(
     liveBrokers: () => discovery.membershipView() ?? EMPTY_VIEW,
     hasTopics: (shard) => log.shards.stateMachineOf(shard).state.topics.size > 0,
     isRecovering,
-    nodes: () => log.state.nodes,
+    registry: log.state,
+    setVoters: (voters) => log.propose({ kind: 'SetVoters', voters }),
   })
 }
 

@@ -1,5 +1,6 @@
 // The state shared by all start-up phases.
 
+import type { Arrival } from '../../broker/margin/arrival.ts'
 import type { MemoryBudget } from '../../broker/memory/budget.ts'
 import type { HttpApi } from '../../listeners/http/http-api.ts'
 import type { DecommissionWatcher } from '../lifecycle/decommission-watcher.ts'
@@ -14,5 +15,6 @@ export interface Startup extends ServerOptions {
   notReady: string | undefined
   readonly memory: MemoryBudget
   httpApi?: HttpApi | undefined
+  arrival?: Arrival | undefined
   removal?: DecommissionWatcher | undefined
 }

@@ -138,11 +138,16 @@ export class MembershipChanges {
     else world.clock.after(CHECK_MS, () => this.whenEmpty(node, run))
   }
 
-  /** Whether shards are settled and drained or removed nodes hold none. */
+  /** Whether shards are settled and drained or removed nodes hold none that they can hand over. */
   private get hasRecovered(): boolean {
     const { watch } = this.options
     if (!this.done || watch.settled === undefined) return false
-    return [...this.roles].every(([node, role]) => role === 'member' || !watch.holds(node))
+    const lacksSuccessor = (node: NodeId): boolean =>
+      this.membersBeside(node) < this.options.brokers.replicas
+    return [...this.roles].every(
+      ([node, role]) =>
+        role === 'member' || !watch.holds(node) || (role === 'draining' && lacksSuccessor(node)),
+    )
   }
 
   private mayEmpty(node: NodeId): boolean {

@@ -1,6 +1,6 @@
 // Convergence criteria [I14]: all live brokers see each other, shard members and leaders match the
-// hash ring, and drained or removed brokers hold nothing. The ring code is shared with production,
-// so balance is checked separately.
+// hash ring, removed brokers hold nothing, and drained ones only votes without a successor. The ring
+// code is shared with production, so balance is checked separately.
 
 import { shardPlan } from '../../model/cluster/ring.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -26,7 +26,7 @@ export function missingOfShards(goal: Goal, shards: readonly LeaderView[]): stri
   const ring = members
     .map(([node, host]) => ({ node, hostLabel: host, rackLabel: '' }))
     .sort((a, b) => (a.node < b.node ? -1 : 1))
-  const plan = shardPlan(ring, shards.length, goal.replicas, goal.vnodes)
+  const plan = shardPlan(ring, shards.length, goal.replicas, goal.vnodes, goal.replicas)
   for (const [shard, { view, leader }] of shards.entries()) {
     const wanted = plan[shard] ?? []
     const { voters, learners } = view.members
@@ -47,9 +47,9 @@ export function missingOfShards(goal: Goal, shards: readonly LeaderView[]): stri
   return nodes.length < goal.replicas ? undefined : unevenness(nodes, shards)
 }
 
-/** A dead node stays a member if there is no replacement and it was not removed. */
+/** A dead or draining node stays a member if there is no replacement and it was not removed. */
 function mayStay(goal: Goal, wanted: readonly NodeId[], node: NodeId): boolean {
-  return wanted.length < goal.replicas && !goal.live.has(node) && goal.roleOf(node) === 'member'
+  return wanted.length < goal.replicas && goal.roleOf(node) !== 'removed'
 }
 
 function unevenness(members: readonly NodeId[], shards: readonly LeaderView[]): string | undefined {
@@ -79,12 +79,15 @@ export function missingOfView(goal: Goal, told: Described | undefined): string |
   const unexpected = seen.find((node) => !goal.live.has(node))
   if (unexpected !== undefined) return `it sees ${unexpected}, which is gone`
   if (told.shardsLed !== told.shards) return `it knows leaders of ${told.shardsLed} shards`
+  const members = [...goal.live.keys()].filter((node) => goal.roleOf(node) === 'member')
   for (const { nodeId, nodeNumber, role, shards, leads } of told.brokers) {
     const host = goal.live.get(nodeId)
     if (host === undefined) continue
     if (nodeNumber === 0) return `it does not know the number of ${host}`
     if (role !== goal.roleOf(nodeId)) return `it reports the wrong role for ${host}: ${role}`
-    if (role !== 'member' && (shards > 0 || leads > 0)) return `it says that ${host} holds shards`
+    const mayVote = mayStay(goal, members, nodeId)
+    if (role !== 'member' && ((shards > 0 && !mayVote) || leads > 0))
+      return `it says that ${host} holds shards`
   }
   return undefined
 }

@@ -7,6 +7,7 @@ import type {
   ForceEndResponse,
 } from '../../model/cluster/admin.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
+import { type Margin, RISK_KINDS } from '../../model/cluster/margin.ts'
 import {
   ALERT_SCOPES,
   ALERT_SEVERITIES,
@@ -91,6 +92,26 @@ export const listAlerts = {
   operation: OPERATION.LIST_ALERTS,
   request: s.empty,
   response: s.struct({ alerts: s.list(ALERT) }),
+}
+
+const MARGIN: s.Schema<Margin> = s.struct({
+  brokers: s.u32,
+  zones: s.u32,
+  survivesZone: s.bool,
+  isReduced: s.bool,
+  reason: s.text,
+  voters: s.u32,
+  movingShards: s.u32,
+  risks: s.list(s.struct({ kind: s.choice(RISK_KINDS), message: s.text })),
+})
+
+export const STOPPING_MAX = 1000
+
+/** Says what the cluster can lose, and what stopping the given brokers would risk. */
+export const describeMargin = {
+  operation: OPERATION.DESCRIBE_MARGIN,
+  request: s.struct({ stopping: s.list(NODE_ID, { max: [STOPPING_MAX, 'brokers'] }) }),
+  response: MARGIN,
 }
 
 /** Starts or cancels a broker's drain, or removes the broker permanently. */

@@ -29,6 +29,7 @@ const ADMIN: HttpCase = { needs: ['admin cluster'], name: OTHER }
 const CASES: Record<string, HttpCase> = {
   describeCluster: { needs: [] },
   listAlerts: { needs: [] },
+  describeMargin: { needs: [] },
   sampleTraffic: { needs: [] },
   whoami: { needs: [] },
   listPermissions: { needs: [] },

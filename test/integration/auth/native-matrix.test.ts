@@ -17,6 +17,7 @@ import {
 import * as backups from '../../../src/wire/native/backups.ts'
 import {
   describeCluster,
+  describeMargin,
   describeUsage,
   forceEnd,
   listAlerts,
@@ -208,6 +209,7 @@ const CASES: Partial<Record<OperationName, Case>> = {
 
   DESCRIBE_CLUSTER: needing([], describeCluster, () => ({})),
   LIST_ALERTS: needing([], listAlerts, () => ({})),
+  DESCRIBE_MARGIN: needing([], describeMargin, () => ({ stopping: [] })),
   DESCRIBE_USAGE: needing([], describeUsage, () => ({})),
   SET_BROKER_ROLE: needing(['admin cluster'], setBrokerRole, ({ nodeId }) => ({
     nodeId,

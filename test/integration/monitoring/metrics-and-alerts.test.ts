@@ -150,7 +150,17 @@ clusterTest(
     await cluster.pause(110_000)
     assert.deepEqual(await alerts(client), ['BrokerDown firing', 'UnderReplicated pending'])
     await cluster.pause(30_000)
-    assert.deepEqual(await alerts(client), ['BrokerDown firing', 'UnderReplicated firing'])
+    assert.deepEqual(await alerts(client), [
+      'BrokerDown firing',
+      'MarginReduced firing',
+      'UnderReplicated firing',
+    ])
+    const rendered = await Promise.all([0, 1].map((index) => machine(index).metrics.render()))
+    assert.deepEqual(rendered.join('\n').match(/(?<=^eastguard_margin_).*/gm), [
+      'brokers 0',
+      'zones 0',
+      'reduced 1',
+    ])
 
     await admin.setBrokerRole(cluster.broker(1).nodeId, 'draining')
     const drain = (await admin.listAlerts()).find(({ name }) => name === 'DrainStalled')

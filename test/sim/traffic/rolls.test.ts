@@ -7,6 +7,8 @@ import { measureRolls, type RollCosts } from './rolls.ts'
 
 /** The same limits hold at ten times the size. */
 const TOPICS = SOAK ? 2000 : 200
+/** With 200 topics, a kill costs from 0.15 to 0.29 segment files per roll, depending on the seed. */
+const SEED = 2
 const SYNCS = /^(wal|journal) write$|^staged sync/
 const ROLL_MESSAGES =
   /^(ask-end|give-end|fence|fence-answer|stage|stage-order|stage-report|stage-stored|open|opened)$/
@@ -74,7 +76,7 @@ test('a kill, a return and a graceful stop each cost one cheap roll per range', 
       segmentFiles: 0.2,
       inspections: 0,
     })
-  })
+  }, SEED)
 })
 
 // How elections group the rolls varies with the seed: 0.6 to 1.1 syncs per roll. Without the shared

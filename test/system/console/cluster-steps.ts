@@ -14,6 +14,7 @@ export async function clusterSteps(t: TestContext, { ui, cluster, client }: Scen
     async () => {
       await ui.follow('Cluster')
       await ui.stat('Brokers alive3 of 3')
+      await page.getByText('The cluster can lose').waitFor()
       const plotted = page.locator('.plots', { hasText: /Written[1-9].*p99[\d.]+ m?s/ })
       for (let i = 0; !(await plotted.isVisible()); i++) {
         assert.ok(i < 600, 'the plots show no traffic')

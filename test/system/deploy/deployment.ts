@@ -79,7 +79,7 @@ export class Deployment implements AsyncDisposable {
     })
     const port = Number(env['EASTGUARD_HTTP_PORT'])
     const deadline = performance.now() + 120_000
-    while ((await statusOf(LOOPBACK, port, '/readyz')) !== 200) {
+    while ((await statusOf(LOOPBACK, port, '/readyz/caught-up')) !== 200) {
       assert(child.exitCode === null && performance.now() < deadline, log)
       await pause(100)
     }

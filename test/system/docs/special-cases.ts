@@ -127,7 +127,7 @@ export const SPECIAL_CASES: readonly SpecialCase[] = [
     page: 'docs/operate/cluster.md',
     containing: 'systemctl',
     before: 'bash run_cluster.sh',
-    edits: [[/^systemctl.*/, 'bash run_cluster.sh stop 2; bash run_cluster.sh start 2']],
+    edits: [[/systemctl.*/, 'bash run_cluster.sh stop 2; bash run_cluster.sh start 2']],
   },
   {
     page: 'docs/operate/cluster.md',

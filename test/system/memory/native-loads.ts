@@ -141,6 +141,9 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
         }),
     },
     DESCRIBE_CLUSTER: one(cluster.describeCluster, () => ({})),
+    DESCRIBE_MARGIN: one(cluster.describeMargin, () => ({
+      stopping: Array.from({ length: cluster.STOPPING_MAX }, () => nodeId('a'.repeat(32))),
+    })),
     DESCRIBE_USAGE: one(cluster.describeUsage, () => ({})),
     LIST_ALERTS: one(cluster.listAlerts, () => ({})),
     SET_BROKER_ROLE: one(cluster.setBrokerRole, () => ({

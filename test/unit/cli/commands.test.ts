@@ -3,6 +3,7 @@ import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { EastGuardError, type ErrorCode } from '../../../src/base/errors.ts'
 import type { BrokerInfo } from '../../../src/client/api.ts'
+import type { Risk } from '../../../src/model/cluster/margin.ts'
 import { nodeId } from '../../../src/model/ids.ts'
 import { BATCH_BYTES_MAX } from '../../../src/model/limits.ts'
 import type { RangeView } from '../../../src/model/topic/metadata.ts'
@@ -366,4 +367,36 @@ test('--config rejects a setting that has its own option, and names that option'
     assert.equal(code, 2)
     assert.ok(err.includes(option), err)
   }
+})
+
+test('eg-cli can-stop fails on any risk that the operator has not accepted', async (t) => {
+  const run = (kinds: readonly Risk['kind'][], ...words: string[]) => {
+    const rig = new Rig()
+    rig.client.brokers = [broker(1)]
+    const admin = rig.client.admin()
+    const risks = kinds.map((kind) => ({ kind, message: `${kind} at risk` }))
+    const margin = {
+      brokers: 2,
+      zones: 3,
+      survivesZone: true,
+      isReduced: false,
+      reason: '',
+      voters: 5,
+      movingShards: 0,
+      risks,
+    }
+    t.mock.method(rig.client, 'admin', () => ({ ...admin, describeMargin: async () => margin }))
+    return rig.run(words)
+  }
+  assert.deepEqual(await run([], 'can-stop', '1'), {
+    code: 0,
+    out: 'broker 1 can be stopped\n',
+    err: '',
+  })
+  const refused = await run(['single-replica'], 'can-stop', '1', '--json')
+  assert.deepEqual([refused.code, JSON.parse(refused.out).safe], [1, false])
+  const lenient = ['can-stop', '1', '--ignore-single-replica']
+  assert.equal((await run(['single-replica'], ...lenient)).code, 0)
+  assert.match((await run(['unknown'], ...lenient)).err, /do not stop broker 1: unknown at risk/)
+  assert.match((await run([], 'health')).out, /can lose any 2 brokers, or any one zone/)
 })

@@ -219,6 +219,8 @@ export class FakeClient implements Client {
         bytes: 0,
       }),
       listAlerts: async () => [],
+      describeMargin: () =>
+        Promise.reject(new EastGuardError('UNKNOWN_OPERATION', 'an earlier release')),
       describeUsage: async () => [],
       setBrokerRole: async (_node, role) => {
         this.roles.push(role)

@@ -4,6 +4,7 @@ import type { BrokerLoads, RangeLoad } from '../../../core/placement/load-table.
 import { RecentPlacements } from '../../../core/placement/recent-placements.ts'
 import { placeSegment } from '../../../core/placement/segment-placement.ts'
 import { type StripeBroker, Striping } from '../../../core/placement/striping.ts'
+import { dispensable } from '../../../core/placement/zone-spread.ts'
 import type { Candidates, ReconcilerView } from '../../../core/segment/reconciler-types.ts'
 import type { EndReason } from '../../../core/segment/types.ts'
 import { shardOfTopic } from '../../../model/cluster/shards.ts'
@@ -134,6 +135,13 @@ export class Placer {
       },
       stripe: (view, without, why) => this.stripe(view, without, why),
       balanceLeader: (replicas, added) => this.balanceLeader(salt, replicas, added),
+      dispensable(replicas) {
+        const known = brokers.all()
+        const sites = replicas.flatMap(
+          (replica) => known.find(({ node }) => node === replica) ?? [],
+        )
+        return sites.length < replicas.length ? replicas : dispensable(sites)
+      },
       recovering: () => brokers.recoveringBrokers(),
     }
   }
@@ -186,8 +194,8 @@ export class Placer {
     return balanced
   }
 
-  /** Starts the roll that the balancer asked for, unless the request is outdated. */
-  private move({ key, replicas }: MoveRange): void {
+  /** Starts the roll that moves a range, unless the request is outdated. */
+  move({ key, replicas }: Pick<MoveRange, 'key' | 'replicas'>): void {
     const id = rangeId(key)
     const open = this.load.openSegment(id)
     const leader = open?.replicas[0]

@@ -1,19 +1,17 @@
-// Moves the Raft members and leadership of led shards to match the hash ring. It acts only on a
+// Moves the Raft members and leadership of led shards to match the plan. It acts only on a
 // stable membership view and takes one step per shard at a time.
-//
-//   live brokers (SWIM), roles (shard 0) ─> ring ─> next step per led shard ─> Shards.change
-//
-// A failed broker stays on the ring for a grace period, because most return and moving is costly.
 
-import type { NodeRecord } from '../../../core/metadata/types.ts'
+import { wantedVoters } from '../../../core/metadata/voters.ts'
 import { type ShardStep, shardSteps } from '../../../core/placement/shard-step.ts'
+import { SMALL_CLUSTER_VOTERS } from '../../../model/cluster/quorums.ts'
 import type { Members } from '../../../model/cluster/raft.ts'
-import { type RingNode, shardPlan } from '../../../model/cluster/ring.ts'
+import type { RingNode } from '../../../model/cluster/ring.ts'
 import { CLUSTER_SHARD } from '../../../model/cluster/shards.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Clock, Timer } from '../../../ports/clock.ts'
 import type { Log } from '../../../ports/log.ts'
 import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
+import { type Plan, ShardPlanner, type ShardPlannerOptions } from './shard-planner.ts'
 import type { Shards } from './shards.ts'
 
 const TICK_MS = 500
@@ -39,40 +37,36 @@ export interface LiveBrokers {
   readonly brokers: readonly RingNode[]
 }
 
-export interface ShardRebalancerOptions {
+export interface ShardRebalancerOptions extends ShardPlannerOptions {
   readonly clock: Clock
   readonly log: Log
   readonly shards: Pick<Shards, 'count' | 'view' | 'change' | 'transferLeadership' | 'readBarrier'>
   readonly nodeId: NodeId
-  /** How many brokers should hold each shard. */
+  /** This broker's `metadata_replication_factor`; 0 for the default. */
   readonly replicationFactor: number
-  readonly vnodes: number
   /** How long the view must be stable before rebalancing. */
   readonly stableMs: number
-  /** How long a broker may be down before it is replaced. */
-  readonly replaceMs: number
   liveBrokers(): LiveBrokers
   hasTopics(shard: number): boolean
   /** Whether the broker is replaying its WAL. It would grant no leases until it has finished. */
   isRecovering(node: NodeId): boolean
-  /** Registered brokers, from shard 0. */
-  nodes(): ReadonlyMap<NodeId, NodeRecord>
+  /** Stores the number of voters in shard 0. */
+  setVoters(voters: number): Promise<unknown>
 }
 
 export class ShardRebalancer {
   private readonly options: ShardRebalancerOptions
   private timer: Timer | undefined
-  /** Brokers seen recently. `absentSince` is undefined while the broker is alive. */
-  private readonly seen = new Map<NodeId, { broker: RingNode; absentSince: number | undefined }>()
+  private readonly planner: ShardPlanner
   /** Last leadership transfer and current back-off, by shard. */
   private readonly transfers = new Map<number, { readonly at: number; readonly pauseMs: number }>()
   private readonly startedAt: number
   /** Whether the broker registry has passed a read barrier since start-up. */
   private registryLoaded: 'no' | 'asks' | 'yes' = 'no'
-  private planned: readonly (readonly NodeId[])[] = []
+  private logged: Plan | undefined
   /** Memberships known to match their plan, which spares ticks the comparison. */
   private readonly placed = new WeakMap<Members, readonly NodeId[]>()
-  private plannedOf = ''
+  private isSettingVoters = false
   /** Steps left until the next tick. */
   private budget = 0
   private followUp: Timer | undefined
@@ -83,6 +77,7 @@ export class ShardRebalancer {
 
   constructor(options: ShardRebalancerOptions) {
     this.options = options
+    this.planner = new ShardPlanner(options)
     this.startedAt = options.clock.monotonic()
     this.arm()
   }
@@ -91,6 +86,12 @@ export class ShardRebalancer {
     this.stopped = true
     this.timer?.cancel()
     this.followUp?.cancel()
+  }
+
+  /** The plan that this broker will follow once its view is stable. */
+  comingPlan(): Plan {
+    this.planner.updateLiveness(this.options.liveBrokers().brokers, this.options.clock.monotonic())
+    return this.planner.plan(this.wantedVoters ?? this.voters)
   }
 
   private arm(): void {
@@ -110,14 +111,14 @@ export class ShardRebalancer {
     this.followUp?.cancel()
     const now = clock.monotonic()
     const { stableSince, brokers } = this.options.liveBrokers()
-    this.updateLiveness(brokers, now)
+    this.planner.updateLiveness(brokers, now)
     const stableMs = this.stableMsFor(stableSince)
     if (stableSince === undefined || now - stableSince < stableMs) return
     if (this.registryLoaded !== 'yes' || this.isAwaitingBrokers(now)) return this.loadRegistry()
-    const plan = this.plan(now)
-    const alive = new Set(brokers.map(({ node }) => node))
+    this.updateVoters()
+    const plan = this.currentPlan()
     for (let shard = 0; shard < shards.count && this.budget > 0; shard++) {
-      const step = this.step(shard, plan[shard] ?? [], alive)
+      const step = this.step(shard, plan)
       if (step === undefined) continue
       this.steppedAt = now
       if (step.kind !== 'promote')
@@ -133,9 +134,9 @@ export class ShardRebalancer {
    * has no other leader to disagree with, and tolerates no failure until it has acted.
    */
   private stableMsFor(stableSince: number | undefined): number {
-    const { shards, stableMs, replicationFactor } = this.options
+    const { shards, stableMs } = this.options
     const view = shards.view(CLUSTER_SHARD)
-    if (replicationFactor > 1 && view?.role === 'leader' && view.members.voters.length === 1) {
+    if (this.voters > 1 && view?.role === 'leader' && view.members.voters.length === 1) {
       this.foundingView = stableSince
     }
     return stableSince === this.foundingView ? stableMs * NEW_CLUSTER_STABLE_SHARE : stableMs
@@ -156,48 +157,51 @@ export class ShardRebalancer {
 
   /** After a full cluster restart, registered brokers get `replaceMs` to appear. */
   private isAwaitingBrokers(now: number): boolean {
-    if (now - this.startedAt > this.options.replaceMs) return false
-    for (const [node, { role }] of this.options.nodes()) {
-      if (role === 'member' && !this.seen.has(node)) return true
-    }
-    return false
+    return now - this.startedAt <= this.options.replaceMs && this.planner.hasUnseenMembers
   }
 
-  private updateLiveness(brokers: readonly RingNode[], now: number): void {
-    const present = new Set(brokers.map(({ node }) => node))
-    for (const broker of brokers) this.seen.set(broker.node, { broker, absentSince: undefined })
-    for (const [node, seen] of this.seen) {
-      if (present.has(node)) continue
-      seen.absentSince ??= now
-      if (now - seen.absentSince > this.options.replaceMs) this.seen.delete(node)
-    }
+  private get voters(): number {
+    const { registry, replicationFactor } = this.options
+    return registry.cluster?.voters ?? (replicationFactor || SMALL_CLUSTER_VOTERS)
   }
 
-  private plan(now: number): readonly (readonly NodeId[])[] {
-    const { shards, replicationFactor, vnodes, replaceMs } = this.options
-    const nodes = this.options.nodes()
-    const ring = [...this.seen.values()]
-      .filter(({ broker, absentSince }) => {
-        const late = absentSince !== undefined && now - absentSince > replaceMs
-        return !late && nodes.get(broker.node)?.role === 'member'
+  private get wantedVoters(): number | undefined {
+    return wantedVoters(this.options.registry, (node) => this.planner.isAlive(node))
+  }
+
+  private updateVoters(): void {
+    const { shards, registry, log } = this.options
+    if (this.isSettingVoters || shards.view(CLUSTER_SHARD)?.role !== 'leader') return
+    const voters = this.wantedVoters
+    if (voters === undefined || voters === registry.cluster?.voters) return
+    this.isSettingVoters = true
+    void this.options
+      .setVoters(voters)
+      .catch((err: unknown) => log.debug('could not set the number of voters', { err }))
+      .then(() => {
+        this.isSettingVoters = false
       })
-      .map(({ broker }) => broker)
-      .sort((a, b) => (a.node < b.node ? -1 : 1))
-    const of = ring.map(({ node, hostLabel, rackLabel }) => `${node}/${hostLabel}/${rackLabel}`)
-    const name = of.join(' ')
-    if (name === this.plannedOf) return this.planned
-    this.plannedOf = name
-    this.planned = shardPlan(ring, shards.count, replicationFactor, vnodes)
-    this.options.log.info('the brokers that hold metadata have changed', { brokers: ring.length })
-    return this.planned
   }
 
-  private step(
-    shard: number,
-    target: readonly NodeId[],
-    alive: ReadonlySet<NodeId>,
-  ): ShardStep | undefined {
-    const { shards, nodeId, replicationFactor } = this.options
+  private currentPlan(): Plan {
+    const { log, replicationFactor: configured } = this.options
+    const { voters } = this
+    const plan = this.planner.plan(voters)
+    if (plan === this.logged) return plan
+    this.logged = plan
+    log.info('the brokers that hold metadata have changed', { brokers: plan.ring.length, voters })
+    if (configured > 0 && configured < (this.wantedVoters ?? 0)) {
+      log.warn('metadata_replication_factor has no effect while another broker asks for more', {
+        configured,
+        voters,
+      })
+    }
+    return plan
+  }
+
+  private step(shard: number, { targets, rules }: Plan): ShardStep | undefined {
+    const { shards, nodeId } = this.options
+    const target = targets[shard] ?? []
     const view = shards.view(shard)
     if (view?.role !== 'leader' || !view.settled || target.length === 0) return undefined
     const { members } = view
@@ -206,15 +210,7 @@ export class ShardRebalancer {
     if (exact && target[0] === nodeId && target.every((node) => members.voters.includes(node))) {
       this.placed.set(members, target)
     }
-    const nodes = this.options.nodes()
-    const steps = shardSteps({
-      members,
-      self: nodeId,
-      target,
-      replicationFactor,
-      alive: (node) => alive.has(node),
-      isLeaving: (node) => (nodes.get(node)?.role ?? 'member') !== 'member',
-    })
+    const steps = shardSteps({ members, self: nodeId, target, ...rules })
     return steps.find((step) => this.begin(shard, step))
   }
 

@@ -5,7 +5,7 @@ import { OPERATIONS_OF, RESOURCE_TYPES } from '../../../model/access/types.ts'
 import { LATENCY_BUCKETS_SECONDS } from '../../../model/cluster/monitoring.ts'
 import { GROUP_NAME_MAX } from '../../../model/group/name.ts'
 import { jsonRoute, PLAIN, type Route, STATUS } from '../route.ts'
-import { ALERTS, CLUSTER, PERMISSIONS, TRAFFIC } from '../schemas.ts'
+import { ALERTS, CLUSTER, MARGIN, PERMISSIONS, TRAFFIC } from '../schemas.ts'
 
 export const CLUSTER_ROUTES: readonly Route[] = [
   jsonRoute(
@@ -82,6 +82,17 @@ export const CLUSTER_ROUTES: readonly Route[] = [
       response: ALERTS,
     },
     async ({ api, context }) => ({ alerts: await api.cluster.alerts(context) }),
+  ),
+  jsonRoute(
+    {
+      id: 'describeMargin',
+      method: 'GET',
+      path: '/v1/cluster/margin',
+      summary: 'Say how many brokers, and whether any one zone, the cluster can lose',
+      cost: STATUS,
+      response: MARGIN,
+    },
+    async ({ api, context }) => MARGIN.parse(await api.cluster.margin(context, [])),
   ),
   jsonRoute(
     {

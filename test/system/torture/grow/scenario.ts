@@ -77,8 +77,9 @@ class Run {
     const going = brokers.filter(({ displayName }) => names.has(displayName))
     for (const { nodeId } of going) await admin.setBrokerRole(nodeId, 'draining')
     const began = performance.now()
+    // They keep their votes until they are removed.
     await cluster.until('both are drained', PATIENCE_MS, (info) =>
-      info.brokers.every(({ role, shards }) => role === 'member' || shards === 0),
+      info.brokers.every(({ role, leads }) => role === 'member' || leads === 0),
     )
     this.print(`drained after ${secondsSince(began)} s`)
     for (const { nodeId } of going) await admin.setBrokerRole(nodeId, 'removed')
@@ -132,7 +133,8 @@ function isEven(info: ClusterInfo, members: number): boolean {
   const present = membersOf(info)
   if (present.length !== members || info.shardsLed < info.shards) return false
   const copies = present.reduce((sum, { shards }) => sum + shards, 0)
-  if (copies !== BASE * info.shards) return false
+  // Among three or five brokers, each votes in every shard.
+  if (copies !== members * info.shards) return false
   const near = (share: number, mean: number): boolean =>
     Math.abs(share - mean) <= EVEN_WITHIN * mean
   return present.every(

@@ -29,6 +29,8 @@ const NOT_GENERATED = [
   'BootstrapAdmin',
   'AddNumberedNode',
   'SetSupportedLevel',
+  'SetNodeProfile',
+  'SetVoters',
 ]
 
 test('the random runs of these properties include every command that changes a topic', () => {

@@ -12,6 +12,7 @@ import { type NodeId, nodeId } from '../../../../src/model/ids.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 
 const COPIES = 3
+const NO_ZONES = { perZone: COPIES, zoneOf: (): string => '' }
 const IDS: readonly NodeId[] = Array.from({ length: 6 }, (_, i) => nodeId(`${i + 1}`.repeat(32)))
 
 interface World {
@@ -34,7 +35,8 @@ function steps(world: World): readonly ShardStep[] {
     target: wanted(world),
     replicationFactor: COPIES,
     alive: (node) => world.alive.has(node),
-    isLeaving: (node) => world.gone.has(node),
+    ...NO_ZONES,
+    mustLeave: (node) => world.gone.has(node),
   })
 }
 
@@ -107,6 +109,8 @@ test('shard reconfiguration keeps a live quorum at every step and reaches the ta
     }
     assert.deepEqual(steps(world), [], `seed ${seed} comes to an end`)
     const want = wanted(world)
+    // A sole voter promotes no learner until it has two.
+    if (want.length < COPIES && world.members.voters.length === 1) continue
     for (const node of want)
       assert.ok(world.members.voters.includes(node), `seed ${seed}: a holder votes`)
     if (want.length === COPIES) {
@@ -130,7 +134,7 @@ test('shard reconfiguration keeps a live quorum at every step and reaches the ta
 test('a shard keeps its live voters while a dead one remains and another failure would lose quorum', () => {
   const [a, b, c, d, e] = IDS as [NodeId, NodeId, NodeId, NodeId, NodeId]
   const members = { voters: [a, b, c, d, e], learners: [] }
-  const facts = { members, self: a, replicationFactor: COPIES, isLeaving: () => false }
+  const facts = { members, self: a, replicationFactor: COPIES, ...NO_ZONES, mustLeave: () => false }
   const alive = (node: NodeId): boolean => node !== c
   assert.deepEqual(shardSteps({ ...facts, target: [a, b, c], alive }), [])
   assert.deepEqual(shardSteps({ ...facts, target: [a, b, d], alive })[0], {
@@ -147,7 +151,7 @@ test('a dead shard voter is removed only once it has been replaced', () => {
   const [a, b, c, d] = IDS as [NodeId, NodeId, NodeId, NodeId]
   const members = { voters: [a, b, c], learners: [] }
   const alive = new Set([a, b])
-  const facts = { members, self: a, replicationFactor: COPIES, isLeaving: () => false }
+  const facts = { members, self: a, replicationFactor: COPIES, ...NO_ZONES, mustLeave: () => false }
   const isAlive = (node: NodeId): boolean => alive.has(node)
   assert.deepEqual(shardSteps({ ...facts, target: [a, b], alive: isAlive }), [])
   alive.add(d)

@@ -18,6 +18,7 @@ import { ACKS, TIERS, type TopicPolicy } from '../../../../src/model/topic/polic
 import { redirects } from '../../../../src/model/topic/redirect.ts'
 import {
   describeCluster,
+  describeMargin,
   describeUsage,
   forceEnd,
   listAlerts,
@@ -50,6 +51,7 @@ import {
 import { ACCESS_MESSAGES } from './access-messages.ts'
 import { BACKUP_MESSAGES } from './backup-messages.ts'
 import { GROUP_LOG_MESSAGES } from './group-log-messages.ts'
+import { margin } from './margin-messages.ts'
 import { OFFSET_MESSAGES } from './offset-messages.ts'
 import { TRANSACTION_MESSAGES } from './transaction-messages.ts'
 
@@ -243,6 +245,7 @@ export const MESSAGES = [
       ),
     }),
   ),
+  messageCase('DESCRIBE_MARGIN', describeMargin, fc.record({ stopping: fc.array(nodeId) }), margin),
   messageCase(
     'DESCRIBE_USAGE',
     describeUsage,

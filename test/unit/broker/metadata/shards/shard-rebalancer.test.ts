@@ -13,8 +13,9 @@ import { keptLog, type ManualClock, manualClock } from '../../../storage/support
 const VNODES = 8
 
 interface Told
-  extends Pick<ShardRebalancerOptions, 'nodeId' | 'nodes'>,
+  extends Pick<ShardRebalancerOptions, 'nodeId'>,
     Pick<ShardRebalancerOptions['shards'], 'change' | 'transferLeadership'> {
+  readonly nodes: () => ShardRebalancerOptions['registry']['nodes']
   readonly there: readonly NodeId[]
   readonly voters: readonly NodeId[]
   readonly learners?: readonly NodeId[]
@@ -50,7 +51,8 @@ function rebalancerOf(
     liveBrokers: () => ({ stableSince: 0, brokers }),
     hasTopics: () => true,
     isRecovering: () => false,
-    nodes,
+    registry: { nodes: nodes(), cluster: undefined },
+    setVoters: async () => {},
     ...overrides,
   })
 }

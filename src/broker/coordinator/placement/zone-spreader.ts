@@ -1,0 +1,119 @@
+// Spreads segments over all zones again after one has returned or was added. A sealed segment gets a
+// further replica, and its reconciler drops a crowded one once the copy is proven. An open one rolls.
+
+import { rangeByNumber, segmentByNumber } from '../../../core/metadata/lookup.ts'
+import type { Segment, Topic } from '../../../core/metadata/types.ts'
+import { type Site, type ZoneMove, zoneMove } from '../../../core/placement/zone-spread.ts'
+import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
+import type { NodeId } from '../../../model/ids.ts'
+import { keyText, type SegmentKey, storageNumber } from '../../../model/segment/key.ts'
+import { changedSegments } from '../../metadata/changed-segments.ts'
+import { clusterLevel } from '../../metadata/feature-level.ts'
+import { ifPresent } from '../../metadata/topic-lookup.ts'
+import type { BrokerStatusTracker } from '../broker-status-tracker.ts'
+import type { ControlOptions } from '../types.ts'
+import { eligibleBrokers } from './eligibility.ts'
+import type { Placer } from './placer.ts'
+
+/** Per coordinator. A copy takes as much disk and network as a repair. */
+const MOVES_MAX = 2
+/** How long the brokers must stay the same before segments move. */
+const STABLE_MS = 10_000
+/** A move that has not begun by then goes to the end of the queue. */
+const BEGIN_MS = 10_000
+const EXAMINED_MAX = 200
+
+export class ZoneSpreader {
+  private readonly options: ControlOptions
+  private readonly brokers: BrokerStatusTracker
+  private readonly placer: Placer
+  private readonly waiting = new Map<string, SegmentKey>()
+  private readonly moving = new Map<
+    string,
+    { readonly key: SegmentKey; readonly sinceMs: number }
+  >()
+  /** The brokers that can take a replica. Empty unless they are in several zones. */
+  private sites: ReadonlyMap<NodeId, Site> = new Map()
+
+  constructor(options: ControlOptions, brokers: BrokerStatusTracker, placer: Placer) {
+    this.options = options
+    this.brokers = brokers
+    this.placer = placer
+    this.brokersChanged()
+  }
+
+  /** The caller then passes all its topics to `observe` again. */
+  brokersChanged(): void {
+    const eligible = eligibleBrokers(this.brokers.all(), this.brokers)
+    const hasZones = new Set(eligible.map(({ rackLabel }) => rackLabel)).size > 1
+    this.sites = new Map(hasZones ? eligible.map((site) => [site.node, site]) : [])
+    this.waiting.clear()
+  }
+
+  observe(topic: Topic, before: Topic | undefined): void {
+    if (this.sites.size === 0) return
+    for (const { range, segment } of changedSegments(topic, before)) {
+      if (this.moveOf(topic, segment) === undefined) continue
+      const key = { topicId: topic.topicId, range: range.range, segment: storageNumber(segment) }
+      this.waiting.set(keyText(key), key)
+    }
+  }
+
+  tick(nowMs: number): void {
+    for (const [text, { key, sinceMs }] of this.moving) {
+      const found = this.find(key)
+      if (found && found.segment.replicas.length > found.topic.policy.replicationFactor) continue
+      const isDue = found && this.moveOf(found.topic, found.segment)
+      // A segment that has changed but needs a further move is already waiting again.
+      if (isDue && !this.waiting.has(text) && nowMs - sinceMs < BEGIN_MS) continue
+      this.moving.delete(text)
+      if (isDue) this.waiting.set(text, key)
+    }
+    if (nowMs - this.brokers.stableSinceMs < STABLE_MS) return
+    // An earlier release would drop the new replica instead of the crowded one.
+    if (clusterLevel(this.options.metadata) < FEATURE_LEVEL_3) return
+    let left = EXAMINED_MAX
+    for (const [text, key] of this.waiting) {
+      if (this.moving.size >= MOVES_MAX || left-- === 0) return
+      this.waiting.delete(text)
+      if (this.begin(key)) this.moving.set(text, { key, sinceMs: nowMs })
+    }
+  }
+
+  /** Undefined if the segment is gone or has another coordinator. */
+  private find(key: SegmentKey): { topic: Topic; segment: Segment; term: number } | undefined {
+    const { metadata, shards } = this.options
+    const term = shards.leads(metadata.shardOf(key.topicId))
+    const topic = ifPresent(metadata.topic(key.topicId))
+    const range = topic && rangeByNumber(topic, key.range)
+    const segment = range && segmentByNumber(range, key.segment)
+    return topic && segment && term !== undefined ? { topic, segment, term } : undefined
+  }
+
+  /** Segments that are unsettled, or have too few or too many replicas, are left to reconcilers. */
+  private moveOf({ policy }: Topic, segment: Segment): ZoneMove | undefined {
+    const { replicas, state, digest, endEntry } = segment
+    if (replicas.length !== policy.replicationFactor) return undefined
+    if (state === 'sealed' && (digest === '' || endEntry === 0)) return undefined
+    return zoneMove(replicas, this.sites)
+  }
+
+  private begin(key: SegmentKey): boolean {
+    const { metadata, ports } = this.options
+    const found = this.find(key)
+    const move = found && this.moveOf(found.topic, found.segment)
+    if (found === undefined || move === undefined) return false
+    const { replicas: seen, state } = found.segment
+    // The load table counts only open segments, so it would send every sealed one to one broker.
+    const replica = move.to[Math.floor(ports.random.float() * move.to.length)] as NodeId
+    if (state === 'open') {
+      this.placer.move({ key, replicas: [...seen.filter((node) => node !== move.from), replica] })
+      return true
+    }
+    ports.log.info('copying a sealed segment to another zone', { ...key, broker: replica })
+    metadata
+      .propose({ kind: 'ReassignSegment', ...key, change: 'add', replica, seen }, found.term)
+      .catch((err: unknown) => ports.log.debug('could not add a replica', { ...key, err }))
+    return true
+  }
+}

@@ -1,0 +1,171 @@
+// Keeps this broker's profile in shard 0, and finds out when the broker has caught up. It then stays
+// caught up for this boot: a probe that fell with every failure would take all brokers out of service.
+//
+// A broker is new until it has caught up once. The profile records that, so a restart cannot skip it.
+
+import { Truncated } from '../../base/cursor.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import * as s from '../../base/schema.ts'
+import { catchUpObstacle } from '../../core/margin/catch-up.ts'
+import { isLive } from '../../core/margin/survey.ts'
+import type { NodeRecord } from '../../core/metadata/types.ts'
+import { isCounted } from '../../core/metadata/voters.ts'
+import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
+import { NODE_ID } from '../../model/id-bytes.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { Timer } from '../../ports/clock.ts'
+import { msUntilAlignedTick } from '../common/aligned-tick.ts'
+import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
+import { clusterLevel } from '../metadata/feature-level.ts'
+import type { MetadataLog, VoterPlacement } from '../metadata/types.ts'
+import type { ClusterState } from '../monitoring/cluster-state.ts'
+import { livenessOf } from '../monitoring/describe-cluster.ts'
+import type { SegmentRepairer } from '../repair/segment-repairer.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
+import { STALLED_MS } from './local-reports.ts'
+import type { Surveyor } from './surveyor.ts'
+
+const CHECK_MS = 1000
+/** Allows for a survey that waits for another. */
+const ANSWER_MS = 12_000
+/** Below feature level 3: consecutive good checks, because the totals of other shards lag. */
+const CONFIRMATIONS = 4
+
+/** Served by the leader of shard 0, so that brokers that start together share its surveys. */
+const PROGRESS = {
+  name: 'margin.progress',
+  request: s.struct({ isNew: s.bool }),
+  response: s.struct({ obstacle: s.optional(s.text), live: s.list(NODE_ID) }),
+}
+
+interface Dependencies {
+  readonly options: BrokerOptions
+  readonly ports: BrokerPorts
+  readonly metadata: MetadataLog
+  readonly placement: VoterPlacement
+  readonly calls: PeerCalls
+  readonly surveyor: Surveyor
+  readonly repairs: SegmentRepairer
+  cluster(): ClusterState
+}
+
+export class Arrival {
+  /** Why this broker has not caught up; undefined once it has. */
+  obstacle: string | undefined = 'the broker has just started'
+  private readonly deps: Dependencies
+  /** The brokers that have run beside this one, which it therefore does not replace. */
+  private readonly contemporaries = new Set<NodeId>()
+  private confirmations = 0
+  private timer: Timer | undefined
+  private stopped = false
+
+  constructor(deps: Dependencies) {
+    this.deps = deps
+    deps.calls.register(PROGRESS, async ({ isNew }, { from }) => {
+      const survey = await deps.surveyor.survey()
+      const live = [...survey.brokers.keys()].filter((node) => isLive(survey, node))
+      return { obstacle: catchUpObstacle(survey, from, isNew), live }
+    })
+    this.schedule(0)
+  }
+
+  stop(): void {
+    this.stopped = true
+    this.timer?.cancel()
+  }
+
+  private get record(): NodeRecord | undefined {
+    return this.deps.metadata.state.nodes.get(this.deps.options.nodeId)
+  }
+
+  private get isNew(): boolean {
+    return this.obstacle !== undefined && this.record?.profile?.hasCaughtUp !== true
+  }
+
+  private schedule(delayMs: number): void {
+    if (!this.stopped) this.timer = this.deps.ports.clock.after(delayMs, () => void this.check())
+  }
+
+  private async check(): Promise<void> {
+    const { metadata, ports } = this.deps
+    const hasLevel3 = clusterLevel(metadata) >= FEATURE_LEVEL_3
+    try {
+      if (hasLevel3) await this.recordProfile()
+      if (this.obstacle !== undefined) {
+        this.obstacle = await (hasLevel3 ? this.askLeader() : this.judgeByTotals())
+        if (this.obstacle === undefined) ports.log.debug('this broker has caught up')
+        if (hasLevel3) await this.recordProfile()
+      }
+    } catch (error) {
+      if (!(error instanceof EastGuardError || error instanceof Truncated)) throw error
+      if (this.obstacle !== undefined) this.obstacle = error.message
+    }
+    this.schedule(msUntilAlignedTick(ports.clock, CHECK_MS))
+  }
+
+  private async recordProfile(): Promise<void> {
+    const { options, metadata, placement, ports } = this.deps
+    const { record } = this
+    if (record === undefined) return
+    const { nodeId, displayName: name, rackLabel: zone } = options
+    const profile = { name, zone, voters: placement.configuredVoters, hasCaughtUp: !this.isNew }
+    const replaces = this.predecessor()
+    const fields = Object.keys(profile) as (keyof typeof profile)[]
+    const isRecorded = fields.every((field) => profile[field] === record.profile?.[field])
+    if (isRecorded && record.replacedBy === undefined && replaces === undefined) return
+    const { ok } = await metadata.propose({
+      kind: 'SetNodeProfile',
+      nodeId,
+      profile,
+      ...(replaces && { replaces }),
+    })
+    if (ok && replaces !== undefined)
+      ports.log.info('this broker takes the place of a departed one of the same name', { replaces })
+  }
+
+  /** The latest broker of this name that registered earlier and has been down ever since. */
+  private predecessor(): NodeId | undefined {
+    if (!this.isNew || this.contemporaries.size === 0) return undefined
+    const { options, metadata } = this.deps
+    const { alive } = livenessOf(options, metadata.state)
+    let found: NodeId | undefined
+    for (const [node, record] of metadata.state.nodes) {
+      if (node === options.nodeId) break
+      if (record.replacedBy === options.nodeId) return undefined
+      if (alive.has(node) || this.contemporaries.has(node)) continue
+      if (isCounted(record) && record.profile?.name === options.displayName) found = node
+    }
+    return found
+  }
+
+  private async askLeader(): Promise<string | undefined> {
+    const { placement, calls } = this.deps
+    const leader = placement.registryLeader()
+    if (leader === undefined) return 'metadata shard 0 has no leader'
+    const { obstacle, live } = await calls.call(leader, PROGRESS, { isNew: this.isNew }, ANSWER_MS)
+    for (const node of live) this.contemporaries.add(node)
+    return obstacle
+  }
+
+  private async judgeByTotals(): Promise<string | undefined> {
+    const obstacle = this.obstacleInTotals(await this.deps.surveyor.responders())
+    this.confirmations = obstacle === undefined ? this.confirmations + 1 : 0
+    return this.confirmations >= CONFIRMATIONS ? undefined : (obstacle ?? this.obstacle)
+  }
+
+  /** Earlier releases answer no survey, and do not report the copies that they are making. */
+  private obstacleInTotals(alive: ReadonlySet<NodeId>): string | undefined {
+    const { options, repairs } = this.deps
+    const { shards, shardsLed, underReplicated, brokers } = this.deps.cluster()
+    if (shardsLed < shards) return `metadata shards without a leader: ${shards - shardsLed}`
+    if (repairs.pendingCount > 0 && repairs.stalledMs < STALLED_MS)
+      return `segments that this broker is copying: ${repairs.pendingCount}`
+    const weak = options.shards().filter(({ members }) => members.some((node) => !alive.has(node)))
+    const hasVotes = options.shards().some(({ members }) => members.includes(options.nodeId))
+    const isOtherDown = brokers.some(({ nodeId, role }) => role === 'member' && !alive.has(nodeId))
+    // The totals do not say which broker a range lacks.
+    if (options.boot > 1 && hasVotes && isOtherDown) return undefined
+    if (weak.length > 0) return `metadata shards with a voter that is down: ${weak.length}`
+    return underReplicated > 0 ? `ranges with too few replicas: ${underReplicated}` : undefined
+  }
+}

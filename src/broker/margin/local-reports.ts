@@ -1,0 +1,75 @@
+// Answers the two questions of a survey: what this broker coordinates, and which copies it lacks.
+
+import { EastGuardError } from '../../base/errors.ts'
+import * as s from '../../base/schema.ts'
+import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
+import { NODE_ID } from '../../model/id-bytes.ts'
+import type { MetadataLog, VoterPlacement } from '../metadata/types.ts'
+import type { RangeContext } from '../range/context.ts'
+import type { CoordinatorClient } from '../range/types.ts'
+import type { SegmentRepairer } from '../repair/segment-repairer.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
+import { ReplicaSets } from './replica-sets.ts'
+
+/** Twice the longest back-off of a repair. */
+export const STALLED_MS = 60_000
+
+const NODES = s.list(NODE_ID)
+const SHARD_AT = { shard: s.u32, index: s.u53 }
+
+export const LED_SHARDS = {
+  name: 'margin.shards',
+  /** The caller's index of shard 0. */
+  request: s.u53,
+  response: s.struct({
+    ring: NODES,
+    shards: s.list(s.struct({ ...SHARD_AT, stages: s.list(NODES), isPlaced: s.bool })),
+    sets: s.list(
+      s.struct({
+        replicas: NODES,
+        replicationFactor: s.u16,
+        minInsyncReplicas: s.u16,
+        segments: s.u32,
+      }),
+    ),
+  }),
+}
+
+export const COPIES = {
+  name: 'margin.copies',
+  request: s.list(s.struct(SHARD_AT)),
+  response: s.struct({ lacking: s.list(NODES), isStalled: s.bool, isFull: s.bool }),
+}
+
+interface Dependencies {
+  readonly metadata: MetadataLog
+  readonly placement: VoterPlacement
+  readonly calls: PeerCalls
+  readonly context: Pick<RangeContext, 'store' | 'replicaIndex'>
+  readonly control: CoordinatorClient
+  readonly repairs: SegmentRepairer
+}
+
+export function serveSurveys(deps: Dependencies): void {
+  const { metadata, placement, calls, context, control, repairs } = deps
+  const sets = new ReplicaSets((shard) => placement.topicsOf(shard))
+  metadata.onChange((changed, shard) => sets.onChanged(changed, shard))
+  calls.register(LED_SHARDS, async (registryIndex) => {
+    await placement.reach(CLUSTER_SHARD, registryIndex)
+    const { ring, shards } = placement.outlook()
+    return { ring, shards, sets: sets.read(shards.map(({ shard }) => shard)) }
+  })
+  calls.register(COPIES, async (shards) => {
+    // A broker that has not applied an assignment does not know that it lacks the copy.
+    await Promise.all(shards.map(({ shard, index }) => placement.reach(shard, index)))
+    if (control.isStopping(calls.nodeId))
+      throw new EastGuardError('BROKER_STOPPED', 'the broker is shutting down')
+    const damaged = Array.from(context.replicaIndex.broken, ({ open }) => open)
+    const all = [...repairs.incomplete(), ...damaged].map(({ replicas }) => replicas.toSorted())
+    return {
+      lacking: [...new Map(all.map((replicas) => [replicas.join(), replicas])).values()],
+      isStalled: repairs.pendingCount === 0 || repairs.stalledMs >= STALLED_MS,
+      isFull: context.store.isFull,
+    }
+  })
+}

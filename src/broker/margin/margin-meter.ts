@@ -1,0 +1,69 @@
+// Measures the margin on request. The leader of shard 0 also measures it periodically, for the
+// metrics and the alert; if every broker did, the calls would grow with the square of their number.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { marginOf } from '../../core/margin/margin.ts'
+import type { Margin } from '../../model/cluster/margin.ts'
+import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
+import { clusterLevel, requireFeatureLevel } from '../metadata/feature-level.ts'
+import type { MetadataLog, VoterPlacement } from '../metadata/types.ts'
+import type { MarginState } from '../monitoring/rules.ts'
+import type { Surveyor } from './surveyor.ts'
+
+interface Dependencies {
+  readonly options: BrokerOptions
+  readonly ports: BrokerPorts
+  readonly metadata: MetadataLog
+  readonly placement: VoterPlacement
+  readonly surveyor: Surveyor
+}
+
+const GAUGES = [
+  ['brokers', 'eastguard_margin_brokers', 'Brokers that the cluster can lose'],
+  ['survivesZone', 'eastguard_margin_zones', '1 if the cluster can lose any one zone'],
+  [
+    'isReduced',
+    'eastguard_margin_reduced',
+    '1 if the margin is less than the configuration implies',
+  ],
+] as const
+
+export class MarginMeter {
+  private readonly deps: Dependencies
+  private reducedSinceMs: number | undefined
+  /** The last periodic measurement. Undefined unless this broker leads shard 0. */
+  state: MarginState | undefined
+
+  constructor(deps: Dependencies) {
+    this.deps = deps
+    for (const [field, name, help] of GAUGES) {
+      deps.ports.metrics.family({
+        name,
+        help: `${help}; reported by the leader of shard 0`,
+        type: 'gauge',
+        read: () => (this.state ? [{ labels: {}, value: Number(this.state.margin[field]) }] : []),
+      })
+    }
+  }
+
+  async describe(stopping: readonly NodeId[]): Promise<Margin> {
+    const { metadata, surveyor } = this.deps
+    requireFeatureLevel(metadata, { feature: 'measuring the margin', level: FEATURE_LEVEL_3 })
+    const survey = await surveyor.survey()
+    const unknown = stopping.find((node) => !survey.brokers.has(node))
+    if (unknown === undefined) return marginOf(survey, stopping)
+    throw new EastGuardError('UNKNOWN_BROKER', `there is no broker with the node id ${unknown}`)
+  }
+
+  async measure(): Promise<void> {
+    const { options, metadata, placement, ports } = this.deps
+    const isDue =
+      placement.registryLeader() === options.nodeId && clusterLevel(metadata) >= FEATURE_LEVEL_3
+    const margin = isDue ? await this.describe([]) : undefined
+    const now = ports.clock.monotonic()
+    this.reducedSinceMs = margin?.isReduced === true ? (this.reducedSinceMs ?? now) : undefined
+    this.state = margin && { margin, reducedMs: now - (this.reducedSinceMs ?? now) }
+  }
+}

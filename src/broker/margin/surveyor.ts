@@ -1,0 +1,107 @@
+// Surveys the cluster in two rounds. The shard leaders name the voters and replica sets. Each broker
+// then applies the metadata that the leaders saw, and names the copies that it lacks.
+
+import { Truncated } from '../../base/cursor.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import type { Survey, SurveyedBroker } from '../../core/margin/survey.ts'
+import { isCounted } from '../../core/metadata/voters.ts'
+import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { BrokerOptions } from '../common/options.ts'
+import type { MetadataLog, VoterPlacement } from '../metadata/types.ts'
+import { livenessOf } from '../monitoring/describe-cluster.ts'
+import { SAMPLE } from '../monitoring/reports.ts'
+import type { PeerMethod } from '../rpc/method.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
+import { COPIES, LED_SHARDS } from './local-reports.ts'
+
+const ANSWER_MS = 2000
+
+interface Dependencies {
+  readonly options: BrokerOptions
+  readonly metadata: MetadataLog
+  readonly placement: VoterPlacement
+  readonly calls: PeerCalls
+}
+
+export class Surveyor {
+  private readonly deps: Dependencies
+  private running: Promise<unknown> = Promise.resolve()
+  private next: Promise<Survey> | undefined
+
+  constructor(deps: Dependencies) {
+    this.deps = deps
+  }
+
+  /** One survey runs at a time. Callers share the next, so none gets facts older than its call. */
+  survey(): Promise<Survey> {
+    if (this.next !== undefined) return this.next
+    const next = this.running.then(() => {
+      this.next = undefined
+      return this.gather()
+    })
+    this.running = Promise.allSettled([next])
+    this.next = next
+    return next
+  }
+
+  /** The brokers that answer, of any release. Gossip takes seconds to notice a dead one. */
+  async responders(): Promise<ReadonlySet<NodeId>> {
+    const { alive } = livenessOf(this.deps.options, this.deps.metadata.state)
+    return new Set((await this.ask(alive, SAMPLE, null)).keys())
+  }
+
+  private async gather(): Promise<Survey> {
+    const { options, metadata, placement } = this.deps
+    const isCurrent = await ifAnswered(placement.reach(CLUSTER_SHARD).then(() => true))
+    const { alive } = livenessOf(options, metadata.state)
+    const led = await this.ask(alive, LED_SHARDS, isCurrent ? metadata.state.appliedIndex : 0)
+    const leaders = [...led.values()].filter(({ shards }) => shards.length > 0)
+    const reported = leaders.flatMap(({ shards }) => shards).sort((a, b) => a.index - b.index)
+    const latest = new Map(reported.map((report) => [report.shard, report]))
+    if (!isCurrent) latest.delete(CLUSTER_SHARD)
+    const shards = [...latest.values()]
+    const copies = await this.ask(led.keys(), COPIES, shards)
+    const brokers = new Map<NodeId, SurveyedBroker>()
+    for (const [node, record] of metadata.state.nodes) {
+      brokers.set(node, {
+        zone: record.profile?.zone ?? '',
+        isMember: record.role === 'member',
+        isCounted: isCounted(record),
+        isPlanned: leaders.every(({ ring }) => ring.includes(node)),
+        // Without its profile, a broker would seem to outlast every zone.
+        copies: record.profile && copies.get(node),
+      })
+    }
+    return {
+      brokers,
+      voters: placement.outlook().voters,
+      shards,
+      silentShards: metadata.shardCount - shards.length,
+      sets: leaders.flatMap(({ sets }) => sets),
+    }
+  }
+
+  private async ask<Q, R>(
+    nodes: Iterable<NodeId>,
+    method: PeerMethod<Q, R>,
+    request: Q,
+  ): Promise<ReadonlyMap<NodeId, R>> {
+    const answers = new Map<NodeId, R>()
+    const calls = Array.from(nodes, async (node) => {
+      const answer = await ifAnswered(this.deps.calls.call(node, method, request, ANSWER_MS))
+      if (answer !== undefined) answers.set(node, answer)
+    })
+    await Promise.all(calls)
+    return answers
+  }
+}
+
+async function ifAnswered<T>(call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call
+  } catch (error) {
+    if (error instanceof EastGuardError || error instanceof Truncated) return undefined
+    throw error
+  }
+}

@@ -1,0 +1,98 @@
+// `eg-cli can-stop`, and the margin as other commands show it.
+
+import type { Command } from 'commander'
+import { EastGuardError } from '../../base/errors.ts'
+import { type Margin, type Risk, showMargin } from '../../model/cluster/margin.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { CommandContext } from '../context.ts'
+import { sleepUnlessInterrupted } from '../failure.ts'
+import { wholeNumber } from './arguments.ts'
+import { brokerNamed } from './broker-names.ts'
+import { isLive } from './broker-survey.ts'
+
+const POLL_MS = 1000
+
+interface Flags {
+  readonly wait?: number
+  readonly ignoreSingleReplica?: true
+}
+
+export function addCanStopCommand(program: Command, context: () => CommandContext): void {
+  program
+    .command('can-stop')
+    .description('exit with 0 if the cluster can lose these brokers together')
+    .argument('<brokers...>', 'their numbers, names or node ids, as describe-cluster shows them')
+    .option('--wait <seconds>', 'wait up to this long for it to become safe', wholeNumber(1))
+    .option('--ignore-single-replica', 'accept that topics with one replica go offline')
+    .action((brokers: readonly string[], flags: Flags) => canStop(context(), brokers, flags))
+}
+
+async function canStop(
+  context: CommandContext,
+  names: readonly string[],
+  flags: Flags,
+): Promise<void> {
+  const { client, call, out, signal } = context
+  const deadline = performance.now() + 1000 * (flags.wait ?? 0)
+  const { brokers } = await client.admin().describeCluster(call)
+  // A replaced broker keeps its name until it is removed, and only its successor can be stopped.
+  const running = brokers.filter(isLive)
+  const named = names.map((name) =>
+    brokerNamed(
+      name,
+      running.some(({ displayName }) => displayName === name) && !/^\d+$/.test(name)
+        ? running
+        : brokers,
+    ),
+  )
+  const nodes = named.map(({ nodeId }) => nodeId)
+  const numbers = [...new Set(named.map(({ nodeNumber }) => nodeNumber))]
+  const subject = `${numbers.length === 1 ? 'broker' : 'brokers'} ${numbers.join(', ')}`
+  const currentRisks = async (): Promise<readonly Risk[]> =>
+    (await client.admin().describeMargin(nodes, call)).risks.filter(
+      ({ kind }) => kind !== 'single-replica' || flags.ignoreSingleReplica !== true,
+    )
+  let risks = await currentRisks()
+  for (let shown = ''; risks.length > 0 && performance.now() < deadline; ) {
+    if (shown !== showRisks(risks)) out.note(`waiting: ${showRisks(risks)}`)
+    shown = showRisks(risks)
+    await sleepUnlessInterrupted(POLL_MS, signal)
+    risks = await currentRisks()
+  }
+  const safe = risks.length === 0
+  if (out.json)
+    await out.document({ safe, brokers: numbers, risks: risks.map((risk) => ({ ...risk })) })
+  else if (safe) await out.line(`${subject} can be stopped`)
+  if (!safe) throw new Error(`do not stop ${subject}: ${showRisks(risks)}`)
+}
+
+export function showRisks(risks: readonly Risk[]): string {
+  return risks.map(({ message }) => message).join('; ')
+}
+
+/** Undefined while some broker's release cannot measure it. */
+export async function marginIfSupported(
+  { client, call }: CommandContext,
+  stopping: readonly NodeId[] = [],
+): Promise<Margin | undefined> {
+  try {
+    return await client.admin().describeMargin(stopping, call)
+  } catch (error) {
+    const code = error instanceof EastGuardError && error.code
+    if (code === 'UNKNOWN_OPERATION' || code === 'UNSUPPORTED_VERSION') return undefined
+    throw error
+  }
+}
+
+export function marginLine(margin: Margin): string {
+  const needsReason = margin.isReduced || margin.brokers === 0
+  return `the cluster can lose ${showMargin(margin)}${needsReason ? `: ${margin.reason}` : ''}`
+}
+
+export function marginFields(
+  margin: Margin | undefined,
+): Record<string, number | boolean | string> | null {
+  if (margin === undefined) return null
+  const { brokers, zones, survivesZone, isReduced, reason, voters } = margin
+  return { brokers, zones, survives_zone: survivesZone, reduced: isReduced, reason, voters }
+}

@@ -1,0 +1,77 @@
+// The voters and copies of the whole cluster, as its brokers have just reported them.
+
+import type { NodeId } from '../../model/ids.ts'
+
+/** The segments that have the same replicas and policy. */
+export interface ReplicaSet {
+  /** Sorted. */
+  readonly replicas: readonly NodeId[]
+  readonly replicationFactor: number
+  /** 0 for sealed segments, which take no writes. */
+  readonly minInsyncReplicas: number
+  readonly segments: number
+}
+
+export interface ShardVoters {
+  /** The committed voters, then those after each change that the leader intends. */
+  readonly stages: readonly (readonly NodeId[])[]
+  /** Whether the voters and the leader are as planned. */
+  readonly isPlaced: boolean
+}
+
+/** What a broker says about its own disk. */
+interface CopyReport {
+  /** The replicas of the segments of which its copy is unfinished or damaged. */
+  readonly lacking: readonly (readonly NodeId[])[]
+  /** Whether none of those copies has advanced for a long time. */
+  readonly isStalled: boolean
+  readonly isFull: boolean
+}
+
+export interface SurveyedBroker {
+  readonly zone: string
+  /** Neither draining nor removed. */
+  readonly isMember: boolean
+  /** Neither removed nor replaced. */
+  readonly isCounted: boolean
+  /** Whether all shard leaders include it in their plans. */
+  readonly isPlanned: boolean
+  /** Undefined if the broker is down, stopping or silent. */
+  readonly copies: CopyReport | undefined
+}
+
+export interface Survey {
+  readonly brokers: ReadonlyMap<NodeId, SurveyedBroker>
+  /** The planned voters per shard. */
+  readonly voters: number
+  readonly shards: readonly ShardVoters[]
+  /** The number of shards for which no leader answered. */
+  readonly silentShards: number
+  readonly sets: readonly ReplicaSet[]
+}
+
+export function isLive({ brokers }: Survey, node: NodeId): boolean {
+  return brokers.get(node)?.copies !== undefined
+}
+
+/** The brokers that can take a new replica. */
+export function destinations({ brokers }: Survey): readonly NodeId[] {
+  return [...brokers].flatMap(([node, { isMember, copies }]) =>
+    isMember && copies?.isFull === false ? node : [],
+  )
+}
+
+/**
+ * The live replicas that have every segment of the set. A replica may have been added or dropped
+ * between two reports, so a gap also counts against the sets that differ in that way.
+ */
+export function completeCopies({ brokers }: Survey, set: ReplicaSet): readonly NodeId[] {
+  const { replicas, replicationFactor } = set
+  const isAlike = (other: readonly NodeId[]): boolean => {
+    // An only replica has nothing to copy, so the gaps of larger sets say nothing about it.
+    if (replicationFactor === 1 && other.length > replicas.length) return false
+    const shared = other.filter((node) => replicas.includes(node)).length
+    return shared === Math.min(other.length, replicas.length)
+  }
+  return replicas.filter((node) => brokers.get(node)?.copies?.lacking.some(isAlike) === false)
+}

@@ -1,0 +1,37 @@
+// What the cluster can lose without stopping a topic or losing a record.
+
+/** Sent by index: only append. */
+export const RISK_KINDS = ['unknown', 'metadata', 'records', 'single-replica', 'writes'] as const
+
+/** What a loss of brokers would stop, or destroy if they never returned. */
+export interface Risk {
+  readonly kind: (typeof RISK_KINDS)[number]
+  readonly message: string
+}
+
+export interface Margin {
+  /** How many more brokers can be lost, whichever they are. */
+  readonly brokers: number
+  /** The number of distinct `rack_label` values. */
+  readonly zones: number
+  /** Whether all brokers of any one zone can be lost instead. */
+  readonly survivesZone: boolean
+  /** Whether something tolerates less than its replication and the cluster's size imply. */
+  readonly isReduced: boolean
+  /** What limits the margin. */
+  readonly reason: string
+  /** The planned voters per metadata shard. */
+  readonly voters: number
+  /** Shards whose voters or leader are not yet as planned. */
+  readonly movingShards: number
+  /** Of stopping the brokers that the request named. Empty if that is safe. */
+  readonly risks: readonly Risk[]
+}
+
+/** Such as "any 2 brokers, or any one zone". */
+export function showMargin({ brokers, zones, survivesZone }: Omit<Margin, 'risks'>): string {
+  if (brokers === 0) return 'no broker'
+  const any = brokers === 1 ? 'any one broker' : `any ${brokers} brokers`
+  if (zones < 2) return any
+  return `${any}, ${survivesZone ? 'or any one zone' : 'but not a whole zone'}`
+}

@@ -1,0 +1,15 @@
+// Generates responses of DESCRIBE_MARGIN.
+
+import fc from 'fast-check'
+import { type Margin, RISK_KINDS } from '../../../../src/model/cluster/margin.ts'
+
+export const margin: fc.Arbitrary<Margin> = fc.record({
+  brokers: fc.nat(),
+  zones: fc.nat(),
+  survivesZone: fc.boolean(),
+  isReduced: fc.boolean(),
+  reason: fc.string(),
+  voters: fc.nat(),
+  movingShards: fc.nat(),
+  risks: fc.array(fc.record({ kind: fc.constantFrom(...RISK_KINDS), message: fc.string() })),
+})
