@@ -4,6 +4,7 @@
 import { openOf } from '../../core/metadata/lookup.ts'
 import type { PolicyChanges } from '../../core/metadata/policy-codec.ts'
 import type { ClusterView, Topic } from '../../core/metadata/types.ts'
+import { isCounted } from '../../core/metadata/voters.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { minInsyncDefault } from '../../model/topic/policy.ts'
@@ -28,13 +29,17 @@ export class AutoReplication {
   /** Each change is computed when it is taken, so the caller may wait in between. */
   *due(): Generator<readonly [Topic, PolicyChanges]> {
     const { metadata, unchecked } = this
-    const roles = Array.from(metadata.state.nodes.values(), ({ role }) => role).join()
+    const roles = Array.from(metadata.state.nodes.values(), ({ role, replacedBy }) => [
+      role,
+      replacedBy,
+    ]).join()
     if (roles !== this.roles) for (const id of metadata.localTopics().keys()) unchecked.add(id)
     this.roles = roles
     for (const topicId of unchecked) {
       const topic = ifPresent(metadata.topic(topicId))
       const isAuto = topic && (isSystemTopic(topic.name) || topic.policy.replicationMode === 'auto')
-      const changes = isAuto && replicationChange(topic, metadata.state.nodes, this.options)
+      const nextChange = isAuto === true ? replicationChange : raisedDefaults
+      const changes = topic && nextChange(topic, metadata.state.nodes, this.options)
       if (changes) yield [topic, changes]
       else unchecked.delete(topicId)
     }
@@ -65,4 +70,29 @@ function replicationChange(
   )
   const complete = replicaSets.every((replicas) => replicas.length >= current)
   return complete && least > minInsyncReplicas ? { minInsyncReplicas: least } : undefined
+}
+
+/** The next step towards the defaults that the topic could not have when it was created. */
+function raisedDefaults(
+  { policy, active }: Topic,
+  nodes: ClusterView['nodes'],
+  options: Pick<BrokerOptions, 'defaultPolicy' | 'defaultReplicationFactor'>,
+): PolicyChanges | undefined {
+  const { replicationFactor: current, minInsyncReplicas, loweredDefaults = 'none' } = policy
+  if (loweredDefaults === 'none') return undefined
+  const members = [...nodes.values()].filter((node) => node.role === 'member' && isCounted(node))
+  const replicationFactor = Math.min(members.length, options.defaultReplicationFactor)
+  if (replicationFactor > current) return { replicationFactor, minInsyncReplicas, loweredDefaults }
+  if (active.some((range) => (openOf(range)?.replicas.length ?? 0) < current)) return undefined
+  const isFinal = current >= options.defaultReplicationFactor
+  const byDefault = Math.min(
+    options.defaultPolicy(current).minInsyncReplicas,
+    isFinal ? current : minInsyncDefault(current),
+  )
+  const raised = loweredDefaults === 'all' && byDefault > minInsyncReplicas
+  if (!raised && !isFinal) return undefined
+  return {
+    loweredDefaults: isFinal ? 'none' : loweredDefaults,
+    ...(raised && { minInsyncReplicas: byDefault }),
+  }
 }

@@ -76,9 +76,11 @@ export class SystemMaintenance {
 
   private async adaptReplication(topics: AutoReplication): Promise<void> {
     const { metadata, systemTopics, ports } = this.deps
-    for (const [{ name, topicId }, changes] of topics.due()) {
+    for (const [{ name, topicId, policy }, changes] of topics.due()) {
       if (!systemTopics.leads(name, 0)) continue
-      const { ok } = await metadata.propose({ kind: 'AlterTopic', topicId, changes })
+      // A default must not overwrite a value that somebody chooses meanwhile.
+ const guard = changes.loweredDefaults !== undefined && { seen: policy }
+      const { ok } = await metadata.propose({ kind: 'AlterTopic', topicId, changes, ...guard })
       if (ok) ports.log.info('changed the replication of a topic', { topic: name, ...changes })
     }
   }

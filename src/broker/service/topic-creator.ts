@@ -5,7 +5,11 @@ import { featureLevel } from '../../core/metadata/features.ts'
 import type { Placement, Topic } from '../../core/metadata/types.ts'
 import { RecentPlacements } from '../../core/placement/recent-placements.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/cluster/shards.ts'
-import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
+import {
+  BASE_FEATURE_LEVEL,
+  FEATURE_LEVEL_2,
+  FEATURE_LEVEL_3,
+} from '../../model/cluster/versions.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import {
@@ -76,7 +80,9 @@ export class TopicCreator {
     if (existing !== undefined) return existing
     // An existing topic needs no space, so a retry gets its usual result on a full disk.
     if (!isKnown) this.checkSpace(system)
-    const policy = this.policyOf(request.policy)
+    const policy = this.policyOf(
+      system ? { loweredDefaults: 'none', ...request.policy } : request.policy,
+    )
     const random = this.parts.ports.random.bytes(TOPIC_ID_RANDOM_BYTES)
     const topicId = newTopicId(request.name, random)
     const placement = system
@@ -149,14 +155,15 @@ export class TopicCreator {
     // With fewer replicas than the default, lower min ISR so that one failure need not stop writes.
     const fewer = replicationFactor < this.options.defaultReplicationFactor
     const minInsyncMax = fewer ? minInsyncDefault(replicationFactor) : replicationFactor
+    const minInsyncReplicas = Math.min(defaults.minInsyncReplicas, minInsyncMax)
     const policy: TopicPolicy = {
       ...defaults,
       producerIdExpiryMs: this.options.producerIdExpiryMs,
       ...(isAdaptive && { segmentMsMode }),
       ...this.storable(overrides, undefined),
       replicationFactor,
-      minInsyncReplicas:
-        overrides.minInsyncReplicas ?? Math.min(defaults.minInsyncReplicas, minInsyncMax),
+      minInsyncReplicas: overrides.minInsyncReplicas ?? minInsyncReplicas,
+      ...(fewer && this.loweredDefaults(overrides, minInsyncReplicas)),
       ranges,
       rangeMode: overrides.rangeMode ?? (ranges > 1 || isPerRange ? 'fixed' : 'auto'),
     }
@@ -179,6 +186,25 @@ export class TopicCreator {
       if (level > BASE_FEATURE_LEVEL && isUnchanged) delete kept[property]
     }
     return kept
+  }
+
+  /** Notes which keys of a topic with too few replicas its creator left to the defaults. */
+  private loweredDefaults(
+    given: Partial<StoredPolicy>,
+    loweredMinimum: number,
+  ): Pick<TopicPolicy, 'loweredDefaults'> {
+    const { loweredDefaults, replicationFactor = 0, minInsyncReplicas, replicationMode } = given
+    // The Kafka listener resolves the defaults first, and applies the request's configs to them.
+    if (loweredDefaults === 'all') {
+      const isChosen =
+        (minInsyncReplicas ?? loweredMinimum) !== loweredMinimum ||
+        given.kafkaConfigs?.['min.insync.replicas'] !== undefined
+      return isChosen ? { loweredDefaults: 'replicas' } : {}
+    }
+    if (loweredDefaults !== undefined || replicationFactor > 0 || replicationMode === 'auto')
+      return {}
+    if (featureLevel(this.parts.metadata.state) < FEATURE_LEVEL_3) return {}
+    return { loweredDefaults: minInsyncReplicas === undefined ? 'all' : 'replicas' }
   }
 
   private checkObjectStore(): void {

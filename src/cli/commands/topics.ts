@@ -93,7 +93,7 @@ default_replication_factor (3), capped at the number of brokers.`,
       if (out.json) await out.document({ ...topicJson(topic), created: topic.created })
       else {
         await out.line(createdText(topic))
-        await noteLoneReplica(context(), topic)
+        await noteFewReplicas(context(), topic)
       }
     })
 }
@@ -105,12 +105,18 @@ function misplacedReplicas(): Option {
   })
 }
 
-/** Warns that a single-replica topic is not fault tolerant, even with several brokers. */
-async function noteLoneReplica(
+/** Warns of a topic with few replicas in a cluster of several brokers. */
+async function noteFewReplicas(
   { out, client, call }: CommandContext,
   { policy, ranges }: CreatedTopic,
 ): Promise<void> {
-  if (policy.replicationFactor > 1) return
+  if (policy.replicationFactor > 1) {
+    if ((policy.loweredDefaults ?? 'none') !== 'none')
+      out.note(
+        'it has fewer replicas than default_replication_factor, and gets more as brokers join',
+      )
+    return
+  }
   const { brokers } = await client.admin().describeCluster(call)
   if (brokers.length < 2) return
   const holder = brokers.find(({ nodeId }) =>

@@ -317,6 +317,17 @@ const OPTIONAL_KEYS = {
     default: 'topic',
     level: FEATURE_LEVEL_3,
   },
+  /**
+   * Set on a topic that was created with fewer brokers than `default_replication_factor`. As brokers
+   * join, `replicas` raises `replication_factor` to its default, and `all` also `min_insync_replicas`.
+   * Setting either key yourself ends that for it.
+   */
+  loweredDefaults: {
+    type: 'choice',
+    choices: ['none', 'replicas', 'all'],
+    default: 'none',
+    level: FEATURE_LEVEL_3,
+  },
 } as const satisfies Record<string, PolicyRow>
 
 /** Durations are in milliseconds and sizes in bytes. Where allowed, -1 means unlimited. */

@@ -57,9 +57,24 @@ export function withoutKafkaConfigs<Policy extends StoredChanges>(
 /** The result of an AlterTopic. */
 export function alteredPolicy(before: StoredPolicy, changes: StoredChanges): StoredPolicy {
   const keys = withoutKafkaConfigs(changes)
-  const after = withChanges(before, { ...raisedMinInsync(before, keys), ...keys })
+  const after = withChanges(before, {
+    ...raisedMinInsync(before, keys),
+    ...stillLowered(before, changes),
+    ...keys,
+  })
   const removed = [...outdatedConfigs(before, after), ...(changes.deletedKafkaConfigs ?? [])]
   return withKafkaConfigs(after, removed, changes.kafkaConfigs)
+}
+
+/** A value that somebody has chosen no longer rises to its default. */
+function stillLowered(
+  { loweredDefaults = 'none' }: StoredPolicy,
+  changes: StoredChanges,
+): StoredChanges {
+  if (loweredDefaults === 'none') return {}
+  if (changes.replicationFactor !== undefined) return { loweredDefaults: 'none' }
+  const isReset = changes.deletedKafkaConfigs?.includes('min.insync.replicas') === true
+  return changes.minInsyncReplicas === undefined || isReset ? {} : { loweredDefaults: 'replicas' }
 }
 
 export function withKafkaConfigs(
