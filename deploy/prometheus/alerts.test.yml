@@ -298,3 +298,17 @@ tests:
             exp_annotations:
               summary: The cluster can lose less than its configuration implies.
               runbook: docs/operate/alerts.md#marginreduced
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_retention_held{job="eastguard",instance="a"}
+        values: '1 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardRetentionHeld, eval_time: 2m }
+      - alertname: EastGuardRetentionHeld
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: A lone broker keeps expired records until its clock is confirmed.
+              runbook: docs/operate/alerts.md#retentionheld

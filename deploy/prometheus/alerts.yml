@@ -34,6 +34,13 @@ groups:
           summary: The cluster can lose less than its configuration implies.
           runbook: docs/operate/alerts.md#marginreduced
 
+      - alert: EastGuardRetentionHeld
+        expr: eastguard_retention_held > 0
+        labels: { severity: warning }
+        annotations:
+          summary: A lone broker keeps expired records until its clock is confirmed.
+          runbook: docs/operate/alerts.md#retentionheld
+
       - alert: EastGuardBrokerDown
         expr: up{job=~"eastguard.*"} == 0
         for: 1m

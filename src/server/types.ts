@@ -62,6 +62,7 @@ export interface ServerSettings
       | 'defaultReplicationFactor'
       | 'retentionCheckMs'
       | 'offsetsRetentionMs'
+      | 'clockGapHoldMs'
       | 'transactions'
       | 'metricsNames'
       | 'scrub'

@@ -166,6 +166,7 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     metadataFeed: config.metadataFeed,
     autoBalance: config.autoBalance === 'on',
     metricsNames: config.metricsNames === 'auto' ? undefined : config.metricsNames === 'on',
+    clockGapHoldMs: config.clockGapHoldMs,
     offsetsRetentionMs: config.offsetsRetentionMs,
     transactions: {
       timeoutMsMax: config.transactionMaxTimeoutMs,

@@ -98,6 +98,8 @@ export interface BrokerOptions extends ReplicationOptions {
   /** Whether metrics name topics and groups. Absent: only without authentication. */
   readonly metricsNames?: boolean | undefined
   readonly retentionCheckMs: number
+  /** Absent: a day. */
+  readonly clockGapHoldMs?: number | undefined
   /** Absent: committed offsets never expire. */
   readonly offsetsRetentionMs?: number | undefined
   /** Absent: Kafka's defaults. */

@@ -7,7 +7,11 @@
 //                heard the other
 //   1 broker     the second clock is a local reading from one or two days ago plus the elapsed
 //                monotonic time, which gives the operator a day to correct a clock jump
+//
+// A lone broker cannot tell a long outage from a start with a wrong clock. After such a gap it counts
+// ages from the last time that it recorded, until the hold ends or a peer's clock is heard.
 
+import type { ClockRecord } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
@@ -22,9 +26,21 @@ const SKEW_LOG_INTERVAL_MS = 3_600_000
 /** How far the clocks that record and check a time may differ. */
 const CLOCK_SLACK_MS = 60_000
 
+/** A shorter gap counts as an outage. */
+const GAP_MS_MIN = 3_600_000
+
 interface Reading {
   readonly wallMs: number
   readonly atMs: number
+}
+
+interface Hold {
+  /** The recorded time, as if the broker had restarted at once. */
+  readonly trusted: Reading
+  /** Monotonic. Earlier boots count, so that restarts do not prolong the hold. */
+  readonly sinceMs: number
+  readonly limitMs: number
+  keepsRecords: boolean
 }
 
 /** Bounds of the current time. Ages count up to the first; new timestamps take the second. */
@@ -47,6 +63,7 @@ export class WallClocks {
   /** Two local readings. The second is at least a day old, or dates from start-up. */
   private own: readonly [Reading, Reading]
   private readonly startedAtMs: number
+  private hold: Hold | undefined
   private loggedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(ports: WallClocksPorts) {
@@ -54,6 +71,11 @@ export class WallClocks {
     const now = this.read()
     this.own = [now, now]
     this.startedAtMs = now.atMs
+    ports.metrics.gauge(
+      'eastguard_retention_held',
+      '1 while expired records are kept because the wall clock is unconfirmed',
+      () => Number(this.keepsRecords),
+    )
     ports.metrics.gauge(
       'eastguard_wall_clock_off_seconds',
       'Seconds by which the wall clock is ahead of the other brokers; negative if it is behind',
@@ -64,6 +86,55 @@ export class WallClocks {
   private read(): Reading {
     const { clock } = this.ports
     return { wallMs: clock.wall(), atMs: clock.monotonic() }
+  }
+
+  /** Call before anything is aged, if the broker starts without peers. */
+  resume({ timeMs, heldMs }: ClockRecord, limitMs: number = DAY_MS): void {
+    const { wallMs, atMs } = this.read()
+    const trusted = { wallMs: timeMs, atMs }
+    this.hold = { trusted, sinceMs: atMs - heldMs, limitMs, keepsRecords: false }
+    if (!this.isHolding) return
+    this.ports.log.warn(
+      'the wall clock is far from the time at which this broker last ran; deletion by age ignores the gap for a while',
+      {
+        aheadSeconds: Math.round((wallMs - timeMs) / 1000),
+        hint: 'correct the system time if it is wrong; see clock_gap_hold_ms',
+      },
+    )
+  }
+
+  /** What to pass to `resume` at the next start. */
+  record(): ClockRecord {
+    const timeMs = this.heldTime() ?? this.earliest(true)
+    const { atMs } = this.read()
+    return { timeMs: Math.max(0, timeMs), heldMs: Math.floor(atMs - (this.hold?.sinceMs ?? atMs)) }
+  }
+
+  get isHolding(): boolean {
+    return this.heldTime() !== undefined
+  }
+
+  /** Whether the hold keeps records that the wall clock says have expired. */
+  get keepsRecords(): boolean {
+    return this.isHolding && this.hold?.keepsRecords === true
+  }
+
+  onRecordsKept(): void {
+    if (this.hold !== undefined) this.hold.keepsRecords = true
+  }
+
+  /** The time without the gap, or undefined once the hold has ended. */
+  private heldTime(): number | undefined {
+    if (this.hold === undefined) return undefined
+    const { trusted, sinceMs, limitMs } = this.hold
+    const now = this.read()
+    // The reading from start-up is in doubt, so it must not outvote a correction.
+    this.own = [now, now]
+    const timeMs = Math.floor(trusted.wallMs + now.atMs - trusted.atMs)
+    const isGap = Math.abs(now.wallMs - timeMs) >= GAP_MS_MIN
+    if (isGap && now.atMs - sinceMs < limitMs && this.peerReadings.size === 0) return timeMs
+    this.hold = undefined
+    return undefined
   }
 
   onPeerClock(node: NodeId, wallMs: number): void {
@@ -92,7 +163,10 @@ export class WallClocks {
 
   /** The estimated current time of each reference clock. Never empty. */
   private others(): readonly number[] {
+    const heldMs = this.heldTime()
     const now = this.read()
+    // Stamps from a slow clock are recognised later. The held time would pass for a right one.
+    if (heldMs !== undefined) return [Math.min(heldMs, now.wallMs)]
     if (now.atMs - this.own[0].atMs >= DAY_MS) this.own = [now, this.own[0]]
     for (const [node, { atMs }] of this.peerReadings) {
       if (now.atMs - atMs >= READING_TTL_MS) this.peerReadings.delete(node)
@@ -102,6 +176,7 @@ export class WallClocks {
   }
 
   private skewMs(): number {
+    if (this.isHolding) return 0
     const wallMs = this.ports.clock.wall()
     const [earlier, later] = medians(this.others()).map((other) => wallMs - other) as [
       number,

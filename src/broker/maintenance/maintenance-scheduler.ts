@@ -14,7 +14,7 @@ import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { warnOfEmptiedPartitions } from './emptied-partitions.ts'
-import { applyRetention } from './retention.ts'
+import { applyRetention, dropsOf } from './retention.ts'
 import { segmentTimes } from './segment-times.ts'
 
 /** Empty segments are dropped in batches of at least this many. */
@@ -114,6 +114,10 @@ export class MaintenanceScheduler {
       await dropEmptySegments(this.context, runtime.topic, () => this.allBrokersUp())
       const before = runtime.topic
       const { dropped, after } = await applyRetention(this.context, runtime, now)
+      if (this.wallClocks.isHolding && !isSystemTopic(after.name)) {
+        const byWallClock = { ...now, earliestMs: now.latestMs }
+        if (dropsOf(after, byWallClock, () => 0).length > 0) this.wallClocks.onRecordsKept()
+      }
       if (dropped > 0) {
         this.context.log.info('segments past their retention were dropped', {
           topic: runtime.topic.name,

@@ -1,7 +1,8 @@
 // Periodic tasks: adapting replication to the size of the cluster, repairing the policy of system
-// topics, and expiring offsets.
+// topics, recording a lone broker's time, and expiring offsets.
 
 import { nextTurn } from '../../base/timing.ts'
+import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import { systemPolicyRepair } from '../../model/topic/system-policy.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { Timer } from '../../ports/clock.ts'
@@ -10,12 +11,14 @@ import type { WallClocks } from '../common/wall-clocks.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
 import { expireOffsets, expiryCheckMs } from '../groups/offset-expiry.ts'
 import type { SystemTopics } from '../groups/system-topics.ts'
+import { clusterLevel } from '../metadata/feature-level.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { AutoReplication } from './auto-replication.ts'
 import { isAlone } from './maintenance-scheduler.ts'
 
 const POLICY_CHECK_MS = 5000
+const CLOCK_RECORD_MS = 600_000
 
 interface Dependencies {
   readonly options: BrokerOptions
@@ -33,6 +36,9 @@ export class SystemMaintenance {
 
   constructor(deps: Dependencies) {
     this.deps = deps
+    const { metadata, options, wallClocks } = deps
+    const recorded = metadata.state.cluster?.clock
+    if (recorded && isAlone(metadata, options)) wallClocks.resume(recorded, options.clockGapHoldMs)
   }
 
   start(): void {
@@ -41,6 +47,7 @@ export class SystemMaintenance {
       await this.repairSystemTopics()
       await this.adaptReplication(topics)
     })
+    this.repeat('recording the time', POLICY_CHECK_MS, () => this.recordClock())
     const { offsetsRetentionMs } = this.deps.options
     if (offsetsRetentionMs === undefined) return
     const intervalMs = expiryCheckMs(offsetsRetentionMs)
@@ -62,6 +69,17 @@ export class SystemMaintenance {
     this.timers.set(task, timer)
   }
 
+  private async recordClock(): Promise<void> {
+    const { metadata, options, wallClocks } = this.deps
+    const { cluster } = metadata.state
+    if (clusterLevel(metadata) < FEATURE_LEVEL_3 || !isAlone(metadata, options)) return
+    const clock = wallClocks.record()
+    const recordedMs = cluster?.clock?.timeMs ?? Number.NEGATIVE_INFINITY
+    const hasHoldEnded = clock.heldMs < (cluster?.clock?.heldMs ?? 0)
+    if (hasHoldEnded || Math.abs(clock.timeMs - recordedMs) >= CLOCK_RECORD_MS)
+      await metadata.propose({ kind: 'RecordClock', clock })
+  }
+
   /** Every broker does this, because the topic's leader may still run an earlier release. */
   private async repairSystemTopics(): Promise<void> {
     const { metadata, ports } = this.deps
@@ -79,7 +97,7 @@ export class SystemMaintenance {
     for (const [{ name, topicId, policy }, changes] of topics.due()) {
       if (!systemTopics.leads(name, 0)) continue
       // A default must not overwrite a value that somebody chooses meanwhile.
- const guard = changes.loweredDefaults !== undefined && { seen: policy }
+      const guard = changes.loweredDefaults !== undefined && { seen: policy }
       const { ok } = await metadata.propose({ kind: 'AlterTopic', topicId, changes, ...guard })
       if (ok) ports.log.info('changed the replication of a topic', { topic: name, ...changes })
     }

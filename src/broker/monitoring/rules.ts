@@ -28,6 +28,7 @@ export type AlertName =
   | 'DrainStalled'
   | 'MetadataQueueRising'
   | 'DiskFilling'
+  | 'RetentionHeld'
   | 'DamageFound'
   | 'RepairStalled'
   | 'CompactionFailing'
@@ -92,6 +93,12 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     scope: 'broker',
     forMs: 0,
     hint: 'shorten retention, enlarge the disk, or add a broker',
+  },
+  RetentionHeld: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: 'correct the system time if it is wrong; if it is right, wait, or restart once with --clock-gap-hold-ms 0',
   },
   DamageFound: {
     severity: 'critical',
@@ -168,6 +175,7 @@ export interface BrokerState {
   readonly queue: { readonly depth: number; readonly rises: number }
   readonly disk: { readonly freeShare: number; readonly isFull: boolean }
   readonly damaged: number
+  readonly isRetentionHeld: boolean
   readonly repairStalledSeconds: number
   readonly failingCompactions: number
   /** How far a segment is past its `max_compaction_lag_ms`. */
@@ -234,6 +242,10 @@ export function* brokerConditions(broker: BrokerState): Generator<Condition> {
   if (disk.isFull || disk.freeShare < DISK_FREE_SHARE_MIN) {
     const used = disk.isFull ? 'full' : `${Math.round(100 - disk.freeShare * 100)}% full`
     yield { name: 'DiskFilling', subject, message: `the disk of broker ${subject} is ${used}` }
+  }
+  if (broker.isRetentionHeld) {
+    const message = `broker ${subject} keeps expired records, because no peer confirms the time that has passed since it last ran`
+    yield { name: 'RetentionHeld', subject, message }
   }
   if (damaged > 0) {
     const message = `damaged segments on broker ${subject}: ${damaged}`

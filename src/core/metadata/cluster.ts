@@ -100,3 +100,12 @@ export function setVoters(
   state.cluster = { ...state.cluster, voters }
   return { ok: true, answer: {} }
 }
+
+export function recordClock(
+  state: MetadataState,
+  { clock }: CommandOf<'RecordClock'>,
+): ResultOf<'RecordClock'> {
+  if (state.cluster === undefined) return refuse('METADATA_CONFLICT', 'the cluster is not founded')
+  state.cluster = { ...state.cluster, clock }
+  return { ok: true, answer: {} }
+}

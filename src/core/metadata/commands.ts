@@ -14,7 +14,14 @@ import type { NodeId } from '../../model/ids.ts'
 import { UPLOAD } from '../../model/segment/upload.ts'
 import type { NodeRole } from '../../model/topic/metadata.ts'
 import { type CommandSchema, command } from './command-schema.ts'
-import { CHECKPOINTS, COMPACTION_JOB, NODE_PROFILE, NODE_ROLE, OFFSETS } from './fields.ts'
+import {
+  CHECKPOINTS,
+  CLOCK_RECORD,
+  COMPACTION_JOB,
+  NODE_PROFILE,
+  NODE_ROLE,
+  OFFSETS,
+} from './fields.ts'
 import { CHANGES, POLICY, readPositionalChanges, readPositionalPolicy } from './policy-codec.ts'
 import { WHOLE_TOPIC } from './topic-codec.ts'
 import type { Topic } from './types.ts'
@@ -292,6 +299,7 @@ export const COMMANDS = {
     fields: { nodeId: NODE_ID, profile: NODE_PROFILE, replaces: s.omittable(s.optional(NODE_ID)) },
   }),
   SetVoters: command({ number: 81, level: FEATURE_LEVEL_3, fields: { voters: s.u8 } }),
+  RecordClock: command({ number: 82, level: FEATURE_LEVEL_3, fields: { clock: CLOCK_RECORD } }),
 }
 
 export type CommandKind = keyof typeof COMMANDS
@@ -340,6 +348,7 @@ interface Answers {
   SetSupportedLevel: object
   SetNodeProfile: object
   SetVoters: object
+  RecordClock: object
   SetNodeRole: { readonly role: NodeRole }
 }
 

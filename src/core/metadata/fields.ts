@@ -25,3 +25,5 @@ export const NODE_PROFILE = s.struct({
   voters: s.u8,
   hasCaughtUp: s.bool,
 })
+
+export const CLOCK_RECORD = s.struct({ timeMs: s.u53, heldMs: s.u53 })

@@ -10,6 +10,7 @@ import {
   addNumberedNode,
   FIRST_NODE_NUMBER,
   foundCluster,
+  recordClock,
   setNodeProfile,
   setNodeRole,
   setVoters,
@@ -101,6 +102,7 @@ function stepOf(state: MetadataState, command: Command): Step {
   if (command.kind === 'AddNode') return { result: addNode(state, command) }
   if (command.kind === 'AddNumberedNode') return { result: addNumberedNode(state, command) }
   if (command.kind === 'SetNodeProfile') return { result: setNodeProfile(state, command) }
+  if (command.kind === 'RecordClock') return { result: recordClock(state, command) }
   if (command.kind === 'SetVoters') return { result: setVoters(state, command) }
   if (command.kind === 'SetNodeRole') return { result: setNodeRole(state, command) }
   if (command.kind === 'SetSupportedLevel') return { result: setSupportedLevel(state, command) }

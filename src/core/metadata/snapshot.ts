@@ -5,7 +5,7 @@
 //     16B node id, u32 number, u8 role
 //   [from version 5, the cluster and each node end with a u16 feature level; 0: none recorded]
 //   [from version 7, the cluster then has the text id of its object store (empty: none), i64 collections]
-//   [from version 8, the cluster then has u8 voters (0: not set), and each node NODE_DETAILS]
+//   [from version 8, the cluster then has CLUSTER_DETAILS, and each node NODE_DETAILS]
 //   [from version 5: the users, see ACCESS below]
 //   u32 topics, then each topic:
 //     16B id, text name, policy, i64 created at, i64 version, u32 next range, text creation token,
@@ -36,7 +36,7 @@ import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_3 } from '../../model/cluster/version
 import { CLUSTER_ID, NODE_ID } from '../../model/id-bytes.ts'
 import { storedRequirement } from '../../model/topic/stored-policy.ts'
 import { putUser } from './access.ts'
-import { NODE_PROFILE, NODE_ROLE } from './fields.ts'
+import { CLOCK_RECORD, NODE_PROFILE, NODE_ROLE } from './fields.ts'
 import { stateFault } from './invariants.ts'
 import { isOffloaded } from './lookup.ts'
 import { emptyState, putTopic } from './machine.ts'
@@ -58,6 +58,10 @@ const USER: s.Schema<User> = s.struct({
   quota: QUOTA,
   tokens: s.list(TOKEN),
 })
+const CLUSTER_DETAILS = s.struct({
+  voters: s.omittable(s.undefinedAs(0, s.u8)),
+  clock: s.omittable(s.optional(CLOCK_RECORD)),
+})
 const NODE_DETAILS = s.struct({
   profile: s.omittable(s.optional(NODE_PROFILE)),
   replacedBy: s.omittable(s.optional(NODE_ID)),
@@ -78,7 +82,8 @@ export function encodeSnapshot(state: MetadataState): Uint8Array {
 
 function versionFor({ cluster, nodes, topics, deletedEpoch }: MetadataState): number {
   if ([...nodes.values()].some(({ profile }) => profile !== undefined)) return VERSION_OF_LEVEL_3
-  if (deletedEpoch > 0 || cluster?.voters !== undefined) return VERSION_OF_LEVEL_3
+  if (deletedEpoch > 0 || (cluster?.voters ?? cluster?.clock) !== undefined)
+    return VERSION_OF_LEVEL_3
   let version = cluster?.objectStoreId === undefined ? VERSION_OF_BASE_LEVEL : VERSION_WITH_UPLOADS
   for (const topic of topics.values()) version = Math.max(version, versionForTopic(topic))
   return version
@@ -136,7 +141,7 @@ function writeCluster(
       .u16(cluster.featureLevel ?? 0)
     if (snapshot >= VERSION_WITH_UPLOADS)
       w.text(cluster.objectStoreId ?? '').i64(cluster.collections ?? 0)
-    if (snapshot >= VERSION_OF_LEVEL_3) w.u8(cluster.voters ?? 0)
+    if (snapshot >= VERSION_OF_LEVEL_3) CLUSTER_DETAILS.write(w, cluster)
   }
   w.u32(nextNodeNumber).u32(nodes.size)
   for (const [node, { number, role, supportedLevel, ...details }] of nodes) {
@@ -157,8 +162,8 @@ function readCluster(r: ByteReader, state: MetadataState, snapshot: number): voi
     const collections = snapshot >= VERSION_WITH_UPLOADS ? r.i64() : 0
     if (objectStoreId !== '') state.cluster = { ...state.cluster, objectStoreId }
     if (collections !== 0) state.cluster = { ...state.cluster, collections }
-    const voters = snapshot >= VERSION_OF_LEVEL_3 ? r.u8() : 0
-    if (voters > 0) state.cluster = { ...state.cluster, voters }
+    if (snapshot >= VERSION_OF_LEVEL_3)
+      state.cluster = { ...state.cluster, ...CLUSTER_DETAILS.read(r) }
   }
   state.nextNodeNumber = r.u32()
   for (let left = r.count(NODE_BYTES); left > 0; left--) {

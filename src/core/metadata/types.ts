@@ -78,10 +78,18 @@ interface ClusterRecord {
   readonly collections?: number
   /** The voters per shard. See core/metadata/voters.ts. */
   readonly voters?: number
+  readonly clock?: ClockRecord
+}
+
+/** The last time that a lone broker trusted. See broker/common/wall-clocks.ts. */
+export interface ClockRecord {
+  readonly timeMs: number
+  /** How long it had then been running with a wall clock that it did not trust. */
+  readonly heldMs: number
 }
 
 /** What the cluster must know about a broker even while it is down. */
-export interface NodeProfile {
+interface NodeProfile {
   readonly name: string
   /** Its `rack_label`. */
   readonly zone: string

@@ -120,6 +120,7 @@ function brokerOptions(
     defaultPolicy: settings.defaultPolicy,
     defaultReplicationFactor: settings.defaultReplicationFactor,
     metricsNames: settings.metricsNames,
+    clockGapHoldMs: settings.clockGapHoldMs,
     offsetsRetentionMs: settings.offsetsRetentionMs,
     transactions: settings.transactions,
     retentionCheckMs: settings.retentionCheckMs,

@@ -55,11 +55,15 @@ export class Brokers implements Workload {
     this.objectStore = objectStore
     const machines = clocks.map((clock, broker) => {
       const host = brokerHost(broker)
-      // A broker that starts without peers has nothing to compare its clock with. One of two
-      // deletes nothing then, but a slow clock still dates its segments too early.
+      // A lone broker takes an error below an hour for an outage, and below level 3 any error. One of
+      // two deletes nothing without its peer, but a slow clock still dates its segments too early.
       const onStart = (): void => {
-        if (clocks.length === 1 || (clocks.length === 2 && clock.wallShiftMs < 0))
-          this.setClockError(0)
+        const isUnnoticed =
+          clocks.length === 1 &&
+          (plan.featureLevel !== undefined || Math.abs(clock.wallShiftMs) < HOUR_MS)
+        if (isUnnoticed || (clocks.length === 2 && clock.wallShiftMs < 0)) this.setClockError(0)
+        if (clocks.length === 1 && clock.wallShiftMs !== 0)
+          context.count('lone starts with a wrong clock')
       }
       const settings = (): ServerSettings => this.settingsOf(host)
       return new Machine(

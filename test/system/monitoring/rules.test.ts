@@ -48,6 +48,7 @@ test('the metadata queue alert needs three rising windows and a deep queue', () 
       queue,
       disk,
       damaged: 0,
+      isRetentionHeld: false,
       repairStalledSeconds: 0,
       failingCompactions: 0,
       compactionDelaySeconds: 0,

@@ -11,6 +11,16 @@ export const MAINTENANCE_KEYS = {
     raising: 'costs less on brokers with many segments; disk is freed later',
     lowering: 'frees disk sooner; costs more on brokers with many segments',
   },
+  clock_gap_hold_ms: {
+    kind: 'duration',
+    default: '1d',
+    least: 0,
+    most: 31_536_000_000,
+    section: 'Maintenance',
+    what: 'If a lone broker starts an hour or more after it last ran, by its own clock, deletion by age ignores that gap for this much running time. Start it once with 0 to confirm that the clock is right.',
+    raising: 'leaves more time to correct a wrong clock; disk is freed later after an outage',
+    lowering: 'frees disk sooner after an outage; a clock that is ahead deletes records sooner',
+  },
   producer_id_expiry_ms: {
     kind: 'duration',
     default: '7d',

@@ -140,3 +140,57 @@ onCluster(
     await cluster.waitFor('expiry', async () => (await cluster.admin.listGroups()).length === 0)
   },
 )
+
+const DAY_MS = 86_400_000
+const WEEKLY = { retentionMs: 7 * DAY_MS, segmentEntries: 1 }
+
+async function restartAndExpect(cluster: Cluster, contents: string, alerts: readonly string[]) {
+  await cluster.restart()
+  await cluster.pause(7000)
+  assert.equal(await cluster.contents(), contents)
+  assert.deepEqual(
+    (await cluster.admin.listAlerts()).map(({ name }) => name),
+    alerts,
+  )
+}
+
+onCluster(
+  'a lone broker that starts 30 days ahead, twice, keeps its records and raises an alert',
+  { policy: WEEKLY },
+  async (cluster) => {
+    await cluster.put('a=1')
+    await cluster.pause(2000)
+    await withClockOff(cluster, 30 * DAY_MS, async () => {
+      await restartAndExpect(cluster, 'a=1', ['RetentionHeld'])
+      await restartAndExpect(cluster, 'a=1', ['RetentionHeld'])
+    })
+    assert.deepEqual(await cluster.admin.listAlerts(), [])
+  },
+)
+
+onCluster(
+  'the hold after a gap ends by itself, and the confirmed time outlasts a restart',
+  { policy: WEEKLY, settings: { clockGapHoldMs: 15_000 } },
+  async (cluster) => {
+    await cluster.put('a=1')
+    await cluster.pause(2000)
+    cluster.first.setWall(30 * DAY_MS)
+    await restartAndExpect(cluster, 'a=1', ['RetentionHeld'])
+    await cluster.pause(15_000)
+    assert.equal(await cluster.contents(), '')
+    await cluster.admin.alterTopic(TOPIC, { retentionMs: 3000 })
+    await cluster.put('b=2')
+    await restartAndExpect(cluster, '', [])
+  },
+)
+
+onCluster(
+  'a start without a hold confirms the gap',
+  { policy: WEEKLY, settings: { clockGapHoldMs: 0 } },
+  async (cluster) => {
+    await cluster.put('a=1')
+    await cluster.pause(2000)
+    cluster.first.setWall(30 * DAY_MS)
+    await restartAndExpect(cluster, '', [])
+  },
+)

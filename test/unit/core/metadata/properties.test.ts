@@ -31,6 +31,7 @@ const NOT_GENERATED = [
   'SetSupportedLevel',
   'SetNodeProfile',
   'SetVoters',
+  'RecordClock',
 ]
 
 test('the random runs of these properties include every command that changes a topic', () => {
