@@ -157,9 +157,9 @@ clusterTest(
     ])
     const rendered = await Promise.all([0, 1].map((index) => machine(index).metrics.render()))
     assert.deepEqual(rendered.join('\n').match(/(?<=^eastguard_margin_).*/gm), [
-      'brokers 0',
-      'zones 0',
-      'reduced 1',
+      'brokers{} 0',
+      'zones{} 0',
+      'reduced{} 1',
     ])
 
     await admin.setBrokerRole(cluster.broker(1).nodeId, 'draining')
