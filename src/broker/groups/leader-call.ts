@@ -16,7 +16,12 @@ const LEADER_UNREACHABLE = new Set<ErrorCode>([
   'BROKER_STOPPED',
   'NOT_LEADER',
 ])
-const TRANSIENT = new Set<ErrorCode>(['NOT_LEADER', 'NOT_READY', 'CONCURRENT_TRANSACTIONS'])
+const TRANSIENT = new Set<ErrorCode>([
+  'NOT_LEADER',
+  'NOT_READY',
+  'TIMEOUT',
+  'CONCURRENT_TRANSACTIONS',
+])
 /** Half of the shortest session, so that a member of an isolated broker can still look for another. */
 const GROUP_RETRY_MS = 3000
 const BACKOFF_MS_MIN = 10
