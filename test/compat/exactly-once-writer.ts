@@ -3,17 +3,21 @@
 // before 0.3.0 refuses during a move.
 
 import assert from 'node:assert/strict'
-import { type Kafka, Partitioners } from 'kafkajs'
+import { type Kafka, Partitioners, type Producer } from 'kafkajs'
 import type { EastGuard } from '../../src/index.ts'
 import { pause } from '../support/time.ts'
 
 export class ExactlyOnceWriter {
   /** Also the topic's name. */
   private readonly mode: 'idempotent' | 'transactional'
-  /** The values by partition. */
+  /** The values by partition, including those of `uncertain`. */
   private readonly acknowledged: string[][] = [[], []]
   private sending: Promise<PromiseSettledResult<void>[]> | undefined
   private isStopped = false
+  /** While a broker of 0.2.0 runs, it can refuse an EndTxn request, which kafkajs does not retry. */
+  mayFailToEnd = true
+  /** By partition, the rounds whose commit has failed. */
+  private readonly uncertain: number[][] = [[], []]
 
   constructor(mode: 'idempotent' | 'transactional') {
     this.mode = mode
@@ -32,11 +36,13 @@ export class ExactlyOnceWriter {
   /** Every fourth transaction is aborted. */
   private async sendAll(kafka: Kafka, partition: number, acknowledged: string[]): Promise<void> {
     const isTransactional = this.mode === 'transactional'
-    const producer = kafka.producer({
-      createPartitioner: Partitioners.DefaultPartitioner,
-      idempotent: true,
-      ...(isTransactional && { transactionalId: `writer-${partition}` }),
-    })
+    const newProducer = (): Producer =>
+      kafka.producer({
+        createPartitioner: Partitioners.DefaultPartitioner,
+        idempotent: true,
+        ...(isTransactional && { transactionalId: `writer-${partition}` }),
+      })
+    let producer = newProducer()
     try {
       await producer.connect()
       for (let round = 1; !this.isStopped; round++) {
@@ -47,10 +53,17 @@ export class ExactlyOnceWriter {
             topic: this.mode,
             messages: [{ partition, value }],
           })
-        if (transaction !== undefined && round % 4 === 0) await transaction.abort()
-        else {
-          await transaction?.commit()
-          acknowledged.push(...values)
+        const aborts = transaction !== undefined && round % 4 === 0
+        if (!aborts) acknowledged.push(...values)
+        try {
+          await (aborts ? transaction.abort() : transaction?.commit())
+        } catch (error) {
+          if (!this.mayFailToEnd) throw error
+          if (!aborts) this.uncertain[partition]?.push(round)
+          // As docs/kafka/clients.md says.
+          await producer.disconnect()
+          producer = newProducer()
+          await producer.connect()
         }
         await pause(50)
       }
@@ -71,7 +84,13 @@ export class ExactlyOnceWriter {
     const stored = this.acknowledged.map((): string[] => [])
     for await (const { partition, value } of client.consumer({ topic: this.mode, stopAtEnd: true }))
       stored[partition]?.push(String(value))
-    assert.deepEqual(stored, this.acknowledged)
+    const expected = this.acknowledged.map((values, partition) => {
+      const aborted = this.uncertain[partition]?.filter(
+        (round) => !stored[partition]?.includes(`${round}a`),
+      )
+      return values.filter((value) => !aborted?.includes(Number.parseInt(value, 10)))
+    })
+    assert.deepEqual(stored, expected)
     for (const { length } of stored) assert.ok(length > 100, `only ${length} records were sent`)
   }
 }

@@ -121,6 +121,7 @@ async function upgrade(
   await restart(b, previous, oldLevel)
   await restart(c, undefined, oldLevel)
   await restart(b, undefined, CAPABILITIES.featureLevel)
+  for (const writer of writers) writer.mayFailToEnd = false
   await limitRanges()
   await limitLag()
   await assert.rejects(transact('aborted'), assert.AssertionError)
