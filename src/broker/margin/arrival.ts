@@ -34,7 +34,7 @@ const CONFIRMATIONS = 4
 /** Served by the leader of shard 0, so that brokers that start together share its surveys. */
 const PROGRESS = {
   name: 'margin.progress',
-  request: s.struct({ isNew: s.bool }),
+  request: s.struct({ isNew: s.bool, ignoresSilence: s.bool }),
   response: s.struct({ obstacle: s.optional(s.text), live: s.list(NODE_ID) }),
 }
 
@@ -55,16 +55,19 @@ export class Arrival {
   private readonly deps: Dependencies
   /** The brokers that have run beside this one, which it therefore does not replace. */
   private readonly contemporaries = new Set<NodeId>()
+  private readonly startedMs: number
   private confirmations = 0
   private timer: Timer | undefined
   private stopped = false
 
   constructor(deps: Dependencies) {
     this.deps = deps
-    deps.calls.register(PROGRESS, async ({ isNew }, { from }) => {
+    this.startedMs = deps.ports.clock.monotonic()
+    deps.calls.register(PROGRESS, async ({ isNew, ignoresSilence }, { from }) => {
       const survey = await deps.surveyor.survey()
       const live = [...survey.brokers.keys()].filter((node) => isLive(survey, node))
-      return { obstacle: catchUpObstacle(survey, from, isNew), live }
+      const judged = ignoresSilence ? { ...survey, silentShards: 0 } : survey
+      return { obstacle: catchUpObstacle(judged, from, isNew), live }
     })
     this.schedule(0)
   }
@@ -80,6 +83,11 @@ export class Arrival {
 
   private get isNew(): boolean {
     return this.obstacle !== undefined && this.record?.profile?.hasCaughtUp !== true
+  }
+
+  /** A shard may have lost its quorum for good, which must not keep restarted brokers out of service. */
+  private get hasWaitedForShards(): boolean {
+    return this.deps.ports.clock.monotonic() - this.startedMs >= STALLED_MS
   }
 
   private schedule(delayMs: number): void {
@@ -141,8 +149,15 @@ export class Arrival {
   private async askLeader(): Promise<string | undefined> {
     const { placement, calls } = this.deps
     const leader = placement.registryLeader()
+    const { isNew } = this
+    const ignoresSilence = !isNew && this.hasWaitedForShards
     if (leader === undefined) return 'metadata shard 0 has no leader'
-    const { obstacle, live } = await calls.call(leader, PROGRESS, { isNew: this.isNew }, ANSWER_MS)
+    const { obstacle, live } = await calls.call(
+      leader,
+      PROGRESS,
+      { isNew, ignoresSilence },
+      ANSWER_MS,
+    )
     for (const node of live) this.contemporaries.add(node)
     return obstacle
   }
@@ -157,7 +172,8 @@ export class Arrival {
   private obstacleInTotals(alive: ReadonlySet<NodeId>): string | undefined {
     const { options, repairs } = this.deps
     const { shards, shardsLed, underReplicated, brokers } = this.deps.cluster()
-    if (shardsLed < shards) return `metadata shards without a leader: ${shards - shardsLed}`
+    if (shardsLed < shards && !(options.boot > 1 && this.hasWaitedForShards))
+      return `metadata shards without a leader: ${shards - shardsLed}`
     if (repairs.pendingCount > 0 && repairs.stalledMs < STALLED_MS)
       return `segments that this broker is copying: ${repairs.pendingCount}`
     const weak = options.shards().filter(({ members }) => members.some((node) => !alive.has(node)))

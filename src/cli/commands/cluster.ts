@@ -98,7 +98,7 @@ async function lossesOf(context: CommandContext, named: string): Promise<readonl
       `the records of ${plural(unreplicated, 'topic')} are stored on broker ${nodeNumber} alone, and are lost with it`,
     )
   }
-  const { risks = [] } = (await marginIfSupported(context, [nodeId])) ?? {}
+  const { risks = [] } = (await ifAvailable(marginIfSupported(context, [nodeId]))) ?? {}
   const others = risks.filter(({ kind }) => kind !== 'single-replica')
   if (others.length > 0) losses.push(`without broker ${nodeNumber}, ${showRisks(others)}`)
   return losses
@@ -156,7 +156,15 @@ async function describeCluster(context: CommandContext, waitS: number = 0): Prom
       ? await statusOf(context, await client.admin().describeCluster(call))
       : await settledWithin(context, waitS * 1000)
   await show(context, status)
-  const { reasons } = status
+  const { reasons, info, margin } = status
+  for (const { nodeNumber, role, state, shards } of margin?.movingShards === 0
+    ? info.brokers
+    : []) {
+    if (role === 'draining' && state === 'alive' && shards > 0)
+      context.out.warn(
+        `broker ${nodeNumber} keeps its votes in ${plural(shards, 'shard')}; stopping it without remove-broker lowers the margin`,
+      )
+  }
   if (waitS > 0 && reasons.length > 0) {
     throw new EastGuardError(
       'TIMEOUT',
@@ -168,7 +176,7 @@ async function describeCluster(context: CommandContext, waitS: number = 0): Prom
 /** Adds the plan of the shards and the progress of drains, which ClusterInfo does not show. */
 async function statusOf(context: CommandContext, info: ClusterInfo): Promise<Status> {
   const { client, call } = context
-  const margin = await marginIfSupported(context)
+  const margin = await ifAvailable(marginIfSupported(context))
   const leaving = info.brokers
     .filter(
       ({ role, state, shards }) =>

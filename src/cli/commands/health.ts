@@ -3,6 +3,7 @@
 import type { Command } from 'commander'
 import type { CommandContext } from '../context.ts'
 import { plural } from '../output.ts'
+import { ifAvailable } from './broker-survey.ts'
 import { marginFields, marginIfSupported, marginLine } from './margin.ts'
 
 export function addHealthCommand(program: Command, context: () => CommandContext): void {
@@ -16,7 +17,7 @@ async function health(context: CommandContext): Promise<void> {
   const { out, client, call } = context
   const [alerts, margin] = await Promise.all([
     client.admin().listAlerts(call),
-    marginIfSupported(context),
+    ifAvailable(marginIfSupported(context)),
   ])
   const firing = alerts.filter(({ state }) => state === 'firing').length
   if (out.json) {

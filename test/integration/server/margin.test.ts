@@ -135,3 +135,27 @@ test('the new placement begins when the last broker is upgraded', () => {
     },
   )
 })
+
+test('a shard that has lost its quorum does not keep a restarted broker out of service', () =>
+  ZonedCluster.run({ zones: ' '.repeat(7) }, async (cluster) => {
+    const { brokers } = cluster
+    await cluster.until('the voters are placed', async () => {
+      const { voters, movingShards } = await cluster.admin.describeMargin()
+      return voters === 5 && movingShards === 0
+    })
+    const all = [...brokers.machines.keys()]
+    const shards = brokers.machine(0).shards ?? assert.fail()
+    const [registry = [], ...others] = Array.from({ length: shards.count }, (_, shard) =>
+      all.filter((i) => shards.copies.of(shard).current.members?.voters.includes(cluster.node(i))),
+    )
+    const voters = others.find((each) => each.join() !== registry.join()) ?? assert.fail()
+    const lost = voters
+      .toSorted((a, b) => Number(registry.includes(a)) - Number(registry.includes(b)))
+      .slice(0, 3)
+    const restarted = all.find((i) => !lost.includes(i)) ?? assert.fail()
+    await Promise.all([...lost, restarted].map((i) => brokers.stop(i)))
+    brokers.bringBack(restarted, 'intact')
+    await cluster.sleep(30_000)
+    assert.match(brokers.notCaughtUp ?? '', /did not answer/)
+    await cluster.caughtUp()
+  }))
