@@ -8,8 +8,8 @@ export const COMBINED_MUTATIONS: readonly Mutation[] = [
     name: 'size retention drops segments until the topic is below its limit',
     seed: 1,
     file: 'src/broker/maintenance/retention.js',
-    find: 'newerBytes(range, index) >= retentionBytes',
-    replace: 'newerBytes(range, index - 1) > retentionBytes',
+    find: 'newerBytes(range, index) >= ',
+    replace: 'newerBytes(range, index - 1) > ',
   },
   {
     name: 'retention deletes a compacted segment that its proposer did not see',

@@ -11,7 +11,7 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'a batch overtakes a failed first batch',
     file: 'src/listeners/kafka/produce-pipeline.js',
-    find: '!this.gaps.isAfterGap(at(slot), this.now())',
+    find: 'this.mayBeFirst(at(slot))',
     replace: 'true',
     judge: { file: RECORD_TESTS, test: 'cannot overtake' },
   },
@@ -32,7 +32,7 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'a new leader does not wait for the previous one',
     file: `${ORDERED}/partition-queue.js`,
-    find: 'term !== undefined && this.needsDrain(term)',
+    find: 'this.needsDrain(term)',
     replace: 'false',
     judge: { file: MOVE_TESTS, test: 'keeps its order' },
   },
@@ -60,8 +60,8 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'a redirect counts towards the time-out of a much later one',
     file: `${ORDERED}/partition-queue.js`,
-    find: 'this.retries = 0;\n        this.onAppendEnded()',
-    replace: 'this.onAppendEnded()',
+    find: '{ count: 0, sinceMs: clock.monotonic(), segment }',
+    replace: '{ count: 1, sinceMs: 0, segment }',
     judge: { file: MOVE_TESTS, test: 'leaves again' },
   },
   {

@@ -56,6 +56,7 @@ test('every policy value is refused for the system topics, or leaves groups work
         'idempotence',
         'cleanup_policy',
         'remote_storage',
+        'retention_scope',
       ],
     )
   }))

@@ -76,6 +76,7 @@ test('ListOffsets finds the earliest offset, each timestamp and the greatest one
     c.written.push({ ...place, value: 'greatest' })
     await c.append([0])
     await c.offload()
+    const offloaded = c.written.length
     await c.append([0])
     const reader = first(await KafkaReader.ofLeaders(c))
     const list = async (at: number): Promise<unknown> => {
@@ -88,8 +89,9 @@ test('ListOffsets finds the earliest offset, each timestamp and the greatest one
       const [expected] = c.expected(at)
       assert.deepEqual(await list(at), ['NONE', expected?.offset ?? -1, expected?.timestamp ?? -1])
     }
-    // As in Kafka, the earliest local and the latest tiered offset need versions 8 and 9.
-    for (const at of [-4, -5]) assert.deepEqual(await list(at), ['UNSUPPORTED_VERSION', -1, -1])
+    assert.deepEqual(await list(-4), ['NONE', offloaded, -1], 'the earliest local offset')
+    // As in Kafka, the latest tiered offset needs version 9.
+    assert.deepEqual(await list(-5), ['UNSUPPORTED_VERSION', -1, -1])
   }))
 
 test('aborted records stay hidden, also if the transaction ends in a local segment', () =>

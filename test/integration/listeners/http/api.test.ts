@@ -167,6 +167,9 @@ test('an EventSource is told to reconnect while a partition has no leader', () =
     const leader = cluster.brokers.findIndex(
       ({ nodeId }) => nodeId === ranges[0]?.segments[0]?.replicas[0],
     )
+    // Otherwise the stopping broker may hand the range over.
+    for (const { client } of cluster.brokers)
+      cluster.world.network.cut(cluster.broker(leader).client.host, client.host)
     await cluster.broker(leader).stop()
     const source = new HttpClient(
       cluster,

@@ -105,7 +105,12 @@ test('a busy producer that stays with one broker gets no error when the leader r
         for (const to of HOSTS.filter((host) => host !== from))
           world.network.change(from, to, { latencyMs: [8, 25] })
       }
-      const producer = new PipeliningProducer({ acks: -1, connect })
+      const asLibrdkafka = async (address: Address) =>
+        (await connect(address)).identifyAs('librdkafka')
+      const producer = new PipeliningProducer({
+        acks: -1,
+        connect: seed === 1 ? asLibrdkafka : connect,
+      })
       await producer.refresh(node)
       for (let i = 0; i < 2600; i++) {
         producer.send(0)
