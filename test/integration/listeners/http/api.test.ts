@@ -168,7 +168,7 @@ test('an EventSource is told to reconnect while a partition has no leader', () =
       ({ nodeId }) => nodeId === ranges[0]?.segments[0]?.replicas[0],
     )
     // Otherwise the stopping broker may hand the range over.
-    for (const { client } of cluster.brokers)
+    for (const { client } of cluster.brokers.toSpliced(leader, 1))
       cluster.world.network.cut(cluster.broker(leader).client.host, client.host)
     await cluster.broker(leader).stop()
     const source = new HttpClient(
