@@ -40,10 +40,11 @@ const BLOCKS_PER_SYNC = 4
 /** A flush that is not urgent pauses this long between steps, to leave the CPU to requests. */
 const PAUSE_MS = 5
 /**
- * A sealed segment is flushed at once, but only this many tiny ones per tick, and none while that
- * rate is exceeded. The others wait for a pack, or else for flushAgeMs.
+ * A sealed segment is flushed at once, but only a burst of this many tiny ones, and then a few per
+ * tick. The others wait for a pack, or else for flushAgeMs.
  */
-const TINY_SEALS_PER_TICK = 16
+const TINY_SEALS_BURST = 16
+const TINY_SEALS_PER_TICK = 4
 /** Finding the WAL's floor visits all dirty segments, so it waits for one sync per this many. */
 const DIRTY_PER_SYNC = 16
 /** Dirty segments that a tick visits, on average. */
@@ -91,7 +92,6 @@ class Flusher implements SegmentEngine, FlushRequests {
   private readonly paused: Set<Segment> = new Set()
   private readonly deadlines: FlushDeadlines<Segment>
   private tinySeals = 0
-  private hadManySeals = false
   /** Segments synced or dropped since the WAL's floor was last raised. */
   private unreleased = 0
   private timer: Timer | undefined
@@ -219,8 +219,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     if (segment.retired) return
     if (segment.writer.dirty) {
       const isTiny = segment.bytes <= TINY_SEGMENT_BYTES_MAX && !this.waiters.has(segment)
-      const defers = isTiny && (++this.tinySeals > TINY_SEALS_PER_TICK || this.hadManySeals)
-      if (defers) this.deferred.add(segment)
+      if (isTiny && ++this.tinySeals > TINY_SEALS_BURST) this.deferred.add(segment)
       else this.requestFlush(segment, 'all')
     } else {
       segment.writer.dirtySince = undefined
@@ -457,8 +456,11 @@ class Flusher implements SegmentEngine, FlushRequests {
     this.timer = undefined
     const now = this.env.clock.monotonic()
     for (const segment of this.dirty.next(DIRTY_PER_TICK)) segment.checkStalled(now)
-    this.hadManySeals = this.tinySeals > TINY_SEALS_PER_TICK
-    this.tinySeals = 0
+    // A fail-over seals in several waves, so a large one counts for some ticks.
+    this.tinySeals = Math.max(
+      0,
+      Math.min(this.tinySeals, 2 * TINY_SEALS_BURST) - TINY_SEALS_PER_TICK,
+    )
     if (this.packer.isWorthwhile(this.deferred.size)) {
       for (const segment of this.deferred) this.queue(segment, 'all')
       this.deferred.clear()
