@@ -28,7 +28,7 @@ import type { RangeAlert } from './types.ts'
 import { type Priority, WaitingRanges } from './waiting-ranges.ts'
 
 /** Work is admitted while the rolls in progress take less than this share of the limit. */
-const LIMIT_SHARES: Readonly<Record<Priority, number>> = {
+const LIMIT_SHARES: Readonly<Record<Exclude<Priority, 'drain'>, number>> = {
   blocked: 1,
   written: 3 / 4,
   leader: 3 / 4,
@@ -37,7 +37,9 @@ const LIMIT_SHARES: Readonly<Record<Priority, number>> = {
   'restore-written': 0,
   restore: 0,
 }
-/** Any work is admitted while fewer rolls are in progress. Stuck rolls do not count. */
+/** Nothing waits for a drain, and concurrent rolls prolong each other's pause of the producers. */
+const DRAIN_ROLLS_MAX = 3
+/** Other work is admitted while fewer rolls are in progress. Stuck rolls do not count. */
 const ROLLS_MIN = 16
 /** Rolls that only add a replica are paced. They start in groups, which share frames and syncs. */
 const RESTORE_INTERVAL_MS = 250
@@ -137,9 +139,9 @@ export class RangeReconcileQueue {
     return this.rolling.size + this.watching.size + this.waiting.size > 0
   }
 
-  /** Whether so many rolls are in progress that background work should yield to them. */
+  /** Whether so many rolls are in progress or due that background work should yield to them. */
   get isSaturated(): boolean {
-    return !this.admits('follower')
+    return !this.admits('follower') || this.waiting.hasAny('drain')
   }
 
   get size(): number {
@@ -300,6 +302,7 @@ export class RangeReconcileQueue {
   }
 
   private admits(priority: Priority): boolean {
+    if (priority === 'drain') return this.rolling.size < DRAIN_ROLLS_MAX
     if (isRestore(priority) && this.restoresLeft === 0 && this.now < this.restoreIntervalEndMs)
       return false
     return this.rolling.size < Math.max(ROLLS_MIN, this.rollLimiter.count * LIMIT_SHARES[priority])
@@ -346,10 +349,14 @@ export class RangeReconcileQueue {
     return task
   }
 
-  /** A returning broker can rejoin all its ranges, so those rolls queue again and are paced. */
+  /** A draining or returning broker affects all its ranges, so those rolls queue again and are paced. */
   private mayAsk(task: RangeTask, { why, urgent, awaited }: RollReason): boolean {
-    if (why !== 'under-replicated')
-      return this.admits(urgent || awaited === true ? 'leader' : 'routine')
+    if (urgent || awaited === true) return this.admits('leader')
+    if (why === 'drained') {
+      if (this.admits('drain')) return true
+      this.wait(task.led, task.key, 'drain')
+      return false
+    }
     if (this.restoring !== task) {
       this.wait(
         task.led,

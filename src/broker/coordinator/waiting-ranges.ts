@@ -17,6 +17,8 @@ const PRIORITIES = [
   /** The range can regain a replica. Those written recently go first. */
   'restore-written',
   'restore',
+  /** A replica's broker is draining. */
+  'drain',
 ] as const
 
 export type Priority = (typeof PRIORITIES)[number]
@@ -35,6 +37,11 @@ export class WaitingRanges<T> {
 
   get size(): number {
     return this.places.size
+  }
+
+  /** An outdated place counts until `take` reaches it. */
+  hasAny(priority: Priority): boolean {
+    return this.queues[PRIORITIES.indexOf(priority)]?.peek() !== undefined
   }
 
   get(id: string): T | undefined {

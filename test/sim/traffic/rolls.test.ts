@@ -7,8 +7,6 @@ import { measureRolls, type RollCosts } from './rolls.ts'
 
 /** The same limits hold at ten times the size. */
 const TOPICS = SOAK ? 2000 : 200
-/** With 200 topics, a kill costs from 0.15 to 0.29 segment files per roll, depending on the seed. */
-const SEED = 2
 const SYNCS = /^(wal|journal) write$|^staged sync/
 const ROLL_MESSAGES =
   /^(ask-end|give-end|fence|fence-answer|stage|stage-order|stage-report|stage-stored|open|opened)$/
@@ -76,12 +74,12 @@ test('a kill, a return and a graceful stop each cost one cheap roll per range', 
       segmentFiles: 0.2,
       inspections: 0,
     })
-  }, SEED)
+  })
 })
 
 // How elections group the rolls varies with the seed: 0.6 to 1.1 syncs per roll. Without the shared
 // staging log it is about 4.
-test('the rolls of a kill share their syncs on each of five seeds', async () => {
+test('the rolls of a kill share their syncs and files on each of five seeds', async () => {
   for (let seed = 1; seed <= 5; seed++) {
     await measureRolls(async (run) => {
       await run.begin(200, { metadata_shards: 8 })
@@ -89,7 +87,7 @@ test('the rolls of a kill share their syncs on each of five seeds', async () => 
         run.kill()
         await run.write(run.topics)
       })
-      assertCosts(kill, { syncs: 1.2 })
+      assertCosts(kill, { syncs: 1.2, segmentFiles: 0.25 })
     }, seed)
   }
 })
@@ -103,6 +101,31 @@ test('the rolls of 1,000 ranges share their syncs', async () => {
     })
     assert.equal(kill.rolls, 1000)
     assertCosts(kill, { syncs: 0.7 })
+  })
+})
+
+test('a drain pauses only a few ranges at a time', async () => {
+  await measureRolls(async (run) => {
+    await run.begin(TOPICS, { metadata_shards: 8, auto_balance: false }, 4)
+    const { held } = run.victimLoad
+    let pausedMax = 0
+    const drain = await run.measure(0, async () => {
+      pausedMax = await run.drain()
+    })
+    assert.equal(run.victimLoad.held, 0)
+    assert.ok(pausedMax > 0 && pausedMax <= 4 * 3, `${pausedMax} ranges were paused at once`)
+    assert.ok(drain.tookMs < 20 * held, `${held} rolls took ${drain.tookMs} ms`)
+  })
+})
+
+test('splits of many topics pause only a few at a time', async () => {
+  await measureRolls(async (run) => {
+    run.partitions = 2
+    await run.begin(40, { metadata_shards: 8, auto_balance: false })
+    await run.measure(0, async () => {
+      const pausedMax = await run.splitAll()
+      assert.ok(pausedMax > 0 && pausedMax <= 3 * 2, `${pausedMax} ranges were paused at once`)
+    })
   })
 })
 

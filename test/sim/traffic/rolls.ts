@@ -34,15 +34,20 @@ const SAMPLES_PER_SECOND = 10
 
 export class RollRun extends TappedCluster {
   topics: readonly string[] = []
+  partitions: number = 1
   private producer: Producer | undefined
 
-  /** Starts three brokers with `count` topics, each with one range and three replicas. */
-  async begin(count: number, config: TappedCluster['config'] = {}): Promise<void> {
+  /** Starts the brokers with `count` topics, each with one range and three replicas. */
+  async begin(
+    count: number,
+    config: TappedCluster['config'] = {},
+    brokers: number = 3,
+  ): Promise<void> {
     this.config = config
-    await this.form(3)
+    await this.form(brokers)
     const client = this.connect()
     this.topics = Array.from({ length: count }, (_, i) => `topic-${i}`)
-    const policy = { partitions: 1, replicationFactor: 3, minInsyncReplicas: 2 }
+    const policy = { partitions: this.partitions, replicationFactor: 3, minInsyncReplicas: 2 }
     for (let from = 0; from < count; from += 100) {
       const some = this.topics.slice(from, from + 100)
       await Promise.all(some.map((topic) => client.admin().createTopic(topic, { policy })))
@@ -63,6 +68,35 @@ export class RollRun extends TappedCluster {
   async stop(): Promise<void> {
     await this.broker(VICTIM).running.stop()
     this.kill()
+  }
+
+  /** Returns the most ranges that were paused at once. Call it within `measure`. */
+  async drain(): Promise<number> {
+    const before = this.rolls
+    const role = this.connect()
+      .admin()
+      .setBrokerRole(this.broker(VICTIM).running.nodeId, 'draining')
+    const most = await this.mostPaused(this.victimLoad.held, () => this.rolls - before)
+    await role
+    return most
+  }
+
+  /** Splits every topic at once. Returns the most that were paused. Call it within `measure`. */
+  async splitAll(): Promise<number> {
+    const admin = this.connect().admin()
+    const { length } = this.topics
+    const split = Promise.all(this.topics.map((topic) => admin.splitRange(topic, 0)))
+    const most = await this.mostPaused(length, () => this.openSegments().length - length)
+    await split
+    return most
+  }
+
+  /** A request from a coordinator to itself is not seen. */
+  private async mostPaused(total: number, finished: () => number): Promise<number> {
+    let most = 0
+    for (; finished() < total; await this.pause(2))
+      most = Math.max(most, (this.tap.counts.get('ask-end')?.messages ?? 0) - finished())
+    return most
   }
 
   restart(): Promise<void> {

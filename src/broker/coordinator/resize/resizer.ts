@@ -24,8 +24,10 @@ import type { ControlOptions } from '../types.ts'
 import { planResize, resizeCommand } from './resize-command.ts'
 import { validateResize } from './resize-request.ts'
 
-/** Limit on concurrent resizes of different topics. */
-const RUNNING_MAX = 16
+/** Limit on accepted resizes of different topics. */
+const JOBS_MAX = 16
+/** The others wait, because concurrent resizes prolong each other's pause of the producers. */
+const RUNNING_MAX = 2
 const TOKEN_BYTES = 16
 /**
  * A resize may return a partition to its previous leader. That broker can order the batches of a
@@ -52,7 +54,7 @@ interface Job {
   readonly request: ResizeRequest
   readonly sinceMs: number
   leaderWaitEndMs?: number
-  /** Undefined while waiting for a roll or a new leader. */
+  /** Undefined while waiting for a roll, a new leader or its turn. */
   resize?: Resize
   resolve(children: readonly number[]): void
   reject(error: EastGuardError): void
@@ -82,7 +84,7 @@ export class Resizer {
   }
 
   canStart(topicId: TopicId): boolean {
-    return !this.jobs.has(topicId) && this.jobs.size < RUNNING_MAX
+    return !this.jobs.has(topicId) && this.jobs.size < JOBS_MAX
   }
 
   /** Resolves with the children. Rejects with RANGE_FIXED or a retriable error. */
@@ -165,6 +167,8 @@ export class Resizer {
     const hasNewLeader = valid.parents.some((parent) => hasMovedSince(parent, sinceMs))
     if (hasNewLeader && this.now < (job.leaderWaitEndMs ??= this.now + LEADERSHIP_WAIT_MS_MAX))
       return
+    const running = [...this.jobs.values()].filter(({ resize }) => resize !== undefined)
+    if (running.length >= RUNNING_MAX) return
     const candidates = this.host.candidatesOf(`${topicId}/${topic.nextRange}`)
     const plan = planResize(topic, valid, candidates)
     if (plan.children.some(({ replicas }) => replicas.length < policy.minInsyncReplicas)) {
