@@ -8,16 +8,22 @@ import { TRANSACTIONS_TOPIC } from '../../model/topic/system-topics.ts'
 import { isEnding, isOpen } from '../../model/transaction/types.ts'
 import type { Timer } from '../../ports/clock.ts'
 import { msUntilAlignedTick } from '../common/aligned-tick.ts'
-import type { BrokerPorts } from '../common/options.ts'
+import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
 import type { SystemTopics } from '../groups/system-topics.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
 
 const CHECK_MS = 1000
+/**
+ * How long a time-out is postponed when a broker goes down, because the producer may be waiting for
+ * the fail-over. Kafka, which checks every 10 s, can be as late.
+ */
+const FAIL_OVER_GRACE_MS = 10_000
 const EXPIRY_CHECK_MS_MAX = 600_000
 const CONCURRENT_RECORDS = 64
 
 interface Dependencies {
+  readonly options: Pick<BrokerOptions, 'others'>
   readonly ports: Pick<BrokerPorts, 'clock' | 'log'>
   readonly systemTopics: Pick<SystemTopics, 'leads'>
   readonly coordinator: TransactionCoordinator
@@ -37,6 +43,9 @@ export class TransactionDeadlines {
   private readonly deps: Dependencies
   private readonly led = new Map<number, LogPartition>()
   private timer: Timer
+  private livePeers = new Set<string>()
+  /** Monotonic. */
+  private peerDownAtMs = Number.NEGATIVE_INFINITY
 
   constructor(deps: Dependencies) {
     this.deps = deps
@@ -51,11 +60,21 @@ export class TransactionDeadlines {
     const { clock } = this.deps.ports
     return clock.after(msUntilAlignedTick(clock, CHECK_MS), () => {
       this.timer = this.schedule()
+      this.watchPeers()
       for (let partition = 0; partition < SYSTEM_PARTITIONS; partition++) {
         if (this.deps.systemTopics.leads(TRANSACTIONS_TOPIC, partition)) void this.check(partition)
         else this.led.delete(partition)
       }
     })
+  }
+
+  private watchPeers(): void {
+    const { options, ports } = this.deps
+    const before = [...this.livePeers]
+    const live = options.others().filter(({ state }) => state === 'alive')
+    this.livePeers = new Set(live.map(({ nodeId, boot }) => `${nodeId} ${boot}`))
+    if (before.some((peer) => !this.livePeers.has(peer)))
+      this.peerDownAtMs = ports.clock.monotonic()
   }
 
   private async check(partition: number): Promise<void> {
@@ -86,11 +105,12 @@ export class TransactionDeadlines {
       led.seenAtMs.get(header.serial) ?? nowMs
     led.seenAtMs = new Map(open.map((state) => [state.header.serial, seenAt(state)]))
     const { earliestMs } = this.deps.now()
+    const graceMs = nowMs - this.peerDownAtMs < FAIL_OVER_GRACE_MS ? FAIL_OVER_GRACE_MS : 0
     const overdue: Header[] = []
     for (const state of open) {
       const { phase, startedAtMs, timeoutMs } = state.header
       if (isEnding(phase)) coordinator.finish(state)
-      else if (Math.max(earliestMs - startedAtMs, nowMs - seenAt(state)) >= timeoutMs)
+      else if (Math.max(earliestMs - startedAtMs, nowMs - seenAt(state)) >= timeoutMs + graceMs)
         overdue.push(state.header)
     }
     await forEachConcurrently(overdue, CONCURRENT_RECORDS, async (header) => {

@@ -12,6 +12,7 @@ import { decodeResponse, requestFrame } from '../../../../src/sim/combined/kafka
 import { membershipOf } from '../../../../src/sim/membership/brokers.ts'
 import type { SimDisk } from '../../../../src/sim/ports/disk.ts'
 import { SimObjectStore } from '../../../../src/sim/ports/object-store.ts'
+import type { SimProcess } from '../../../../src/sim/process.ts'
 import { brokerSettings } from '../../../../src/sim/storage/machine.ts'
 import { simWorld, type World } from '../../../../src/sim/world.ts'
 import { API_VERSIONS } from '../../../../src/wire/kafka/messages/api-versions.ts'
@@ -85,6 +86,7 @@ export interface KafkaCluster {
   readonly warnings: readonly string[]
   /** Leaves the broker less free space than its reserve, or all that it needs. */
   readonly setDiskFull: (host: string, isFull: boolean) => void
+  readonly kill: (host: string) => void
   /** Connects to the first broker by default. */
   readonly connect: (address?: Address) => Promise<RawClient>
   readonly sleep: (ms: number) => Promise<void>
@@ -103,6 +105,8 @@ export function withKafkaCluster(
   const problems: string[] = []
   const warnings: string[] = []
   const disks = new Map<string, SimDisk>()
+  const processes = new Map<string, SimProcess>()
+  const kill = (host: string): void => (processes.get(host) ?? assert.fail(host)).kill()
   const store = new SimObjectStore(world.clock, prng(seed))
   const setDiskFull = (host: string, isFull: boolean): void => {
     const disk = disks.get(host) ?? assert.fail(`there is no broker ${host}`)
@@ -111,10 +115,12 @@ export function withKafkaCluster(
   const start = (host: string): Promise<RunningBroker> => {
     const ownDisk = world.disk()
     disks.set(host, ownDisk)
-    const { ports, disk } = world.process(host, ownDisk, ({ level, message }) => {
+    const process = world.process(host, ownDisk, ({ level, message }) => {
       if (level === 'warn') warnings.push(message)
       if (message.startsWith('a Kafka request failed')) problems.push(message)
     })
+    processes.set(host, process)
+    const { ports, disk } = process
     return startServer({
       ports: { ...ports, disk, openObjectStore: async () => store.connect() },
       settings: {
@@ -140,7 +146,7 @@ export function withKafkaCluster(
     ): Promise<RawClient> =>
       new RawClient(await ports.streams.connect({ host, port }, { timeoutMs: 1000 }))
     const native = new EastGuardClient({ seeds }, ports)
-    await body({ world, brokers, native, warnings, setDiskFull, connect, sleep })
+    await body({ world, brokers, native, warnings, setDiskFull, kill, connect, sleep })
     assert.deepEqual(problems, [])
   }
   return driven(world.clock, () =>

@@ -6,6 +6,7 @@ import { EMPTY } from '../../../../src/base/bytes.ts'
 import { batchesIn } from '../../../../src/model/batch/decode.ts'
 import { baseOffset } from '../../../../src/model/batch/header.ts'
 import { type ServerSettings } from '../../../../src/server/types.ts'
+import { brokerHost } from '../../../../src/sim/cluster/step.ts'
 import { membershipOf } from '../../../../src/sim/membership/brokers.ts'
 import { ADD_PARTITIONS_TO_TXN } from '../../../../src/wire/kafka/messages/add-partitions-to-txn.ts'
 import { DESCRIBE_PRODUCERS } from '../../../../src/wire/kafka/messages/describe-producers.ts'
@@ -202,6 +203,29 @@ test('an open transaction holds back read_committed until its time-out, and its 
     assert.equal(await producer.init(), 'NONE')
     assert.equal(await producer.produce(12), 'NONE')
   }))
+
+for (const [openMs, answer] of [
+  [10_000, 'NONE'],
+  [17_000, 'PRODUCER_FENCED'],
+] as const) {
+  test(`a commit after ${openMs} ms gets ${answer} if a broker fails within its time-out of 5 s`, async () => {
+    for (const victim of [0, 1, 2]) {
+      await withProducer(
+        async (producer, via, cluster) => {
+          const survivor = await cluster.connect({ host: brokerHost((victim + 1) % 3), port: 9092 })
+          Object.assign(via, { coordinator: survivor })
+          assert.equal(await producer.init(5000), 'NONE')
+          await producer.produce(12)
+          cluster.kill(brokerHost(victim))
+          await cluster.sleep(openMs)
+          assert.equal(await producer.end('commit', 3), answer)
+        },
+        1,
+        { defaultReplicationFactor: 3 },
+      )
+    }
+  })
+}
 
 test('offsets in an open transaction are unstable, and count only after a commit', () =>
   withProducer(async (producer, via) => {
