@@ -19,7 +19,6 @@ for (const release of releases()) {
     const producer = new kafkajs.Kafka({
       brokers: broker.kafkaBrokers,
       logLevel: kafkajs.logLevel.NOTHING,
-      retry: { retries: 20, initialRetryTime: 50, maxRetryTime: 300 },
     }).producer({
       transactionalId: 'billing',
       createPartitioner: kafkajs.Partitioners.DefaultPartitioner,

@@ -9,6 +9,7 @@ import { CAPABILITIES } from '../../src/broker/capabilities.ts'
 import { EastGuard } from '../../src/index.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { pause, within } from '../support/time.ts'
+import { retry } from '../system/clients/matrix/recipes/kafkajs.ts'
 import { buildCommit, load as loadModule, type Sdk } from './checkout.ts'
 import { ExactlyOnceWriter } from './exactly-once-writer.ts'
 import { MovingWriter } from './moving-writer.ts'
@@ -97,7 +98,6 @@ async function upgrade(
     policy: { ...shape, cleanupPolicy: 'compact', segmentMs: 2000, minCleanableRatio: 0.05 },
   })
   const brokers = cluster.brokers.map(({ kafkaPort }) => `127.0.0.1:${kafkaPort}`)
-  const retry = { retries: 60, maxRetryTime: 1000 }
   const kafka = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry })
   await load.joinKafka(kafka)
   for (const writer of [moving, ...writers]) await writer.start(kafka, oldClient)

@@ -39,7 +39,6 @@ export class Site {
       brokers: address.split(','),
       logLevel: logLevel.NOTHING,
       connectionTimeout: 30_000,
-      retry: { retries: 60, maxRetryTime: 1000 },
     })
     this.admin = this.client.admin()
     harness.cleanups.push(() => this.admin.disconnect())

@@ -3,6 +3,7 @@
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import type { Sdk } from '../../compat/checkout.ts'
 import type { LocalCluster } from '../../support/local-cluster.ts'
+import { retry } from '../clients/matrix/recipes/kafkajs.ts'
 
 export interface Writer extends AsyncDisposable {
   /** Whether a retry can store a record twice. */
@@ -26,9 +27,6 @@ export function sdkWriter({ EastGuard }: Sdk, cluster: LocalCluster): Writer {
   }
 }
 
-/** KafkaJS counts retries, not time. These last about two minutes, like the SDK's. */
-const KAFKA_RETRY = { retries: 120, initialRetryTime: 100, maxRetryTime: 1000 }
-
 interface Waiting {
   readonly topic: string
   readonly value: string
@@ -39,7 +37,7 @@ interface Waiting {
 /** KafkaJS sends a request per call. Like Java's client, this batches while a call is in flight. */
 export async function kafkaWriter(cluster: LocalCluster): Promise<Writer> {
   const brokers = cluster.brokers.map(({ place, kafkaPort }) => `${place.host}:${kafkaPort}`)
-  const producer = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry: KAFKA_RETRY }).producer({
+  const producer = new Kafka({ brokers, logLevel: logLevel.NOTHING, retry }).producer({
     createPartitioner: Partitioners.DefaultPartitioner,
     allowAutoTopicCreation: false,
   })

@@ -21,7 +21,6 @@ test('Kafka clients configure a compacted topic and read across gaps to its end'
   const kafka = new kafkajs.Kafka({
     brokers,
     logLevel: kafkajs.logLevel.NOTHING,
-    retry: { retries: 60, maxRetryTime: 1000 },
   })
   const admin = kafka.admin()
   const producer = kafka.producer({ createPartitioner: kafkajs.Partitioners.DefaultPartitioner })

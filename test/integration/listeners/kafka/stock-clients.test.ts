@@ -14,6 +14,7 @@ import kafkajs from 'kafkajs'
 import { EMPTY, fromUtf8 } from '../../../../src/base/bytes.ts'
 import { EastGuard } from '../../../../src/index.ts'
 import { startBroker, startCluster, type TestCluster } from '../../../../src/testing.ts'
+import { retry } from '../../../system/clients/matrix/recipes/kafkajs.ts'
 import { first } from './partition.ts'
 
 const { Kafka, CompressionTypes, ConfigResourceTypes, Partitioners, logLevel } = kafkajs
@@ -32,11 +33,11 @@ after(async () => {
   await cluster.stop()
 })
 
-function kafka(brokers: string[] = cluster.kafkaBrokers): kafkajs.Kafka {
+function kafka(brokers: string[] = cluster.kafkaBrokers, options = {}): kafkajs.Kafka {
   return new Kafka({
     brokers,
     logLevel: logLevel.NOTHING,
-    retry: { retries: 60, maxRetryTime: 1000 },
+    ...options,
   })
 }
 
@@ -183,8 +184,14 @@ test('kafkajs writes and reads each record once while the leader restarts', asyn
   const { clientPort } = first(
     (await admin.describeCluster()).brokers.filter((each) => each.nodeId === leaderId),
   )
-  const producer = kafka().producer({ ...PRODUCER, idempotent: true })
-  const consumer = kafka().consumer({ groupId: topic, maxWaitTimeInMs: 100 })
+  const producer = kafka(cluster.kafkaBrokers, { retry }).producer({
+    ...PRODUCER,
+    idempotent: true,
+  })
+  const consumer = kafka(cluster.kafkaBrokers, { retry }).consumer({
+    groupId: topic,
+    maxWaitTimeInMs: 100,
+  })
   t.after(() => Promise.all([producer.disconnect(), consumer.disconnect()]))
   await producer.connect()
   const values = Array.from({ length: 20 }, (_, index) => String(index))

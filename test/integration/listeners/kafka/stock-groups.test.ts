@@ -20,6 +20,7 @@ function kafka(brokers: string[]): kafkajs.Kafka {
   return new kafkajs.Kafka({
     brokers,
     logLevel: kafkajs.logLevel.NOTHING,
+    // Shorter than the default, to save time.
     retry: { retries: 5, initialRetryTime: 100, maxRetryTime: 300 },
   })
 }
@@ -47,8 +48,6 @@ const startPlatformatic: Start = async (bootstrapBrokers, groupId, seen) => {
     groupId,
     ...TIMING,
     maxWaitTime: 200,
-    retries: 25,
-    retryDelay: 200,
     deserializers: stringDeserializers,
   })
   const stream = await consumer.consume({

@@ -18,7 +18,6 @@ before(async () => {
   kafka = new kafkajs.Kafka({
     brokers: broker.kafkaBrokers,
     logLevel: kafkajs.logLevel.NOTHING,
-    retry: { retries: 20, initialRetryTime: 50, maxRetryTime: 300 },
   })
 })
 

@@ -52,6 +52,18 @@ def initialized(config):
     return producer
 
 
+def recovers(producer, error):
+    """Aborts after an error. That abort can be fatal too."""
+    if error.fatal():
+        return False
+    try:
+        retried(producer.abort_transaction)
+    except KafkaException as exception:
+        print("error", exception.args[0], flush=True)
+        return False
+    return True
+
+
 def transact(config, topic, flushes):
     producer = initialized(config)
     for line in sys.stdin:
@@ -71,11 +83,9 @@ def transact(config, topic, flushes):
                 outcome = "acked"
         except KafkaException as exception:
             outcome, error = "failed", exception.args[0]
-            if not error.fatal():
-                retried(producer.abort_transaction)
-            elif flushes:
-                raise
-            else:
+            if not recovers(producer, error):
+                if flushes:
+                    raise
                 producer = initialized(config)
         for partition in PARTITIONS:
             print(outcome, partition, value, error, flush=True)
