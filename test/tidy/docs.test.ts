@@ -11,6 +11,7 @@ import { ERRORS, type ErrorKind } from '../../src/base/errors.ts'
 import { ALLOWED } from '../system/clients/differential/allowed.ts'
 import { clientsTable, faultsTable, withRecipes } from './clients-reference.ts'
 import { effectiveConfigsTable, ineffectiveConfigsTable } from './kafka-configs-reference.ts'
+import { limitsReference } from './limits-reference.ts'
 import { nativeProtocolTable, topicsTable } from './policy-reference.ts'
 
 const PAGES: readonly string[] = [
@@ -29,6 +30,10 @@ function sameAsMade(path: string, made: string): void {
 
 test('the configuration page matches the key definitions', () => {
   sameAsMade('docs/reference/config.md', configReference())
+})
+
+test('the limits page matches the constants', () => {
+  sameAsMade('docs/reference/limits.md', limitsReference())
 })
 
 test('every config key is read in src or documented as used by clustering', () => {

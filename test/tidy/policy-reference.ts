@@ -50,7 +50,7 @@ function table(head: readonly string[], cells: (row: PolicyKey) => readonly stri
 export function topicsTable(): string {
   return table(['name', 'default', 'allowed', 'changes later', 'meaning'], (row) => [
     `\`${row.name}\``,
-    row.default === undefined ? (row.derived ?? 'none') : withUnit(row, row.default),
+    row.derived ?? (row.default === undefined ? 'none' : withUnit(row, row.default)),
     allowed(row, (value) => withUnit(row, value)),
     row.changes ?? 'yes',
     [

@@ -228,12 +228,13 @@ const OPTIONAL_KEYS = {
   },
   /**
    * `adaptive` lets a small segment stay open longer than `segment_ms`
-   * (docs/reference/topics.md#small-segments). A topic created without `segment_ms` gets it.
+   * (docs/reference/topics.md#small-segments).
    */
   segmentMsMode: {
     type: 'choice',
     choices: SEGMENT_MS_MODES,
     default: 'exact',
+    derived: '`adaptive`, unless `segment_ms` or `default_segment_ms` is set',
     level: FEATURE_LEVEL_2,
   },
   /** `disabled` suspends `retention_ms` and `retention_bytes`, like Kafka's empty cleanup policy. */

@@ -66,7 +66,7 @@ export const TOPIC_DEFAULT_KEYS = {
     default: '-1',
     ...boundsOf(POLICY_TABLE.retentionBytes),
     section: 'Defaults of new topics',
-    what: 'The oldest sealed segments are deleted when a topic exceeds this size, before replication. -1 means no limit.',
+    what: 'A topic keeps at least this much of its newest data, counted in one replica, unless retention_ms removes it first. Older sealed segments are deleted. -1 means no limit.',
     raising: 'keeps more history; takes more disk',
     lowering: 'frees disk sooner; slow consumers may miss records',
   },

@@ -1,0 +1,284 @@
+// Generates docs/reference/limits.md from the constants that enforce the limits.
+
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { DECOMPRESSED_BYTES_MAX } from '../../src/base/compression/budget.ts'
+import { MEMBERS_MAX, PROFILE_BYTES_MAX } from '../../src/core/kafka-group/members.ts'
+import { MANUAL_RANGES_MAX } from '../../src/listeners/kafka/replica-assignment.ts'
+import { NATIVE_COSTS } from '../../src/listeners/native/costs.ts'
+import { GRANTS_PER_USER_MAX } from '../../src/model/access/types.ts'
+import { TOKEN_DAYS_MAX } from '../../src/model/access/validate.ts'
+import { RECORD_HEADERS_MAX } from '../../src/model/batch/decode.ts'
+import { SESSION_MS_MAX, SESSION_MS_MIN } from '../../src/model/group/kafka-group.ts'
+import {
+  GROUP_MEMBERS_MAX,
+  GROUP_PARTITIONS_MAX,
+  GROUP_SUBSCRIPTIONS_MAX,
+  MEMBER_TOPICS_MAX,
+} from '../../src/model/group/membership.ts'
+import { GROUP_NAME_MAX } from '../../src/model/group/name.ts'
+import { COMMIT_METADATA_BYTES_MAX, GROUP_BYTES_MAX } from '../../src/model/group/offsets.ts'
+import { BATCH_BYTES_MAX, RANGE_PRODUCERS_MAX } from '../../src/model/limits.ts'
+import { SECTION_BYTES_MAX, SYSTEM_PARTITIONS } from '../../src/model/segment/state-section.ts'
+import { MIB } from '../../src/model/topic/policy.ts'
+import { TRANSACTION_PARTITIONS_MAX } from '../../src/model/transaction/types.ts'
+import { REQUEST_BYTES_MAX } from '../../src/model/walrus-frame.ts'
+import { ELEMENTS_MAX } from '../../src/wire/kafka/primitives.ts'
+
+type Row = readonly [what: string, limit: number | string, beyond: string]
+
+const FACTORS: Readonly<Record<string, number>> = { MIB, SECTION_BYTES_MAX }
+
+/** Reads a constant that its module does not export. It must be a product or a quotient. */
+function constant(module: string, name: string): number {
+  const source = readFileSync(`src/${module}.ts`, 'utf8')
+  const [, text] = source.match(`const ${name}(?:: number)? = (.+)`) ?? []
+  const value = `* ${text}`.split(/ (?=[*/] )/).reduce((result, step) => {
+    const operand = FACTORS[step.slice(2)] ?? Number(step.slice(2).replaceAll('_', ''))
+    return step.startsWith('*') ? result * operand : result / operand
+  }, 1)
+  assert.ok(value > 0, `cannot read ${name} in src/${module}.ts`)
+  return value
+}
+
+function size(bytes: number): string {
+  return bytes >= MIB ? `${bytes / MIB} MiB` : `${bytes / 1024} KiB`
+}
+
+function table(rows: readonly Row[]): string {
+  const lines = rows.map(([what, limit, beyond]) => {
+    const shown = typeof limit === 'number' ? limit.toLocaleString('en-US') : limit
+    return `| ${what} | ${shown} | ${beyond} |`
+  })
+  return ['| what | at most | beyond it |', '|---|---|---|', ...lines].join('\n')
+}
+
+const RECORDS: readonly Row[] = [
+  ['a batch, with the highest `max_message_bytes`', size(BATCH_BYTES_MAX), '`BATCH_TOO_LARGE`'],
+  [
+    'a decompressed batch; a broker with [little memory](../operate/sizing.md#memory) allows less',
+    size(DECOMPRESSED_BYTES_MAX),
+    'a write that the broker [checks](native-protocol.md#decompression) is refused; a read gets `DECODE_FAILED`',
+  ],
+  ['headers of a record', RECORD_HEADERS_MAX, 'refused, except in an unchecked compressed batch'],
+  [
+    'headers that the SDK decodes',
+    constant('model/batch/decode', 'DECODED_HEADERS_MAX'),
+    '`DECODE_FAILED`',
+  ],
+  [
+    'pairs of idempotent producer and partition in a range',
+    RANGE_PRODUCERS_MAX,
+    'the least recently used expires',
+  ],
+  [
+    'partitions in a transaction',
+    TRANSACTION_PARTITIONS_MAX,
+    '`TRANSACTION_LIMIT`; Kafka: `POLICY_VIOLATION`',
+  ],
+  [
+    'characters of a transactional id',
+    constant('model/transaction/types', 'TRANSACTIONAL_ID_MAX'),
+    'refused',
+  ],
+]
+
+const GROUPS: readonly Row[] = [
+  [
+    'characters of a name, without control characters',
+    GROUP_NAME_MAX,
+    'refused; Kafka: `INVALID_GROUP_ID`',
+  ],
+  [
+    'metadata of a committed offset',
+    size(COMMIT_METADATA_BYTES_MAX),
+    '`OFFSETS_TOO_LARGE`; Kafka: `OFFSET_METADATA_TOO_LARGE`',
+  ],
+  [
+    'stored state of a group, enough for about 55,000 offsets',
+    size(GROUP_BYTES_MAX),
+    '`OFFSETS_TOO_LARGE`; Kafka: `INVALID_COMMIT_OFFSET_SIZE`, or `GROUP_MAX_SIZE_REACHED` for a join',
+  ],
+  [
+    `all groups in one of the ${SYSTEM_PARTITIONS} partitions of \`__eastguard_offsets\``,
+    size(SECTION_BYTES_MAX),
+    'the same',
+  ],
+  ['members of an SDK group', GROUP_MEMBERS_MAX, '`GROUP_FULL`'],
+  ['its partitions', GROUP_PARTITIONS_MAX, '`GROUP_FULL`'],
+  ['its pairs of member and topic', GROUP_SUBSCRIPTIONS_MAX, '`GROUP_FULL`'],
+  [
+    'its membership state',
+    size(constant('core/group/group-table', 'GROUP_BYTES_MAX')),
+    '`GROUP_FULL`',
+  ],
+  ['topics of one of its members', MEMBER_TOPICS_MAX, 'refused'],
+]
+
+const KAFKA_GROUPS: readonly Row[] = [
+  ['members', MEMBERS_MAX, '`GROUP_MAX_SIZE_REACHED`'],
+  ['their subscriptions', size(PROFILE_BYTES_MAX), '`GROUP_MAX_SIZE_REACHED`'],
+  [
+    'subscribed partitions under the consumer protocol; only 8,800 fit if each is a topic with a name of 30 characters',
+    constant('core/kafka-group/consumer/limits', 'PARTITIONS_MAX'),
+    '`GROUP_MAX_SIZE_REACHED`, for every member if the topics grow',
+  ],
+  [
+    `a classic member's session time-out, which is at least ${SESSION_MS_MIN / 1000} s`,
+    `${SESSION_MS_MAX / 60_000} min`,
+    '`INVALID_SESSION_TIMEOUT`',
+  ],
+  [
+    'characters of a pattern, and about as many with its repeats written out',
+    constant('broker/groups/kafka/topic-pattern', 'LENGTH_MAX'),
+    '`INVALID_REGULAR_EXPRESSION`',
+  ],
+  [
+    'assignors of a member',
+    constant('core/kafka-group/members', 'PROTOCOLS_MAX'),
+    '`INCONSISTENT_GROUP_PROTOCOL`',
+  ],
+  [
+    'active groups on a broker; one user gets half of what the others leave',
+    constant('broker/groups/kafka/coordinator', 'LOADED_GROUPS_MAX'),
+    '`NOT_COORDINATOR`, which clients retry',
+  ],
+]
+
+const REQUESTS: readonly Row[] = [
+  [
+    'a native commit, claim or group message',
+    size(NATIVE_COSTS.COMMIT_OFFSETS.frameBytesMax),
+    '`FRAME_TOO_LARGE`',
+  ],
+  [
+    'any other native request, except a produce',
+    size(NATIVE_COSTS.CREATE_TOPIC.frameBytesMax),
+    '`FRAME_TOO_LARGE`',
+  ],
+  ['a Walrus request', size(REQUEST_BYTES_MAX), 'refused'],
+  [
+    'array elements of a Kafka request',
+    ELEMENTS_MAX,
+    'the connection is closed, and the log says why',
+  ],
+  [
+    'decompressed bytes of a Kafka Produce',
+    `${constant('listeners/kafka/batch-validation', 'REQUEST_DECOMPRESSIONS')} times a batch's limit`,
+    '`REQUEST_TIMED_OUT` for the remaining batches, which clients retry',
+  ],
+  [
+    'topics that a Kafka Metadata request creates',
+    constant('listeners/kafka/handlers/metadata', 'CREATIONS_MAX'),
+    '`LEADER_NOT_AVAILABLE`, which clients retry',
+  ],
+  [
+    'ranges from a [manual assignment](../kafka/admin.md#manual-assignment)',
+    MANUAL_RANGES_MAX,
+    'refused',
+  ],
+]
+
+const HTTP: readonly Row[] = [
+  ['a body', size(constant('listeners/http/json-body', 'BODY_MIB_MAX') * MIB), 'status 413'],
+  ['its JSON values', constant('listeners/http/json-body', 'VALUES_MAX'), 'refused'],
+  ['its levels of nesting', constant('listeners/http/json-body', 'DEPTH_MAX'), 'refused'],
+  ['records of a write', constant('listeners/http/record-body', 'RECORDS_MAX'), 'refused'],
+  ['headers of each', constant('listeners/http/record-body', 'HEADERS_MAX'), 'refused'],
+  ['partitions of a read', constant('listeners/http/routes/read', 'PARTITIONS_MAX'), 'refused'],
+  [
+    'a record that is read',
+    size(constant('listeners/http/record-pager', 'RECORD_BYTES_MAX')),
+    '`RECORD_TOO_LARGE`',
+  ],
+  [
+    'requests in progress on a broker',
+    constant('listeners/http/http-api', 'REQUESTS_MAX'),
+    'status 429',
+  ],
+  ['tails among them', constant('listeners/http/http-api', 'STREAMS_MAX'), 'status 429'],
+  [
+    `further requests, for callers with fewer than ${constant('listeners/http/http-api', 'FEW_REQUESTS')}`,
+    constant('listeners/http/http-api', 'RESERVED_REQUESTS'),
+    'status 429',
+  ],
+  [
+    'connections, each serving one request at a time',
+    constant('io/http/connections', 'CONNECTIONS_MAX'),
+    'the longest idle one, or else one that pipelines, is closed',
+  ],
+]
+
+const SECURITY: readonly Row[] = [
+  ['users', constant('core/metadata/access', 'USERS_MAX'), '`INVALID_ARGUMENT`'],
+  ['grants of a user', GRANTS_PER_USER_MAX, '`INVALID_ARGUMENT`'],
+  [
+    'tokens of a user',
+    constant('core/metadata/access', 'TOKENS_PER_USER_MAX'),
+    '`INVALID_ARGUMENT`',
+  ],
+  ["days of a token's life", TOKEN_DAYS_MAX, 'refused'],
+  [
+    'characters of a group or transactional id in a grant',
+    constant('model/access/validate', 'TEXT_MAX'),
+    'refused; grant a prefix',
+  ],
+  [
+    'unfinished TLS handshakes of a listener',
+    constant('io/tls/acceptor', 'PENDING_MAX'),
+    'the oldest is closed',
+  ],
+]
+
+function share(name: string): string {
+  return size(Math.round(constant('model/group/shares', name) * SECTION_BYTES_MAX))
+}
+
+export function limitsReference(): string {
+  return `# Limits
+
+<!-- Made from test/tidy/limits-reference.ts by test/tidy/docs.test.ts. -->
+
+These limits are fixed. The adjustable ones are in the [topic policy](topics.md#policy) and the [configuration](config.md). See also the
+[memory budgets](../operate/sizing.md#memory), the [native protocol's limits](native-protocol.md#limits) and [cluster size](../internals/scale.md).
+
+## Records and transactions
+
+${table(RECORDS)}
+
+## Groups
+
+${table(GROUPS)}
+
+### Shares
+
+With authentication, a group counts towards the user that last wrote to it. In each partition of \`__eastguard_offsets\`, a user's share depends on the space that other users leave:
+
+| write | the user's groups may then take | with no other users |
+|---|---|---|
+| creates a group | half of that space | ${share('NEW_GROUP_SHARE')} |
+| makes a group larger | two thirds of it | ${share('GROWTH_SHARE')} |
+| adds no bytes, like most commits | any amount | |
+
+The members of SDK groups have such shares of ${size(constant('core/group/group-table', 'ADMISSION_BYTES_MAX'))} in \`__eastguard_assignments\`. The errors are those above. Anonymous clients have no share.
+
+### Kafka groups
+
+${table(KAFKA_GROUPS)}
+
+## Requests
+
+${table(REQUESTS)}
+
+A Kafka request must also fit the memory budget for one decoded request, at about 1 KiB per element: 8 KiB in CreateTopics, and 16 KiB in DescribeConfigs.
+A repeated partition gets \`INVALID_REQUEST\` in ListOffsets, and \`INVALID_ARGUMENT\` in a native claim.
+
+## HTTP
+
+${table(HTTP)}
+
+## Security
+
+${table(SECURITY)}
+`
+}
