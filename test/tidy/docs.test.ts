@@ -12,7 +12,7 @@ import { ALLOWED } from '../system/clients/differential/allowed.ts'
 import { clientsTable, faultsTable, withRecipes } from './clients-reference.ts'
 import { effectiveConfigsTable, ineffectiveConfigsTable } from './kafka-configs-reference.ts'
 import { limitsReference } from './limits-reference.ts'
-import { nativeProtocolTable, topicsTable } from './policy-reference.ts'
+import { levelsTable, nativeProtocolTable, topicsTable } from './policy-reference.ts'
 
 const PAGES: readonly string[] = [
   'README.md',
@@ -105,6 +105,7 @@ test('the tables of policy keys match the policy table', () => {
   for (const [path, table] of [
     ['docs/reference/topics.md', topicsTable()],
     ['docs/reference/native-protocol.md', nativeProtocolTable()],
+    ['docs/operate/upgrade.md', levelsTable()],
   ] as const) {
     const page = readFileSync(path, 'utf8')
     const generated = /(?<=<!-- Made from src\/model\/topic\/policy\.ts .*\n\n)(\|.*\n)+/

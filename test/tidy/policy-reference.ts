@@ -57,8 +57,6 @@ export function topicsTable(): string {
       helpOf(row),
       row.option && `Set by \`${row.option}\`.`,
       row.kafka && `Kafka: \`${row.kafka}\`.`,
-      row.level > BASE_FEATURE_LEVEL &&
-        `Needs [feature level](../operate/upgrade.md) ${row.level}.`,
     ]
       .filter(Boolean)
       .join(' '),
@@ -70,4 +68,14 @@ export function nativeProtocolTable(): string {
     `\`${row.name}\``,
     allowed(row, plain, 'min' in row ? UNITS[row.type] : ''),
   ])
+}
+
+export function levelsTable(): string {
+  const levels = new Set(POLICY_ROWS.map(({ level }) => level))
+  levels.delete(BASE_FEATURE_LEVEL)
+  const lines = [...levels].map((level) => {
+    const names = POLICY_ROWS.filter((row) => row.level === level).map(({ name }) => `\`${name}\``)
+    return `| ${level} | ${names.join(', ')} |\n`
+  })
+  return `| level | policy keys |\n|---|---|\n${lines.join('')}`
 }
