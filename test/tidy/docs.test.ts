@@ -80,7 +80,7 @@ ${rows.join('\n')}
 })
 
 test('the table of differences from Kafka is the list that the differential test allows', () => {
-  const path = 'docs/kafka/start.md'
+  const path = 'docs/kafka/differences.md'
   const page = readFileSync(path, 'utf8')
   const generated = /(?<=<!-- Made from test\/system\/clients\/differential\/.*\n\n)(\|.*\n)+/
   assert.match(page, generated)

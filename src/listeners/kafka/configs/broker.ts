@@ -1,4 +1,4 @@
-// This broker's settings under Kafka's names. docs/kafka/start.md lists them.
+// This broker's settings under Kafka's names. docs/kafka/configs.md lists them.
 
 import { SESSION_MS_MAX, SESSION_MS_MIN } from '../../../model/group/kafka-group.ts'
 import { TRANSACTION_LIMITS } from '../../../model/transaction/types.ts'

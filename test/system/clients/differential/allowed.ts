@@ -1,5 +1,5 @@
 // The differences from Kafka that follow from EastGuard's design. The table in
-// docs/kafka/start.md is generated from this list, and the differential test fails if a row
+// docs/kafka/differences.md is generated from this list, and the differential test fails if a row
 // no longer occurs.
 
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
@@ -49,7 +49,7 @@ export const ALLOWED: readonly Allowed[] = [
     subject: 'API versions',
     kafka: 'has newer versions and further APIs, and has dropped the oldest versions',
     eastguard:
-      'serves the versions that [tested clients](clients.md#tested-clients) need; see [Not supported](#not-supported)',
+      'serves the versions that [tested clients](clients.md#tested-clients) need; see [Not supported](start.md#not-supported)',
     matches: (d) => at(d, /^ApiVersions apiKeys/),
   },
   {
@@ -329,7 +329,7 @@ export const ALLOWED: readonly Allowed[] = [
     subject: 'broker configs',
     kafka: 'have their source, and some can be altered',
     eastguard:
-      '[a subset](#broker-configs), with its own addresses and limits; all are read-only, and most are reported as `STATIC_BROKER_CONFIG`',
+      '[a subset](configs.md#broker-configs), with its own addresses and limits; all are read-only, and most are reported as `STATIC_BROKER_CONFIG`',
     matches: (d) =>
       d.api === 'DescribeConfigs' &&
       d.within[1]?.['resourceType'] === 4 &&
@@ -347,7 +347,7 @@ export const ALLOWED: readonly Allowed[] = [
   {
     subject: 'the defaults of three topic configs',
     kafka: "Kafka's",
-    eastguard: '[its own](configs.md#differences-from-kafka-44)',
+    eastguard: '[its own](#topic-configs)',
     matches: (d) =>
       /configs(\.synonyms)?\.value$/.test(d.path) &&
       d.within.some(({ name }) => OWN_DEFAULTS.includes(String(name))) &&
