@@ -164,16 +164,34 @@ function anchorsOf(file: string): Set<string> {
   )
 }
 
-test('every docs page that a source file mentions exists', () => {
+test('every docs page and heading that a source or deployment file mentions exists', () => {
   const missing: string[] = []
-  for (const name of readdirSync('src', { recursive: true, encoding: 'utf8' })) {
-    if (!name.endsWith('.ts')) continue
-    const path = join('src', name)
-    for (const [document] of readFileSync(path, 'utf8').matchAll(/\bdocs\/[\w/-]+\.md/g)) {
-      if (!existsSync(document)) missing.push(`${path}: ${document}`)
+  for (const folder of ['src', 'deploy']) {
+    for (const name of readdirSync(folder, { recursive: true, encoding: 'utf8' })) {
+      if (!/\.(tsx?|ya?ml|env)$/.test(name)) continue
+      const path = join(folder, name)
+      const links = readFileSync(path, 'utf8').matchAll(/\b(docs\/[\w/-]+\.md)(?:#([\w-]+))?/g)
+      for (const [link, page = '', anchor] of links) {
+        if (!existsSync(page) || (anchor !== undefined && !anchorsOf(page).has(anchor)))
+          missing.push(`${path}: ${link}`)
+      }
     }
   }
   assert.deepEqual(missing, [])
+})
+
+// Installed brokers, clients and alert rules keep showing these links. Add those of each release,
+// and change a title only if its page keeps its subject.
+test('the links in released hints, help texts and alert rules lead to the same pages and headings', () => {
+  const released = JSON.parse(readFileSync('test/tidy/released-links.json', 'utf8')) as Record<
+    string,
+    { title: string; anchors: string[] }
+  >
+  for (const [page, { title, anchors }] of Object.entries(released)) {
+    assert.equal(readFileSync(page, 'utf8').split('\n')[0], `# ${title}`, `the title of ${page}`)
+    const present = anchorsOf(page)
+    for (const anchor of anchors) assert.ok(present.has(anchor), `${page}#${anchor} is gone`)
+  }
 })
 
 test('invariants are numbered consecutively, and the files listed for each cite it', () => {
