@@ -19,6 +19,12 @@ const CHECK_MS = 1000
  * the fail-over. Kafka, which checks every 10 s, can be as late.
  */
 const FAIL_OVER_GRACE_MS = 10_000
+/**
+ * At other times. librdkafka fails its unsent batches at the transaction's time-out and then aborts,
+ * which is fatal for it if the coordinator has aborted first.
+ */
+const GRACE_MS_MAX = 2000
+const GRACE_SHARE = 1 / 5
 const EXPIRY_CHECK_MS_MAX = 600_000
 const CONCURRENT_RECORDS = 64
 
@@ -105,10 +111,13 @@ export class TransactionDeadlines {
       led.seenAtMs.get(header.serial) ?? nowMs
     led.seenAtMs = new Map(open.map((state) => [state.header.serial, seenAt(state)]))
     const { earliestMs } = this.deps.now()
-    const graceMs = nowMs - this.peerDownAtMs < FAIL_OVER_GRACE_MS ? FAIL_OVER_GRACE_MS : 0
+    const isFailingOver = nowMs - this.peerDownAtMs < FAIL_OVER_GRACE_MS
     const overdue: Header[] = []
     for (const state of open) {
       const { phase, startedAtMs, timeoutMs } = state.header
+      const graceMs = isFailingOver
+        ? FAIL_OVER_GRACE_MS
+        : Math.min(GRACE_MS_MAX, timeoutMs * GRACE_SHARE)
       if (isEnding(phase)) coordinator.finish(state)
       else if (Math.max(earliestMs - startedAtMs, nowMs - seenAt(state)) >= timeoutMs + graceMs)
         overdue.push(state.header)

@@ -204,6 +204,14 @@ test('an open transaction holds back read_committed until its time-out, and its 
     assert.equal(await producer.produce(12), 'NONE')
   }))
 
+test('a producer that aborts just after its time-out is not fenced', () =>
+  withProducer(async (producer, via) => {
+    assert.equal(await producer.init(10_000), 'NONE')
+    await producer.produce(12)
+    await via.sleep(11_500)
+    assert.equal(await producer.end('abort', 3), 'NONE')
+  }))
+
 for (const [openMs, answer] of [
   [10_000, 'NONE'],
   [17_000, 'PRODUCER_FENCED'],

@@ -70,7 +70,10 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: { restart: ['missing', 'repeated'], kill: ['missing', 'errors'] },
       idempotent: { restart: ['missing', 'repeated'], kill: ['errors'] },
-      transactional: { restart: ['missing', 'partial', 'errors', 'died'], kill: ['errors'] },
+      transactional: {
+        restart: ['missing', 'partial', 'repeated', 'errors', 'died'],
+        kill: ['errors'],
+      },
       group: { restart: ['repeated', 'rejoins'], kill: ['repeated', 'rejoins'] },
       'safe-producer': {},
       'safe-transactions': {},
@@ -97,7 +100,7 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: { restart: ['repeated', 'errors'], kill: ['repeated', 'errors'] },
       idempotent: { restart: ['stalled'], kill: ['stalled'] },
-      transactional: { kill: ['errors', 'died'] },
+      transactional: { restart: ['errors', 'died'], kill: ['errors', 'died'] },
       group: { restart: ['repeated', 'died'], kill: ['died'] },
       'consumer-protocol': { restart: ['repeated', 'died'], kill: ['died'] },
       'safe-producer': {},
@@ -117,7 +120,7 @@ const CLIENTS: readonly Client[] = [
       kcat()
       return [process.execPath, program('kcat')]
     },
-    modes: { plain: {}, idempotent: {}, transactional: {}, group: {} },
+    modes: { plain: {}, idempotent: {}, transactional: { restart: ['errors'] }, group: {} },
   },
   {
     id: 'python',
