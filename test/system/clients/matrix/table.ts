@@ -68,11 +68,11 @@ const CLIENTS: readonly Client[] = [
     title: 'kafkajs 2.2.4',
     command: () => [process.execPath, program('kafkajs')],
     modes: {
-      plain: { restart: ['missing', 'repeated'], kill: ['missing', 'errors'] },
-      idempotent: { restart: ['missing', 'repeated'], kill: ['errors'] },
+      plain: { restart: ['missing', 'repeated'], kill: ['missing', 'repeated', 'errors'] },
+      idempotent: { restart: ['missing', 'repeated'], kill: ['missing', 'errors'] },
       transactional: {
         restart: ['missing', 'partial', 'repeated', 'errors', 'died'],
-        kill: ['errors'],
+        kill: ['missing', 'partial', 'errors', 'died'],
       },
       group: { restart: ['repeated', 'rejoins'], kill: ['repeated', 'rejoins'] },
       'safe-producer': {},
@@ -84,9 +84,9 @@ const CLIENTS: readonly Client[] = [
     title: '@platformatic/kafka 1.35.0',
     command: () => [process.execPath, program('platformatic')],
     modes: {
-      plain: { restart: ['missing', 'repeated', 'errors'], kill: ['errors'] },
+      plain: { restart: ['missing', 'repeated', 'errors'], kill: ['missing', 'errors'] },
       idempotent: {},
-      transactional: { restart: ['errors', 'stalled'] },
+      transactional: { restart: ['errors', 'stalled'], kill: ['stalled'] },
       group: { restart: ['died'], kill: ['died'] },
       'consumer-protocol': { restart: ['died'], kill: ['died'] },
       'safe-producer': {},
@@ -120,7 +120,12 @@ const CLIENTS: readonly Client[] = [
       kcat()
       return [process.execPath, program('kcat')]
     },
-    modes: { plain: {}, idempotent: {}, transactional: { restart: ['errors'] }, group: {} },
+    modes: {
+      plain: {},
+      idempotent: {},
+      transactional: { restart: ['errors'], kill: ['errors'] },
+      group: {},
+    },
   },
   {
     id: 'python',
@@ -152,7 +157,13 @@ const CLIENTS: readonly Client[] = [
     id: 'java',
     title: 'Java 4.4.0',
     command: () => javaConsumer('Matrix'),
-    modes: { plain: {}, idempotent: {}, transactional: {}, group: {}, 'consumer-protocol': {} },
+    modes: {
+      plain: { kill: ['reordered'] },
+      idempotent: {},
+      transactional: {},
+      group: {},
+      'consumer-protocol': {},
+    },
   },
 ]
 
