@@ -1,9 +1,9 @@
 // The rows that need nothing but this project's packages. `make test-clients` runs the others,
-// and adds the drain, the balancer and the faults.
+// and adds the faults.
 
 import { testMatrix } from './matrix.ts'
 
 testMatrix({
   rows: '^(kafkajs|platformatic1)\\.(?!safe)',
-  events: 'rolls|splits|merges|recreation',
+  events: 'rolls|splits|drain|balancing|merges|recreation',
 })

@@ -41,6 +41,18 @@ export type Fault = 'restart' | 'kill'
  */
 type OnKafka = Readonly<Partial<Record<Fault, readonly Harm[]>>>
 
+/** The harm that is no worse than what a client in this mode has suffered on Kafka. */
+export function noWorseThan(onKafka: readonly Harm[], mode: Mode, fault: Fault): readonly Harm[] {
+  const harms = [...onKafka]
+  // A client that hangs for good needs a restart too, and does not say so.
+  if (onKafka.includes('stalled')) harms.push('errors', 'died')
+  // A restarted consumer repeats what it has not committed.
+  if (onKafka.includes('died') && MODES[mode] === 'consumer') harms.push('repeated')
+  // Any such producer resends a stored batch whose answer was lost. Which one is hit is chance.
+  if (mode === 'plain' && fault === 'kill') harms.push('repeated')
+  return harms
+}
+
 interface Client {
   readonly id: string
   readonly title: string
@@ -90,6 +102,7 @@ const CLIENTS: readonly Client[] = [
       group: { restart: ['died'], kill: ['died'] },
       'consumer-protocol': { restart: ['died'], kill: ['died'] },
       'safe-producer': {},
+      'safe-transactions': {},
       'safe-consumer': {},
     },
   },
@@ -104,6 +117,7 @@ const CLIENTS: readonly Client[] = [
       group: { restart: ['repeated', 'died'], kill: ['died'] },
       'consumer-protocol': { restart: ['repeated', 'died'], kill: ['died'] },
       'safe-producer': {},
+      'safe-transactions': {},
       'safe-consumer': {},
     },
   },
@@ -132,7 +146,7 @@ const CLIENTS: readonly Client[] = [
     title: 'confluent-kafka for Python 2.16.2',
     command: () => python('matrix'),
     modes: {
-      plain: {},
+      plain: { kill: ['repeated'] },
       idempotent: {},
       transactional: {},
       'unflushed-abort': { restart: ['errors'], kill: ['errors'] },

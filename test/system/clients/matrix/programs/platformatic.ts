@@ -47,6 +47,20 @@ if (mode === 'group' || mode === 'consumer-protocol') {
       abort: () => transaction.abort(),
     }
   })
+} else if (mode === 'safe-transactions') {
+  const options = { ...common, idempotent: true, transactionalId: name, retries: 2 }
+  let producer = new Producer(options)
+  await produce(async (messages) => {
+    try {
+      const transaction = await producer.beginTransaction()
+      for (const message of messages) await transaction.send(request([message]))
+      await transaction.commit()
+    } catch (error) {
+      await producer.close().catch(console.error)
+      producer = new Producer(options)
+      throw error
+    }
+  })
 } else if (mode === 'safe-consumer' && cluster.isPrimary) {
   // The supervisor that the recipe asks for.
   cluster.on('exit', () => cluster.fork()).fork()
