@@ -107,9 +107,17 @@ function init(
   const isRepeated = resume !== undefined && !isSame(resume, header)
   if (isRepeated && !isSame(resume, header.previous)) throw fenced(header)
   if (isEnding(header.phase)) throw concurrent(transactionalId)
-  if (isRepeated && header.epoch <= EPOCH_MAX) return undefined
+  if (isRepeated && header.epoch <= EPOCH_MAX) {
+    if (hasUsedNewId(header)) throw fenced(header)
+    return undefined
+  }
   if (header.phase === 'Ongoing') return fence({ ...header, ...stamp }, previous)
   return { header: { ...header, ...common, ...nextProducer(header, command), startedAtMs: -1 } }
+}
+
+/** The producer has then had its answer. Another one must not get the same epoch and sequences. */
+function hasUsedNewId({ producerId, previous, phase }: Header): boolean {
+  return previous?.cause === 'init' && previous.producerId !== producerId && phase !== 'Empty'
 }
 
 function fence(header: Header, previous: Header['previous']): Change {

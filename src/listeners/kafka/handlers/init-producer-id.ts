@@ -18,11 +18,14 @@ export const initProducerId: Handler = handler(
         (error: unknown) => refusal(failureOf(error, 'COORDINATOR_LOAD_IN_PROGRESS').errorCode),
       )
     }
+    // @platformatic/kafka starts with id 0, which is never allocated. As a repeated request, its
+    // restart would keep the epoch, and its first batches would pass for duplicates.
+    const isNew = producerId === -1 || (producerId === 0 && producerEpoch === 0)
     try {
       const next = await broker.transactions.init(context, {
         transactionalId,
         timeoutMs: Math.max(0, request.transactionTimeoutMs),
-        resume: producerId === -1 ? undefined : producerOf({ ...request, transactionalId }),
+        resume: isNew ? undefined : producerOf({ ...request, transactionalId }),
       })
       return { producerId: next.producerId, producerEpoch: next.epoch }
     } catch (error) {

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
+import { Producer } from '@platformatic/kafka'
 import kafkajs from 'kafkajs'
 import { startBroker } from '../../../../src/testing.ts'
 
@@ -123,5 +124,33 @@ test(
     await successor.commit()
     await sendLast('fenced')
     assert.deepEqual(await read('fenced'), ['successor'])
+  },
+)
+
+test(
+  'each restart of a @platformatic/kafka producer takes its transactional id over',
+  TIMEOUT,
+  async (t) => {
+    const topic = 'restarted'
+    const options = {
+      clientId: topic,
+      transactionalId: topic,
+      idempotent: true,
+      autocreateTopics: true,
+    }
+    const beginAnew = async (value: string) => {
+      const producer = new Producer({ ...options, bootstrapBrokers: broker.kafkaBrokers })
+      t.after(() => producer.close())
+      const transaction = await producer.beginTransaction()
+      await transaction.send({ messages: [{ topic, value: Buffer.from(value) }] })
+      return transaction
+    }
+    await (await beginAnew('first')).commit()
+    await (await beginAnew('second')).commit()
+    const unfinished = await beginAnew('unfinished')
+    await (await beginAnew('third')).commit()
+    await sendLast(topic)
+    assert.deepEqual(await read(topic), ['first', 'second', 'third'])
+    await assert.rejects(unfinished.commit())
   },
 )

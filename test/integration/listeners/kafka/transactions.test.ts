@@ -204,6 +204,18 @@ test('an open transaction holds back read_committed until its time-out, and its 
     assert.equal(await producer.produce(12), 'NONE')
   }))
 
+test('an InitProducerId with an unknown producer id can be repeated only until its answer is used', () =>
+  withProducer(async (template) => {
+    const unknown = { transactionalId: 'other', producerId: 999_999, producerEpoch: 3 }
+    const [unanswered, producer] = [template.copy(unknown), template.copy(unknown)]
+    for (const each of [unanswered, producer]) assert.equal(await each.init(), 'NONE')
+    assert.deepEqual(producer.identity, unanswered.identity)
+    assert.equal(await producer.produce(12), 'NONE')
+    assert.equal(await template.copy(unknown).init(), 'PRODUCER_FENCED')
+    assert.equal(await producer.end('commit', 3), 'NONE')
+    assert.equal(await template.copy(unknown).init(), 'PRODUCER_FENCED')
+  }))
+
 test('a producer that aborts just after its time-out is not fenced', () =>
   withProducer(async (producer, via) => {
     assert.equal(await producer.init(10_000), 'NONE')

@@ -55,7 +55,7 @@ export const ALLOWED: readonly Allowed[] = [
   {
     subject: 'an invalid client software name',
     kafka: '`INVALID_REQUEST`',
-    eastguard: 'accepted, because the name is not used',
+    eastguard: 'accepted',
     matches: (d) => at(d, /^ApiVersions errorCode$/) && d.request['clientSoftwareName'] !== 'test',
   },
   {
