@@ -312,3 +312,17 @@ tests:
             exp_annotations:
               summary: A lone broker keeps expired records until its clock is confirmed.
               runbook: docs/operate/alerts.md#retentionheld
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_collection_suspended{job="eastguard",instance="a"}
+        values: '1 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardCollectionSuspended, eval_time: 2m }
+      - alertname: EastGuardCollectionSuspended
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: A broker keeps expired and unreferenced data until a recovery is finished.
+              runbook: docs/operate/alerts.md#collectionsuspended

@@ -34,6 +34,13 @@ groups:
           summary: The cluster can lose less than its configuration implies.
           runbook: docs/operate/alerts.md#marginreduced
 
+      - alert: EastGuardCollectionSuspended
+        expr: eastguard_collection_suspended > 0
+        labels: { severity: warning }
+        annotations:
+          summary: A broker keeps expired and unreferenced data until a recovery is finished.
+          runbook: docs/operate/alerts.md#collectionsuspended
+
       - alert: EastGuardRetentionHeld
         expr: eastguard_retention_held > 0
         labels: { severity: warning }

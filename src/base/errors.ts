@@ -167,7 +167,7 @@ const REQUEST_ERRORS = {
     number: 29,
     retriable: true,
     meaning: 'a metadata shard is unreachable or has no quorum',
-    hint: 'check that a majority of the brokers are running and can reach each other, then retry',
+    hint: 'check that a majority of the brokers are running and can reach each other, then retry; if their disks are gone for good, see docs/operate/recover-metadata.md',
   },
   UNKNOWN_BROKER: {
     number: 30,
@@ -180,6 +180,13 @@ const REQUEST_ERRORS = {
     retriable: false,
     meaning: 'the segment does not need force-end, or cannot end at the requested entry',
     hint: 'describe-cluster lists unwritable ranges; force-end applies only to those that cannot recover automatically',
+  },
+  RECOVERY_REFUSED: {
+    number: 32,
+    retriable: false,
+    meaning:
+      'a broker that was named as lost is running, another does not answer, or none has shard 0',
+    hint: 'see docs/operate/recover-metadata.md',
   },
   // Writing.
   BATCH_TOO_LARGE: {

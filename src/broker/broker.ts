@@ -39,6 +39,7 @@ import { TopicRuntimes } from './range/topic-runtimes.ts'
 import type { CoordinatorClient, Replicas } from './range/types.ts'
 import { FileReads } from './read/file-reads.ts'
 import { StaleReplicaMonitor } from './read/staleness.ts'
+import { Recovery } from './recovery/recovery.ts'
 import { Scrubber } from './repair/scrubber.ts'
 import { SegmentRepairer } from './repair/segment-repairer.ts'
 import { Channels } from './replication/channels.ts'
@@ -231,6 +232,9 @@ export class Broker {
       scrubber: this.scrubber,
       monitor: this.monitor,
       margin: this.margins?.meter,
+      recovery:
+        parts.recovery &&
+        new Recovery({ ...shared, ...parts.recovery, calls, collector: this.collector }),
       dropping: this.lifecycle.dropping,
     }
     const offsetsService = offsetsApi({ systemTopics, calls, clock }, offsets)

@@ -9,6 +9,7 @@ import type { WallClocks } from './common/wall-clocks.ts'
 import type { MemoryBudget } from './memory/budget.ts'
 import type { MetadataLog, VoterPlacement } from './metadata/types.ts'
 import type { CoordinatorClient, Replicas } from './range/types.ts'
+import type { RecoveryParts } from './recovery/dependencies.ts'
 import type { DataLinks } from './transport/data/types.ts'
 
 export interface BrokerParts {
@@ -24,6 +25,8 @@ export interface BrokerParts {
   readonly metadata: MetadataLog
   /** Absent if the caller manages the members of the shards. */
   readonly placement?: VoterPlacement | undefined
+  /** Absent if the metadata is not replicated. */
+  readonly recovery?: RecoveryParts
   readonly store: LogStore
   /** The store at `options.objectStore.url`. */
   readonly objectStore?: ObjectStore | undefined

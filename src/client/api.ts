@@ -27,6 +27,7 @@ import type {
   ResetOffsetsOptions,
   ResetTarget,
 } from './admin/groups-api.ts'
+import type { RecoveryAdmin } from './admin/recovery-api.ts'
 import type { ScrubOptions, ScrubReport } from './admin/scrub-api.ts'
 import type { TransactionInfo } from './admin/transactions-api.ts'
 import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
@@ -382,7 +383,7 @@ export interface ForceableEnd extends Forceable {
   readonly segment: number
 }
 
-export interface Admin extends BackupAdmin {
+export interface Admin extends BackupAdmin, RecoveryAdmin {
   /**
    * Creates a topic; internal retries are idempotent. Rejects with TOPIC_EXISTS,
    * INVALID_TOPIC_NAME, INVALID_POLICY, NOT_ENOUGH_BROKERS, or NOT_ENOUGH_REPLICAS if too few

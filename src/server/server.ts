@@ -10,9 +10,11 @@ import { WallClocks } from '../broker/common/wall-clocks.ts'
 import { finishDeletions } from '../broker/maintenance/recovery.ts'
 import { MemoryBudget } from '../broker/memory/budget.ts'
 import type { ShardedLog } from '../broker/metadata/sharded-log.ts'
+import { RecoveryFile } from '../broker/recovery/recovery-file.ts'
 import { serveAdmin } from '../listeners/admin/admin.ts'
 import { HttpApi } from '../listeners/http/http-api.ts'
 import { segmentsHeld } from '../model/cluster/segments-held.ts'
+import { CLUSTER_SHARD } from '../model/cluster/shards.ts'
 import { DEFAULT_MEMORY_BYTES, memoryLimits } from '../model/memory-limits.ts'
 import type { Address } from '../ports/streams.ts'
 import { type DataDir, openDataDir } from '../storage/datadir/data-dir.ts'
@@ -28,6 +30,7 @@ import { activateDeferredShards } from './startup/deferred-shards.ts'
 import { type Discovery, openDiscovery } from './startup/discovery.ts'
 import { bindListeners, type Listeners } from './startup/listeners.ts'
 import {
+  isForRecovery,
   joinMetadata,
   type MetadataOptions,
   type OpenedMetadata,
@@ -147,6 +150,7 @@ async function loadJournal(
   assert(cluster !== undefined, 'the cluster id must be known after discovery')
   startup.notReady = 'the broker is reading its metadata journal'
   const onFailed = (error: Error): void => fatal.onDiskFailed(error)
+  const recovery = await RecoveryFile.open(ports.disk)
   const journal = await openJournal({
     ...ports,
     fileBytes: settings.journalFileBytes,
@@ -161,6 +165,7 @@ async function loadJournal(
     dataDir,
     cluster,
     discovery,
+    recovery,
     journal,
     onFailed,
     onRefusedAsOld: (by) => fatal.onRejectedAsOutdated(dataDir, by),
@@ -179,7 +184,8 @@ async function catchUpMetadata(startup: Startup, member: MetadataOptions): Promi
   log.onChange(countTopics)
   await startup.fatal.unlessAborted(joinMetadata(member, log))
   await discovery.metadataLoaded(log)
-  await startup.fatal.unlessAborted(ensureAdminUser(startup, log))
+  if (!(isForRecovery(member) && log.deferred.has(CLUSTER_SHARD)))
+    await startup.fatal.unlessAborted(ensureAdminUser(startup, log))
   return metadata
 }
 

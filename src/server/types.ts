@@ -98,6 +98,8 @@ export interface ServerSettings
   /** A power of two. Used only when this broker founds the cluster. */
   readonly metadataShards: number
   readonly metadataTiming: ShardTiming
+  /** Start without any metadata quorum, so that an operator can run a recovery. */
+  readonly metadataRecovery?: boolean
   /** Raft log entries per shard that stay in memory after a snapshot. */
   readonly metadataEntriesKept?: number
   /** Whether a non-member keeps all topics of a shard, or only those it needs. Default: filtered. */

@@ -15,6 +15,7 @@ import {
   MEMBERSHIP,
   MIXED_GROUPS,
   RAFT,
+  RECOVERY,
   SEGMENT,
   SHARDS,
   STORAGE,
@@ -27,6 +28,7 @@ import { MEMBERSHIP_MUTATIONS } from './membership.ts'
 import { OBJECT_STORAGE_MUTATIONS } from './object-storage.ts'
 import { OFFSETS_MUTATIONS } from './offsets.ts'
 import { RAFT_MUTATIONS } from './raft.ts'
+import { RECOVERY_MUTATIONS } from './recovery.ts'
 import { REPLICATION_MUTATIONS } from './replication.ts'
 import { SEGMENT_MUTATIONS } from './segment.ts'
 import { type JudgedMutation, type Mutation, STORAGE_MUTATIONS } from './storage.ts'
@@ -43,6 +45,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   cluster: judgedBy(CLUSTER, CLUSTER_MUTATIONS),
   membership: judgedBy(MEMBERSHIP, MEMBERSHIP_MUTATIONS),
   zones: judgedBy(ZONES, ZONES_MUTATIONS),
+  recovery: judgedBy(RECOVERY, RECOVERY_MUTATIONS),
   offsets: OFFSETS_MUTATIONS,
   replication: REPLICATION_MUTATIONS,
   'kafka-groups': KAFKA_GROUP_MUTATIONS,

@@ -15,6 +15,8 @@ import { type GroupPlan, groupPlan } from '../../src/sim/groups/plan.ts'
 import { runGroups } from '../../src/sim/groups/scenario.ts'
 import { type MembershipPlan, membershipPlan } from '../../src/sim/membership/plan.ts'
 import { runMembership } from '../../src/sim/membership/scenario.ts'
+import { type RecoveryPlan, recoveryPlan } from '../../src/sim/recovery/plan.ts'
+import { runRecovery } from '../../src/sim/recovery/scenario.ts'
 import {
   elasticPlan,
   type ReplicationPlan,
@@ -116,6 +118,10 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   zones: {
     planOf: zonesPlan,
     run: (plan) => watched((loop) => runZones(plan as ZonesPlan, loop, hashes)),
+  },
+  recovery: {
+    planOf: recoveryPlan,
+    run: (plan) => watched((loop) => runRecovery(plan as RecoveryPlan, loop, hashes)),
   },
   elastic: { ...replication, planOf: elasticPlan },
 }

@@ -167,6 +167,7 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     autoBalance: config.autoBalance === 'on',
     metricsNames: config.metricsNames === 'auto' ? undefined : config.metricsNames === 'on',
     clockGapHoldMs: config.clockGapHoldMs,
+    metadataRecovery: config.metadataRecovery === 'on',
     offsetsRetentionMs: config.offsetsRetentionMs,
     transactions: {
       timeoutMsMax: config.transactionMaxTimeoutMs,

@@ -9,6 +9,7 @@ import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
 import type { Margin } from '../../model/cluster/margin.ts'
 import type { Alert, BrokerResources, BrokerSample } from '../../model/cluster/monitoring.ts'
 import type { QuorumProgress, QuorumStatus } from '../../model/cluster/raft-status.ts'
+import type { OrphanPage, OrphanPosition, RecoveryReport } from '../../model/cluster/recovery.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { ScrubStatus } from '../../model/segment/scrub.ts'
 import type { NodeRole } from '../../model/topic/metadata.ts'
@@ -65,6 +66,16 @@ export interface ClusterApi {
     topic: string,
     request: ResizeRequest,
   ): Promise<readonly number[]>
+  /** Gives up the named brokers for good. Works without any quorum. Rejects with RECOVERY_REFUSED. */
+  recoverMetadata(
+    context: RequestContext,
+    brokers: readonly string[],
+    dryRun: boolean,
+  ): Promise<RecoveryReport>
+  /** Reads the segments that a recovery has left outside every topic. Undefined after the last. */
+  readOrphans(context: RequestContext, from: OrphanPosition): Promise<OrphanPage | undefined>
+  /** Ends a recovery's suspension of garbage collection, which deletes those segments. */
+  resumeCollection(context: RequestContext): Promise<void>
   /** Starts or polls a scrub of this broker's segments. An empty `topic` means all topics. */
   scrub(context: RequestContext, scrubId: string, topic: string): Promise<ScrubStatus>
 }

@@ -122,6 +122,10 @@ export class Authenticator {
     // Checked again here, so that parallel attempts cannot all pass before the first one fails.
     this.checkThrottle(host, name)
     if (account !== undefined && isProven) return account
+    const { cluster, access } = this.deps.metadata.state
+    // After a start for a recovery. Clients then try another broker.
+    if (cluster === undefined && access.users.size === 0)
+      throw new EastGuardError('NOT_READY', 'this broker has no copy of the users')
     const now = this.deps.ports.clock.monotonic()
     this.byHostAndUser.add(keyOf(host, name), now)
     this.byHost.add(host, now)

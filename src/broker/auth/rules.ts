@@ -9,7 +9,7 @@ import type { ClusterApi } from '../api/cluster.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import type { TopicsApi } from '../api/topics.ts'
-import { audited, loggedOnce } from './change-rules.ts'
+import { audited, logged, loggedOnce } from './change-rules.ts'
 import type { Guard } from './guard.ts'
 import {
   chargeQuotaRule,
@@ -162,6 +162,16 @@ export const CLUSTER_RULES: Rules<ClusterApi> = {
   margin: requires(() => []),
   usage: requires(() => []),
   setRole: audited(() => [ADMINISTER]),
+  recoverMetadata: inOrder(
+    requiresCurrent(() => [ADMINISTER]),
+    logged(() => [], { when: ([, dryRun]) => !dryRun }),
+  ),
+  // Like a backup, this reads every topic. Their grants may have been lost.
+  readOrphans: inOrder(
+    requires(() => [ADMINISTER]),
+    logged(() => [], { isRoutine: true }),
+  ),
+  resumeCollection: audited(() => [ADMINISTER]),
   // Forcing an end can lose records.
   forceEnd: audited(([{ topic, segment, end }]) =>
     segment === FORCE_END_DRY_RUN && end === FORCE_END_DRY_RUN

@@ -118,7 +118,7 @@ export class Housekeeping {
 
   private async collect(): Promise<void> {
     const { connection, metadata, ports, settings } = this.deps
-    if (!this.leads) {
+    if (!this.leads || metadata.isCollectionSuspended) {
       this.collector = undefined
       return
     }
@@ -169,7 +169,7 @@ export class Housekeeping {
     )
     this.lastBackupMs = scheduled.at(-1)?.startedAtMs
     const old = scheduled.slice(0, -settings.backupsKept)
-    if (old.length === 0) return
+    if (old.length === 0 || metadata.isCollectionSuspended) return
     try {
       await markCollection(store, metadata, ports.random)
     } catch (error) {

@@ -75,6 +75,7 @@ export class ObjectCollector {
     }
     for (const [id, names] of await backupDirs(store)) await this.applyPins(store, id, names, due)
     this.unused = this.next
+    if (metadata.isCollectionSuspended) return 0
     for (const dir of due) {
       const keys: string[] = []
       for await (const { key } of listAll(store, dir)) keys.push(key)

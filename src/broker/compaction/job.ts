@@ -11,10 +11,13 @@ import {
 import { featureLevel } from '../../core/metadata/features.ts'
 import { isOffloaded, type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
 import type { Range, Topic } from '../../core/metadata/types.ts'
+import { placeBatch } from '../../model/batch/header.ts'
+import { holeBatch } from '../../model/batch/hole.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { storageNumber } from '../../model/segment/key.ts'
+import { isLost, OFFSET_GAP } from '../../model/segment/lost.ts'
 import { type CleanerCheckpoint, partitionsOf } from '../../model/topic/compaction.ts'
 import { isCompacted } from '../../model/topic/policy.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
@@ -256,7 +259,12 @@ export class Job {
   private async batches(partition: number, chain: Chain, from: number): Promise<Uint8Array[]> {
     const source = chain.find(({ endOffset = 0 }) => from < endOffset)
     if (source === undefined) throw missing(partition, from)
-    const { range, segment } = source
+    const { range, segment, endOffset = from } = source
+    if (isLost(segment)) {
+      const hole = holeBatch(Math.min(endOffset - from, OFFSET_GAP))
+      placeBatch(hole, from, segment.segment)
+      return [hole]
+    }
     const { topicId } = this.plan.topic
     const key = { topicId, range: range.range, segment: storageNumber(segment) }
     const read = isOffloaded(segment)

@@ -4,6 +4,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type * as s from '../../base/schema.ts'
 import { segmentAt } from '../../core/metadata/lookup.ts'
+import { outcomesKnownFrom } from '../../core/metadata/recovery/losses.ts'
 import { overlapping } from '../../core/producers/partition-transactions.ts'
 import type { RangeState } from '../../core/producers/range-state.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
@@ -44,6 +45,8 @@ export class TransactionOutcomes implements OutcomeSource {
 
   find(ref: PartitionRef, from: number, to: number): Outcomes | Promise<Outcomes> {
     const { runtime, partition } = ref
+    const knownFrom = outcomesKnownFrom(runtime.topic, partition)
+    if (from < Math.min(to, knownFrom)) return Promise.reject(abortsLost(ref, knownFrom))
     const replica = runtime.replicaOf(partition)
     if (replica?.status === 'live' && replica.state !== undefined) {
       const index = indexOf(replica.state, partition, from, to)
@@ -127,15 +130,7 @@ export class TransactionOutcomes implements OutcomeSource {
       if (page !== undefined) return page
     } catch (thrown) {
       const { code } = toEastGuardError(thrown)
-      if (code === 'RECORDS_LOST') {
-        throw new EastGuardError(
-          'DAMAGED',
-          `the list of aborted transactions at ${where} is lost`,
-          {
-            hint: `copy the earlier records that you need with a read_uncommitted Kafka consumer, then run delete-records up to offset ${offset}`,
-          },
-        )
-      }
+      if (code === 'RECORDS_LOST') throw abortsLost(ref, offset)
       if (code !== 'OFFSET_OUT_OF_RANGE') throw thrown
     }
     throw new EastGuardError('NOT_REPLICA', `${where} was compacted or deleted during the read`)
@@ -150,4 +145,11 @@ function indexOf(state: RangeState, partition: number, from: number, to: number)
   } = state.transactionsOf(partition)?.abortsIn(from, to) ?? {}
   const highWatermark = state.committedOffset(partition)
   return { stableOffset: state.stableOffset(partition), highWatermark, floor, recent, pages }
+}
+
+function abortsLost(ref: PartitionRef, offset: number): EastGuardError {
+  const message = `the list of aborted transactions at offset ${offset} of ${partitionName(ref)} is lost`
+  return new EastGuardError('DAMAGED', message, {
+    hint: `copy the earlier records that you need with a read_uncommitted Kafka consumer, then run delete-records up to offset ${offset}`,
+  })
 }

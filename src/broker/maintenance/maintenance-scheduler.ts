@@ -111,6 +111,7 @@ export class MaintenanceScheduler {
     rollOldSegments(runtime, now)
     try {
       await this.pinProducerExpiry(runtime)
+      if (this.context.metadata.isCollectionSuspended) return
       await dropEmptySegments(this.context, runtime.topic, () => this.allBrokersUp())
       const before = runtime.topic
       const { dropped, after } = await applyRetention(this.context, runtime, now)

@@ -7,6 +7,7 @@ import { isObsolete, rangeByNumber, segmentByNumber } from '../../core/metadata/
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
+import { isLost } from '../../model/segment/lost.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
@@ -27,6 +28,7 @@ export async function finishDeletions(
   includes: (topicId: TopicId) => boolean = () => true,
 ): Promise<void> {
   const { store, metadata, ports } = deps
+  if (metadata.isCollectionSuspended) return
   const dropped: SegmentKey[] = []
   for (const key of store.keys()) {
     const topic = ifPresent(metadata.topic(key.topicId))
@@ -56,7 +58,7 @@ export async function settleRecovered(
     const topic = topics.get(key.topicId)
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
-    if (segment !== undefined) await settle(deps.store, key, segment)
+    if (segment !== undefined && !isLost(segment)) await settle(deps.store, key, segment)
   })
 }
 

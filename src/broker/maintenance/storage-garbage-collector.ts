@@ -12,6 +12,7 @@ import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import { parentOfToken } from '../../core/segment/child-token.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { keyText, type SegmentKey, storageNumber } from '../../model/segment/key.ts'
+import { isLost } from '../../model/segment/lost.ts'
 import { DiskError } from '../../ports/disk.ts'
 import { changedSegments, rangeChanges } from '../metadata/changed-segments.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
@@ -88,6 +89,7 @@ export class StorageGarbageCollector {
     }
     this.dropStates(topic)
     this.dropTails(topic)
+    if (this.context.metadata.isCollectionSuspended) return
     if (before !== undefined) this.removeExpired(topic, before)
     const known = this.retryTopics.delete(topic.topicId) ? undefined : before
     for (const { range, segment } of changedSegments(topic, known)) {
@@ -158,6 +160,7 @@ export class StorageGarbageCollector {
   }
 
   private removeRangeIfDropped(topic: Topic, range: number): void {
+    if (this.context.metadata.isCollectionSuspended) return
     if (range >= topic.nextRange || rangeByNumber(topic, range) !== undefined) return
     this.logFailure(this.context.store.dropRange(topic.topicId, range), 'a range directory')
   }
@@ -174,6 +177,7 @@ export class StorageGarbageCollector {
   }
 
   private isReassigned({ state, digest, replicas }: Segment): boolean {
+    if (this.context.metadata.isCollectionSuspended || isLost({ digest })) return false
     return state === 'sealed' && digest !== '' && !replicas.includes(this.context.nodeId)
   }
 

@@ -108,7 +108,7 @@ export class SystemMaintenance {
     const now = wallClocks.now(isAlone(metadata, options))
     let failure: unknown
     for (const state of await offsets.localGroups()) {
-      if (this.stopped) return
+      if (this.stopped || metadata.isCollectionSuspended) return
       try {
         if (await expireOffsets(offsets, state, now, retentionMs)) {
           ports.log.info('the offsets of an inactive group expired', { group: state.header.group })

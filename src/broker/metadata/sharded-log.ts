@@ -17,6 +17,7 @@ import { SYSTEM_TOPICS } from '../../model/topic/system-topics.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import { requireFeatureLevel } from './feature-level.ts'
+import { stateAtEnd } from './shards/journaled-state.ts'
 import { unavailable } from './shards/proposals.ts'
 import type { AppliedShard } from './shards/shard-state-machine.ts'
 import { Shards } from './shards/shards.ts'
@@ -25,7 +26,10 @@ import { tooManyWatches, type Watches } from './shards/views/watches.ts'
 import { ifPresent, type TopicLookup, type TopicRef } from './topic-lookup.ts'
 import type { MetadataListener, MetadataLog } from './types.ts'
 
-export type ShardedLogOptions = Omit<ShardsOptions, 'isGrowing'>
+export type ShardedLogOptions = Omit<ShardsOptions, 'isGrowing'> & {
+  /** What a recovery has stored on this broker. It applies before shard 0 has it. */
+  readonly recovery?: { readonly isCollectionSuspended: boolean }
+}
 
 /** Commands refused on a full disk. The others free space or keep existing topics available. */
 const GROWING: ReadonlySet<CommandKind> = new Set<CommandKind>([
@@ -70,6 +74,9 @@ export class ShardedLog implements MetadataLog {
   readonly deferred: Set<number> = new Set()
   private readonly journal: Journal
   private readonly log: Log
+  private readonly recovery: ShardedLogOptions['recovery']
+  /** Shard 0 at the end of the local log, for a broker that has started without its quorum. */
+  private unconfirmed: ClusterView | undefined
   private readonly watches: Watches
   /** By shard, the hashes of the topics that were on disk at start-up, while they are pinned. */
   private readonly recovered = new Map<number, Set<number>>()
@@ -80,6 +87,7 @@ export class ShardedLog implements MetadataLog {
   constructor(options: ShardedLogOptions) {
     this.journal = options.journal
     this.log = options.ports.log
+    this.recovery = options.recovery
     const shards = new Shards(
       { ...options, isGrowing: (bytes) => GROWING.has(decodeCommand(bytes).kind) },
       (copy, changed) => this.onShardChanged(copy, changed),
@@ -93,23 +101,37 @@ export class ShardedLog implements MetadataLog {
       'Topics whose metadata this broker keeps',
       () => this.topics.size,
     )
+    options.ports.metrics.gauge(
+      'eastguard_collection_suspended',
+      '1 from a metadata recovery until the operator resumes garbage collection',
+      () => Number(this.isCollectionSuspended),
+    )
+    const current = (): ClusterView =>
+      this.unconfirmed ?? shards.stateMachineOf(CLUSTER_SHARD).state
     this.state = {
       get nextProducerId() {
-        return shards.stateMachineOf(CLUSTER_SHARD).state.nextProducerId
+        return current().nextProducerId
       },
       get cluster() {
-        return shards.stateMachineOf(CLUSTER_SHARD).state.cluster
+        return current().cluster
       },
       get access() {
-        return shards.stateMachineOf(CLUSTER_SHARD).state.access
+        return current().access
       },
       get nodes() {
-        return shards.stateMachineOf(CLUSTER_SHARD).state.nodes
+        return current().nodes
       },
       get appliedIndex() {
         return shards.stateMachineOf(CLUSTER_SHARD).appliedIndex
       },
     }
+  }
+
+  get isCollectionSuspended(): boolean {
+    return (
+      this.recovery?.isCollectionSuspended === true ||
+      this.state.cluster?.recovery?.isCollectionSuspended === true
+    )
   }
 
   async propose<C extends Command>(command: C, term?: number): Promise<ResultOf<C['kind']>> {
@@ -240,10 +262,22 @@ export class ShardedLog implements MetadataLog {
       waiting = waiting.filter((_, i) => failures[i] !== undefined)
       const failure = failures.find((error) => error !== undefined)
       if (failure === undefined) return
-      if (round === 0) this.log.warn(`waiting for metadata: ${failure.message}`)
+      if (round === 0)
+        this.log.warn(`waiting for metadata: ${failure.message}`, { hint: failure.hint })
       if (waiting.length < this.shardCount) partialRounds++
       if (mayDefer && partialRounds >= ROUNDS_BEFORE_DEFERRING) return this.defer(waiting)
     }
+  }
+
+  /** Defers every shard without a quorum. The brokers and users may then come from the local log. */
+  async startForRecovery(): Promise<void> {
+    const all = Array.from({ length: this.shardCount }, (_, shard) => shard)
+    const failures = await Promise.all(all.map((shard) => this.tryCatchUp(shard)))
+    const waiting = all.filter((shard) => failures[shard] !== undefined)
+    if (waiting.length > 0) this.defer(waiting)
+    if (!this.deferred.has(CLUSTER_SHARD)) return
+    const logged = stateAtEnd(CLUSTER_SHARD, this.shards.groups.logOf(CLUSTER_SHARD))
+    if (logged.appliedIndex > this.appliedOf(CLUSTER_SHARD)) this.unconfirmed = logged
   }
 
   /** Resolves when the shard has caught up with its leader, however long that takes. */
@@ -254,7 +288,10 @@ export class ShardedLog implements MetadataLog {
   private async tryCatchUp(shard: number): Promise<EastGuardError | undefined> {
     try {
       await this.shards.readBarrier(shard)
-      if (shard === CLUSTER_SHARD) this.shards.copies.onLevelKnown()
+      if (shard === CLUSTER_SHARD) {
+        this.unconfirmed = undefined
+        this.shards.copies.onLevelKnown()
+      }
       await this.whenRecoveredAreCovered(shard)
       return undefined
     } catch (error) {

@@ -13,6 +13,8 @@ export interface MetadataLog {
   /** The brokers, users and feature level. Values are immutable; the maps change in place. */
   readonly state: ClusterView
   readonly shardCount: number
+  /** From a recovery until the operator's release. The metadata may not name all that must be kept. */
+  readonly isCollectionSuspended: boolean
   /** A local lookup, which may be stale. A topic with a segment or files here is never unknown. */
   topic(topicId: TopicId): TopicLookup
   topicNamed(name: string): TopicLookup

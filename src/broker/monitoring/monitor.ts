@@ -134,6 +134,7 @@ export class Monitor {
         queue: { depth: this.queueDepth(), rises: this.queueTrend.rises },
         disk: { freeShare, isFull: store.isFull },
         damaged: this.damagedSegments(),
+        isCollectionSuspended: metadata.isCollectionSuspended,
         isRetentionHeld: ports.metrics.readGauge('eastguard_retention_held') === 1,
         repairStalledSeconds: ports.metrics.readGauge('eastguard_repair_stalled_seconds') ?? 0,
         failingCompactions: ports.metrics.readGauge('eastguard_compactions_failing') ?? 0,

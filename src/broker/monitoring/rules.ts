@@ -29,6 +29,7 @@ export type AlertName =
   | 'MetadataQueueRising'
   | 'DiskFilling'
   | 'RetentionHeld'
+  | 'CollectionSuspended'
   | 'DamageFound'
   | 'RepairStalled'
   | 'CompactionFailing'
@@ -56,7 +57,7 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     severity: 'critical',
     scope: 'cluster',
     forMs: 15_000,
-    hint: 'start the missing brokers or repair the network; a shard needs a majority',
+    hint: 'start the missing brokers or repair the network; a shard needs a majority; if their disks are gone for good, see docs/operate/recover-metadata.md',
   },
   UnderReplicated: {
     severity: 'warning',
@@ -99,6 +100,12 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     scope: 'broker',
     forMs: 0,
     hint: 'correct the system time if it is wrong; if it is right, wait, or restart once with --clock-gap-hold-ms 0',
+  },
+  CollectionSuspended: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: 'finish the steps in docs/operate/recover-metadata.md; disks fill until then',
   },
   DamageFound: {
     severity: 'critical',
@@ -176,6 +183,7 @@ export interface BrokerState {
   readonly disk: { readonly freeShare: number; readonly isFull: boolean }
   readonly damaged: number
   readonly isRetentionHeld: boolean
+  readonly isCollectionSuspended: boolean
   readonly repairStalledSeconds: number
   readonly failingCompactions: number
   /** How far a segment is past its `max_compaction_lag_ms`. */
@@ -246,6 +254,10 @@ export function* brokerConditions(broker: BrokerState): Generator<Condition> {
   if (broker.isRetentionHeld) {
     const message = `broker ${subject} keeps expired records, because no peer confirms the time that has passed since it last ran`
     yield { name: 'RetentionHeld', subject, message }
+  }
+  if (broker.isCollectionSuspended) {
+    const message = `broker ${subject} has deleted no expired or unreferenced data since recover-metadata ran`
+    yield { name: 'CollectionSuspended', subject, message }
   }
   if (damaged > 0) {
     const message = `damaged segments on broker ${subject}: ${damaged}`

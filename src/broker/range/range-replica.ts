@@ -12,7 +12,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
-import { segmentByNumber } from '../../core/metadata/lookup.ts'
+import { sealedEnd } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { RangeState } from '../../core/producers/range-state.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -245,7 +245,7 @@ export class RangeReplica implements SegmentListener {
   private switchToSuccessor(open: Segment): void {
     const { state, context, key } = this
     const log = this.log ?? context.store.find(key)
-    const end = segmentByNumber(this.range, key.segment)?.endEntry
+    const end = sealedEnd(this.range, key.segment)
     // Commit up to the sealed end even if the successor has rolled as well.
     const isComplete = this.status === 'live' && this.commitToSealedEnd(end)
     const canContinue =

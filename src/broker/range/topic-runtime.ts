@@ -4,7 +4,7 @@
 import { assert } from '../../base/assert.ts'
 import { fromHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { activeRange, openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
+import { activeRange, openOf, rangeByNumber, sealedEnd } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Counter } from '../../ports/metrics.ts'
@@ -127,7 +127,7 @@ export class TopicRuntime {
       if (replica.role instanceof RangeLeader) replica.role.onMetadataChanged()
       return false
     }
-    const end = segmentByNumber(range, before)?.endEntry
+    const end = sealedEnd(range, before)
     if (replica.role instanceof RangeLeader) replica.role.onSealed(end)
     this.context.counters.rolls.add(1)
     if (!open.replicas.includes(this.context.nodeId)) {
@@ -164,7 +164,7 @@ export class TopicRuntime {
   private closeParent(replica: RangeReplica): void {
     const { key, role } = replica
     const range = rangeByNumber(this.topic, key.range)
-    const end = range === undefined ? undefined : segmentByNumber(range, key.segment)?.endEntry
+    const end = range === undefined ? undefined : sealedEnd(range, key.segment)
     const message = `range ${key.range} of topic ${this.topic.name} was split or merged`
     const redirect = (sink: ProduceSink, slot: number, partition: number): void => {
       const open = this.openSegment(partition)

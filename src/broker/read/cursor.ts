@@ -18,6 +18,7 @@ import type { Segment } from '../../core/metadata/types.ts'
 import { isHole } from '../../model/batch/hole.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { GENERATION_BASE, storageNumber } from '../../model/segment/key.ts'
+import { isLost } from '../../model/segment/lost.ts'
 import { isCompacted } from '../../model/topic/policy.ts'
 import { redirectError } from '../../model/topic/redirect.ts'
 import { batchBytesMax } from '../../model/topic/stored-policy.ts'
@@ -275,7 +276,7 @@ export class Cursor implements PartitionReader {
   prefetch(maxBytes: number): boolean {
     const { runtime, partition, offset } = this
     const located = segmentAt(runtime.topic, partition, offset)
-    if (located === undefined || !isOffloaded(located.segment)) return false
+    if (located?.segment.upload === undefined || !isOffloaded(located.segment)) return false
     this.context.offloaded.prefetch(runtime.topic, located, partition, { offset, maxBytes })
     return true
   }
@@ -326,8 +327,12 @@ export class Cursor implements PartitionReader {
       if (!isHole(batch)) break
       nextOffset = baseOffset + recordCount
     }
+    throw this.lostUntil(nextOffset)
+  }
+
+  private lostUntil(nextOffset: number): EastGuardError {
     const { name } = this.runtime.topic
-    throw new EastGuardError(
+    return new EastGuardError(
       'RECORDS_LOST',
       `topic ${name}, partition ${this.partition}: offsets ${this.offset} to ${nextOffset - 1} were lost; the next that can be read is ${nextOffset}`,
       { detail: { nextOffset } },
@@ -337,6 +342,7 @@ export class Cursor implements PartitionReader {
   private locate(): SegmentLog | OffloadedSegment {
     const located = segmentAt(this.runtime.topic, this.partition, this.offset)
     if (located === undefined) throw this.outOfRange(this.committedEnd())
+    if (isLost(located.segment)) throw this.lostUntil(located.endOffset as number)
     const log = this.logOf(located)
     if (log !== undefined) return log
     const { name } = this.runtime.topic
@@ -353,6 +359,7 @@ export class Cursor implements PartitionReader {
   logOf(located: SegmentOfPartition): SegmentLog | OffloadedSegment | undefined {
     const { range } = located.range
     const { segment: target } = located
+    if (isLost(target)) return undefined
     const { offloaded } = this.context
     const { topicId, name } = this.runtime.topic
     const { segment, endEntry, replicas } = target

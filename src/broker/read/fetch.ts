@@ -8,6 +8,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { recordCount } from '../../model/batch/header.ts'
 import type { Entry } from '../../model/segment/entry.ts'
+import { OFFSET_GAP } from '../../model/segment/lost.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { Watcher } from '../common/sinks.ts'
@@ -323,7 +324,12 @@ export class Fetch implements Watcher {
       const isSkipped = known.code === 'RECORDS_LOST' && this.limits.skipsGaps === true
       if (isSkipped && typeof nextOffset === 'number')
         return withEntries(cursor, highWatermark, [
-          gapEntry(cursor.partition, cursor.offset, nextOffset),
+          // A batch spans fewer than 2^31 offsets.
+          gapEntry(
+            cursor.partition,
+            cursor.offset,
+            Math.min(nextOffset, cursor.offset + OFFSET_GAP),
+          ),
         ])
       const knownEnd = isOffloaded === true ? highWatermark : -1
       return failure(known, typeof end === 'number' ? end : knownEnd, cursor.logStart)

@@ -28,6 +28,7 @@ import {
 import { quorumProgress } from '../monitoring/quorum-progress.ts'
 import { clusterReports } from '../monitoring/reports.ts'
 import type { CoordinatorClient, CoordinatorRedirect } from '../range/types.ts'
+import type { Recovery } from '../recovery/recovery.ts'
 import type { ServiceDeps } from './dependencies.ts'
 import { forwardedResize } from './forwarded-resize.ts'
 import { findFresh, refused } from './topic-lookup.ts'
@@ -99,6 +100,9 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
       if (result.ok) return result.answer.role
       throw refused(result)
     },
+    recoverMetadata: (_context, names, dryRun) => recoveryOf(deps).recover(names, dryRun),
+    readOrphans: (_context, from) => recoveryOf(deps).readOrphans(from),
+    resumeCollection: () => recoveryOf(deps).resumeCollection(),
     async forceEnd(_context, request) {
       const topic = await findFresh(metadata, { name: request.topic })
       return forceEnd(topic, request, control, reach)
@@ -112,6 +116,11 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
       return scrubber.start(scrubId, topic)
     },
   }
+}
+
+function recoveryOf({ recovery }: ServiceDeps): Recovery {
+  if (recovery !== undefined) return recovery
+  throw new EastGuardError('UNKNOWN_OPERATION', 'this broker has no metadata shards to recover')
 }
 
 /** An SDK of release 0.1.0 asks for this with every topic lookup, so each call must be cheap. */

@@ -16,6 +16,7 @@ import type { TopicTotals } from '../monitoring/topic-totals.ts'
 import type { TopicUsageMeter } from '../monitoring/topic-usage.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { CoordinatorClient } from '../range/types.ts'
+import type { Recovery } from '../recovery/recovery.ts'
 import type { Scrubber } from '../repair/scrubber.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import type { TopicCreator } from './topic-creator.ts'
@@ -38,6 +39,7 @@ export interface ServiceDeps {
   readonly totals: TopicTotals
   readonly scrubber: Scrubber
   readonly monitor: Monitor
+  readonly recovery: Recovery | undefined
   readonly margin: MarginMeter | undefined
   /** Deleted topics whose local files have not been removed yet. */
   readonly dropping: ReadonlyMap<TopicId, Promise<void>>

@@ -189,7 +189,7 @@ export class OffloadedReader implements OffloadedReads {
     const share = this.spans.bytesMax / ((SPANS_AHEAD + 2) * (this.spans.readers + 1))
     for (let ahead = 0, offset = from; ahead < SPANS_AHEAD; ahead++) {
       const located = segmentAt(topic, partition, offset)
-      if (located === undefined || !isOffloaded(located.segment)) return
+      if (located?.segment.upload === undefined || !isOffloaded(located.segment)) return
       const source = { topic, located, partition }
       const segment = await this.segmentOf(source)
       const cached = await this.spanAt(

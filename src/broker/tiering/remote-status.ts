@@ -2,6 +2,7 @@
 
 import { isOffloaded, needsUpload } from '../../core/metadata/lookup.ts'
 import type { Range, Topic } from '../../core/metadata/types.ts'
+import { isLost } from '../../model/segment/lost.ts'
 import { hasRemoteStorage } from '../../model/topic/policy.ts'
 import type { RemoteStorageStatus } from '../../model/topic/remote-storage.ts'
 import { segmentTimes } from '../maintenance/segment-times.ts'
@@ -34,7 +35,7 @@ export function remoteStatusOf(
       if (upload === undefined) continue
       totals.uploadedBytes += upload.bytes
       totals.uploadedSegments++
-      if (!isOffloaded(segment)) continue
+      if (!isOffloaded(segment) || isLost(segment)) continue
       totals.offloadedBytes += upload.bytes
       totals.offloadedSegments++
     }

@@ -274,7 +274,7 @@ function recordLine(record: ConsumerRecord, { headers }: ConsumeOptions): string
   return headers ? `${line}  ${showHeaders(record) || '-'}` : line
 }
 
-function recordJson(record: ConsumerRecord): Json {
+export function recordJson(record: ConsumerRecord): Record<string, Json> {
   return {
     topic: record.topic,
     partition: record.partition,

@@ -3,6 +3,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { ClusterInfo } from '../../client/api.ts'
+import { isLost } from '../../model/segment/lost.ts'
 import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import { hasRemoteStorage, isCompacted, type TopicPolicy } from '../../model/topic/policy.ts'
 import { policyKeyName } from '../../model/topic/policy-keys.ts'
@@ -147,6 +148,7 @@ function shownOf(
 }
 
 function stateOf(segment: ComparedSegment, replicationFactor: number): string {
+  if (isLost(segment)) return 'lost'
   if (isOffloaded(segment)) return 'offloaded'
   const state = isSettling(segment) ? 'settling' : segment.state
   const count = segment.inSync.length
@@ -161,6 +163,7 @@ export function isSettling({ state, digest = '', tail, replicas }: SegmentView):
 }
 
 function replicasOf(segment: ComparedSegment, brokers: Brokers): string {
+  if (isLost(segment)) return '-'
   if (isOffloaded(segment)) return 'object store'
   const inSync = segment.inSync
   return segment.replicas

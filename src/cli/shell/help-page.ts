@@ -10,6 +10,7 @@ const SUBJECTS: Readonly<Record<string, string>> = {
   'Cluster:': 'describe-cluster health can-stop drain-broker remove-broker',
   'Backups:': 'backup restore list-backups delete-backup',
   'Ranges and repair:': 'split-range merge-ranges scrub force-end',
+  'After a lost majority:': 'recover-metadata export-orphans resume-collection',
   'Users:': 'whoami list-users create-user set-password set-quota delete-user',
   'Grants and tokens:': 'list-grants grant revoke can-i list-tokens create-token revoke-token',
 }

@@ -16,6 +16,7 @@ import { addPerfCommand } from '../commands/perf.ts'
 import { addProduceCommand } from '../commands/produce.ts'
 import { addPublishCommand } from '../commands/publish.ts'
 import { addRangeCommands } from '../commands/ranges.ts'
+import { addRecoveryCommands } from '../commands/recovery.ts'
 import { addScrubCommand } from '../commands/scrub.ts'
 import { addTopicCommands } from '../commands/topics.ts'
 import { addTransactionCommands } from '../commands/transactions.ts'
@@ -63,6 +64,7 @@ export function buildProgram(
   addDeleteRecordsCommand(program, makeContext)
   addCompactCommand(program, makeContext)
   addForceEndCommand(program, makeContext)
+  addRecoveryCommands(program, makeContext)
   addScrubCommand(program, makeContext)
   addPublishCommand(program, makeContext)
   addProduceCommand(program, makeContext)

@@ -74,7 +74,6 @@ import {
   offsetAtArgument,
   policyArgument,
 } from './arguments.ts'
-import { ClusterBackups } from './backups.ts'
 import { compactAndWait } from './compact.ts'
 import { deleteRecordsBefore } from './delete-records.ts'
 import { deleteGroup, describeGroup, resetOffsets } from './groups.ts'
@@ -85,6 +84,7 @@ import type {
   ResetTarget,
 } from './groups-api.ts'
 import { queryReplicas } from './query-replicas.ts'
+import { ClusterRecovery } from './recovery.ts'
 import { scrubCluster } from './scrub.ts'
 import type { ScrubOptions, ScrubReport } from './scrub-api.ts'
 import { abortHangingTransaction, abortTransaction, listTransactions } from './transactions.ts'
@@ -99,7 +99,7 @@ const CREATE_OPTIONS: readonly (keyof CreateTopicOptions)[] = [
   'signal',
 ]
 
-export class ClusterAdmin extends ClusterBackups implements Admin {
+export class ClusterAdmin extends ClusterRecovery implements Admin {
   async createTopic(name: string, options: CreateTopicOptions = {}): Promise<CreatedTopic> {
     checkTopicName(topicArgument(name))
     const input = optionalObject('the options argument of createTopic', options)

@@ -104,6 +104,14 @@ export type CompactedSegment = s.ValueOf<typeof COMPACTED_SEGMENT>
 const REPLACEMENT = s.struct({ range: s.u32, inputs: OFFSETS, outputs: s.list(COMPACTED_SEGMENT) })
 export type Replacement = s.ValueOf<typeof REPLACEMENT>
 
+const RECOVERY = { range: s.u32, segment: s.u53, seen: NODE_IDS, replicas: NODE_IDS }
+/** `replicas` have a complete copy. Without any, the segment is lost unless it is uploaded. */
+const SEALED_RECOVERY = s.struct(RECOVERY)
+export type SealedRecovery = s.ValueOf<typeof SEALED_RECOVERY>
+/** The segment is lost. `successor` opens on `replicas`, with every partition at `offset`. */
+const OPEN_RECOVERY = s.struct({ ...RECOVERY, successor: s.u53, offset: s.u53 })
+export type OpenRecovery = s.ValueOf<typeof OPEN_RECOVERY>
+
 export const COMMANDS = {
   CreateTopic: command({
     number: 1,
@@ -300,6 +308,20 @@ export const COMMANDS = {
   }),
   SetVoters: command({ number: 81, level: FEATURE_LEVEL_3, fields: { voters: s.u8 } }),
   RecordClock: command({ number: 82, level: FEATURE_LEVEL_3, fields: { clock: CLOCK_RECORD } }),
+  /** Removes and bans brokers, and suspends garbage collection. */
+  DeclareLost: command({ number: 83, level: FEATURE_LEVEL_3, fields: { nodes: s.list(NODE_ID) } }),
+  ResumeCollection: command({ number: 84, level: FEATURE_LEVEL_3, fields: {} }),
+  /** Gives up the segments that lost brokers took with them. Each applies only to the replicas `seen`. */
+  RecoverTopic: command({
+    number: 85,
+    level: FEATURE_LEVEL_3,
+    fields: {
+      ...TOPIC,
+      sealed: s.list(SEALED_RECOVERY),
+      open: s.list(OPEN_RECOVERY),
+      timeMs: s.u53,
+    },
+  }),
 }
 
 export type CommandKind = keyof typeof COMMANDS
@@ -349,6 +371,9 @@ interface Answers {
   SetNodeProfile: object
   SetVoters: object
   RecordClock: object
+  DeclareLost: object
+  ResumeCollection: object
+  RecoverTopic: object
   SetNodeRole: { readonly role: NodeRole }
 }
 

@@ -1,6 +1,7 @@
 // Removes empty segments from anywhere in a range. The first of each run stays, because its opening
 // time is the seal time of the records before it. A range's last segment stays too.
 
+import { isLost } from '../../model/segment/lost.ts'
 import type { CommandOf, ResultOf } from './commands.ts'
 import { rangeByNumber } from './lookup.ts'
 import type { Step } from './machine.ts'
@@ -30,5 +31,10 @@ export function dropEmptySegments(
 }
 
 function isSettledEmpty(segment: Segment | undefined): boolean {
-  return segment?.endEntry === 0 && segment.digest !== '' && segment.generation === undefined
+  return (
+    segment?.endEntry === 0 &&
+    !isLost(segment) &&
+    segment.digest !== '' &&
+    segment.generation === undefined
+  )
 }

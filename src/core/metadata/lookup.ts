@@ -3,6 +3,7 @@
 
 import { countWhere } from '../../base/binary-search.ts'
 import { GENERATION_BASE, type SegmentKey, storageNumber } from '../../model/segment/key.ts'
+import { isLost } from '../../model/segment/lost.ts'
 import type { Range, Segment, Topic } from './types.ts'
 
 /** A segment from one partition's point of view. */
@@ -41,13 +42,14 @@ export function segmentByNumber(range: Range, number: number): Segment | undefin
 }
 
 /**
- * Whether the metadata proves that retention or compaction has removed the segment for good. False
- * for one that it does not list yet.
+ * Whether the metadata proves that retention, compaction or a recovery has removed the segment for
+ * good. False for one that it does not list yet.
  */
 export function isObsolete(topic: Topic, key: SegmentKey): boolean {
   if (key.range >= topic.nextRange) return false
   const range = rangeByNumber(topic, key.range)
   if (range === undefined) return true
+  if (isLost(segmentByNumber(range, key.segment) ?? {})) return true
   if (key.segment < GENERATION_BASE) {
     const last = range.segments.at(-1)
     if (last === undefined || last.generation !== undefined) return true
@@ -61,6 +63,12 @@ export function isObsolete(topic: Topic, key: SegmentKey): boolean {
   return (
     generation < nextGeneration && !isPending && segmentByNumber(range, key.segment) === undefined
   )
+}
+
+/** Where a copy of the segment must end. Undefined if the segment is open, dropped or lost. */
+export function sealedEnd(range: Range, number: number): number | undefined {
+  const segment = segmentByNumber(range, number)
+  return segment === undefined || isLost(segment) ? undefined : segment.endEntry
 }
 
 /** The open segment of an active range. */

@@ -20,6 +20,7 @@ import { abortCompaction, beginCompaction, commitCompaction } from './compaction
 import { dropEmptySegments } from './empty-segments.ts'
 import { setSupportedLevel } from './features.ts'
 import { mergeRange, splitRange } from './ranges.ts'
+import { declareLost, recoverTopic, resumeCollection } from './recovery/commands.ts'
 import { dropSegments, setLogStart } from './retention.ts'
 import { cancelEnd, reassignSegment, rollSegment, settleSegment } from './segments.ts'
 import { refuse } from './topic.ts'
@@ -103,6 +104,8 @@ function stepOf(state: MetadataState, command: Command): Step {
   if (command.kind === 'AddNumberedNode') return { result: addNumberedNode(state, command) }
   if (command.kind === 'SetNodeProfile') return { result: setNodeProfile(state, command) }
   if (command.kind === 'RecordClock') return { result: recordClock(state, command) }
+  if (command.kind === 'DeclareLost') return { result: declareLost(state, command) }
+  if (command.kind === 'ResumeCollection') return { result: resumeCollection(state) }
   if (command.kind === 'SetVoters') return { result: setVoters(state, command) }
   if (command.kind === 'SetNodeRole') return { result: setNodeRole(state, command) }
   if (command.kind === 'SetSupportedLevel') return { result: setSupportedLevel(state, command) }
@@ -146,6 +149,8 @@ function stepOf(state: MetadataState, command: Command): Step {
       return recordUpload(topic, command)
     case 'OffloadSegments':
       return offloadSegments(topic, command)
+    case 'RecoverTopic':
+      return recoverTopic(topic, command)
     default:
       return unreachable(command)
   }

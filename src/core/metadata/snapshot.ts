@@ -61,6 +61,9 @@ const USER: s.Schema<User> = s.struct({
 const CLUSTER_DETAILS = s.struct({
   voters: s.omittable(s.undefinedAs(0, s.u8)),
   clock: s.omittable(s.optional(CLOCK_RECORD)),
+  recovery: s.omittable(
+    s.optional(s.struct({ banned: s.list(NODE_ID), isCollectionSuspended: s.bool })),
+  ),
 })
 const NODE_DETAILS = s.struct({
   profile: s.omittable(s.optional(NODE_PROFILE)),
@@ -82,7 +85,7 @@ export function encodeSnapshot(state: MetadataState): Uint8Array {
 
 function versionFor({ cluster, nodes, topics, deletedEpoch }: MetadataState): number {
   if ([...nodes.values()].some(({ profile }) => profile !== undefined)) return VERSION_OF_LEVEL_3
-  if (deletedEpoch > 0 || (cluster?.voters ?? cluster?.clock) !== undefined)
+  if (deletedEpoch > 0 || (cluster?.voters ?? cluster?.clock ?? cluster?.recovery) !== undefined)
     return VERSION_OF_LEVEL_3
   let version = cluster?.objectStoreId === undefined ? VERSION_OF_BASE_LEVEL : VERSION_WITH_UPLOADS
   for (const topic of topics.values()) version = Math.max(version, versionForTopic(topic))

@@ -79,6 +79,11 @@ interface ClusterRecord {
   /** The voters per shard. See core/metadata/voters.ts. */
   readonly voters?: number
   readonly clock?: ClockRecord
+  /** Set by the first recovery. No broker accepts a connection from one that is `banned`. */
+  readonly recovery?: {
+    readonly banned: readonly NodeId[]
+    readonly isCollectionSuspended: boolean
+  }
 }
 
 /** The last time that a lone broker trusted. See broker/common/wall-clocks.ts. */

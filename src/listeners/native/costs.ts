@@ -94,6 +94,9 @@ export const NATIVE_COSTS: Readonly<Record<Decoded, NativeCost>> = {
   LIST_BACKUPS: BACKUP_STATE,
   DELETE_BACKUP: NO_LIST,
   DESCRIBE_REMOTE_STORAGE: NO_LIST,
+  RECOVER_METADATA: CLUSTER_STATE,
+  READ_ORPHANS: QUERY,
+  RESUME_COLLECTION: NO_LIST,
 }
 
 const BY_CODE: ReadonlyMap<number, NativeCost> = new Map(

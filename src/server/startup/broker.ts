@@ -58,7 +58,7 @@ export async function startBroker(
   shutdown.add(() =>
     store.close(flushDeadline && Math.max(FLUSH_MS_MIN, remainingMs(ports.clock, flushDeadline))),
   )
-  const links = dataLinks(member, (from, boot, message) =>
+  const links = dataLinks(member, opened, (from, boot, message) =>
     broker?.onDataMessage(from, boot, message),
   )
   if (links !== undefined) shutdown.add(() => links.stop())
@@ -71,6 +71,12 @@ export async function startBroker(
     metadata,
     store,
     placement: opened.placement,
+    recovery: {
+      shards: metadata.shards,
+      file: member.recovery,
+      disk: ports.disk,
+      onDiskFailed: (error) => fatal.onDiskFailed(error),
+    },
     objectStore,
     space: () => ports.disk.space(),
     ...(links !== undefined && { data: links }),
@@ -165,7 +171,11 @@ function openStore(
 }
 
 /** Undefined for a stand-alone broker. Call its `listen` only once the Broker exists. */
-function dataLinks(options: MetadataOptions, receive: DataReceiver): DataTransport | undefined {
+function dataLinks(
+  options: MetadataOptions,
+  { isBanned }: OpenedMetadata,
+  receive: DataReceiver,
+): DataTransport | undefined {
   const { ports, discovery, cluster, dataDir } = options
   const { data } = discovery
   if (data === undefined) return undefined
@@ -174,9 +184,11 @@ function dataLinks(options: MetadataOptions, receive: DataReceiver): DataTranspo
     identity: { clusterId: cluster.id, nodeId: dataDir.nodeId, starts: dataDir.starts },
     directory: { addressOf: (node) => discovery.dataAddressOf(node) },
     settings: DATA_SETTINGS,
-    memory: memoryOf(options),
+    memory: memoryOf(options, isBanned),
     versions: options.settings.capabilities?.dataVersions,
-    receive,
+    receive: (from, boot, message) => {
+      if (!isBanned(from)) receive(from, boot, message)
+    },
     onRefusedAsOld: (by) => options.onRefusedAsOld(by),
   })
 }

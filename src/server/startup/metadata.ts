@@ -16,6 +16,7 @@ import { ShardRebalancer } from '../../broker/metadata/shards/shard-rebalancer.t
 import { WATCH_LIMITS } from '../../broker/metadata/shards/views/watches.ts'
 import type { VoterPlacement } from '../../broker/metadata/types.ts'
 import { voterPlacement } from '../../broker/metadata/voter-placement.ts'
+import type { RecoveryFile } from '../../broker/recovery/recovery-file.ts'
 import type { ControlTransportOptions } from '../../broker/transport/control/control-transport.ts'
 import { ControlTransport } from '../../broker/transport/control/control-transport.ts'
 import { CONTROL_TRANSPORT_SETTINGS } from '../../broker/transport/control/settings.ts'
@@ -46,6 +47,7 @@ export interface MetadataOptions {
   readonly cluster: NodeCluster
   readonly discovery: Discovery
   readonly journal: Journal
+  readonly recovery: RecoveryFile
   onFailed(error: Error): void
   /** Called when a peer has seen a boot of this node that the data directory does not record. */
   onRefusedAsOld(by: NodeId): void
@@ -64,6 +66,8 @@ export interface OpenedMetadata {
   readonly placement: VoterPlacement | undefined
   /** The cluster port. Undefined for a stand-alone broker. */
   readonly cluster: Address | undefined
+  /** Whether a recovery has declared the broker lost. */
+  readonly isBanned: (node: NodeId) => boolean
   /** Sends to a peer. Messages keep their order but may be lost. */
   readonly send: (...to: Parameters<ControlTransport['send']>) => void
   /** Passes all control messages from peers, including shard messages, to the control plane. */
@@ -80,11 +84,14 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
   let log: ShardedLog | undefined
   let rebalancer: ShardRebalancer | undefined
   let control: Control | undefined
+  const isBanned = (node: NodeId): boolean =>
+    options.recovery.isBanned(node) || log?.state.cluster?.recovery?.banned.includes(node) === true
   const receive: Receive = (from, messages) => {
+    if (isBanned(from)) return
     log?.shards.receive(from, messages)
     control?.receive(from, messages)
   }
-  const peers = address === undefined ? undefined : linksOf(options, receive)
+  const peers = address === undefined ? undefined : linksOf(options, isBanned, receive)
   const transferLeadership = async (): Promise<void> => {
     rebalancer?.stop()
     await log?.shards.transferAllLeaderships(TRANSFER_TIMEOUT_MS)
@@ -106,6 +113,7 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
       log,
       placement: rebalancer && voterPlacement(opened, rebalancer, dataDir.nodeId, voters),
       cluster: bound?.address,
+      isBanned,
       send: (to, messages) => {
         peers?.send(to, messages)
       },
@@ -121,7 +129,11 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
   }
 }
 
-function linksOf(options: MetadataOptions, receive: Receive): ControlTransport {
+function linksOf(
+  options: MetadataOptions,
+  isBanned: OpenedMetadata['isBanned'],
+  receive: Receive,
+): ControlTransport {
   const { ports, wallClocks, discovery, cluster } = options
   const { nodeId, starts } = options.dataDir
   return new ControlTransport({
@@ -130,17 +142,23 @@ function linksOf(options: MetadataOptions, receive: Receive): ControlTransport {
     directory: discovery,
     receive,
     settings: CONTROL_TRANSPORT_SETTINGS,
-    memory: memoryOf(options),
+    memory: memoryOf(options, isBanned),
     versions: options.settings.capabilities?.peerVersions,
     onWallClock: (node, wallMs) => wallClocks.onPeerClock(node, wallMs),
     onRefusedAsOld: (by) => options.onRefusedAsOld(by),
   })
 }
 
-export function memoryOf(options: MetadataOptions): StartMemory {
+/** No data directory records this boot, so a banned broker is refused as a stale copy, and stops. */
+const BANNED = { bootCount: Number.MAX_SAFE_INTEGER, id: '' }
+
+export function memoryOf(
+  options: MetadataOptions,
+  isBanned: OpenedMetadata['isBanned'],
+): StartMemory {
   const { dataDir } = options
   return {
-    lastStartOf: (node) => dataDir.lastStartOf(node),
+    lastStartOf: (node) => (isBanned(node) ? BANNED : dataDir.lastStartOf(node)),
     remember: async (node, start) => {
       try {
         await dataDir.remember(node, start)
@@ -167,6 +185,7 @@ function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined)
     nodeId,
     founder,
     shards,
+    recovery: options.recovery,
     ...settings.metadataTiming,
     snapshotBytesLeast: settings.journalFileBytes * SNAPSHOT_SHARE,
     entriesKept: settings.metadataEntriesKept ?? ENTRIES_KEPT,
@@ -216,7 +235,7 @@ export async function joinMetadata(options: MetadataOptions, log: ShardedLog): P
   const { featureLevel } = options.settings.capabilities ?? CAPABILITIES
   checkFeatureLevel(log, featureLevel)
   reportFeatureLevel(options.ports.metrics, log, featureLevel)
-  await log.catchUpAll(true)
+  await (isForRecovery(options) ? log.startForRecovery() : log.catchUpAll(true))
   if (!log.deferred.has(CLUSTER_SHARD)) return await register(options, log)
   log
     .catchUp(CLUSTER_SHARD)
@@ -225,6 +244,11 @@ export async function joinMetadata(options: MetadataOptions, log: ShardedLog): P
       if (error instanceof EastGuardError && error.code === 'BROKER_STOPPED') return
       options.onFailed(error as Error)
     })
+}
+
+/** An empty broker has nothing to contribute, so it waits for the recovery like any new one. */
+export function isForRecovery({ settings, dataDir }: MetadataOptions): boolean {
+  return settings.metadataRecovery === true && !dataDir.fresh
 }
 
 async function register(

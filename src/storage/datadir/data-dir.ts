@@ -102,7 +102,7 @@ export interface DataDir extends StartMemory {
 export function staleDataDirError(node: NodeId, by: NodeId): EastGuardError {
   return new EastGuardError(
     'DATA_DIR_MISMATCH',
-    `this data directory is an older copy of node ${node}: broker ${by} has seen a boot that the directory does not record. ` +
+    `this data directory is an older copy of node ${node}: broker ${by} has seen a boot that the directory does not record, or recover-metadata has declared the node lost. ` +
       'Acknowledged writes or votes may be missing, so it cannot be used with this node id',
     {
       detail: { node, by },

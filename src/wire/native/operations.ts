@@ -60,6 +60,9 @@ export const OPERATION = {
   LIST_BACKUPS: 94,
   DELETE_BACKUP: 95,
   DESCRIBE_REMOTE_STORAGE: 96,
+  RECOVER_METADATA: 100,
+  READ_ORPHANS: 101,
+  RESUME_COLLECTION: 102,
 } as const
 export type OperationName = keyof typeof OPERATION
 

@@ -50,6 +50,11 @@ import {
   resumeSearch,
 } from '../../../src/wire/native/records.ts'
 import {
+  readOrphans,
+  recoverMetadata,
+  resumeCollection,
+} from '../../../src/wire/native/recovery.ts'
+import {
   addPartitions,
   alterTopic,
   createTopic,
@@ -209,6 +214,19 @@ const CASES: Partial<Record<OperationName, Case>> = {
 
   DESCRIBE_CLUSTER: needing([], describeCluster, () => ({})),
   LIST_ALERTS: needing([], listAlerts, () => ({})),
+  RECOVER_METADATA: {
+    ...needing(['admin cluster'], recoverMetadata, ({ nodeId }) => ({
+      brokers: [nodeId],
+      dryRun: false,
+    })),
+    allowed: 'RECOVERY_REFUSED',
+  },
+  READ_ORPHANS: needing(['admin cluster'], readOrphans, () => ({
+    broker: 0,
+    segment: 0,
+    entry: 0,
+  })),
+  RESUME_COLLECTION: needing(['admin cluster'], resumeCollection, () => ({})),
   DESCRIBE_MARGIN: needing([], describeMargin, () => ({ stopping: [] })),
   DESCRIBE_USAGE: needing([], describeUsage, () => ({})),
   SET_BROKER_ROLE: needing(['admin cluster'], setBrokerRole, ({ nodeId }) => ({

@@ -13,6 +13,7 @@ import type { TopicId } from '../../../src/model/ids.ts'
 export class CompleteMetadata<State extends Pick<MetadataView, 'topics' | 'topicsByName'>> {
   readonly state: State
   shardCount = 1
+  isCollectionSuspended = false
   protected readonly listeners = new Set<MetadataListener>()
 
   constructor(state: State) {

@@ -2,6 +2,7 @@
 
 import { NATIVE_COSTS } from '../../../src/listeners/native/costs.ts'
 import { GRANTS_PER_USER_MAX } from '../../../src/model/access/types.ts'
+import { LOST_BROKERS_MAX } from '../../../src/model/cluster/recovery.ts'
 import { GROUP_PARTITIONS_MAX } from '../../../src/model/group/membership.ts'
 import { nodeId } from '../../../src/model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../../src/model/limits.ts'
@@ -19,6 +20,11 @@ import type { RequestType } from '../../../src/wire/native/message.ts'
 import { OPERATION, type OperationName } from '../../../src/wire/native/operations.ts'
 import { produceFrame } from '../../../src/wire/native/produce.ts'
 import * as records from '../../../src/wire/native/records.ts'
+import {
+  readOrphans,
+  recoverMetadata,
+  resumeCollection,
+} from '../../../src/wire/native/recovery.ts'
 import * as topics from '../../../src/wire/native/topics.ts'
 import * as transactions from '../../../src/wire/native/transactions.ts'
 import { batchOf, slotOf } from '../../support/broker/raw-client.ts'
@@ -141,6 +147,12 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
         }),
     },
     DESCRIBE_CLUSTER: one(cluster.describeCluster, () => ({})),
+    RECOVER_METADATA: one(recoverMetadata, () => ({
+      brokers: Array.from({ length: LOST_BROKERS_MAX }, () => 'b'.repeat(4000)),
+      dryRun: true,
+    })),
+    READ_ORPHANS: one(readOrphans, () => ({ broker: 0, segment: 0, entry: 0 })),
+    RESUME_COLLECTION: one(resumeCollection, () => ({})),
     DESCRIBE_MARGIN: one(cluster.describeMargin, () => ({
       stopping: Array.from({ length: cluster.STOPPING_MAX }, () => nodeId('a'.repeat(32))),
     })),

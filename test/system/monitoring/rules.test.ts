@@ -49,6 +49,7 @@ test('the metadata queue alert needs three rising windows and a deep queue', () 
       disk,
       damaged: 0,
       isRetentionHeld: false,
+      isCollectionSuspended: false,
       repairStalledSeconds: 0,
       failingCompactions: 0,
       compactionDelaySeconds: 0,

@@ -1,6 +1,7 @@
 // An in-memory client with one record array per topic, for checking a command's requests and
 // output.
 
+import assert from 'node:assert/strict'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import type {
   Admin,
@@ -219,6 +220,9 @@ export class FakeClient implements Client {
         bytes: 0,
       }),
       listAlerts: async () => [],
+      recoverMetadata: () => assert.fail('not faked'),
+      readOrphanedRecords: () => assert.fail('not faked'),
+      resumeCollection: () => assert.fail('not faked'),
       describeMargin: () =>
         Promise.reject(new EastGuardError('UNKNOWN_OPERATION', 'an earlier release')),
       describeUsage: async () => [],

@@ -56,6 +56,13 @@ export const CLUSTER_KEYS = {
     section: 'Cluster',
     what: 'What the broker keeps of the metadata shards that it does not host: the topics that it holds or serves, or all of them. Brokers may differ.',
   },
+  metadata_recovery: {
+    kind: 'choice',
+    default: 'off',
+    choices: ['on', 'off'],
+    section: 'Cluster',
+    what: 'Start even if no metadata shard has a quorum, so that recover-metadata can run. Logins are then checked against the users on this disk, which may be outdated. Set it only for a recovery: see docs/operate/recover-metadata.md.',
+  },
   metadata_shards: {
     kind: 'integer',
     default: '256',

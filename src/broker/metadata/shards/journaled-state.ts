@@ -4,6 +4,7 @@
 
 import { emptyState, putTopic } from '../../../core/metadata/machine.ts'
 import type { MetadataState } from '../../../core/metadata/types.ts'
+import type { RaftLog } from '../../../core/raft/log.ts'
 import type { RecoveredShard } from '../../../storage/journal/journal.ts'
 import { restoreShard } from './records.ts'
 import { ShardStateMachine } from './shard-state-machine.ts'
@@ -19,6 +20,14 @@ export function journaledState(recovered: ReadonlyMap<number, RecoveredShard>): 
     for (const topic of stateMachine.state.topics.values()) putTopic(all, topic)
   }
   return all
+}
+
+/** The state at the end of a log, as if all its entries had committed. */
+export function stateAtEnd(shard: number, log: RaftLog | undefined): MetadataState {
+  const stateMachine = new ShardStateMachine(shard, NO_LISTENER)
+  if (log?.snapshot !== undefined) stateMachine.install(log.snapshot)
+  stateMachine.apply(log?.slice(log.firstIndex, log.lastIndex, Number.POSITIVE_INFINITY) ?? [])
+  return stateMachine.state
 }
 
 const NO_LISTENER = { changed: () => {}, applied: () => {}, advanced: () => {} }

@@ -3,10 +3,11 @@
 //   messages, proposals, reads ─> Raft ─> RaftScheduler ─> journal, peers
 //                                           └─> committed entries ─> state machine ─> FeedSource
 
+import type { RaftLog } from '../../../core/raft/log.ts'
 import { isVoter } from '../../../core/raft/members.ts'
 import { raftStatus } from '../../../core/raft/status.ts'
 import type { Effects, MembersChange, RaftOptions } from '../../../core/raft/types.ts'
-import type { Entry, Members, Message, Refusal } from '../../../model/cluster/raft.ts'
+import type { Entry, Members, Message, Refusal, Snapshot } from '../../../model/cluster/raft.ts'
 import type { RaftStatus } from '../../../model/cluster/raft-status.ts'
 import { type NodeId, nodeId } from '../../../model/ids.ts'
 import type { FeedRequest, Propose } from '../../../wire/peer/shards.ts'
@@ -119,6 +120,18 @@ export class RaftGroups {
     if (replica.raft.members.voters.length > 0) stateMachine.members ??= replica.raft.members
     this.scheduler.mark(replica)
     return replica
+  }
+
+  /** Starts the shard again from a recovered state. Its old members must be unable to elect a leader. */
+  restartFrom(shard: number, snapshot: Snapshot): Promise<void> {
+    const replica = this.replicas.get(shard) ?? this.add(shard, undefined)
+    return replica.restartFrom(snapshot, () => {
+      this.applyEffects(replica, { ...replica.raft.take(), installed: true, snapshot })
+    })
+  }
+
+  logOf(shard: number): RaftLog | undefined {
+    return this.replicas.get(shard)?.raft.log
   }
 
   private raftOptions(): RaftOptions {

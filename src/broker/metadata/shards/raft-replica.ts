@@ -39,7 +39,7 @@ export interface ReplicaHost {
 export class RaftReplica {
   readonly awaitedCommits: AwaitedCommits = new AwaitedCommits()
   readonly shard: number
-  readonly raft: Raft
+  raft: Raft
   /** True while effects are being persisted. */
   busy = false
   /** True while waiting for disk space. The replica ignores messages and ticks meanwhile. */
@@ -129,8 +129,8 @@ export class RaftReplica {
    * full disk it rejects with a DiskError and the old snapshot stays valid.
    */
   checkpoint(): Promise<number> {
-    const { raft, journal } = this
     return this.runExclusive(async () => {
+      const { raft, journal } = this
       const { lastIndex, snapshot } = raft.log
       const rest = raft.log.slice((snapshot?.index ?? 0) + 1, lastIndex, Number.POSITIVE_INFINITY)
       const position = journal.nextPosition
@@ -138,6 +138,20 @@ export class RaftReplica {
       if (rest.length > 0) journal.append(this.shard, hardStateRecord(raft.hardState))
       this.append(rest)
       return this.save(position, journal.sync())
+    })
+  }
+
+  /** Replaces the log with a snapshot that no leader sent. Nothing sees it before it is durable. */
+  restartFrom(snapshot: Snapshot, onRestarted: () => void): Promise<void> {
+    const { journal, shard } = this
+    const hardState = { term: snapshot.term, vote: undefined }
+    return this.runExclusive(async () => {
+      const position = journal.nextPosition
+      await journal.sync()
+      await journal.saveSnapshot(shard, encodeShardSnapshot(hardState, snapshot), position)
+      const restored = { hardState, snapshot, entries: [], members: snapshot.members }
+      this.raft = new Raft(this.raft.options, restored, this.host.clock.monotonic())
+      onRestarted()
     })
   }
 

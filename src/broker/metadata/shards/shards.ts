@@ -48,7 +48,7 @@ const FIRST_ID_MAX = 2 ** 40
 export class Shards {
   readonly copies: ShardCopies
   private readonly options: ShardsOptions
-  private readonly groups: RaftGroups
+  readonly groups: RaftGroups
   private readonly leaders: LeaderCache
   private readonly proposals: Proposals
   private readonly reads: ReadBarriers

@@ -9,6 +9,7 @@ import {
   scrub,
   setBrokerRole,
 } from '../../../wire/native/cluster.ts'
+import { readOrphans, recoverMetadata, resumeCollection } from '../../../wire/native/recovery.ts'
 import { resizeRanges } from '../../../wire/native/topics.ts'
 import { type HandlerEntry, handler } from './handler.ts'
 
@@ -24,5 +25,15 @@ export const CLUSTER_HANDLERS: readonly HandlerEntry[] = [
   handler(resizeRanges, async (api, context, { topic, change }) => ({
     ranges: await api.cluster.resizeRanges(context, topic, change),
   })),
+  handler(recoverMetadata, (api, context, { brokers, dryRun }) =>
+    api.cluster.recoverMetadata(context, brokers, dryRun),
+  ),
+  handler(readOrphans, async (api, context, from) => ({
+    page: await api.cluster.readOrphans(context, from),
+  })),
+  handler(resumeCollection, async (api, context) => {
+    await api.cluster.resumeCollection(context)
+    return {}
+  }),
   handler(scrub, (api, context, { scrubId, topic }) => api.cluster.scrub(context, scrubId, topic)),
 ]

@@ -32,6 +32,8 @@ const NOT_GENERATED = [
   'SetNodeProfile',
   'SetVoters',
   'RecordClock',
+  'DeclareLost',
+  'ResumeCollection',
 ]
 
 test('the random runs of these properties include every command that changes a topic', () => {

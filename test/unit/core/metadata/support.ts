@@ -93,7 +93,9 @@ export function randomCommand(state: MetadataView, chance: Prng): Command {
   const range = pick(chance, one.active) as Range
   const segments = range.segments
   const timeMs = chance.below(1e9)
-  switch (chance.below(28)) {
+  switch (chance.below(29)) {
+    case 28:
+      return randomRecovery(topicId, range, chance)
     case 26:
     case 27:
       return randomStoreCommand(one, chance)
@@ -272,4 +274,18 @@ function randomPlacement(chance: Prng): Placement {
 
 function pick<T>(chance: Prng, from: readonly T[]): T | undefined {
   return from[chance.below(from.length)]
+}
+
+function randomRecovery(topicId: TopicId, { range, segments }: Range, chance: Prng): Command {
+  const { segment, replicas: seen, state, firstOffsets } = pick(chance, segments) as Segment
+  const change = { range, segment, seen, replicas: NODES.slice(0, chance.below(3)) }
+  const next = { successor: segment + 1, offset: Math.max(...firstOffsets) + chance.below(9) }
+  const open = state === 'open' ? [{ ...change, ...next }] : []
+  return {
+    kind: 'RecoverTopic',
+    topicId,
+    sealed: state === 'open' ? [] : [change],
+    open,
+    timeMs: 1,
+  }
 }

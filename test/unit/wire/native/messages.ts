@@ -53,6 +53,7 @@ import { BACKUP_MESSAGES } from './backup-messages.ts'
 import { GROUP_LOG_MESSAGES } from './group-log-messages.ts'
 import { margin } from './margin-messages.ts'
 import { OFFSET_MESSAGES } from './offset-messages.ts'
+import { RECOVERY_MESSAGES } from './recovery-messages.ts'
 import { TRANSACTION_MESSAGES } from './transaction-messages.ts'
 
 export interface MessageCase<M = object> {
@@ -173,6 +174,7 @@ export const MESSAGES = [
   ...OFFSET_MESSAGES,
   ...TRANSACTION_MESSAGES,
   ...BACKUP_MESSAGES,
+  ...RECOVERY_MESSAGES,
   ...GROUP_LOG_MESSAGES,
   messageCase(
     'HELLO',

@@ -1,0 +1,153 @@
+// Runs a recovery on the broker that the operator has called (docs/internals/recovery.md).
+//
+//   plan ─> ban, suspend ─> wait out leases ─> plan again ─> list orphans ─> shard 0 ─> other shards
+
+import { toHex } from '../../base/bytes.ts'
+import { forEachConcurrently } from '../../base/concurrently.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { sleep } from '../../base/timing.ts'
+import type { Command } from '../../core/metadata/commands.ts'
+import { declareLost } from '../../core/metadata/recovery/commands.ts'
+import { skipAhead } from '../../core/metadata/recovery/shard-plan.ts'
+import { encodeSnapshot } from '../../core/metadata/snapshot.ts'
+import type { Snapshot } from '../../model/cluster/raft.ts'
+import type { OrphanPage, OrphanPosition, RecoveryReport } from '../../model/cluster/recovery.ts'
+import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
+import type { NodeId } from '../../model/ids.ts'
+import { type Census, takeCensus } from './census.ts'
+import type { Dependencies } from './dependencies.ts'
+import { serveHeldSegments } from './held-segments.ts'
+import {
+  ADD_ORPHANS,
+  CALL_MS,
+  callInParts,
+  PREPARE,
+  READ_ORPHANS,
+  RELEASE,
+  SURVEY,
+} from './methods.ts'
+import { type LoadedShard, planRecovery, type RecoveryPlan } from './plan.ts'
+import { interrupted, Survivor } from './survivor.ts'
+
+const KEYS_PER_CALL = 10_000
+const CONCURRENT_PROPOSALS = 32
+/** They copy a restarted shard at once, before the rebalancer has planned its members. */
+const FIRST_LEARNERS = 2
+
+export class Recovery {
+  private readonly deps: Dependencies
+  private readonly survivor: Survivor
+  private readonly runs = new PrioritySemaphore(1)
+
+  constructor(deps: Dependencies) {
+    this.deps = deps
+    this.survivor = new Survivor(deps)
+    serveHeldSegments(deps)
+  }
+
+  async recover(names: readonly string[], dryRun: boolean): Promise<RecoveryReport> {
+    if (names.length === 0) throw new EastGuardError('INVALID_ARGUMENT', 'name the lost brokers')
+    return await this.runs.run(async () => {
+      const census = await takeCensus(this.deps, names)
+      const { report } = await planRecovery(this.deps, census)
+      return dryRun || !report.isNeeded ? report : await this.run(census)
+    })
+  }
+
+  async readOrphans(from: OrphanPosition): Promise<OrphanPage | undefined> {
+    for (const [node, broker] of await this.brokers()) {
+      if (broker < from.broker) continue
+      const at = broker === from.broker ? from : { broker, segment: 0, entry: 0 }
+      const { page } = await this.deps.calls.call(node, READ_ORPHANS, at, CALL_MS)
+      if (page !== undefined) return page
+    }
+    return undefined
+  }
+
+  resumeCollection(): Promise<void> {
+    const { metadata, calls, ports } = this.deps
+    return this.runs.run(async () => {
+      // Fails while a recovery is unfinished.
+      await metadata.readBarrierOnAll()
+      await this.propose({ kind: 'ResumeCollection' })
+      for (const [node] of await this.brokers()) await calls.call(node, RELEASE, {}, CALL_MS)
+      ports.log.info('an operator has resumed garbage collection')
+    })
+  }
+
+  /** Node ids and numbers, by number. */
+  private async brokers(): Promise<readonly (readonly [NodeId, number])[]> {
+    await this.deps.shards.readBarrier(CLUSTER_SHARD)
+    return [...this.deps.metadata.state.nodes]
+      .filter(([, { role }]) => role !== 'removed')
+      .map(([node, { number }]) => [node, number] as const)
+      .sort((a, b) => a[1] - b[1])
+  }
+
+  private async run(preview: Census): Promise<RecoveryReport> {
+    const { calls, ports, options, metadata } = this.deps
+    const run = toHex(ports.random.bytes(8))
+    const lost = preview.lost.map(({ nodeId }) => nodeId)
+    for (const node of preview.survivors) await calls.call(node, PREPARE, { run, lost }, CALL_MS)
+    await sleep(ports.clock, options.segmentTiming.leaseGraceMs)
+    const census = await takeCensus(this.deps, lost)
+    const plan = await planRecovery(this.deps, census)
+    // A broker that restarted after its survey has supplied less than it reported.
+    for (const node of census.survivors) {
+      if (
+        census.surveys.get(node)?.run !== run ||
+        (await callInParts(calls, node, SURVEY, {})).run !== run
+      )
+        throw interrupted()
+    }
+    await this.listOrphans(census, plan)
+    const { shards, losses, orphanedSegments } = plan.report
+    ports.log.warn('recovering the metadata', {
+      lost,
+      shards,
+      losses: losses.length,
+      orphanedSegments,
+    })
+    const restart = (some: readonly LoadedShard[]): Promise<void> =>
+      this.survivor.restartShards(
+        run,
+        some.map((each) => [each.shard, this.snapshotOf(each, census)]),
+      )
+    // Shard 0 comes first, because brokers that join later learn of the ban and the suspension there.
+    const declaration = { kind: 'DeclareLost', nodes: lost } as const
+    const first = plan.restarts.find(({ shard }) => shard === CLUSTER_SHARD)
+    if (first === undefined) await this.propose(declaration)
+    else {
+      declareLost(first.state, declaration)
+      await restart([first])
+    }
+    await restart(plan.restarts.filter((each) => each !== first))
+    await metadata.readBarrierOnAll()
+    await forEachConcurrently(plan.commands, CONCURRENT_PROPOSALS, (command) =>
+      this.propose(command),
+    )
+    return plan.report
+  }
+
+  private async listOrphans({ survivors }: Census, { orphans }: RecoveryPlan): Promise<void> {
+    for (const node of survivors) {
+      const keys = orphans.filter((copy) => copy.node === node).map(({ key }) => key)
+      while (keys.length > 0)
+        await this.deps.calls.call(node, ADD_ORPHANS, keys.splice(0, KEYS_PER_CALL), CALL_MS)
+    }
+  }
+
+  private snapshotOf({ state, start }: LoadedShard, { survivors }: Census): Snapshot {
+    const { nodeId } = this.deps.options
+    const learners = survivors.filter((node) => node !== nodeId).slice(0, FIRST_LEARNERS)
+    skipAhead(state)
+    return { members: { voters: [nodeId], learners }, data: encodeSnapshot(state), ...start }
+  }
+
+  private async propose(command: Command): Promise<void> {
+    const result = await this.deps.metadata.propose(command)
+    if (!result.ok && result.code !== 'UNKNOWN_TOPIC')
+      throw new EastGuardError(result.code, result.message)
+  }
+}

@@ -1,0 +1,217 @@
+// The commands that recover a cluster from the permanent loss of brokers.
+
+import type { Command } from 'commander'
+import { EastGuardError } from '../../base/errors.ts'
+import { RECOVERY_RUNBOOK, type RecoveryReport } from '../../model/cluster/recovery.ts'
+import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../model/topic/system-topics.ts'
+import type { CommandContext } from '../context.ts'
+import { UsageError } from '../failure.ts'
+import { type Json, type Output, plural } from '../output.ts'
+import { recordJson } from './consume.ts'
+
+const LOSSES_SHOWN = 50
+
+interface Flags {
+  readonly yes?: true
+  readonly dryRun?: true
+}
+
+export function addRecoveryCommands(program: Command, context: () => CommandContext): void {
+  program
+    .command('recover-metadata')
+    .description(
+      'give up lost brokers for good, and restart the shards that they left without a majority',
+    )
+    .argument('<brokers...>', 'the numbers, names or node ids of all lost brokers')
+    .option('--dry-run', 'only show what would be recovered and lost')
+    .option('--yes', 'confirm that the brokers are switched off and will not return')
+    .action((brokers: readonly string[], flags: Flags) => recover(context(), brokers, flags))
+  program
+    .command('export-orphans')
+    .description('print the records that a recovery left outside their topics, as JSON lines')
+    .action(() => exportOrphans(context()))
+  program
+    .command('resume-collection')
+    .description('let brokers delete data again after a recovery, including orphaned records')
+    .option('--yes', 'skip the confirmation prompt')
+    .action((flags: Flags) => resumeCollection(context(), flags))
+}
+
+async function recover(
+  context: CommandContext,
+  names: readonly string[],
+  flags: Flags,
+): Promise<void> {
+  const { client, out, signal } = context
+  await reachSurvivor(context)
+  const preview = await client.admin().recoverMetadata(names, { signal, dryRun: true })
+  if (!out.json) await show(out, preview)
+  if (flags.dryRun || !preview.isNeeded) {
+    if (out.json) await out.document(documentOf(preview, false))
+    return
+  }
+  const lost = showBrokers(preview)
+  await requireConsent(
+    context,
+    flags,
+    `are these brokers switched off, never to return with their data: ${lost}?`,
+  )
+  const result = await client.admin().recoverMetadata(
+    preview.brokers.map(({ nodeId }) => nodeId),
+    { signal },
+  )
+  // A request that was retried reports only the shards that its last attempt restarted.
+  const shards = new Map([...preview.shards, ...result.shards].map((each) => [each.shard, each]))
+  const report = { ...result, isNeeded: true, shards: [...shards.values()] }
+  if (out.json) return await out.document(documentOf(report, true))
+  if (JSON.stringify(report.losses) !== JSON.stringify(preview.losses)) {
+    await out.line('the losses have changed since the preview')
+    await showLosses(out, report)
+  }
+  await out.line(`the metadata is recovered, and these brokers are removed: ${lost}`)
+  const exporting = report.orphanedSegments > 0 ? 'run export-orphans, ' : ''
+  out.note(
+    `next: start empty brokers in their place, ${exporting}check users and policies, and run resume-collection; see ${RECOVERY_RUNBOOK}`,
+  )
+}
+
+/** Fails early, where the recovery's own call would keep trying for minutes. */
+async function reachSurvivor({ client, call }: CommandContext): Promise<void> {
+  try {
+    await client.admin().describeCluster(call)
+  } catch (cause) {
+    if (!(cause instanceof EastGuardError) || !(cause.retriable || cause.code === 'TIMEOUT'))
+      throw cause
+    throw new EastGuardError(cause.code, cause.message, {
+      cause,
+      hint: `give a surviving broker as --seeds; if it waits for a metadata quorum, restart it with --metadata-recovery=on; see ${RECOVERY_RUNBOOK}`,
+    })
+  }
+}
+
+async function requireConsent(
+  { confirm, signal }: CommandContext,
+  { yes }: Flags,
+  question: string,
+): Promise<void> {
+  if (yes) return
+  if (confirm === undefined)
+    throw new UsageError(`cannot ask without a terminal; add --yes to confirm: ${question}`)
+  if (!(await confirm(question, signal))) throw new Error('nothing was changed')
+}
+
+function showBrokers({ brokers }: RecoveryReport): string {
+  return brokers
+    .map(({ nodeId, nodeNumber, name }) => `${nodeNumber} (${name || nodeId})`)
+    .join(', ')
+}
+
+async function show(out: Output, report: RecoveryReport): Promise<void> {
+  const { isNeeded, shards, losses, orphanedSegments } = report
+  if (isNeeded) {
+    const topics = shards.reduce((sum, shard) => sum + shard.topics, 0)
+    await out.line(`lost brokers: ${showBrokers(report)}`)
+    await out.line(
+      `metadata shards without a majority: ${shards.length}, with ${plural(topics, 'topic')}`,
+    )
+  } else {
+    await out.line('nothing to recover: every shard has a majority, and no further segment is lost')
+    out.note('if describe-cluster still lists a lost broker as a member, run remove-broker')
+  }
+  if (isNeeded || losses.length > 0) await showLosses(out, report)
+  if (orphanedSegments > 0)
+    await out.line(`segments whose records only export-orphans can read: ${orphanedSegments}`)
+  if (isNeeded) for (const warning of warningsOf(report)) out.warn(warning)
+}
+
+async function showLosses(out: Output, { losses, omittedLosses }: RecoveryReport): Promise<void> {
+  if (losses.length === 0)
+    return await out.line('every segment that the survivors know of has a copy')
+  await out.table(
+    ['topic', 'partition', 'lost from offset', 'records', 'continues at'],
+    losses
+      .slice(0, LOSSES_SHOWN)
+      .map(({ topic, partition, offset, nextOffset, isExact }) => [
+        topic,
+        partition,
+        offset,
+        isExact ? nextOffset - offset : 'unknown',
+        nextOffset,
+      ]),
+  )
+  const more = losses.length + omittedLosses - LOSSES_SHOWN
+  if (more > 0)
+    await out.line(
+      `and ${more} more; --json lists ${omittedLosses > 0 ? losses.length : 'all'} of them`,
+    )
+}
+
+function* warningsOf({ shards, losses }: RecoveryReport): Generator<string> {
+  if (shards.length > 0) {
+    yield 'if the survivors were down or cut off before the loss, what happened without them is undone and cannot be listed: records are lost, and their offsets are used again'
+    yield `recent changes of ${shards.some(({ shard }) => shard === 0) ? 'users, grants, tokens, ' : ''}topics and policies may be undone`
+  }
+  for (const [source, what] of [
+    ['outdated', 'only an old copy'],
+    ['none', 'no copy'],
+  ]) {
+    const count = shards.filter((shard) => shard.source === source).length
+    if (count > 0)
+      yield `the survivors have ${what} of ${plural(count, 'shard')}, so topics may be missing; a backup can restore them`
+  }
+  if (shards.some(({ shard, source }) => shard === 0 && source === 'outdated'))
+    yield 'the copy of the users and grants is old too, so check all of them'
+  const lostEnd = (name: string): boolean =>
+    losses.some(({ topic, isExact }) => topic === name && !isExact)
+  if (lostEnd(OFFSETS_TOPIC)) yield 'some consumer groups may lose their committed offsets'
+  if (lostEnd(TRANSACTIONS_TOPIC))
+    yield 'unfinished transactions are forgotten, and need abort-transaction'
+}
+
+function documentOf(report: RecoveryReport, recovered: boolean): Json {
+  return {
+    needed: report.isNeeded,
+    recovered,
+    brokers: report.brokers.map(({ nodeId, nodeNumber, name }) => ({
+      node_id: nodeId,
+      number: nodeNumber,
+      name,
+    })),
+    shards: report.shards.map((shard) => ({ ...shard })),
+    losses: report.losses.map(({ nextOffset, isExact, ...loss }) => ({
+      ...loss,
+      next_offset: nextOffset,
+      exact: isExact,
+    })),
+    omitted_losses: report.omittedLosses,
+    orphaned_segments: report.orphanedSegments,
+    warnings: report.isNeeded ? [...warningsOf(report)] : [],
+  }
+}
+
+async function exportOrphans({ client, call, out }: CommandContext): Promise<void> {
+  let count = 0
+  let isComplete = true
+  for await (const { topic, topicId, records, isTransactional, damage } of client
+    .admin()
+    .readOrphanedRecords(call)) {
+    if (damage !== undefined) out.warn(`topic ${topic || topicId}: ${damage}`)
+    isComplete &&= damage === undefined
+    count += records.length
+    for (const record of records)
+      await out.document({
+        ...recordJson(record),
+        topic_id: topicId,
+        transactional: isTransactional,
+      })
+  }
+  out.note(`exported ${plural(count, 'record')}`)
+  if (!isComplete) throw new Error('some orphaned records are damaged and were not exported')
+}
+
+async function resumeCollection(context: CommandContext, flags: Flags): Promise<void> {
+  const { client, call, out } = context
+  await requireConsent(context, flags, 'delete all orphaned records, and apply retention again?')
+  await client.admin().resumeCollection(call)
+  await (out.json ? out.document({ resumed: true }) : out.line('garbage collection has resumed'))
+}

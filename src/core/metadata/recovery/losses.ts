@@ -1,0 +1,59 @@
+// The offsets that recoveries have given up.
+
+import type { LostOffsets } from '../../../model/cluster/recovery.ts'
+import { isLost, LOST_SEALED } from '../../../model/segment/lost.ts'
+import { endOffsetsOf } from '../lookup.ts'
+import type { Range, Topic } from '../types.ts'
+
+/** Ranges are immutable, so each version is scanned once. */
+const scanned = new WeakMap<Range, readonly LostOffsets[]>()
+
+function lossesOfRange(topic: Topic, range: Range): readonly LostOffsets[] {
+  const losses =
+    scanned.get(range) ??
+    range.segments.flatMap((segment, index) => {
+      if (!isLost(segment)) return []
+      const ends = endOffsetsOf(topic, range, index) ?? []
+      return segment.firstOffsets.map((offset, i) => ({
+        topic: topic.name,
+        partition: range.firstPartition + i,
+        offset,
+        nextOffset: ends[i] ?? offset,
+        isExact: segment.digest === LOST_SEALED,
+      }))
+    })
+  scanned.set(range, losses)
+  return losses
+}
+
+/** By partition and offset, with adjacent ones joined. */
+export function lossesOf(topic: Topic): readonly LostOffsets[] {
+  const all = topic.ranges
+    .flatMap((range) => lossesOfRange(topic, range))
+    .filter(({ offset, nextOffset }) => offset < nextOffset)
+    .sort((a, b) => a.partition - b.partition || a.offset - b.offset)
+  const joined: LostOffsets[] = []
+  for (const loss of all) {
+    const last = joined.at(-1)
+    if (last?.partition !== loss.partition || last.nextOffset !== loss.offset) joined.push(loss)
+    else
+      joined[joined.length - 1] = {
+        ...loss,
+        offset: last.offset,
+        isExact: last.isExact && loss.isExact,
+      }
+  }
+  return joined
+}
+
+/** The offset below which the index of aborted transactions was lost with the range state, or 0. */
+export function outcomesKnownFrom(topic: Topic, partition: number): number {
+  let offset = 0
+  for (const range of topic.ranges) {
+    if (partition < range.firstPartition || partition >= range.endPartition) continue
+    for (const loss of lossesOfRange(topic, range)) {
+      if (loss.partition === partition && !loss.isExact) offset = loss.nextOffset
+    }
+  }
+  return offset
+}

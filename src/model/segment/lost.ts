@@ -1,0 +1,12 @@
+// A segment without a usable copy stays in the metadata as a settled one with no entries and no
+// replicas, so that its offsets are never reused. One of these values takes the place of its digest.
+
+export const LOST_SEALED = 'lost'
+/** The segment was open, so its end and the range state are lost too. */
+export const LOST_OPEN = 'lost-open'
+/** How far offsets skip after a lost open segment. */
+export const OFFSET_GAP = 1_000_000_000
+
+export function isLost({ digest }: { readonly digest?: string | undefined }): boolean {
+  return digest === LOST_SEALED || digest === LOST_OPEN
+}

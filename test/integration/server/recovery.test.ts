@@ -1,0 +1,108 @@
+// The refusals of a recovery, and what follows one. The recovery simulation has the faults.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
+import type { Setup } from '../../../src/sim/zones/brokers.ts'
+import { ZonedCluster } from './zoned-cluster.ts'
+
+async function lose(cluster: ZonedCluster, ...brokers: number[]): Promise<readonly string[]> {
+  for (const broker of brokers) cluster.brokers.powerOff(broker)
+  await cluster.until('they are declared dead', async () => {
+    const described = await cluster.admin.describeCluster()
+    return described.brokers.filter(({ state }) => state === 'dead').length === brokers.length
+  })
+  await cluster.sleep(2000)
+  return brokers.map((broker) => cluster.node(broker))
+}
+
+/** Loses the broker that has the only replica of the topic's open segment. */
+async function loseLeader(cluster: ZonedCluster, topic: string): Promise<readonly string[]> {
+  const [leader] =
+    (await cluster.admin.describeTopic(topic)).ranges[0]?.segments.at(-1)?.replicas ?? []
+  return await lose(
+    cluster,
+    cluster.brokers.machines.findIndex(({ nodeId }) => nodeId === leader),
+  )
+}
+
+test('refusals, previews and needless recoveries ban nobody', () =>
+  ZonedCluster.run({}, async (cluster) => {
+    const { admin, brokers } = cluster
+    await cluster.write('t', 4)
+    await assert.rejects(admin.recoverMetadata([]), { code: 'INVALID_ARGUMENT' })
+    await assert.rejects(admin.recoverMetadata([9]), { code: 'UNKNOWN_BROKER' })
+    await assert.rejects(admin.recoverMetadata([cluster.node(1)]), /are running/)
+    const one = await lose(cluster, 1)
+    assert.equal((await admin.recoverMetadata(one)).isNeeded, false)
+    const two = await lose(cluster, 1, 2)
+    await assert.rejects(admin.recoverMetadata(one), /must answer/)
+    assert.equal((await admin.recoverMetadata(two, { dryRun: true })).shards.length, 8)
+    for (const broker of [1, 2]) brokers.bringBack(broker, 'intact')
+    await cluster.caughtUp()
+    assert.equal(await cluster.alert('CollectionSuspended'), undefined)
+  }))
+
+const atLevel2: Required<Setup>['adjust'] = (settings) => ({
+  ...settings,
+  capabilities: { ...CAPABILITIES, featureLevel: 2 },
+})
+
+test('a recovery is refused below feature level 3', () =>
+  ZonedCluster.run({ adjust: atLevel2 }, async (cluster) => {
+    await assert.rejects(cluster.admin.recoverMetadata(await lose(cluster, 1, 2)), {
+      code: 'UNSUPPORTED_VERSION',
+    })
+  }))
+
+test('retention waits for the release, across a restart, and node numbers skip ahead', () =>
+  ZonedCluster.run({}, async (cluster) => {
+    const { admin, brokers } = cluster
+    await cluster.write('t', 6)
+    await admin.recoverMetadata(await lose(cluster, 1, 2))
+    await brokers.stop(0)
+    brokers.bringBack(0, 'intact')
+    for (const broker of [1, 2]) brokers.bringBack(broker, 'empty')
+    await cluster.caughtUp()
+    const numbers = (await admin.describeCluster()).brokers.map(({ nodeNumber }) => nodeNumber)
+    assert.equal(numbers.filter((number) => number > 100).length, 2)
+    await admin.alterTopic('t', { retentionMs: 1000 })
+    await cluster.sleep(20_000)
+    assert.equal(await cluster.count('t'), 6)
+    assert.notEqual(await cluster.alert('CollectionSuspended'), undefined)
+    await admin.resumeCollection()
+    await cluster.sleep(20_000)
+    assert.equal(await cluster.count('t'), 0)
+  }))
+
+test('a producer, a search by time and compaction continue after a lost open segment', () =>
+  ZonedCluster.run({}, async (cluster) => {
+    const { admin, client } = cluster
+    await admin.createTopic('t', {
+      policy: { partitions: 1, replicationFactor: 1, cleanupPolicy: 'compact' },
+    })
+    const producer = client.producer({ deliveryTimeoutMs: 120_000 })
+    const send = (value: string) => producer.send({ topic: 't', key: 'k', value })
+    await send('lost')
+    const lost = await loseLeader(cluster, 't')
+    const inDoubt = assert.rejects(send('in flight'), { detail: { maybeStored: true } })
+    const { shards, losses } = await admin.recoverMetadata(lost)
+    assert.deepEqual(shards, [])
+    assert.deepEqual(losses, [
+      { topic: 't', partition: 0, offset: 0, nextOffset: 1e9, isExact: false },
+    ])
+    await inDoubt
+    assert.equal((await send('old')).offset, 1e9)
+    await send('new')
+    await assert.rejects(cluster.count('t'), { code: 'RECORDS_LOST' })
+    assert.equal((await admin.listOffsets('t', { timestampMs: 0 }))[0]?.offset, 1e9)
+    await admin.compactTopic('t')
+    const seen: number[] = []
+    const consumer = client.consumer({
+      topic: 't',
+      stopAtEnd: true,
+      onUnreadable: ({ offset }) => void seen.push(offset),
+    })
+    for await (const { offset } of consumer) seen.push(offset)
+    assert.deepEqual(seen, [0, 1e9 + 1])
+  }))

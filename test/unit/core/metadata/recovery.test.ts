@@ -1,0 +1,164 @@
+// The decisions of a recovery in cases that the simulation seldom reaches.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { emptyState } from '../../../../src/core/metadata/machine.ts'
+import { declareLost, recoverTopic } from '../../../../src/core/metadata/recovery/commands.ts'
+import { lossesOf, outcomesKnownFrom } from '../../../../src/core/metadata/recovery/losses.ts'
+import { planShard, type SurvivingCopy } from '../../../../src/core/metadata/recovery/shard-plan.ts'
+import {
+  type HeldSegment,
+  planTopic,
+  reserveNumbers,
+  type TopicFacts,
+} from '../../../../src/core/metadata/recovery/topic-plan.ts'
+import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
+import { openRange, openSegment } from '../../../../src/core/metadata/topic.ts'
+import type { Segment, Topic } from '../../../../src/core/metadata/types.ts'
+import { clusterId, nodeId, topicId } from '../../../../src/model/ids.ts'
+import { GENERATION_BASE } from '../../../../src/model/segment/key.ts'
+
+const node = (letter: string) => nodeId(letter.repeat(32))
+const nodes = (letters: string) => Array.from(letters, node)
+const SURVIVORS = nodes('ab')
+const ID = topicId('1'.repeat(32))
+
+function copy(
+  holder: string,
+  term: number,
+  index: number,
+  voters: string,
+  kind: SurvivingCopy['kind'] = 'log',
+): SurvivingCopy {
+  const members = { voters: nodes(voters), learners: [] }
+  return {
+    node: node(holder),
+    shard: 1,
+    kind,
+    term,
+    index,
+    members,
+    knownTerm: term,
+    holdsLease: false,
+  }
+}
+
+const shardOf = (...copies: SurvivingCopy[]) => planShard(1, copies, SURVIVORS, 3)
+
+test('a later term beats a longer log, and only later views count', () => {
+  const [early, late] = [copy('a', 2, 5, 'bcd', 'view'), copy('a', 3, 9, 'bcd', 'view')]
+  const { base, views } = shardOf(copy('a', 2, 50, 'acd'), copy('b', 3, 8, 'bcd'), early, late)
+  assert.deepEqual([base?.node, views], [node('b'), [late]])
+})
+
+test('a majority under an outdated membership is no quorum', () => {
+  assert.equal(shardOf(copy('a', 1, 5, 'abc'), copy('b', 1, 9, 'abc')).hasQuorum, true)
+  assert.equal(shardOf(copy('a', 1, 5, 'abc'), copy('b', 1, 9, 'bcd')).hasQuorum, false)
+})
+
+test('the log of a voter that may have been removed is outdated', () => {
+  assert.equal(shardOf(copy('a', 1, 5, 'acd')).source, 'current')
+  assert.equal(shardOf(copy('a', 1, 5, 'acde')).source, 'outdated')
+  assert.equal(shardOf(copy('a', 1, 5, 'acd'), copy('b', 1, 9, 'cde', 'view')).source, 'outdated')
+  assert.equal(shardOf(copy('b', 1, 9, 'cde', 'view')).source, 'none')
+})
+
+/** Segment 1 has ten entries, and segment 2 is open. Brokers a and c hold both. */
+function topicWith(changes: Partial<Segment> = {}): Topic {
+  const placement = { replicas: nodes('ac'), token: 'staged', stateDigest: '' }
+  const open = openSegment(2, [10], placement, 0)
+  const sealed: Segment = {
+    ...openSegment(1, [0], placement, 0),
+    state: 'sealed',
+    endEntry: 10,
+    ...changes,
+  }
+  const ranges = [{ ...openRange(0, 0, [], open), segments: [sealed, open] }]
+  const policy = { partitions: 1, replicationFactor: 3 } as Topic['policy']
+  return {
+    name: 't',
+    topicId: ID,
+    policy,
+    ranges,
+    active: ranges,
+    nextRange: 1,
+    version: 1,
+    createdAtMs: 0,
+    logStartOffsets: [0],
+    creationToken: '',
+  }
+}
+
+function held(segment: number, changes: Partial<HeldSegment> = {}): HeldSegment {
+  return {
+    node: node('a'),
+    key: { topicId: ID, range: 0, segment },
+    hasLog: true,
+    end: 10,
+    highWatermark: 0,
+    isSealed: false,
+    isDamaged: false,
+    states: ['staged'],
+    tails: [],
+    ...changes,
+  }
+}
+
+function recovered(topic: Topic, ...copies: HeldSegment[]): Topic {
+  const facts: TopicFacts = { topic, held: copies, survivors: SURVIVORS, metadata: 'recent' }
+  const step = recoverTopic(topic, {
+    kind: 'RecoverTopic',
+    topicId: ID,
+    timeMs: 0,
+    ...planTopic(facts),
+  })
+  assert.ok(step.result.ok)
+  return step.topic ?? topic
+}
+
+const spans = (topic: Topic) =>
+  lossesOf(topic).map(({ offset, nextOffset }) => [offset, nextOffset])
+
+test('a sealed segment is lost only without a complete copy, tail or upload', () => {
+  const short = [held(1, { end: 8, tails: ['t'] }), held(2)]
+  assert.deepEqual(spans(recovered(topicWith(), ...short)), [[0, 10]])
+  const tail = { from: 8, holders: SURVIVORS, token: 't' }
+  assert.deepEqual(spans(recovered(topicWith({ tail }), ...short)), [])
+  const upload = { id: 'u' } as NonNullable<Segment['upload']>
+  assert.deepEqual(spans(recovered(topicWith({ upload, digest: 'd' }), ...short)), [])
+  const moved = recovered(topicWith(), ...short, held(1, { node: node('b') }))
+  assert.deepEqual(moved.ranges[0]?.segments[0]?.replicas, nodes('b'))
+})
+
+test('any sign of a missed or undone roll makes the offsets skip', () => {
+  const topic = topicWith()
+  assert.equal(recovered(topic, held(1), held(2)), topic)
+  for (const copies of [
+    [held(1), held(2, { isSealed: true })],
+    [held(1), held(2, { states: [] })],
+    [held(1), held(2), held(2, { node: node('b') })],
+    [held(1), held(2), held(3, { end: 0 })],
+    [held(1, { highWatermark: 11 }), held(2)],
+  ])
+    assert.equal(outcomesKnownFrom(recovered(topic, ...copies), 0), 1e9 + 10)
+})
+
+test('offsets and numbers pass those of a missed split and compaction', () => {
+  const child = held(3, {
+    key: { topicId: ID, range: 2, segment: 3 },
+    first: { partition: 0, offset: 5e9 },
+  })
+  assert.deepEqual(spans(recovered(topicWith(), held(1), held(2), child)), [[10, 6e9]])
+  const { nextRange, compaction } = reserveNumbers(topicWith(), [child, held(GENERATION_BASE + 7)])
+  assert.deepEqual([nextRange, compaction?.nextGeneration], [3, 8])
+})
+
+test('a snapshot keeps the bans and the suspension', () => {
+  const state = emptyState()
+  state.cluster = { clusterId: clusterId('2'.repeat(32)), shards: 1, foundedAtMs: 0 }
+  for (const lost of ['c', 'd']) declareLost(state, { kind: 'DeclareLost', nodes: nodes(lost) })
+  assert.deepEqual(decodeSnapshot(encodeSnapshot(state)).cluster?.recovery, {
+    banned: nodes('cd'),
+    isCollectionSuspended: true,
+  })
+})

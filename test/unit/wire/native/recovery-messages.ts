@@ -1,0 +1,52 @@
+// Generators for the messages of a recovery.
+
+import fc from 'fast-check'
+import { SHARD_SOURCES } from '../../../../src/model/cluster/recovery.ts'
+import * as wire from '../../../../src/wire/native/recovery.ts'
+import type { MessageCase } from './messages.ts'
+
+const text = fc.string({ unit: 'binary', maxLength: 8 })
+const count = fc.nat()
+const offset = fc.maxSafeNat()
+const id = fc.stringMatching(/^[0-9a-f]{32}$/)
+const position = fc.record({ broker: count, segment: count, entry: offset })
+const batches = fc.array(fc.record({ partition: count, batch: fc.uint8Array() }))
+const page = fc.record({ topic: text, topicId: id, batches, damage: text, next: position })
+
+export const RECOVERY_MESSAGES = [
+  {
+    name: 'RECOVER_METADATA',
+    message: wire.recoverMetadata,
+    request: fc.record({ brokers: fc.array(text), dryRun: fc.boolean() }),
+    response: fc.record({
+      isNeeded: fc.boolean(),
+      brokers: fc.array(fc.record({ nodeId: id, nodeNumber: count, name: text })),
+      shards: fc.array(
+        fc.record({ shard: count, source: fc.constantFrom(...SHARD_SOURCES), topics: count }),
+      ),
+      losses: fc.array(
+        fc.record({
+          topic: text,
+          partition: count,
+          offset,
+          nextOffset: offset,
+          isExact: fc.boolean(),
+        }),
+      ),
+      omittedLosses: count,
+      orphanedSegments: count,
+    }),
+  },
+  {
+    name: 'READ_ORPHANS',
+    message: wire.readOrphans,
+    request: position,
+    response: fc.record({ page: fc.option(page, { nil: undefined }) }),
+  },
+  {
+    name: 'RESUME_COLLECTION',
+    message: wire.resumeCollection,
+    request: fc.constant({}),
+    response: fc.constant({}),
+  },
+] as unknown as readonly MessageCase[]
