@@ -36,13 +36,18 @@ export class Load {
   private nextId = 0
   private stopped = false
 
+  /** Larger batches reach the size limit sooner. */
+  private get isFilling(): boolean {
+    return (this.written.length / TOPICS.length) * VALUE_BYTES < LIMIT_BYTES
+  }
+
   /** Every third record has a key of its own, which compaction must keep. */
   produce(name: string, client: EastGuard): void {
     const run = async (): Promise<void> => {
       await using producer = client.producer()
       while (!this.stopped) {
         const records = TOPICS.flatMap((topic) =>
-          Array.from({ length: 5 }, (): Written => {
+          Array.from({ length: this.isFilling ? 30 : 5 }, (): Written => {
             const id = this.nextId++
             return { topic, id, key: id % 3 === 0 ? `once ${id}` : `${name} ${id % 20}` }
           }),
