@@ -9,7 +9,8 @@
 //                monotonic time, which gives the operator a day to correct a clock jump
 //
 // A lone broker cannot tell a long outage from a start with a wrong clock. After such a gap it counts
-// ages from the last time that it recorded, until the hold ends or a peer's clock is heard.
+// ages from the last time that it recorded, until the hold ends or a peer's clock is heard. What it
+// writes meanwhile ages as usual.
 
 import type { ClockRecord } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -39,6 +40,8 @@ interface Hold {
   readonly trusted: Reading
   /** Monotonic. Earlier boots count, so that restarts do not prolong the hold. */
   readonly sinceMs: number
+  /** The wall clock at the start of this boot. */
+  readonly start: Reading
   readonly limitMs: number
   keepsRecords: boolean
 }
@@ -49,6 +52,15 @@ export interface ClusterTime {
   readonly latestMs: number
   /** How long this broker has been running. A deadline may have passed during an outage. */
   readonly uptimeMs: number
+  /** During a hold: the time by the clock that stamps new segments. */
+  readonly unconfirmedMs?: number
+}
+
+/** The least time that has passed since a timestamp was taken. */
+export function ageOf(timeMs: number, now: ClusterTime): number {
+  const { earliestMs, uptimeMs, unconfirmedMs = earliestMs } = now
+  // Whatever the gap was, the time since the start has really passed.
+  return Math.max(earliestMs - timeMs, Math.min(unconfirmedMs - timeMs, uptimeMs))
 }
 
 export interface WallClocksPorts {
@@ -92,7 +104,13 @@ export class WallClocks {
   resume({ timeMs, heldMs }: ClockRecord, limitMs: number = DAY_MS): void {
     const { wallMs, atMs } = this.read()
     const trusted = { wallMs: timeMs, atMs }
-    this.hold = { trusted, sinceMs: atMs - heldMs, limitMs, keepsRecords: false }
+    this.hold = {
+      trusted,
+      start: { wallMs, atMs },
+      sinceMs: atMs - heldMs,
+      limitMs,
+      keepsRecords: false,
+    }
     if (!this.isHolding) return
     this.ports.log.warn(
       'the wall clock is far from the time at which this broker last ran; deletion by age ignores the gap for a while',
@@ -119,8 +137,8 @@ export class WallClocks {
     return this.isHolding && this.hold?.keepsRecords === true
   }
 
-  onRecordsKept(): void {
-    if (this.hold !== undefined) this.hold.keepsRecords = true
+  setKeepsRecords(keepsRecords: boolean): void {
+    if (this.hold !== undefined) this.hold.keepsRecords = keepsRecords
   }
 
   /** The time without the gap, or undefined once the hold has ended. */
@@ -157,8 +175,12 @@ export class WallClocks {
   }
 
   now(isAlone: boolean): ClusterTime {
-    const uptimeMs = this.ports.clock.monotonic() - this.startedAtMs
-    return { earliestMs: this.earliest(isAlone), latestMs: this.latest(), uptimeMs }
+    const { wallMs, atMs } = this.read()
+    const uptimeMs = atMs - this.startedAtMs
+    const now = { earliestMs: this.earliest(isAlone), latestMs: this.latest(), uptimeMs }
+    if (this.hold === undefined || !isAlone) return now
+    const { start } = this.hold
+    return { ...now, unconfirmedMs: Math.min(wallMs, start.wallMs + atMs - start.atMs) }
   }
 
   /** The estimated current time of each reference clock. Never empty. */

@@ -29,7 +29,7 @@ import {
   retentionLimits,
   type TopicPolicy,
 } from '../../model/topic/policy.ts'
-import { type ClusterTime, isPlausibleTime } from '../common/wall-clocks.ts'
+import { ageOf, type ClusterTime, isPlausibleTime } from '../common/wall-clocks.ts'
 import { relatives, segmentTimes } from '../maintenance/segment-times.ts'
 
 /** Outputs grow beyond `segment_bytes` rather than exceed about this many per range. */
@@ -105,7 +105,7 @@ export function planJobs(
       if (segment.state === 'open' || unstable.has(segment)) return true
       if (segment.digest === '' && !assumeSettled) return true
       const { sealedMs = Infinity } = timeOf(range, index)
-      return segment.generation === undefined && lagMs > 0 && now.earliestMs - sealedMs < lagMs
+      return segment.generation === undefined && lagMs > 0 && ageOf(sealedMs, now) < lagMs
     })
     return end < 0 ? range.segments : range.segments.slice(0, end)
   }
@@ -218,11 +218,11 @@ export function hasTombstoneDeadline({ topic, now }: Plan, checkpoint: CleanerCh
 /** The offset below which tombstones may be removed; 0 if none may. */
 export function tombstoneHorizon(plan: Plan, checkpoint: CleanerCheckpoint): number {
   const { deleteRetentionMs } = compactionPolicy(plan.topic.policy)
-  const { earliestMs, uptimeMs } = plan.now
+  const { uptimeMs } = plan.now
   if (!hasTombstoneDeadline(plan, checkpoint)) return 0
   if (uptimeMs < Math.min(deleteRetentionMs, RESTART_GRACE_MS)) return 0
   // The commit time can be slightly ahead of `earliestMs`.
-  return Math.max(0, earliestMs - checkpoint.tombstoneTimeMs) >= deleteRetentionMs
+  return Math.max(0, ageOf(checkpoint.tombstoneTimeMs, plan.now)) >= deleteRetentionMs
     ? checkpoint.tombstoneOffset
     : 0
 }

@@ -88,11 +88,14 @@ export class MaintenanceScheduler {
     wallClocks.logSkew()
     const now = wallClocks.now(isAlone(this.context.metadata, this.options))
     let count = 0
+    let keepsRecords = false
     for (const runtime of Array.from(this.runtimes.all())) {
       if (this.stopped) return
       if (this.leads(runtime)) await this.maintainTopic(runtime, now)
+      keepsRecords ||= wallClocks.isHolding && hasHeldRecords(runtime, now)
       if (++count % TOPICS_PER_TURN === 0) await nextTurn(this.context.clock)
     }
+    wallClocks.setKeepsRecords(keepsRecords)
   }
 
   private leads({ topic }: TopicRuntime): boolean {
@@ -115,10 +118,6 @@ export class MaintenanceScheduler {
       await dropEmptySegments(this.context, runtime.topic, () => this.allBrokersUp())
       const before = runtime.topic
       const { dropped, after } = await applyRetention(this.context, runtime, now)
-      if (this.wallClocks.isHolding && !isSystemTopic(after.name)) {
-        const byWallClock = { ...now, earliestMs: now.latestMs }
-        if (dropsOf(after, byWallClock, () => 0).length > 0) this.wallClocks.onRecordsKept()
-      }
       if (dropped > 0) {
         this.context.log.info('segments past their retention were dropped', {
           topic: runtime.topic.name,
@@ -149,6 +148,12 @@ export class MaintenanceScheduler {
     this.context.partitionMeter.stop()
     await this.passing
   }
+}
+
+/** Whether records are left that have expired by the wall clock. */
+function hasHeldRecords({ topic, deleted }: TopicRuntime, now: ClusterTime): boolean {
+  if (deleted || isSystemTopic(topic.name)) return false
+  return dropsOf(topic, { ...now, earliestMs: now.latestMs }, () => 0).length > 0
 }
 
 /** Retention deletes only sealed segments, and counts their age from a plausible sealing time. */

@@ -18,7 +18,7 @@ import {
   retentionLimits,
   type TopicPolicy,
 } from '../../model/topic/policy.ts'
-import type { ClusterTime } from '../common/wall-clocks.ts'
+import { ageOf, type ClusterTime } from '../common/wall-clocks.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
@@ -55,7 +55,7 @@ export function dropsOf(
   if (retentionMs >= 0) {
     dropWhile((range, index) => {
       const { sealedMs } = timeOf(range, index)
-      return sealedMs !== undefined && now.earliestMs - sealedMs >= retentionMs
+      return sealedMs !== undefined && ageOf(sealedMs, now) >= retentionMs
     })
   }
   if (retentionBytes >= 0) {

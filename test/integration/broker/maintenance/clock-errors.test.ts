@@ -194,3 +194,35 @@ onCluster(
     await restartAndExpect(cluster, '', [])
   },
 )
+
+onCluster(
+  'records that are written during the hold expire on time, and the alert ends with the last held one',
+  { policy: { retentionMs: 20_000, segmentEntries: 1 } },
+  async (cluster) => {
+    await cluster.put('a=1')
+    await cluster.pause(2000)
+    cluster.first.setWall(30 * DAY_MS)
+    await restartAndExpect(cluster, 'a=1', ['RetentionHeld'])
+    await cluster.pause(10_000)
+    await cluster.put('b=2')
+    await cluster.pause(15_000)
+    assert.equal(await cluster.contents(), 'b=2')
+    await cluster.pause(10_000)
+    assert.equal(await cluster.contents(), '')
+    assert.deepEqual(await cluster.admin.listAlerts(), [])
+  },
+)
+
+onCluster(
+  'a second gap during the hold does not expire what was written after the first',
+  { policy: WEEKLY },
+  async (cluster) => {
+    await cluster.pause(2000)
+    cluster.first.setWall(30 * DAY_MS)
+    await cluster.restart()
+    await cluster.put('a=1')
+    await cluster.pause(2000)
+    cluster.first.setWall(30 * DAY_MS)
+    await restartAndExpect(cluster, 'a=1', ['RetentionHeld'])
+  },
+)
