@@ -1,11 +1,11 @@
 // Counts the segments of the shards that this broker leads by replica set. After a shard's first
-// read, only the ranges that have changed are counted again.
+// read, only the segments that have changed are counted again.
 
 import type { ReplicaSet } from '../../core/margin/survey.ts'
 import { isOffloaded } from '../../core/metadata/lookup.ts'
-import type { Range, Topic } from '../../core/metadata/types.ts'
+import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { rangeChanges } from '../metadata/changed-segments.ts'
+import { rangeChanges, segmentChanges } from '../metadata/changed-segments.ts'
 
 type Sets = Map<string, ReplicaSet>
 
@@ -51,10 +51,12 @@ export class ReplicaSets {
     for (const topicId of tally.stale) {
       const old = tally.counted.get(topicId)
       const topic = topics.get(topicId)
-      const changes =
-        old?.policy === topic?.policy
+      const ranges =
+        old?.policy.replicationFactor === topic?.policy.replicationFactor &&
+        old?.policy.minInsyncReplicas === topic?.policy.minInsyncReplicas
           ? rangeChanges(topic, old)
           : [...rangeChanges(undefined, old), ...rangeChanges(topic, undefined)]
+      const changes = ranges.flatMap(({ before, after }) => segmentChanges(after, before))
       for (const { before, after } of changes) {
         if (old && before) count(tally.sets, old, before, -1)
         if (topic && after) count(tally.sets, topic, after, 1)
@@ -67,17 +69,15 @@ export class ReplicaSets {
   }
 }
 
-function count(sets: Sets, { policy }: Topic, range: Range, sign: 1 | -1): void {
-  for (const segment of range.segments) {
-    // These can be read without any replica.
-    if (segment.endEntry === 0 || isOffloaded(segment)) continue
-    add(sets, {
-      replicas: segment.replicas.toSorted(),
-      replicationFactor: policy.replicationFactor,
-      minInsyncReplicas: segment.state === 'open' ? policy.minInsyncReplicas : 0,
-      segments: sign,
-    })
-  }
+function count(sets: Sets, { policy }: Topic, segment: Segment, sign: 1 | -1): void {
+  // These can be read without any replica.
+  if (segment.endEntry === 0 || isOffloaded(segment)) return
+  add(sets, {
+    replicas: segment.replicas.toSorted(),
+    replicationFactor: policy.replicationFactor,
+    minInsyncReplicas: segment.state === 'open' ? policy.minInsyncReplicas : 0,
+    segments: sign,
+  })
 }
 
 function add(sets: Sets, set: ReplicaSet): void {

@@ -23,6 +23,14 @@ export function rangeChanges(
   return diff(before?.ranges ?? [], topic?.ranges ?? [], ({ range }) => range)
 }
 
+/** An undefined range has no segments. */
+export function segmentChanges(
+  range: Range | undefined,
+  before: Range | undefined,
+): readonly Change<Segment>[] {
+  return diff(before?.segments ?? [], range?.segments ?? [], ({ segment }) => segment)
+}
+
 /** Yields new and modified segments; all of them if `before` is undefined. */
 export function* changedSegments(
   topic: Topic,
@@ -30,7 +38,7 @@ export function* changedSegments(
 ): Generator<SegmentOfRange> {
   for (const { before: old, after: range } of rangeChanges(topic, before)) {
     if (range === undefined) continue
-    for (const { after } of diff(old?.segments ?? [], range.segments, ({ segment }) => segment)) {
+    for (const { after } of segmentChanges(range, old)) {
       if (after !== undefined) yield { range, segment: after }
     }
   }
