@@ -148,14 +148,8 @@ export class Restore {
   }
 
   private policyOf(saved: Topic, { replicationFactor }: RestoreRequest): StoredPolicy {
-    const minInsyncReplicas = Math.min(
-      saved.policy.minInsyncReplicas,
-      minInsyncDefault(replicationFactor),
-    )
     const policy =
-      replicationFactor === 0 || replicationFactor === saved.policy.replicationFactor
-        ? saved.policy
-        : alteredPolicy(saved.policy, { replicationFactor, minInsyncReplicas })
+      replicationFactor === 0 ? saved.policy : withReplicas(saved.policy, replicationFactor)
     checkPolicy(policy)
     try {
       this.deps.creator.checkBrokers(policy.replicationFactor)
@@ -295,4 +289,14 @@ export function checkRestoreRequest({ topic, newName }: RestoreRequest): void {
       'TOPIC_PROTECTED',
       `names like '${newName}' are reserved for system topics`,
     )
+}
+
+/** A chosen replication factor no longer rises, and a minimum that was only lowered follows it. */
+function withReplicas(saved: StoredPolicy, replicationFactor: number): StoredPolicy {
+  if (replicationFactor === saved.replicationFactor)
+    return alteredPolicy(saved, { replicationFactor, minInsyncReplicas: saved.minInsyncReplicas })
+  const usual = minInsyncDefault(replicationFactor)
+  const minInsyncReplicas =
+    saved.loweredDefaults === 'all' ? usual : Math.min(saved.minInsyncReplicas, usual)
+  return alteredPolicy(saved, { replicationFactor, minInsyncReplicas })
 }

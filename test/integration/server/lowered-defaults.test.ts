@@ -1,5 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
+import { driven } from '../../unit/ports/support.ts'
+import { HttpClient } from '../listeners/http/client.ts'
+import { ConfigClient, SET } from '../listeners/kafka/config-client.ts'
+import { ReadCluster } from '../tiering/read-support.ts'
+import { walrusOf } from '../tiering/readers.ts'
 import { ZonedCluster } from './zoned-cluster.ts'
 
 test('defaults that were lowered for lack of brokers rise when one joins, and chosen values stay', () =>
@@ -29,3 +35,54 @@ test('defaults that were lowered for lack of brokers rise when one joins, and ch
     const { ranges } = await admin.describeTopic('default')
     assert.equal(ranges[0]?.segments[0]?.replicas.length, 3)
   }))
+
+test("a lone broker's topics get the default replication when two join, however they were made", () => {
+  const c = new ReadCluster()
+  return driven(c.world.clock, async () => {
+    await c.startWithListeners(0)
+    await c.pause(3000)
+    const admin = c.admin.admin()
+    const client = await c.kafka()
+    const kafka = (topic: string) => new ConfigClient(client, topic)
+    for (const topic of ['kafka', 'replaced', 'edited']) await kafka(topic).create({}, -1)
+    assert.equal(await kafka('replaced').replace({ 'retention.ms': '-1' }), 0)
+    assert.equal(await kafka('edited').edit([[SET, 'min.insync.replicas', '1']]), 0)
+    await kafka('minimum').create({ 'min.insync.replicas': '1' }, -1)
+    await kafka('one').create({}, 1)
+    await new HttpClient(c).ok('POST /v1/topics', { name: 'http' })
+    assert.match(await (await walrusOf(c, 0)).request('REGISTER walrus'), /^OK/)
+    await admin.resetOffsets('group', 'earliest', { topic: 'http' })
+    for (const topic of ['restored', 'restored-as-one', 'restored-later'])
+      await admin.createTopic(topic)
+    await c.write('restored', 1)
+    await admin.backup()
+    for (const topic of ['restored', 'restored-as-one', 'restored-later'])
+      await admin.deleteTopic(topic)
+    await admin.restore({ topic: 'restored' })
+    await admin.restore({ topic: 'restored-as-one', replicationFactor: 1 })
+
+    await Promise.all([1, 2].map((index) => c.startWithListeners(index)))
+    await c.pause(5000)
+    await admin.restore({ topic: 'restored-later', replicationFactor: 3 })
+    await c.pause(20_000)
+    const expected = {
+      kafka: [3, 2],
+      replaced: [3, 2],
+      edited: [3, 1],
+      minimum: [3, 1],
+      one: [1, 1],
+      http: [3, 2],
+      walrus: [3, 2],
+      [OFFSETS_TOPIC]: [3, 2],
+      restored: [3, 2],
+      'restored-as-one': [1, 1],
+      'restored-later': [3, 2],
+    }
+    const found: Record<string, readonly number[]> = {}
+    for (const topic of Object.keys(expected)) {
+      const { policy } = await admin.describeTopic(topic)
+      found[topic] = [policy.replicationFactor, policy.minInsyncReplicas]
+    }
+    assert.deepEqual(found, expected)
+  })
+})
