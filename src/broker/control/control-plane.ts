@@ -187,7 +187,8 @@ export class ControlPlane implements CoordinatorClient {
   private countEligibleBrokers(): number {
     const { nodes } = this.options.metadata.state
     const able = (node: NodeId): boolean =>
-      nodes.get(node)?.role === 'member' && !(this.isStopping(node) || this.diskFull(node))
+      (nodes.get(node)?.role ?? 'removed') !== 'removed' &&
+      !(this.isStopping(node) || this.diskFull(node))
     return this.options.brokers().filter(({ node, alive }) => alive && able(node)).length
   }
 

@@ -16,5 +16,6 @@ export interface Margins {
 export function startMargins(deps: Dependencies): Margins {
   serveSurveys(deps)
   const shared = { surveyor: new Surveyor(deps), ...deps }
+  deps.placement.confirmBrokersBy(() => shared.surveyor.responders())
   return { meter: new MarginMeter(shared), arrival: new Arrival(shared) }
 }

@@ -66,16 +66,18 @@ export class Surveyor {
     for (const [node, record] of metadata.state.nodes) {
       brokers.set(node, {
         zone: record.profile?.zone ?? '',
-        isMember: record.role === 'member',
+        role: record.role,
         isCounted: isCounted(record),
         isPlanned: leaders.every(({ ring }) => ring.includes(node)),
         // Without its profile, a broker would seem to outlast every zone.
         copies: record.profile && copies.get(node),
       })
     }
+    const { voters, perZone } = placement.outlook()
     return {
       brokers,
-      voters: placement.outlook().voters,
+      voters,
+      perZone,
       shards,
       silentShards: metadata.shardCount - shards.length,
       sets: leaders.flatMap(({ sets }) => sets),

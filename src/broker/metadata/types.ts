@@ -70,10 +70,13 @@ export interface VoterPlacement {
   topicsOf(shard: number): ReadonlyMap<TopicId, Topic>
   /** Resolves once the shard is applied up to `index`, or by default up to its leader's commit. */
   reach(shard: number, index?: number): Promise<void>
+  /** The number of voters rises only if `responders` finds enough brokers. */
+  confirmBrokersBy(responders: () => Promise<ReadonlySet<NodeId>>): void
   /** The brokers and number of voters in this broker's plan, and the shards that it leads. */
   outlook(): {
     readonly ring: readonly NodeId[]
     readonly voters: number
+    readonly perZone: number
     readonly shards: readonly (ShardVoters & { readonly shard: number; readonly index: number })[]
   }
 }

@@ -26,6 +26,9 @@ export function voterPlacement(
       if (log.deferred.has(shard)) throw deferredShard(shard)
       if (log.appliedOf(shard) < index) await shards.readBarrier(shard)
     },
+    confirmBrokersBy(responders) {
+      rebalancer.responders = responders
+    },
     outlook() {
       const { ring, targets, rules } = rebalancer.comingPlan()
       const led = targets.flatMap((target, shard) => {
@@ -42,7 +45,7 @@ export function voterPlacement(
         ]
         return { shard, index: log.appliedOf(shard), stages, isPlaced: settled && !hasSteps }
       })
-      return { ring, voters: rules.replicationFactor, shards: led }
+      return { ring, voters: rules.replicationFactor, perZone: rules.perZone, shards: led }
     },
   }
 }

@@ -1,6 +1,6 @@
 // This broker's view of cluster health.
 
-import { lacksSuccessors } from '../../core/metadata/voters.ts'
+import { needsDrainingVoters } from '../../core/metadata/voters.ts'
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { LogStore } from '../../storage/types.ts'
@@ -21,6 +21,7 @@ export interface ClusterState extends DescribeClusterResponse {
   readonly drains: readonly Drain[]
   /** A drain cannot finish if fewer brokers remain. */
   readonly brokersNeeded: number
+  readonly needsDrainingVoters: boolean
   /** The numbers of replaced brokers, and of those that took their names. */
   readonly successors: ReadonlyMap<number, number>
 }
@@ -43,11 +44,9 @@ export function clusterStateOf(deps: Dependencies): () => ClusterState {
     const cluster = describeCluster(options, metadata.state, totals, unknownSpace, faults, isFull)
     const drains = cluster.brokers
       .filter(({ role }) => role !== 'member')
-      .map(({ nodeId, nodeNumber, role, shards }) => ({
+      .map(({ nodeId, nodeNumber, shards }) => ({
         broker: nodeNumber,
-        remaining:
-          (role === 'draining' && lacksSuccessors(metadata.state) ? 0 : shards) +
-          totals.segmentsOn(nodeId),
+        remaining: shards + totals.segmentsOn(nodeId),
       }))
     const { nodes } = metadata.state
     const successors = new Map<number, number>()
@@ -55,6 +54,12 @@ export function clusterStateOf(deps: Dependencies): () => ClusterState {
       const successor = replacedBy && nodes.get(replacedBy)
       if (successor !== undefined) successors.set(number, successor.number)
     }
-    return { ...cluster, drains, successors, brokersNeeded: totals.minInsyncMax }
+    return {
+      ...cluster,
+      drains,
+      successors,
+      brokersNeeded: totals.minInsyncMax,
+      needsDrainingVoters: needsDrainingVoters(metadata.state),
+    }
   }
 }

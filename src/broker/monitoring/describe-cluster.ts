@@ -1,6 +1,7 @@
 // Builds this broker's view of the cluster: brokers, metadata shards and range health.
 
 import type { ClusterView } from '../../core/metadata/types.ts'
+import { keptVotes } from '../../core/metadata/voters.ts'
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { RedirectBroker } from '../../model/topic/redirect.ts'
@@ -39,7 +40,7 @@ export function describeCluster(
   space: DiskSpace,
   alerts: readonly RangeAlert[] = [],
   diskFull: (node: NodeId) => boolean = () => false,
-  shards: ShardCounts = countShards(options),
+  shards: ShardCounts = countShards(options, state),
 ): DescribeClusterResponse {
   const health = totals.read(livenessOf(options, state), alerts)
   return {
@@ -63,7 +64,7 @@ export function localDamageAlerts({ broken }: Pick<ReplicaIndex, 'broken'>): rea
 export function livenessOf(options: BrokerOptions, { nodes }: ClusterView): Liveness {
   const peers = options.others().filter(({ state }) => state === 'alive' || state === 'suspect')
   const alive = new Set([options.nodeId, ...peers.map(({ nodeId }) => nodeId)])
-  return { alive, usable: eligibleLocations(options, nodes).length }
+  return { alive, usable: eligibleLocations(options, nodes, undefined, alive.size).length }
 }
 
 function describeBrokers(
@@ -97,8 +98,12 @@ function describeBrokers(
   return [...brokers.values()].sort((a, b) => a.nodeNumber - b.nodeNumber)
 }
 
-/** A last known leader that is dead or has left counts as no leader. */
-export function countShards(options: BrokerOptions): ShardCounts {
+/**
+ * A last known leader that is dead or has left counts as no leader. The votes that a draining broker
+ * keeps are left out, because scripts wait for its count to reach 0.
+ */
+export function countShards(options: BrokerOptions, state: ClusterView): ShardCounts {
+  const keptOf = keptVotes(state)
   const gone = options.others().filter(({ state }) => state === 'dead' || state === 'left')
   const silent = new Set(gone.map(({ nodeId }) => nodeId))
   const shards = options.shards()
@@ -106,7 +111,10 @@ export function countShards(options: BrokerOptions): ShardCounts {
   const ledBy = new Map<NodeId, number>()
   const led: number[] = []
   for (const [shard, { members, leader }] of shards.entries()) {
-    for (const node of members) heldBy.set(node, (heldBy.get(node) ?? 0) + 1)
+    const kept = keptOf(members)
+    for (const node of members) {
+      if (node === leader || !kept.includes(node)) heldBy.set(node, (heldBy.get(node) ?? 0) + 1)
+    }
     if (leader === undefined || silent.has(leader)) continue
     ledBy.set(leader, (ledBy.get(leader) ?? 0) + 1)
     led.push(shard)

@@ -13,7 +13,7 @@ import type { RangeAlert } from '../coordinator/types.ts'
 
 export interface Liveness {
   readonly alive: ReadonlySet<NodeId>
-  /** The number of brokers eligible for new segments. */
+  /** The number of brokers that can take a new segment, including draining ones. */
   readonly usable: number
 }
 

@@ -220,6 +220,10 @@ export function* clusterConditions(cluster: ClusterState): Generator<Condition> 
       `a topic has min_insync_replicas ${cluster.brokersNeeded}, more than the remaining brokers (${members})`,
     )
   }
+  if (cluster.needsDrainingVoters)
+    obstacles.push(
+      'the remaining brokers have no majority of the metadata votes until one is added or a draining one is removed',
+    )
   for (const { broker, remaining } of cluster.drains) {
     if (remaining === 0) continue
     const subject = `shards and segments left on broker ${broker}: ${remaining}`

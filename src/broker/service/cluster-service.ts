@@ -131,7 +131,9 @@ function sharedDescription(deps: ServiceDeps): () => Promise<DescribeClusterResp
     ...control.alerts(),
     ...localDamageAlerts(deps.context.replicaIndex),
   ])
-  const shards = cachedFor(ports.clock, STATUS_AGE_MS_MAX, () => countShards(options))
+  const shards = cachedFor(ports.clock, STATUS_AGE_MS_MAX, () =>
+    countShards(options, metadata.state),
+  )
   const isFull = (node: NodeId): boolean =>
     node === options.nodeId ? store.isFull : control.diskFull(node)
   // Built after all its callers have asked, so it includes every topic and role that they have seen.

@@ -239,7 +239,8 @@ export class TopicCreator {
    * later. Otherwise new topics could delay a graceful shutdown indefinitely.
    */
   private healthyLocations(leastReplicas: number): readonly BrokerLocation[] {
-    const healthy = eligibleLocations(this.options, this.parts.metadata.state.nodes, this.brokers)
+    const { nodes } = this.parts.metadata.state
+    const healthy = eligibleLocations(this.options, nodes, this.brokers, leastReplicas)
     return healthy.length >= leastReplicas ? healthy : this.locations()
   }
 

@@ -14,6 +14,7 @@ import { brokerNamed } from './broker-names.ts'
 import { ifAvailable } from './broker-survey.ts'
 import {
   addCanStopCommand,
+  afterDrainsLine,
   marginFields,
   marginIfSupported,
   marginLine,
@@ -45,7 +46,9 @@ export function addClusterCommands(program: Command, context: () => CommandConte
   addCanStopCommand(program, context)
   program
     .command('drain-broker')
-    .description("move a broker's replicas to other brokers before a long shutdown")
+    .description(
+      "move a broker's replicas to other brokers, and say what margin remains without it",
+    )
     .argument('<broker>', 'its number, name or node id, as describe-cluster shows them')
     .option('--undo', 'stop draining and allow new replicas on the broker')
     .action((broker: string, { undo }: { readonly undo?: true }) =>
@@ -139,7 +142,7 @@ async function setRole(context: CommandContext, named: string, role: NodeRole): 
   else await out.line(`broker ${nodeNumber} (${displayName || nodeId}) ${DONE[role]}`)
   // The role has changed, so a failure to measure must not fail the command.
   const margin = role === 'member' ? undefined : await ifAvailable(marginIfSupported(context))
-  if (margin !== undefined) out.note(marginLine(margin))
+  if (margin !== undefined) out.note(afterDrainsLine(margin))
 }
 
 interface Status {
@@ -156,15 +159,8 @@ async function describeCluster(context: CommandContext, waitS: number = 0): Prom
       ? await statusOf(context, await client.admin().describeCluster(call))
       : await settledWithin(context, waitS * 1000)
   await show(context, status)
-  const { reasons, info, margin } = status
-  for (const { nodeNumber, role, state, shards } of margin?.movingShards === 0
-    ? info.brokers
-    : []) {
-    if (role === 'draining' && state === 'alive' && shards > 0)
-      context.out.warn(
-        `broker ${nodeNumber} keeps its votes in ${plural(shards, 'shard')}; stopping it without remove-broker lowers the margin`,
-      )
-  }
+  const { reasons, margin } = status
+  if (margin !== undefined && margin.keptVotes > 0) context.out.warn(afterDrainsLine(margin))
   if (waitS > 0 && reasons.length > 0) {
     throw new EastGuardError(
       'TIMEOUT',
@@ -180,7 +176,7 @@ async function statusOf(context: CommandContext, info: ClusterInfo): Promise<Sta
   const leaving = info.brokers
     .filter(
       ({ role, state, shards }) =>
-        role !== 'member' && state === 'alive' && (shards === 0 || margin !== undefined),
+        role !== 'member' && state === 'alive' && (shards === 0 || margin?.movingShards === 0),
     )
     .map(({ nodeNumber }) => String(nodeNumber))
   const alerts = leaving.length === 0 ? [] : await ifSupported(client.admin().listAlerts(call))

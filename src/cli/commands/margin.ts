@@ -6,6 +6,7 @@ import { type Margin, type Risk, showMargin } from '../../model/cluster/margin.t
 import type { NodeId } from '../../model/ids.ts'
 import type { CommandContext } from '../context.ts'
 import { sleepUnlessInterrupted } from '../failure.ts'
+import { plural } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
 import { brokerNamed } from './broker-names.ts'
 import { isLive } from './broker-survey.ts'
@@ -89,10 +90,24 @@ export function marginLine(margin: Margin): string {
   return `the cluster can lose ${showMargin(margin)}${needsReason ? `: ${margin.reason}` : ''}`
 }
 
+export function afterDrainsLine({ afterDrains, keptVotes }: Margin): string {
+  const line = `without its draining and removed brokers, the cluster can lose ${showMargin(afterDrains)} once all moves are done`
+  if (keptVotes === 0) return line
+  return `${line}. No member can take their votes in ${plural(keptVotes, 'shard')}: ask can-stop before you stop one, or remove it, or add a broker`
+}
+
 export function marginFields(
   margin: Margin | undefined,
 ): Record<string, number | boolean | string> | null {
   if (margin === undefined) return null
-  const { brokers, zones, survivesZone, isReduced, reason, voters } = margin
-  return { brokers, zones, survives_zone: survivesZone, reduced: isReduced, reason, voters }
+  const { brokers, zones, survivesZone, isReduced, reason, voters, keptVotes } = margin
+  return {
+    brokers,
+    zones,
+    survives_zone: survivesZone,
+    reduced: isReduced,
+    reason,
+    voters,
+    kept_votes: keptVotes,
+  }
 }

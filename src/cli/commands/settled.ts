@@ -31,10 +31,8 @@ export function unsettled(info: ClusterInfo, margin?: Margin): readonly string[]
     const have = underReplicated === 1 ? 'has' : 'have'
     reasons.push(`${plural(underReplicated, 'range')} ${have} too few replicas`)
   }
-  for (const { nodeNumber, role, state, shards: held } of brokers) {
-    // A draining broker keeps the votes that no other can take.
-    const mayVote = role === 'draining' && state === 'alive' && margin?.movingShards === 0
-    if (role === 'member' || held === 0 || mayVote) continue
+  for (const { nodeNumber, role, shards: held } of brokers) {
+    if (role === 'member' || held === 0) continue
     reasons.push(`broker ${nodeNumber} is ${role} and still holds ${plural(held, 'shard')}`)
   }
   const placement = placementProblem(info, margin)

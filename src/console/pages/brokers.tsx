@@ -78,9 +78,9 @@ function planDrain(broker: ApiBrokerDetails, all: readonly ApiBrokerDetails[]): 
         </p>
         {others < 3 && (
           <p class="notice warn">
-            Only {plural(others, 'other broker')} can take them. Topics and the metadata may be left
-            with fewer copies, and the drain cannot finish for a topic whose min_insync_replicas is
-            higher. Add a broker first if you can.
+            Only {plural(others, 'other broker')} can take them. Topics may be left with fewer
+            copies, and the drain cannot finish for a topic whose min_insync_replicas is higher. Add
+            a broker first if you can.
           </p>
         )}
       </>

@@ -1,13 +1,22 @@
 // Decides whether a broker has made up for its absence. One that has restarted waits only for what
 // it missed. A new one may stand in for any dead broker, so it waits for every possible repair.
 
+import { seats } from '../../model/cluster/quorums.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { completeCopies, destinations, isLive, type ReplicaSet, type Survey } from './survey.ts'
+import {
+  completeCopies,
+  destinations,
+  isLive,
+  liveMembers,
+  type ReplicaSet,
+  type ShardVoters,
+  type Survey,
+} from './survey.ts'
 
 /** What the broker waits for; undefined if it has caught up. */
 export function catchUpObstacle(survey: Survey, node: NodeId, isNew: boolean): string | undefined {
   const broker = survey.brokers.get(node)
-  if (broker?.copies === undefined || (broker.isMember && !broker.isPlanned))
+  if (broker?.copies === undefined || (broker.role === 'member' && !broker.isPlanned))
     return 'the other brokers have not admitted this one yet'
   if (survey.silentShards > 0) return `metadata shards that did not answer: ${survey.silentShards}`
   const moving = survey.shards.filter(
@@ -15,19 +24,26 @@ export function catchUpObstacle(survey: Survey, node: NodeId, isNew: boolean): s
       later.length > 0 && (isNew || (!voters.includes(node) && later.flat().includes(node))),
   )
   if (moving.length > 0) return `metadata shards whose voters are changing: ${moving.length}`
+  const weak = isNew ? repairableShards(survey) : []
+  if (weak.length > 0)
+    return `metadata shards with a voter that is down: ${weak.length}; start that broker, or run remove-broker if it is gone for good`
   const targets = destinations(survey)
-  if (isNew && targets.length >= survey.voters) {
-    const weak = survey.shards.filter(({ stages }) =>
-      stages.flat().some((voter) => !isLive(survey, voter)),
-    )
-    if (weak.length > 0)
-      return `metadata shards with a voter that is down: ${weak.length}; start that broker, or run remove-broker if it is gone for good`
-  }
   let segments = 0
   for (const set of survey.sets) {
     if (awaitsCopy(survey, set, targets, isNew ? undefined : node)) segments += set.segments
   }
   return segments === 0 ? undefined : `segments that may still lack a copy: ${segments}`
+}
+
+/** The shards in which a live member may take the place of a dead voter. */
+function repairableShards(survey: Survey): readonly ShardVoters[] {
+  const members = liveMembers(survey)
+  const possible = Math.min(survey.voters, seats([...members.values()], survey.perZone))
+  return survey.shards.filter(
+    ({ stages: [voters = []] }) =>
+      voters.some((node) => !isLive(survey, node)) &&
+      voters.filter((node) => members.has(node)).length < possible,
+  )
 }
 
 function awaitsCopy(

@@ -5,6 +5,7 @@
 import { type Margin, RISK_KINDS, type Risk } from '../../model/cluster/margin.ts'
 import { minority, ZONES_MIN } from '../../model/cluster/quorums.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { afterDrains, shardsWithKeptVotes } from './drains.ts'
 import { completeCopies, destinations, isLive, type ShardVoters, type Survey } from './survey.ts'
 
 interface Need {
@@ -58,6 +59,8 @@ export function marginOf(survey: Survey, stopping: readonly NodeId[] = []): Marg
         : limitOf(reduced.length > 0 ? reduced : needs),
     voters: survey.voters,
     movingShards: survey.silentShards + survey.shards.filter(({ isPlaced }) => !isPlaced).length,
+    keptVotes: shardsWithKeptVotes(survey),
+    afterDrains: afterDrains(survey, sizeOf(survey)),
     risks: risksOf(brokenBy(needs, stopping)),
   }
 }
@@ -91,10 +94,10 @@ function needsOf(survey: Survey): readonly Need[] {
     })
     if (minimum > 0) rangesByMinimum.set(minimum, count + (rangesByMinimum.get(minimum) ?? 0))
   }
-  const working = destinations(survey)
+  const working = [...destinations(survey), ...destinations(survey, 'draining')]
   for (const [minimum, count] of rangesByMinimum) {
     const spare = working.length - minimum
-    // With too few destinations, open segments stay on the draining or full brokers.
+    // With too few destinations, open segments stay on the removed or full brokers.
     const assigned = spare < 0 ? everyone : working
     needs.push({ kind: 'writes', count, assigned, working, spare, expected: size - minimum })
   }

@@ -1,6 +1,7 @@
 // The voters and copies of the whole cluster, as its brokers have just reported them.
 
 import type { NodeId } from '../../model/ids.ts'
+import type { NodeRole } from '../../model/topic/metadata.ts'
 
 /** The segments that have the same replicas and policy. */
 export interface ReplicaSet {
@@ -30,8 +31,7 @@ interface CopyReport {
 
 export interface SurveyedBroker {
   readonly zone: string
-  /** Neither draining nor removed. */
-  readonly isMember: boolean
+  readonly role: NodeRole
   /** Neither removed nor replaced. */
   readonly isCounted: boolean
   /** Whether all shard leaders include it in their plans. */
@@ -44,6 +44,8 @@ export interface Survey {
   readonly brokers: ReadonlyMap<NodeId, SurveyedBroker>
   /** The planned voters per shard. */
   readonly voters: number
+  /** How many of them may share a zone. */
+  readonly perZone: number
   readonly shards: readonly ShardVoters[]
   /** The number of shards for which no leader answered. */
   readonly silentShards: number
@@ -54,11 +56,17 @@ export function isLive({ brokers }: Survey, node: NodeId): boolean {
   return brokers.get(node)?.copies !== undefined
 }
 
-/** The brokers that can take a new replica. */
-export function destinations({ brokers }: Survey): readonly NodeId[] {
-  return [...brokers].flatMap(([node, { isMember, copies }]) =>
-    isMember && copies?.isFull === false ? node : [],
+/** The brokers of a role that can take a new replica. */
+export function destinations({ brokers }: Survey, wanted: NodeRole = 'member'): readonly NodeId[] {
+  return [...brokers].flatMap(([node, { role, copies }]) =>
+    role === wanted && copies?.isFull === false ? node : [],
   )
+}
+
+/** The brokers that can take a vote, with their zones. */
+export function liveMembers({ brokers }: Survey): ReadonlyMap<NodeId, string> {
+  const live = [...brokers].filter(([, { role, copies }]) => role === 'member' && copies)
+  return new Map(live.map(([node, { zone }]) => [node, zone]))
 }
 
 /**

@@ -26,10 +26,18 @@ function zonesOf(
   )
 }
 
-/** A minority, unless there are too few zones or an explicit number of voters needs more. */
-export function votersPerZone(registry: Registry, voters: number): number {
+/**
+ * A minority, unless there are too few zones or an explicit number of voters needs more. A zone does
+ * not count while all its brokers are drained and shut down.
+ */
+export function votersPerZone(
+  registry: Registry,
+  voters: number,
+  isShutDown: (node: NodeId) => boolean = () => false,
+): number {
   const zones = zonesOf(registry)
-  let limit = zoneLimit(zones, voters)
+  const inUse = zonesOf(registry, ({ role }, node) => role === 'member' || !isShutDown(node))
+  let limit = zoneLimit(inUse, voters)
   while (seats(zones, limit) < Math.min(voters, zones.length)) limit++
   return limit
 }
@@ -52,10 +60,28 @@ export function wantedVoters(
   return asked.length === 0 ? undefined : Math.max(...asked)
 }
 
-/** Whether the members, even if all were alive, could not take every vote of draining brokers. */
-export function lacksSuccessors(registry: Registry): boolean {
-  const voters = registry.cluster?.voters
-  if (voters === undefined) return false
+/** Whether the members are too few for a majority without the draining brokers. */
+export function needsDrainingVoters(registry: Registry): boolean {
+  const voters = Math.min(registry.cluster?.voters ?? 0, zonesOf(registry).length)
+  return voters > 0 && 2 * memberSeats(registry) <= voters
+}
+
+function memberSeats(registry: Registry): number {
   const members = zonesOf(registry, ({ role }) => role === 'member')
-  return seats(members, votersPerZone(registry, voters)) < voters
+  return seats(members, votersPerZone(registry, registry.cluster?.voters ?? 0))
+}
+
+/**
+ * Returns a function that finds, among a shard's voters, the draining ones that no member can
+ * replace. It finds none while the shard needs them for its majority.
+ */
+export function keptVotes(registry: Registry): (voters: readonly NodeId[]) => readonly NodeId[] {
+  const possible = memberSeats(registry)
+  if (possible >= (registry.cluster?.voters ?? 0)) return () => []
+  return (voters) => {
+    const withRole = (role: NodeRecord['role']): readonly NodeId[] =>
+      voters.filter((node) => registry.nodes.get(node)?.role === role)
+    const { length } = withRole('member')
+    return length >= possible && 2 * length > voters.length ? withRole('draining') : []
+  }
 }

@@ -47,8 +47,10 @@ export function findRollReason(input: RollInput): FoundReason {
   const [leader] = replicas
   const keep = replicas.filter((node) => candidates.alive(node) && !candidates.leaving(node))
   const next = candidates.pick(replicationFactor, keep, leader, without)
-  const possible = next.length >= Math.max(1, minInsyncReplicas)
-  const reason = failureReason(input) ?? placementReason(input, next.length, possible)
+  const failure = failureReason(input)
+  const missing = Math.max(1, minInsyncReplicas) - next.length
+  const possible = missing <= 0 || missing <= drainingSubstitutes(input, failure !== undefined)
+  const reason = failure ?? placementReason(input, next.length, possible)
   const underReplicated = replicas.length < replicationFactor
   return {
     reason,
@@ -64,6 +66,15 @@ export function findRollReason(input: RollInput): FoundReason {
         ? `too few brokers to roll the segment: ${reason.why}`
         : undefined,
   }
+}
+
+/** None if a drain is the only reason to roll, because the successor would have to roll again. */
+function drainingSubstitutes({ view, candidates, without }: RollInput, hasFailed: boolean): number {
+  const draining = candidates.draining?.() ?? []
+  const mustGo = (node: NodeId): boolean =>
+    !draining.includes(node) && (candidates.leaving(node) || candidates.diskFull(node))
+  if (!hasFailed && !view.segment.replicas.some(mustGo)) return 0
+  return draining.filter((node) => !without.has(node)).length
 }
 
 function failureReason({ view, candidates, unfitReplicas }: RollInput): RollReason | undefined {

@@ -7,7 +7,8 @@
 //   - A broker that restores the replica count leads instead if it leads fewer ranges, which saves
 //     the balancer a second roll.
 //   - Healthy replicas are kept; only vacancies are filled.
-//   - Recently failed brokers are used only to reach the minimum, oldest failure first.
+//   - Draining brokers are used only to reach the minimum. So are recently failed brokers, after
+//     them and oldest failure first.
 //   - Full brokers are the last resort. Retention frees only sealed segments, and system topics
 //     can still be written there.
 
@@ -63,12 +64,21 @@ export function planSuccessor(input: SuccessorInput): SuccessorPlan {
       first,
       out,
     )
+  const withDraining = (members: readonly NodeId[]): readonly NodeId[] =>
+    members.length >= min
+      ? members
+      : [...members, ...(candidates.draining?.() ?? []).filter((node) => !out.has(node))].slice(
+          0,
+          min,
+        )
   let replicas = striped(input) ?? pick()
   for (const node of without) {
-    if (replicas.length >= min) break
+    // A drained broker may be switched off at any time, so a member should have a copy.
+    if (replicas.length > 0 && withDraining(replicas).length >= min) break
     out.delete(node)
     replicas = pick()
   }
+  replicas = withDraining(replicas)
   if (replicas.length < min) {
     // A broker that has crashed still counts as alive and full for some seconds.
     const usable = replicas.filter((node) => !without.has(node))

@@ -102,14 +102,15 @@ export const BROKER_RANGES: z.ZodType<Api.ApiList<Api.ApiBrokerRange>> = listOf(
   }),
 )
 
+const TOLERANCE = { brokers: z.number(), zones: z.number(), survivesZone: z.boolean() }
 export const MARGIN: z.ZodType<Omit<Margin, 'risks'>> = z.object({
-  brokers: z.number(),
-  zones: z.number(),
-  survivesZone: z.boolean(),
+  ...TOLERANCE,
   isReduced: z.boolean(),
   reason: text,
   voters: z.number(),
   movingShards: z.number(),
+  keptVotes: z.number(),
+  afterDrains: z.object(TOLERANCE),
 })
 
 export const ALERTS: z.ZodType<Api.ApiAlerts> = z.object({

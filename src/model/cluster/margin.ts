@@ -9,13 +9,16 @@ export interface Risk {
   readonly message: string
 }
 
-export interface Margin {
+export interface Tolerance {
   /** How many more brokers can be lost, whichever they are. */
   readonly brokers: number
   /** The number of distinct `rack_label` values. */
   readonly zones: number
   /** Whether all brokers of any one zone can be lost instead. */
   readonly survivesZone: boolean
+}
+
+export interface Margin extends Tolerance {
   /** Whether something tolerates less than its replication and the cluster's size imply. */
   readonly isReduced: boolean
   /** What limits the margin. */
@@ -24,12 +27,16 @@ export interface Margin {
   readonly voters: number
   /** Shards whose voters or leader are not yet as planned. */
   readonly movingShards: number
+  /** Shards in which a draining broker keeps its vote, because no member can take it. */
+  readonly keptVotes: number
+  /** What remains once the draining and removed brokers have stopped, and all moves are done. */
+  readonly afterDrains: Tolerance
   /** Of stopping the brokers that the request named. Empty if that is safe. */
   readonly risks: readonly Risk[]
 }
 
 /** Such as "any 2 brokers, or any one zone". */
-export function showMargin({ brokers, zones, survivesZone }: Omit<Margin, 'risks'>): string {
+export function showMargin({ brokers, zones, survivesZone }: Tolerance): string {
   if (brokers === 0) return 'no broker'
   const any = brokers === 1 ? 'any one broker' : `any ${brokers} brokers`
   if (zones < 2) return any

@@ -106,7 +106,10 @@ export interface BrokerView {
   readonly hostLabel: string
   /** The broker's rack; empty if unknown. */
   readonly rackLabel: string
-  /** Number of metadata shards on the broker. `leads` counts those that it leads. */
+  /**
+   * Number of metadata shards on the broker; for a draining one, those that it has yet to hand over.
+   * `leads` counts those that it leads.
+   */
   readonly shards: number
   readonly leads: number
 }

@@ -94,14 +94,15 @@ export const listAlerts = {
   response: s.struct({ alerts: s.list(ALERT) }),
 }
 
+const TOLERANCE = { brokers: s.u32, zones: s.u32, survivesZone: s.bool }
 const MARGIN: s.Schema<Margin> = s.struct({
-  brokers: s.u32,
-  zones: s.u32,
-  survivesZone: s.bool,
+  ...TOLERANCE,
   isReduced: s.bool,
   reason: s.text,
   voters: s.u32,
   movingShards: s.u32,
+  keptVotes: s.u32,
+  afterDrains: s.struct(TOLERANCE),
   risks: s.list(s.struct({ kind: s.choice(RISK_KINDS), message: s.text })),
 })
 

@@ -22,6 +22,11 @@ function atLevel(level: (broker: number) => number): Required<Setup>['adjust'] {
   })
 }
 
+const EAGER: Required<Setup>['adjust'] = (settings) => ({
+  ...settings,
+  membership: { ...(settings.membership ?? assert.fail()), stableMs: 100 },
+})
+
 test('empty brokers under the old names take over without the repair delay', () =>
   ZonedCluster.run({}, async (cluster) => {
     await replaceAll(cluster)
@@ -31,6 +36,17 @@ test('empty brokers under the old names take over without the repair delay', () 
       (await cluster.alert('BrokerDown')) ?? '',
       /taken its name.*eg-cli remove-broker 1$/,
     )
+  }))
+
+test('a broker that is replaced before gossip notices its death does not raise the number of voters', () =>
+  ZonedCluster.run({ zones: '    ', adjust: EAGER }, async (cluster) => {
+    cluster.brokers.bringBack(3, 'renamed')
+    await cluster.until(
+      'it is down',
+      async () => (await cluster.alert('BrokerDown'))?.endsWith('is down') === true,
+    )
+    await cluster.sleep(2000)
+    assert.equal((await cluster.admin.describeMargin()).voters, 3)
   }))
 
 test('below feature level 3 the probe also paces a replacement', () =>
@@ -70,21 +86,22 @@ test('a dead namesake is not replaced, and keeps no other broker from being caug
     },
   ))
 
-test('a drained broker keeps its votes, and the reduced margin raises an alert', () =>
-  ZonedCluster.run({}, async (cluster) => {
+test('a new broker catches up while a zone is down, and the reduced margin raises an alert', () =>
+  ZonedCluster.run({ zones: 'aabc', repairDelayMs: 3000 }, async (cluster) => {
     const { admin, brokers } = cluster
     await cluster.write('t', 4)
-    await admin.setBrokerRole(cluster.node(0), 'draining')
-    await cluster.sleep(160_000)
-    assert.equal(await cluster.alert('DrainStalled'), undefined)
-    assert.match((await cluster.alert('MarginReduced')) ?? '', /no broker.*min_insync_replicas/)
-    brokers.powerOff(1)
-    await admin.setBrokerRole(cluster.node(0), 'member')
-    await cluster.write('t', 1)
-    brokers.bringBack(1, 'empty')
-    await cluster.sleep(30_000)
-    assert.equal(await cluster.count('t'), 5)
-    assert.equal(await cluster.alert('MarginReduced'), undefined)
+    await admin.setBrokerRole(cluster.node(0), 'removed')
+    await cluster.sleep(10_000)
+    for (const broker of [0, 3]) brokers.powerOff(broker)
+    brokers.bringBack(0, 'renamed')
+    await cluster.caughtUp()
+    await cluster.sleep(150_000)
+    assert.match((await cluster.alert('MarginReduced')) ?? '', /no broker.*no majority/)
+    brokers.bringBack(3, 'intact')
+    await cluster.until(
+      'the alert ends',
+      async () => (await cluster.alert('MarginReduced')) === undefined,
+    )
   }))
 
 test('segments return to a zone that was down for longer than the repair delay, two at a time', () =>

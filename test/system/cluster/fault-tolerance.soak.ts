@@ -50,8 +50,13 @@ class LoadedCluster {
   }
 
   /** Rejects unless it exits with 0. */
-  async cli(line: string): Promise<string> {
-    const words = ['build/bin/eg-cli.js', '--seeds', this.cluster.seeds.join(), ...line.split(' ')]
+  async cli(line: string, checkout: string = '.'): Promise<string> {
+    const words = [
+      join(checkout, 'build/bin/eg-cli.js'),
+      '--seeds',
+      this.cluster.seeds.join(),
+      ...line.split(' '),
+    ]
     return (await promisify(execFile)(process.execPath, words)).stdout
   }
 
@@ -163,6 +168,26 @@ test('writes resume with any two of five brokers killed', async (t) => {
       await loaded.bringBack(killed, 'intact')
     }
   }
+  await loaded.check()
+})
+
+test("0.2.0's eg-cli waits for a drain, and writes go on with one of three drained and another killed", async (t) => {
+  const released = buildCommit(RELEASE_0_2_0)
+  const loaded = await LoadedCluster.start(t, '     ')
+  for (const number of [5, 4]) {
+    await loaded.cli(`drain-broker ${number}`, released)
+    for (const checkout of [released, '.'])
+      await loaded.cli('describe-cluster --wait 180', checkout)
+    await loaded.cli(`remove-broker ${number} --yes`, released)
+    await loaded.cli('describe-cluster --wait 180')
+  }
+  await loaded.cli('drain-broker 3')
+  await within(WAIT_MS, 'broker 3 has no open segment', async () => {
+    const { brokers } = JSON.parse(await loaded.cli('describe-cluster --json'))
+    return brokers[2].shards === 0 && brokers[2].open_replicas === 0
+  })
+  await loaded.cli('can-stop 1 --wait 180')
+  await loaded.kill(1)
   await loaded.check()
 })
 

@@ -369,7 +369,7 @@ test('--config rejects a setting that has its own option, and names that option'
   }
 })
 
-test('eg-cli can-stop fails on any risk that the operator has not accepted', async (t) => {
+test('eg-cli can-stop fails on any risk that the operator has not accepted, and other commands state the margin', async (t) => {
   const run = (kinds: readonly Risk['kind'][], ...words: string[]) => {
     const rig = new Rig()
     rig.client.brokers = [broker(1)]
@@ -383,9 +383,15 @@ test('eg-cli can-stop fails on any risk that the operator has not accepted', asy
       reason: '',
       voters: 5,
       movingShards: 0,
+      keptVotes: 256,
+      afterDrains: { brokers: 0, zones: 0, survivesZone: false },
       risks,
     }
-    t.mock.method(rig.client, 'admin', () => ({ ...admin, describeMargin: async () => margin }))
+    t.mock.method(rig.client, 'admin', () => ({
+      ...admin,
+      setBrokerRole: async () => {},
+      describeMargin: async () => margin,
+    }))
     return rig.run(words)
   }
   assert.deepEqual(await run([], 'can-stop', '1'), {
@@ -399,4 +405,10 @@ test('eg-cli can-stop fails on any risk that the operator has not accepted', asy
   assert.equal((await run(['single-replica'], ...lenient)).code, 0)
   assert.match((await run(['unknown'], ...lenient)).err, /do not stop broker 1: unknown at risk/)
   assert.match((await run([], 'health')).out, /can lose any 2 brokers, or any one zone/)
+  for (const line of ['drain-broker 1', 'remove-broker 1 --yes', 'describe-cluster'])
+    assert.match(
+      (await run([], ...line.split(' '))).err,
+      /can lose no broker once.*in 256 shards/,
+      line,
+    )
 })

@@ -35,3 +35,17 @@ export function eligibleBrokers(
     return suspect !== true && !status.isFull(node)
   })
 }
+
+/** The draining brokers that can take an open segment for which there are too few members. */
+export function drainingBrokers(
+  brokers: readonly SeenBroker[],
+  status: BrokerStatus,
+): readonly SeenBroker[] {
+  return brokers.filter(
+    ({ node, alive }) =>
+      alive &&
+      status.roleOf(node) === 'draining' &&
+      !status.isStopping(node) &&
+      !status.isFull(node),
+  )
+}

@@ -9,7 +9,7 @@ import type { NodeRole } from '../../../model/topic/metadata.ts'
 import type { BrokerOptions } from '../../common/options.ts'
 import type { NodeLoad } from '../../metadata/segment-load.ts'
 import type { CoordinatorClient } from '../../range/types.ts'
-import { eligibleBrokers, seenBroker } from './eligibility.ts'
+import { type BrokerStatus, drainingBrokers, eligibleBrokers, seenBroker } from './eligibility.ts'
 
 export interface BrokerLocation {
   readonly node: NodeId
@@ -17,20 +17,28 @@ export interface BrokerLocation {
   readonly rackLabel: string
 }
 
-/** The eligible brokers. Without `status`, stopping brokers and full disks are included. */
+/**
+ * The eligible brokers, and draining ones up to a total of `least`. Without `status`, stopping
+ * brokers and full disks are included.
+ */
 export function eligibleLocations(
   options: Pick<BrokerOptions, 'nodeId' | 'hostLabel' | 'rackLabel' | 'boot' | 'others'>,
   nodes: ReadonlyMap<NodeId, { readonly role: NodeRole }>,
   status?: Pick<CoordinatorClient, 'isStopping' | 'diskFull'>,
+  least: number = 0,
 ): readonly BrokerLocation[] {
   const { nodeId, hostLabel, rackLabel, boot } = options
   const own = { node: nodeId, hostLabel, rackLabel, boot, alive: true }
-  return eligibleBrokers([own, ...options.others().map(seenBroker)], {
+  const brokers = [own, ...options.others().map(seenBroker)]
+  const known: BrokerStatus = {
     // The registration of a broker that has just joined may not be applied here yet.
     roleOf: (node) => nodes.get(node)?.role ?? 'member',
     isStopping: (node) => status?.isStopping(node) === true,
     isFull: (node) => status?.diskFull(node) === true,
-  })
+  }
+  const eligible = eligibleBrokers(brokers, known)
+  if (eligible.length >= least) return eligible
+  return [...eligible, ...drainingBrokers(brokers, known)].slice(0, least)
 }
 
 /**

@@ -15,7 +15,7 @@ import type { BrokerStatusTracker } from '../broker-status-tracker.ts'
 import type { ControlOptions } from '../types.ts'
 import { Balancer } from './balancer.ts'
 import { ClusterLoad } from './cluster-load.ts'
-import { eligibleBrokers } from './eligibility.ts'
+import { drainingBrokers, eligibleBrokers } from './eligibility.ts'
 import { LoadReports, reportIntervalMs } from './load-reports.ts'
 import { TurnTaker } from './turn-taker.ts'
 
@@ -116,6 +116,7 @@ export class Placer {
       diskFull: (node) => brokers.isFull(node),
       fullBrokers: () =>
         brokers.all().flatMap(({ node, alive }) => (alive && brokers.isFull(node) ? node : [])),
+      draining: () => drainingBrokers(brokers.all(), brokers).map(({ node }) => node),
       members: () => brokers.members(),
       boot: (node) => brokers.boot(node),
       stableSince: () => brokers.stableSinceMs,

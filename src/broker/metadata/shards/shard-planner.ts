@@ -55,11 +55,17 @@ export class ShardPlanner {
     return seen !== undefined && seen.absentSince === undefined
   }
 
-  get hasUnseenMembers(): boolean {
-    for (const [node, { role, replacedBy }] of this.options.registry.nodes) {
+  /** Whether the plan would change if all brokers appeared. */
+  lacksBrokers(voters: number): boolean {
+    const { registry } = this.options
+    for (const [node, { role, replacedBy }] of registry.nodes) {
       if (role === 'member' && replacedBy === undefined && !this.seen.has(node)) return true
     }
-    return false
+    return this.perZone(voters) !== votersPerZone(registry, voters)
+  }
+
+  private perZone(voters: number): number {
+    return votersPerZone(this.options.registry, voters, (node) => !this.seen.has(node))
   }
 
   plan(voters: number): Plan {
@@ -69,7 +75,7 @@ export class ShardPlanner {
       .sort((a, b) => (a.node < b.node ? -1 : 1))
     // Leaders of two releases must agree, or they would move a shard back and forth.
     const hasLevel3 = featureLevel(registry) >= FEATURE_LEVEL_3
-    const perZone = hasLevel3 ? votersPerZone(registry, voters) : undefined
+    const perZone = hasLevel3 ? this.perZone(voters) : undefined
     const inputs = JSON.stringify([voters, perZone, ring])
     if (inputs === this.cached?.inputs) return this.cached.plan
     const plan: Plan = {

@@ -55,6 +55,8 @@ export interface ShardRebalancerOptions extends ShardPlannerOptions {
 }
 
 export class ShardRebalancer {
+  /** Asks which brokers answer now. None does until this broker has started. */
+  responders: () => Promise<ReadonlySet<NodeId>> = async () => new Set()
   private readonly options: ShardRebalancerOptions
   private timer: Timer | undefined
   private readonly planner: ShardPlanner
@@ -157,7 +159,7 @@ export class ShardRebalancer {
 
   /** After a full cluster restart, registered brokers get `replaceMs` to appear. */
   private isAwaitingBrokers(now: number): boolean {
-    return now - this.startedAt <= this.options.replaceMs && this.planner.hasUnseenMembers
+    return now - this.startedAt <= this.options.replaceMs && this.planner.lacksBrokers(this.voters)
   }
 
   private get voters(): number {
@@ -175,12 +177,21 @@ export class ShardRebalancer {
     const voters = this.wantedVoters
     if (voters === undefined || voters === registry.cluster?.voters) return
     this.isSettingVoters = true
-    void this.options
-      .setVoters(voters)
+    void this.setConfirmedVoters(voters)
       .catch((err: unknown) => log.debug('could not set the number of voters', { err }))
       .then(() => {
         this.isSettingVoters = false
       })
+  }
+
+  /** For some seconds, gossip lists a broker as alive beside its replacement. */
+  private async setConfirmedVoters(voters: number): Promise<void> {
+    const { registry } = this.options
+    if (voters !== wantedVoters(registry, () => false)) {
+      const live = await this.responders()
+      if (voters !== wantedVoters(registry, (node) => live.has(node))) return
+    }
+    await this.options.setVoters(voters)
   }
 
   private currentPlan(): Plan {

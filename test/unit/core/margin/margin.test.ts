@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import { catchUpObstacle } from '../../../../src/core/margin/catch-up.ts'
 import { marginOf } from '../../../../src/core/margin/margin.ts'
 import type { Survey } from '../../../../src/core/margin/survey.ts'
+import { zoneLimit } from '../../../../src/model/cluster/quorums.ts'
 import { node } from '../metadata/support.ts'
 
 interface Given {
@@ -36,11 +37,12 @@ function surveyOf(given: Given): Survey {
       isFull: full.includes(i),
     }
     const copies = down.includes(i) ? undefined : report
-    return [node(i), { zone, isMember: true, isCounted: true, isPlanned: true, copies }] as const
+    return [node(i), { zone, role: 'member', isCounted: true, isPlanned: true, copies }] as const
   })
   return {
     brokers: new Map(brokers),
     voters: stages.at(-1)?.length ?? 0,
+    perZone: zoneLimit(Array.from(zones), stages.at(-1)?.length ?? 0),
     shards: [{ stages: stages.map((voters) => voters.map(node)), isPlaced: stages.length === 1 }],
     silentShards: 0,
     sets: [
@@ -148,6 +150,24 @@ for (const [situation, given, restartedWaits, newWaits] of [
   ['a replica is dead', { zones: 'abcd', replicas: [1, 2, 3], down: [3] }, false, true],
   ['a voter is dead', { zones: 'abcd', stages: [[1, 2, 3]], down: [3] }, false, true],
   ['a dead broker has no successor', { down: [2] }, false, false],
+  [
+    "a dead voter's vote would give its zone a majority",
+    { zones: 'aabc', stages: [[1, 2, 3]], down: [3] },
+    false,
+    false,
+  ],
+  [
+    'it can replace only one of two dead voters',
+    { zones: 'aaaaaa', stages: [[1, 2, 3, 4, 5]], down: [4, 5] },
+    false,
+    true,
+  ],
+  [
+    'a voter is dead and another is full',
+    { zones: 'abcd', stages: [[1, 2, 3]], down: [3], full: [1] },
+    false,
+    true,
+  ],
   ['its disk is full', { copying: [0], full: [0] }, false, false],
   ['all replicas are copying', { copying: [0, 1, 2] }, true, true],
   ['no replica has a source', { copying: [0, 1, 2], isStalled: true }, false, false],

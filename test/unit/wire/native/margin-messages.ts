@@ -11,5 +11,7 @@ export const margin: fc.Arbitrary<Margin> = fc.record({
   reason: fc.string(),
   voters: fc.nat(),
   movingShards: fc.nat(),
+  keptVotes: fc.nat(),
+  afterDrains: fc.record({ brokers: fc.nat(), zones: fc.nat(), survivesZone: fc.boolean() }),
   risks: fc.array(fc.record({ kind: fc.constantFrom(...RISK_KINDS), message: fc.string() })),
 })

@@ -1,0 +1,39 @@
+// Predicts the result of the drains and removals that have been ordered.
+
+import type { Tolerance } from '../../model/cluster/margin.ts'
+import { seats, ZONES_MIN } from '../../model/cluster/quorums.ts'
+import { liveMembers, type Survey } from './survey.ts'
+
+export function shardsWithKeptVotes({ shards, brokers }: Survey): number {
+  return shards.filter(({ stages }) =>
+    stages.at(-1)?.some((node) => brokers.get(node)?.role === 'draining'),
+  ).length
+}
+
+/** What the live members can lose once they hold all that they can. `size` includes draining brokers. */
+export function afterDrains(survey: Survey, size: number): Tolerance {
+  const members = [...liveMembers(survey).values()]
+  const zones = new Set(
+    [...survey.brokers.values()].flatMap(({ zone, role, isCounted }) =>
+      zone !== '' && role === 'member' && isCounted ? zone : [],
+    ),
+  )
+  const voters = Math.min(survey.voters, size)
+  const perZone = zones.size < ZONES_MIN ? voters : survey.perZone
+  const spareVotes = Math.min(voters, seats(members, perZone)) - Math.floor(voters / 2) - 1
+  let spareCopies = members.length - 1
+  let spareBrokers = members.length - 1
+  for (const { replicationFactor, minInsyncReplicas } of survey.sets) {
+    spareCopies = Math.min(spareCopies, replicationFactor - 1)
+    spareBrokers = Math.min(spareBrokers, members.length - minInsyncReplicas)
+  }
+  const isDispensable = (zone: string): boolean => {
+    const { length } = members.filter((other) => other === zone)
+    return Math.min(length, perZone) <= spareVotes && length <= spareBrokers && spareCopies > 0
+  }
+  return {
+    brokers: Math.max(0, Math.min(spareVotes, spareCopies, spareBrokers)),
+    zones: zones.size,
+    survivesZone: zones.size > 1 && [...zones].every(isDispensable),
+  }
+}
