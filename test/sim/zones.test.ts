@@ -11,6 +11,8 @@ const KINDS = [
   'lose-margin',
   'lose-zone',
   'drain-and-crash',
+  'drain-and-stop',
+  'replace-three',
   'decommission',
   'restart-all',
   'losses of 2',

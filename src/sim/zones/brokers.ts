@@ -1,6 +1,7 @@
 // The machines of the zones scenario. One that is taken away stays off until it is brought back.
 
 import type { Hashes } from '../../base/hashes.ts'
+import { sleep } from '../../base/timing.ts'
 import { EastGuardClient } from '../../client/client.ts'
 import { SEGMENT_TIMING } from '../../core/segment/types.ts'
 import type { ServerSettings } from '../../server/types.ts'
@@ -12,12 +13,14 @@ import { brokerSettings, SMALL_FILES } from '../storage/machine.ts'
 import type { World } from '../world.ts'
 import type { Return } from './plan.ts'
 
-const PASSWORD = 'simulated password'
+export const PASSWORD = 'simulated password'
 
 export interface Setup {
   /** A letter per broker; a space for no zone. */
   readonly zones: string
   readonly repairDelayMs: number
+  /** Before a dead broker's votes move. Default: `repairDelayMs`. */
+  readonly replaceMs?: number
   /** Must not wait for real time. */
   readonly hashes: Hashes
   /** Changes a broker's settings at each start. */
@@ -61,11 +64,11 @@ export class Brokers {
   }
 
   /** A new process, which has to log in. */
-  connect(): EastGuardClient {
+  connect(user: string = 'admin'): EastGuardClient {
     const { ports } = this.world.process(`client-${++this.clients}`)
     const options = {
       seeds: this.machines.map(({ host }) => `${host}:${CLIENT_PORT}`),
-      credentials: { user: 'admin', password: PASSWORD },
+      credentials: { user, password: PASSWORD },
       connectTimeoutMs: 300,
       requestTimeoutMs: 8000,
       backoffMaxMs: 500,
@@ -90,8 +93,17 @@ export class Brokers {
     this.machine(broker).start()
   }
 
+  /** Holds up all reads of segment files, so that copies take as long as large ones do. */
+  async delayCopies(ms: number): Promise<void> {
+    const over = sleep(this.world.clock, ms)
+    for (const { disk } of this.machines)
+      disk.before = ({ kind, path }) =>
+        kind === 'read' && path.startsWith('topics') ? over : undefined
+    await over
+  }
+
   private settingsOf(broker: number): ServerSettings {
-    const { zones, repairDelayMs, adjust } = this.setup
+    const { zones, repairDelayMs, replaceMs = repairDelayMs, adjust } = this.setup
     const settings: ServerSettings = {
       ...brokerSettings(brokerHost(broker), SMALL_FILES),
       displayName: this.names[broker] as string,
@@ -101,7 +113,7 @@ export class Brokers {
       segmentTiming: { ...SEGMENT_TIMING, repairDelayMs },
       leaseSyncMs: 250,
       membership: {
-        ...membershipOf([...this.names.keys()], repairDelayMs),
+        ...membershipOf([...this.names.keys()], replaceMs),
         rackLabel: zones.charAt(broker).trim(),
         metadataReplicationFactor: 0,
       },

@@ -5,13 +5,14 @@ import { sleep } from '../../base/timing.ts'
 import type { Client, Producer } from '../../client/api.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { expected } from '../combined/context.ts'
-import type { Brokers } from './brokers.ts'
+import { type Brokers, PASSWORD } from './brokers.ts'
 
 const TOPICS = 6
 const FIRST_RECORDS = 20
 const WRITE_MS = 400
 const POLICY = { partitions: 1, segmentEntries: 4, retentionMs: -1 }
 const LEDGER = 'ledger'
+const UNCOMMITTED = 'uncommitted'
 
 export class Clients {
   private readonly clock: Clock
@@ -22,6 +23,8 @@ export class Clients {
   private readonly received = new Set<string>()
   private committed: ReadonlySet<string> = new Set()
   private values = 0
+  /** The user that was created last. */
+  private user = 'admin'
 
   constructor(clock: Clock, brokers: Brokers) {
     this.clock = clock
@@ -66,7 +69,9 @@ export class Clients {
         await Promise.all(Array.from(this.stored.keys(), (name) => this.write(producer, name)))
         await this.transact(client, [LEDGER, topic])
         await Promise.all(Array.from(this.stored.keys(), (name) => this.readAll(client, name)))
-        return await this.consume(client)
+        await this.consume(client)
+        await this.replaceUser(client)
+        return await this.leaveTransactionOpen()
       } catch (error) {
         onRetry(expected(error, 'TRANSACTION_ABORTED').message)
         await sleep(this.clock, WRITE_MS)
@@ -95,12 +100,36 @@ export class Clients {
     for (const topic of topics) this.stored.get(topic)?.add(value)
   }
 
+  /** It stays open through the next loss, until the next check's producer aborts it. */
+  private leaveTransactionOpen(): Promise<void> {
+    const producer = this.brokers.connect().producer({ transactionalId: 'teller' })
+    return new Promise((resolve, reject) => {
+      producer
+        .transaction(async (tx) => {
+          await tx.send({ topic: LEDGER, value: UNCOMMITTED })
+          resolve()
+          await new Promise(() => {})
+        })
+        .catch(reject)
+    })
+  }
+
+  /** Logs in as the user of the previous check, and creates one for the next. */
+  private async replaceUser(admin: Client): Promise<void> {
+    await using client = this.brokers.connect(this.user)
+    await client.admin().listTopics()
+    const user = `user-${this.values++}`
+    await admin.access().createUser(user, PASSWORD)
+    this.user = user
+  }
+
   /** A missing record makes this wait, and the scenario time out. */
   private async readAll(client: Client, topic: string): Promise<void> {
     const missing = new Set(this.stored.get(topic))
     const seen = new Set<string>()
     for await (const record of client.consumer({ topic, from: 'earliest' })) {
       const value = fromUtf8(record.value ?? new Uint8Array())
+      if (value === UNCOMMITTED) throw new Error(`${topic} shows a record that was not committed`)
       if (seen.has(value)) throw new Error(`${topic} has the record ${value} twice`)
       seen.add(value)
       missing.delete(value)

@@ -21,9 +21,22 @@ export type Step = Outage &
     | { readonly kind: 'stop-when-caught-up'; readonly isGraceful: boolean }
     /** Asks about `count` brokers, or all of a zone, until the cluster agrees. */
     | { readonly kind: 'can-stop'; readonly count: number | 'zone' }
+    /** Wipes three brokers, one after another, while copies are slow. */
+    | {
+        readonly kind: 'replace-three'
+        readonly pacedBy: 'probe' | 'can-stop'
+        readonly copyMs: number
+      }
     /** As many brokers as the margin states, or a zone if it states that. */
     | { readonly kind: 'lose-margin' | 'lose-zone' }
-    | { readonly kind: 'drain-and-crash' | 'decommission' | 'restart-all' | 'settle' }
+    | {
+        readonly kind:
+          | 'drain-and-crash'
+          | 'drain-and-stop'
+          | 'decommission'
+          | 'restart-all'
+          | 'settle'
+      }
   )
 
 interface Layout {
@@ -37,8 +50,9 @@ interface Layout {
 export interface ZonesPlan {
   readonly seed: number
   readonly layout: Layout
-  /** Before a dead broker's votes and replicas move. */
+  /** Before a dead broker's replicas move, and before its votes do. */
   readonly repairDelayMs: number
+  readonly replaceMs: number
   readonly steps: readonly Step[]
 }
 
@@ -53,13 +67,20 @@ const LAYOUTS: readonly Layout[] = [
   { zones: 'aabb', brokers: 1, survivesZone: false },
   { zones: 'aaaabbc', brokers: 2, survivesZone: true },
 ]
-const STEPS = 6
+const STEPS = 5
+const DELAYS_MS = [4000, 30_000]
 
 export function zonesPlan(seed: number): ZonesPlan {
   const rng = prng(seed)
   const layout = LAYOUTS[seed % LAYOUTS.length] as Layout
   const steps = Array.from({ length: STEPS }, () => drawStep(rng, layout))
-  return { seed, layout, repairDelayMs: oneOf(rng, [4000, 30_000]), steps }
+  return {
+    seed,
+    layout,
+    repairDelayMs: oneOf(rng, DELAYS_MS),
+    replaceMs: oneOf(rng, DELAYS_MS),
+    steps,
+  }
 }
 
 function drawStep(rng: Prng, layout: Layout): Step {
@@ -71,7 +92,11 @@ function drawStep(rng: Prng, layout: Layout): Step {
     downMs: oneOf(rng, [0, 1000, 12_000]),
     latencyMs: oneOf(rng, [1, 20, 60]),
   }
-  const choice = rng.below(3)
+  const choice = rng.below(6)
+  if (choice === 2) {
+    const pacedBy = oneOf(rng, ['probe', 'can-stop'] as const)
+    return { kind: 'replace-three', pacedBy, copyMs: oneOf(rng, [0, 25_000]), ...outage }
+  }
   if (choice === 0)
     return { kind: 'stop-when-caught-up', isGraceful: rng.below(2) === 0, ...outage }
   if (choice === 1) {
@@ -82,6 +107,7 @@ function drawStep(rng: Prng, layout: Layout): Step {
     'lose-margin',
     'lose-zone',
     'drain-and-crash',
+    'drain-and-stop',
     'decommission',
     'restart-all',
     'settle',

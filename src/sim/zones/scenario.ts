@@ -3,6 +3,7 @@
 
 import type { Hashes } from '../../base/hashes.ts'
 import type { Admin } from '../../client/api.ts'
+import { showMargin } from '../../model/cluster/margin.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { NodeRole } from '../../model/topic/metadata.ts'
 import { expected } from '../combined/context.ts'
@@ -18,7 +19,7 @@ interface Outcome {
 }
 
 const POLL_MS = 200
-const WAIT_MS = 240_000
+const WAIT_MS = 150_000
 const CHECK_MS = 90_000
 const SLOW_DISK_MS = 30_000
 const RUN_MS_MAX = 3_600_000
@@ -39,7 +40,8 @@ class ZonesRun extends Simulation {
   constructor(plan: ZonesPlan, loop: Loop, hashes: Hashes) {
     super(plan.seed, loop)
     this.plan = plan
-    const setup = { zones: plan.layout.zones, repairDelayMs: plan.repairDelayMs, hashes }
+    const { layout, repairDelayMs, replaceMs } = plan
+    const setup = { zones: layout.zones, repairDelayMs, replaceMs, hashes }
     this.brokers = new Brokers(this.world, setup, this)
     this.clients = new Clients(this.world.clock, this.brokers)
     this.admin = this.brokers.connect().admin()
@@ -68,7 +70,7 @@ class ZonesRun extends Simulation {
   private async take(step: Step): Promise<void> {
     const { zones } = this.plan.layout
     const { order } = step
-    const [first = 0, second = 0] = order
+    const [first = 0, ...others] = order
     const zone = order.filter((broker) => zones[broker] === zones[first])
     switch (step.kind) {
       case 'stop-when-caught-up':
@@ -86,15 +88,17 @@ class ZonesRun extends Simulation {
           await this.withinMargin(order, step.kind === 'lose-zone' ? zone : undefined),
           step,
         )
+      case 'replace-three':
+        return this.replaceThree(step)
       case 'drain-and-crash':
         await this.caughtUp()
         await this.setRole(this.nodeOf(first), 'draining')
         await this.pause(step.downMs)
-        this.brokers.powerOff(second)
-        await this.setRole(this.nodeOf(first), 'member')
-        await this.outage([second], { ...step, returns: 'intact', downMs: 1 })
-        // No probe covers the copies that return to a broker after a drain.
-        return this.settle()
+        await this.outage(await this.withinMargin(others, undefined), { ...step, downMs: 1 })
+        return this.undoDrain(first)
+      case 'drain-and-stop':
+        await this.drainAndStop(first, others, step)
+        return this.undoDrain(first)
       case 'decommission':
         await this.caughtUp()
         await this.setRole(this.nodeOf(first), 'draining')
@@ -107,6 +111,42 @@ class ZonesRun extends Simulation {
       case 'settle':
         return this.settle()
     }
+  }
+
+  private async replaceThree(step: Step & { readonly kind: 'replace-three' }): Promise<void> {
+    const returns = step.returns === 'intact' ? 'empty' : step.returns
+    // Cached segments would be copied at once.
+    if (step.copyMs > 0) await this.take({ ...step, kind: 'restart-all' })
+    let delay: Promise<void> | undefined
+    for (const broker of step.order.slice(0, 3)) {
+      await (step.pacedBy === 'probe' ? this.caughtUp() : this.canStop([broker]))
+      delay ??= this.brokers.delayCopies(step.copyMs)
+      await this.outage([broker], { ...step, returns, downMs: 0 })
+    }
+    await delay
+    await this.check()
+  }
+
+  /** The margin that the drain has promised must arrive, and must be true. */
+  private async drainAndStop(broker: number, others: readonly number[], step: Step): Promise<void> {
+    await this.settle()
+    await this.setRole(this.nodeOf(broker), 'draining')
+    const { afterDrains } = await this.admin.describeMargin()
+    await this.canStop([broker])
+    await this.brokers.stop(broker)
+    await this.waitFor(`the cluster can lose ${showMargin(afterDrains)}`, async () => {
+      const { brokers, survivesZone, reason } = await this.admin.describeMargin()
+      const isKept = brokers >= afterDrains.brokers && (survivesZone || !afterDrains.survivesZone)
+      return isKept ? undefined : reason
+    })
+    const victims = [broker, ...others.slice(0, afterDrains.brokers)]
+    await this.outage(victims, { ...step, returns: 'intact', downMs: 1 })
+  }
+
+  private async undoDrain(broker: number): Promise<void> {
+    await this.setRole(this.nodeOf(broker), 'member')
+    // No probe covers the copies that return to a broker after a drain.
+    await this.settle()
   }
 
   private async outage(victims: readonly number[], step: Step): Promise<void> {
