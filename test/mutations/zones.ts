@@ -29,8 +29,8 @@ export const ZONES_MUTATIONS: readonly Mutation[] = [
     name: 'take the votes of a draining broker without a successor',
     seed: 15,
     file: 'src/broker/metadata/shards/shard-planner.js',
-    find: ' && !hasLevel3',
-    replace: '',
+    find: 'drainsKeepVotes(registry)',
+    replace: 'false',
   },
   {
     name: 'never open a segment on a draining broker',

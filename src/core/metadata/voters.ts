@@ -4,6 +4,7 @@
 import {
   defaultVoters,
   LARGE_CLUSTER_VOTERS,
+  SMALL_CLUSTER_VOTERS,
   seats,
   zoneLimit,
 } from '../../model/cluster/quorums.ts'
@@ -60,10 +61,15 @@ export function wantedVoters(
   return asked.length === 0 ? undefined : Math.max(...asked)
 }
 
+/** Two voters tolerate no more failures than one, so a drain may shrink a cluster of two. */
+export function drainsKeepVotes(registry: Registry): boolean {
+  return [...registry.nodes.values()].filter(isCounted).length >= SMALL_CLUSTER_VOTERS
+}
+
 /** Whether the members are too few for a majority without the draining brokers. */
 export function needsDrainingVoters(registry: Registry): boolean {
   const voters = Math.min(registry.cluster?.voters ?? 0, zonesOf(registry).length)
-  return voters > 0 && 2 * memberSeats(registry) <= voters
+  return voters > 0 && drainsKeepVotes(registry) && 2 * memberSeats(registry) <= voters
 }
 
 function memberSeats(registry: Registry): number {

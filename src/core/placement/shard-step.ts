@@ -6,7 +6,7 @@
 //   3. Transfer leadership to the preferred leader.
 //
 // A dead or draining voter without a successor stays, because removing it would not improve
-// availability. Only removed brokers are dropped without a successor.
+// availability. Only a broker that `mustLeave` is dropped without a successor.
 
 import type { Members } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'

@@ -206,6 +206,7 @@ clusterTest(
     let records = 0
     for await (const _ of client.consumer({ topic: 'orders', stopAtEnd: true })) records++
     assert.equal(records, 1)
+    await admin.createTopic('alone')
   },
 )
 

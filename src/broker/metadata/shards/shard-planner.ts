@@ -6,7 +6,7 @@
 
 import { featureLevel } from '../../../core/metadata/features.ts'
 import type { ClusterView } from '../../../core/metadata/types.ts'
-import { votersPerZone } from '../../../core/metadata/voters.ts'
+import { drainsKeepVotes, votersPerZone } from '../../../core/metadata/voters.ts'
 import type { ShardRules } from '../../../core/placement/shard-step.ts'
 import { type RingNode, shardPlan } from '../../../model/cluster/ring.ts'
 import { FEATURE_LEVEL_3 } from '../../../model/cluster/versions.ts'
@@ -88,7 +88,9 @@ export class ShardPlanner {
         zoneOf: (node) => registry.nodes.get(node)?.profile?.zone ?? '',
         mustLeave(node) {
           const role = registry.nodes.get(node)?.role
-          return role === 'removed' || (role === 'draining' && !hasLevel3)
+          return (
+            role === 'removed' || (role === 'draining' && !(hasLevel3 && drainsKeepVotes(registry)))
+          )
         },
       },
     }

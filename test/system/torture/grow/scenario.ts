@@ -77,9 +77,8 @@ class Run {
     const going = brokers.filter(({ displayName }) => names.has(displayName))
     for (const { nodeId } of going) await admin.setBrokerRole(nodeId, 'draining')
     const began = performance.now()
-    // They keep their votes until they are removed.
     await cluster.until('both are drained', PATIENCE_MS, (info) =>
-      info.brokers.every(({ role, leads }) => role === 'member' || leads === 0),
+      info.brokers.every(({ role, shards }) => role === 'member' || shards === 0),
     )
     this.print(`drained after ${secondsSince(began)} s`)
     for (const { nodeId } of going) await admin.setBrokerRole(nodeId, 'removed')
