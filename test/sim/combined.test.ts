@@ -55,4 +55,12 @@ test("a group with Kafka's consumer protocol has one owner per partition, and sk
     assert.ok((counts[name] ?? 0) > 0, `no ${name}`)
 })
 
+test('a lone broker that starts with its clock a year ahead deletes nothing early', {
+  skip: !SOAK,
+}, async () => {
+  const { failed, counts } = await runSeeds('combined', 1067, 1)
+  assert.equal(failed, undefined)
+  assert.ok((counts['lone starts with a wrong clock'] ?? 0) > 0)
+})
+
 testRegressions('combined', 'test/sim/regressions/combined')

@@ -38,7 +38,9 @@ export function findUnhealthyRanges(
   before?: Topic,
 ): readonly UnhealthyRange[] {
   const unhealthy: UnhealthyRange[] = []
-  const target = Math.min(topic.policy.replicationFactor, status.healthy)
+  const { replicationFactor, minInsyncReplicas } = topic.policy
+  // Draining brokers may help to reach the minimum.
+  const target = Math.max(minInsyncReplicas, Math.min(replicationFactor, status.healthy))
   const examined = before && rangeChanges(topic, before).flatMap(({ after }) => after ?? [])
   for (const { range, state, segments } of examined ?? topic.active) {
     const replicas = segments.at(-1)?.replicas ?? []

@@ -102,8 +102,8 @@ function describeBrokers(
  * A last known leader that is dead or has left counts as no leader. The votes that a draining broker
  * keeps are left out, because scripts wait for its count to reach 0.
  */
-export function countShards(options: BrokerOptions, state: ClusterView): ShardCounts {
-  const keptOf = keptVotes(state)
+export function countShards(options: BrokerOptions, registry: ClusterView): ShardCounts {
+  const keptOf = keptVotes(registry, livenessOf(options, registry).alive)
   const gone = options.others().filter(({ state }) => state === 'dead' || state === 'left')
   const silent = new Set(gone.map(({ nodeId }) => nodeId))
   const shards = options.shards()

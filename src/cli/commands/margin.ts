@@ -91,7 +91,10 @@ export function marginLine(margin: Margin): string {
 }
 
 export function afterDrainsLine({ afterDrains, keptVotes }: Margin): string {
-  const line = `without its draining and removed brokers, the cluster can lose ${showMargin(afterDrains)} once all moves are done`
+  const outcome = afterDrains.works
+    ? `can lose ${showMargin(afterDrains)} once all moves are done`
+    : 'has too few live brokers for its metadata or for min_insync_replicas; add or start a broker before you stop one'
+  const line = `without its draining and removed brokers, the cluster ${outcome}`
   if (keptVotes === 0) return line
   return `${line}. No member can take their votes in ${plural(keptVotes, 'shard')}: ask can-stop before you stop one, or remove it, or add a broker`
 }

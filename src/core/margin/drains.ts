@@ -1,7 +1,7 @@
 // Predicts the result of the drains and removals that have been ordered.
 
-import type { Tolerance } from '../../model/cluster/margin.ts'
-import { seats, ZONES_MIN } from '../../model/cluster/quorums.ts'
+import type { Margin } from '../../model/cluster/margin.ts'
+import { SMALL_CLUSTER_VOTERS, seats, ZONES_MIN } from '../../model/cluster/quorums.ts'
 import { liveMembers, type Survey } from './survey.ts'
 
 export function shardsWithKeptVotes({ shards, brokers }: Survey): number {
@@ -11,14 +11,14 @@ export function shardsWithKeptVotes({ shards, brokers }: Survey): number {
 }
 
 /** What the live members can lose once they hold all that they can. `size` includes draining brokers. */
-export function afterDrains(survey: Survey, size: number): Tolerance {
+export function afterDrains(survey: Survey, size: number): Margin['afterDrains'] {
   const members = [...liveMembers(survey).values()]
-  const zones = new Set(
-    [...survey.brokers.values()].flatMap(({ zone, role, isCounted }) =>
-      zone !== '' && role === 'member' && isCounted ? zone : [],
-    ),
+  const staying = [...survey.brokers.values()].filter(
+    ({ role, isCounted }) => role === 'member' && isCounted,
   )
-  const voters = Math.min(survey.voters, size)
+  const zones = new Set(staying.flatMap(({ zone }) => zone || []))
+  // Below three brokers, a draining one gives up its votes.
+  const voters = Math.min(survey.voters, size < SMALL_CLUSTER_VOTERS ? staying.length : size)
   const perZone = zones.size < ZONES_MIN ? voters : survey.perZone
   const spareVotes = Math.min(voters, seats(members, perZone)) - Math.floor(voters / 2) - 1
   let spareCopies = members.length - 1
@@ -31,8 +31,10 @@ export function afterDrains(survey: Survey, size: number): Tolerance {
     const { length } = members.filter((other) => other === zone)
     return Math.min(length, perZone) <= spareVotes && length <= spareBrokers && spareCopies > 0
   }
+  const spare = Math.min(spareVotes, spareCopies, spareBrokers)
   return {
-    brokers: Math.max(0, Math.min(spareVotes, spareCopies, spareBrokers)),
+    works: spare >= 0,
+    brokers: Math.max(0, spare),
     zones: zones.size,
     survivesZone: zones.size > 1 && [...zones].every(isDispensable),
   }

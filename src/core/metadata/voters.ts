@@ -81,13 +81,17 @@ function memberSeats(registry: Registry): number {
  * Returns a function that finds, among a shard's voters, the draining ones that no member can
  * replace. It finds none while the shard needs them for its majority.
  */
-export function keptVotes(registry: Registry): (voters: readonly NodeId[]) => readonly NodeId[] {
+export function keptVotes(
+  registry: Registry,
+  alive: ReadonlySet<NodeId>,
+): (voters: readonly NodeId[]) => readonly NodeId[] {
   const possible = memberSeats(registry)
   if (possible >= (registry.cluster?.voters ?? 0)) return () => []
   return (voters) => {
     const withRole = (role: NodeRecord['role']): readonly NodeId[] =>
       voters.filter((node) => registry.nodes.get(node)?.role === role)
-    const { length } = withRole('member')
-    return length >= possible && 2 * length > voters.length ? withRole('draining') : []
+    const members = withRole('member')
+    const hasMajority = 2 * members.filter((node) => alive.has(node)).length > voters.length
+    return members.length >= possible && hasMajority ? withRole('draining') : []
   }
 }

@@ -49,8 +49,10 @@ export function findRollReason(input: RollInput): FoundReason {
   const next = candidates.pick(replicationFactor, keep, leader, without)
   const failure = failureReason(input)
   const missing = Math.max(1, minInsyncReplicas) - next.length
-  const possible = missing <= 0 || missing <= drainingSubstitutes(input, failure !== undefined)
-  const reason = failure ?? placementReason(input, next.length, possible)
+  const isBlocked = failure !== undefined || replicas.length < minInsyncReplicas
+  const possible = missing <= 0 || missing <= drainingSubstitutes(input, isBlocked)
+  const picked = possible ? Math.max(next.length, minInsyncReplicas) : next.length
+  const reason = failure ?? placementReason(input, picked, possible)
   const underReplicated = replicas.length < replicationFactor
   return {
     reason,
@@ -69,11 +71,11 @@ export function findRollReason(input: RollInput): FoundReason {
 }
 
 /** None if a drain is the only reason to roll, because the successor would have to roll again. */
-function drainingSubstitutes({ view, candidates, without }: RollInput, hasFailed: boolean): number {
+function drainingSubstitutes({ view, candidates, without }: RollInput, isBlocked: boolean): number {
   const draining = candidates.draining?.() ?? []
   const mustGo = (node: NodeId): boolean =>
     !draining.includes(node) && (candidates.leaving(node) || candidates.diskFull(node))
-  if (!hasFailed && !view.segment.replicas.some(mustGo)) return 0
+  if (!isBlocked && !view.segment.replicas.some(mustGo)) return 0
   return draining.filter((node) => !without.has(node)).length
 }
 

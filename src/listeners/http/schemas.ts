@@ -110,7 +110,7 @@ export const MARGIN: z.ZodType<Omit<Margin, 'risks'>> = z.object({
   voters: z.number(),
   movingShards: z.number(),
   keptVotes: z.number(),
-  afterDrains: z.object(TOLERANCE),
+  afterDrains: z.object({ ...TOLERANCE, works: z.boolean() }),
 })
 
 export const ALERTS: z.ZodType<Api.ApiAlerts> = z.object({

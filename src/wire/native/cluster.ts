@@ -102,7 +102,7 @@ const MARGIN: s.Schema<Margin> = s.struct({
   voters: s.u32,
   movingShards: s.u32,
   keptVotes: s.u32,
-  afterDrains: s.struct(TOLERANCE),
+  afterDrains: s.struct({ ...TOLERANCE, works: s.bool }),
   risks: s.list(s.struct({ kind: s.choice(RISK_KINDS), message: s.text })),
 })
 

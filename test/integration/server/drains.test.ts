@@ -51,13 +51,27 @@ test('with one of three brokers drained, writes go on when another is lost, cras
       assert.equal((await replicasOf(cluster)).length, length, 'an idle range does not roll')
       assert.equal((await admin.describeCluster()).unavailable, 0)
       assert.equal((await admin.describeMargin()).brokers, 0)
+      if (fault !== 'is full') {
+        const { brokers: listed } = await admin.describeCluster()
+        assert.equal(
+          listed.find(({ role }) => role === 'draining')?.shards,
+          8,
+          'its votes are needed',
+        )
+        assert.deepEqual(
+          [before.afterDrains.works, (await admin.describeMargin()).afterDrains.works],
+          [true, false],
+        )
+      }
       if (fault === 'is full') brokers.machine(victim).setFull(false)
       else brokers.bringBack(victim, i === 0 ? 'empty' : 'intact')
       if (i === 0) await admin.setBrokerRole(node, 'removed')
       await cluster.caughtUp()
       await drained(cluster, 0)
     }
-    assert.equal(await cluster.count('t'), 19)
+    await admin.alterTopic('t', { minInsyncReplicas: 3 })
+    await cluster.write('t', 1)
+    assert.equal(await cluster.count('t'), 20)
   }))
 
 for (const [zones, role, keptVotes, remaining] of [

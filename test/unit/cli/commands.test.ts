@@ -384,7 +384,7 @@ test('eg-cli can-stop fails on any risk that the operator has not accepted, and 
       voters: 5,
       movingShards: 0,
       keptVotes: 256,
-      afterDrains: { brokers: 0, zones: 0, survivesZone: false },
+      afterDrains: { brokers: 0, zones: 0, survivesZone: false, works: kinds.length === 0 },
       risks,
     }
     t.mock.method(rig.client, 'admin', () => ({
@@ -405,6 +405,7 @@ test('eg-cli can-stop fails on any risk that the operator has not accepted, and 
   assert.equal((await run(['single-replica'], ...lenient)).code, 0)
   assert.match((await run(['unknown'], ...lenient)).err, /do not stop broker 1: unknown at risk/)
   assert.match((await run([], 'health')).out, /can lose any 2 brokers, or any one zone/)
+  assert.match((await run(['metadata'], 'drain-broker', '1')).err, /has too few live brokers/)
   for (const line of ['drain-broker 1', 'remove-broker 1 --yes', 'describe-cluster'])
     assert.match(
       (await run([], ...line.split(' '))).err,

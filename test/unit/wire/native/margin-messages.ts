@@ -12,6 +12,11 @@ export const margin: fc.Arbitrary<Margin> = fc.record({
   voters: fc.nat(),
   movingShards: fc.nat(),
   keptVotes: fc.nat(),
-  afterDrains: fc.record({ brokers: fc.nat(), zones: fc.nat(), survivesZone: fc.boolean() }),
+  afterDrains: fc.record({
+    brokers: fc.nat(),
+    zones: fc.nat(),
+    survivesZone: fc.boolean(),
+    works: fc.boolean(),
+  }),
   risks: fc.array(fc.record({ kind: fc.constantFrom(...RISK_KINDS), message: fc.string() })),
 })
