@@ -41,10 +41,10 @@ const BLOCKS_PER_SYNC = 4
 const PAUSE_MS = 5
 /**
  * A sealed segment is flushed at once, but only a burst of this many tiny ones, and then a few per
- * tick. The others wait for a pack, or else for flushAgeMs.
+ * second. The others wait for a pack, or else for flushAgeMs.
  */
 const TINY_SEALS_BURST = 16
-const TINY_SEALS_PER_TICK = 4
+const TINY_SEAL_INTERVAL_MS = 125
 /** Finding the WAL's floor visits all dirty segments, so it waits for one sync per this many. */
 const DIRTY_PER_SYNC = 16
 /** Dirty segments that a tick visits, on average. */
@@ -91,7 +91,8 @@ class Flusher implements SegmentEngine, FlushRequests {
   /** Segments whose flushing is paused while they are sealed and truncated. */
   private readonly paused: Set<Segment> = new Set()
   private readonly deadlines: FlushDeadlines<Segment>
-  private tinySeals = 0
+  /** When a whole burst of tiny seals is allowed again. */
+  private tinySealsRefillMs = Number.NEGATIVE_INFINITY
   /** Segments synced or dropped since the WAL's floor was last raised. */
   private unreleased = 0
   private timer: Timer | undefined
@@ -219,12 +220,21 @@ class Flusher implements SegmentEngine, FlushRequests {
     if (segment.retired) return
     if (segment.writer.dirty) {
       const isTiny = segment.bytes <= TINY_SEGMENT_BYTES_MAX && !this.waiters.has(segment)
-      if (isTiny && ++this.tinySeals > TINY_SEALS_BURST) this.deferred.add(segment)
+      if (isTiny && !this.admitsTinySeal()) this.deferred.add(segment)
       else this.requestFlush(segment, 'all')
     } else {
       segment.writer.dirtySince = undefined
       this.onSynced(segment)
     }
+  }
+
+  /** Refused seals count too, up to a second burst, because a fail-over seals in several waves. */
+  private admitsTinySeal(): boolean {
+    const nowMs = this.env.clock.monotonic()
+    const burstMs = TINY_SEALS_BURST * TINY_SEAL_INTERVAL_MS
+    const usedMs = Math.max(0, this.tinySealsRefillMs - nowMs) + TINY_SEAL_INTERVAL_MS
+    this.tinySealsRefillMs = nowMs + Math.min(usedMs, 2 * burstMs)
+    return usedMs <= burstMs
   }
 
   async forget(segment: Segment): Promise<void> {
@@ -456,11 +466,6 @@ class Flusher implements SegmentEngine, FlushRequests {
     this.timer = undefined
     const now = this.env.clock.monotonic()
     for (const segment of this.dirty.next(DIRTY_PER_TICK)) segment.checkStalled(now)
-    // A fail-over seals in several waves, so a large one counts for some ticks.
-    this.tinySeals = Math.max(
-      0,
-      Math.min(this.tinySeals, 2 * TINY_SEALS_BURST) - TINY_SEALS_PER_TICK,
-    )
     if (this.packer.isWorthwhile(this.deferred.size)) {
       for (const segment of this.deferred) this.queue(segment, 'all')
       this.deferred.clear()

@@ -265,7 +265,8 @@ export class Coordinator {
       timeoutCounter(this.options.ports.metrics)('lease')
     }
     this.scanShards()
-    this.sealed.tick(this.ranges.isSaturated || this.isOverloaded)
+    const onlyDrains = this.ranges.isDraining && this.lostBrokers.size === 0
+    this.sealed.tick(this.ranges.isSaturated || onlyDrains || this.isOverloaded)
     this.placer.tick()
     // Repairs come first.
     if (this.sealed.waitingCount === 0 && !this.isOverloaded) this.spreader.tick(this.now)

@@ -106,6 +106,7 @@ export class RangeReconcileQueue {
   private readonly waiting = new WaitingRanges<QueuedTask>()
   /** Ranges with a roll in progress, which count against the concurrency limit. */
   private readonly rolling = new Set<RangeTask>()
+  private readonly drainRolls = new Set<RangeTask>()
   /** Ranges that wait for brokers or for time to pass, least recently stepped first. */
   private readonly watching = new Set<RangeTask>()
   /** Longest idle first. */
@@ -139,9 +140,13 @@ export class RangeReconcileQueue {
     return this.rolling.size + this.watching.size + this.waiting.size > 0
   }
 
-  /** Whether so many rolls are in progress or due that background work should yield to them. */
+  /** Whether so many rolls are in progress that background work should yield to them. */
   get isSaturated(): boolean {
-    return !this.admits('follower') || this.waiting.hasAny('drain')
+    return !this.admits('follower')
+  }
+
+  get isDraining(): boolean {
+    return this.drainRolls.size > 0
   }
 
   get size(): number {
@@ -257,6 +262,7 @@ export class RangeReconcileQueue {
     const { rolling, watching, idle, fenced, faulty, alerting, staging, awaitingStage } = this
     for (const set of [rolling, watching, idle, fenced, faulty, alerting, staging, awaitingStage])
       set.delete(task)
+    this.drainRolls.delete(task)
   }
 
   private get now(): number {
@@ -302,7 +308,8 @@ export class RangeReconcileQueue {
   }
 
   private admits(priority: Priority): boolean {
-    if (priority === 'drain') return this.rolling.size < DRAIN_ROLLS_MAX
+    if (priority === 'drain')
+      return this.drainRolls.size < DRAIN_ROLLS_MAX && this.admits('routine')
     if (isRestore(priority) && this.restoresLeft === 0 && this.now < this.restoreIntervalEndMs)
       return false
     return this.rolling.size < Math.max(ROLLS_MIN, this.rollLimiter.count * LIMIT_SHARES[priority])
@@ -353,9 +360,9 @@ export class RangeReconcileQueue {
   private mayAsk(task: RangeTask, { why, urgent, awaited }: RollReason): boolean {
     if (urgent || awaited === true) return this.admits('leader')
     if (why === 'drained') {
-      if (this.admits('drain')) return true
-      this.wait(task.led, task.key, 'drain')
-      return false
+      if (this.admits('drain')) this.drainRolls.add(task)
+      else this.wait(task.led, task.key, 'drain')
+      return this.drainRolls.has(task)
     }
     if (this.restoring !== task) {
       this.wait(
@@ -425,6 +432,7 @@ export class RangeReconcileQueue {
     this.rolling.delete(task)
     this.watching.delete(task)
     if (isRolling) this.rolling.add(task)
+    else this.drainRolls.delete(task)
     if (idle || isRolling) return
     // A queued range is stepped when its turn comes.
     if (isEnding || this.waiting.get(textOf(task.key)) === undefined) this.watching.add(task)

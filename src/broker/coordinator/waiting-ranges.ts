@@ -39,11 +39,6 @@ export class WaitingRanges<T> {
     return this.places.size
   }
 
-  /** An outdated place counts until `take` reaches it. */
-  hasAny(priority: Priority): boolean {
-    return this.queues[PRIORITIES.indexOf(priority)]?.peek() !== undefined
-  }
-
   get(id: string): T | undefined {
     return this.places.get(id)?.item
   }
@@ -58,12 +53,12 @@ export class WaitingRanges<T> {
     this.queues[rank]?.push(place)
   }
 
-  /** Removes the most urgent range, unless `admits` refuses its priority. */
+  /** Removes the most urgent range whose priority `admits` accepts. */
   take(admits: (priority: Priority) => boolean): Place<T> | undefined {
     for (const queue of this.queues) {
       for (let place = queue.peek(); place !== undefined; place = queue.peek()) {
         const isCurrent = this.places.get(place.id) === place
-        if (isCurrent && !admits(place.priority)) return undefined
+        if (isCurrent && !admits(place.priority)) break
         queue.shift()
         if (!isCurrent) continue
         this.places.delete(place.id)

@@ -28,6 +28,8 @@ import { validateResize } from './resize-request.ts'
 const JOBS_MAX = 16
 /** The others wait, because concurrent resizes prolong each other's pause of the producers. */
 const RUNNING_MAX = 2
+/** Below the time-out of the request. */
+const QUEUED_MS_MAX = 15_000
 const TOKEN_BYTES = 16
 /**
  * A resize may return a partition to its previous leader. That broker can order the batches of a
@@ -53,6 +55,8 @@ interface Job {
   readonly term: number | undefined
   readonly request: ResizeRequest
   readonly sinceMs: number
+  /** Undefined while other jobs have all turns. */
+  turnSinceMs?: number
   leaderWaitEndMs?: number
   /** Undefined while waiting for a roll, a new leader or its turn. */
   resize?: Resize
@@ -157,9 +161,11 @@ export class Resizer {
     const { timing, ports, wallClocks } = this.options
     const { topicId, policy } = topic
     const valid = validateResize(topic, job.request)
+    if (!this.hasTurn(job)) return
+    const turnSinceMs = (job.turnSinceMs ??= this.now)
     const busy = valid.parents.find(({ range }) => this.host.isRolling(topicId, range))
     if (busy !== undefined) {
-      if (this.now < Math.max(job.sinceMs, job.leaderWaitEndMs ?? 0) + timing.frozenTimeoutMs)
+      if (this.now < Math.max(turnSinceMs, job.leaderWaitEndMs ?? 0) + timing.frozenTimeoutMs)
         return
       throw retryLater(`range ${busy.range} of topic ${topic.name} is rolling or unavailable`)
     }
@@ -167,8 +173,6 @@ export class Resizer {
     const hasNewLeader = valid.parents.some((parent) => hasMovedSince(parent, sinceMs))
     if (hasNewLeader && this.now < (job.leaderWaitEndMs ??= this.now + LEADERSHIP_WAIT_MS_MAX))
       return
-    const running = [...this.jobs.values()].filter(({ resize }) => resize !== undefined)
-    if (running.length >= RUNNING_MAX) return
     const candidates = this.host.candidatesOf(`${topicId}/${topic.nextRange}`)
     const plan = planResize(topic, valid, candidates)
     if (plan.children.some(({ replicas }) => replicas.length < policy.minInsyncReplicas)) {
@@ -185,6 +189,17 @@ export class Resizer {
       { plan, candidates, retryMs: timing.retryMs, timeoutMs, token },
       this.now,
     )
+  }
+
+  /** A job that waits for a roll or a new leader holds no turn, and starts that wait again. */
+  private hasTurn(job: Job): boolean {
+    const running = [...this.jobs.values()].filter(({ resize }) => resize !== undefined)
+    if (running.length < RUNNING_MAX) return true
+    if (this.now - job.sinceMs >= QUEUED_MS_MAX)
+      throw retryLater('other splits or merges are in progress')
+    delete job.turnSinceMs
+    delete job.leaderWaitEndMs
+    return false
   }
 
   /** Whether the parent is still at the planned segment and attempt, and is not rolling. */
