@@ -26,7 +26,12 @@ import type { SegmentKey } from '../../model/segment/key.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { LogStore, SegmentLog } from '../../storage/types.ts'
-import { ACKS_ALL, type ProduceRequest, type ProduceSink } from '../common/sinks.ts'
+import {
+  ACKS_ALL,
+  ORDERED_LEASE_WAIT_MS,
+  type ProduceRequest,
+  type ProduceSink,
+} from '../common/sinks.ts'
 import { DuplicateBatchWaiters } from './duplicate-batch-waiters.ts'
 import type { PartitionMeter } from './partition-meter.ts'
 import { PendingRoll, type RollDeps } from './pending-roll.ts'
@@ -341,12 +346,12 @@ export class RangeLeader implements RangeRole {
    * Fails queued and in-flight requests. Appended entries may still commit; an idempotent retry
    * gets the original entry's outcome.
    */
-  private failWaiting(fault: Fault): void {
+  private failWaiting(fault: Fault, sparesOrdered: boolean = false): void {
     const { code, message, redirect } = fault
     const fail = (sink: ProduceSink, slot: number): void => {
       sink.refused(slot, code, message, redirect)
     }
-    this.replica.pending.failWaiting(fail)
+    this.replica.pending.failWaiting(fail, sparesOrdered)
     this.duplicateWaiters.clear(fail)
     this.failQueued(fault)
   }
@@ -448,9 +453,10 @@ export class RangeLeader implements RangeRole {
    */
   checkLease(now: number): void {
     const { replica } = this
-    if (this.segment === undefined || this.unleasedForMs(now) < LEASE_WAIT_TIMEOUT_MS) return
+    const unleasedMs = this.unleasedForMs(now)
+    if (this.segment === undefined || unleasedMs < LEASE_WAIT_TIMEOUT_MS) return
     const message = `${replica.name}: this broker has no leader lease; the coordinator is unreachable or another broker is the leader`
-    this.failWaiting({ code: 'NOT_LEADER', message })
+    this.failWaiting({ code: 'NOT_LEADER', message }, unleasedMs < ORDERED_LEASE_WAIT_MS)
   }
 
   /** Time since the lease was last found valid; 0 while it is valid. */

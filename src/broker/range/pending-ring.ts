@@ -9,6 +9,7 @@
 
 import { assert } from '../../base/assert.ts'
 import type { EastGuardError } from '../../base/errors.ts'
+import { NO_PRODUCER, producerId } from '../../model/batch/header.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/segment/entry.ts'
 import { ACKS_LEADER, type ProduceSink } from '../common/sinks.ts'
 
@@ -66,13 +67,22 @@ export class PendingRing {
     }
   }
 
-  /** Passes every unanswered request to `fail`. The entries stay and may still commit. */
-  failWaiting(fail: (sink: ProduceSink, slot: number) => void): void {
+  /**
+   * Passes unanswered requests to `fail`. The entries stay and may still commit. `sparesOrdered`
+   * leaves out those that only their arrival orders.
+   */
+  failWaiting(
+    fail: (sink: ProduceSink, slot: number) => void,
+    sparesOrdered: boolean = false,
+  ): void {
     for (let i = 0; i < this.count; i++) {
       const at = (this.head + i) & (this.entries.length - 1)
       const sink = this.sinks[at]
+      if (sink === undefined) continue
+      const { batch } = this.entries[at] as Entry
+      if (sparesOrdered && sink.isOrderedByArrival && producerId(batch) === NO_PRODUCER) continue
       this.sinks[at] = undefined
-      if (sink !== undefined) fail(sink, this.slots[at] as number)
+      fail(sink, this.slots[at] as number)
     }
   }
 

@@ -15,7 +15,12 @@ import { mayHaveMoved } from '../../../model/topic/metadata.ts'
 import { MIB } from '../../../model/topic/policy.ts'
 import { type Redirect, redirectIn, SEGMENT_UNKNOWN } from '../../../model/topic/redirect.ts'
 import { toEastGuardError } from '../../common/errors.ts'
-import { ACKS_NONE, type ProduceRequest, type ProduceSink } from '../../common/sinks.ts'
+import {
+  ACKS_NONE,
+  ORDERED_LEASE_WAIT_MS,
+  type ProduceRequest,
+  type ProduceSink,
+} from '../../common/sinks.ts'
 import { isRecentMove, type LeadershipTerm } from '../../range/leadership-terms.ts'
 import { type PartitionRef, partitionName } from '../locations.ts'
 import { PRODUCE_EACH, PRODUCE_SEQUENCED, type ProduceOutcome } from '../record-methods.ts'
@@ -350,7 +355,8 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     const { input, isClosed } = this.connection
     const isLate = input.hidesMoves()
       ? this.leftMs(oldest) <= ANSWER_MS
-      : clock.monotonic() - this.retries.sinceMs >= RETRY_FOR_MS
+      : clock.monotonic() - this.retries.sinceMs >=
+        (this.leads ? ORDERED_LEASE_WAIT_MS : RETRY_FOR_MS)
     // A client that has disconnected sends its unacknowledged batches again itself.
     const isAbandoned = isClosed && oldest.request.acks !== ACKS_NONE
     if (((isLate || isAbandoned) && this.retries.count > 0) || this.deps.isStopped())

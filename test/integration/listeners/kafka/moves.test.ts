@@ -7,6 +7,7 @@ import type { Address } from '../../../../src/ports/streams.ts'
 import { brokerHost } from '../../../../src/sim/cluster/step.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
+import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { type KafkaCluster, withKafkaCluster } from './client.ts'
 import {
@@ -14,6 +15,7 @@ import {
   first,
   locate,
   poll,
+  produceRequest,
   send,
   splitOrMerge,
   timestampsIn,
@@ -232,6 +234,59 @@ test('a former leader that cannot reach the new one tells the producer to look f
       [KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER, KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER],
     )
     assert.ok(cluster.world.clock.monotonic() - startMs < 10_000)
+  }))
+
+/** The leader's batches still reach its followers. Returns a function that ends the fault. */
+function dropMessagesTo({ world }: KafkaCluster, leader: Address): () => void {
+  const others = HOSTS.filter((host) => host !== leader.host)
+  for (const host of others) world.network.cut(host, leader.host)
+  return () => {
+    for (const host of others) world.network.heal(host, leader.host)
+  }
+}
+
+for (const [which, delayMs] of [
+  ['appended', 0],
+  ['queued', 2500],
+] as const) {
+  test(`a leader that is without a lease for 10 s stores its ${which} batches once, without an error`, () =>
+    withKafkaCluster(async (cluster) => {
+      const { leader, node } = await withTopic(cluster, { retentionMs: -1 })
+      await leader.identifyAs('librdkafka')
+      await send(leader, batchAt([1]))
+      const heal = dropMessagesTo(cluster, node)
+      await cluster.sleep(delayMs)
+      const answers = [2, 3].map((time) =>
+        leader.call(PRODUCE, { ...produceRequest(batchAt([time]), -1), timeoutMs: 30_000 }),
+      )
+      await cluster.sleep(12_000 - delayMs)
+      heal()
+      const results = (await Promise.all(answers)).map(({ responses }) =>
+        first(first(responses).partitionResponses),
+      )
+      assert.deepEqual(
+        results.map(({ errorCode, baseOffset }) => [errorCode, baseOffset]),
+        [
+          [0, 1],
+          [0, 2],
+        ],
+      )
+    }))
+}
+
+test('a leader that stays without a lease sends the producer away before its time-out', () =>
+  withKafkaCluster(async (cluster) => {
+    const { leader, node } = await withTopic(cluster, {})
+    await send(leader, batchAt([1]))
+    dropMessagesTo(cluster, node)
+    const { responses } = await leader.call(PRODUCE, {
+      ...produceRequest(batchAt([2]), -1),
+      timeoutMs: 30_000,
+    })
+    assert.equal(
+      first(first(responses).partitionResponses).errorCode,
+      KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER,
+    )
   }))
 
 test('a roll that keeps its leader fences no reader, and a move does', () =>
