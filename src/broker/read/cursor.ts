@@ -330,7 +330,7 @@ export class Cursor implements PartitionReader {
     throw this.lostUntil(nextOffset)
   }
 
-  private lostUntil(nextOffset: number): EastGuardError {
+  protected lostUntil(nextOffset: number): EastGuardError {
     const { name } = this.runtime.topic
     return new EastGuardError(
       'RECORDS_LOST',

@@ -1,6 +1,7 @@
 // A cursor that stops at the last stable offset and can hide aborted records. Its `highWatermark` and
 // `committedEnd` are that offset, so fetches, streams and clients wait there as at the end of the log.
 
+import { outcomesKnownFrom } from '../../core/metadata/recovery/losses.ts'
 import { isTransactional } from '../../model/batch/header.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import type { Isolation } from '../../model/transaction/types.ts'
@@ -54,13 +55,26 @@ export class IsolatedCursor extends Cursor {
   private isolate(all: Entries): Entries | Promise<Entries> {
     if (all.length === 0) return all
     const end = this.committedEnd()
-    const entries = endOf(all) <= end ? all : all.filter(({ baseOffset }) => baseOffset < end)
+    const stable = endOf(all) <= end ? all : all.filter(({ baseOffset }) => baseOffset < end)
+    if (!hasTransactions(stable)) return stable
+    const entries = this.withKnownOutcomes(stable)
     if (this.isolation === 'stable' || !hasTransactions(entries)) return entries
     const from = (entries.find(({ batch }) => isTransactional(batch)) as Entry).baseOffset
     const found = this.outcomes.find(this, from, endOf(entries))
     return found instanceof Promise
       ? found.then((outcomes) => this.hideAborted(entries, outcomes))
       : this.hideAborted(entries, found)
+  }
+
+  /** Transactional records count as lost once a recovery has lost the index of their aborts. */
+  private withKnownOutcomes(entries: Entries): Entries {
+    const knownFrom = outcomesKnownFrom(this.runtime.topic, this.partition)
+    if (this.offset >= knownFrom) return entries
+    const first = entries.findIndex(({ batch }) => isTransactional(batch))
+    if (first > 0) return entries.slice(0, first)
+    throw this.lostUntil(
+      entries.find(({ batch }) => !isTransactional(batch))?.baseOffset ?? endOf(entries),
+    )
   }
 
   private hideAborted(entries: Entries, outcomes: Outcomes): Entries {

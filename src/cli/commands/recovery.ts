@@ -3,6 +3,7 @@
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
 import { RECOVERY_RUNBOOK, type RecoveryReport } from '../../model/cluster/recovery.ts'
+import { isSystemTopic } from '../../model/topic/name.ts'
 import { OFFSETS_TOPIC, TRANSACTIONS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
@@ -161,6 +162,8 @@ function* warningsOf({ shards, losses }: RecoveryReport): Generator<string> {
   }
   if (shards.some(({ shard, source }) => shard === 0 && source === 'outdated'))
     yield 'the copy of the users and grants is old too, so check all of them'
+  if (losses.some(({ topic, offset, isExact }) => !isExact && offset > 0 && !isSystemTopic(topic)))
+    yield 'where the number of lost records is unknown, earlier transactional records count as lost too, because their outcome is unknown'
   const lostEnd = (name: string): boolean =>
     losses.some(({ topic, isExact }) => topic === name && !isExact)
   if (lostEnd(OFFSETS_TOPIC)) yield 'some consumer groups may lose their committed offsets'

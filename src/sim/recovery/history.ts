@@ -36,6 +36,7 @@ function isEverywhere(topic: string): boolean {
 
 export class History {
   readonly counts = { acknowledged: 0, exported: 0, lost: 0 }
+  readonly missingTopics: string[] = []
   /** Set while every survivor is cut off. */
   isUnwitnessed = false
   private readonly clock: Clock
@@ -152,7 +153,8 @@ export class History {
   /** Writes to every topic that is left, then accounts for each acknowledged record [I1, I4]. */
   async check(client: Client, report: RecoveryReport): Promise<void> {
     const names = await client.admin().listTopics()
-    for (const topic of this.topics) if (!names.includes(topic)) this.topics.delete(topic)
+    this.missingTopics.push(...[...this.topics].filter((topic) => !names.includes(topic)))
+    for (const topic of this.missingTopics) this.topics.delete(topic)
     const before = this.records.length
     await this.writeAll(client.producer(), 2)
     const log = new Map<string, string>()
@@ -219,16 +221,12 @@ export class History {
   private async checkTransactions(client: Client, { losses }: RecoveryReport): Promise<void> {
     const isWhole = !losses.some(({ topic }) => topic === JOURNAL)
     const values: string[] = []
-    try {
-      for await (const record of client.consumer({
-        topic: JOURNAL,
-        stopAtEnd: true,
-        onUnreadable: () => {},
-      }))
-        values.push(valueOf(record))
-    } catch (error) {
-      if (isWhole || expected(error, 'DAMAGED').code !== 'DAMAGED') throw error
-    }
+    for await (const record of client.consumer({
+      topic: JOURNAL,
+      stopAtEnd: true,
+      onUnreadable: () => {},
+    }))
+      values.push(valueOf(record))
     if (values.includes('aborted')) throw new Error('an aborted record is visible')
     if (isWhole && this.keepsMetadata && !this.committed.every((value) => values.includes(value)))
       throw new Error('a committed transaction is missing')

@@ -97,6 +97,11 @@ class RecoveryRun extends Simulation {
       )
       await history.check(client, report)
     })
+    await this.waitFor('the files of missing topics are deleted', async () =>
+      this.survivors
+        .flatMap(({ disk }) => disk.paths())
+        .find((path) => history.missingTopics.some((topic) => path.includes(`/${topic}-`))),
+    )
     const clients = new Clients(this.world.clock, brokers)
     await clients.start()
     await clients.check((error) => this.trace(`clients: ${error}`))

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
+import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
 import type { Setup } from '../../../src/sim/zones/brokers.ts'
 import { ZonedCluster } from './zoned-cluster.ts'
 
@@ -105,4 +106,61 @@ test('a producer, a search by time and compaction continue after a lost open seg
     })
     for await (const { offset } of consumer) seen.push(offset)
     assert.deepEqual(seen, [0, 1e9 + 1])
+  }))
+
+for (const system of [ASSIGNMENTS_TOPIC, OFFSETS_TOPIC]) {
+  test(`a running group member goes on after every replica of its part of ${system} is lost`, () =>
+    ZonedCluster.run({ zones: '     ' }, async (cluster) => {
+      const { admin, client, brokers } = cluster
+      await admin.createTopic('t', {
+        policy: { partitions: 1, replicationFactor: 5, minInsyncReplicas: 2 },
+      })
+      const send = (value: string) => client.producer().send({ topic: 't', value })
+      const consumer = client.consumer({ topic: 't', group: 'g', from: 'earliest' })
+      void (async () => {
+        for await (const _ of consumer);
+      })()
+      const commits = (offset: number) =>
+        cluster.until(`the group commits ${offset}`, async () => {
+          const group = await admin.describeGroup('g').catch(() => undefined)
+          return group?.partitions[0]?.committed === offset
+        })
+      await send('before')
+      await commits(1)
+      const ends = await admin.listOffsets(system, 'latest')
+      const partition = ends.findIndex(({ offset }) => offset > 0)
+      const range = (await admin.describeTopic(system)).ranges.find(
+        ({ endPartition }) => partition < endPartition,
+      )
+      const holders = (range?.segments.at(-1)?.replicas ?? []).map((node) =>
+        brokers.machines.findIndex(({ nodeId }) => nodeId === node),
+      )
+      const { losses } = await admin.recoverMetadata(await lose(cluster, ...holders))
+      assert.ok(losses.some((loss) => loss.topic === system && loss.partition === partition))
+      await send('after')
+      await commits(2)
+    }))
+}
+
+test('a majority that was only cut off stops when the network heals', () =>
+  ZonedCluster.run({}, async (cluster) => {
+    const { admin, brokers, world } = cluster
+    await cluster.write('t', 4)
+    const lost = [brokers.machine(1), brokers.machine(2)]
+    // Tells the simulator that they may be refused.
+    for (const machine of lost) machine.restore(machine.disk.snapshot(), 0, 'now')
+    await cluster.caughtUp()
+    for (const { host } of lost) {
+      for (const other of [brokers.machine(0).host, 'client-1']) {
+        world.network.cut(host, other)
+        world.network.cut(other, host)
+      }
+    }
+    await cluster.sleep(40_000)
+    await admin.recoverMetadata([cluster.node(1), cluster.node(2)])
+    world.network.calm()
+    await cluster.until('they stop', () => lost.every(({ refuses }) => refuses))
+    for (const broker of [1, 2]) brokers.bringBack(broker, 'empty')
+    await cluster.caughtUp()
+    assert.equal(await cluster.count('t'), 4)
   }))

@@ -1,0 +1,89 @@
+// The questions and the output of the recovery commands.
+
+import assert from 'node:assert/strict'
+import { PassThrough } from 'node:stream'
+import { test } from 'node:test'
+import { Command } from 'commander'
+import { addRecoveryCommands } from '../../../src/cli/commands/recovery.ts'
+import type { CommandContext } from '../../../src/cli/context.ts'
+import { Output } from '../../../src/cli/output.ts'
+import type { RecoveryReport } from '../../../src/model/cluster/recovery.ts'
+import { nodeId } from '../../../src/model/ids.ts'
+
+const LOST = nodeId('a'.repeat(32))
+const REPORT: RecoveryReport = {
+  isNeeded: true,
+  brokers: [{ nodeId: LOST, nodeNumber: 2, name: 'b' }],
+  shards: [{ shard: 0, source: 'current', topics: 1 }],
+  losses: [{ topic: 't', partition: 0, offset: 4, nextOffset: 1e9, isExact: false }],
+  omittedLosses: 0,
+  orphanedSegments: 1,
+}
+
+async function run(line: string, answer?: boolean) {
+  const changes: unknown[] = []
+  const admin = {
+    describeCluster: async () => ({}),
+    async recoverMetadata(lost: unknown, { dryRun = false }) {
+      if (!dryRun) changes.push(lost)
+      return REPORT
+    },
+    resumeCollection: async () => changes.push('resumed'),
+    async *readOrphanedRecords() {
+      const record = {
+        topic: 't',
+        partition: 0,
+        offset: 4,
+        timestamp: 1,
+        key: null,
+        value: Uint8Array.of(255),
+        headers: [],
+      }
+      yield { topic: 't', topicId: 'id', records: [], damage: 'a wrong checksum' }
+      yield { topic: 't', topicId: 'id', records: [record], isTransactional: true }
+    },
+  }
+  const text = new PassThrough()
+  const out = new Output({
+    stdout: text,
+    stderr: text,
+    stdoutIsTerminal: false,
+    stderrIsTerminal: false,
+    json: false,
+  })
+  const confirm = answer === undefined ? undefined : async () => answer
+  const program = new Command()
+  addRecoveryCommands(
+    program,
+    () => ({ out, confirm, client: { admin: () => admin } }) as unknown as CommandContext,
+  )
+  const [{ status }] = await Promise.allSettled([
+    program.parseAsync(line.split(' '), { from: 'user' }),
+  ])
+  return { changes, status, text: String(text.read()) }
+}
+
+test('nothing changes without consent, or in a dry run', async () => {
+  for (const line of [
+    'recover-metadata b',
+    'resume-collection',
+    'recover-metadata b --dry-run --yes',
+  ]) {
+    for (const answer of [undefined, false]) assert.deepEqual((await run(line, answer)).changes, [])
+  }
+})
+
+test('the consent covers the brokers of the preview, which names each kind of loss', async () => {
+  const { changes, text } = await run('recover-metadata b', true)
+  assert.deepEqual(changes, [[LOST]])
+  assert.match(
+    text,
+    /unknown.*offsets are used again.*users, grants.*transactional.*run export-orphans/s,
+  )
+})
+
+test('an export goes on after damage, and then fails', async () => {
+  const { status, text } = await run('export-orphans')
+  assert.equal(status, 'rejected')
+  assert.match(text, /wrong checksum.*"value_base64":"\/w==".*"transactional":true/s)
+})
