@@ -135,6 +135,8 @@ export class StorageGarbageCollector {
   }
 
   private mayBeNeeded(topic: Topic, key: SegmentKey, token: string): boolean {
+    // The tail of a segment that a recovery gave up may be the only copy of its last records.
+    if (this.context.metadata.isCollectionSuspended && isObsolete(topic, key)) return true
     const range = rangeByNumber(topic, key.range)
     if (range === undefined) return key.range >= topic.nextRange
     const segment = segmentByNumber(range, key.segment)

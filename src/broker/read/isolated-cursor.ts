@@ -56,9 +56,9 @@ export class IsolatedCursor extends Cursor {
     if (all.length === 0) return all
     const end = this.committedEnd()
     const stable = endOf(all) <= end ? all : all.filter(({ baseOffset }) => baseOffset < end)
-    if (!hasTransactions(stable)) return stable
+    if (this.isolation === 'stable' || !hasTransactions(stable)) return stable
     const entries = this.withKnownOutcomes(stable)
-    if (this.isolation === 'stable' || !hasTransactions(entries)) return entries
+    if (!hasTransactions(entries)) return entries
     const from = (entries.find(({ batch }) => isTransactional(batch)) as Entry).baseOffset
     const found = this.outcomes.find(this, from, endOf(entries))
     return found instanceof Promise
@@ -66,7 +66,10 @@ export class IsolatedCursor extends Cursor {
       : this.hideAborted(entries, found)
   }
 
-  /** Transactional records count as lost once a recovery has lost the index of their aborts. */
+  /**
+   * Transactional records count as lost once a recovery has lost the index of their aborts. Kafka
+   * clients would skip a loss unnoticed, so their lookup of the aborts fails instead.
+   */
   private withKnownOutcomes(entries: Entries): Entries {
     const knownFrom = outcomesKnownFrom(this.runtime.topic, this.partition)
     if (this.offset >= knownFrom) return entries

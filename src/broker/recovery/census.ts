@@ -18,7 +18,9 @@ type Broker = Survey['brokers'][number]
 export interface Census {
   readonly surveys: ReadonlyMap<NodeId, Survey>
   readonly survivors: readonly NodeId[]
-  readonly lost: RecoveryReport['brokers']
+  /** Includes all brokers that were removed earlier and are not running. */
+  readonly lost: readonly NodeId[]
+  readonly named: RecoveryReport['brokers']
   readonly shards: readonly ShardPlan[]
 }
 
@@ -29,8 +31,8 @@ export async function takeCensus(deps: Dependencies, names: readonly string[]): 
   const copies = Array.from({ length: deps.shards.count }, (): SurvivingCopy[] => [])
   for (const [node, survey] of surveys)
     for (const copy of survey.copies) copies[copy.shard]?.push({ node, ...copy })
-  const voters = Math.max(...Array.from(surveys.values(), (survey) => survey.voters))
-  const shards = copies.map((ofShard, shard) => planShard(shard, ofShard, survivors, voters))
+  const planned = Math.max(...Array.from(surveys.values(), (survey) => survey.voters))
+  const shards = copies.map((ofShard, shard) => planShard(shard, ofShard, survivors, planned))
   const brokers = knownBrokers(surveys, shards)
   const alive = new Set([...survivors, ...[...surveys.values()].flatMap((survey) => survey.alive)])
   const named = names.map((name) => brokerNamed(name, brokers, alive))
@@ -51,8 +53,14 @@ export async function takeCensus(deps: Dependencies, names: readonly string[]): 
       `start them, with --metadata-recovery=on if they wait for a quorum; name one only if its disk is gone for good; see ${RECOVERY_RUNBOOK}`,
     )
   }
-  const lost = silent.map(({ nodeId, nodeNumber, name }) => ({ nodeId, nodeNumber, name }))
-  return { surveys, survivors, lost, shards }
+  const voters = new Set(votersOf(shards))
+  return {
+    surveys,
+    survivors,
+    shards,
+    lost: silent.map(({ nodeId }) => nodeId),
+    named: silent.filter((broker) => named.includes(broker) || voters.has(broker.nodeId)),
+  }
 }
 
 /** Asks every broker that this one or an answering one knows of. */
@@ -93,13 +101,15 @@ function knownBrokers(surveys: Census['surveys'], shards: readonly ShardPlan[]):
     )
   }
   const brokers = new Map(registry.brokers.map((broker) => [broker.nodeId, broker]))
-  for (const nodeId of shards.flatMap(
-    (plan) => (plan.views.at(-1) ?? plan.base)?.members.voters ?? [],
-  )) {
+  for (const nodeId of votersOf(shards)) {
     if (!brokers.has(nodeId))
       brokers.set(nodeId, { nodeId, nodeNumber: 0, name: '', role: 'member' })
   }
   return [...brokers.values()]
+}
+
+function votersOf(shards: readonly ShardPlan[]): readonly NodeId[] {
+  return shards.flatMap((plan) => (plan.views.at(-1) ?? plan.base)?.members.voters ?? [])
 }
 
 /** A replacement may have taken the name, so it means a broker that is down if there is one. */

@@ -3,7 +3,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { isObsolete } from '../../core/metadata/lookup.ts'
-import type { Holding } from '../../core/metadata/recovery/topic-plan.ts'
+import type { HeldSegment, Holding } from '../../core/metadata/recovery/topic-plan.ts'
 import type { OrphanPage, OrphanPosition } from '../../model/cluster/recovery.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -14,24 +14,14 @@ import { parseTopicDir, TOPICS_DIR, UNNAMED } from '../../storage/segment/paths.
 import type { LogStore } from '../../storage/types.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { Dependencies } from './dependencies.ts'
-import {
-  ADD_ORPHANS,
-  FIRST_ENTRY,
-  HOLDINGS,
-  READ_ORPHANS,
-  RELEASE,
-  serveInParts,
-} from './methods.ts'
+import { ADD_ORPHANS, EXTENT, HOLDINGS, READ_ORPHANS, RELEASE, serveInParts } from './methods.ts'
 
 const PAGE_BYTES = 512 * 1024
 
 export function serveHeldSegments(deps: Dependencies): void {
   const { calls, store, file } = deps
   serveInParts(calls, HOLDINGS, () => holdingsOf(store))
-  calls.register(FIRST_ENTRY, async (key) => {
-    const [first] = (await read(store, key, 0)).entries
-    return first && { partition: first.partition, offset: first.baseOffset }
-  })
+  calls.register(EXTENT, ({ key, isWhole }) => extentOf(store, key, isWhole))
   calls.register(ADD_ORPHANS, async (keys) => {
     // A restart ignores the WAL entries of segments that the metadata does not assign here.
     await store.flush()
@@ -80,9 +70,11 @@ async function read(
 ): Promise<{ entries: readonly Entry[]; isLast: boolean; damage: string }> {
   const log = store.find(key)
   const entries: Entry[] = []
+  if (log === undefined)
+    return { entries, isLast: true, damage: `segment ${key.segment} has been deleted` }
   let bytes = 0
   try {
-    for await (const chunk of log !== undefined && from < log.durableEnd ? log.salvage(from) : []) {
+    for await (const chunk of from < log.durableEnd ? log.salvage(from) : []) {
       for (const entry of chunk) {
         bytes += entry.batch.length
         if (bytes > PAGE_BYTES && entries.length > 0) return { entries, isLast: false, damage: '' }
@@ -94,7 +86,26 @@ async function read(
     if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
     return { entries, isLast: true, damage: error.message }
   }
-  return { entries, isLast: true, damage: log?.damage ?? '' }
+  return { entries, isLast: true, damage: log.damage ?? '' }
+}
+
+/** Of the whole segment, or only of its first page. */
+async function extentOf(
+  store: LogStore,
+  key: SegmentKey,
+  isWhole: boolean,
+): Promise<HeldSegment['extent']> {
+  const extent = { lowest: Infinity, highest: 0, offset: 0 }
+  for (let from = 0; ; ) {
+    const { entries, isLast } = await read(store, key, from)
+    for (const { partition, baseOffset } of entries) {
+      extent.lowest = Math.min(extent.lowest, partition)
+      extent.highest = Math.max(extent.highest, partition)
+      extent.offset = Math.max(extent.offset, baseOffset)
+    }
+    from += entries.length
+    if (isLast || !isWhole) return from === 0 ? undefined : extent
+  }
 }
 
 async function orphanPage(deps: Dependencies, at: OrphanPosition): Promise<OrphanPage | undefined> {

@@ -75,10 +75,10 @@ export const HOLDINGS = {
   ),
 }
 
-export const FIRST_ENTRY = {
-  name: 'recovery.firstEntry',
-  request: KEY,
-  response: s.optional(s.struct({ partition: s.u32, offset: s.u53 })),
+export const EXTENT = {
+  name: 'recovery.extent',
+  request: s.struct({ key: KEY, isWhole: s.bool }),
+  response: s.optional(s.struct({ lowest: s.u32, highest: s.u32, offset: s.u53 })),
 }
 
 export const ADD_ORPHANS = { name: 'recovery.addOrphans', request: s.list(KEY), response: s.empty }

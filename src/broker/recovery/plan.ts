@@ -20,10 +20,10 @@ import type { MetadataState, Topic } from '../../core/metadata/types.ts'
 import type { RecoveryReport } from '../../model/cluster/recovery.ts'
 import { hashOfTopic } from '../../model/cluster/shards.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { keyText } from '../../model/segment/key.ts'
+import { GENERATION_BASE, keyText } from '../../model/segment/key.ts'
 import type { Census } from './census.ts'
 import type { Dependencies } from './dependencies.ts'
-import { CALL_MS, callInParts, FIRST_ENTRY, HOLDINGS, READ_COPY } from './methods.ts'
+import { CALL_MS, callInParts, EXTENT, HOLDINGS, READ_COPY } from './methods.ts'
 
 const REPORTED_LOSSES_MAX = 10_000
 
@@ -49,6 +49,11 @@ export async function planRecovery(deps: Dependencies, census: Census): Promise<
   for (const plan of census.shards) shards.push(await loadShard(deps, plan))
   // After the metadata, so that every segment that it lists as sealed has all its entries.
   const holdings = await loadHoldings(deps, census)
+  for (const [topicId, held] of holdings) {
+    const shard = shards[deps.metadata.shardOf(topicId)] as LoadedShard
+    if (shard.source === 'current' && isBehind(shard, topicId, held))
+      shards[shard.shard] = { ...shard, source: 'outdated' }
+  }
   const commands: CommandOf<'RecoverTopic'>[] = []
   const orphaned: (readonly HeldSegment[])[] = []
   for (const shard of shards) {
@@ -79,7 +84,7 @@ export async function planRecovery(deps: Dependencies, census: Census): Promise<
     .flatMap(lossesOf)
   const report = {
     isNeeded: restarts.length + commands.length > 0,
-    brokers: census.lost,
+    brokers: census.named,
     shards: restarts.map(({ shard, source, state }) => ({
       shard,
       source,
@@ -119,6 +124,25 @@ async function loadHoldings(
   return byTopic
 }
 
+/** Whether another survivor has written to a segment that the shard's copy has never heard of. */
+function isBehind(
+  { state, base }: LoadedShard,
+  topicId: TopicId,
+  held: readonly HeldSegment[],
+): boolean {
+  const topic = state.topics.get(topicId)
+  return (
+    topic !== undefined &&
+    held.some(
+      (copy) =>
+        copy.node !== base?.node &&
+        copy.end > 0 &&
+        copy.key.segment < GENERATION_BASE &&
+        isUnlisted(topic, copy),
+    )
+  )
+}
+
 function ageOf(
   { hasQuorum, source, viewed }: LoadedShard,
   { topicId }: Topic,
@@ -133,8 +157,10 @@ async function commandFor(
 ): Promise<CommandOf<'RecoverTopic'>> {
   const { topic, held, metadata } = facts
   for (const copy of metadata === 'complete' ? [] : held) {
-    if (isUnlisted(topic, copy))
-      copy.first = await calls.call(copy.node, FIRST_ENTRY, copy.key, CALL_MS)
+    if (!isUnlisted(topic, copy)) continue
+    // Only its entries tell which partitions an unknown range has.
+    const request = { key: copy.key, isWhole: copy.key.range >= topic.nextRange }
+    copy.extent = await calls.call(copy.node, EXTENT, request, CALL_MS)
   }
   return {
     kind: 'RecoverTopic',
@@ -147,6 +173,9 @@ async function commandFor(
 function longestCopies(copies: readonly HeldSegment[]): readonly HeldSegment[] {
   const sorted = copies
     .filter(({ end }) => end > 0)
-    .sort((a, b) => a.key.segment - b.key.segment || a.end - b.end)
+    .sort(
+      (a, b) =>
+        a.key.segment - b.key.segment || a.end - b.end || Number(b.isDamaged) - Number(a.isDamaged),
+    )
   return [...new Map(sorted.map((copy) => [keyText(copy.key), copy])).values()]
 }

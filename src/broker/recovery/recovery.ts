@@ -71,16 +71,42 @@ export class Recovery {
       // Fails while a recovery is unfinished.
       await metadata.readBarrierOnAll()
       await this.propose({ kind: 'ResumeCollection' })
-      for (const [node] of await this.brokers()) await calls.call(node, RELEASE, {}, CALL_MS)
+      const brokers = await this.brokers()
+      const results = await Promise.allSettled(
+        brokers.map(([node]) => calls.call(node, RELEASE, {}, CALL_MS)),
+      )
+      const silent = brokers
+        .filter((_, i) => results[i]?.status === 'rejected')
+        .map(([, number]) => number)
+      if (silent.length > 0) {
+        throw new EastGuardError(
+          'RECOVERY_REFUSED',
+          `collection has resumed, but these brokers have not confirmed it: ${silent.join(', ')}`,
+          { hint: 'start them, and run resume-collection again' },
+        )
+      }
       ports.log.info('an operator has resumed garbage collection')
     })
   }
 
-  /** Node ids and numbers, by number. */
+  /** The ids and numbers of all brokers that may hold orphans, by number. */
   private async brokers(): Promise<readonly (readonly [NodeId, number])[]> {
     await this.deps.shards.readBarrier(CLUSTER_SHARD)
-    return [...this.deps.metadata.state.nodes]
-      .filter(([, { role }]) => role !== 'removed')
+    const { options, metadata } = this.deps
+    const { nodes, cluster } = metadata.state
+    const peers = options
+      .others()
+      .filter(
+        ({ nodeId, state }) =>
+          state === 'alive' && cluster?.recovery?.banned.includes(nodeId) !== true,
+      )
+    const running = [options.nodeId, ...peers.map(({ nodeId }) => nodeId)]
+    // A survivor registers again if the recovery has undone that.
+    const unregistered = running.find((node) => !nodes.has(node))
+    if (unregistered !== undefined)
+      throw new EastGuardError('NOT_READY', `broker ${unregistered} has not registered yet`)
+    return [...nodes]
+      .filter(([node, { role }]) => role !== 'removed' || running.includes(node))
       .map(([node, { number }]) => [node, number] as const)
       .sort((a, b) => a[1] - b[1])
   }
@@ -88,10 +114,13 @@ export class Recovery {
   private async run(preview: Census): Promise<RecoveryReport> {
     const { calls, ports, options, metadata } = this.deps
     const run = toHex(ports.random.bytes(8))
-    const lost = preview.lost.map(({ nodeId }) => nodeId)
+    const { lost } = preview
     for (const node of preview.survivors) await calls.call(node, PREPARE, { run, lost }, CALL_MS)
     await sleep(ports.clock, options.segmentTiming.leaseGraceMs)
-    const census = await takeCensus(this.deps, lost)
+    const census = await takeCensus(
+      this.deps,
+      preview.named.map(({ nodeId }) => nodeId),
+    )
     const plan = await planRecovery(this.deps, census)
     // A broker that restarted after its survey has supplied less than it reported.
     for (const node of census.survivors) {

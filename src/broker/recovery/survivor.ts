@@ -58,7 +58,7 @@ export class Survivor {
     return {
       run: this.run,
       level: state.cluster === undefined ? 0 : featureLevel(state),
-      voters: state.cluster?.voters ?? 0,
+      voters: Math.min(state.cluster?.voters ?? 0, state.nodes.size),
       brokers: Array.from(state.nodes, ([nodeId, { number, role, profile }]) => ({
         nodeId,
         nodeNumber: number,

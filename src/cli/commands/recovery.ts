@@ -163,7 +163,7 @@ function* warningsOf({ shards, losses }: RecoveryReport): Generator<string> {
   if (shards.some(({ shard, source }) => shard === 0 && source === 'outdated'))
     yield 'the copy of the users and grants is old too, so check all of them'
   if (losses.some(({ topic, offset, isExact }) => !isExact && offset > 0 && !isSystemTopic(topic)))
-    yield 'where the number of lost records is unknown, earlier transactional records count as lost too, because their outcome is unknown'
+    yield 'where the number of lost records is unknown, earlier transactional records become unreadable too, because their outcome is unknown'
   const lostEnd = (name: string): boolean =>
     losses.some(({ topic, isExact }) => topic === name && !isExact)
   if (lostEnd(OFFSETS_TOPIC)) yield 'some consumer groups may lose their committed offsets'
@@ -214,7 +214,11 @@ async function exportOrphans({ client, call, out }: CommandContext): Promise<voi
 
 async function resumeCollection(context: CommandContext, flags: Flags): Promise<void> {
   const { client, call, out } = context
-  await requireConsent(context, flags, 'delete all orphaned records, and apply retention again?')
+  await requireConsent(
+    context,
+    flags,
+    'delete orphaned records, the uploads of missing topics and segments, and expired records and backups?',
+  )
   await client.admin().resumeCollection(call)
   await (out.json ? out.document({ resumed: true }) : out.line('garbage collection has resumed'))
 }

@@ -7,7 +7,7 @@ import { lastSegment } from './topic.ts'
 import type { MetadataState, MetadataView, Topic } from './types.ts'
 
 /** Leaves half of Kafka's 31 bits for the topic's own segments. */
-const EPOCH_BASE_MAX = 2 ** 30
+export const EPOCH_BASE_MAX: number = 2 ** 30
 
 export function reserveEpochs(state: MetadataState, deleted: Topic): void {
   for (const range of deleted.active) {

@@ -5,7 +5,7 @@ import type { NodeId, TopicId } from '../ids.ts'
 export const RECOVERY_RUNBOOK = 'docs/operate/recover-metadata.md'
 export const LOST_BROKERS_MAX = 255
 
-/** `outdated`: only a broker that may have left the shard has its log. `none`: no broker has it. */
+/** `outdated`: the best copy has missed changes, or may have. `none`: no broker has it. */
 export const SHARD_SOURCES = ['current', 'outdated', 'none'] as const
 
 export interface RecoveredShard {
@@ -27,7 +27,7 @@ export interface LostOffsets {
 export interface RecoveryReport {
   /** False if every shard has a quorum and every segment a copy. Nothing is changed then. */
   readonly isNeeded: boolean
-  /** Includes brokers that were removed earlier and are not running. */
+  /** Those that were named, and silent ones that were removed earlier but still have a vote. */
   readonly brokers: readonly {
     readonly nodeId: NodeId
     readonly nodeNumber: number

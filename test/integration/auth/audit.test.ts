@@ -146,3 +146,18 @@ test('every change has its line, but a flood of large ones has shorter lists', (
     assert.equal(lines.filter((line) => line.includes('offsets.reset')).length, 40)
     assert.ok(lines.join().length < 700_000, `${lines.join().length} bytes`)
   }))
+
+test('a recovery, an export and a release are logged, but not a preview', () =>
+  securedKafka(async (c) => {
+    const admin = c.admin.admin()
+    for (const dryRun of [true, false]) await outcomeOf(admin.recoverMetadata([1], { dryRun }))
+    for await (const _ of admin.readOrphanedRecords());
+    await admin.resumeCollection()
+    await c.pause(2000)
+    const lines = records(c, 'change').filter(({ call }) => String(call).startsWith('cluster.'))
+    assert.equal(events(lines), 3)
+    assert.deepEqual(
+      lines.map(({ call }) => call),
+      ['cluster.recoverMetadata', 'cluster.readOrphans', 'cluster.resumeCollection'],
+    )
+  }))

@@ -164,3 +164,15 @@ test('a majority that was only cut off stops when the network heals', () =>
     await cluster.caughtUp()
     assert.equal(await cluster.count('t'), 4)
   }))
+
+test('a broker that is down keeps no other from resuming collection', () =>
+  ZonedCluster.run({ zones: '     ' }, async (cluster) => {
+    const { admin, brokers } = cluster
+    await admin.recoverMetadata(await lose(cluster, 2, 3, 4))
+    brokers.bringBack(2, 'empty')
+    await cluster.caughtUp()
+    brokers.powerOff(0)
+    await cluster.sleep(10_000)
+    await assert.rejects(admin.resumeCollection(), /have not confirmed it: 1$/)
+    assert.equal(await cluster.alert('CollectionSuspended'), undefined)
+  }))

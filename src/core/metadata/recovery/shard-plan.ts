@@ -4,6 +4,7 @@ import type { LogEnd, Members } from '../../../model/cluster/raft.ts'
 import type { RecoveredShard } from '../../../model/cluster/recovery.ts'
 import { hashOfTopic } from '../../../model/cluster/shards.ts'
 import type { NodeId } from '../../../model/ids.ts'
+import { EPOCH_BASE_MAX } from '../epoch-base.ts'
 import { putTopic } from '../machine.ts'
 import type { MetadataState, Topic } from '../types.ts'
 
@@ -92,10 +93,28 @@ function sourceOf(
   const logs = sorted.filter(({ kind }) => kind === 'log')
   const hasMember = logs.some(({ node }) => voters.includes(node) || learners.includes(node))
   const isFeed = logs.every((log) => compare(base, log) > 0)
-  // A voter is not sent its own removal, so its log ends with the surplus of voters before that.
-  const hasSurplus =
-    voters.length > plannedVoters || (voters.length < plannedVoters && voters.length % 2 === 0)
-  return (hasMember && !hasSurplus) || isFeed ? 'current' : 'outdated'
+  return (hasMember && !mayHaveLeft(base, sorted, plannedVoters)) || isFeed ? 'current' : 'outdated'
+}
+
+/**
+ * A voter is not sent its own removal, so its log ends with its successor as one voter too many. If
+ * it has not restarted, and still has that membership applied, the move was only under way.
+ */
+function mayHaveLeft(
+  { node, members: { voters } }: SurvivingCopy,
+  copies: readonly SurvivingCopy[],
+  plannedVoters: number,
+): boolean {
+  const hasSurplus = voters.length > 2 && voters.length % 2 === 0 && voters.length !== plannedVoters
+  return (
+    hasSurplus &&
+    !copies.some(
+      (copy) =>
+        copy.node === node &&
+        copy.kind === 'applied' &&
+        copy.members.voters.join() === voters.join(),
+    )
+  )
 }
 
 /** Takes over what a later view has committed, so that no running broker sees a topic go back. */
@@ -116,6 +135,7 @@ export function addView(
 export function skipAhead(state: MetadataState): void {
   for (const topic of state.topics.values())
     putTopic(state, { ...topic, version: topic.version + INDEX_GAP })
+  state.deletedEpoch = Math.min(EPOCH_BASE_MAX, state.deletedEpoch + INDEX_GAP)
   const { cluster } = state
   if (cluster === undefined) return
   state.nextProducerId += PRODUCER_ID_GAP

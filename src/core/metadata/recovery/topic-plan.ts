@@ -15,7 +15,7 @@ import { lastSegment } from '../topic.ts'
 import type { Range, Segment, Topic } from '../types.ts'
 
 /** Segment numbers are Kafka's leader epochs, and clients may have seen those of lost segments. */
-const SEGMENT_GAP = 1000
+const SEGMENT_GAP = 1_000_000
 
 /** What one broker has of one segment. It may be only a staged state or tail. */
 export interface Holding {
@@ -32,8 +32,10 @@ export interface Holding {
 
 export interface HeldSegment extends Holding {
   readonly node: NodeId
-  /** Its first entry. Read only if the segment `isUnlisted`. */
-  first?: { readonly partition: number; readonly offset: number } | undefined
+  /** Its lowest and highest partition, and a high offset. Read only if the segment `isUnlisted`. */
+  extent?:
+    | { readonly lowest: number; readonly highest: number; readonly offset: number }
+    | undefined
 }
 
 export interface TopicFacts {
@@ -70,18 +72,24 @@ export function planTopic(facts: TopicFacts): TopicPlan {
   )
   const sealed: SealedRecovery[] = []
   const open: OpenRecovery[] = []
+  /** By range, the copies that contradict it. Its children continue a wrong end, so they inherit them. */
+  const contradictions = new Map<number, readonly HeldSegment[]>()
   for (const range of topic.ranges) {
-    const later = unlisted.filter((copy) => continues(topic, range, copy))
-    let isOvertaken = later.length > 0
+    const inherited = range.parents.flatMap((parent) => contradictions.get(parent) ?? [])
+    const later = [
+      ...new Set(inherited),
+      ...unlisted.filter((copy) => continues(topic, range, copy)),
+    ]
+    contradictions.set(range.range, later)
     for (const segment of range.segments) {
       const at = { range: range.range, segment: storageNumber(segment), seen: segment.replicas }
       const copies = byKey.get(keyText({ topicId: topic.topicId, ...at })) ?? []
       if (segment.state === 'sealed') {
         const isWrong = metadata !== 'complete' && endsTooEarly(segment, copies)
-        isOvertaken ||= isWrong
+        if (isWrong) later.push(...copies)
         const replicas = isWrong ? [] : newReplicas(facts, segment, copies)
         if (replicas !== undefined) sealed.push({ replicas, ...at })
-      } else if (isOvertaken || !canFailOver(facts, segment, copies)) {
+      } else if (later.length > 0 || !canFailOver(facts, segment, copies)) {
         open.push({ ...at, ...successorOf(facts, range, later) })
       }
     }
@@ -90,12 +98,13 @@ export function planTopic(facts: TopicFacts): TopicPlan {
 }
 
 /** Whether an unlisted segment follows the range, perhaps after a split or a merge. */
-function continues(topic: Topic, range: Range, { key, first }: HeldSegment): boolean {
+function continues(topic: Topic, range: Range, { key, extent }: HeldSegment): boolean {
   if (key.range < topic.nextRange) return key.range === range.range
   return (
-    first !== undefined &&
-    first.partition >= range.firstPartition &&
-    first.partition < range.endPartition
+    range.state === 'active' &&
+    extent !== undefined &&
+    extent.highest >= range.firstPartition &&
+    extent.lowest < range.endPartition
   )
 }
 
@@ -103,6 +112,7 @@ function continues(topic: Topic, range: Range, { key, first }: HeldSegment): boo
 function endsTooEarly(segment: Segment, copies: readonly HeldSegment[]): boolean {
   return (
     !isOffloaded(segment) &&
+    segment.generation === undefined &&
     copies.some(({ highWatermark }) => highWatermark > (segment.endEntry ?? 0))
   )
 }
@@ -133,12 +143,12 @@ function canFailOver(
   { replicas, token }: Segment,
   copies: readonly HeldSegment[],
 ): boolean {
-  if (!replicas.some((node) => survivors.includes(node))) return false
+  if (metadata === 'outdated' || !replicas.some((node) => survivors.includes(node))) return false
   if (metadata === 'complete') return true
   if (copies.some(({ node, end, isSealed }) => isSealed || (end > 0 && !replicas.includes(node))))
     return false
-  if (token === '') return metadata === 'recent'
-  // A replica drops this state when it applies the next roll.
+  if (token === '') return true
+  // A replica that stays in the range drops this state at the next roll.
   return copies.some(({ node, states }) => replicas.includes(node) && states.includes(token))
 }
 
@@ -148,7 +158,7 @@ function successorOf(
   later: readonly HeldSegment[],
 ): Pick<OpenRecovery, 'successor' | 'offset' | 'replicas'> {
   const { segment, firstOffsets } = lastSegment(range)
-  const used = highest([...firstOffsets, ...later.map(({ first }) => first?.offset ?? 0)])
+  const used = highest([...firstOffsets, ...later.map(({ extent }) => extent?.offset ?? 0)])
   const leader = (hashOfTopic(topic.topicId) + range.range) % survivors.length
   return {
     successor: highest([segment, ...later.map(({ key }) => key.segment)]) + SEGMENT_GAP,

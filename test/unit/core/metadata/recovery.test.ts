@@ -5,7 +5,11 @@ import { test } from 'node:test'
 import { emptyState } from '../../../../src/core/metadata/machine.ts'
 import { declareLost, recoverTopic } from '../../../../src/core/metadata/recovery/commands.ts'
 import { lossesOf, outcomesKnownFrom } from '../../../../src/core/metadata/recovery/losses.ts'
-import { planShard, type SurvivingCopy } from '../../../../src/core/metadata/recovery/shard-plan.ts'
+import {
+  planShard,
+  type SurvivingCopy,
+  skipAhead,
+} from '../../../../src/core/metadata/recovery/shard-plan.ts'
 import {
   type HeldSegment,
   planTopic,
@@ -146,7 +150,7 @@ test('any sign of a missed or undone roll makes the offsets skip', () => {
 test('offsets and numbers pass those of a missed split and compaction', () => {
   const child = held(3, {
     key: { topicId: ID, range: 2, segment: 3 },
-    first: { partition: 0, offset: 5e9 },
+    extent: { lowest: 0, highest: 0, offset: 5e9 },
   })
   assert.deepEqual(spans(recovered(topicWith(), held(1), held(2), child)), [[10, 6e9]])
   const { nextRange, compaction } = reserveNumbers(topicWith(), [child, held(GENERATION_BASE + 7)])
@@ -161,4 +165,59 @@ test('a snapshot keeps the bans and the suspension', () => {
     banned: nodes('cd'),
     isCollectionSuspended: true,
   })
+})
+
+test('a move under way, or a cluster that has shrunk, makes no log outdated', () => {
+  assert.equal(
+    shardOf(copy('a', 1, 5, 'acde', 'applied'), copy('a', 1, 5, 'acde')).source,
+    'current',
+  )
+  for (const voters of ['ac', 'acdef'])
+    assert.equal(shardOf(copy('a', 1, 5, voters)).source, 'current')
+})
+
+test('a leftover staged state does not prove that outdated metadata has the open segment', () => {
+  const copies = [held(1), held(2, { hasLog: false, end: 0 })]
+  assert.equal(
+    planTopic({ topic: topicWith(), held: copies, survivors: SURVIVORS, metadata: 'outdated' }).open
+      .length,
+    1,
+  )
+})
+
+test('both children skip after a split that never committed, and both parents after a missed merge', () => {
+  const placement = { replicas: nodes('ac'), token: '', stateDigest: '' }
+  const parent = openRange(0, 0, [], {
+    ...openSegment(1, [0, 0], placement, 0),
+    state: 'sealed',
+    endEntry: 10,
+  })
+  const active = [1, 2].map((range) =>
+    openRange(range, range - 1, [0], openSegment(2, [5], placement, 0)),
+  )
+  const topic: Topic = {
+    ...topicWith(),
+    active,
+    nextRange: 3,
+    ranges: [{ ...parent, state: 'sealed', children: [1, 2] }, ...active],
+  }
+  const reopened = (later: HeldSegment) =>
+    planTopic({ topic, held: [held(1), later], survivors: SURVIVORS, metadata: 'recent' }).open.map(
+      ({ range }) => range,
+    )
+  const child = (highest: number) =>
+    held(3, {
+      key: { topicId: ID, range: 3, segment: 3 },
+      extent: { lowest: 0, highest, offset: 9 },
+    })
+  assert.deepEqual(
+    [reopened(held(2)), reopened(child(1)), reopened(child(0))],
+    [[1, 2], [1, 2], [1]],
+  )
+})
+
+test('topics that are created again in an empty shard get higher leader epochs', () => {
+  const state = emptyState()
+  skipAhead(state)
+  assert.ok(state.deletedEpoch >= 1e6)
 })
