@@ -3,6 +3,7 @@
 import { activeOf } from '../../core/metadata/lookup.ts'
 import { lastSegment, openSegment } from '../../core/metadata/topic.ts'
 import type { Placement, Range, Segment, Topic } from '../../core/metadata/types.ts'
+import { isLost } from '../../model/segment/lost.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import { segmentTimes } from '../maintenance/segment-times.ts'
 
@@ -40,9 +41,15 @@ export function planRestore(saved: Topic, bytesTarget: number = TOPIC_BYTES_TARG
   let nextGeneration = saved.compaction?.nextGeneration ?? 1
   const segments = saved.ranges.flatMap((range) => {
     const count = range.segments.length - Number(range.state === 'active')
-    return Array.from({ length: Math.ceil(count / step) }, (_, i): PlannedSegment => {
+    // A lost segment stays by itself, because no entries cover its offsets.
+    const starts = range.segments
+      .slice(0, count)
+      .flatMap((segment, i) =>
+        i % step === 0 || isLost(segment) || isLost(range.segments[i - 1] ?? {}) ? i : [],
+      )
+    return starts.map((from, i): PlannedSegment => {
       const generation = step === 1 ? range.segments[i]?.generation : nextGeneration++
-      return { range, from: i * step, to: Math.min(count, (i + 1) * step), generation }
+      return { range, from, to: starts[i + 1] ?? count, generation }
     })
   })
   const ranges = [...segments.map(({ range }) => range), ...saved.active]

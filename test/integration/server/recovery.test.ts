@@ -2,9 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { prng } from '../../../src/base/prng.ts'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
+import type { ObjectStoreSettings } from '../../../src/broker/common/options.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
+import { SimObjectStore } from '../../../src/sim/ports/object-store.ts'
 import type { Setup } from '../../../src/sim/zones/brokers.ts'
+import { listAll, topicDir } from '../../../src/storage/remote/keys.ts'
 import { ZonedCluster } from './zoned-cluster.ts'
 
 async function lose(cluster: ZonedCluster, ...brokers: number[]): Promise<readonly string[]> {
@@ -176,3 +180,62 @@ test('a broker that is down keeps no other from resuming collection', () =>
     await assert.rejects(admin.resumeCollection(), /have not confirmed it: 1$/)
     assert.equal(await cluster.alert('CollectionSuspended'), undefined)
   }))
+
+test('uploads replace lost copies, a backup keeps the gap, and objects wait for the release', () => {
+  let objectStore: ObjectStoreSettings | undefined
+  return ZonedCluster.run(
+    { adjust: (settings) => ({ ...settings, objectStore }) },
+    async (cluster) => {
+      const { admin, brokers, client, world } = cluster
+      const store = new SimObjectStore(world.clock, prng(1), { timeoutMs: 3000 })
+      objectStore = {
+        url: 'sim://store',
+        uploadBytesPerSecond: 1e9,
+        deleteDelayMs: 1000,
+        abandonedMs: 60_000,
+        backupIntervalMs: 0,
+        backupsKept: 1,
+      }
+      for (const machine of brokers.machines) {
+        Object.assign(machine['options'], { objectStore: store })
+        machine.kill({ keepUnsynced: true }, 0, 'gets an object store')
+      }
+      await cluster.caughtUp()
+      await admin.createTopic('t', { policy: { partitions: 1, replicationFactor: 1 } })
+      const send = () => client.producer().send({ topic: 't', value: 'v' })
+      await send()
+      await admin.backup()
+      await send()
+      const holders = (await admin.describeTopic('t')).ranges[0]?.segments.flatMap(
+        ({ replicas }) => replicas,
+      )
+      const lost = [0, 1, 2].filter((broker) => holders?.includes(cluster.node(broker)))
+      await admin.recoverMetadata(await lose(cluster, ...lost))
+      for (const broker of lost) brokers.bringBack(broker, 'empty')
+      await cluster.caughtUp()
+      await send()
+      await admin.backup()
+      await admin.restore({ topic: 't', newName: 'copy' })
+      for (const topic of ['t', 'copy']) {
+        const offsets: number[] = []
+        for await (const { offset } of client.consumer({
+          topic,
+          stopAtEnd: true,
+          onUnreadable: () => {},
+        }))
+          offsets.push(offset)
+        assert.deepEqual(offsets, [0, 1e9 + 1])
+      }
+      const dir = topicDir((await admin.describeTopic('t')).topicId)
+      const isEmpty = async () =>
+        (await listAll(store.connect(world.clock), dir).next()).done === true
+      await admin.deleteTopic('t')
+      for (const { id } of await admin.listBackups()) await admin.deleteBackup(id)
+      await cluster.sleep(20_000)
+      assert.equal(await isEmpty(), false)
+      await admin.resumeCollection()
+      await cluster.sleep(20_000)
+      assert.equal(await isEmpty(), true)
+    },
+  )
+})

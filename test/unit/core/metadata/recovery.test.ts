@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { planRestore } from '../../../../src/broker/backup/restore-plan.ts'
 import { emptyState } from '../../../../src/core/metadata/machine.ts'
 import { declareLost, recoverTopic } from '../../../../src/core/metadata/recovery/commands.ts'
 import { lossesOf, outcomesKnownFrom } from '../../../../src/core/metadata/recovery/losses.ts'
@@ -220,4 +221,12 @@ test('topics that are created again in an empty shard get higher leader epochs',
   const state = emptyState()
   skipAhead(state)
   assert.ok(state.deletedEpoch >= 1e6)
+})
+
+test('a restore joins no lost segment with another', () => {
+  const { segments } = planRestore(recovered(topicWith(), held(1)), 1)
+  assert.deepEqual(
+    segments.map(({ from, to }) => to - from),
+    [1, 1],
+  )
 })
