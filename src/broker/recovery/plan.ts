@@ -4,6 +4,7 @@ import { assert } from '../../base/assert.ts'
 import { nextTurn } from '../../base/timing.ts'
 import type { CommandOf } from '../../core/metadata/commands.ts'
 import { emptyState, putTopic } from '../../core/metadata/machine.ts'
+import { recreateAssignments, withLaterEpochs } from '../../core/metadata/recovery/assignments.ts'
 import { recoverTopic } from '../../core/metadata/recovery/commands.ts'
 import { lossesOf } from '../../core/metadata/recovery/losses.ts'
 import { addView, type ShardPlan } from '../../core/metadata/recovery/shard-plan.ts'
@@ -18,9 +19,15 @@ import {
 import { decodeSnapshot } from '../../core/metadata/snapshot.ts'
 import type { MetadataState, Topic } from '../../core/metadata/types.ts'
 import type { RecoveryReport } from '../../model/cluster/recovery.ts'
-import { hashOfTopic } from '../../model/cluster/shards.ts'
+import {
+  hashOfTopic,
+  newTopicId,
+  shardOfName,
+  TOPIC_ID_RANDOM_BYTES,
+} from '../../model/cluster/shards.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { GENERATION_BASE, keyText } from '../../model/segment/key.ts'
+import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { Census } from './census.ts'
 import type { Dependencies } from './dependencies.ts'
 import { CALL_MS, callInParts, EXTENT, HOLDINGS, READ_COPY } from './methods.ts'
@@ -47,6 +54,7 @@ export interface RecoveryPlan {
 export async function planRecovery(deps: Dependencies, census: Census): Promise<RecoveryPlan> {
   const shards: LoadedShard[] = []
   for (const plan of census.shards) shards.push(await loadShard(deps, plan))
+  ensureAssignments(deps, shards)
   // After the metadata, so that every segment that it lists as sealed has all its entries.
   const holdings = await loadHoldings(deps, census)
   for (const [topicId, held] of holdings) {
@@ -66,7 +74,7 @@ export async function planRecovery(deps: Dependencies, census: Census): Promise<
       assert(result.ok, 'a recovery applies to the topic that it was planned for')
       if (shard.hasQuorum && recovered !== topic) commands.push(command)
       putTopic(shard.state, reserveNumbers(recovered, held))
-      orphaned.push(orphansOf(facts, recovered))
+      if (topic.name !== ASSIGNMENTS_TOPIC) orphaned.push(orphansOf(facts, recovered))
     }
     await nextTurn(deps.ports.clock)
   }
@@ -80,6 +88,7 @@ export async function planRecovery(deps: Dependencies, census: Census): Promise<
   const restarts = shards.filter(({ hasQuorum }) => !hasQuorum)
   const losses = shards
     .flatMap(({ state }) => [...state.topics.values()])
+    .filter(({ name }) => name !== ASSIGNMENTS_TOPIC)
     .sort((a, b) => (a.name < b.name ? -1 : 1))
     .flatMap(lossesOf)
   const report = {
@@ -107,6 +116,19 @@ async function loadShard({ calls }: Dependencies, plan: ShardPlan): Promise<Load
     for (const hash of view.hashes) viewed.add(hash)
   }
   return { state, viewed, ...plan }
+}
+
+function ensureAssignments({ ports }: Dependencies, shards: readonly LoadedShard[]): void {
+  const shardOf = (name: string): LoadedShard =>
+    shards[shardOfName(name, shards.length)] as LoadedShard
+  const offsets = shardOf(OFFSETS_TOPIC).state.topicsByName.get(OFFSETS_TOPIC)
+  const { hasQuorum, state } = shardOf(ASSIGNMENTS_TOPIC)
+  if (hasQuorum || offsets === undefined || state.topicsByName.has(ASSIGNMENTS_TOPIC)) return
+  recreateAssignments(
+    state,
+    offsets,
+    newTopicId(ASSIGNMENTS_TOPIC, ports.random.bytes(TOPIC_ID_RANDOM_BYTES)),
+  )
 }
 
 async function loadHoldings(
@@ -145,9 +167,10 @@ function isBehind(
 
 function ageOf(
   { hasQuorum, source, viewed }: LoadedShard,
-  { topicId }: Topic,
+  { topicId, name }: Topic,
 ): TopicFacts['metadata'] {
   if (hasQuorum) return 'complete'
+  if (name === ASSIGNMENTS_TOPIC) return 'outdated'
   return source === 'current' || viewed.has(hashOfTopic(topicId)) ? 'recent' : 'outdated'
 }
 
@@ -162,12 +185,13 @@ async function commandFor(
     const request = { key: copy.key, isWhole: copy.key.range >= topic.nextRange }
     copy.extent = await calls.call(copy.node, EXTENT, request, CALL_MS)
   }
-  return {
+  const command: CommandOf<'RecoverTopic'> = {
     kind: 'RecoverTopic',
     topicId: topic.topicId,
     timeMs: wallClocks.latest(),
     ...planTopic(facts),
   }
+  return topic.name === ASSIGNMENTS_TOPIC ? withLaterEpochs(command) : command
 }
 
 function longestCopies(copies: readonly HeldSegment[]): readonly HeldSegment[] {

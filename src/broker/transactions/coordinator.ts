@@ -4,6 +4,7 @@
 import { utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { waitAtMost } from '../../base/timing.ts'
+import { hasLossSince } from '../../core/metadata/recovery/losses.ts'
 import { encodeCommand, type TransactionCommand } from '../../core/transactions/commands.ts'
 import {
   checkProducer,
@@ -118,6 +119,14 @@ export class TransactionCoordinator {
     let state = await this.load(transactionalId)
     const isNext = state !== undefined && raisesEpoch && request.epoch === state.header.epoch
     if (isNext) state = await this.afterEnding(transactionalId)
+    if (
+      request.commit &&
+      state?.header.phase === 'Ongoing' &&
+      (await this.mayHaveLostRecords(state))
+    ) {
+      await this.abort(transactionalId)
+      state = await this.load(transactionalId)
+    }
     const spareProducerId = raisesEpoch && state ? await this.spareProducerId(state) : undefined
     const command = { type: 'end', ...request, spareProducerId } as const
     const expected = await this.run(state, command)
@@ -131,6 +140,17 @@ export class TransactionCoordinator {
     return producerOf(
       raisesEpoch && isSame(request, after.header.previous) ? after.header : expected,
     )
+  }
+
+  /** A recovery from lost brokers can drop segments that an open transaction has written to. */
+  private async mayHaveLostRecords({ header, partitions }: TransactionState): Promise<boolean> {
+    const { metadata } = this.deps
+    if (metadata.state.cluster?.recovery === undefined) return false
+    for (const { topicId, partition } of partitions.values()) {
+      const topic = await metadata.load({ topicId })
+      if (topic !== undefined && hasLossSince(topic, partition, header.startedAtMs)) return true
+    }
+    return false
   }
 
   async abort(transactionalId: string): Promise<void> {

@@ -9,27 +9,8 @@ import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../../src/model/topic/syste
 import { SimObjectStore } from '../../../src/sim/ports/object-store.ts'
 import type { Setup } from '../../../src/sim/zones/brokers.ts'
 import { listAll, topicDir } from '../../../src/storage/remote/keys.ts'
+import { holdersOf, lose, loseLeader } from './lost-brokers.ts'
 import { ZonedCluster } from './zoned-cluster.ts'
-
-async function lose(cluster: ZonedCluster, ...brokers: number[]): Promise<readonly string[]> {
-  for (const broker of brokers) cluster.brokers.powerOff(broker)
-  await cluster.until('they are declared dead', async () => {
-    const described = await cluster.admin.describeCluster()
-    return described.brokers.filter(({ state }) => state === 'dead').length === brokers.length
-  })
-  await cluster.sleep(2000)
-  return brokers.map((broker) => cluster.node(broker))
-}
-
-/** Loses the broker that has the only replica of the topic's open segment. */
-async function loseLeader(cluster: ZonedCluster, topic: string): Promise<readonly string[]> {
-  const [leader] =
-    (await cluster.admin.describeTopic(topic)).ranges[0]?.segments.at(-1)?.replicas ?? []
-  return await lose(
-    cluster,
-    cluster.brokers.machines.findIndex(({ nodeId }) => nodeId === leader),
-  )
-}
 
 test('refusals, previews and needless recoveries ban nobody', () =>
   ZonedCluster.run({}, async (cluster) => {
@@ -115,7 +96,7 @@ test('a producer, a search by time and compaction continue after a lost open seg
 for (const system of [ASSIGNMENTS_TOPIC, OFFSETS_TOPIC]) {
   test(`a running group member goes on after every replica of its part of ${system} is lost`, () =>
     ZonedCluster.run({ zones: '     ' }, async (cluster) => {
-      const { admin, client, brokers } = cluster
+      const { admin, client } = cluster
       await admin.createTopic('t', {
         policy: { partitions: 1, replicationFactor: 5, minInsyncReplicas: 2 },
       })
@@ -131,16 +112,13 @@ for (const system of [ASSIGNMENTS_TOPIC, OFFSETS_TOPIC]) {
         })
       await send('before')
       await commits(1)
-      const ends = await admin.listOffsets(system, 'latest')
-      const partition = ends.findIndex(({ offset }) => offset > 0)
-      const range = (await admin.describeTopic(system)).ranges.find(
-        ({ endPartition }) => partition < endPartition,
-      )
-      const holders = (range?.segments.at(-1)?.replicas ?? []).map((node) =>
-        brokers.machines.findIndex(({ nodeId }) => nodeId === node),
-      )
+      const holders = await holdersOf(cluster, system)
+      assert.equal(holders.length, 3)
       const { losses } = await admin.recoverMetadata(await lose(cluster, ...holders))
-      assert.ok(losses.some((loss) => loss.topic === system && loss.partition === partition))
+      assert.equal(
+        losses.some(({ topic }) => topic === system),
+        system === OFFSETS_TOPIC,
+      )
       await send('after')
       await commits(2)
     }))

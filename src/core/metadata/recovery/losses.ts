@@ -2,7 +2,7 @@
 
 import type { LostOffsets } from '../../../model/cluster/recovery.ts'
 import { isLost, LOST_SEALED } from '../../../model/segment/lost.ts'
-import { endOffsetsOf } from '../lookup.ts'
+import { endOffsetsOf, rangeByNumber } from '../lookup.ts'
 import type { Range, Topic } from '../types.ts'
 
 /** Ranges are immutable, so each version is scanned once. */
@@ -56,4 +56,21 @@ export function outcomesKnownFrom(topic: Topic, partition: number): number {
     }
   }
   return offset
+}
+
+/** Whether a segment of the partition is lost that was still open at this wall time or later. */
+export function hasLossSince(topic: Topic, partition: number, wallMs: number): boolean {
+  return topic.ranges.some((range) => {
+    if (
+      !lossesOfRange(topic, range).some(
+        (loss) => loss.partition === partition && loss.offset < loss.nextOffset,
+      )
+    )
+      return false
+    const { segments, children } = range
+    const next =
+      segments[segments.findLastIndex(isLost) + 1] ??
+      rangeByNumber(topic, children[0] ?? -1)?.segments[0]
+    return next !== undefined && next.openedAtMs >= wallMs
+  })
 }

@@ -1,0 +1,180 @@
+// A recovery beside open transactions, groups, a full disk and many topics.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { forEachConcurrently } from '../../../src/base/concurrently.ts'
+import type { Client } from '../../../src/client/api.ts'
+import { TRANSACTIONS_TOPIC } from '../../../src/model/topic/system-topics.ts'
+import type { Setup } from '../../../src/sim/zones/brokers.ts'
+import { seedCount } from '../../support/seed-count.ts'
+import { holdersOf, lose, loseLeader } from './lost-brokers.ts'
+import { ZonedCluster } from './zoned-cluster.ts'
+
+type Adjust = Required<Setup>['adjust']
+
+async function recoverAndReplace(cluster: ZonedCluster, ...lost: number[]): Promise<void> {
+  await cluster.admin.recoverMetadata(await lose(cluster, ...lost))
+  for (const broker of lost) cluster.brokers.bringBack(broker, 'empty')
+  await cluster.caughtUp()
+}
+
+/** Writes a debit and a credit, and commits after `meanwhile`. */
+async function transfer(
+  { client }: ZonedCluster,
+  meanwhile: () => Promise<unknown>,
+): Promise<void> {
+  await client
+    .access()
+    .grant('admin', [
+      { operation: 'produce', resource: 'transactional-id', name: 'clerk', prefix: false },
+    ])
+  const producer = client.producer({ transactionalId: 'clerk', transactionTimeoutMs: 600_000 })
+  await producer.transaction(async (tx) => {
+    for (const topic of ['debits', 'credits']) await tx.send({ topic, value: '5' })
+    await meanwhile()
+  })
+}
+
+async function createLedger(
+  { admin }: ZonedCluster,
+  debits: number,
+  credits: number,
+): Promise<void> {
+  for (const [topic, replicationFactor] of Object.entries({ debits, credits })) {
+    const minInsyncReplicas = Math.min(2, replicationFactor)
+    await admin.createTopic(topic, {
+      policy: { partitions: 1, replicationFactor, minInsyncReplicas },
+    })
+  }
+}
+
+test('an open transaction whose records survive commits after the recovery', () =>
+  ZonedCluster.run({}, async (cluster) => {
+    await createLedger(cluster, 3, 3)
+    await transfer(cluster, () => recoverAndReplace(cluster, 1, 2))
+    await cluster.sleep(5000)
+    assert.deepEqual([await cluster.count('debits'), await cluster.count('credits')], [1, 1])
+  }))
+
+test('an open transaction that has lost a record is aborted, and the next one commits', () =>
+  ZonedCluster.run({}, async (cluster) => {
+    await createLedger(cluster, 3, 1)
+    await assert.rejects(
+      transfer(cluster, async () =>
+        cluster.admin.recoverMetadata(await loseLeader(cluster, 'credits')),
+      ),
+      { code: 'TRANSACTION_ABORTED' },
+    )
+    await transfer(cluster, async () => {})
+    assert.equal(await cluster.count('debits'), 1)
+  }))
+
+test('an open transaction that has lost its coordinator cannot commit, and an operator aborts it', () =>
+  ZonedCluster.run({ zones: '     ' }, async (cluster) => {
+    await createLedger(cluster, 5, 5)
+    await assert.rejects(
+      transfer(cluster, async () =>
+        recoverAndReplace(cluster, ...(await holdersOf(cluster, TRANSACTIONS_TOPIC))),
+      ),
+      { code: 'UNKNOWN_TRANSACTIONAL_ID' },
+    )
+    await transfer(cluster, async () => {})
+    for (const topic of ['debits', 'credits']) {
+      await cluster.admin.abortHangingTransaction(topic, 0)
+      assert.equal(await cluster.count(topic), 1)
+    }
+  }))
+
+async function epochOfNextOwner(client: Client): Promise<number> {
+  let epoch = -1
+  const consumer = client.consumer({
+    topic: 't',
+    group: 'g',
+    stopAtEnd: true,
+    onAssigned([first]) {
+      epoch = first?.epoch ?? epoch
+    },
+  })
+  for await (const _ of consumer);
+  return epoch
+}
+
+for (const survivorHas of ['an old', 'no'] as const) {
+  test(`a group's epochs rise although the survivor has ${survivorHas} log of assignments`, () =>
+    ZonedCluster.run({}, async (cluster) => {
+      const { admin, brokers, client, world } = cluster
+      await cluster.write('t', 1)
+      await admin.resetOffsets('g', 'earliest', { topic: 't' })
+      if (survivorHas === 'an old') await epochOfNextOwner(client)
+      await cluster.sleep(2000)
+      for (const other of [brokers.machine(1).host, brokers.machine(2).host, 'client-2']) {
+        world.network.cut(brokers.machine(0).host, other)
+        world.network.cut(other, brokers.machine(0).host)
+      }
+      await cluster.sleep(15_000)
+      const ofMajority = brokers.connect()
+      await epochOfNextOwner(ofMajority)
+      const before = await epochOfNextOwner(ofMajority)
+      for (const broker of [1, 2]) brokers.powerOff(broker)
+      await cluster.sleep(15_000)
+      world.network.calm()
+      await recoverAndReplace(cluster, 1, 2)
+      const after = await epochOfNextOwner(client)
+      assert.ok(before > 0 && after > before, `epoch ${after} follows ${before}`)
+    }))
+}
+
+const withShortExpiry: Adjust = (settings) => ({ ...settings, offsetsRetentionMs: 30_000 })
+
+test('the offsets of an idle group expire only once collection has resumed', () =>
+  ZonedCluster.run({ adjust: withShortExpiry }, async (cluster) => {
+    const { admin } = cluster
+    await cluster.write('t', 1)
+    await admin.resetOffsets('g', 'latest', { topic: 't' })
+    await recoverAndReplace(cluster, 1, 2)
+    await cluster.sleep(90_000)
+    assert.equal((await admin.listGroups()).length, 1)
+    await admin.resumeCollection()
+    await cluster.until('they expire', async () => (await admin.listGroups()).length === 0)
+  }))
+
+test('a recovery fails on a full disk, and succeeds once there is room', () =>
+  ZonedCluster.run({}, async (cluster) => {
+    await cluster.write('t', 5)
+    const lost = await lose(cluster, 1, 2)
+    cluster.brokers.machine(0).setFull(true)
+    await assert.rejects(cluster.admin.recoverMetadata(lost), { code: 'STORAGE_FULL' })
+    cluster.brokers.machine(0).setFull(false)
+    await recoverAndReplace(cluster, 1, 2)
+    assert.equal(await cluster.count('t'), 5)
+  }))
+
+const withThreeVoters: Adjust = ({ membership, ...settings }) => ({
+  ...settings,
+  ...(membership && { membership: { ...membership, metadataReplicationFactor: 3 } }),
+})
+
+test('shard 0 is recovered from a running broker that is none of its voters', () =>
+  ZonedCluster.run({ zones: '     ', adjust: withThreeVoters }, async (cluster) => {
+    const { brokers, client } = cluster
+    await client.access().createUser('billing')
+    await cluster.sleep(2000)
+    const voters = brokers.machine(0).shards?.stateMachineOf(0).members?.voters ?? []
+    assert.equal(voters.length, 3)
+    await recoverAndReplace(
+      cluster,
+      ...[0, 1, 2, 3, 4].filter((broker) => voters.includes(cluster.node(broker))),
+    )
+    assert.ok((await client.access().listUsers()).some(({ name }) => name === 'billing'))
+  }))
+
+test('a recovery keeps every one of many topics', () =>
+  ZonedCluster.run({}, async (cluster) => {
+    const topics = Array.from({ length: seedCount(2000, 50) }, (_, i) => `t${i}`)
+    await forEachConcurrently(topics, 50, (topic) => cluster.write(topic, 1))
+    await recoverAndReplace(cluster, 1, 2)
+    await forEachConcurrently(topics, 50, async (topic) => {
+      await cluster.write(topic, 1)
+      assert.equal(await cluster.count(topic), 2)
+    })
+  }))
