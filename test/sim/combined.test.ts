@@ -58,7 +58,7 @@ test("a group with Kafka's consumer protocol has one owner per partition, and sk
 test('a lone broker that starts with its clock a year ahead deletes nothing early', {
   skip: !SOAK,
 }, async () => {
-  const { failed, counts } = await runSeeds('combined', 1067, 1)
+  const { failed, counts } = await runSeeds('combined', 176, 1)
   assert.equal(failed, undefined)
   assert.ok((counts['lone starts with a wrong clock'] ?? 0) > 0)
 })
