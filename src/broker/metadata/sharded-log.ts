@@ -27,7 +27,7 @@ import { ifPresent, type TopicLookup, type TopicRef } from './topic-lookup.ts'
 import type { MetadataListener, MetadataLog } from './types.ts'
 
 export type ShardedLogOptions = Omit<ShardsOptions, 'isGrowing'> & {
-  /** What a recovery has stored on this broker. It applies before shard 0 has it. */
+  /** This broker's recovery file. It applies before shard 0 has it. */
   readonly recovery?: { readonly isCollectionSuspended: boolean }
 }
 

@@ -1,4 +1,4 @@
-// What a survivor has promised to a recovery. The file exists only after the first one.
+// A survivor's bans, suspension and orphans. The file exists only after a recovery.
 
 import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
 import * as s from '../../base/schema.ts'

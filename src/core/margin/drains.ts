@@ -10,7 +10,7 @@ export function shardsWithKeptVotes({ shards, brokers }: Survey): number {
   ).length
 }
 
-/** What the live members can lose once they hold all that they can. `size` includes draining brokers. */
+/** The margin of the live members once they hold all that they can. `size` includes draining brokers. */
 export function afterDrains(survey: Survey, size: number): Margin['afterDrains'] {
   const members = [...liveMembers(survey).values()]
   const staying = [...survey.brokers.values()].filter(

@@ -29,7 +29,7 @@ export interface Margin extends Tolerance {
   readonly movingShards: number
   /** Shards in which a draining broker keeps its vote, because no member can take it. */
   readonly keptVotes: number
-  /** What remains once the draining and removed brokers have stopped, and all moves are done. */
+  /** The margin once the draining and removed brokers have stopped, and all moves are done. */
   readonly afterDrains: Tolerance & {
     /** False if the live members alone would have no majority, or be too few for a topic's writes. */
     readonly works: boolean

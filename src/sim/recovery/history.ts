@@ -1,4 +1,4 @@
-// What clients were told before the loss, and what must be left of it after the recovery.
+// The clients' history before the loss, and its check after the recovery.
 
 import { deadlineIn } from '../../base/timing.ts'
 import type { Client, ConsumerRecord, Producer } from '../../client/api.ts'

@@ -17,7 +17,7 @@ import type { Range, Segment, Topic } from '../types.ts'
 /** Segment numbers are Kafka's leader epochs, and clients may have seen those of lost segments. */
 const SEGMENT_GAP = 1_000_000
 
-/** What one broker has of one segment. It may be only a staged state or tail. */
+/** One broker's copy of a segment. It may be only a staged state or tail. */
 export interface Holding {
   readonly key: SegmentKey
   readonly hasLog: boolean
