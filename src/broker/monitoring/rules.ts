@@ -75,7 +75,7 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     severity: 'warning',
     scope: 'broker',
     forMs: 0,
-    hint: 'check its log and network, and start it; if it is gone for good, run remove-broker',
+    hint: 'check its log and network, and start it; if it is gone for good and all shards are available, run remove-broker',
   },
   DrainStalled: {
     severity: 'warning',

@@ -29,6 +29,13 @@ test('refusals, previews and needless recoveries ban nobody', () =>
     assert.equal(await cluster.alert('CollectionSuspended'), undefined)
   }))
 
+test('no shard counts as led once most of its voters are dead', () =>
+  ZonedCluster.run({ zones: '     ' }, async (cluster) => {
+    await cluster.sleep(20_000)
+    await lose(cluster, 2, 3, 4)
+    assert.equal((await cluster.admin.describeCluster()).shardsLed, 0)
+  }))
+
 const atLevel2: Required<Setup>['adjust'] = (settings) => ({
   ...settings,
   capabilities: { ...CAPABILITIES, featureLevel: 2 },
