@@ -117,7 +117,9 @@ async function show(out: Output, report: RecoveryReport): Promise<void> {
     )
   } else {
     await out.line('nothing to recover: every shard has a majority, and no further segment is lost')
-    out.note('if describe-cluster still lists a lost broker as a member, run remove-broker')
+    out.note(
+      'if describe-cluster still lists a dead broker as a member, run remove-broker with its number; a replacement may have its name',
+    )
   }
   if (isNeeded || losses.length > 0) await showLosses(out, report)
   if (orphanedSegments > 0)
