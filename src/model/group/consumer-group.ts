@@ -13,14 +13,16 @@ export const LEAVE_EPOCH = -1
 export const STATIC_LEAVE_EPOCH = -2
 
 /** Named after the Kafka error codes. */
-type ConsumerGroupError =
-  | 'FENCED_INSTANCE_ID'
-  | 'FENCED_MEMBER_EPOCH'
-  | 'GROUP_ID_NOT_FOUND'
-  | 'GROUP_MAX_SIZE_REACHED'
-  | 'INVALID_REGULAR_EXPRESSION'
-  | 'UNKNOWN_MEMBER_ID'
-  | 'UNRELEASED_INSTANCE_ID'
+export const CONSUMER_GROUP_ERRORS = [
+  'FENCED_INSTANCE_ID',
+  'FENCED_MEMBER_EPOCH',
+  'GROUP_ID_NOT_FOUND',
+  'GROUP_MAX_SIZE_REACHED',
+  'INVALID_REGULAR_EXPRESSION',
+  'UNKNOWN_MEMBER_ID',
+  'UNRELEASED_INSTANCE_ID',
+] as const
+type ConsumerGroupError = (typeof CONSUMER_GROUP_ERRORS)[number]
 
 export interface Refusal {
   readonly status: ConsumerGroupError

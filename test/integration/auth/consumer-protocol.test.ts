@@ -3,11 +3,22 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BatchVerifier } from '../../../src/broker/transactions/batch-verifier.ts'
+import { PASSWORD, type Setup } from '../../../src/sim/zones/brokers.ts'
+import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { OFFSET_FETCH } from '../../../src/wire/kafka/messages/offset-fetch.ts'
 import { TXN_OFFSET_COMMIT } from '../../../src/wire/kafka/messages/txn-offset-commit.ts'
+import { RawClient } from '../listeners/kafka/client.ts'
 import { describeGroup, groupId, RawConsumer, settle } from '../listeners/kafka/raw-consumer.ts'
 import { errorName, RawTransaction } from '../listeners/kafka/raw-transaction.ts'
-import { connectKafka, errorIn, loggedIn, securedKafka, singleBroker } from './kafka-support.ts'
+import { ZonedCluster } from '../server/zoned-cluster.ts'
+import {
+  connectKafka,
+  errorIn,
+  loggedIn,
+  scram,
+  securedKafka,
+  singleBroker,
+} from './kafka-support.ts'
 import { groupGrant, LEVEL_1, topicGrant } from './support.ts'
 
 test("a pattern selects the topics that each member's user may describe, and follows its grants", () =>
@@ -94,3 +105,47 @@ test('a transaction commits offsets for a current member, but not for one that l
     })
     assert.equal(groups[0]?.topics[0]?.partitions[0]?.committedOffset, 2)
   }, 'off'))
+
+const withKafka: Required<Setup>['adjust'] = (settings) => ({
+  ...settings,
+  kafka: {
+    port: 9092,
+    advertiseHost: settings.host,
+    advertisePort: 0,
+    requestBytesMax: 2 ** 20,
+    autoCreateTopics: false,
+  },
+})
+
+test('a former coordinator forwards no heartbeat whose pattern grants must limit', () =>
+  ZonedCluster.run({ zones: '    ', adjust: withKafka }, async (cluster) => {
+    const { admin, brokers, world } = cluster
+    await cluster.write('t', 1)
+    await admin.resetOffsets('other', 'latest', { topic: 't' })
+    const { streams } = world.process('kafka').ports
+    const logIn = async (host: string): Promise<RawClient> => {
+      const client = new RawClient(await streams.connect({ host, port: 9092 }, { timeoutMs: 1000 }))
+      assert.equal(await scram(client, 'admin', PASSWORD), 0)
+      return client
+    }
+    const { host } = await (await logIn(brokers.machine(0).host)).call(
+      FIND_COORDINATOR,
+      { key: groupId },
+      0,
+    )
+    const client = await logIn(host)
+    const byName = new RawConsumer(client, 'by name')
+    const byPattern = new RawConsumer(client, 'by pattern', {
+      subscribedTopicNames: [],
+      subscribedTopicRegex: 't',
+    })
+    await settle(byName, byPattern)
+    await admin.setBrokerRole(
+      cluster.node(brokers.machines.findIndex((machine) => machine.host === host)),
+      'draining',
+    )
+    await cluster.sleep(10_000)
+    assert.equal(await byName.beat(), 'NONE')
+    for (const subscribedTopicRegex of [null, '.*'])
+      assert.equal(await byPattern.beat({ subscribedTopicRegex }), 'NOT_COORDINATOR')
+  }))

@@ -1,16 +1,17 @@
-// Lets a former coordinator serve the members of a classic group, for callers with `hidesMoves`.
+// Lets a former coordinator serve the members of a Kafka group, for callers with `hidesMoves`.
 // @platformatic/kafka 1.35 never looks for a new coordinator, and kafkajs rejoins and repeats records.
 
 import { EastGuardError } from '../../../base/errors.ts'
+import { isConsumerGroup } from '../../../model/group/consumer-group.ts'
 import { MIB } from '../../../model/topic/policy.ts'
 import { groupPartition, OFFSETS_TOPIC } from '../../../model/topic/system-topics.ts'
 import type { Clock } from '../../../ports/clock.ts'
-import type { KafkaGroupsApi } from '../../api/kafka-groups.ts'
+import type { KafkaGroupsApi, ViewedHeartbeat } from '../../api/kafka-groups.ts'
 import { type RequestContext, requestContext } from '../../api/request-context.ts'
 import { encodeBody, type PeerMethod } from '../../rpc/method.ts'
 import { type LeaderCallDeps, leaderCall, withHiddenRetries } from '../leader-call.ts'
 import type { KafkaGroupCoordinator } from './coordinator.ts'
-import { CHECK_FETCH, COMMIT, HEARTBEAT, JOIN, LEAVE, SYNC } from './methods.ts'
+import { CHECK_FETCH, COMMIT, CONSUMER_HEARTBEAT, HEARTBEAT, JOIN, LEAVE, SYNC } from './methods.ts'
 
 /** The coordinator ends a rebalance by its members' time-outs, and a lost link ends the call. */
 const REBALANCE_CALL_MS = 3_600_000
@@ -28,8 +29,16 @@ interface GroupCall {
 export function kafkaGroupsApi(deps: Dependencies, local: KafkaGroupCoordinator): KafkaGroupsApi {
   const { api } = local
   const commit = atCoordinator(deps, COMMIT, (call) => api.commit(callerOf(call), call))
+  const consumerHeartbeat = atCoordinator(deps, CONSUMER_HEARTBEAT, async (call) => {
+    // Only the client's own broker can check its grants, so this member must find the coordinator.
+    if (call.hasGrants && !('mayDescribe' in call) && (await hasPattern(api, call)))
+      throw new EastGuardError('STALE_EPOCH', `group '${call.group}' has another coordinator`)
+    return await api.consumerHeartbeat(callerOf(call), call)
+  })
   return {
     ...api,
+    consumerHeartbeat: (context, request) =>
+      consumerHeartbeat(context, { hasGrants: request.mayDescribe !== undefined, ...request }),
     join: atCoordinator(deps, JOIN, (call) => api.join(callerOf(call), call), REBALANCE_CALL_MS),
     sync: atCoordinator(deps, SYNC, (call) => api.sync(callerOf(call), call), REBALANCE_CALL_MS),
     heartbeat: atCoordinator(deps, HEARTBEAT, (call) => api.heartbeat(callerOf(call), call)),
@@ -37,6 +46,19 @@ export function kafkaGroupsApi(deps: Dependencies, local: KafkaGroupCoordinator)
     checkFetch: atCoordinator(deps, CHECK_FETCH, (call) => api.checkFetch(callerOf(call), call)),
     commit: (context, request) => commit(context, { mayHaveMemberEpoch: false, ...request }),
   }
+}
+
+/** A heartbeat leaves out a pattern that has not changed. */
+async function hasPattern(api: KafkaGroupsApi, request: ViewedHeartbeat): Promise<boolean> {
+  if (request.pattern !== null) return request.pattern !== ''
+  const group = await api.describe(requestContext(), request.group)
+  if (group === undefined || !isConsumerGroup(group)) return false
+  return group.members.some(
+    ({ memberId, groupInstanceId, subscription }) =>
+      (memberId === request.memberId ||
+        (groupInstanceId !== null && groupInstanceId === request.groupInstanceId)) &&
+      group.subscriptions[subscription]?.pattern !== '',
+  )
 }
 
 /** The caller is already authorised. The coordinator needs its name only to charge its share. */

@@ -3,6 +3,7 @@
 
 import * as z from 'zod'
 import * as s from '../../../base/schema.ts'
+import { ASSIGNORS, CONSUMER_GROUP_ERRORS } from '../../../model/group/consumer-group.ts'
 import { GROUP_ERRORS, type JoinResult, type SyncResult } from '../../../model/group/kafka-group.ts'
 import { TRANSACTIONAL_PRODUCER } from '../../../model/transaction/types.ts'
 import { JSON_TOPIC_ID, json } from '../../rpc/json.ts'
@@ -77,6 +78,43 @@ export const HEARTBEAT = {
   name: 'kafkaGroups.heartbeat',
   request: s.struct(MEMBER),
   response: STATUS,
+}
+
+const PARTITIONS = z
+  .array(z.object({ topicId: z.string(), partitions: z.array(z.number()).readonly() }))
+  .readonly()
+  .nullable()
+
+export const CONSUMER_HEARTBEAT = {
+  name: 'kafkaGroups.consumerHeartbeat',
+  request: s.struct({
+    ...GROUP,
+    ...IDENTITY,
+    memberEpoch: s.i64,
+    clientId: s.text,
+    clientHost: s.text,
+    sessionTimeoutMs: s.i64,
+    rebalanceTimeoutMs: s.i64,
+    rackId: NULLABLE_TEXT,
+    topics: json(z.array(z.string()).readonly().nullable()),
+    pattern: NULLABLE_TEXT,
+    assignor: json(z.enum(ASSIGNORS).nullable()),
+    owned: json(PARTITIONS),
+    /** Grants limit the topics that the caller's pattern may select. */
+    hasGrants: s.bool,
+  }),
+  response: json(
+    z.union([
+      z.object({
+        status: z.literal('NONE'),
+        memberId: z.string(),
+        memberEpoch: z.number(),
+        assignment: PARTITIONS,
+        isWaiting: z.boolean(),
+      }),
+      z.object({ status: z.enum(CONSUMER_GROUP_ERRORS), message: z.string() }),
+    ]),
+  ),
 }
 
 export const CHECK_FETCH = {

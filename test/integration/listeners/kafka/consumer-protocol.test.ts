@@ -209,6 +209,28 @@ test('a new coordinator keeps every epoch and partition, and an unfinished revoc
     assert.deepEqual([a.partitions, idle.partitions], [[], [0]])
   }))
 
+test('a drained coordinator passes heartbeats on for longer than a session', () =>
+  withKafkaCluster(
+    async (cluster) => {
+      const client = await coordinatorFor(cluster, { t: 2 })
+      const [a, b] = [new RawConsumer(client, 'a'), new RawConsumer(client, 'b')]
+      await settle(a)
+      const find = async () => (await client.call(FIND_COORDINATOR, { key: groupId }, 0)).host
+      const former = await find()
+      const { nodeId } =
+        cluster.brokers.find((broker) => broker.client.host === former) ?? assert.fail()
+      await cluster.native.admin().setBrokerRole(nodeId, 'draining')
+      for (let i = 0; i < 12; i++, await cluster.sleep(5000)) assert.equal(await a.beat(), 'NONE')
+      assert.notEqual(await find(), former)
+      await settle(a, b)
+      assert.deepEqual([a.partitions.length, b.partitions.length], [1, 1])
+      assert.equal(await b.beat({ memberEpoch: 99 }), 'FENCED_MEMBER_EPOCH')
+    },
+    1,
+    {},
+    4,
+  ))
+
 test('a group keeps running while all disks are full, and through a split of the offsets topic', () =>
   withKafkaCluster(
     async (cluster) => {
@@ -277,6 +299,8 @@ test('a roll of the offsets topic does not delay the removal of a dead member', 
 test('a join that the store refuses fails alone, and extends no session', () =>
   withKafkaCluster(async (cluster) => {
     const client = await coordinatorFor(cluster, { t: 4, wide: 500 })
+    // For other clients, the broker retries a heartbeat that was stored together with the join.
+    await client.identifyAs('apache-kafka-java')
     const [live, dead] = [new RawConsumer(client, 'live'), new RawConsumer(client, 'dead')]
     await settle(live, dead)
     const partitions = numbers(500).map((partitionIndex) => ({
