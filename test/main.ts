@@ -11,8 +11,11 @@ import { secondsSince } from './support/time.ts'
 // One more than the cores, because real-process tests spend much of their time waiting.
 const JOBS = availableParallelism() + 1
 const SLOWEST_SHOWN = 10
-/** Files that tell blocked from unblocked calls by their real latency. Nothing runs beside them. */
-const RUN_ALONE = new Set(['system/faults/slow-disk.test.ts'])
+/** Files that depend on real latency, or on stock clients' time-outs. Nothing runs beside them. */
+const RUN_ALONE = new Set([
+  'system/faults/slow-disk.test.ts',
+  'system/clients/matrix/node-clients.test.ts',
+])
 
 const command = new Command('npm test --')
   .argument('[prefix...]', 'run only the files whose path starts with a prefix, such as core/raft')
