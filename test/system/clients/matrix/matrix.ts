@@ -7,7 +7,7 @@ import { Harness } from '../harness.ts'
 import { startEastGuard, startKafka } from './clusters.ts'
 import { FAULTS, PLANNED, RECREATION } from './events.ts'
 import type { Finding } from './history.ts'
-import { type Fault, noWorseThan, RECIPES, ROWS, type Row } from './table.ts'
+import { type Fault, RECIPES, ROWS, type Row } from './table.ts'
 import { Workload } from './workload.ts'
 
 const CLUSTERS = { eastguard: startEastGuard, kafka: startKafka }
@@ -60,13 +60,14 @@ async function compare(
 ): Promise<void> {
   const kafka: Results = clusters.includes('kafka') ? await run('kafka', rows, [fault]) : new Map()
   if (!clusters.includes('eastguard')) return
-  assertUnharmed(await run('eastguard', rows, [fault]), (row, { harm }) => {
-    const onKafka = [
-      ...(row.onKafka[fault] ?? []),
-      ...(kafka.get(row) ?? []).map((each) => each.harm),
-    ]
-    return (RECIPES[row.mode] ?? noWorseThan(onKafka, row.mode, fault)).includes(harm)
-  })
+  assertUnharmed(await run('eastguard', rows, [fault]), (row, { harm }) =>
+    (
+      RECIPES[row.mode] ?? [
+        ...(row.onKafka[fault] ?? []),
+        ...(kafka.get(row) ?? []).map((each) => each.harm),
+      ]
+    ).includes(harm),
+  )
 }
 
 function assertUnharmed(

@@ -41,18 +41,6 @@ export type Fault = 'restart' | 'kill'
  */
 type OnKafka = Readonly<Partial<Record<Fault, readonly Harm[]>>>
 
-/** The harm that is no worse than what a client in this mode has suffered on Kafka. */
-export function noWorseThan(onKafka: readonly Harm[], mode: Mode, fault: Fault): readonly Harm[] {
-  const harms = [...onKafka]
-  // A client that hangs for good needs a restart too, and does not say so.
-  if (onKafka.includes('stalled')) harms.push('errors', 'died')
-  // A restarted consumer repeats what it has not committed.
-  if (onKafka.includes('died') && MODES[mode] === 'consumer') harms.push('repeated')
-  // Any such producer resends a stored batch whose answer was lost. Which one is hit is chance.
-  if (mode === 'plain' && fault === 'kill') harms.push('repeated')
-  return harms
-}
-
 interface Client {
   readonly id: string
   readonly title: string
