@@ -3,39 +3,20 @@
 
 import type { Codec } from '../base/compression/codecs.ts'
 import type { EastGuardError } from '../base/errors.ts'
-import type { BrokerUsage } from '../model/cluster/broker-usage.ts'
-import type { Margin } from '../model/cluster/margin.ts'
-import type { Alert } from '../model/cluster/monitoring.ts'
-import type { GroupSummary } from '../model/group/summary.ts'
-import type { NodeId } from '../model/ids.ts'
-import type { Forceable } from '../model/segment/ends.ts'
-import type { CompactionProgress } from '../model/topic/compaction.ts'
-import type {
-  BrokerView,
-  NodeRole,
-  RangeIssue,
-  RangeView,
-  TopicView,
-} from '../model/topic/metadata.ts'
-import type { Acks, TopicPolicy } from '../model/topic/policy.ts'
+import type { Acks } from '../model/topic/policy.ts'
 import type { Log } from '../ports/log.ts'
 import type { Access, Credentials } from './admin/access-api.ts'
-import type { BackupAdmin } from './admin/backups-api.ts'
-import type {
-  GroupDescription,
-  OffsetReset,
-  ResetOffsetsOptions,
-  ResetTarget,
-} from './admin/groups-api.ts'
-import type { RecoveryAdmin } from './admin/recovery-api.ts'
-import type { ScrubOptions, ScrubReport } from './admin/scrub-api.ts'
-import type { TransactionInfo } from './admin/transactions-api.ts'
+import type { Admin } from './admin/api.ts'
+import type { Consumer, ConsumerOptions } from './consumer/api.ts'
 import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
 import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
 import type { Deserializers, Serializers } from './serialization.ts'
 import type { Table, TableOptions } from './table/api.ts'
 import type { TlsOptions } from './tls-options.ts'
 import type { Transactional, TransactionalOptions } from './transaction/api.ts'
+
+export type * from './admin/api.ts'
+export type * from './consumer/api.ts'
 
 /** Options common to all admin calls. */
 export interface CallOptions {
@@ -155,68 +136,6 @@ export interface SendOptions {
   readonly signal?: AbortSignal
 }
 
-/** Where a consumer begins in each partition. */
-export type ConsumeFrom =
-  | 'earliest'
-  | 'latest'
-  /** The first record at or after this time, in ms since 1970-01-01 UTC. */
-  | { readonly timestampMs: number }
-  /** The same offset in every partition. */
-  | { readonly offset: number }
-  /** Offset by partition; partitions that are not named begin at `otherwise` (default 'earliest'). */
-  | {
-      readonly offsets: Readonly<Record<number, number>>
-      readonly otherwise?: 'earliest' | 'latest'
-    }
-
-/** Records whose xxh32(key) lies in [least, greatest]; records without a key are in no span. */
-export interface KeySpan {
-  readonly least: number
-  readonly greatest: number
-}
-
-/** The offsets in [offset, nextOffset) cannot be delivered. */
-export interface UnreadableRecords {
-  readonly topic: string
-  readonly partition: number
-  readonly offset: number
-  readonly nextOffset: number
-  /** DECODE_FAILED or RECORDS_LOST. */
-  readonly error: EastGuardError
-}
-
-export interface ConsumerOptions {
-  readonly topic: string
-  /** Default: all partitions that exist when the consumer starts. */
-  readonly partitions?: readonly number[]
-  /** Default 'earliest'. */
-  readonly from?: ConsumeFrom
-  /**
-   * Stop at the end offsets as of the consumer's start, or at later ones if compaction replaces
-   * unread records meanwhile. Default false: wait for new records.
-   */
-  readonly stopAtEnd?: boolean
-  readonly keySpan?: KeySpan
-  /** Prefetch limit. Batches are not split, so one batch may exceed it. Default 8 MiB. */
-  readonly prefetchBytes?: number
-  /** What to do when the next offset was removed by retention, or never existed. Default 'error'. */
-  readonly onOffsetOutOfRange?: 'error' | 'earliest' | 'latest'
-  /**
-   * What to do at an undecodable batch or at lost records. Default 'error'. 'skip' logs a warning
-   * and continues. A function is awaited before they are skipped; if it throws, the consumer fails.
-   */
-  readonly onUnreadable?: 'error' | 'skip' | ((records: UnreadableRecords) => unknown)
-  /** How long to retry an unavailable partition. Default 120,000 ms; Infinity is allowed. */
-  readonly unavailableTimeoutMs?: number
-  /**
-   * Ends the iteration after this long without a record. Rejects if a partition has not been read
-   * to its end. Default: no timeout.
-   */
-  readonly idleTimeoutMs?: number
-  /** Ends the iteration with ABORTED. */
-  readonly signal?: AbortSignal
-}
-
 export interface RecordHeader {
   readonly key: string
   readonly value: Uint8Array | null
@@ -242,69 +161,6 @@ export interface ConsumerBatch<K = Uint8Array, V = Uint8Array> {
   readonly nextOffset: number
   /** The end of the partition when the batch was sent. */
   readonly highWatermark: number
-}
-
-export interface CompactOptions extends CallOptions {
-  readonly onProgress?: (progress: CompactionProgress) => void
-}
-
-export type PolicyChanges = Partial<Omit<TopicPolicy, 'partitions' | 'ranges' | 'rangeMode'>>
-
-export interface CreateTopicOptions extends CallOptions {
-  /**
-   * Omitted fields take the broker's defaults. The default replication factor is capped at the
-   * number of brokers.
-   */
-  readonly policy?: Partial<TopicPolicy>
-  /** Succeed if the topic exists, unless a key in `policy` differs. Default: TOPIC_EXISTS. */
-  readonly ifNotExists?: boolean
-}
-
-/** Which offset `listOffsets` asks for. */
-export type OffsetAt = 'earliest' | 'latest' | { readonly timestampMs: number }
-
-export interface ListOffsetsOptions extends CallOptions {
-  readonly partitions?: readonly number[]
-  /** Moves 'latest' back over the transaction markers that precede it. */
-  readonly beforeMarkers?: boolean
-}
-
-export interface PartitionOffset {
-  readonly partition: number
-  /** For a time beyond the last record: the end of the partition. */
-  readonly offset: number
-  /** The record's timestamp when a time was asked for, otherwise -1. */
-  readonly timestamp: number
-}
-
-export interface BrokerInfo extends BrokerView {
-  readonly version: string
-  readonly diskTotalBytes: number
-  readonly diskFreeBytes: number
-  /** The broker rejects writes for lack of disk space, according to the responding broker. */
-  readonly diskFull: boolean
-}
-
-export interface ClusterInfo {
-  readonly clusterId: string
-  /** The broker that answered. */
-  readonly nodeId: string
-  readonly brokerVersion: string
-  readonly brokers: readonly BrokerInfo[]
-  readonly topics: number
-  readonly ranges: number
-  readonly segments: number
-  /**
-   * The number of metadata shards. `shardsLed` counts those with a known leader. The counts of
-   * topics and ranges are complete only if the two are equal, and can be about two seconds old.
-   */
-  readonly shards: number
-  readonly shardsLed: number
-  /** Ranges with too few replicas. `unavailable` counts those not writable or fully readable. */
-  readonly underReplicated: number
-  readonly unavailable: number
-  /** A sample of the unavailable and under-replicated ranges, most severe first. */
-  readonly issues: readonly RangeIssue[]
 }
 
 export interface Client extends AsyncDisposable {
@@ -353,143 +209,4 @@ export interface Producer<K = Data, V = Data> extends Transactional<K, V>, Async
   flush(): Promise<void>
   /** Flushes the producer and rejects further sends. */
   close(): Promise<void>
-}
-
-export interface Consumer<K = Uint8Array, V = Uint8Array>
-  extends AsyncIterable<ConsumerRecord<K, V>>,
-    AsyncDisposable {
-  /** Iterates by batch, which is cheaper per record. Do not mix with iteration by record. */
-  batches(): AsyncIterable<ConsumerBatch<K, V>>
-  /** Stops fetching and delivering these partitions (default: all) until `resume`. */
-  pause(partitions?: readonly number[]): void
-  resume(partitions?: readonly number[]): void
-  /** Moves the partition's position to `offset` and discards its prefetched records. */
-  seek(partition: number, offset: number): void
-  /** The offset of the next record to deliver; undefined until the start offset is resolved. */
-  position(partition: number): number | undefined
-  /** The assigned partitions; empty before the first `next()`. */
-  partitions(): readonly number[]
-  /** Ends the iteration, even while it is waiting. Leaving a `for await` loop does the same. */
-  close(): Promise<void>
-}
-
-export interface CreatedTopic extends TopicView {
-  /** False if `ifNotExists` was set and the topic already existed. */
-  readonly created: boolean
-}
-
-export interface ForceableEnd extends Forceable {
-  /** The number of the open segment. */
-  readonly segment: number
-}
-
-export interface Admin extends BackupAdmin, RecoveryAdmin {
-  /**
-   * Creates a topic; internal retries are idempotent. Rejects with TOPIC_EXISTS,
-   * INVALID_TOPIC_NAME, INVALID_POLICY, NOT_ENOUGH_BROKERS, or NOT_ENOUGH_REPLICAS if too few
-   * brokers are up to write to it.
-   */
-  createTopic(name: string, options?: CreateTopicOptions): Promise<CreatedTopic>
-  /** Rejects with UNKNOWN_TOPIC, TOPIC_PROTECTED. */
-  deleteTopic(name: string, options?: CallOptions): Promise<void>
-  alterTopic(name: string, changes: PolicyChanges, options?: CallOptions): Promise<TopicView>
-  /** Compacts everything written so far, except what `minCompactionLagMs` protects, and waits. */
-  compactTopic(topic: string, options?: CompactOptions): Promise<CompactionProgress>
-  /** Deletes the records before an offset, a time or the end. Returns the new start offsets. */
-  deleteRecords(
-    topic: string,
-    before: number | OffsetAt,
-    options?: CallOptions & { readonly partitions?: readonly number[] },
-  ): Promise<readonly PartitionOffset[]>
-  /** Increases the partition count to `partitions`. Some keys then map to other partitions. */
-  addPartitions(name: string, partitions: number, options?: CallOptions): Promise<TopicView>
-  /** Rejects with UNKNOWN_TOPIC. */
-  describeTopic(name: string, options?: CallOptions): Promise<TopicView>
-  /**
-   * Describes the topic on each broker that has a replica of it; `held` is that broker's copy.
-   * Omits brokers that are down or do not respond within 3 s.
-   */
-  describeReplicas(topic: TopicView, options?: CallOptions): Promise<ReadonlyMap<NodeId, TopicView>>
-  /** Describes the named topics, or all topics. */
-  describeTopics(names?: readonly string[], options?: CallOptions): Promise<readonly TopicView[]>
-  /** Returns all topic names, sorted. `internal` includes the system topics. */
-  listTopics(options?: CallOptions & { readonly internal?: boolean }): Promise<readonly string[]>
-  /** Returns the groups of all kinds, sorted by name. */
-  listGroups(options?: CallOptions): Promise<readonly GroupSummary[]>
-  /** Returns members, committed offsets and lag. Rejects with UNKNOWN_GROUP. */
-  describeGroup(group: string, options?: CallOptions): Promise<GroupDescription>
-  /**
-   * Sets where a group resumes. Given a `topic`, it creates an unknown group. Rejects with
-   * GROUP_ACTIVE, UNKNOWN_GROUP or OFFSET_OUT_OF_RANGE.
-   */
-  resetOffsets(
-    group: string,
-    to: ResetTarget,
-    options?: ResetOffsetsOptions & CallOptions,
-  ): Promise<readonly OffsetReset[]>
-  /** Deletes a group's committed offsets. Rejects with GROUP_ACTIVE or UNKNOWN_GROUP. */
-  deleteGroup(group: string, options?: CallOptions): Promise<void>
-  /** The open transactions, sorted by id. `all` adds the other transactional ids. */
-  listTransactions(
-    options?: CallOptions & { readonly all?: boolean },
-  ): Promise<readonly TransactionInfo[]>
-  /** Aborts like a time-out. Rejects with UNKNOWN_TRANSACTIONAL_ID or INVALID_TRANSACTION_STATE. */
-  abortTransaction(transactionalId: string, options?: CallOptions): Promise<void>
-  /** Aborts the partition's oldest open transaction if no coordinator knows it. */
-  abortHangingTransaction(
-    topic: string,
-    partition: number,
-    options?: CallOptions,
-  ): Promise<{ readonly firstOffset: number }>
-  describeCluster(options?: CallOptions): Promise<ClusterInfo>
-  /** Ranges led, replicas and bytes per broker. */
-  describeUsage(options?: CallOptions): Promise<readonly BrokerUsage[]>
-  /** What the cluster can lose now, and what stopping these brokers together would risk. */
-  describeMargin(stopping?: readonly NodeId[], options?: CallOptions): Promise<Margin>
-  /** The pending and firing alerts of the whole cluster, firing ones first. */
-  listAlerts(options?: CallOptions): Promise<readonly Alert[]>
-  /**
-   * 'draining' moves a broker's replicas to other brokers, 'member' undoes that, and 'removed'
-   * drains it permanently. Resolves when the role is committed, before the data has moved. Rejects
-   * with UNKNOWN_BROKER, or METADATA_CONFLICT if the broker was already removed.
-   */
-  setBrokerRole(nodeId: NodeId, role: NodeRole, options?: CallOptions): Promise<void>
-  /**
-   * Splits a range and resolves with its two children. `at` is the first partition of the second;
-   * the default is the middle. Rejects with RANGE_FIXED if the range cannot be split.
-   */
-  splitRange(
-    topic: string,
-    range: number,
-    options?: CallOptions & { readonly at?: number },
-  ): Promise<readonly [RangeView, RangeView]>
-  /** Merges two neighbouring ranges and resolves with the new one. Rejects with RANGE_FIXED. */
-  mergeRanges(topic: string, left: number, right: number, options?: CallOptions): Promise<RangeView>
-  /**
-   * Previews `forceEnd` for a range that is unavailable because no replica is known to have its
-   * whole open segment. Rejects with END_NOT_FORCED if the range may still recover automatically.
-   */
-  describeForcedEnd(topic: string, range: number, options?: CallOptions): Promise<ForceableEnd>
-  /**
-   * Seals the open segment after its first `end` entries, which a live replica must have. Later
-   * entries are lost, even if acknowledged. Resolves once decided; the next segment opens shortly
-   * afterwards.
-   */
-  forceEnd(
-    topic: string,
-    range: number,
-    at: { readonly segment: number; readonly end: number },
-    options?: CallOptions,
-  ): Promise<ForceableEnd>
-  /**
-   * Verifies the stored segments of a topic, or of all topics, and repairs damaged copies.
-   * Unrepaired damage and unreachable brokers do not reject: check `healthy`.
-   */
-  scrub(topic?: string, options?: ScrubOptions): Promise<ScrubReport>
-  /** Looks up offsets by position or time, by default in all partitions. */
-  listOffsets(
-    topic: string,
-    at: OffsetAt,
-    options?: ListOffsetsOptions,
-  ): Promise<readonly PartitionOffset[]>
 }
