@@ -28,6 +28,7 @@ export type {
   CreateTopicOptions,
   Data,
   ForceableEnd,
+  IsolationLevel,
   KeySpan,
   OffsetAt,
   Partitioner,

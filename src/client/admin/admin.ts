@@ -54,7 +54,6 @@ import type {
   PartitionOffset,
   PolicyChanges,
 } from '../api.ts'
-import { offsetsAt, recordEndsOf } from '../offsets/lookup.ts'
 import {
   type Fields,
   objectArgument,
@@ -71,7 +70,6 @@ import {
   checkTopicView,
   flagArgument,
   nodeIdArgument,
-  offsetAtArgument,
   policyArgument,
 } from './arguments.ts'
 import { compactAndWait } from './compact.ts'
@@ -83,6 +81,7 @@ import type {
   ResetOffsetsOptions,
   ResetTarget,
 } from './groups-api.ts'
+import { LIST_OFFSETS_OPTIONS, listOffsets } from './list-offsets.ts'
 import { queryReplicas } from './query-replicas.ts'
 import { ClusterRecovery } from './recovery.ts'
 import { scrubCluster } from './scrub.ts'
@@ -403,25 +402,9 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
   ): Promise<readonly PartitionOffset[]> {
     const input = this.cluster.callOptions.read('listOffsets', options, [
       ...CALL_OPTIONS,
-      'partitions',
-      'beforeMarkers',
+      ...LIST_OFFSETS_OPTIONS,
     ])
-    const chosen = partitionsArgument(input['partitions'])
-    const position = offsetAtArgument(at)
-    const beforeMarkers = flagArgument('beforeMarkers', input['beforeMarkers'])
-    const deadline = this.deadlineOf(input)
-    const route = await this.cluster.freshRoute(topicArgument(topic), deadline)
-    const count = route.view.policy.partitions
-    const partitions = chosen ?? Array.from({ length: count }, (_, i) => i)
-    const found = await offsetsAt(this.cluster, route, partitions, position, deadline)
-    if (!beforeMarkers || position !== 'latest') return found
-    const { topicId } = route.view
-    const ends = await recordEndsOf(
-      this.cluster,
-      partitions.map((partition) => ({ topicId, partition })),
-      deadline,
-    )
-    return found.map((each) => ({ ...each, offset: ends.get(each.partition) ?? each.offset }))
+    return listOffsets(this.cluster, topic, at, input, this.deadlineOf(input))
   }
 
   async compactTopic(topic: string, options: CompactOptions = {}): Promise<CompactionProgress> {

@@ -15,7 +15,7 @@ import type {
   TopicView,
 } from '../../model/topic/metadata.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
-import type { CallOptions } from '../api.ts'
+import type { CallOptions, IsolationLevel } from '../api.ts'
 import type { BackupAdmin } from './backups-api.ts'
 import type {
   GroupDescription,
@@ -50,6 +50,8 @@ export interface ListOffsetsOptions extends CallOptions {
   readonly partitions?: readonly number[]
   /** Moves 'latest' back over the transaction markers that precede it. */
   readonly beforeMarkers?: boolean
+  /** 'latest' is by default the last stable offset, and with 'read-uncommitted' the high watermark. */
+  readonly isolation?: IsolationLevel
 }
 
 export interface PartitionOffset {

@@ -5,7 +5,8 @@ import { type NodeId, nodeId } from '../../model/ids.ts'
 import { NODE_ROLES, type NodeRole } from '../../model/topic/metadata.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import { POLICY_PROPERTIES } from '../../model/topic/policy-keys.ts'
-import type { OffsetAt } from '../api.ts'
+import type { IsolationLevel, OffsetAt } from '../api.ts'
+import { ISOLATION_LEVELS } from '../offsets/isolation.ts'
 import {
   hasFields,
   invalidArgument,
@@ -37,6 +38,13 @@ export function flagArgument(name: string, value: unknown): boolean {
   if (value === true || value === 1 || value === 'true' || value === '1') return true
   if (isOmitted(value) || value === 0 || value === 'false' || value === '0') return false
   throw invalidArgument(name, value, 'true or false is allowed')
+}
+
+export function isolationArgument(value: unknown): IsolationLevel {
+  if (value === undefined || value === null) return 'read-committed'
+  const level = ISOLATION_LEVELS.find((each) => each === value)
+  if (level !== undefined) return level
+  throw invalidArgument('isolation', value, "'read-committed' or 'read-uncommitted' is allowed")
 }
 
 export function nodeIdArgument(value: unknown): NodeId {

@@ -17,6 +17,12 @@ export type ConsumeFrom =
       readonly otherwise?: 'earliest' | 'latest'
     }
 
+/**
+ * 'read-committed' hides aborted records, and ends the log at its oldest open transaction.
+ * 'read-uncommitted' shows every stored record, and needs brokers of 0.3.0 or later.
+ */
+export type IsolationLevel = 'read-committed' | 'read-uncommitted'
+
 /** Records whose xxh32(key) lies in [least, greatest]; records without a key are in no span. */
 export interface KeySpan {
   readonly least: number

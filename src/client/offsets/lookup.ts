@@ -7,15 +7,18 @@ import type { Address } from '../../ports/streams.ts'
 import {
   AT_EARLIEST,
   AT_LATEST,
+  type ListedOffset,
   listOffsets,
   listRecordEnds,
+  listUncommittedOffsets,
   resumeSearch,
 } from '../../wire/native/records.ts'
-import type { OffsetAt, PartitionOffset } from '../api.ts'
+import type { IsolationLevel, OffsetAt, PartitionOffset } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { mostInformative } from '../network/failures.ts'
 import { inRequests, routeTo, type TopicRoute } from '../network/route.ts'
 import { unreachableError } from '../network/unreachable-error.ts'
+import { uncommittedError } from './isolation.ts'
 import { RedirectHistory } from './redirect-history.ts'
 
 /** Returns offsets in the order of `partitions`. Retries retriable errors until the deadline. */
@@ -25,9 +28,31 @@ export async function offsetsAt(
   partitions: readonly number[],
   at: OffsetAt,
   deadline: Deadline,
+  isolation: IsolationLevel = 'read-committed',
 ): Promise<PartitionOffset[]> {
-  const offsets = await lookUpOffsets(cluster, topic, partitions, atNumber(at), deadline)
-  return partitions.map((partition) => found(offsets, partition))
+  const query = { at: atNumber(at), isolation }
+  const offsets = await lookUpOffsets(cluster, topic, partitions, query, deadline)
+  return offsets.map(({ partition, offset, timestamp }) => ({ partition, offset, timestamp }))
+}
+
+export interface FoundOffset extends PartitionOffset {
+  /** For a high watermark: the offset before the transaction markers that precede it. */
+  readonly recordsEnd?: number | undefined
+}
+
+/**
+ * The high watermarks, in the order of `partitions`. A leader of 0.1.0 or 0.2.0 reports only the last
+ * stable offset, without `recordsEnd`. That is returned instead, unless `isRequired`.
+ */
+export function highWatermarks(
+  cluster: Cluster,
+  topic: TopicRoute,
+  partitions: readonly number[],
+  deadline: Deadline,
+  isRequired: boolean = false,
+): Promise<FoundOffset[]> {
+  const query = { at: AT_LATEST, isolation: 'read-uncommitted', mayFallBack: !isRequired } as const
+  return lookUpOffsets(cluster, topic, partitions, query, deadline)
 }
 
 /** By partition of one topic: the end before trailing transaction markers, where a broker can tell. */
@@ -63,10 +88,11 @@ export async function logRange(
   topic: TopicRoute,
   partition: number,
   deadline: Deadline,
+  isolation: IsolationLevel = 'read-committed',
 ): Promise<LogRange> {
   const [earliest = -1, latest = -1] = await Promise.all(
     (['earliest', 'latest'] as const).map(async (at) => {
-      const [result] = await offsetsAt(cluster, topic, [partition], at, deadline)
+      const [result] = await offsetsAt(cluster, topic, [partition], at, deadline, isolation)
       return result?.offset ?? -1
     }),
   )
@@ -89,10 +115,6 @@ export function outOfRange(
   )
 }
 
-function found(in_: ReadonlyMap<number, PartitionOffset>, partition: number): PartitionOffset {
-  return in_.get(partition) ?? { partition, offset: -1, timestamp: -1 }
-}
-
 function atNumber(at: OffsetAt): number {
   if (at === 'earliest') return AT_EARLIEST
   if (at === 'latest') return AT_LATEST
@@ -101,6 +123,17 @@ function atNumber(at: OffsetAt): number {
     throw new EastGuardError('INVALID_ARGUMENT', message)
   }
   return at.timestampMs
+}
+
+interface Answer {
+  readonly partitions: readonly (ListedOffset & { readonly recordsEnd?: number })[]
+}
+
+interface Query {
+  readonly at: number
+  readonly isolation: IsolationLevel
+  /** Use 'read-committed' with a broker that knows nothing else. */
+  readonly mayFallBack?: boolean
 }
 
 /** The state of an offset lookup across retries. */
@@ -116,12 +149,15 @@ async function lookUpOffsets(
   cluster: Cluster,
   topic: TopicRoute,
   partitions: readonly number[],
-  at: number,
+  query: Query,
   deadline: Deadline,
-): Promise<Map<number, PartitionOffset>> {
+): Promise<FoundOffset[]> {
   const lookup: OffsetLookup = { route: topic, left: partitions, lastError: undefined }
   try {
-    return await lookUpWithRetries(cluster, lookup, at, deadline)
+    const found = await lookUpWithRetries(cluster, lookup, query, deadline)
+    return partitions.map(
+      (partition) => found.get(partition) ?? { partition, offset: -1, timestamp: -1 },
+    )
   } catch (error) {
     if (!(error instanceof EastGuardError) || !error.retriable) throw error
     const { route, left, lastError } = lookup
@@ -132,14 +168,15 @@ async function lookUpOffsets(
 async function lookUpWithRetries(
   cluster: Cluster,
   lookup: OffsetLookup,
-  at: number,
+  query: Query,
   deadline: Deadline,
-): Promise<Map<number, PartitionOffset>> {
+): Promise<Map<number, FoundOffset>> {
   const { ports, settings } = cluster
+  const { at } = query
   const { name, topicId } = lookup.route.view
   const what = `listing offsets of '${name}'`
   const backoff = new Backoff(ports.random, settings.backoffMs, settings.backoffMaxMs)
-  const results = new Map<number, PartitionOffset>()
+  const results = new Map<number, FoundOffset>()
   const redirects = new Map(lookup.left.map((partition) => [partition, new RedirectHistory()]))
   for (;;) {
     const { route, left } = lookup
@@ -147,10 +184,25 @@ async function lookUpWithRetries(
       inRequests(group).map((batch) => [leader, batch] as const),
     )
     const answers = await Promise.all(
-      groups.map(([leader, group]) => {
+      groups.map(async ([leader, group]): Promise<Answer> => {
         const partitions = group.map((partition) => {
           return { topicId, partition, at, fromSegment: redirects.get(partition)?.fromSegment ?? 0 }
         })
+        if (query.isolation === 'read-uncommitted') {
+          try {
+            return await cluster.call(
+              what,
+              listUncommittedOffsets,
+              { partitions },
+              deadline,
+              leader,
+            )
+          } catch (error) {
+            if (!(error instanceof EastGuardError) || error.code !== 'UNKNOWN_OPERATION')
+              throw error
+            if (query.mayFallBack !== true) throw uncommittedError(what, error)
+          }
+        }
         const resumed = at >= 0 && partitions.some(({ fromSegment }) => fromSegment > 0)
         return resumed
           ? cluster.call(what, resumeSearch, { partitions }, deadline, leader)
@@ -168,7 +220,8 @@ async function lookUpWithRetries(
           throw new EastGuardError('DECODE_FAILED', `${what}: partition ${partition} has no answer`)
         }
         if (result.error === undefined) {
-          results.set(partition, { partition, offset: result.offset, timestamp: result.timestamp })
+          const { offset, timestamp, recordsEnd } = result
+          results.set(partition, { partition, offset, timestamp, recordsEnd })
           continue
         }
         failure = failureOf(result.error, `${what}, partition ${partition}`)

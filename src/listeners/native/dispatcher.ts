@@ -134,6 +134,8 @@ export class Dispatcher {
     const requestId = requestIdOf(frame)
     if (operation === OPERATION.CONSUME)
       return await this.streams.open(requestId, readRequest(consume, frame))
+    if (operation === OPERATION.CONSUME_UNCOMMITTED)
+      return await this.streams.open(requestId, readRequest(consume, frame), 'uncommitted')
     if (operation === OPERATION.FETCH) return await this.fetch(call, frame)
     const handler = handlerOf(operation)
     assert(handler !== undefined, `${operationName(operation)} has no handler`)

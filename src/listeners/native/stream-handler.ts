@@ -14,7 +14,13 @@ import {
 } from '../../broker/api.ts'
 import { recordCount } from '../../model/batch/header.ts'
 import type { Entry } from '../../model/segment/entry.ts'
-import { type ConsumedPartition, type ConsumeRequest, consume } from '../../wire/native/consume.ts'
+import type { Isolation } from '../../model/transaction/types.ts'
+import {
+  type ConsumedPartition,
+  type ConsumeRequest,
+  consume,
+  consumeUncommitted,
+} from '../../wire/native/consume.ts'
 import { consumeDataHead, consumeEndFrame } from '../../wire/native/consume-data.ts'
 import { responseFrame } from '../../wire/native/header.ts'
 import { statusOf } from '../../wire/native/redirect.ts'
@@ -54,7 +60,11 @@ export class StreamHandler {
   }
 
   /** Resolves when the response is queued. */
-  async open(requestId: number, request: ConsumeRequest): Promise<void> {
+  async open(
+    requestId: number,
+    request: ConsumeRequest,
+    isolation: Isolation = 'committed',
+  ): Promise<void> {
     if (this.opened.has(requestId)) {
       throw new EastGuardError('MALFORMED_REQUEST', `stream ${requestId} is already open`)
     }
@@ -83,12 +93,13 @@ export class StreamHandler {
     this.opened.set(requestId, opened)
     this.streamed += length
     const cursors = request.partitions.map((position) =>
-      this.broker.records.openReader(this.context, position),
+      this.broker.records.openReader(this.context, { isolation, ...position }),
     )
     const partitions = await Promise.all(cursors.map(partitionStatus))
     // The stream or the connection was closed while a range was loading.
     if (this.opened.get(requestId) !== opened) return
-    this.writer.push(responseFrame(consume, requestId, { partitions }))
+    const message = isolation === 'uncommitted' ? consumeUncommitted : consume
+    this.writer.push(responseFrame(message, requestId, { partitions }))
     const live: PartitionReader[] = []
     const indexes: number[] = []
     for (const [index, cursor] of cursors.entries()) {

@@ -38,6 +38,13 @@ export const consume = {
 export type ConsumeRequest = s.ValueOf<typeof consume.request>
 export type ConsumeResponse = s.ValueOf<typeof consume.response>
 
+/** Streams every batch below the high watermark, including transaction markers. */
+export const consumeUncommitted = {
+  operation: OPERATION.CONSUME_UNCOMMITTED,
+  request: consume.request,
+  response: consume.response,
+}
+
 // These two use the request id of the CONSUME and have no response. Unknown streams are ignored.
 
 export const consumeCredit = {

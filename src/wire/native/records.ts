@@ -37,6 +37,21 @@ export const resumeSearch = {
   response: listOffsets.response,
 }
 
+const UNCOMMITTED_OFFSET = withRedirect(
+  s.struct({ error: STATUS, offset: s.i64, timestamp: s.i64, recordsEnd: s.i64 }),
+)
+export type UncommittedOffset = s.ValueOf<typeof UNCOMMITTED_OFFSET>
+
+/**
+ * RESUME_SEARCH in a log that ends at the high watermark instead of the last stable offset.
+ * `recordsEnd` is the latest offset before trailing markers, and for other lookups the offset.
+ */
+export const listUncommittedOffsets = {
+  operation: OPERATION.LIST_UNCOMMITTED_OFFSETS,
+  request: resumeSearch.request,
+  response: s.struct({ partitions: s.list(UNCOMMITTED_OFFSET) }),
+}
+
 /** The latest offsets before trailing transaction markers, or -1 after an error. Any broker answers. */
 export const listRecordEnds = {
   operation: OPERATION.LIST_RECORD_ENDS,

@@ -24,7 +24,7 @@ import {
   scrub,
   setBrokerRole,
 } from '../../../src/wire/native/cluster.ts'
-import { consume } from '../../../src/wire/native/consume.ts'
+import { consume, consumeUncommitted } from '../../../src/wire/native/consume.ts'
 import { describeTopics } from '../../../src/wire/native/describe-topics.ts'
 import { fetch } from '../../../src/wire/native/fetch.ts'
 import {
@@ -47,6 +47,7 @@ import {
   deleteRecords,
   listOffsets,
   listRecordEnds,
+  listUncommittedOffsets,
   resumeSearch,
 } from '../../../src/wire/native/records.ts'
 import {
@@ -196,6 +197,18 @@ const CASES: Partial<Record<OperationName, Case>> = {
   LIST_OFFSETS: needing(
     ['describe topic'],
     listOffsets,
+    (t) => ({ partitions: first(t) }),
+    partitionError,
+  ),
+  CONSUME_UNCOMMITTED: needing(
+    ['consume topic'],
+    consumeUncommitted,
+    (t) => ({ creditBytes: 1000, keySpan: undefined, partitions: first(t) }),
+    partitionError,
+  ),
+  LIST_UNCOMMITTED_OFFSETS: needing(
+    ['describe topic'],
+    listUncommittedOffsets,
     (t) => ({ partitions: first(t) }),
     partitionError,
   ),

@@ -10,7 +10,12 @@ import { PARTITIONS_MAX } from '../../../src/model/topic/policy.ts'
 import * as access from '../../../src/wire/native/access.ts'
 import * as backups from '../../../src/wire/native/backups.ts'
 import * as cluster from '../../../src/wire/native/cluster.ts'
-import { consume, consumeClose, consumeCredit } from '../../../src/wire/native/consume.ts'
+import {
+  consume,
+  consumeClose,
+  consumeCredit,
+  consumeUncommitted,
+} from '../../../src/wire/native/consume.ts'
 import { DESCRIBE_TOPICS_MAX, describeTopics } from '../../../src/wire/native/describe-topics.ts'
 import { fetch } from '../../../src/wire/native/fetch.ts'
 import * as groups from '../../../src/wire/native/groups.ts'
@@ -108,6 +113,14 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
     },
     LIST_RECORD_ENDS: one(records.listRecordEnds, () => ({
       partitions: times(REQUEST_PARTITIONS_MAX, () => ({ topicId: wide, partition: 0 })),
+    })),
+    LIST_UNCOMMITTED_OFFSETS: one(records.listUncommittedOffsets, () => ({
+      partitions: unread.map((position) => ({ ...position, at: 0, fromSegment: 2 ** 40 })),
+    })),
+    CONSUME_UNCOMMITTED: one(consumeUncommitted, () => ({
+      creditBytes: 1,
+      keySpan: undefined,
+      partitions: idle,
     })),
     RESUME_SEARCH: one(records.resumeSearch, () => ({
       partitions: unread.map((position) => ({ ...position, at: 0, fromSegment: 2 ** 40 })),

@@ -2,16 +2,18 @@
 
 import { EastGuardError } from '../../../base/errors.ts'
 import type { BrokerApi, OffsetQuery, RequestContext } from '../../../broker/api.ts'
+import type { Isolation } from '../../../model/transaction/types.ts'
 import {
   AT_EARLIEST,
   AT_LATEST,
   allocateProducerId,
   compactTopic,
   deleteRecords,
-  type ListedOffset,
   listOffsets,
   listRecordEnds,
+  listUncommittedOffsets,
   resumeSearch,
+  type UncommittedOffset,
 } from '../../../wire/native/records.ts'
 import { statusOf } from '../../../wire/native/redirect.ts'
 import { type HandlerEntry, handler } from './handler.ts'
@@ -19,6 +21,9 @@ import { type HandlerEntry, handler } from './handler.ts'
 export const RECORD_HANDLERS: readonly HandlerEntry[] = [
   handler(listOffsets, (api, context, { partitions }) => findOffsets(api, context, partitions)),
   handler(resumeSearch, (api, context, { partitions }) => findOffsets(api, context, partitions)),
+  handler(listUncommittedOffsets, (api, context, { partitions }) =>
+    findOffsets(api, context, partitions, 'uncommitted'),
+  ),
   handler(listRecordEnds, async (api, context, { partitions }) => {
     const queries = partitions.map((each): OffsetQuery => ({ ...each, at: 'latest' }))
     const found = await api.records.findOffsets({ ...context, routing: 'remote-reads' }, queries)
@@ -46,9 +51,11 @@ async function findOffsets(
   api: BrokerApi,
   context: RequestContext,
   partitions: readonly OffsetQuery[],
-): Promise<{ partitions: readonly ListedOffset[] }> {
+  isolation: Isolation = 'committed',
+): Promise<{ partitions: readonly UncommittedOffset[] }> {
   const queries = partitions.map(
     ({ at, ...query }): OffsetQuery => ({
+      isolation,
       ...query,
       at: at === AT_LATEST ? 'latest' : at === AT_EARLIEST ? 'earliest' : at,
     }),
@@ -57,8 +64,8 @@ async function findOffsets(
   return {
     partitions: results.map((result) =>
       result instanceof EastGuardError
-        ? { ...statusOf(result), offset: -1, timestamp: -1 }
-        : { error: undefined, ...result },
+        ? { ...statusOf(result), offset: -1, timestamp: -1, recordsEnd: -1 }
+        : { error: undefined, recordsEnd: result.offset, ...result },
     ),
   }
 }

@@ -2,13 +2,18 @@
 
 import fc from 'fast-check'
 import { TRANSACTION_PHASES } from '../../../../src/model/transaction/types.ts'
-import { listRecordEnds } from '../../../../src/wire/native/records.ts'
+import { consumeUncommitted } from '../../../../src/wire/native/consume.ts'
+import { listRecordEnds, listUncommittedOffsets } from '../../../../src/wire/native/records.ts'
 import * as wire from '../../../../src/wire/native/transactions.ts'
 import type { MessageCase } from './messages.ts'
 
 const transactionalId = fc.string({ unit: 'binary', maxLength: 8 })
 const topicId = fc.stringMatching(/^[0-9a-f]{32}$/)
 const producerEpoch = { producerId: fc.maxSafeNat(), epoch: fc.nat(0xffff) }
+const offset = fc.maxSafeInteger()
+const error = fc.constantFrom(undefined, 'UNKNOWN_TOPIC')
+const few = (fields: Record<string, fc.Arbitrary<unknown>>): fc.Arbitrary<unknown[]> =>
+  fc.array(fc.record(fields), { maxLength: 2 })
 const summary = fc.record({
   transactionalId,
   ...producerEpoch,
@@ -33,6 +38,26 @@ export const TRANSACTION_MESSAGES: readonly MessageCase[] = [
         { maxLength: 2 },
       ),
     }),
+  },
+  {
+    name: 'LIST_UNCOMMITTED_OFFSETS',
+    message: listUncommittedOffsets,
+    request: fc.record({
+      partitions: few({ topicId, partition: fc.nat(), at: offset, fromSegment: offset }),
+    }),
+    response: fc.record({
+      partitions: few({ error, offset, timestamp: offset, recordsEnd: offset }),
+    }),
+  },
+  {
+    name: 'CONSUME_UNCOMMITTED',
+    message: consumeUncommitted,
+    request: fc.record({
+      creditBytes: fc.nat(),
+      keySpan: fc.constant(undefined),
+      partitions: few({ topicId, partition: fc.nat(), offset }),
+    }),
+    response: fc.record({ partitions: few({ error, highWatermark: offset, logStart: offset }) }),
   },
   {
     name: 'INIT_TRANSACTIONS',

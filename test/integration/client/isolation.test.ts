@@ -1,0 +1,25 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { ListOffsetsOptions } from '../../../src/client/api.ts'
+import { withGroups } from '../groups/support.ts'
+import { openTransaction } from './open-transactions.ts'
+
+const UNCOMMITTED = { isolation: 'read-uncommitted' } as const
+
+test('the latest offset is the high watermark with read-uncommitted', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 3)
+    const open = await openTransaction(rig.client, [{ topic: 't', value: 'open' }])
+    await rig.write('t', 1, 10)
+    const latest = async (options: ListOffsetsOptions): Promise<number | undefined> =>
+      (await rig.client.admin().listOffsets('t', 'latest', options))[0]?.offset
+    assert.equal(await latest({}), 3)
+    assert.deepEqual(await rig.client.admin().listOffsets('t', 'latest', UNCOMMITTED), [
+      { partition: 0, offset: 14, timestamp: -1 },
+    ])
+    await open.commit()
+    await rig.pause(100)
+    assert.equal(await latest(UNCOMMITTED), 15)
+    assert.equal(await latest({ ...UNCOMMITTED, beforeMarkers: true }), 14)
+    await assert.rejects(latest({ isolation: 'dirty' as never }), { code: 'INVALID_ARGUMENT' })
+  }))
