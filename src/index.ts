@@ -67,5 +67,5 @@ export type {
   SegmentView,
   TopicView,
 } from './model/topic/metadata.ts'
-export type { Acks, Tier, TopicPolicy } from './model/topic/policy.ts'
+export type { Acks, PolicyInput, Tier, TopicPolicy } from './model/topic/policy.ts'
 export type { RemoteStorageStatus } from './model/topic/remote-storage.ts'

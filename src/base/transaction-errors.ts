@@ -40,4 +40,10 @@ export const TRANSACTION_ERRORS = {
       'there are too many transactional ids, open transactions or partitions in a transaction',
     hint: 'reuse transactional ids, lower transactional_id_expiry_ms, or use smaller transactions',
   },
+  TRANSACTIONS_DISABLED: {
+    number: 96,
+    retriable: false,
+    meaning: "the topic's policy refuses transactional writes",
+    hint: "write without a transaction, or set the topic's policy key transactions to enabled",
+  },
 } as const

@@ -359,6 +359,7 @@ export function defaultPolicy(config: ResolvedConfig, replicationFactor: number)
     segmentMsMode: config.defaultSegmentMsMode,
     maxMessageBytes: config.defaultMaxMessageBytes,
     tier: POLICY_DEFAULTS.tier,
+    transactions: config.defaultTransactions,
   }
 }
 

@@ -83,6 +83,11 @@ export class LocalPartitions {
   private append(runtime: TopicRuntime, leader: RangeLeader, request: ProduceRequest): void {
     const { batch, partition, sink, slot } = request
     if (batch.length < BATCH_HEADER_BYTES || !isTransactional(batch)) return leader.produce(request)
+    // Markers do not pass through here, so a transaction that is already open can still end.
+    if (runtime.topic.policy.transactions === 'disabled') {
+      const message = `the topic ${runtime.topic.name} refuses transactional writes: its policy has transactions=disabled`
+      return sink.refused(slot, 'TRANSACTIONS_DISABLED', message)
+    }
     // A damaged batch must not add its partition to a transaction.
     const fault = batchFault(batch, batchBytesMax(runtime.topic.policy))
     if (fault !== undefined) return sink.refused(slot, fault.code, fault.message)

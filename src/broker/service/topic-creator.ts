@@ -81,7 +81,9 @@ export class TopicCreator {
     // An existing topic needs no space, so a retry gets its usual result on a full disk.
     if (!isKnown) this.checkSpace(system)
     const policy = this.policyOf(
-      system ? { loweredDefaults: 'none', ...request.policy } : request.policy,
+      system
+        ? { loweredDefaults: 'none', transactions: 'enabled', ...request.policy }
+        : request.policy,
     )
     const random = this.parts.ports.random.bytes(TOPIC_ID_RANDOM_BYTES)
     const topicId = newTopicId(request.name, random)
@@ -141,7 +143,8 @@ export class TopicCreator {
     const requested = overrides.replicationFactor ?? 0
     const replicationFactor = requested > 0 ? requested : this.replicasByDefault()
     this.checkBrokers(replicationFactor)
-    const { segmentMsMode, ...defaults } = this.options.defaultPolicy(replicationFactor)
+    const { segmentMsMode, transactions, ...defaults } =
+      this.options.defaultPolicy(replicationFactor)
     const isPerRange = overrides.retentionScope === 'range' && overrides.rangeMode !== 'auto'
     const ownRanges = Math.min(
       overrides.partitions ?? defaults.partitions,
@@ -160,6 +163,7 @@ export class TopicCreator {
       ...defaults,
       producerIdExpiryMs: this.options.producerIdExpiryMs,
       ...(isAdaptive && { segmentMsMode }),
+      ...((overrides.transactions ?? transactions) === 'disabled' && { transactions: 'disabled' }),
       ...this.storable(overrides, undefined),
       replicationFactor,
       minInsyncReplicas: overrides.minInsyncReplicas ?? minInsyncReplicas,

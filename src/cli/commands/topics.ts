@@ -3,7 +3,7 @@
 import { type Command, Option } from 'commander'
 import type { CreatedTopic } from '../../client/api.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
-import { RANGE_MODES, type TopicPolicy } from '../../model/topic/policy.ts'
+import { type PolicyInput, RANGE_MODES, type TopicPolicy } from '../../model/topic/policy.ts'
 import { policyKeyName } from '../../model/topic/policy-keys.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
@@ -86,7 +86,7 @@ default_replication_factor (3), capped at the number of brokers.`,
           ...(options.partitions === undefined ? {} : { partitions: options.partitions }),
           ...(options.ranges === undefined ? {} : { ranges: options.ranges }),
           ...(mode === undefined ? {} : { rangeMode: mode }),
-        } satisfies Partial<TopicPolicy>,
+        } satisfies PolicyInput,
         ifNotExists: options.ifNotExists === true,
         ...call,
       })

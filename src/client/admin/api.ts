@@ -14,7 +14,7 @@ import type {
   RangeView,
   TopicView,
 } from '../../model/topic/metadata.ts'
-import type { TopicPolicy } from '../../model/topic/policy.ts'
+import type { PolicyInput } from '../../model/topic/policy.ts'
 import type { CallOptions, IsolationLevel } from '../api.ts'
 import type { BackupAdmin } from './backups-api.ts'
 import type {
@@ -31,14 +31,14 @@ export interface CompactOptions extends CallOptions {
   readonly onProgress?: (progress: CompactionProgress) => void
 }
 
-export type PolicyChanges = Partial<Omit<TopicPolicy, 'partitions' | 'ranges' | 'rangeMode'>>
+export type PolicyChanges = Omit<PolicyInput, 'partitions' | 'ranges' | 'rangeMode'>
 
 export interface CreateTopicOptions extends CallOptions {
   /**
    * Omitted fields take the broker's defaults. The default replication factor is capped at the
    * number of brokers.
    */
-  readonly policy?: Partial<TopicPolicy>
+  readonly policy?: PolicyInput
   /** Succeed if the topic exists, unless a key in `policy` differs. Default: TOPIC_EXISTS. */
   readonly ifNotExists?: boolean
 }

@@ -3,7 +3,7 @@
 import { types } from 'node:util'
 import { type NodeId, nodeId } from '../../model/ids.ts'
 import { NODE_ROLES, type NodeRole } from '../../model/topic/metadata.ts'
-import type { TopicPolicy } from '../../model/topic/policy.ts'
+import { POLICY_ROWS, type TopicPolicy } from '../../model/topic/policy.ts'
 import { POLICY_PROPERTIES } from '../../model/topic/policy-keys.ts'
 import type { IsolationLevel, OffsetAt } from '../api.ts'
 import { ISOLATION_LEVELS } from '../offsets/isolation.ts'
@@ -22,12 +22,17 @@ export function policyArgument(value: unknown): Partial<TopicPolicy> {
   const input = objectArgument('the policy', value)
   checkNames('a policy', input, POLICY_PROPERTIES)
   const policy: Record<string, unknown> = {}
-  for (const name of POLICY_PROPERTIES) {
-    const field = input[name]
-    if (field === undefined) continue
+  for (const row of POLICY_ROWS) {
+    const name = row.property
+    const given = input[name]
+    if (given === undefined) continue
+    const aliases = 'aliases' in row ? row.aliases : undefined
+    const field = (typeof given === 'boolean' && aliases?.[String(given)]) || given
     const isWord = typeof field === 'string' && field.length <= TEXT_LENGTH_MAX
     if (!isWord && typeof field !== 'number' && typeof field !== 'bigint') {
-      throw invalidArgument(name, field, 'a number or a word is needed')
+      const isOnOff = aliases?.['true'] !== undefined
+      const needed = isOnOff ? "true, false, 'enabled' or 'disabled'" : 'a number or a word'
+      throw invalidArgument(name, field, `${needed} is needed`)
     }
     policy[name] = field
   }

@@ -52,3 +52,8 @@ export type ValuesOf<Rows> = {
     ? Choice
     : number
 }
+
+/** Adds the booleans to the properties that are either `enabled` or `disabled`. */
+export type WithBooleans<Values> = {
+  [Key in keyof Values]: 'enabled' extends Values[Key] ? Values[Key] | boolean : Values[Key]
+}

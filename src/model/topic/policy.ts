@@ -6,7 +6,7 @@
 // encoded in the order of the rows, so a new key goes at the end of OPTIONAL_KEYS.
 
 import { FEATURE_LEVEL_2, FEATURE_LEVEL_3 } from '../cluster/versions.ts'
-import type { PolicyRow, ValuesOf } from './policy-row.ts'
+import type { PolicyRow, ValuesOf, WithBooleans } from './policy-row.ts'
 
 export const MIB: number = 1024 * 1024
 const SECOND = 1000
@@ -24,6 +24,13 @@ export const RANGE_MODES = ['auto', 'fixed'] as const
 export const SEGMENT_MS_MODES = ['exact', 'adaptive'] as const
 export const TIERS = ['low', 'standard', 'critical'] as const
 export type Tier = (typeof TIERS)[number]
+/** The other spellings of a key that is either `enabled` or `disabled`. */
+export const ON_OFF = {
+  false: 'disabled',
+  off: 'disabled',
+  true: 'enabled',
+  on: 'enabled',
+} as const
 
 /** Every topic has these keys. */
 const REQUIRED_KEYS = {
@@ -241,6 +248,7 @@ const OPTIONAL_KEYS = {
   retentionMode: {
     type: 'choice',
     choices: ['enabled', 'disabled'],
+    aliases: ON_OFF,
     default: 'enabled',
     level: FEATURE_LEVEL_2,
   },
@@ -281,7 +289,7 @@ const OPTIONAL_KEYS = {
   remoteStorage: {
     type: 'choice',
     choices: ['disabled', 'enabled'],
-    aliases: { false: 'disabled', off: 'disabled', true: 'enabled', on: 'enabled' },
+    aliases: ON_OFF,
     default: 'disabled',
     kafka: 'remote.storage.enable',
     kafkaChoices: ['false', 'true'],
@@ -329,12 +337,26 @@ const OPTIONAL_KEYS = {
     default: 'none',
     level: FEATURE_LEVEL_3,
   },
+  /**
+   * `disabled` refuses transactional writes, so that no open transaction can delay the topic's
+   * readers (docs/develop/exactly-once.md#topics-without-transactions).
+   */
+  transactions: {
+    type: 'choice',
+    choices: ['enabled', 'disabled'],
+    aliases: ON_OFF,
+    default: 'enabled',
+    level: FEATURE_LEVEL_3,
+  },
 } as const satisfies Record<string, PolicyRow>
 
 /** Durations are in milliseconds and sizes in bytes. Where allowed, -1 means unlimited. */
 export interface TopicPolicy
   extends ValuesOf<typeof REQUIRED_KEYS>,
     Partial<ValuesOf<typeof OPTIONAL_KEYS>> {}
+
+/** A policy as a caller writes it: `true` and `false` stand for `enabled` and `disabled`. */
+export type PolicyInput = WithBooleans<Partial<TopicPolicy>>
 
 export const POLICY_TABLE: typeof REQUIRED_KEYS & typeof OPTIONAL_KEYS = {
   ...REQUIRED_KEYS,

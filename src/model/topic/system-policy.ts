@@ -27,6 +27,7 @@ const LIMITS: { readonly [Key in keyof TopicPolicy]?: Limit } = {
   cleanupPolicy: { only: 'delete', reason: 'its records are commands, not values of a key' },
   timestampType: { only: 'create', reason: 'its timestamps decide when a group is abandoned' },
   remoteStorage: { only: 'disabled', reason: 'its sealed segments are never read again' },
+  transactions: { only: 'enabled', reason: 'transactions commit their offsets in system topics' },
   maxMessageBytes: {
     least: SYSTEM_POLICY.maxMessageBytes,
     reason: "a large group's records must fit",

@@ -57,6 +57,7 @@ test('every policy value is refused for the system topics, or leaves groups work
         'cleanup_policy',
         'remote_storage',
         'retention_scope',
+        'transactions',
       ],
     )
   }))

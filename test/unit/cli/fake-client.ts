@@ -3,6 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { EastGuardError } from '../../../src/base/errors.ts'
+import { policyArgument } from '../../../src/client/admin/arguments.ts'
 import type {
   Admin,
   BrokerInfo,
@@ -158,7 +159,10 @@ export class FakeClient implements Client {
         this.created.push(options)
         const existing = this.topics.get(name)
         if (existing !== undefined) return { ...existing, created: false }
-        const topic = makeTopic(name, { replicationFactor: this.replicas, ...options.policy })
+        const topic = makeTopic(name, {
+          replicationFactor: this.replicas,
+          ...policyArgument(options.policy ?? {}),
+        })
         this.topics.set(name, topic)
         this.records.set(name, [])
         return { ...topic, created: true }
@@ -169,7 +173,7 @@ export class FakeClient implements Client {
       },
       alterTopic: async (name, changes) => {
         const topic = find(name)
-        const altered = { ...topic, policy: { ...topic.policy, ...changes } }
+        const altered = { ...topic, policy: { ...topic.policy, ...policyArgument(changes) } }
         this.topics.set(name, altered)
         return altered
       },

@@ -1,6 +1,6 @@
 // Configuration keys for the defaults of new topics.
 
-import { ACKS, POLICY_TABLE, SEGMENT_MS_MODES } from '../../../model/topic/policy.ts'
+import { ACKS, ON_OFF, POLICY_TABLE, SEGMENT_MS_MODES } from '../../../model/topic/policy.ts'
 import type { IntegerRow } from '../../../model/topic/policy-row.ts'
 
 function boundsOf({ min, max, unlimited }: IntegerRow): {
@@ -113,5 +113,13 @@ export const TOPIC_DEFAULT_KEYS = {
     what: 'The maximum size of a batch, after compression.',
     raising: 'lets producers send larger batches; a request can hold more memory',
     lowering: 'bounds memory per request; large records are refused',
+  },
+  default_transactions: {
+    kind: 'choice',
+    default: POLICY_TABLE.transactions.default,
+    choices: POLICY_TABLE.transactions.choices,
+    aliases: ON_OFF,
+    section: 'Defaults of new topics',
+    what: 'Whether a new topic accepts transactional writes. With disabled, each topic must opt in, and below feature level 3 only topics that do so can be created. Existing topics keep their policy.',
   },
 } as const

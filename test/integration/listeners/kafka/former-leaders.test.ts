@@ -165,6 +165,18 @@ test('a forwarded transactional batch is verified with its coordinator', () =>
     assert.equal(await successor.produce(12), 'NONE', 'the write adds its partition')
   }))
 
+test('a topic without transactions refuses a forwarded transactional batch', () =>
+  withKafkaCluster(async (cluster) => {
+    const { former, leader } = await afterMove(cluster)
+    await cluster.native.admin().alterTopic('t', { transactions: false })
+    await cluster.sleep(500)
+    const { sleep } = cluster
+    const via = { coordinator: leader, groupCoordinator: leader, leader: former, topic: 't', sleep }
+    const producer = await RawTransaction.start(via, 'tx')
+    assert.equal(await producer.produce(12), 'POLICY_VIOLATION')
+    assert.equal((await poll(former, 1)).highWatermark, 1)
+  }))
+
 test('forwarded idempotent batches are stored once through a fail-over of the leader', () =>
   withKafkaCluster(async (cluster) => {
     const { former, leaderHost } = await afterMove(cluster)

@@ -377,3 +377,21 @@ test('below feature level 2, a transactional producer gets an error that clients
     1,
     LEVEL_1,
   ))
+
+for (const outcome of ['commit', 'abort'] as const) {
+  test(`a transaction can ${outcome} after its topic has disabled transactions, but not write`, () =>
+    withProducer(async (producer, via, cluster) => {
+      await producer.addPartition()
+      assert.equal(await producer.produce(9), 'NONE')
+      await cluster.native.admin().alterTopic('t', { transactions: 'disabled' })
+      await via.sleep(MARKERS_MS)
+      for (const version of [3, 9, 11, 12])
+        assert.equal(await producer.produce(version), 'POLICY_VIOLATION')
+      assert.equal(await producer.end(outcome, 4), 'NONE')
+      const aborted = outcome === 'abort' ? [0] : []
+      assert.deepEqual(await view(via), { batches: [0, 1], aborted, stable: 2, end: 2 })
+      await producer.addPartition()
+      assert.equal(await producer.produce(9), 'POLICY_VIOLATION')
+      assert.equal(await producer.end('abort', 4), 'NONE')
+    }))
+}

@@ -99,7 +99,11 @@ describe('a topic policy', () => {
   it("has the table's defaults on a broker that configures none", () => {
     const expected = { ...POLICY_DEFAULTS, replicationFactor: 3, minInsyncReplicas: 2 }
     const { config } = loadConfig({ given: {} })
-    assert.deepEqual(defaultPolicy(config, 3), { ...expected, segmentMsMode: 'adaptive' })
+    assert.deepEqual(defaultPolicy(config, 3), {
+      ...expected,
+      segmentMsMode: 'adaptive',
+      transactions: 'enabled',
+    })
   })
 
   it('is refused when parsed from text with an invalid key, number or choice', () => {
