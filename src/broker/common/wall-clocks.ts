@@ -27,6 +27,9 @@ const SKEW_LOG_INTERVAL_MS = 3_600_000
 /** How far the clocks that record and check a time may differ. */
 const CLOCK_SLACK_MS = 60_000
 
+/** How much faster or slower than real time the monotonic clock may run. */
+const DRIFT_MAX = 0.05
+
 /** A shorter gap counts as an outage. */
 const GAP_MS_MIN = 3_600_000
 
@@ -34,6 +37,14 @@ interface Reading {
   readonly wallMs: number
   readonly atMs: number
 }
+
+interface PeerReading {
+  readonly wallMs: number
+  /** This broker's clocks when the reading arrived. */
+  readonly heard: Reading
+}
+
+type Bound = 'lower' | 'upper'
 
 interface Hold {
   /** The recorded time, as if the broker had restarted at once. */
@@ -71,7 +82,7 @@ export interface WallClocksPorts {
 
 export class WallClocks {
   private readonly ports: WallClocksPorts
-  private readonly peerReadings = new Map<NodeId, Reading>()
+  private readonly peerReadings = new Map<NodeId, PeerReading>()
   /** Two local readings. The second is at least a day old, or dates from start-up. */
   private own: readonly [Reading, Reading]
   private readonly startedAtMs: number
@@ -156,7 +167,7 @@ export class WallClocks {
   }
 
   onPeerClock(node: NodeId, wallMs: number): void {
-    this.peerReadings.set(node, { wallMs, atMs: this.ports.clock.monotonic() })
+    this.peerReadings.set(node, { wallMs, heard: this.read() })
   }
 
   /**
@@ -164,14 +175,14 @@ export class WallClocks {
    * peers (`isAlone` is false) but no reading from any.
    */
   earliest(isAlone: boolean): number {
-    const others = this.others()
+    const others = this.others('lower')
     if (!isAlone && this.peerReadings.size === 0) return Number.NEGATIVE_INFINITY
     return medians([...others, this.ports.clock.wall()])[0]
   }
 
   /** The upper median, for creation timestamps. */
   latest(): number {
-    return medians([...this.others(), this.ports.clock.wall()])[1]
+    return medians([...this.others('upper'), this.ports.clock.wall()])[1]
   }
 
   now(isAlone: boolean): ClusterTime {
@@ -183,24 +194,27 @@ export class WallClocks {
     return { ...now, unconfirmedMs: Math.min(wallMs, start.wallMs + atMs - start.atMs) }
   }
 
-  /** The estimated current time of each reference clock. Never empty. */
-  private others(): readonly number[] {
+  /** A bound of the current time of each reference clock. Never empty. */
+  private others(bound: Bound): readonly number[] {
     const heldMs = this.heldTime()
     const now = this.read()
     // Stamps from a slow clock are recognised later. The held time would pass for a right one.
     if (heldMs !== undefined) return [Math.min(heldMs, now.wallMs)]
     if (now.atMs - this.own[0].atMs >= DAY_MS) this.own = [now, this.own[0]]
-    for (const [node, { atMs }] of this.peerReadings) {
-      if (now.atMs - atMs >= READING_TTL_MS) this.peerReadings.delete(node)
+    for (const [node, { heard }] of this.peerReadings) {
+      if (now.atMs - heard.atMs >= READING_TTL_MS) this.peerReadings.delete(node)
     }
-    const readings = this.peerReadings.size > 0 ? [...this.peerReadings.values()] : [this.own[1]]
-    return readings.map(({ wallMs, atMs }) => Math.floor(wallMs + now.atMs - atMs))
+    const [, own] = this.own
+    if (this.peerReadings.size === 0) return [Math.floor(own.wallMs + now.atMs - own.atMs)]
+    return Array.from(this.peerReadings.values(), ({ wallMs, heard }) =>
+      Math.floor(wallMs + elapsedMs(heard, now, bound)),
+    )
   }
 
   private skewMs(): number {
     if (this.isHolding) return 0
     const wallMs = this.ports.clock.wall()
-    const [earlier, later] = medians(this.others()).map((other) => wallMs - other) as [
+    const [earlier, later] = medians(this.others('lower')).map((other) => wallMs - other) as [
       number,
       number,
     ]
@@ -219,6 +233,16 @@ export class WallClocks {
       clocksHeard,
     })
   }
+}
+
+/** The monotonic clock may drift and the wall clock may jump, so each limits the other's error. */
+function elapsedMs(from: Reading, to: Reading, bound: Bound): number {
+  const byMonotonic = to.atMs - from.atMs
+  const byWall = to.wallMs - from.wallMs
+  const driftMs = byMonotonic * DRIFT_MAX
+  const hasJumped = Math.abs(byWall - byMonotonic) > driftMs
+  if (bound === 'lower') return hasJumped ? byMonotonic - driftMs : Math.min(byMonotonic, byWall)
+  return hasJumped ? byMonotonic + driftMs : Math.max(byMonotonic, byWall)
 }
 
 /** Whether a right clock can have recorded the time after `afterMs` and before now. */

@@ -37,6 +37,21 @@ test('the cluster time bounds contain the true time when any single broker clock
   fc.assert(holds)
 })
 
+test('the cluster time bounds contain the true time when the monotonic clock drifts', () => {
+  const rates = fc.double({ min: 0.96, max: 1.04, noNaN: true })
+  const jumps = fc.constantFrom(0, -YEAR_MS, YEAR_MS)
+  const holds = fc.property(fc.integer({ min: 1, max: 6 }), rates, jumps, (others, rate, jump) => {
+    const { clock, clocks } = rig()
+    for (let i = 0; i < others; i++) clocks.onPeerClock(node(i), clock.wall())
+    const now = clock.wall() + MINUTE_MS
+    clock.advance(Math.round(MINUTE_MS * rate))
+    clock.shiftWall(now - clock.wall() + jump)
+    assert.ok(clocks.earliest(false) <= now)
+    assert.ok(clocks.latest() >= now)
+  })
+  fc.assert(holds)
+})
+
 test('a broker without recent peer clock readings has no lower bound on the time', () => {
   const { clock, clocks } = rig()
   assert.equal(clocks.earliest(false), Number.NEGATIVE_INFINITY)
