@@ -53,6 +53,8 @@ export interface ConsumerHeartbeat extends MemberIdentity {
   readonly pattern: string | null
   readonly assignor: AssignorName | null
   readonly owned: readonly TopicPartitions[] | null
+  /** A broker has sent it again, unknown to the client, so it may have been applied already. */
+  readonly isRetry?: boolean
 }
 
 export interface HeartbeatAccepted {

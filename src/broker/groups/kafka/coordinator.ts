@@ -265,7 +265,9 @@ export class KafkaGroupCoordinator {
       await lookups
       stored = await this.read(group)
     }
-    if (!isLatest()) throw new EastGuardError('NOT_READY', 'the member has sent a later heartbeat')
+    // No broker retries this code, which would apply the heartbeat after the later one.
+    if (!isLatest())
+      throw new EastGuardError('STALE_EPOCH', 'the member has sent a later heartbeat')
     this.resolver.checkConversion(request, stored, this.loaded.get(group), confirmed)
     const viewer = { user: user ?? '', mayDescribe }
     const resolved = {

@@ -24,6 +24,8 @@ type Dependencies = LeaderCallDeps & { readonly clock: Clock }
 interface GroupCall {
   readonly group: string
   readonly user: string | undefined
+  /** For the methods whose answer depends on whether the client has seen an earlier one. */
+  readonly isRetry?: boolean
 }
 
 export function kafkaGroupsApi(deps: Dependencies, local: KafkaGroupCoordinator): KafkaGroupsApi {
@@ -38,7 +40,11 @@ export function kafkaGroupsApi(deps: Dependencies, local: KafkaGroupCoordinator)
   return {
     ...api,
     consumerHeartbeat: (context, request) =>
-      consumerHeartbeat(context, { hasGrants: request.mayDescribe !== undefined, ...request }),
+      consumerHeartbeat(context, {
+        hasGrants: request.mayDescribe !== undefined,
+        isRetry: false,
+        ...request,
+      }),
     join: atCoordinator(deps, JOIN, (call) => api.join(callerOf(call), call), REBALANCE_CALL_MS),
     sync: atCoordinator(deps, SYNC, (call) => api.sync(callerOf(call), call), REBALANCE_CALL_MS),
     heartbeat: atCoordinator(deps, HEARTBEAT, (call) => api.heartbeat(callerOf(call), call)),
@@ -96,8 +102,10 @@ export function atCoordinator<Q extends GroupCall, R>(
     const partition = groupPartition(call.group)
     const leads = (): boolean => systemTopics.leads(OFFSETS_TOPIC, partition)
     if (!leads() && !systemTopics.hasRolled(OFFSETS_TOPIC, partition)) return await serve(call)
-    return await withHiddenRetries(clock, context, () =>
-      leads() ? serve(call) : forward(partition, call),
-    )
+    let attempts = 0
+    return await withHiddenRetries(clock, context, () => {
+      const attempt = attempts++ === 0 ? call : { ...call, isRetry: true }
+      return leads() ? serve(attempt) : forward(partition, attempt)
+    })
   }
 }

@@ -102,6 +102,7 @@ export const CONSUMER_HEARTBEAT = {
     owned: json(PARTITIONS),
     /** Grants limit the topics that the caller's pattern may select. */
     hasGrants: s.bool,
+    isRetry: s.bool,
   }),
   response: json(
     z.union([

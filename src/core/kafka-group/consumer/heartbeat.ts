@@ -25,7 +25,7 @@ export function heartbeat(
   request: ResolvedHeartbeat,
   now: number,
 ): HeartbeatResult {
-  const { memberId, memberEpoch, rebalanceTimeoutMs, topics, pattern } = request
+  const { memberId, memberEpoch, rebalanceTimeoutMs, topics, pattern, isRetry = false } = request
   if (memberEpoch < 0) return leave(group, request)
   const isJoin = memberEpoch === JOIN_EPOCH
   const owned = request.owned === null ? undefined : new Set(keysOf(request.owned))
@@ -47,7 +47,7 @@ export function heartbeat(
     status: 'NONE',
     memberId,
     memberEpoch: member.epoch,
-    assignment: isJoin || isFull || hasChanged ? listOf(member.assigned.keys()) : null,
+    assignment: isJoin || isFull || isRetry || hasChanged ? listOf(member.assigned.keys()) : null,
     isWaiting:
       group.assignmentEpoch < group.groupEpoch || member.assigned.size < member.target.size,
   }
@@ -84,8 +84,10 @@ function current(
   const hasMissedResponse =
     memberEpoch === member.previousEpoch &&
     memberEpoch < member.epoch &&
-    owned !== undefined &&
-    [...owned].every((key) => member.assigned.has(key) || member.revoking.has(key))
+    // Without `owned`, the first attempt can have raised the epoch only if nothing was revoked.
+    (owned === undefined
+      ? request.isRetry === true
+      : [...owned].every((key) => member.assigned.has(key) || member.revoking.has(key)))
   if (hasMissedResponse) return member
   const message = `the member's epoch is ${member.epoch}, not ${memberEpoch}; it must give up its partitions and join again`
   return { status: 'FENCED_MEMBER_EPOCH', message }
@@ -126,8 +128,16 @@ function updateOf(
 
 function leave(group: GroupState, request: ConsumerHeartbeat): HeartbeatResult {
   const { memberId, memberEpoch } = request
+  const left = {
+    status: 'NONE',
+    memberId,
+    memberEpoch,
+    assignment: null,
+    isWaiting: false,
+  } as const
   const member = group.members.find(request)
-  if ('status' in member) return member
+  if ('status' in member)
+    return request.isRetry === true && member.status === 'UNKNOWN_MEMBER_ID' ? left : member
   if (memberEpoch === LEAVE_EPOCH) group.remove([member], 'left')
   else {
     group.members.releaseRevoked(member)
@@ -136,5 +146,5 @@ function leave(group: GroupState, request: ConsumerHeartbeat): HeartbeatResult {
     member.rebalanceDeadline = Infinity
     group.revision++
   }
-  return { status: 'NONE', memberId, memberEpoch, assignment: null, isWaiting: false }
+  return left
 }

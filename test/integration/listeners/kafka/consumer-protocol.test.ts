@@ -231,6 +231,41 @@ test('a drained coordinator passes heartbeats on for longer than a session', () 
     4,
   ))
 
+for (const change of ['loses', 'gains'] as const) {
+  test(`a member ${change} partitions although a former coordinator missed the response`, () =>
+    withKafkaCluster(
+      async (cluster) => {
+        const { network } = cluster.world
+        const client = await coordinatorFor(cluster, { t: 2 })
+        const find = () => client.call(FIND_COORDINATOR, { key: groupId }, 0)
+        const former = (await find()).host
+        const { nodeId } =
+          cluster.brokers.find((broker) => broker.client.host === former) ?? assert.fail()
+        await cluster.native.admin().setBrokerRole(nodeId, 'draining')
+        await cluster.sleep(10_000)
+        const current = await find()
+        const a = new RawConsumer(client, 'a')
+        const b = new RawConsumer(await cluster.connect(current), 'b')
+        await settle(a)
+        if (change === 'gains') await settle(b, a)
+        await b.beat(change === 'gains' ? { memberEpoch: -1 } : {})
+        await cluster.sleep(2000)
+        network.cut(current.host, former)
+        const response = a.send()
+        await cluster.sleep(5100)
+        network.heal(current.host, former)
+        const { errorCode, assignment } = await response
+        assert.deepEqual(
+          [errorName(errorCode), assignment?.topicPartitions[0]?.partitions.length],
+          ['NONE', change === 'gains' ? 2 : 1],
+        )
+      },
+      1,
+      {},
+      4,
+    ))
+}
+
 test('a group keeps running while all disks are full, and through a split of the offsets topic', () =>
   withKafkaCluster(
     async (cluster) => {

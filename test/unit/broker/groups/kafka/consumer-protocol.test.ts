@@ -176,7 +176,7 @@ scripted("a heartbeat that its member's next one has overtaken is refused", 1, a
   run.topics.delete('a')
   run.brokers.spreadTopics(0)
   await run.sleep(10)
-  const overtaken = assert.rejects(beat(run, 'first', memberEpoch, []), { code: 'NOT_READY' })
+  const overtaken = assert.rejects(beat(run, 'first', memberEpoch, []), { code: 'STALE_EPOCH' })
   await beat(run, 'first', memberEpoch, [0])
   await overtaken
 })
