@@ -21,6 +21,8 @@ interface Delivery {
   /** Equal to the offset while there are no records. */
   endOffset: number
   readonly times: FetchTimes
+  /** An earlier offset for which a later fetch got no records. */
+  heldOffset?: number
 }
 
 export class Deliveries {
@@ -55,6 +57,15 @@ export class Deliveries {
   isContinuedBy(runtime: TopicRuntime, { partition, offset }: ReadPosition): boolean {
     const delivery = this.topics.get(runtime)?.get(partition)
     return offset === delivery?.endOffset && offset > delivery.offset
+  }
+
+  /** Whether the consumer already has that record from here. Asked again at once, it answers no. */
+  holdsRepeat(runtime: TopicRuntime, { partition, offset }: ReadPosition): boolean {
+    const delivery = this.topics.get(runtime)?.get(partition)
+    if (delivery === undefined || offset >= delivery.endOffset || offset === delivery.heldOffset)
+      return false
+    delivery.heldOffset = offset
+    return true
   }
 
   mayInclude(runtime: TopicRuntime, { partition, offset }: ReadPosition, nowMs: number): boolean {

@@ -2,6 +2,8 @@
 // metadata refresh, kafkajs and @platformatic/kafka fetch from the new leader without waiting for
 // their fetch from the old one, and deliver both responses. So a new leader first asks the other
 // brokers, and returns no records while one of them may be delivering that offset to the client.
+// After a crash, @platformatic/kafka 2 sends its failed fetch to the new leader too, beside a new one.
+// So a new leader returns no records the first time that a connection goes back to an earlier offset.
 
 import { waitAtMost } from '../../../base/timing.ts'
 import type { ReadPosition, ReadSpan } from '../../api/records.ts'
@@ -15,6 +17,8 @@ import type { ConsumerConnection, Handover, OrderedDeps } from './types.ts'
 
 const CALL_MS = 2000
 const CATCH_UP_MS_MAX = 500
+/** How long after a move a fetch that failed at the former leader may be retried here. */
+const RETRIED_MS = 10_000
 
 interface Asked {
   readonly runtime: TopicRuntime
@@ -68,7 +72,11 @@ export class OrderedReads {
     for (const position of positions) {
       const runtime = runtimes.get(position.topicId)
       const isValid = Number.isSafeInteger(position.offset) && position.offset >= 0
-      if (runtime === undefined || !isValid || needsAsking(runtime, position)) continue
+      if (runtime === undefined || !isValid) continue
+      const movedAtMs = runtime.terms.of(position.partition)?.movedAtMs ?? -Infinity
+      if (clock.monotonic() - movedAtMs < RETRIED_MS && deliveries.holdsRepeat(runtime, position))
+        held.add(position)
+      if (held.has(position) || needsAsking(runtime, position)) continue
       deliveries.add(runtime, position)
       if (runtime.leaderOf(position.partition) === undefined) unled.push({ runtime, position })
     }

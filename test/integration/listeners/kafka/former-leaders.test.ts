@@ -308,6 +308,19 @@ test('of two fetches of one offset from a former leader and the new one, only th
     assert.deepEqual(answers.map(timestampsIn), [[1], []])
   }))
 
+test('after a crash, a retried fetch does not repeat the records of a newer one, and a seek does', () =>
+  withKafkaCluster(async (cluster) => {
+    const { leader: former, node, other } = await withTopic(cluster, { retentionMs: -1 })
+    await send(former, batchAt([1]))
+    cluster.kill(node.host)
+    await cluster.sleep(6000)
+    const { leader } = await locate(cluster, other)
+    const fetched = await Promise.all([poll(leader, 0), poll(leader, 0)])
+    assert.deepEqual(fetched.map(timestampsIn), [[1], []])
+    assert.deepEqual(fetched[1].errorCode, KAFKA_ERROR.NONE)
+    assert.deepEqual(timestampsIn(await poll(leader, 0)), [1])
+  }))
+
 test("a former leader's long poll ends when its consumer fetches from the new leader", () =>
   withKafkaCluster(async (cluster) => {
     const { former, leader } = await afterMove(cluster)
