@@ -49,6 +49,13 @@ export interface ClientInput {
   receivedBytes(): number
   /** Whether it holds batches that it has not passed to `produce`, or has stopped reading its socket. */
   hasUnread(): boolean
+  /** Whether it was closed with batches unanswered, which its client will resend in their order. */
+  hasDropped(): boolean
+  /**
+   * Closes it after the answers in flight, if its client then resends all unacknowledged batches in
+   * their order, including those that it sent to other brokers. Otherwise returns false.
+   */
+  closeForResend(): boolean
   /** Answers its waiting fetch now, if it has one. */
   finishFetch(): void
 }

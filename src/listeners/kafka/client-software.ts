@@ -2,10 +2,15 @@
 // drops records when it retries a send and rejoins its group at any fetch error, and
 // @platformatic/kafka cannot parse a leader hint. Neither names itself on every connection.
 
-/** Java, franz-go, and librdkafka under the names of its bindings. */
-const TESTED = /^(apache-kafka-java$|kgo$|confluent-kafka-)|rdkafka/
+/** Also under the names of its bindings. */
+const LIBRDKAFKA = /^confluent-kafka-|rdkafka/
 
 /** Takes the software name and version of an ApiVersions request. */
 export function handlesLeaderChanges(name: string, version: string): boolean {
-  return TESTED.test(name) || version.includes('rdkafka')
+  return name === 'apache-kafka-java' || name === 'kgo' || resendsInOrder(name, version)
+}
+
+/** librdkafka sorts the records that it retries. Java, without idempotence, does not. */
+export function resendsInOrder(name: string, version: string): boolean {
+  return LIBRDKAFKA.test(name) || version.includes('rdkafka')
 }

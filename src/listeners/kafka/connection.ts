@@ -76,6 +76,9 @@ export class KafkaConnection extends ClientConnection {
   private startedSinceRead = 0
   /** Whether all of its produce requests had acks=0. Undefined before the first. */
   private usesNoAcks: boolean | undefined
+  private hasUsedNoAcks = false
+  /** Whether it has discarded input that may hold batches, or closed before answering one. */
+  private hasDropped = false
   /** Set once the broker has closed its end but still takes batches; see `drain`. */
   private lingering: 'reading' | 'socket-closed' | undefined
   private throttleTimer: Timer | undefined
@@ -115,6 +118,7 @@ export class KafkaConnection extends ClientConnection {
       memory: this.memory,
       responseCharge: this.memory.charge('responses'),
       isPreparingBatches: false,
+      resendsInOrder: false,
       delay: (request) => {
         this.delayed = request
         if (request.isFetch && context.hidesMoves === true) this.forwardableRequestAt = this.now()
@@ -125,6 +129,7 @@ export class KafkaConnection extends ClientConnection {
       onProduce: (acks, isIdempotent) => {
         if (!isIdempotent || context.hidesMoves === true) this.forwardableRequestAt = this.now()
         this.usesNoAcks = acks === 0 && this.usesNoAcks !== false
+        this.hasUsedNoAcks ||= acks === 0
       },
       close: (reason) => this.reject(reason),
     }
@@ -157,6 +162,7 @@ export class KafkaConnection extends ClientConnection {
     const { broker, context, sasl } = this.session
     this.phase = 'closed'
     this.lingering = undefined
+    this.hasDropped ||= this.inFlight.peek()?.isProduce === true
     this.delayed?.cancel()
     this.throttleTimer?.cancel()
     this.discardInput()
@@ -183,6 +189,7 @@ export class KafkaConnection extends ClientConnection {
 
   private onData(chunk?: Uint8Array): void {
     if (chunk !== undefined) this.startedSinceRead = 0
+    this.hasDropped ||= chunk !== undefined && this.phase !== 'open'
     this.read(chunk)
     this.advance()
     this.makeWayForValidation()
@@ -316,8 +323,18 @@ export class KafkaConnection extends ClientConnection {
       hidesMoves: () => this.session.context.hidesMoves === true,
       receivedBytes: () => this.reader.transfer.doneBytes,
       hasUnread: () => this.hasUnreadBatches,
+      hasDropped: () => this.hasDropped && this.resendsInOrder,
+      closeForResend: () => {
+        if (this.resendsInOrder)
+          this.reject('its batches must follow earlier ones that another broker has not stored')
+        return this.resendsInOrder
+      },
       finishFetch: () => this.finishFetch(),
     })
+  }
+
+  private get resendsInOrder(): boolean {
+    return this.session.resendsInOrder && !this.hasUsedNoAcks
   }
 
   private run(frame: Uint8Array, request: InFlight): Promise<readonly Uint8Array[]> {
@@ -348,6 +365,7 @@ export class KafkaConnection extends ClientConnection {
   }
 
   private discardInput(): void {
+    this.hasDropped ||= this.producesInBacklog > 0 || this.paused || this.frames.midFrame
     this.reader.discard()
     while (this.backlog.size > 0) this.backlog.pop()
     this.reader.release(this.backlogBytes)

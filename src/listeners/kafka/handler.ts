@@ -51,6 +51,8 @@ export interface KafkaClientSession extends Services {
   readonly responseCharge: Charge
   /** Whether the batches of a Produce request that has started have not all reached the broker. */
   isPreparingBatches: boolean
+  /** Whether the client restores the order of its batches when it retries them. */
+  resendsInOrder: boolean
   /** Registers the current request as waiting. The registration ends with its response. */
   delay(request: DelayedRequest): void
   /** Tells the connection what kind of producer it has, which decides how it is closed. */

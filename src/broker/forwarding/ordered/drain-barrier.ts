@@ -5,9 +5,11 @@
 // Drains cannot wait for each other in a cycle, because each waits only for those of earlier moves.
 // That does not hold for a call that covers several moves, so a slow one is replaced by one per move.
 
+import type { ErrorCode } from '../../../base/errors.ts'
 import { nextTurn, sleep, waitAtMost } from '../../../base/timing.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import { toEastGuardError } from '../../common/errors.ts'
+import type { LeadershipTerm } from '../../range/leadership-terms.ts'
 import { DRAIN, type DrainedPartition } from '../record-methods.ts'
 import type { OrderedDeps, ProducerConnection } from './types.ts'
 
@@ -18,6 +20,13 @@ const RETRY_MS = 50
 const SHARED_MS_MAX = 400
 /** A drain that starts this soon after another may be for a request that waited behind it. */
 const CONSECUTIVE_MS = 1000
+/**
+ * How long after its first incomplete drain a client is made to resend. librdkafka gives up on its
+ * requests to the former leader within three drains, and the delay may be another producer's.
+ */
+const RESEND_FOR_MS = 1.5 * DRAIN_MS_MAX
+/** A broker that is down, or is of release 0.1.0, has nothing to forward. */
+const NOTHING_HELD: ReadonlySet<ErrorCode> = new Set(['CONNECTION_FAILED', 'UNKNOWN_OPERATION'])
 
 /** One call to every other broker. */
 interface Round {
@@ -28,24 +37,31 @@ interface Round {
   movedAtMs: number
   hasSeveralMoves: boolean
   isDone: boolean
+  /** Whether a broker may have left batches behind. */
+  hasFailed: boolean
 }
 
 export class DrainBarrier {
   private readonly deps: OrderedDeps
   /** By client, or by client and move, the round that starts in the next turn. */
   private readonly gathering = new Map<string, Round>()
+  /** By client, when a drain for the term was first incomplete. */
+  private readonly incompleteSince = new WeakMap<LeadershipTerm, Map<number, number>>()
 
   constructor(deps: OrderedDeps) {
     this.deps = deps
   }
 
-  /** `movedAtMs` is the wall time that the metadata gives for the start of the term. */
+  /**
+   * Resolves with whether the drain is complete. `movedAtMs` is the wall time that the metadata
+   * gives for the start of the term.
+   */
   async drain(
     connection: ProducerConnection,
     partition: DrainedPartition,
     movedAtMs: number,
     limitMs: number,
-  ): Promise<void> {
+  ): Promise<boolean> {
     const { clock } = this.deps
     const { input, awaited } = connection
     const startMs = clock.monotonic()
@@ -59,21 +75,31 @@ export class DrainBarrier {
       await waitAtMost(clock, Math.max(0, ms), round.done)
       awaited.delete(waiter)
     }
-    if (leftMs() <= 0) return
+    if (leftMs() <= 0) return false
     const client = input.client()
     const shared = this.join(`${client}`, client, partition, movedAtMs)
+    let last = shared
     await wait(shared, Math.min(leftMs(), SHARED_MS_MAX))
     if (!shared.isDone && leftMs() > 0) {
-      const key = `${client} ${movedAtMs}`
-      await wait(
-        shared.hasSeveralMoves ? this.join(key, client, partition, movedAtMs) : shared,
-        leftMs(),
-      )
+      if (shared.hasSeveralMoves)
+        last = this.join(`${client} ${movedAtMs}`, client, partition, movedAtMs)
+      await wait(last, leftMs())
     }
     const untilMs = clock.monotonic()
     const before = connection.heldUp ?? { totalMs: 0, untilMs: startMs }
     const totalMs = before.totalMs + untilMs - Math.max(startMs, before.untilMs)
     connection.heldUp = input.hasUnread() ? { totalMs, untilMs } : undefined
+    return last.isDone && !last.hasFailed && !shared.hasFailed
+  }
+
+  /** After an incomplete drain, tries to make the client send all its batches again, in order. */
+  closeForResend({ input }: ProducerConnection, term: LeadershipTerm): boolean {
+    const nowMs = this.deps.clock.monotonic()
+    const clients = this.incompleteSince.get(term) ?? new Map<number, number>()
+    const sinceMs = clients.get(input.client()) ?? nowMs
+    if (nowMs - sinceMs >= RESEND_FOR_MS || !input.closeForResend()) return false
+    this.incompleteSince.set(term, clients.set(input.client(), sinceMs))
+    return true
   }
 
   private join(key: string, client: number, partition: DrainedPartition, movedAtMs: number): Round {
@@ -90,6 +116,7 @@ export class DrainBarrier {
       movedAtMs,
       hasSeveralMoves: false,
       isDone: false,
+      hasFailed: false,
       startedMs: clock.monotonic(),
       done: nextTurn(clock).then(() => this.run(key, client, round)),
     }
@@ -99,23 +126,29 @@ export class DrainBarrier {
 
   private async run(key: string, client: number, round: Round): Promise<void> {
     if (this.gathering.get(key) === round) this.gathering.delete(key)
-    await Promise.all(this.deps.kafkaPeers().map((node) => this.ask(node, client, round)))
+    await Promise.all(
+      this.deps.kafkaPeers().map(async (node) => {
+        if (!(await this.ask(node, client, round))) round.hasFailed = true
+      }),
+    )
     round.isDone = true
   }
 
-  /** Never rejects: a broker that fails, or is of release 0.1.0, has nothing to forward. */
-  private async ask(node: NodeId, client: number, round: Round): Promise<void> {
+  /** Resolves with false if the broker may have left batches behind. Never rejects. */
+  private async ask(node: NodeId, client: number, round: Round): Promise<boolean> {
     const { calls, clock } = this.deps
     const { partitions, movedAtMs, startedMs } = round
     const leftMs = (): number => startedMs + DRAIN_MS_MAX - clock.monotonic()
     while (leftMs() > 0) {
       try {
         await calls.call(node, DRAIN, { client, movedAtMs, partitions }, Math.ceil(leftMs()))
-        return
+        return true
       } catch (error) {
-        if (toEastGuardError(error).code !== 'TOO_MANY_REQUESTS') return
+        const { code } = toEastGuardError(error)
+        if (code !== 'TOO_MANY_REQUESTS') return NOTHING_HELD.has(code)
         await sleep(clock, RETRY_MS)
       }
     }
+    return false
   }
 }

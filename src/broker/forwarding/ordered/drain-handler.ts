@@ -1,7 +1,9 @@
 // Serves a new leader's drain call. A client that has just written to the caller sends no more
 // batches for those partitions here, but its earlier ones may be anywhere between its socket and
 // this broker's queues. So the connections are first read to their end, and then the queues emptied.
+// The call fails if batches are left behind.
 
+import { EastGuardError } from '../../../base/errors.ts'
 import { nextTurn, sleep } from '../../../base/timing.ts'
 import { MIB } from '../../../model/topic/policy.ts'
 import type { Clock } from '../../../ports/clock.ts'
@@ -47,6 +49,15 @@ export function serveDrains(
       writers.map((writer) => isRead(clock, writer, movedAtMs)),
     )
     await waitForAll(clock, untilMs, queueChecks(connectionsOf(client), led))
+    const dropped = writers.filter(({ input }) => input.hasDropped())
+    // Once the client has closed its end, it knows what it must resend.
+    await waitForAll(
+      clock,
+      untilMs,
+      dropped.map((writer) => () => writer.isClosed),
+    )
+    if (dropped.length > 0)
+      throw new EastGuardError('CONNECTION_LOST', "the client's connection had unanswered batches")
     return {}
   })
 }
@@ -56,7 +67,9 @@ type Check = () => boolean
 
 async function waitForAll(clock: Clock, untilMs: number, checks: readonly Check[]): Promise<void> {
   let pending = checks.filter((isDone) => !isDone())
-  while (pending.length > 0 && clock.monotonic() < untilMs) {
+  while (pending.length > 0) {
+    if (clock.monotonic() >= untilMs)
+      throw new EastGuardError('TIMEOUT', "the client's batches have not all been passed on")
     await sleep(clock, POLL_MS)
     await afterSocketReads(clock)
     pending = pending.filter((isDone) => !isDone())

@@ -61,6 +61,7 @@ function writesOf({ topics }: Connection, runtime: TopicRuntime): TopicWrites<Pa
     writes = {
       queues: new Map(),
       drainedEpochs: new Map(),
+      refused: new Set(),
       lastWriteMs: 0,
       hasWrittenWithoutTerm: false,
     }

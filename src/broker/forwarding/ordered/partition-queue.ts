@@ -72,6 +72,8 @@ export class PartitionQueue implements ProduceSink, Unanswered {
   /** Set if a sent batch must be sent again, once all others in flight are answered. */
   private resendReason: string | undefined
   private isWaiting = false
+  /** The other leader has answered the last call, but cannot append, as without a lease. */
+  private isLeaderWaiting = false
   private hasCurrentMetadata: boolean
   /** The attempts that have failed since a batch was answered or the segment was opened. */
   private retries:
@@ -210,11 +212,20 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     return !isDrained && isRecentMove(term, this.deps.clock.monotonic())
   }
 
-  private async drain({ epoch, openedAtMs }: LeadershipTerm, first: QueuedBatch): Promise<void> {
+  private async drain(term: LeadershipTerm, first: QueuedBatch): Promise<void> {
+    const { barrier, connection, writes } = this
     const { runtime, partition } = this.ref
+    const { epoch, openedAtMs } = term
     const drained = { topicId: runtime.topic.topicId, partition, epoch }
-    await this.barrier.drain(this.connection, drained, openedAtMs, this.spareMs(first))
-    this.writes.drainedEpochs.set(partition, epoch)
+    const mayAppend =
+      !writes.refused.has(partition) &&
+      ((await barrier.drain(connection, drained, openedAtMs, this.spareMs(first))) ||
+        !barrier.closeForResend(connection, term))
+    if (mayAppend) writes.drainedEpochs.set(partition, epoch)
+    else {
+      writes.refused.add(partition)
+      this.failAll('earlier batches must be sent again first')
+    }
   }
 
   // The local leader.
@@ -286,6 +297,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
 
   private async forward(leader: NodeId, first: QueuedBatch): Promise<void> {
     const sent = this.takeForCall(first)
+    this.isLeaderWaiting = false
     try {
       const outcomes = await this.call(leader, first, sent)
       for (const [i, entry] of sent.entries()) this.onOutcome(entry, outcomes[i] as ProduceOutcome)
@@ -331,6 +343,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     const { error, baseOffset, logTimeMs, maxTimestamp } = outcome
     if (error !== undefined && (isRedirect(error) || mayRetry(entry, error.code))) {
       this.resendReason ??= error.message
+      this.isLeaderWaiting ||= isRedirect(error) && redirectIn(error).brokers.length === 0
       return
     }
     const { sink, slot } = this.remove(entry)
@@ -356,7 +369,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     const isLate = input.hidesMoves()
       ? this.leftMs(oldest) <= ANSWER_MS
       : clock.monotonic() - this.retries.sinceMs >=
-        (this.leads ? ORDERED_LEASE_WAIT_MS : RETRY_FOR_MS)
+        (this.leads || this.isLeaderWaiting ? ORDERED_LEASE_WAIT_MS : RETRY_FOR_MS)
     // A client that has disconnected sends its unacknowledged batches again itself.
     const isAbandoned = isClosed && oldest.request.acks !== ACKS_NONE
     if (((isLate || isAbandoned) && this.retries.count > 0) || this.deps.isStopped())

@@ -42,6 +42,8 @@ export interface TopicWrites<Queue = Unanswered> {
   readonly queues: Map<number, Queue>
   /** By partition, the epoch of the term for which earlier leaders have been drained. */
   readonly drainedEpochs: Map<number, number>
+  /** The partitions whose batches are refused, because the client must resend earlier ones first. */
+  readonly refused: Set<number>
   lastWriteMs: number
   /** Whether it has written to a partition that this broker has not led since it started. */
   hasWrittenWithoutTerm: boolean

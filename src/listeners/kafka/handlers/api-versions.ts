@@ -3,7 +3,7 @@ import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { encodeResponse, type RequestHeader } from '../../../wire/kafka/frame.ts'
 import { API_VERSIONS } from '../../../wire/kafka/messages/api-versions.ts'
 import type { ApiSchema, Item, ResponseOf } from '../../../wire/kafka/schema.ts'
-import { handlesLeaderChanges } from '../client-software.ts'
+import { handlesLeaderChanges, resendsInOrder } from '../client-software.ts'
 import { type Handler, handler } from '../handler.ts'
 
 /** The cluster's feature level. Kafka's metadata.version does not apply. */
@@ -23,6 +23,7 @@ export function apiVersions(others: readonly Handler[]): Handler {
   return handler(API_VERSIONS, ({ clientSoftwareName, clientSoftwareVersion }, session) => {
     const { broker, context } = session
     if (handlesLeaderChanges(clientSoftwareName, clientSoftwareVersion)) context.hidesMoves = false
+    session.resendsInOrder ||= resendsInOrder(clientSoftwareName, clientSoftwareVersion)
     const { current, supported } = broker.cluster.featureLevels(context)
     const { name, version } = TRANSACTIONS
     return {

@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Address } from '../../../../src/ports/streams.ts'
-import { requestFrame } from '../../../../src/sim/combined/kafka-client.ts'
+import { decodeResponse, requestFrame } from '../../../../src/sim/combined/kafka-client.ts'
+import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
@@ -63,9 +64,9 @@ async function timeOf({ world }: KafkaCluster, sends: readonly Promise<number>[]
 }
 
 /** Leaves a batch unread behind a long poll. */
-function holdBatch(client: RawClient, clientId: string): void {
+function holdBatch(client: RawClient, clientId: string, maxWaitMs = 60_000): void {
   const partitions = [{ partition: 1, fetchOffset: 3, partitionMaxBytes: 1000 }]
-  const poll = { maxWaitMs: 60_000, minBytes: 1, topics: [{ topic: 't', partitions }] }
+  const poll = { maxWaitMs, minBytes: 1, topics: [{ topic: 't', partitions }] }
   client.socket.write([
     requestFrame(FETCH, 12, poll, 1, clientId),
     requestFrame(PRODUCE, 9, request(0), 2, clientId),
@@ -106,6 +107,76 @@ test("a drain waits for its client's unread batches, but not until the request t
     await cluster.sleep(100)
     const tookMs = await timeOf(cluster, [put(await cluster.connect(leader), 0, 6000)])
     assert.ok(tookMs >= 4000 && tookMs < 5000, `${tookMs} ms`)
+  }))
+
+/** Sends three batches at once, and resolves with their errors. Undefined stands for no answer. */
+async function pipelined(client: RawClient): Promise<(number | undefined)[]> {
+  const frames = [1, 2, 3].map((id) => requestFrame(PRODUCE, 9, request(0), id, 'test'))
+  return (await Promise.all(frames.map((frame) => client.exchange(frame)))).map(
+    (frame) =>
+      frame &&
+      first(first(decodeResponse(PRODUCE, 9, frame).response.responses).partitionResponses)
+        .errorCode,
+  )
+}
+
+/** The offset of a batch that is stored now. */
+async function nextOffset(client: RawClient): Promise<number> {
+  const { responses } = await client.call(PRODUCE, request(0))
+  return first(first(responses).partitionResponses).baseOffset
+}
+
+const REFUSED = Array.from({ length: 3 }, () => KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER)
+
+for (const how of ['stops', 'is killed'] as const) {
+  test(`librdkafka must resend its later batches if a broker ${how} with earlier ones unread`, () =>
+    withKafkaCluster(
+      async (cluster) => {
+        const [leader, former] = await afterRotation(cluster)
+        const connect = async (to: Address) => (await cluster.connect(to)).identifyAs('librdkafka')
+        const before = await nextOffset(await connect(leader))
+        const behind = await connect(former)
+        holdBatch(behind, 'test')
+        await cluster.sleep(100)
+        const client = await connect(leader)
+        const answers = pipelined(client)
+        await cluster.sleep(1000)
+        if (how === 'is killed') cluster.kill(former.host)
+        else void cluster.brokers.find((each) => each.client.host === former.host)?.stop()
+        assert.deepEqual(await answers, REFUSED)
+        assert.ok(how === 'is killed' || behind.isEnded, 'the client knows what it must resend')
+        await client.closed
+        assert.deepEqual(await pipelined(await connect(leader)), [0, 0, 0])
+        assert.equal(await nextOffset(await connect(leader)), before + 4)
+      },
+      1,
+      { drainTimeoutMs: 10_000 },
+    ))
+}
+
+test('librdkafka must resend its later batches while a broker is behind, but not for ever', () =>
+  withKafkaCluster(async (cluster) => {
+    const [leader, former] = await afterRotation(cluster)
+    const connect = async (to: Address) => (await cluster.connect(to)).identifyAs('librdkafka')
+    holdBatch(await connect(former), 'test', 200_000)
+    await cluster.sleep(100)
+    const startMs = cluster.world.clock.monotonic()
+    let answers = await pipelined(await connect(leader))
+    assert.deepEqual(answers, REFUSED)
+    while (answers[0] !== 0) answers = await pipelined(await connect(leader))
+    assert.deepEqual(answers, [0, 0, 0])
+    const tookMs = cluster.world.clock.monotonic() - startMs
+    assert.ok(tookMs >= 59_000 && tookMs < 62_000, `${tookMs} ms`)
+  }))
+
+test('a connection that has used acks=0 is not closed when a broker is behind', () =>
+  withKafkaCluster(async (cluster) => {
+    const [leader, former] = await afterRotation(cluster)
+    holdBatch(await cluster.connect(former), 'test')
+    await cluster.sleep(100)
+    const client = await (await cluster.connect(leader)).identifyAs('librdkafka')
+    client.socket.write([requestFrame(PRODUCE, 9, { ...request(0), acks: 0 }, 9, 'test')])
+    assert.deepEqual(await pipelined(client), [0, 0, 0])
   }))
 
 test('drains that cover moves of different ages do not wait for each other', () =>

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { prng } from '../../../../src/base/prng.ts'
+import { ControlPlane } from '../../../../src/broker/control/control-plane.ts'
 import type { Address } from '../../../../src/ports/streams.ts'
 import { brokerHost } from '../../../../src/sim/cluster/step.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
@@ -273,6 +274,21 @@ for (const [which, delayMs] of [
       )
     }))
 }
+
+test('a former leader waits as long for the lease of the new one', (t) =>
+  withKafkaCluster(async (cluster) => {
+    const { leader: former } = await withTopic(cluster, { ...ROTATING, segmentEntries: 1 })
+    await former.identifyAs('librdkafka')
+    await send(former, batchAt([1]))
+    await cluster.sleep(1000)
+    // A network fault would also keep the forwarded batches from the leader.
+    const leased = t.mock.method(ControlPlane.prototype, 'leased', () => false)
+    const answer = former.call(PRODUCE, { ...produceRequest(batchAt([2]), -1), timeoutMs: 30_000 })
+    await cluster.sleep(12_000)
+    leased.mock.restore()
+    const { errorCode, baseOffset } = first(first((await answer).responses).partitionResponses)
+    assert.deepEqual([errorCode, baseOffset], [0, 1])
+  }))
 
 test('a leader that stays without a lease sends the producer away before its time-out', () =>
   withKafkaCluster(async (cluster) => {
