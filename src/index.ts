@@ -17,6 +17,7 @@ export type {
   CallOptions,
   ClientLog,
   ClientOptions,
+  CloseOptions,
   ClusterInfo,
   CompactOptions,
   ConsumeFrom,

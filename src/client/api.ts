@@ -29,6 +29,14 @@ export interface CallOptions {
   readonly signal?: AbortSignal
 }
 
+/** When a limit is reached, `close` fails what is left and rejects with `detail.unacknowledged`. */
+export interface CloseOptions {
+  /** Rejects with TIMEOUT after this long. Default: each record's `deliveryTimeoutMs`. */
+  readonly timeoutMs?: number
+  /** Aborting rejects with ABORTED. */
+  readonly signal?: AbortSignal
+}
+
 /** A logger, such as `console`. Receives a message and fields, with any Error under `err`. */
 export type ClientLog = Omit<Log, 'child'>
 
@@ -182,8 +190,9 @@ export interface Client extends AsyncDisposable {
   admin(): Admin
   /** Manages users, grants and tokens. The options apply to each of its calls. */
   access(options?: CallOptions): Access
-  /** Flushes and closes the client's producers, and closes its consumers and connections. */
+  /** Closes the consumers and waits for their handlers, then closes the producers and connections. */
   close(): Promise<void>
+  close(options: CloseOptions): Promise<void>
 }
 
 export interface Producer<K = Data, V = Data> extends Transactional<K, V>, AsyncDisposable {
@@ -209,4 +218,5 @@ export interface Producer<K = Data, V = Data> extends Transactional<K, V>, Async
   flush(): Promise<void>
   /** Flushes the producer and rejects further sends. */
   close(): Promise<void>
+  close(options: CloseOptions): Promise<void>
 }

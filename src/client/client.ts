@@ -14,12 +14,14 @@ import type {
   Client,
   ClientLog,
   ClientOptions,
+  CloseOptions,
   Consumer,
   ConsumerOptions,
   Data,
   Producer,
   ProducerOptions,
 } from './api.ts'
+import { type Closeable, closeWithin } from './closing.ts'
 import { LogConsumer } from './consumer/consumer.ts'
 import { ReadToEnd } from './consumer/read-to-end.ts'
 import { consumerSettings } from './consumer/settings.ts'
@@ -70,13 +72,11 @@ const OPTIONS = z.object({
     .optional(),
 })
 
-interface Closeable {
-  close(): Promise<void>
-}
-
 export class EastGuardClient implements Client {
   private readonly cluster: Cluster
-  private readonly open = new Set<Closeable>()
+  /** Includes pipelines and tables. */
+  private readonly consumers = new Set<Closeable>()
+  private readonly producers = new Set<Closeable>()
   private closing: Promise<void> | undefined
 
   /** Throws INVALID_ARGUMENT. */
@@ -100,13 +100,13 @@ export class EastGuardClient implements Client {
   producer<K = Data, V = Data>(options: ProducerOptions & Serializers<K, V>): Producer<K, V>
   producer(options?: ProducerOptions): Producer
   producer(options: ProducerOptions = {}): Producer {
-    this.checkOpen()
+    this.checkOpenToHandlers()
     const settings = producerSettings(options)
     const onClosed = (): void => this.untrack(producer)
     const producer: Producer = isTransactional(settings)
       ? new TransactionalProducer(this.cluster, settings, onClosed)
       : new BatchingProducer(this.cluster, settings, onClosed)
-    return this.track(producer)
+    return this.track(producer, this.producers)
   }
 
   consumer<K = Uint8Array, V = Uint8Array>(
@@ -151,20 +151,21 @@ export class EastGuardClient implements Client {
   }
 
   admin(): Admin {
-    this.checkOpen()
+    this.checkOpenToHandlers()
     return new ClusterAdmin(this.cluster)
   }
 
   access(options: CallOptions = {}): Access {
-    this.checkOpen()
+    this.checkOpenToHandlers()
     return clusterAccess(this.cluster, options)
   }
 
-  close(): Promise<void> {
-    this.closing ??= Promise.all([...this.open].map((each) => each.close())).then(() =>
-      this.cluster.close(),
-    )
-    return this.closing
+  close(options?: CloseOptions): Promise<void> {
+    return closeWithin(this.cluster, 'closing the client', options, {
+      close: () => (this.closing ??= this.closeInOrder()),
+      abandon: () => this.abandon(),
+      isInTransaction: [...this.producers].some((each) => each.isInTransaction === true),
+    })
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -172,15 +173,36 @@ export class EastGuardClient implements Client {
   }
 
   /** The process may exit once every producer, consumer, pipeline and table is closed. */
-  private track<T extends Closeable>(opened: T): T {
-    this.open.add(opened)
+  private track<T extends Closeable>(opened: T, set: Set<Closeable> = this.consumers): T {
+    set.add(opened)
     this.cluster.keepProcessAlive(true)
     return opened
   }
 
   private untrack(closed: Closeable): void {
-    this.open.delete(closed)
-    this.cluster.keepProcessAlive(this.open.size > 0)
+    this.consumers.delete(closed)
+    this.producers.delete(closed)
+    this.cluster.keepProcessAlive(this.consumers.size + this.producers.size > 0)
+  }
+
+  /** Running handlers may still send, so the consumers come first. */
+  private async closeInOrder(): Promise<void> {
+    const closeAll = (set: Set<Closeable>): Promise<unknown> =>
+      Promise.all([...set].map((each) => each.closeAfterTransactions?.() ?? each.close()))
+    const consumersClosed = closeAll(this.consumers)
+    if (this.consumers.size > 0) await consumersClosed
+    await closeAll(this.producers)
+    this.cluster.close()
+  }
+
+  private abandon(): number {
+    const counts = [...this.consumers, ...this.producers].map((each) => each.abandon?.() ?? 0)
+    this.cluster.close()
+    return counts.reduce((sum, count) => sum + count, 0)
+  }
+
+  private checkOpenToHandlers(): void {
+    if (this.consumers.size === 0) this.checkOpen()
   }
 
   private checkOpen(): void {

@@ -8,7 +8,7 @@ import type { TopicId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
-import type { KeyedQueue } from '../run/keyed-queue.ts'
+import type { Delivery, KeyedQueue } from '../run/keyed-queue.ts'
 import type { InputConsumer } from '../transaction/consumed-records.ts'
 import {
   objectArgument,
@@ -62,7 +62,8 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   private failure: { readonly error: unknown } | undefined
   protected closing: Promise<void> | undefined
   private readonly host: ReaderHost = {
-    isPaused: (owned) => this.paused.get(nameOf(owned)) ?? this.pausedAll,
+    isPaused: (owned) =>
+      (this.paused.size === 0 ? undefined : this.paused.get(nameOf(owned))) ?? this.pausedAll,
     prefetchBytes: () => Math.ceil(this.settings.reading.prefetchBytes / this.member.topicCount),
     onReady: (reader) => {
       this.pollable.add(reader)
@@ -108,6 +109,22 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     return delivered.defer(() => this.member.hasLease(this.clock.monotonic()))
   }
 
+  /** Like `defer`, for the tasks of `run`. */
+  protected deferTask(): Delivery {
+    const owned = this.delivered as OwnedPartition
+    const deferred = this.defer()
+    const { previousEnd, seeks } = owned
+    return {
+      deferred,
+      isPaused: () => this.host.isPaused(owned),
+      onSkipped: (offset, previous) => {
+        if (this.settings.autoCommit || owned.seeks !== seeks) return
+        owned.onSkipped(offset, previous === undefined ? previousEnd : previous + 1)
+        this.member.commitSoon(owned)
+      },
+    }
+  }
+
   async commit(offsets?: readonly TopicPartitionOffset[]): Promise<void> {
     const commits =
       optionalList(offsets, (input) => this.offsetArgument(input)) ?? this.finishedOffsets()
@@ -128,15 +145,16 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
 
   resume(partitions?: readonly TopicPartition[]): void {
     this.setPaused(partitions, false)
+    this.tasks?.resume()
   }
 
   seek(to: TopicPartitionOffset): void {
     const { owned, offset } = this.offsetArgument(to)
-    this.seekOwned(owned, offset)
+    this.seekOwned(owned, offset, true)
   }
 
-  private seekOwned(owned: OwnedPartition, offset: number): void {
-    owned.seek(offset)
+  private seekOwned(owned: OwnedPartition, offset: number, mayRewind: boolean): void {
+    owned.seek(offset, mayRewind)
     this.readers.get(owned.topicId)?.reset()
   }
 
@@ -157,7 +175,8 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
       isRunning: this.tasks !== undefined,
       earlierEnd: (partition) => this.earlierEnds.get(nameOf(partition)) ?? 0,
       ownedOf: (partition) => this.assigned.get(nameOf(partition)),
-      seek: (owned, offset) => this.seekOwned(owned, offset),
+      moveTo: (owned, offset) => this.seekOwned(owned, offset, false),
+      settled: () => this.member.offsets.settled(),
       release: (partitions) => {
         for (const owned of partitions) owned.fenced = owned.assigned
         this.member.rebalancer?.reconcile()
@@ -185,6 +204,12 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     // The loop itself may be the caller, so its record cannot be waited for.
     this.delivered?.endDelivery()
     return this.shutDown(options?.leaveGroup === false && this.settings.instanceId !== '')
+  }
+
+  /** Makes `close` end without waiting for the application or the brokers. */
+  abandon(): number {
+    this.member.session?.stop()
+    return 0
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -19,7 +19,7 @@ export interface Commit {
 }
 
 interface PlannedCommit extends Commit {
-  readonly seeks: number
+  readonly rewinds: number
 }
 
 /** Time for a claim or an automatic commit. Long enough for a broker fail-over. */
@@ -78,7 +78,7 @@ export class MemberOffsets {
       await this.sendPlanned(
         partitions
           .filter(isDue)
-          .map((owned) => ({ owned, offset: owned.position, seeks: owned.seeks })),
+          .map((owned) => ({ owned, offset: owned.position, rewinds: owned.rewinds })),
         true,
         deadline,
       )
@@ -90,10 +90,13 @@ export class MemberOffsets {
    * failure.
    */
   commit(commits: readonly Commit[], deadline: Deadline): Promise<void> {
-    const planned = commits.map((commit) => ({ ...commit, seeks: commit.owned.seeks }))
+    const planned = commits.map((commit) => ({ ...commit, rewinds: commit.owned.rewinds }))
     const run = async (): Promise<void> => {
       const due = planned.filter(
-        ({ owned, offset, seeks }) => offset > owned.committed || seeks > owned.committedSeeks,
+        (commit) =>
+          isRewind(commit) ||
+          (commit.rewinds === commit.owned.committedRewinds &&
+            commit.offset > commit.owned.committed),
       )
       const severalTopics = due.some(({ owned }) => owned.topicId !== due[0]?.owned.topicId)
       if (severalTopics && !this.isolatesTopics) {
@@ -112,39 +115,39 @@ export class MemberOffsets {
     return within(this.cluster.ports.clock, deadline, 'committing offsets', done)
   }
 
+  /** Resolves when the commits that have been requested so far have ended. */
+  async settled(): Promise<void> {
+    await this.lastCommit.catch(() => {})
+  }
+
   private async sendPlanned(
     due: readonly PlannedCommit[],
     byTopic: boolean,
     deadline: Deadline,
   ): Promise<void> {
-    const rewinds = ({ owned, seeks }: PlannedCommit): boolean => seeks > owned.committedSeeks
     const requests = groupBy(
       due,
       (planned) =>
-        `${byTopic && planned.owned.topicId} ${planned.owned.incarnation} ${rewinds(planned)}`,
+        `${byTopic && planned.owned.topicId} ${planned.owned.incarnation} ${isRewind(planned)}`,
     )
     const results = await Promise.allSettled(
-      requests.map(async (batch) => {
-        await this.send(batch, rewinds(batch[0]), deadline, byTopic)
-        for (const { owned, seeks } of batch) owned.committedSeeks = seeks
-      }),
+      requests.map((batch) => this.send(batch, isRewind(batch[0]), deadline, byTopic)),
     )
     for (const result of results) if (result.status === 'rejected') throw result.reason
   }
 
   /**
-   * Commits finished records, or with `autoCommit` off only gaps and resets to 'latest'. Rejects only if
-   * retrying cannot help.
+   * Commits finished records, or with `autoCommit` off only gaps, skipped records and resets to
+   * 'latest'. Rejects only if retrying cannot help.
    */
   async autoCommit(partitions: readonly OwnedPartition[], signal: AbortSignal): Promise<void> {
     const { clock, log } = this.cluster.ports
     const commits = partitions
       .filter((owned) => owned.assigned && !owned.fenced)
       .flatMap((owned) => {
-        const gapEnd = this.commitsGaps ? owned.uncommittedGapEnd : undefined
         const offset = this.settings.autoCommit
           ? owned.finished
-          : (gapEnd ?? owned.uncommittedReset)
+          : (owned.uncommittedEnd(this.commitsGaps) ?? owned.uncommittedReset)
         return offset === undefined ? [] : { owned, offset }
       })
     if (!this.settings.autoCommit && commits.length === 0) return
@@ -160,10 +163,10 @@ export class MemberOffsets {
   }
 
   private async send(
-    commits: readonly Commit[],
+    commits: readonly PlannedCommit[],
     rewind: boolean,
     deadline: Deadline,
-    oneTopic: boolean = true,
+    oneTopic: boolean,
   ): Promise<void> {
     const { group } = this.settings
     const incarnation = commits[0]?.owned.incarnation ?? 0
@@ -183,7 +186,7 @@ export class MemberOffsets {
           for (const { owned } of batch) owned.fenced = owned.assigned
         throw error
       }
-      for (const { owned, offset } of batch) owned.committed = offset
+      for (const { owned, offset, rewinds } of batch) owned.onCommitted(offset, rewinds)
     }
   }
 
@@ -225,6 +228,10 @@ export class MemberOffsets {
       if (!isTransient(error)) throw error
     }
   }
+}
+
+function isRewind({ owned, rewinds }: PlannedCommit): boolean {
+  return rewinds > owned.committedRewinds
 }
 
 export function isFenced(error: unknown): boolean {

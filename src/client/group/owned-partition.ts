@@ -19,20 +19,28 @@ export class OwnedPartition implements PartitionEpoch {
   incarnation = 0
   /** The offset of the next record to deliver. */
   position = 0
+  /** After the claim, only `onCommitted` changes it. */
   committed = 0
   /** Stored with every commit. */
   metadata = ''
   seeks = 0
-  /** `seeks` at the latest commit. Only the first commit after a seek may move the offset back. */
-  committedSeeks = 0
+  /** Counts the seeks after which the first commit may move the offset back. */
+  rewinds = 0
+  /** `rewinds` at the latest commit. */
+  committedRewinds = 0
   /** The offset store refused a commit, so the partition must be acquired again. */
   fenced = false
   /** The first offset delivered since the latest seek. */
   deliveredFrom = Infinity
   /** The offset after the highest record that has been delivered. */
   deliveredEnd = 0
+  /** The offset after the record that precedes the latest delivery; 0 for the first one after a seek. */
+  previousEnd = 0
   /** The first offsets of the transactions that were requested since the latest seek and have not ended. */
   transactions: Set<{ readonly first: number }> = new Set()
+  private latestEnd = 0
+  /** The latest run of dead-lettered or skipped records, and the offset after the record before it. */
+  private skipped: { readonly previousEnd: number; readonly end: number } | undefined
   /** The target of the latest reset to 'latest' since the latest seek. */
   private resetTo: number | undefined
   /** Whether the application's loop is processing a record or batch of this partition. */
@@ -70,18 +78,43 @@ export class OwnedPartition implements PartitionEpoch {
     return isInTransaction || (deferred?.end ?? Infinity) <= offset
   }
 
-  /** The position, if only offsets without a record lie between it and the committed offset. */
-  get uncommittedGapEnd(): number | undefined {
-    const { committed, position } = this
-    const isCaughtUp = committed >= this.deliveredEnd && this.seeks === this.committedSeeks
-    return isCaughtUp && position > committed ? position : undefined
+  get hasUncommittedRewind(): boolean {
+    return this.rewinds > this.committedRewinds
+  }
+
+  /** `rewinds` is as of the request. Answers come in any order, so an outdated one has no effect. */
+  onCommitted(offset: number, rewinds: number): void {
+    if (rewinds < this.committedRewinds) return
+    this.committed = rewinds > this.committedRewinds ? offset : Math.max(this.committed, offset)
+    this.committedRewinds = rewinds
+  }
+
+  /** The failed record at `offset` needs no more work. `previousEnd` is that of the record before it. */
+  onSkipped(offset: number, previousEnd: number): void {
+    const { skipped } = this
+    if (skipped !== undefined && offset < skipped.end) return
+    const continues = skipped !== undefined && previousEnd <= skipped.end
+    this.skipped = { previousEnd: continues ? skipped.previousEnd : previousEnd, end: offset + 1 }
+  }
+
+  /**
+   * The offset to commit for an application that commits by itself and has nothing left to commit
+   * before it: the end of skipped records, or with `includesGaps` that of offsets without a record.
+   */
+  uncommittedEnd(includesGaps: boolean): number | undefined {
+    const { committed, position, skipped } = this
+    if (this.hasUncommittedRewind) return undefined
+    const isPassed = skipped !== undefined && skipped.previousEnd <= Math.max(0, committed)
+    const done = isPassed ? Math.max(committed, skipped.end) : committed
+    const end = (includesGaps || isPassed) && done >= this.deliveredEnd ? position : done
+    return end > committed ? end : undefined
   }
 
   /** The target of a reset to 'latest', if it can be committed and has not been. */
   get uncommittedReset(): number | undefined {
     const { resetTo } = this
     if (resetTo === undefined || this.finished < resetTo) return undefined
-    return resetTo > this.committed || this.seeks > this.committedSeeks ? resetTo : undefined
+    return resetTo > this.committed || this.hasUncommittedRewind ? resetTo : undefined
   }
 
   /** Moves the position without a delivery. Unfinished records still hold back commits. */
@@ -97,6 +130,8 @@ export class OwnedPartition implements PartitionEpoch {
 
   deliver(offset: number, lastOffset: number, nextOffset: number): void {
     if (offset < this.deliveredFrom) this.deliveredFrom = offset
+    this.previousEnd = this.latestEnd
+    this.latestEnd = lastOffset + 1
     if (lastOffset >= this.deliveredEnd) this.deliveredEnd = lastOffset + 1
     this.processing = true
     this.processingFrom = offset
@@ -150,9 +185,13 @@ export class OwnedPartition implements PartitionEpoch {
     }
   }
 
-  seek(offset: number): void {
+  /** With `mayRewind`, the next commit may move the stored offset back. */
+  seek(offset: number, mayRewind: boolean = true): void {
     this.position = offset
     this.seeks++
+    if (mayRewind) this.rewinds++
+    this.latestEnd = 0
+    this.skipped = undefined
     this.resetTo = undefined
     this.acknowledge()
     this.deferred = new Set()

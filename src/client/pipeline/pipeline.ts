@@ -19,6 +19,7 @@ import {
   serializeRecord,
 } from '../record-conversion.ts'
 import { FailedRecords, isRefusal } from '../run/failed-records.ts'
+import type { RunningTask } from '../run/keyed-queue.ts'
 import { withRetries } from '../run/retry.ts'
 import { RunningConsumer } from '../run/running-consumer.ts'
 import {
@@ -64,6 +65,7 @@ interface Work {
   readonly source: Source
   readonly writer: OutputWriter
   readonly deferred: DeferredRecords
+  readonly task: RunningTask
 }
 
 interface Transformed {
@@ -123,12 +125,18 @@ export class ExactlyOncePipeline implements Pipeline {
     await consumer.runTasks(consumer.batches(), this.concurrency, (batch) => {
       const source = this.sources.get(`${batch.topic}:${batch.partition}`)
       assert(source !== undefined, 'a partition is claimed before it is read')
-      return batchTask(batch, (deferred) => this.process(batch, { source, writer, deferred }))
+      return batchTask(batch, (task) =>
+        this.process(batch, { source, writer, task, deferred: task.delivery.deferred }),
+      )
     })
   }
 
   close(): Promise<void> {
     return this.consumer.close()
+  }
+
+  abandon(): number {
+    return this.consumer.abandon()
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -167,9 +175,9 @@ export class ExactlyOncePipeline implements Pipeline {
     await this.store(pending, work)
   }
 
-  private async outputsOf(record: ConsumerRecord, { source, deferred }: Work): Promise<Output[]> {
+  private async outputsOf(record: ConsumerRecord, { source, task }: Work): Promise<Output[]> {
     const typed = deserializeRecord(record, this.input.reading)
-    const result = await withRetries(this.cluster.ports, this.retry, deferred, record, (context) =>
+    const result = await withRetries(this.cluster.ports, this.retry, task, record, (context) =>
       this.transform(typed, context),
     )
     if (isOmitted(result)) return []

@@ -15,6 +15,7 @@ import { NO_PRODUCER, setBatchCrc, TRANSACTIONAL } from '../../model/batch/heade
 import type { RecordPlace } from '../api.ts'
 import type { ClientPorts } from '../ports.ts'
 import type { FlushRound } from './flush-tracker.ts'
+import type { RecordBytes } from './pending-send.ts'
 
 /** Callbacks for the outcome of one record. Exactly one is called, once. */
 export interface Completion {
@@ -80,6 +81,11 @@ export class ProducerBatch {
 
   get sequenced(): boolean {
     return this.sequence !== NO_SEQUENCE
+  }
+
+  /** Returns false if the record would take the batch past `sizeMax`. */
+  append({ key, value, headers, timestamp }: RecordBytes, sizeMax: number): boolean {
+    return this.builder.append(key, value, headers, timestamp, sizeMax)
   }
 
   add(completion: Completion, keyHash: number | undefined): void {

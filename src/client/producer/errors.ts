@@ -41,10 +41,20 @@ export function tooLarge(size: number, max: number, who: string): EastGuardError
   })
 }
 
-export function notTransactional(): EastGuardError {
+export function abandoned(): EastGuardError {
+  const message = 'close() stopped waiting before the record was acknowledged'
+  return new EastGuardError('CLOSED', message, { detail: { maybeStored: false } })
+}
+
+export function typed(error: unknown): EastGuardError {
+  if (error instanceof EastGuardError) return error
+  return new EastGuardError('INVALID_ARGUMENT', String(error))
+}
+
+export function notTransactional(method: string): EastGuardError {
   return new EastGuardError(
     'INVALID_ARGUMENT',
-    'transaction() needs a producer with a transactionalId',
+    `${method}() needs a producer with a transactionalId`,
     {
       hint: "create it with client.producer({ transactionalId: 'NAME' }), and give each running producer its own id",
     },

@@ -14,14 +14,15 @@ import { allocTransient } from '../../base/slab.ts'
 import { aborted, deadlineIn } from '../../base/timing.ts'
 import { BatchBuilder } from '../../model/batch/encode.ts'
 import type { Timer } from '../../ports/clock.ts'
-import type { Producer, ProducerRecord, RecordPlace, SendOptions } from '../api.ts'
+import type { CloseOptions, Producer, ProducerRecord, RecordPlace, SendOptions } from '../api.ts'
+import { closeWithin } from '../closing.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'
 import { serializeRecord } from '../record-conversion.ts'
 import { signalOption } from '../validation/call-options.ts'
 import { ProducerBatch } from './batch.ts'
 import { BusyLanes } from './busy-lanes.ts'
-import { deliveryTimeout, notTransactional, tooLarge } from './errors.ts'
+import { abandoned, deliveryTimeout, notTransactional, tooLarge, typed } from './errors.ts'
 import { FlushTracker } from './flush-tracker.ts'
 import { type Linger, lingerOf } from './linger.ts'
 import { LookupWarning } from './lookup-warning.ts'
@@ -36,16 +37,13 @@ import { ProducerName } from './producer-name.ts'
 import { capture, encodeRecord, recordSize, recordsArgument } from './record.ts'
 import { type FencedIdentity, type Lane, Sender } from './sender.ts'
 import { BATCH_OVERHEAD_BYTES, type ProducerSettings } from './settings.ts'
-import { idempotenceError, laneOf, type Topic, topicOf } from './topic.ts'
+import { idempotenceError, laneOf, refreshOldestTopics, type Topic, topicOf } from './topic.ts'
 
 /** Maximum records waiting for buffer space. */
 const WAITING_MAX = 1_000_000
 /** Bounds of the deadline check interval, which is a twentieth of the delivery timeout. */
 const SWEEP_MS_MIN = 10
 const SWEEP_MS_MAX = 1000
-
-/** Above this many topics, the producer checks for deleted ones to evict. */
-const TOPIC_EVICTION_THRESHOLD = 256
 
 const SEND_OPTIONS: readonly (keyof SendOptions)[] = ['signal']
 const SEND_ADVICE = ' (acks, codec and deliveryTimeoutMs are options of producer())'
@@ -121,8 +119,12 @@ export class BatchingProducer implements Producer {
     })
   }
 
+  init(): Promise<never> {
+    return Promise.reject(notTransactional('init'))
+  }
+
   transaction(): Promise<never> {
-    return Promise.reject(notTransactional())
+    return Promise.reject(notTransactional('transaction'))
   }
 
   flush(): Promise<void> {
@@ -131,7 +133,24 @@ export class BatchingProducer implements Producer {
     return done
   }
 
-  close(): Promise<void> {
+  close(options?: CloseOptions): Promise<void> {
+    return closeWithin(this.cluster, 'closing the producer', options, {
+      close: () => this.flushAndClose(),
+      abandon: () => this.abandon(),
+      isInTransaction: false,
+    })
+  }
+
+  /** Fails every send that has not settled, and returns their number. */
+  abandon(): number {
+    const { unsettled } = this
+    const error = abandoned()
+    this.failWaiting(Infinity, () => error)
+    for (const { queue } of this.busy) queue.failAll(error)
+    return unsettled
+  }
+
+  private flushAndClose(): Promise<void> {
     this.closing ??= this.flush().finally(() => {
       this.linger.stop()
       this.sweepTimer?.cancel()
@@ -164,7 +183,7 @@ export class BatchingProducer implements Producer {
       sizeBytes = recordSize(bytes)
       this.checkSize(sizeBytes)
     } catch (error) {
-      reject(error instanceof EastGuardError ? error : invalid(String(error)))
+      reject(typed(error))
       return
     }
     const round = this.flushes.current
@@ -221,7 +240,7 @@ export class BatchingProducer implements Producer {
           this.takeWaiting()
         },
         (error: unknown) => {
-          const known = error instanceof EastGuardError ? error : invalid(String(error))
+          const known = typed(error)
           // Expired records have been removed. Keep retrying for the rest.
           if (known.retriable && lookup.waiting.length > 0) {
             attempt()
@@ -241,20 +260,8 @@ export class BatchingProducer implements Producer {
   private begin(route: TopicRoute): Topic {
     const topic = topicOf(route, this.settings, this.cluster)
     this.topics.set(route.view.name, topic)
-    if (this.topics.size > TOPIC_EVICTION_THRESHOLD) this.refreshOldestTopics()
+    refreshOldestTopics(this.topics, this.cluster, this.sender)
     return topic
-  }
-
-  /**
-   * Refreshes the two least recently checked topics for each new one, if their routes have expired.
-   * This evicts deleted topics faster than they can accumulate.
-   */
-  private refreshOldestTopics(): void {
-    for (const [name, topic] of Array.from(take(this.topics, 2))) {
-      this.topics.delete(name)
-      this.topics.set(name, topic)
-      if (this.cluster.routeIfKnown(name) === undefined) void this.sender.refresh(topic)
-    }
   }
 
   private appendWaiting(topic: Topic, { record, sizeBytes, outgoing }: WaitingRecord): void {
@@ -321,10 +328,10 @@ export class BatchingProducer implements Producer {
     }
     const lane = laneOf(topic, partition, this.cluster, this.onSettled)
     let batch = lane.queue.open ?? this.openBatch(lane)
-    if (!put(batch, record, sizeMax)) {
+    if (!batch.append(record, sizeMax)) {
       this.closeBatch(lane)
       batch = this.openBatch(lane)
-      put(batch, record, sizeMax)
+      batch.append(record, sizeMax)
     }
     batch.reservedBytes += sizeBytes
     batch.add(outgoing, key === null ? undefined : xxh32(key))
@@ -448,40 +455,29 @@ export class BatchingProducer implements Producer {
       queue.expire(nowMs, (cause) => this.timeoutError(queue.topic, cause ?? lastError, lane))
       this.sender.ready(lane)
     }
-    for (const [name, { waiting, startedMs }] of this.lookups) {
+    for (const [name, { waiting, startedMs }] of this.lookups)
       if (waiting.length > 0) this.lookupWarning.waiting(name, nowMs - startedMs)
-      while (waiting.length > 0 && (waiting[0] as WaitingRecord).deadlineMs <= nowMs) {
-        const { outgoing, sizeBytes } = waiting.shift() as WaitingRecord
-        this.fail(outgoing, sizeBytes, this.timeoutError(name))
-      }
-    }
+    this.failWaiting(nowMs, (topic) => this.timeoutError(topic))
+  }
+
+  /** Fails the records that are not in a batch yet, and whose deadline is at most `nowMs`. */
+  private failWaiting(nowMs: number, errorOf: (topic: string) => EastGuardError): void {
     for (let next = this.waiting.peek(); next !== undefined; next = this.waiting.peek()) {
       if (next.deadlineMs > nowMs) break
-      next.outgoing.failed(this.timeoutError(next.record.topic))
+      next.outgoing.failed(errorOf(next.record.topic))
       this.waiting.shift()
       this.flushes.settle(next.outgoing.round, 1)
       this.countDown(1)
+    }
+    for (const [name, { waiting }] of this.lookups) {
+      while (waiting.length > 0 && (waiting[0] as WaitingRecord).deadlineMs <= nowMs) {
+        const { outgoing, sizeBytes } = waiting.shift() as WaitingRecord
+        this.fail(outgoing, sizeBytes, errorOf(name))
+      }
     }
   }
 
   private timeoutError(topic: string, lastError?: EastGuardError, lane?: Lane): EastGuardError {
     return deliveryTimeout(this.cluster, this.settings.deliveryTimeoutMs, topic, lastError, lane)
   }
-}
-
-function* take<T>(from: Iterable<T>, count: number): Generator<T> {
-  let left = count
-  for (const each of from) {
-    if (left-- <= 0) return
-    yield each
-  }
-}
-
-function put(batch: ProducerBatch, record: RecordBytes, sizeMax: number): boolean {
-  const { key, value, headers, timestamp } = record
-  return batch.builder.append(key, value, headers, timestamp, sizeMax)
-}
-
-function invalid(message: string): EastGuardError {
-  return new EastGuardError('INVALID_ARGUMENT', message)
 }

@@ -8,8 +8,11 @@ import type { TopicRoute } from '../network/route.ts'
 import { StallReporter } from '../network/stall-reporter.ts'
 import type { ProducerBatch } from './batch.ts'
 import { PartitionQueue } from './partition-queue.ts'
-import type { Lane, ProducerTopic } from './sender.ts'
+import type { Lane, ProducerTopic, Sender } from './sender.ts'
 import type { ProducerSettings } from './settings.ts'
+
+/** Above this many topics, the producer checks for deleted ones to evict. */
+const TOPIC_EVICTION_THRESHOLD = 256
 
 export interface Topic extends ProducerTopic {
   readonly idempotent: boolean
@@ -84,4 +87,22 @@ function windowOf(topic: Topic): number {
   if (topic.acks === '0') return Number.MAX_SAFE_INTEGER
   // Without sequence numbers, retries preserve order only with one batch in flight.
   return topic.idempotent ? PRODUCER_WINDOW : 1
+}
+
+/**
+ * Call it for each new topic. Refreshes the two least recently checked ones, if their routes have
+ * expired. This evicts deleted topics faster than they can accumulate.
+ */
+export function refreshOldestTopics(
+  topics: Map<string, Topic>,
+  cluster: Cluster,
+  sender: Sender,
+): void {
+  if (topics.size <= TOPIC_EVICTION_THRESHOLD) return
+  const [first, second] = topics
+  for (const [name, topic] of [first, second].filter((entry) => entry !== undefined)) {
+    topics.delete(name)
+    topics.set(name, topic)
+    if (cluster.routeIfKnown(name) === undefined) void sender.refresh(topic)
+  }
 }

@@ -1,23 +1,45 @@
-// Runs deferred deliveries concurrently, and those with the same key one at a time in order.
+// Runs deferred deliveries concurrently, and those with the same key one at a time in order. A key
+// whose partition is paused gives up its slot, and its tasks do not count towards the limits.
 
 import { type Abortable, unwatchAbort, watchAbort } from '../../base/aborts.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { DeferredRecords } from '../group/api.ts'
 import { isDeserializerError } from '../record-conversion.ts'
 
+/** A deferred record or batch, and its partition. */
+export interface Delivery {
+  readonly deferred: DeferredRecords
+  isPaused(): boolean
+  /** A failed record needs no more work. `previous` is the offset before it in its batch, if any. */
+  onSkipped(offset: number, previous: number | undefined): void
+}
+
+export interface RunningTask {
+  readonly delivery: Delivery
+  /** Undefined unless the partition is paused. Resolves when the task has a slot again. */
+  whilePaused(): Promise<void> | undefined
+}
+
 export interface Task {
   readonly key: string
   readonly bytes: number
-  readonly run: (deferred: DeferredRecords) => Promise<unknown>
+  readonly run: (running: RunningTask) => Promise<unknown>
 }
 
-interface Queued extends Abortable {
+interface Queued extends Abortable, RunningTask {
   readonly task: Task
   /** Counts the tasks in the order of their delivery. */
   readonly serial: number
-  readonly deferred: DeferredRecords
   /** The following task of the same key. */
   next?: Queued
+}
+
+/** The first task of a key that waits for `resume`, and the totals of that key's tasks. */
+interface Paused extends Abortable {
+  readonly delivery: Delivery
+  readonly size: number
+  readonly bytes: number
+  readonly proceed: () => void
 }
 
 /** Limits on reading ahead to find work for free slots. */
@@ -30,6 +52,9 @@ export class KeyedQueue {
   private readonly failureWaitMs: number
   private readonly onError: (error: unknown) => void
   private readonly lastByKey = new Map<string, Queued>()
+  private readonly paused = new Set<Paused>()
+  /** No longer paused, and waiting for a slot. */
+  private readonly resumed = new Set<Paused>()
   private running = 0
   private size = 0
   private bytes = 0
@@ -54,7 +79,7 @@ export class KeyedQueue {
   }
 
   get isEmpty(): boolean {
-    return this.size === 0
+    return this.lastByKey.size === 0
   }
 
   get isFull(): boolean {
@@ -62,13 +87,15 @@ export class KeyedQueue {
     return this.running >= this.concurrency || this.size >= TASKS_MAX || this.bytes >= BYTES_MAX
   }
 
-  /** The queue must not be full. */
-  add(task: Task, deferred: DeferredRecords): void {
+  /** Resumed keys may have taken the slots since `isFull` was false. The task then waits for one. */
+  add(task: Task, delivery: Delivery): void {
+    const { deferred } = delivery
     const queued: Queued = {
       task,
       serial: this.added++,
-      deferred,
+      delivery,
       onAbort: () => deferred.abandon(),
+      whilePaused: () => this.whilePaused(queued),
     }
     const previous = this.lastByKey.get(task.key)
     this.lastByKey.set(task.key, queued)
@@ -79,6 +106,16 @@ export class KeyedQueue {
       previous.next = queued
       if (!deferred.signal.aborted) watchAbort(deferred.signal, queued)
     }
+  }
+
+  /** Continues the tasks whose partitions are no longer paused. */
+  resume(): void {
+    for (const each of this.paused) {
+      if (each.delivery.isPaused()) continue
+      this.paused.delete(each)
+      this.resumed.add(each)
+    }
+    this.fillSlots()
   }
 
   /**
@@ -101,16 +138,56 @@ export class KeyedQueue {
     for (const resolve of this.waiters.splice(0)) resolve()
   }
 
-  private async runKey(queued: Queued): Promise<void> {
-    const { task, deferred } = queued
+  private whilePaused(queued: Queued): Promise<void> | undefined {
+    const { delivery } = queued
+    const isPaused = delivery.isPaused()
+    if (!isPaused && this.running <= this.concurrency) return undefined
+    let [size, bytes] = [0, 0]
+    for (let each: Queued | undefined = queued; each !== undefined; each = each.next) {
+      size++
+      bytes += each.task.bytes
+    }
+    return new Promise((proceed) => {
+      const paused: Paused = { delivery, size, bytes, proceed, onAbort: () => this.unpause(paused) }
+      watchAbort(delivery.deferred.signal, paused)
+      if (isPaused) this.paused.add(paused)
+      else this.resumed.add(paused)
+      this.running--
+      this.size -= size
+      this.bytes -= bytes
+      this.fillSlots()
+      this.wake()
+    })
+  }
+
+  private fillSlots(): void {
+    for (const each of this.resumed) {
+      if (this.running >= this.concurrency) return
+      this.unpause(each)
+    }
+  }
+
+  private unpause(paused: Paused): void {
+    unwatchAbort(paused.delivery.deferred.signal, paused)
+    this.paused.delete(paused)
+    this.resumed.delete(paused)
     this.running++
-    unwatchAbort(deferred.signal, queued)
+    this.size += paused.size
+    this.bytes += paused.bytes
+    paused.proceed()
+  }
+
+  private async runKey(queued: Queued): Promise<void> {
+    const { task, delivery } = queued
+    this.running++
+    unwatchAbort(delivery.deferred.signal, queued)
     await this.attempt(queued)
     this.running--
     this.size--
     this.bytes -= task.bytes
     if (queued.next === undefined) this.lastByKey.delete(task.key)
     else void this.runKey(queued.next)
+    if (this.resumed.size > 0) this.fillSlots()
     if (this.pendingFailure !== undefined) this.checkFailure()
     this.wake()
   }
@@ -130,10 +207,12 @@ export class KeyedQueue {
     this.onError(error)
   }
 
-  private async attempt({ task, serial, deferred }: Queued): Promise<void> {
+  private async attempt(queued: Queued): Promise<void> {
+    const { task, serial } = queued
+    const { deferred } = queued.delivery
     if (serial >= this.stopAt || deferred.signal.aborted) return deferred.abandon()
     try {
-      await task.run(deferred)
+      await task.run(queued)
       deferred.finish()
     } catch (error) {
       deferred.abandon()

@@ -3,9 +3,9 @@
 import { Backoff, nextTurn, sleep } from '../../base/timing.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ConsumerRecord } from '../api.ts'
-import type { DeferredRecords } from '../group/api.ts'
 import type { ClientPorts } from '../ports.ts'
 import type { HandlerContext } from './api.ts'
+import type { RunningTask } from './keyed-queue.ts'
 import type { RetrySettings } from './settings.ts'
 
 const LEASE_POLL_MS = 50
@@ -17,10 +17,11 @@ const yieldAtMs = new WeakMap<Clock, number>()
 export async function withRetries<T>(
   { clock, random, log }: ClientPorts,
   retry: RetrySettings,
-  deferred: DeferredRecords,
+  task: RunningTask,
   { topic, partition, offset }: Pick<ConsumerRecord, 'topic' | 'partition' | 'offset'>,
   handler: (context: HandlerContext) => T,
 ): Promise<Awaited<T>> {
+  const { deferred } = task.delivery
   const { signal } = deferred
   let backoff: Backoff | undefined
   for (let attempt = 1; ; attempt++) {
@@ -28,8 +29,14 @@ export async function withRetries<T>(
       await nextTurn(clock)
       yieldAtMs.set(clock, clock.monotonic() + YIELD_MS)
     }
-    // A lapsed lease is either renewed, or ends the session and fires the signal.
-    while (!deferred.active) await sleep(clock, LEASE_POLL_MS, signal)
+    for (;;) {
+      // A lapsed lease is either renewed, or ends the session and fires the signal.
+      while (!deferred.active) await sleep(clock, LEASE_POLL_MS, signal)
+      // A handler that pauses and throws may rely on its retry to resume.
+      const paused = attempt === 1 ? task.whilePaused() : undefined
+      if (paused === undefined) break
+      await paused
+    }
     try {
       return await handler({ attempt, signal })
     } catch (err) {

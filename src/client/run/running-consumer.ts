@@ -43,7 +43,7 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
     )
     this.tasks = queue
     for await (const item of deliveries) {
-      queue.add(taskOf(item), this.defer())
+      queue.add(taskOf(item), this.deferTask())
       while (queue.isFull && this.closing === undefined) await queue.changed()
     }
   }

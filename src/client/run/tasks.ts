@@ -1,16 +1,21 @@
 // Turns records and batches into tasks that deserialize and call the handler.
 
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
-import type { DeferredRecords } from '../group/api.ts'
 import type { ClientPorts } from '../ports.ts'
 import { type AnyDeserializers, deserializeRecord, readablePart } from '../record-conversion.ts'
 import type { FailedRecords } from './failed-records.ts'
-import type { Task } from './keyed-queue.ts'
+import type { RunningTask, Task } from './keyed-queue.ts'
 import { withRetries } from './retry.ts'
 import type { RunSettings } from './settings.ts'
 
 /** An estimate of a decoded record's memory besides its data. */
 const RECORD_OVERHEAD_BYTES = 200
+
+interface BatchWork {
+  readonly task: RunningTask
+  /** The whole delivery, of which the handler may get parts. */
+  readonly records: readonly ConsumerRecord[]
+}
 
 export class HandlerTasks {
   private readonly ports: ClientPorts
@@ -36,41 +41,42 @@ export class HandlerTasks {
     return {
       key: `${record.topic}:${record.partition}:${key}`,
       bytes: bytesOf(record),
-      run: async (deferred) => {
+      run: async (task) => {
         try {
           const typed = deserializeRecord(record, this.deserializers)
-          await withRetries(this.ports, retry, deferred, record, (context) =>
+          await withRetries(this.ports, retry, task, record, (context) =>
             eachRecord?.(typed, context),
           )
         } catch (error) {
-          await this.failures.handle(record, error, deferred.signal)
+          await this.onFailure(record, error, { task, records: [record] })
         }
       },
     }
   }
 
   ofBatch(batch: ConsumerBatch): Task {
-    return batchTask(batch, (deferred) => this.handleBatch(batch, deferred))
+    return batchTask(batch, (task) => this.handleBatch(batch, { task, records: batch.records }))
   }
 
   /** Hands over the runs of records between those that cannot be deserialized. */
-  private async handleBatch(batch: ConsumerBatch, deferred: DeferredRecords): Promise<void> {
+  private async handleBatch(batch: ConsumerBatch, work: BatchWork): Promise<void> {
     const { eachBatch, retry } = this.settings
+    const { deferred } = work.task.delivery
     for (let rest = batch; rest.records.length > 0; ) {
       const { readable, failure } = readablePart(rest, this.deserializers)
       const count = readable.records.length
       const [first] = readable.records
       try {
         if (first !== undefined)
-          await withRetries(this.ports, retry, deferred, first, (context) =>
+          await withRetries(this.ports, retry, work.task, first, (context) =>
             eachBatch?.(readable, context),
           )
       } catch (error) {
-        await this.isolate({ ...readable, records: rest.records.slice(0, count) }, error, deferred)
+        await this.isolate({ ...readable, records: rest.records.slice(0, count) }, error, work)
       }
       deferred.advance(readable.nextOffset)
       if (failure === undefined) return
-      await this.failures.handle(failure.record, failure.error, deferred.signal)
+      await this.onFailure(failure.record, failure.error, work)
       deferred.advance(failure.record.offset + 1)
       rest = { ...rest, records: rest.records.slice(count + 1) }
     }
@@ -78,21 +84,24 @@ export class HandlerTasks {
   }
 
   /** Halves a failed batch until the failing records are found. */
-  private async isolate(
-    batch: ConsumerBatch,
-    error: unknown,
-    deferred: DeferredRecords,
-  ): Promise<void> {
+  private async isolate(batch: ConsumerBatch, error: unknown, work: BatchWork): Promise<void> {
     const { records } = batch
+    const { deferred } = work.task.delivery
     const half = records.length >> 1
     const middle = records[half]
     if (middle === undefined || this.failures.areFatal || deferred.signal.aborted) throw error
-    if (half === 0) return this.failures.handle(middle, error, deferred.signal)
+    if (half === 0) return this.onFailure(middle, error, work)
     await this.handleBatch(
       { ...batch, records: records.slice(0, half), nextOffset: middle.offset },
-      deferred,
+      work,
     )
-    await this.handleBatch({ ...batch, records: records.slice(half) }, deferred)
+    await this.handleBatch({ ...batch, records: records.slice(half) }, work)
+  }
+
+  private async onFailure(record: ConsumerRecord, error: unknown, work: BatchWork): Promise<void> {
+    const { delivery } = work.task
+    await this.failures.handle(record, error, delivery.deferred.signal)
+    delivery.onSkipped(record.offset, work.records[work.records.indexOf(record) - 1]?.offset)
   }
 }
 

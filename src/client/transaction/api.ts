@@ -5,8 +5,8 @@ import type { GroupConsumer } from '../group/api.ts'
 
 export interface TransactionalOptions {
   /**
-   * Enables `transaction` in place of `send`. The first transaction fences earlier producers with
-   * this id. Implies idempotence.
+   * Enables `transaction` in place of `send`. `init`, or else the first transaction, fences
+   * earlier producers with this id. Implies idempotence.
    */
   readonly transactionalId?: string
   /** Brokers abort a transaction this long after its first write. Default 60,000 ms. */
@@ -25,6 +25,12 @@ export interface TransactionInput {
 }
 
 export interface Transactional<K, V> {
+  /**
+   * Takes the transactional id: fences earlier producers and aborts their open transaction. Called
+   * again, it waits until the outcome of this producer's last transaction is final. Rejects with
+   * PRODUCER_FENCED once a newer producer has taken the id.
+   */
+  init(): Promise<void>
   /**
    * Commits what `work` sends, and the offsets of `input`, when `work` returns. Aborts and rejects
    * if it throws. Overlapping calls run one after another.

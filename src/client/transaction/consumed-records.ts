@@ -24,15 +24,19 @@ export interface InputConsumer {
   ownedOf(partition: TopicPartition): OwnedPartition | undefined
   /** The offset after the highest record that was delivered before the current ownership. */
   earlierEnd(partition: TopicPartition): number
-  seek(owned: OwnedPartition, offset: number): void
+  /** Unlike the application's seek, it does not let the next commit move backwards. */
+  moveTo(owned: OwnedPartition, offset: number): void
+  /** Resolves when the consumer's own commits so far have ended. */
+  settled(): Promise<void>
   /** Gives the partitions up, so that their next owner starts at the stored offsets. */
   release(partitions: readonly OwnedPartition[]): void
 }
 
 interface Span extends TopicPartition {
   readonly owned: OwnedPartition | undefined
-  /** `owned.seeks` when the transaction was requested. */
+  /** These two are as of the transaction's request. */
   readonly seeks: number
+  readonly rewinds: number
   first: number
   next: number
   /** A partition that is assigned anew delivers its uncommitted records again. */
@@ -93,11 +97,13 @@ export class ConsumedRecords {
   /** Adds the offsets to the transaction. */
   async send(commit: (request: CommitRequest) => Promise<void>): Promise<void> {
     const { group } = this.consumer
+    // An earlier commit that arrived later would move the offset forward again.
+    if (this.spans.some(({ owned }) => owned?.hasUncommittedRewind)) await this.consumer.settled()
     const keyOf = ({ owned }: { owned: OwnedPartition }): string =>
-      `${owned.incarnation} ${hasUncommittedSeek(owned)}`
+      `${owned.incarnation} ${owned.hasUncommittedRewind}`
     for (const spans of groupBy(this.owned(), keyOf)) {
       const { incarnation } = spans[0].owned
-      const rewind = hasUncommittedSeek(spans[0].owned)
+      const rewind = spans[0].owned.hasUncommittedRewind
       for (const batch of inRequests(spans)) {
         const offsets = batch.map(({ owned: { topicId, partition, epoch, metadata }, next }) => {
           return { topicId, partition, epoch, metadata, offset: next }
@@ -115,11 +121,10 @@ export class ConsumedRecords {
 
   onCommitted(): void {
     this.end()
-    for (const { owned, seeks, next } of this.owned()) {
-      owned.committed = next
-      owned.committedSeeks = seeks
+    for (const { owned, seeks, rewinds, next } of this.owned()) {
+      owned.onCommitted(next, rewinds)
       // The application has repeated an aborted transaction by itself.
-      if (owned.seeks === seeks && owned.position < next) this.moveTo(owned, next)
+      if (owned.seeks === seeks && owned.position < next) this.consumer.moveTo(owned, next)
     }
   }
 
@@ -136,7 +141,10 @@ export class ConsumedRecords {
       if (owned.seeks !== seeks) continue
       // The application may hold earlier records for another transaction, and drop them now.
       const from = Math.min(owned.deliveredFrom, owned.position)
-      this.moveTo(owned, hasUncommittedSeek(owned) ? from : Math.max(from, owned.committed))
+      this.consumer.moveTo(
+        owned,
+        owned.hasUncommittedRewind ? from : Math.max(from, owned.committed),
+      )
     }
   }
 
@@ -148,13 +156,6 @@ export class ConsumedRecords {
 
   private end(): void {
     for (const span of this.spans) span.owned?.transactions.delete(span)
-  }
-
-  /** Unlike the application's seek, it does not let the next commit move backwards. */
-  private moveTo(owned: OwnedPartition, offset: number): void {
-    const mayRewind = hasUncommittedSeek(owned)
-    this.consumer.seek(owned, offset)
-    if (!mayRewind) owned.committedSeeks = owned.seeks
   }
 
   private owned(): (Span & { readonly owned: OwnedPartition })[] {
@@ -177,15 +178,11 @@ function checkDelivered(consumer: InputConsumer, span: Span): void {
   throw new EastGuardError('INVALID_ARGUMENT', message, { hint })
 }
 
-function hasUncommittedSeek({ seeks, committedSeeks }: OwnedPartition): boolean {
-  return seeks > committedSeeks
-}
-
 function staleReason({ owned, seeks, first, hasRepeats }: Span): string | undefined {
   if (owned?.assigned !== true || owned.fenced) return 'is no longer assigned to this member'
   if (owned.seeks !== seeks) return 'has been moved to another offset'
   if (hasRepeats) return 'has records that are repeated or out of order'
-  if (first < owned.committed && !hasUncommittedSeek(owned))
+  if (first < owned.committed && !owned.hasUncommittedRewind)
     return `is already committed up to offset ${owned.committed}`
   return undefined
 }
@@ -213,6 +210,7 @@ function spansOf(consumer: InputConsumer, records: unknown): Span[] {
         partition,
         owned,
         seeks,
+        rewinds: owned?.rewinds ?? 0,
         first: offset,
         next: 0,
         hasRepeats: false,

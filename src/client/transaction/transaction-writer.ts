@@ -70,6 +70,12 @@ export class TransactionWriter {
     void this.producer.close()
   }
 
+  /** Fails the sends that have not settled, and returns their number. */
+  abandon(): number {
+    this.discard()
+    return this.producer.abandon()
+  }
+
   hasFailedWith(error: unknown): boolean {
     return this.failure?.error === error
   }

@@ -1,9 +1,11 @@
 // A producer with a transactional id. Runs its transactions in call order, and ends each.
 
+import { AsyncLocalStorage } from 'node:async_hooks'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
-import { deadlineIn, within } from '../../base/timing.ts'
+import { deadlineIn, TIMER_MS_MAX, within } from '../../base/timing.ts'
 import type { TransactionalProducer as Identity } from '../../model/transaction/types.ts'
-import type { Producer } from '../api.ts'
+import type { CloseOptions, Producer } from '../api.ts'
+import { closeWithin } from '../closing.ts'
 import { GroupLogConsumer } from '../group/group-consumer.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TransactionalSettings } from '../producer/settings.ts'
@@ -28,7 +30,10 @@ export class TransactionalProducer implements Producer {
   private queued = 0
   /** A transaction's function has been called, and has not reached its first `await`. */
   private isInWork = false
+  /** Tells a call by the running function from a call by other code. */
+  private readonly caller = new AsyncLocalStorage<TransactionWriter>()
   private closing: Promise<void> | undefined
+  private readonly abandoned = new AbortController()
 
   constructor(cluster: Cluster, settings: TransactionalSettings, onClosed: () => void) {
     this.cluster = cluster
@@ -49,19 +54,19 @@ export class TransactionalProducer implements Producer {
         hint: 'pass tx on instead',
       })
     const consumed = input === undefined ? undefined : consumedOf(input)
-    const earlier = this.ended
-    const result = this.waitForTurn(earlier).then(
-      () => this.run(work, consumed),
-      (error: unknown) => {
-        consumed?.onAborted(error)
-        throw error
-      },
+    return await this.inTurn(() => this.run(work, consumed), consumed)
+  }
+
+  init(): Promise<void> {
+    if (!this.isInTransaction) return this.inTurn(() => this.session.init())
+    const hint = 'call it before the first transaction'
+    return Promise.reject(
+      new EastGuardError('INVALID_ARGUMENT', 'init() was called inside a transaction', { hint }),
     )
-    this.ended = result.then(
-      () => {},
-      () => earlier,
-    )
-    return await result
+  }
+
+  get isInTransaction(): boolean {
+    return this.writer !== undefined && this.caller.getStore() === this.writer
   }
 
   send(): Promise<never> {
@@ -76,13 +81,55 @@ export class TransactionalProducer implements Producer {
     await this.writer?.flush()
   }
 
-  close(): Promise<void> {
-    this.closing ??= this.ended.then(this.onClosed)
+  close(options?: CloseOptions): Promise<void> {
+    return closeWithin(this.cluster, 'closing the producer', options, {
+      close: () => this.closeAfterTransactions(),
+      abandon: () => this.abandon(),
+      isInTransaction: this.isInTransaction,
+    })
+  }
+
+  /** Resolves when the transactions that were requested have ended, or are abandoned. */
+  closeAfterTransactions(): Promise<void> {
+    const { clock } = this.cluster.ports
+    const deadline = deadlineIn(clock, TIMER_MS_MAX, this.abandoned.signal)
+    this.closing ??= within(clock, deadline, 'closing', this.ended)
+      .catch(() => {})
+      .then(() => {
+        this.session.stopRenewing()
+        this.onClosed()
+      })
     return this.closing
+  }
+
+  abandon(): number {
+    this.abandoned.abort()
+    this.session.abandon()
+    return this.writer?.abandon() ?? 0
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close()
+  }
+
+  /** Calls `step` once the earlier transactions have ended. */
+  private inTurn<T>(step: () => Promise<T>, consumed?: ConsumedRecords): Promise<T> {
+    const earlier = this.ended
+    const onIdle = (): void => {
+      if (this.closing === undefined) this.session.onIdle()
+    }
+    const result = this.waitForTurn(earlier).then(
+      () => step().finally(onIdle),
+      (error: unknown) => {
+        consumed?.onAborted(error)
+        throw error
+      },
+    )
+    this.ended = result.then(
+      () => {},
+      () => earlier,
+    )
+    return result
   }
 
   private async waitForTurn(earlier: Promise<unknown>): Promise<void> {
@@ -94,9 +141,11 @@ export class TransactionalProducer implements Producer {
     const { clock } = this.cluster.ports
     const { deliveryTimeoutMs } = this.settings
     this.queued++
+    const { signal } = this.abandoned
     try {
-      await within(clock, deadlineIn(clock, deliveryTimeoutMs), 'a transaction', earlier)
+      await within(clock, deadlineIn(clock, deliveryTimeoutMs, signal), 'a transaction', earlier)
     } catch {
+      if (signal.aborted) throw new EastGuardError('CLOSED', 'the producer is closed')
       const message = `a transaction did not start within deliveryTimeoutMs (${deliveryTimeoutMs} ms), because an earlier one is still running`
       throw new EastGuardError('TIMEOUT', message, { hint })
     } finally {
@@ -151,13 +200,15 @@ export class TransactionalProducer implements Producer {
       throw isOwn ? explained(this.settings, error, refusal) : error
     } finally {
       this.writer = undefined
+      // Tracking callers slows every promise of the process.
+      this.caller.disable()
     }
   }
 
-  private start<T>(work: Work<T>, { transaction }: TransactionWriter): T | Promise<T> {
+  private start<T>(work: Work<T>, writer: TransactionWriter): T | Promise<T> {
     this.isInWork = true
     try {
-      return work(transaction)
+      return this.caller.run(writer, work, writer.transaction)
     } finally {
       this.isInWork = false
     }
@@ -206,7 +257,7 @@ function hasCode(error: unknown, code: ErrorCode): boolean {
 function unknownOutcome(cause: EastGuardError): EastGuardError {
   const message = `the transaction may or may not be committed: ${cause.message}`
   const hint =
-    'before you repeat it, look for its records; a consumer continues at the right offset by itself'
+    'await producer.init(), which makes the outcome final; then read to the end, and repeat the transaction only if its records are missing. A consumer continues at the right offset by itself'
   return new EastGuardError(cause.code, message, {
     cause,
     hint: cause.code === 'PRODUCER_FENCED' ? cause.hint : hint,

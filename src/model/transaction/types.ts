@@ -87,5 +87,8 @@ export function checkTransactionalId(id: string): void {
   }
 }
 
+/** The least `transactional_id_expiry_ms`. The SDK relies on it, so it must never be lowered. */
+export const ID_EXPIRY_MS_MIN = 60_000
+
 /** For a broker whose settings have none. */
 export const TRANSACTION_LIMITS = { timeoutMsMax: 900_000, idExpiryMs: 604_800_000 }

@@ -82,6 +82,7 @@ export class FakeClient implements Client {
     return {
       send: async (record) => store(record),
       sendBatch: async (records) => records.map(store),
+      init: () => Promise.reject(new Error('the CLI runs no transactions')),
       transaction: () => Promise.reject(new Error('the CLI runs no transactions')),
       flush: async () => {},
       close: async () => {},

@@ -1,5 +1,7 @@
 // Configuration keys for background work, shutdown and logging.
 
+import { ID_EXPIRY_MS_MIN } from '../../../model/transaction/types.ts'
+
 export const MAINTENANCE_KEYS = {
   retention_check_ms: {
     kind: 'duration',
@@ -55,12 +57,13 @@ export const MAINTENANCE_KEYS = {
   transactional_id_expiry_ms: {
     kind: 'duration',
     default: '7d',
-    least: 60_000,
+    least: ID_EXPIRY_MS_MIN,
     most: 315_360_000_000,
     section: 'Maintenance',
     what: 'How long a transactional id without an open transaction is kept.',
     raising: 'lets an idle producer go on later; abandoned ids use memory for longer',
-    lowering: 'frees memory sooner; a producer idle for longer must initialise its id again',
+    lowering:
+      'frees memory sooner; a Kafka producer that is idle for longer, or an SDK producer that is cut off, loses its id',
   },
   scrub_interval_ms: {
     kind: 'duration',

@@ -1,0 +1,65 @@
+// The time-out and the signal of a producer's or a client's `close`.
+
+import { EastGuardError } from '../base/errors.ts'
+import { deadlineIn, TIMER_MS_MAX, within } from '../base/timing.ts'
+import type { Cluster } from './network/cluster.ts'
+import { hasFields } from './validation/arguments.ts'
+import { signalOption, timeoutOption } from './validation/call-options.ts'
+
+export interface Closeable {
+  close(): Promise<void>
+  /** If `close` refuses some callers: the same without that check. */
+  closeAfterTransactions?(): Promise<void>
+  /** Makes `close` end without further work. Returns the number of records whose sends it fails. */
+  abandon?(): number
+  /** The caller is the function of a transaction, for which `close` would wait. */
+  readonly isInTransaction?: boolean
+}
+
+type Target = Required<Pick<Closeable, 'close' | 'abandon' | 'isInTransaction'>>
+
+/** Calls `target.close()`, and abandons it once the limits in `options` are reached. */
+export function closeWithin(
+  cluster: Cluster,
+  what: string,
+  options: unknown,
+  target: Target,
+): Promise<void> {
+  // As an event listener, `close` gets arguments such as a signal's name.
+  const isLimited = hasFields(options)
+  const closed = isLimited ? closeLimited(cluster, what, options, target) : target.close()
+  if (!target.isInTransaction) return closed
+  const refused = Promise.reject(
+    new EastGuardError('INVALID_ARGUMENT', `${what} cannot be awaited inside a transaction`, {
+      hint: 'close it after transaction() has returned',
+    }),
+  )
+  // A caller that does not wait has made no mistake: the close follows the transaction.
+  for (const each of [closed, refused]) each.catch(() => {})
+  return refused
+}
+
+async function closeLimited(
+  cluster: Cluster,
+  what: string,
+  input: unknown,
+  target: Target,
+): Promise<void> {
+  const { clock } = cluster.ports
+  const options = cluster.callOptions.read('close', input, ['timeoutMs', 'signal'])
+  const timeoutMs = timeoutOption(options) ?? TIMER_MS_MAX
+  const deadline = deadlineIn(clock, timeoutMs, signalOption(options))
+  try {
+    await within(clock, deadline, what, target.close())
+  } catch (cause) {
+    if (!(cause instanceof EastGuardError)) throw cause
+    const unacknowledged = target.abandon()
+    const records = unacknowledged === 1 ? '1 record was' : `${unacknowledged} records were`
+    throw new EastGuardError(cause.code, `${cause.message}; ${records} not acknowledged`, {
+      cause: cause.cause,
+      retriable: false,
+      detail: { unacknowledged },
+      hint: 'each of their sends has rejected, and says in detail.maybeStored whether it may be stored; unfinished input is delivered again',
+    })
+  }
+}

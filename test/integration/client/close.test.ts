@@ -1,0 +1,133 @@
+// Closing producers and clients: order, time-outs, and calls from inside a transaction.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { EastGuardError } from '../../../src/base/errors.ts'
+import { numbers, readText } from '../groups/records.ts'
+import { withGroups } from '../groups/support.ts'
+
+const RECORD = { topic: 't', value: 'v' }
+
+for (const closed of ['producer', 'client'])
+  test(`awaiting the ${closed}'s close() inside a transaction fails and aborts it`, () =>
+    withGroups(async (rig) => {
+      await rig.create('t', 1)
+      const client = rig.connect(rig.world.process('app'))
+      const producer = client.producer({ transactionalId: 'id' })
+      const target = closed === 'client' ? client : producer
+      const transaction = producer.transaction(async (tx) => {
+        await tx.send(RECORD)
+        await target.close()
+      })
+      await assert.rejects(transaction, { code: 'INVALID_ARGUMENT', message: /inside a trans/ })
+      await target.close()
+      assert.deepEqual(await rig.client.admin().listTransactions(), [])
+      assert.deepEqual(await readText(rig.client, 't'), [])
+    }))
+
+test('a close() from outside, or one that is not awaited, lets the running transaction commit', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1)
+    const producer = rig.client.producer({ transactionalId: 'id' })
+    const transaction = producer.transaction(async (tx) => {
+      await rig.pause(1000)
+      void producer.close()
+      await tx.send(RECORD)
+    })
+    await rig.pause(500)
+    await producer.close()
+    assert.equal((await readText(rig.client, 't')).length, 1)
+    await transaction
+  }))
+
+test('client.close() lets running handlers finish their sends, and commits their records', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 8, 1)
+    await rig.create('out', 1)
+    const client = rig.connect(rig.world.process('app'))
+    const producer = client.producer()
+    let started = 0
+    const running = client.consumer({ group: 'g', topic: 't' }).run({
+      concurrency: 8,
+      async eachRecord({ partition, value }) {
+        started++
+        await rig.pause(1000)
+        await (partition === 0 ? client.producer() : producer).send({ topic: 'out', value })
+      },
+    })
+    await rig.until(() => started === 8, 3000)
+    await client.close()
+    await running
+    assert.throws(() => client.producer(), { code: 'CLOSED' })
+    assert.equal((await readText(rig.client, 'out')).length, 8)
+    assert.deepEqual(await rig.uncommitted(), [])
+  }))
+
+for (const closed of ['producer', 'client'])
+  for (const code of ['TIMEOUT', 'ABORTED'])
+    test(`with the broker down, the ${closed}'s close() ends with ${code} and counts what was not sent`, () =>
+      withGroups(async (rig) => {
+        await rig.create('t', 2)
+        const client = rig.connect(rig.world.process('app'))
+        const producer = client.producer({ bufferBytes: 1 << 20 })
+        await producer.send(RECORD)
+        rig.broker?.kill()
+        const records = [
+          RECORD,
+          { topic: 'not-looked-up', value: 'v' },
+          ...numbers(4).map(() => ({ topic: 't', value: 'x'.repeat(400_000) })),
+        ]
+        const sends = records.map((record) =>
+          producer.send(record).catch((error: EastGuardError) => error.code),
+        )
+        const controller = new AbortController()
+        rig.world.clock.after(2000, () => controller.abort())
+        const options = code === 'TIMEOUT' ? { timeoutMs: 2000 } : { signal: controller.signal }
+        const startMs = rig.world.clock.monotonic()
+        await assert.rejects((closed === 'client' ? client : producer).close(options), {
+          code,
+          message: /6 records/,
+          detail: { unacknowledged: 6 },
+        })
+        assert.deepEqual(await Promise.all(sends), Array(6).fill('CLOSED'))
+        await client.close()
+        assert.ok(rig.world.clock.monotonic() - startMs < 2100)
+      }))
+
+test('a close() that times out ends transactions, handlers and an earlier close() without a limit', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 1)
+    const client = rig.connect(rig.world.process('app'))
+    const producer = client.producer({ transactionalId: 'id' })
+    const consumer = client.consumer({ group: 'g', topic: 't' })
+    let isHandling = false
+    const running = consumer.run({
+      eachRecord: () => {
+        isHandling = true
+        return new Promise(() => {})
+      },
+    })
+    await rig.until(() => isHandling, 3000)
+    const outcomes = [
+      producer.transaction((tx) => tx.send(RECORD).then(() => rig.broker?.kill())),
+      producer.transaction((tx) => tx.send(RECORD)),
+    ].map((each) => each.catch(({ detail }: EastGuardError) => detail['maybeCommitted'] === true))
+    const earlier = client.close()
+    const startMs = rig.world.clock.monotonic()
+    await assert.rejects(client.close({ timeoutMs: 1000 }), { code: 'TIMEOUT' })
+    assert.deepEqual(await Promise.all(outcomes), [true, false])
+    await Promise.all([earlier, running])
+    assert.ok(rig.world.clock.monotonic() - startMs < 2000)
+  }))
+
+test('a close() that finishes in time resolves, and a bad option closes nothing', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1)
+    const producer = rig.client.producer()
+    await assert.rejects(producer.close({ timeoutMs: 'soon' as never }), {
+      code: 'INVALID_ARGUMENT',
+    })
+    const sent = producer.send(RECORD)
+    await producer.close({ timeoutMs: 5000 })
+    assert.equal((await sent).offset, 0)
+  }))

@@ -1,0 +1,171 @@
+// The manual's transactional loops, with late answers, restarts and dead letters.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Client, ConsumerRecord, Producer } from '../../../src/client/api.ts'
+import { EastGuardClient } from '../../../src/client/client.ts'
+import type { GroupConsumer } from '../../../src/client/group/api.ts'
+import { withLateAnswers } from '../../../src/sim/ports/late-answers.ts'
+import { OPERATION } from '../../../src/wire/native/operations.ts'
+import { readText } from './records.ts'
+import { type GroupRig, withGroups } from './support.ts'
+
+const INPUT = { group: 'g', topic: 't', autoCommit: false }
+
+async function values(rig: GroupRig, topic: string): Promise<string> {
+  return (await readText(rig.client, topic)).map(({ value }) => value).join()
+}
+
+function copy(
+  producer: Producer,
+  consumer: GroupConsumer,
+  records: readonly ConsumerRecord[],
+  afterSends?: () => unknown,
+): Promise<void> {
+  return producer.transaction(
+    async (tx) => {
+      await tx.sendBatch(records.map(({ value }) => ({ topic: 'out', value })))
+      await afterSends?.()
+    },
+    { consumer, records },
+  )
+}
+
+/** The answer to the next commit outside a transaction comes 3 s after `delayNextCommit`. */
+function slowClient(rig: GroupRig) {
+  const { ports } = rig.world.process('app')
+  const state = { delayNextCommit: false, isDelayed: false }
+  const streams = withLateAnswers(ports.streams, ports.clock, (operation) => {
+    if (operation !== OPERATION.COMMIT_OFFSETS || !state.delayNextCommit) return 0
+    Object.assign(state, { delayNextCommit: false, isDelayed: true })
+    return 3000
+  })
+  const client: Client = new EastGuardClient({ seeds: ['broker'] }, { ...ports, streams })
+  return { client, state }
+}
+
+async function createTopics(rig: GroupRig): Promise<void> {
+  for (const topic of ['t', 'out', 'dead']) await rig.create(topic, 1)
+}
+
+test('a late answer to the commit past a marker repeats no record after an abort', () =>
+  withGroups(async (rig) => {
+    await createTopics(rig)
+    const source = rig.client.producer({ transactionalId: 'source' })
+    const write = (value: string) => source.transaction((tx) => tx.send({ topic: 't', value }))
+    const { client, state } = slowClient(rig)
+    const producer = client.producer({ transactionalId: 'id' })
+    const consumer = client.consumer(INPUT)
+    let hasFailed = false
+    const failOnce = async (): Promise<void> => {
+      if (hasFailed) return
+      hasFailed = true
+      await rig.pause(4000)
+      throw new Error('failed')
+    }
+    const loop = async (): Promise<void> => {
+      for await (const record of consumer) {
+        const afterSends = String(record.value) === 'c' ? failOnce : undefined
+        await copy(producer, consumer, [record], afterSends).catch(() => {})
+      }
+    }
+    void loop()
+    state.delayNextCommit = true
+    await write('a')
+    await rig.until(() => state.isDelayed, 5000)
+    for (const value of ['b', 'c']) await write(value)
+    await rig.pause(10_000)
+    assert.equal(await values(rig, 'out'), 'a,b,c')
+  }))
+
+test('a late answer to a commit does not undo a transaction that moved the offset back', () =>
+  withGroups(async (rig) => {
+    await createTopics(rig)
+    await rig.write('t', 1, 4)
+    const { client, state } = slowClient(rig)
+    const producer = client.producer({ transactionalId: 'id' })
+    const consumer = client.consumer(INPUT)
+    const records = consumer[Symbol.asyncIterator]()
+    const next = async (): Promise<ConsumerRecord> => (await records.next()).value
+    for (const _ of [0, 1, 2]) await next()
+    state.delayNextCommit = true
+    const late = consumer.commit()
+    await rig.until(() => state.isDelayed)
+    consumer.seek({ topic: 't', partition: 0, offset: 0 })
+    await copy(producer, consumer, [await next()])
+    await late
+    await copy(producer, consumer, [await next()])
+    assert.equal(await values(rig, 'out'), 'v0,v1')
+    await consumer.close()
+    assert.deepEqual(await rig.uncommitted(), ['t:0:2', 't:0:3'])
+  }))
+
+test('a loop that calls init() commits within seconds of a restart with the same id', () =>
+  withGroups(async (rig) => {
+    await createTopics(rig)
+    await rig.write('t', 1, 1)
+    const killed = rig.world.process('killed')
+    const { ports } = killed
+    // The offsets are in the transaction, and its commit is never requested.
+    const streams = withLateAnswers(ports.streams, ports.clock, (operation) => {
+      if (operation !== OPERATION.COMMIT_TRANSACTION_OFFSETS) return 0
+      killed.kill()
+      return 1
+    })
+    const loop = async (client: Client): Promise<void> => {
+      const producer = client.producer({ transactionalId: 'id' })
+      await producer.init()
+      const consumer = client.consumer({ ...INPUT, stopAtEnd: true })
+      for await (const { records } of consumer.batches()) await copy(producer, consumer, records)
+    }
+    void loop(new EastGuardClient({ seeds: ['broker'] }, { ...ports, streams }))
+    await rig.pause(1000)
+    assert.equal((await rig.client.admin().listTransactions()).length, 1)
+    const startMs = rig.world.clock.monotonic()
+    await loop(rig.client)
+    assert.ok(rig.world.clock.monotonic() - startMs < 6000)
+    assert.equal(await values(rig, 'out'), 'v0')
+  }))
+
+for (const handler of ['eachRecord', 'eachBatch'])
+  for (const input of ['1,2,poison', 'poison', '1,poison,poison', 'poison,1,poison,2'])
+    for (const isTransactional of [false, true])
+      test(`three runs of ${handler} on ${isTransactional ? 'transactional' : 'plain'} ${input} write each dead letter once`, () =>
+        withGroups(async (rig) => {
+          await createTopics(rig)
+          const sent = input.split(',').map((value) => ({ topic: 't', value }))
+          if (isTransactional)
+            await rig.client
+              .producer({ transactionalId: 's' })
+              .transaction((tx) => tx.sendBatch(sent))
+          else await rig.client.producer().sendBatch(sent)
+          for (const _ of [1, 2, 3]) {
+            await using producer = rig.client.producer({ transactionalId: 'id' })
+            const consumer = rig.client.consumer({ ...INPUT, stopAtEnd: true })
+            const handle = (records: readonly ConsumerRecord[]): Promise<void> =>
+              copy(producer, consumer, records, () => {
+                if (records.some(({ value }) => String(value) === 'poison')) throw new Error('bad')
+              })
+            await consumer.run({
+              deadLetterTopic: 'dead',
+              ...(handler === 'eachRecord'
+                ? { eachRecord: (record) => handle([record]) }
+                : { eachBatch: ({ records }) => handle(records) }),
+            })
+          }
+          const only = (pattern: RegExp): string => (input.match(pattern) ?? []).join()
+          assert.equal(await values(rig, 'dead'), only(/poison/g))
+          assert.equal(await values(rig, 'out'), only(/\d/g))
+          assert.equal((await rig.client.admin().describeGroup('g')).lag, 0)
+        }))
+
+test('a dead letter does not commit earlier records that the application has not committed', () =>
+  withGroups(async (rig) => {
+    await createTopics(rig)
+    await rig.write('t', 1, 2)
+    await rig.client.consumer({ ...INPUT, stopAtEnd: true }).run({
+      deadLetterTopic: 'dead',
+      eachRecord: ({ offset }) => assert.equal(offset, 0),
+    })
+    assert.deepEqual(await rig.uncommitted(), ['t:0:0', 't:0:1'])
+  }))
