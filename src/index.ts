@@ -14,6 +14,7 @@ export type { TransactionInfo } from './client/admin/transactions-api.ts'
 export type {
   Admin,
   BrokerInfo,
+  Bytes,
   CallOptions,
   ClientLog,
   ClientOptions,

@@ -37,7 +37,7 @@ export interface CloseOptions {
   readonly signal?: AbortSignal
 }
 
-/** A logger, such as `console`. Receives a message and fields, with any Error under `err`. */
+/** A logger, such as `console` or pino's. Receives a message and fields, with any Error under `err`. */
 export type ClientLog = Omit<Log, 'child'>
 
 export interface ClientOptions {
@@ -67,6 +67,11 @@ export interface ClientOptions {
 
 /** A key, a value or a header's value: bytes, or text that is sent as UTF-8. */
 export type Data = string | Uint8Array
+
+/** Bytes that the SDK has read. They are a Buffer, and the type also accepts any Uint8Array. */
+export interface Bytes extends Uint8Array {
+  toString(encoding?: BufferEncoding, start?: number, end?: number): string
+}
 
 type HeadersToSend =
   | Readonly<Record<string, Data | null>>
@@ -146,11 +151,11 @@ export interface SendOptions {
 
 export interface RecordHeader {
   readonly key: string
-  readonly value: Uint8Array | null
+  readonly value: Bytes | null
 }
 
 /** Key, value and headers are views into a larger buffer: copy what you keep for long. */
-export interface ConsumerRecord<K = Uint8Array, V = Uint8Array> {
+export interface ConsumerRecord<K = Bytes, V = Bytes> {
   readonly topic: string
   readonly partition: number
   readonly offset: number
@@ -161,7 +166,7 @@ export interface ConsumerRecord<K = Uint8Array, V = Uint8Array> {
 }
 
 /** The records of one stored batch. A large batch is delivered in several parts. */
-export interface ConsumerBatch<K = Uint8Array, V = Uint8Array> {
+export interface ConsumerBatch<K = Bytes, V = Bytes> {
   readonly topic: string
   readonly partition: number
   readonly records: readonly ConsumerRecord<K, V>[]
@@ -174,19 +179,17 @@ export interface ConsumerBatch<K = Uint8Array, V = Uint8Array> {
 export interface Client extends AsyncDisposable {
   producer<K = Data, V = Data>(options: ProducerOptions & Serializers<K, V>): Producer<K, V>
   producer(options?: ProducerOptions): Producer
-  consumer<K = Uint8Array, V = Uint8Array>(
+  consumer<K = Bytes, V = Bytes>(
     options: GroupConsumerOptions & Deserializers<K, V>,
   ): GroupConsumer<K, V>
-  consumer<K = Uint8Array, V = Uint8Array>(
-    options: ConsumerOptions & Deserializers<K, V>,
-  ): Consumer<K, V>
+  consumer<K = Bytes, V = Bytes>(options: ConsumerOptions & Deserializers<K, V>): Consumer<K, V>
   consumer(options: ConsumerOptions): Consumer
   /** Consumes, transforms and produces with each output record stored exactly once. */
-  pipeline<K = Uint8Array, V = Uint8Array, OutK = Data, OutV = Data>(
+  pipeline<K = Bytes, V = Bytes, OutK = Data, OutV = Data>(
     options: PipelineOptions<K, V, OutK, OutV>,
   ): Pipeline
   /** A live view of the newest value of each key. */
-  table<K = Uint8Array, V = Uint8Array>(topic: string, options?: TableOptions<K, V>): Table<K, V>
+  table<K = Bytes, V = Bytes>(topic: string, options?: TableOptions<K, V>): Table<K, V>
   admin(): Admin
   /** Manages users, grants and tokens. The options apply to each of its calls. */
   access(options?: CallOptions): Access

@@ -10,6 +10,7 @@ import type { Access } from './admin/access-api.ts'
 import { ClusterAdmin } from './admin/admin.ts'
 import type {
   Admin,
+  Bytes,
   CallOptions,
   Client,
   ClientLog,
@@ -27,6 +28,7 @@ import { ReadToEnd } from './consumer/read-to-end.ts'
 import { consumerSettings } from './consumer/settings.ts'
 import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
 import { groupSettings } from './group/settings.ts'
+import { adaptedLog, isLog, LOG_NEEDED } from './log.ts'
 import { Cluster } from './network/cluster.ts'
 import { loginOf } from './network/login.ts'
 import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
@@ -47,7 +49,6 @@ import { checkOptions, milliseconds, text } from './validation/options.ts'
 const CLIENT_PORT_DEFAULT = 2921
 const SEED_DEFAULT = '127.0.0.1:2921'
 const SEEDS = `a list such as ['${SEED_DEFAULT}'] is needed`
-const LOG_METHODS = ['debug', 'info', 'warn', 'error'] as const
 
 const OPTIONS = z.object({
   seeds: z.array(text(), SEEDS).min(1, SEEDS).default([SEED_DEFAULT]),
@@ -67,9 +68,7 @@ const OPTIONS = z.object({
   tls: z.unknown().optional(),
   hostLabel: text().default(''),
   rackLabel: text().default(''),
-  log: z
-    .custom<ClientLog>(isLog, `an object with the methods ${LOG_METHODS.join(', ')} is needed`)
-    .optional(),
+  log: z.custom<ClientLog>(isLog, LOG_NEEDED).optional(),
 })
 
 export class EastGuardClient implements Client {
@@ -92,7 +91,7 @@ export class EastGuardClient implements Client {
     const seeds = settings.seeds.map(seedAddress)
     const near = { hostLabel: shortLabel(hostLabel), rackLabel: shortLabel(rackLabel) }
     this.cluster = new Cluster(
-      { ...ports, log },
+      { ...ports, log: adaptedLog(log) },
       { ...settings, seeds, logIn: loginOf(ports, credentials), near },
     )
   }
@@ -109,12 +108,10 @@ export class EastGuardClient implements Client {
     return this.track(producer, this.producers)
   }
 
-  consumer<K = Uint8Array, V = Uint8Array>(
+  consumer<K = Bytes, V = Bytes>(
     options: GroupConsumerOptions & Deserializers<K, V>,
   ): GroupConsumer<K, V>
-  consumer<K = Uint8Array, V = Uint8Array>(
-    options: ConsumerOptions & Deserializers<K, V>,
-  ): Consumer<K, V>
+  consumer<K = Bytes, V = Bytes>(options: ConsumerOptions & Deserializers<K, V>): Consumer<K, V>
   consumer(options: ConsumerOptions): Consumer
   consumer(options: ConsumerOptions | GroupConsumerOptions): Consumer | GroupConsumer {
     this.checkOpen()
@@ -129,7 +126,7 @@ export class EastGuardClient implements Client {
     return this.track(consumer)
   }
 
-  pipeline<K = Uint8Array, V = Uint8Array, OutK = Data, OutV = Data>(
+  pipeline<K = Bytes, V = Bytes, OutK = Data, OutV = Data>(
     options: PipelineOptions<K, V, OutK, OutV>,
   ): Pipeline {
     this.checkOpen()
@@ -139,10 +136,7 @@ export class EastGuardClient implements Client {
     return this.track(pipeline)
   }
 
-  table<K = Uint8Array, V = Uint8Array>(
-    topic: string,
-    options: TableOptions<K, V> = {},
-  ): Table<K, V> {
+  table<K = Bytes, V = Bytes>(topic: string, options: TableOptions<K, V> = {}): Table<K, V> {
     this.checkOpen()
     const table: Table<K, V> = new TopicTable(this.cluster, topic, options, () =>
       this.untrack(table),
@@ -218,9 +212,4 @@ function seedAddress(seed: string): Address {
   const address = parseAddress(seed, CLIENT_PORT_DEFAULT)
   if (address !== undefined) return address
   throw new EastGuardError('INVALID_ARGUMENT', `the seed '${seed}' is not ${ADDRESS_FORM}`)
-}
-
-function isLog(input: unknown): boolean {
-  if (typeof input !== 'object' || input === null) return false
-  return LOG_METHODS.every((name) => typeof (input as Partial<ClientLog>)[name] === 'function')
 }

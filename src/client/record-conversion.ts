@@ -36,18 +36,35 @@ export function serializeRecord(record: unknown, serializers: AnySerializers): u
   const { keySerializer: keys, valueSerializer: values } = serializers
   if ((keys ?? values) === undefined || !hasFields(record)) return record
   const { key, value } = record
+  let keyData: unknown
   try {
+    // `false` makes `encodeRecord` reject a missing result instead of sending no key.
+    keyData = keys === undefined || isOmitted(key) ? key : (keys.serialize(key) ?? false)
     return {
       ...record,
-      // `false` makes `encodeRecord` reject a missing result instead of sending no key.
-      key: keys === undefined || isOmitted(key) ? key : (keys.serialize(key) ?? false),
+      key: keyData,
       value: values === undefined || isOmitted(value) ? value : values.serialize(value),
     }
   } catch (cause) {
-    throw new EastGuardError('INVALID_ARGUMENT', `could not serialize a record: ${String(cause)}`, {
-      cause,
-    })
+    ignoreRejection(keyData)
+    throw serializerError(cause)
   }
+}
+
+export function serializerError(cause: unknown): EastGuardError {
+  const message = `could not serialize a record: ${String(cause)}`
+  return new EastGuardError('INVALID_ARGUMENT', message, { cause })
+}
+
+export function isThenable(value: unknown): value is PromiseLike<unknown> {
+  return (
+    typeof value === 'object' &&
+    typeof (value as Partial<Promise<never>> | null)?.then === 'function'
+  )
+}
+
+function ignoreRejection(result: unknown): void {
+  if (isThenable(result)) result.then(undefined, () => {})
 }
 
 function hasDeserializer({ keyDeserializer, valueDeserializer }: AnyDeserializers): boolean {
@@ -61,32 +78,57 @@ export function isDeserializerError(error: unknown): boolean {
   return error instanceof EastGuardError && deserializerErrors.has(error)
 }
 
-/** Throws DECODE_FAILED. */
+/** Returns a promise only if a deserializer does. Fails with DECODE_FAILED. */
 export function deserializeRecord(
   record: ConsumerRecord,
   deserializers: AnyDeserializers,
-): AnyRecord {
+): AnyRecord | Promise<AnyRecord> {
   if (!hasDeserializer(deserializers)) return record
   const { keyDeserializer: keys, valueDeserializer: values } = deserializers
-  const { topic, partition, offset, timestamp, headers } = record
+  let key: unknown
   try {
-    const key =
-      keys === undefined || record.key === null ? record.key : keys.deserialize(record.key)
+    key = keys === undefined || record.key === null ? record.key : keys.deserialize(record.key)
     const value =
       values === undefined || record.value === null
         ? record.value
         : values.deserialize(record.value)
-    return { topic, partition, offset, timestamp, key, value, headers }
+    if (!isThenable(key) && !isThenable(value)) return withContent(record, key, value)
+    return awaitContent(record, key, value)
   } catch (cause) {
-    const message = `could not deserialize offset ${offset} of ${topic}/${partition}: ${String(cause)}`
-    const error = new EastGuardError('DECODE_FAILED', message, {
-      cause,
-      detail: { topic, partition, offset },
-      hint: "fix the deserializer, or give a group's run() or a pipeline a deadLetterTopic or onFailure: 'skip'",
-    })
-    deserializerErrors.add(error)
-    throw error
+    ignoreRejection(key)
+    throw deserializerError(record, cause)
   }
+}
+
+function withContent(record: ConsumerRecord, key: unknown, value: unknown): AnyRecord {
+  const { topic, partition, offset, timestamp, headers } = record
+  return { topic, partition, offset, timestamp, key, value, headers }
+}
+
+async function awaitContent(
+  record: ConsumerRecord,
+  key: unknown,
+  value: unknown,
+): Promise<AnyRecord> {
+  try {
+    return withContent(record, ...(await Promise.all([key, value])))
+  } catch (cause) {
+    throw deserializerError(record, cause)
+  }
+}
+
+function deserializerError(
+  { topic, partition, offset }: ConsumerRecord,
+  cause: unknown,
+): EastGuardError {
+  const message = `could not deserialize offset ${offset} of ${topic}/${partition}: ${String(cause)}`
+  const error = new EastGuardError('DECODE_FAILED', message, {
+    cause,
+    detail: { topic, partition, offset },
+    hint: "fix the deserializer, or give a group's run() or a pipeline a deadLetterTopic or onFailure: 'skip'",
+  })
+  deserializerErrors.add(error)
+  return error
 }
 
 interface ReadablePart {
@@ -96,12 +138,16 @@ interface ReadablePart {
 }
 
 /** Deserializes a batch up to its first failure. */
-export function readablePart(batch: ConsumerBatch, deserializers: AnyDeserializers): ReadablePart {
+export async function readablePart(
+  batch: ConsumerBatch,
+  deserializers: AnyDeserializers,
+): Promise<ReadablePart> {
   if (!hasDeserializer(deserializers)) return { readable: batch }
   const records: AnyRecord[] = []
   for (const record of batch.records) {
     try {
-      records.push(deserializeRecord(record, deserializers))
+      const typed = deserializeRecord(record, deserializers)
+      records.push(typed instanceof Promise ? await typed : typed)
     } catch (error) {
       return {
         readable: { ...batch, records, nextOffset: record.offset },
@@ -132,16 +178,20 @@ export function deserializing(
   if (!hasDeserializer(deserializers)) return {}
   const records = consumer[Symbol.asyncIterator]()
   const batches = consumer.batches()[Symbol.asyncIterator]()
-  const ofRecord = (record: ConsumerRecord): AnyRecord => {
+  const refuse = (record: ConsumerRecord, error: unknown): never => {
+    consumer.putBack(record)
+    throw error
+  }
+  const ofRecord = (record: ConsumerRecord): AnyRecord | Promise<AnyRecord> => {
     try {
-      return deserializeRecord(record, deserializers)
+      const typed = deserializeRecord(record, deserializers)
+      return typed instanceof Promise ? typed.catch(refuse.bind(undefined, record)) : typed
     } catch (error) {
-      consumer.putBack(record)
-      throw error
+      return refuse(record, error)
     }
   }
-  const ofBatch = (batch: ConsumerBatch): AnyBatch => {
-    const { readable, failure } = readablePart(batch, deserializers)
+  const ofBatch = async (batch: ConsumerBatch): Promise<AnyBatch> => {
+    const { readable, failure } = await readablePart(batch, deserializers)
     if (failure === undefined) return readable
     consumer.putBack(failure.record)
     if (readable.records.length === 0) throw failure.error
@@ -156,7 +206,7 @@ export function deserializing(
 /** A failure closes the consumer, which leaves the delivery uncommitted. */
 function mapped<A, B>(
   source: AsyncIterator<A>,
-  convert: (item: A) => B,
+  convert: (item: A) => B | Promise<B>,
 ): AsyncIterator<B, undefined> {
   const end = async (): Promise<IteratorReturnResult<undefined>> => {
     await source.return?.()
@@ -168,7 +218,8 @@ function mapped<A, B>(
       const result = await source.next()
       if (result.done === true) return { done: true, value: undefined }
       try {
-        return { done: false, value: convert(result.value) }
+        const value = convert(result.value)
+        return { done: false, value: value instanceof Promise ? await value : value }
       } catch (error) {
         await end()
         throw error

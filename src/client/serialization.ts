@@ -1,25 +1,35 @@
 // Converts keys and values between application types and bytes. Null is never converted.
 
-import type { Data } from './api.ts'
+import type { Bytes, Data } from './api.ts'
 
 export interface Serializer<T> {
   readonly serialize: (value: T) => Data
 }
 
 export interface Deserializer<T> {
-  readonly deserialize: (bytes: Uint8Array) => T
+  readonly deserialize: (bytes: Bytes) => T
 }
 
 export interface Serde<T> extends Serializer<T>, Deserializer<T> {}
 
+/** A serializer that may return a promise. Records are stored in the order of their sends. */
+export interface AsyncSerializer<T> {
+  readonly serialize: (value: T) => Data | PromiseLike<Data>
+}
+
+/** A deserializer that may return a promise. Records are delivered in order, once it has resolved. */
+export interface AsyncDeserializer<T> {
+  readonly deserialize: (bytes: Bytes) => T | PromiseLike<T>
+}
+
 export interface Serializers<K, V> {
-  readonly keySerializer?: Serializer<K> | undefined
-  readonly valueSerializer?: Serializer<V> | undefined
+  readonly keySerializer?: AsyncSerializer<K> | undefined
+  readonly valueSerializer?: AsyncSerializer<V> | undefined
 }
 
 export interface Deserializers<K, V> {
-  readonly keyDeserializer?: Deserializer<K> | undefined
-  readonly valueDeserializer?: Deserializer<V> | undefined
+  readonly keyDeserializer?: AsyncDeserializer<K> | undefined
+  readonly valueDeserializer?: AsyncDeserializer<V> | undefined
 }
 
 const TEXT = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })

@@ -1,7 +1,7 @@
 // The public types of stand-alone consumers, documented in docs/reference/sdk.md.
 
 import type { EastGuardError } from '../../base/errors.ts'
-import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
+import type { Bytes, ConsumerBatch, ConsumerRecord } from '../api.ts'
 
 /** Where a consumer begins in each partition. */
 export type ConsumeFrom =
@@ -71,7 +71,7 @@ export interface ConsumerOptions {
   readonly signal?: AbortSignal
 }
 
-export interface Consumer<K = Uint8Array, V = Uint8Array>
+export interface Consumer<K = Bytes, V = Bytes>
   extends AsyncIterable<ConsumerRecord<K, V>>,
     AsyncDisposable {
   /** Iterates by batch, which is cheaper per record. Do not mix with iteration by record. */

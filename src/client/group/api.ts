@@ -1,6 +1,6 @@
 // The public types of group consumers, documented in docs/develop/groups.md.
 
-import type { ConsumerBatch, ConsumerOptions, ConsumerRecord, OffsetAt } from '../api.ts'
+import type { Bytes, ConsumerBatch, ConsumerOptions, ConsumerRecord, OffsetAt } from '../api.ts'
 import type { RunOptions } from '../run/api.ts'
 
 export interface TopicPartition {
@@ -78,7 +78,7 @@ export interface DeferredRecords {
 }
 
 /** Joins at the first `next()`. A record or batch is finished when the next one is requested. */
-export interface GroupConsumer<K = Uint8Array, V = Uint8Array>
+export interface GroupConsumer<K = Bytes, V = Bytes>
   extends AsyncIterable<ConsumerRecord<K, V>>,
     AsyncDisposable {
   /** Iterates by batch, which is cheaper per record. */

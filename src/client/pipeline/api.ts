@@ -1,6 +1,6 @@
 // The public types of exactly-once pipelines, documented in docs/develop/exactly-once.md.
 
-import type { ConsumerRecord, Data, Partitioner, ProducerRecord } from '../api.ts'
+import type { Bytes, ConsumerRecord, Data, Partitioner, ProducerRecord } from '../api.ts'
 import type { GroupConsumerOptions } from '../group/api.ts'
 import type { FailureOptions, HandlerContext, RetryOptions } from '../run/api.ts'
 import type { Deserializers, Serializers } from '../serialization.ts'
@@ -13,7 +13,7 @@ export type TransformResult<K = Data, V = Data> =
   | null
   | undefined
 
-export interface PipelineOptions<K = Uint8Array, V = Uint8Array, OutK = Data, OutV = Data>
+export interface PipelineOptions<K = Bytes, V = Bytes, OutK = Data, OutV = Data>
   extends FailureOptions {
   /** The group consumer to read with. Its group name identifies the pipeline. */
   readonly input: Omit<GroupConsumerOptions, 'autoCommit'> & Deserializers<K, V>

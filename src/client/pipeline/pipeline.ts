@@ -11,13 +11,10 @@ import { type GroupSettings, groupSettings } from '../group/settings.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'
 import { choosePartition } from '../producer/partitioning.ts'
-import { capture, encodeRecord } from '../producer/record.ts'
-import {
-  type AnySerializers,
-  deserializeRecord,
-  SERIALIZER_OPTIONS,
-  serializeRecord,
-} from '../record-conversion.ts'
+import type { RecordBytes } from '../producer/pending-send.ts'
+import { capture } from '../producer/record.ts'
+import { type SerializedRecord, serializedRecord } from '../producer/serialized-record.ts'
+import { type AnySerializers, deserializeRecord, SERIALIZER_OPTIONS } from '../record-conversion.ts'
 import { FailedRecords, isRefusal } from '../run/failed-records.ts'
 import type { RunningTask } from '../run/keyed-queue.ts'
 import { withRetries } from '../run/retry.ts'
@@ -176,15 +173,20 @@ export class ExactlyOncePipeline implements Pipeline {
   }
 
   private async outputsOf(record: ConsumerRecord, { source, task }: Work): Promise<Output[]> {
-    const typed = deserializeRecord(record, this.input.reading)
+    const read = deserializeRecord(record, this.input.reading)
+    const typed = read instanceof Promise ? await read : read
     const result = await withRetries(this.cluster.ports, this.retry, task, record, (context) =>
       this.transform(typed, context),
     )
     if (isOmitted(result)) return []
-    const { offset, partition } = record
-    return [result]
-      .flat()
-      .map((each, index) => ({ offset, index, ...this.place(each, partition, source) }))
+    const { offset } = record
+    const outputs: Output[] = []
+    for (const serialized of [result].flat().map((each) => this.serialize(each))) {
+      const bytes = serialized.pending === undefined ? serialized : await serialized.pending
+      const partition = this.place(bytes, record.partition, source)
+      outputs.push({ offset, index: outputs.length, record: bytes, partition })
+    }
+    return outputs
   }
 
   /** Halves a refused write until the input record at fault is found. Repeats are dropped. */
@@ -217,12 +219,8 @@ export class ExactlyOncePipeline implements Pipeline {
     deferred.advance(record.offset + 1)
   }
 
-  private place(
-    input: unknown,
-    inputPartition: number,
-    { outputPartitions }: Source,
-  ): Pick<Output, 'record' | 'partition'> {
-    const { topic, partitioner } = this.output
+  private serialize(input: unknown): SerializedRecord {
+    const { topic } = this.output
     const fields = objectArgument("the transform's result", input)
     if ((fields['topic'] ?? topic) !== topic)
       throw invalidArgument(
@@ -230,12 +228,14 @@ export class ExactlyOncePipeline implements Pipeline {
         fields['topic'],
         'return { key, value } without a topic',
       )
-    const record = capture(
-      encodeRecord(serializeRecord({ ...fields, topic }, this.output), this.cluster.ports.clock),
-    )
+    return capture(serializedRecord({ ...fields, topic }, this.output, this.cluster.ports.clock))
+  }
+
+  private place(record: RecordBytes, inputPartition: number, { outputPartitions }: Source): number {
+    const { topic, partitioner } = this.output
     const partition = choosePartition(record, outputPartitions, inputPartition, partitioner)
     if (typeof partition !== 'number') throw partition
-    if (partition < outputPartitions) return { record, partition }
+    if (partition < outputPartitions) return partition
     const message = `the pipeline writes partitions 0 to ${outputPartitions - 1} of '${topic}', not ${partition}`
     throw new EastGuardError('UNKNOWN_PARTITION', message)
   }

@@ -41,6 +41,11 @@ export function tooLarge(size: number, max: number, who: string): EastGuardError
   })
 }
 
+export function serializerTimeout(deliveryTimeoutMs: number): EastGuardError {
+  const message = `a serializer did not finish within deliveryTimeoutMs (${deliveryTimeoutMs} ms)`
+  return new EastGuardError('TIMEOUT', message, { detail: { maybeStored: false } })
+}
+
 export function abandoned(): EastGuardError {
   const message = 'close() stopped waiting before the record was acknowledged'
   return new EastGuardError('CLOSED', message, { detail: { maybeStored: false } })

@@ -23,9 +23,11 @@ export interface RecordBytes {
 
 /** A record that cannot go into a batch yet. */
 export interface WaitingRecord {
-  readonly record: RecordBytes
+  record: RecordBytes
   readonly outgoing: PendingSend
-  readonly sizeBytes: number
+  sizeBytes: number
+  /** An asynchronous serializer has yet to supply the key or the value. */
+  isSerializing: boolean
   /** Delivery deadline, on the monotonic clock. */
   readonly deadlineMs: number
 }

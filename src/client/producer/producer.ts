@@ -18,11 +18,17 @@ import type { CloseOptions, Producer, ProducerRecord, RecordPlace, SendOptions }
 import { closeWithin } from '../closing.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'
-import { serializeRecord } from '../record-conversion.ts'
 import { signalOption } from '../validation/call-options.ts'
 import { ProducerBatch } from './batch.ts'
 import { BusyLanes } from './busy-lanes.ts'
-import { abandoned, deliveryTimeout, notTransactional, tooLarge, typed } from './errors.ts'
+import {
+  abandoned,
+  deliveryTimeout,
+  notTransactional,
+  serializerTimeout,
+  tooLarge,
+  typed,
+} from './errors.ts'
 import { FlushTracker } from './flush-tracker.ts'
 import { type Linger, lingerOf } from './linger.ts'
 import { LookupWarning } from './lookup-warning.ts'
@@ -34,8 +40,14 @@ import {
   type WaitingRecord,
 } from './pending-send.ts'
 import { ProducerName } from './producer-name.ts'
-import { capture, encodeRecord, recordSize, recordsArgument } from './record.ts'
+import { capture, recordsArgument } from './record.ts'
 import { type FencedIdentity, type Lane, Sender } from './sender.ts'
+import {
+  checkedSize,
+  complete,
+  type SerializedRecord,
+  serializedRecord,
+} from './serialized-record.ts'
 import { BATCH_OVERHEAD_BYTES, type ProducerSettings } from './settings.ts'
 import { idempotenceError, laneOf, refreshOldestTopics, type Topic, topicOf } from './topic.ts'
 
@@ -174,35 +186,38 @@ export class BatchingProducer implements Producer {
     resolve: (place: RecordPlace) => void,
     reject: (error: EastGuardError) => void,
   ): void {
-    let bytes: RecordBytes
+    const { clock } = this.cluster.ports
+    let bytes: SerializedRecord
     let sizeBytes: number
     try {
       if (this.closing !== undefined) throw new EastGuardError('CLOSED', 'the producer is closed')
       if (signal?.aborted === true) throw aborted(signal, 'send')
-      bytes = encodeRecord(serializeRecord(record, this.settings), this.cluster.ports.clock)
-      sizeBytes = recordSize(bytes)
-      this.checkSize(sizeBytes)
+      bytes = serializedRecord(record, this.settings, clock)
+      sizeBytes = checkedSize(bytes, this.settings)
     } catch (error) {
       reject(typed(error))
       return
     }
-    const round = this.flushes.current
-    const outgoing = new PendingSend(bytes.timestamp, round, resolve, reject)
+    const outgoing = new PendingSend(bytes.timestamp, this.flushes.current, resolve, reject)
     if (signal !== undefined) outgoing.watch(signal)
     const topic = this.topics.get(bytes.topic)
-    if (this.waiting.size === 0 && topic !== undefined && this.fits(sizeBytes)) {
+    const { pending } = bytes
+    const isSerializing = pending !== undefined
+    if (this.waiting.size === 0 && topic !== undefined && !isSerializing && this.fits(sizeBytes)) {
       this.count(outgoing)
       this.reservedBytes += sizeBytes
       this.append(topic, bytes, sizeBytes, outgoing)
       return
     }
-    const deadlineMs = this.cluster.ports.clock.monotonic() + this.settings.deliveryTimeoutMs
-    if (!this.waiting.push({ record: capture(bytes), outgoing, sizeBytes, deadlineMs })) {
+    const deadlineMs = clock.monotonic() + this.settings.deliveryTimeoutMs
+    const waiting = { record: capture(bytes), outgoing, sizeBytes, deadlineMs, isSerializing }
+    if (!this.waiting.push(waiting)) {
       const message = `${WAITING_MAX} records wait for the producer's buffer`
       outgoing.failed(new EastGuardError('BUFFER_FULL', message))
       return
     }
     this.count(outgoing)
+    if (isSerializing) void complete(waiting, pending, this.settings).then(() => this.takeWaiting())
     this.takeWaiting()
   }
 
@@ -210,11 +225,6 @@ export class BatchingProducer implements Producer {
     outgoing.round.live++
     this.unsettled++
     if (this.sweepTimer === undefined) this.armSweep()
-  }
-
-  private checkSize(size: number): void {
-    const max = this.settings.maxBatchBytes - BATCH_OVERHEAD_BYTES
-    if (size > max) throw tooLarge(size, max, 'maxBatchBytes allows')
   }
 
   private fits(sizeBytes: number): boolean {
@@ -419,7 +429,7 @@ export class BatchingProducer implements Producer {
   private takeWaiting(): void {
     if (this.ordering) return
     for (let next = this.waiting.peek(); next !== undefined; next = this.waiting.peek()) {
-      if (!next.outgoing.done && !this.fits(next.sizeBytes)) return
+      if (!next.outgoing.done && (next.isSerializing || !this.fits(next.sizeBytes))) return
       this.waiting.shift()
       this.reservedBytes += next.sizeBytes
       const topic = this.topics.get(next.record.topic)
@@ -457,22 +467,27 @@ export class BatchingProducer implements Producer {
     }
     for (const [name, { waiting, startedMs }] of this.lookups)
       if (waiting.length > 0) this.lookupWarning.waiting(name, nowMs - startedMs)
-    this.failWaiting(nowMs, (topic) => this.timeoutError(topic))
+    this.failWaiting(nowMs, ({ record, isSerializing }) =>
+      isSerializing
+        ? serializerTimeout(this.settings.deliveryTimeoutMs)
+        : this.timeoutError(record.topic),
+    )
+    this.takeWaiting()
   }
 
   /** Fails the records that are not in a batch yet, and whose deadline is at most `nowMs`. */
-  private failWaiting(nowMs: number, errorOf: (topic: string) => EastGuardError): void {
+  private failWaiting(nowMs: number, errorOf: (record: WaitingRecord) => EastGuardError): void {
     for (let next = this.waiting.peek(); next !== undefined; next = this.waiting.peek()) {
       if (next.deadlineMs > nowMs) break
-      next.outgoing.failed(errorOf(next.record.topic))
+      next.outgoing.failed(errorOf(next))
       this.waiting.shift()
       this.flushes.settle(next.outgoing.round, 1)
       this.countDown(1)
     }
-    for (const [name, { waiting }] of this.lookups) {
+    for (const { waiting } of this.lookups.values()) {
       while (waiting.length > 0 && (waiting[0] as WaitingRecord).deadlineMs <= nowMs) {
-        const { outgoing, sizeBytes } = waiting.shift() as WaitingRecord
-        this.fail(outgoing, sizeBytes, errorOf(name))
+        const first = waiting.shift() as WaitingRecord
+        this.fail(first.outgoing, first.sizeBytes, errorOf(first))
       }
     }
   }

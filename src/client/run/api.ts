@@ -1,6 +1,6 @@
 // The public types of `consumer.run`, documented in docs/develop/processing.md.
 
-import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
+import type { Bytes, ConsumerBatch, ConsumerRecord } from '../api.ts'
 
 export interface HandlerContext {
   /** Starts at 1. */
@@ -32,7 +32,7 @@ export interface FailureOptions {
 }
 
 /** Give exactly one of `eachRecord` and `eachBatch`. */
-export interface RunOptions<K = Uint8Array, V = Uint8Array> extends FailureOptions {
+export interface RunOptions<K = Bytes, V = Bytes> extends FailureOptions {
   /** Records with the same partition and key are handled one at a time, in order. */
   readonly eachRecord?: (record: ConsumerRecord<K, V>, context: HandlerContext) => unknown
   /** Batches of one partition are handled one at a time, in order. */

@@ -43,7 +43,8 @@ export class HandlerTasks {
       bytes: bytesOf(record),
       run: async (task) => {
         try {
-          const typed = deserializeRecord(record, this.deserializers)
+          const result = deserializeRecord(record, this.deserializers)
+          const typed = result instanceof Promise ? await result : result
           await withRetries(this.ports, retry, task, record, (context) =>
             eachRecord?.(typed, context),
           )
@@ -63,7 +64,7 @@ export class HandlerTasks {
     const { eachBatch, retry } = this.settings
     const { deferred } = work.task.delivery
     for (let rest = batch; rest.records.length > 0; ) {
-      const { readable, failure } = readablePart(rest, this.deserializers)
+      const { readable, failure } = await readablePart(rest, this.deserializers)
       const count = readable.records.length
       const [first] = readable.records
       try {

@@ -1,8 +1,12 @@
 // The public types of `client.table`.
 
-import type { Deserializers, Serializer } from '../serialization.ts'
+import type { Bytes } from '../api.ts'
+import type { Deserializer, Serializer } from '../serialization.ts'
 
-export interface TableOptions<K = Uint8Array, V = Uint8Array> extends Deserializers<K, V> {
+export interface TableOptions<K = Bytes, V = Bytes> {
+  /** A table is read synchronously, so it returns the promises of asynchronous deserializers. */
+  readonly keyDeserializer?: Deserializer<K> | undefined
+  readonly valueDeserializer?: Deserializer<V> | undefined
   /** Converts the key that is given to `get` and `has`. */
   readonly keySerializer?: Serializer<K> | undefined
   /** Called after each change, including those of the initial load. Null means deleted. */
@@ -15,9 +19,7 @@ export interface TableOptions<K = Uint8Array, V = Uint8Array> extends Deserializ
  * The newest value of each key of a topic, kept up to date in memory. Without deserializers, keys
  * and values are Buffers. Reading it throws before `ready`, and once it has failed or been closed.
  */
-export interface Table<K = Uint8Array, V = Uint8Array>
-  extends Iterable<[key: K, value: V]>,
-    AsyncDisposable {
+export interface Table<K = Bytes, V = Bytes> extends Iterable<[key: K, value: V]>, AsyncDisposable {
   /** Resolves when the table has caught up with the topic. */
   readonly ready: Promise<void>
   readonly size: number

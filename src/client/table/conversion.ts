@@ -4,6 +4,7 @@
 import { Buffer } from 'node:buffer'
 import { types } from 'node:util'
 import { EastGuardError } from '../../base/errors.ts'
+import { isThenable } from '../record-conversion.ts'
 import type { Deserializer } from '../serialization.ts'
 import { invalidType } from '../validation/arguments.ts'
 import type { TableOptions } from './api.ts'
@@ -21,6 +22,14 @@ export class TableConversion<K, V> {
     const { keySerializer } = this.options
     const data = keySerializer === undefined ? key : keySerializer.serialize(key as K)
     if (typeof data === 'string' || types.isUint8Array(data)) return Buffer.from(data)
+    if (isThenable(data)) {
+      data.then(undefined, () => {})
+      throw invalidType(
+        'the serialized key',
+        data,
+        "a table's keySerializer must be synchronous; serialize the key first, and pass the bytes",
+      )
+    }
     throw invalidType('the key', data, 'a string or bytes are needed, or a keySerializer')
   }
 
@@ -38,9 +47,7 @@ export class TableConversion<K, V> {
     bytes: Buffer,
     key: Buffer,
   ): T {
-    try {
-      return from === undefined ? (bytes as T) : from.deserialize(bytes)
-    } catch (cause) {
+    const fail = (cause: unknown): never => {
       const { topic } = this
       const message = `could not deserialize a ${what} of the table '${topic}': ${String(cause)}`
       throw new EastGuardError('DECODE_FAILED', message, {
@@ -48,6 +55,16 @@ export class TableConversion<K, V> {
         detail: { topic, key: key.toString() },
         hint: 'fix the deserializer, or catch the error in it and return a substitute',
       })
+    }
+    try {
+      const result = from === undefined ? (bytes as T) : from.deserialize(bytes)
+      if (!isThenable(result)) return result
+      const checked = Promise.resolve(result).catch(fail)
+      // `onChange` and iteration hand over values that the application may never await.
+      checked.catch(() => {})
+      return checked as T
+    } catch (cause) {
+      return fail(cause)
     }
   }
 }

@@ -1,0 +1,153 @@
+// Serializers and deserializers that return promises, as schema registry clients have.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { numbers, readText } from '../groups/records.ts'
+import { type GroupRig, withGroups } from '../groups/support.ts'
+
+/** Earlier values take longer. The value 'bad' fails. */
+function slowSerde(rig: GroupRig) {
+  const convert = async (text: string): Promise<string> => {
+    await rig.pause(text === 'bad' ? 5 : 100 - 10 * Number(text))
+    if (text === 'bad') throw new Error('unknown schema')
+    return text
+  }
+  return {
+    serialize: (value: number | 'bad') => convert(String(value)),
+    deserialize: async (bytes: Uint8Array) => Number(await convert(Buffer.from(bytes).toString())),
+  }
+}
+
+async function values(rig: GroupRig, topic: string): Promise<string> {
+  return (await readText(rig.client, topic)).map(({ value }) => value).join()
+}
+
+async function fill(rig: GroupRig, texts: string): Promise<void> {
+  for (const topic of ['t', 'out', 'dead']) await rig.create(topic, 1)
+  await rig.client.producer().sendBatch(texts.split(',').map((value) => ({ topic: 't', value })))
+}
+
+test('records are stored in call order, and close waits for their serializers', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1)
+    const serde = slowSerde(rig)
+    const producer = rig.client.producer({ keySerializer: serde, valueSerializer: serde })
+    const header = Buffer.from('h')
+    const sends = ([0, 1, 'bad', null, 4] as const).map((value) =>
+      producer.send({ topic: 't', key: value, value, headers: { header } }).catch(String),
+    )
+    header.fill(0)
+    await producer.close()
+    const stored: string[] = []
+    for await (const { key, value, headers } of rig.client.consumer({
+      topic: 't',
+      stopAtEnd: true,
+    }))
+      stored.push([key, value, headers[0]?.value].map((each) => each?.toString('utf8')).join(':'))
+    assert.deepEqual(stored, ['0:0:h', '1:1:h', '::h', '4:4:h'])
+    assert.match((await sends[2]) as string, /could not serialize a record: .*unknown schema/)
+  }))
+
+test('a serializer that hangs or returns too much fails only its record', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1)
+    const serialize = (value: string): Promise<string> =>
+      value === 'hangs' ? new Promise(() => {}) : Promise.resolve(value)
+    const producer = rig.client.producer({
+      valueSerializer: { serialize },
+      deliveryTimeoutMs: 2000,
+    })
+    const hanging = producer.send({ topic: 't', value: 'hangs' })
+    await rig.pause(1000)
+    const later = producer.send({ topic: 't', value: 'later' })
+    await assert.rejects(hanging, { code: 'TIMEOUT', message: /a serializer did not finish/ })
+    await later
+    await assert.rejects(producer.send({ topic: 't', value: 'x'.repeat(2 << 20) }), {
+      code: 'RECORD_TOO_LARGE',
+    })
+    assert.equal(await values(rig, 't'), 'later')
+  }))
+
+test('a transaction waits for the serializers of sends that it did not await', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1)
+    const producer = rig.client.producer({ transactionalId: 'id', valueSerializer: slowSerde(rig) })
+    const sending = (all: readonly (number | 'bad')[]): Promise<void> =>
+      producer.transaction((tx) => {
+        for (const value of all) void tx.send({ topic: 't', value })
+      })
+    await assert.rejects(sending([7, 'bad']), { code: 'INVALID_ARGUMENT' })
+    await sending(numbers(3))
+    assert.equal(await values(rig, 't'), '0,1,2')
+  }))
+
+for (const group of [undefined, 'g'])
+  for (const unit of ['record', 'batch'])
+    test(`a ${group ? 'group' : 'stand-alone'} consumer delivers each ${unit} deserialized, up to a failure`, () =>
+      withGroups(async (rig) => {
+        await fill(rig, '0,1,2,bad,4')
+        const options = { topic: 't', valueDeserializer: slowSerde(rig) }
+        const consumer = group
+          ? rig.client.consumer({ ...options, group })
+          : rig.client.consumer(options)
+        const seen: (number | null)[] = []
+        const read = async (): Promise<void> => {
+          if (unit === 'record') for await (const { value } of consumer) seen.push(value)
+          else
+            for await (const { records } of consumer.batches())
+              seen.push(...records.map(({ value }) => value))
+        }
+        await assert.rejects(read(), { code: 'DECODE_FAILED', message: /offset 3/ })
+        assert.deepEqual(seen, [0, 1, 2])
+        if (group) assert.deepEqual(await rig.uncommitted(), ['t:0:3', 't:0:4'])
+      }))
+
+for (const handler of ['eachRecord', 'eachBatch'])
+  test(`${handler} gets deserialized records in order, and a failure is dead-lettered`, () =>
+    withGroups(async (rig) => {
+      await fill(rig, '0,1,bad,3')
+      const seen: (number | null)[] = []
+      await rig.client
+        .consumer({ group: 'g', topic: 't', stopAtEnd: true, valueDeserializer: slowSerde(rig) })
+        .run({
+          concurrency: 4,
+          deadLetterTopic: 'dead',
+          ...(handler === 'eachRecord'
+            ? { eachRecord: ({ value }) => seen.push(value) }
+            : { eachBatch: ({ records }) => seen.push(...records.map(({ value }) => value)) }),
+        })
+      assert.deepEqual(seen, [0, 1, 3])
+      assert.equal(await values(rig, 'dead'), 'bad')
+    }))
+
+test('a pipeline awaits its deserializer and its serializer', () =>
+  withGroups(async (rig) => {
+    await fill(rig, '0,1,bad,3,4')
+    const serde = slowSerde(rig)
+    await rig.client
+      .pipeline({
+        input: { group: 'g', topic: 't', stopAtEnd: true, valueDeserializer: serde },
+        output: { topic: 'out', valueSerializer: serde },
+        deadLetterTopic: 'dead',
+        transform: ({ value }) =>
+          value === 3 ? { value: 'bad' as const } : [{ value }, { value: (value ?? 0) + 5 }],
+      })
+      .run()
+    assert.equal(await values(rig, 'out'), '0,5,1,6,4,9')
+    assert.equal(await values(rig, 'dead'), 'bad,3')
+  }))
+
+test("a table returns its deserializer's promises, and refuses an asynchronous key serializer", () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1)
+    await rig.client
+      .producer()
+      .sendBatch(['1', 'bad'].map((key) => ({ topic: 't', key, value: key })))
+    await using table = rig.client.table('t', { valueDeserializer: slowSerde(rig), onChange() {} })
+    await table.ready
+    assert.equal(await table.get('1'), 1)
+    await assert.rejects(async () => table.get('bad'), { code: 'DECODE_FAILED' })
+    await using keyed = rig.client.table('t', { keySerializer: slowSerde(rig) as never })
+    await keyed.ready
+    assert.throws(() => keyed.get('bad'), { message: /must be synchronous/ })
+  }))
