@@ -165,7 +165,7 @@ export interface ConsumerRecord<K = Bytes, V = Bytes> {
   readonly headers: readonly RecordHeader[]
 }
 
-/** The records of one stored batch. A large batch is delivered in several parts. */
+/** Consecutive records of one partition. A group consumer merges small stored batches. */
 export interface ConsumerBatch<K = Bytes, V = Bytes> {
   readonly topic: string
   readonly partition: number

@@ -177,7 +177,7 @@ export function deserializing(
 ): Partial<Deliveries<AnyRecord, AnyBatch>> {
   if (!hasDeserializer(deserializers)) return {}
   const records = consumer[Symbol.asyncIterator]()
-  const batches = consumer.batches()[Symbol.asyncIterator]()
+  const batches = consumer.batches()
   const refuse = (record: ConsumerRecord, error: unknown): never => {
     consumer.putBack(record)
     throw error
@@ -199,7 +199,9 @@ export function deserializing(
   }
   return {
     [Symbol.asyncIterator]: () => mapped(records, ofRecord),
-    batches: () => ({ [Symbol.asyncIterator]: () => mapped(batches, ofBatch) }),
+    batches: () => ({
+      [Symbol.asyncIterator]: () => mapped(batches[Symbol.asyncIterator](), ofBatch),
+    }),
   }
 }
 

@@ -2,11 +2,13 @@
 // record is delivered to the application, not when it is fetched.
 
 import type { EastGuardError } from '../../base/errors.ts'
+import { recordCount } from '../../model/batch/header.ts'
 import type { Consumer, ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { partitionsArgument, wholeArgument } from '../validation/arguments.ts'
 import { type BatchDecoder, type RecordFilter, unpack, unpackSmall } from './batch-decoder.ts'
 import { Feed, type FeedPartition, type FetchedBatch } from './feed.ts'
+import { mergeFollowing } from './merge.ts'
 import type { ConsumerSettings } from './settings.ts'
 import { reportUnreadable } from './unreadable.ts'
 
@@ -193,12 +195,22 @@ export class LogConsumer implements Consumer {
   /** The common case of `unpackNext`, without its promises, which cost more than a small batch. */
   private pollRecords(): DecodedRecords | undefined {
     const taken = this.isBetweenBatches ? this.feed.peek() : undefined
-    if (taken?.batch === undefined) return undefined
+    if (taken?.batch === undefined || this.canMerge(taken, recordCount(taken.batch)))
+      return undefined
     const { from, epoch, highWatermark } = taken
     const records = unpackSmall(taken.batch, this.filterOf(from))
     if (records === undefined || records.length === 0) return undefined
     this.feed.dequeue()
     return { from, epoch, records, nextOffset: Math.min(taken.nextOffset, from.end), highWatermark }
+  }
+
+  private canMerge({ next }: FetchedBatch, records: number): boolean {
+    return next !== undefined && records < (this.settings.mergedRecordsMax ?? 0)
+  }
+
+  private unpack(from: FeedPartition, batch: Uint8Array): BatchDecoder | Promise<BatchDecoder> {
+    const { ports, decompression } = this.cluster
+    return unpack(batch, this.filterOf(from), ports.compute, decompression)
   }
 
   private filterOf({ partition, position, end }: FeedPartition): RecordFilter {
@@ -233,8 +245,17 @@ export class LogConsumer implements Consumer {
       const batchEnd =
         decoder === undefined ? taken.nextOffset : Math.min(taken.nextOffset, from.end)
       const nextOffset = whole || last === undefined ? batchEnd : last.offset + 1
-      if (records.length > 0) return { from, epoch, records, nextOffset, highWatermark }
-      if (whole) this.feed.skip(taken, nextOffset)
+      if (records.length === 0) {
+        if (whole) this.feed.skip(taken, nextOffset)
+        continue
+      }
+      const decoded = { from, epoch, records, nextOffset, highWatermark }
+      if (!whole || !this.canMerge(taken, records.length)) return decoded
+      const { mergedRecordsMax = 0 } = this.settings
+      const merged = await mergeFollowing(taken, decoded, mergedRecordsMax, (batch) =>
+        this.unpack(from, batch),
+      )
+      if (from.epoch === epoch) return { from, epoch, ...merged }
     }
   }
 
@@ -255,14 +276,8 @@ export class LogConsumer implements Consumer {
     const { from, batch, lost } = taken
     if (lost !== undefined) return await this.skipOrFail(taken, lost)
     if (batch === undefined) return { taken, decoder: undefined }
-    const filter = this.filterOf(from)
     try {
-      const unpacking = unpack(
-        batch,
-        filter,
-        this.cluster.ports.compute,
-        this.cluster.decompression,
-      )
+      const unpacking = this.unpack(from, batch)
       return { taken, decoder: unpacking instanceof Promise ? await unpacking : unpacking }
     } catch (error) {
       return await this.skipOrFail(taken, error)

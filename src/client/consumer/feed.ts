@@ -20,7 +20,7 @@ import { batchEndOffset, batchesIn } from '../../model/batch/decode.ts'
 import type { ConsumeData } from '../../wire/native/consume-data.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { type LogRange, OFFSET_RESET, outOfRange } from '../offsets/lookup.ts'
-import { type ReadPartition } from './fetch-state.ts'
+import type { ReadPartition } from './fetch-state.ts'
 import { asError, Fetcher } from './fetcher.ts'
 import type { ConsumerSettings } from './settings.ts'
 import { pinnedRoute, routeFor, startOffsets } from './start.ts'
@@ -35,6 +35,8 @@ export interface FeedPartition extends ReadPartition {
   epoch: number
   /** The queued batch of an offset reset that the position has not reached yet. */
   reset: FetchedBatch | undefined
+  /** The newest of its batches in the queue. */
+  last: FetchedBatch | undefined
 }
 
 /** A class for the same reason as the producer's SentBatch. */
@@ -47,6 +49,11 @@ export class FetchedBatch {
   readonly highWatermark: number
   /** Set when the records before `nextOffset` were lost. */
   readonly lost: EastGuardError | undefined
+  /** The partition's following batch in the queue. */
+  next: FetchedBatch | undefined = undefined
+  isReset = false
+  /** It was delivered as part of an earlier batch. */
+  isMerged = false
 
   constructor(
     from: FeedPartition,
@@ -129,8 +136,8 @@ export class Feed implements Abortable {
   peek(): FetchedBatch | undefined {
     if (this.closed) return undefined
     for (let queued = this.queue.peek(); queued !== undefined; queued = this.queue.peek()) {
-      if (queued.epoch === queued.from.epoch && queued.from.position < queued.from.end)
-        return queued
+      const { from } = queued
+      if (queued.epoch === from.epoch && from.position < from.end && !queued.isMerged) return queued
       this.dequeue()
     }
     return undefined
@@ -139,7 +146,16 @@ export class Feed implements Abortable {
   /** Removes the batch that `peek` returned, and returns its credit. */
   dequeue(): void {
     const queued = this.queue.shift()
-    if (queued !== undefined) this.fetcher.returnCredit(queued.from, queued.batch?.length ?? 0)
+    if (queued === undefined) return
+    if (queued.from.last === queued) queued.from.last = undefined
+    this.fetcher.returnCredit(queued.from, queued.batch?.length ?? 0)
+  }
+
+  private enqueue(batch: FetchedBatch): void {
+    const { from } = batch
+    if (from.last !== undefined) from.last.next = batch
+    from.last = batch
+    this.queue.push(batch)
   }
 
   /**
@@ -277,6 +293,7 @@ export class Feed implements Abortable {
         paused: this.pausedAll || this.pauses.has(partition),
         epoch: 0,
         reset: undefined,
+        last: undefined,
       })
       if (isReset) settings.onMoved?.(partition, position, true)
     }
@@ -296,17 +313,17 @@ export class Feed implements Abortable {
     for (const [i, batch] of batches.entries()) {
       const last = i === batches.length - 1
       const nextOffset = last ? data.nextOffset : batchEndOffset(batch)
-      this.queue.push(new FetchedBatch(state, batch, nextOffset, data.highWatermark))
+      this.enqueue(new FetchedBatch(state, batch, nextOffset, data.highWatermark))
     }
     if (batches.length === 0)
-      this.queue.push(new FetchedBatch(state, undefined, data.nextOffset, data.highWatermark))
+      this.enqueue(new FetchedBatch(state, undefined, data.nextOffset, data.highWatermark))
     state.fetchOffset = data.nextOffset
     this.wakeUp()
   }
 
   /** Queues the hole like a batch, so that it is reported in offset order, and fetches past it. */
   private onRecordsLost(from: FeedPartition, nextOffset: number, lost: EastGuardError): void {
-    this.queue.push(new FetchedBatch(from, undefined, nextOffset, nextOffset, lost))
+    this.enqueue(new FetchedBatch(from, undefined, nextOffset, nextOffset, lost))
     from.fetchOffset = nextOffset
     this.wakeUp()
     this.fetcher.restart(from)
@@ -324,7 +341,8 @@ export class Feed implements Abortable {
     this.cluster.ports.log.warn(OFFSET_RESET, { topic, partition, offset: fetchOffset, to })
     state.fetchOffset = to
     state.reset = new FetchedBatch(state, undefined, to, to)
-    this.queue.push(state.reset)
+    state.reset.isReset = true
+    this.enqueue(state.reset)
     this.wakeUp()
     this.fetcher.restart(state)
   }

@@ -13,6 +13,8 @@ export interface ConsumerSettings extends AnyDeserializers {
   readonly topicId?: TopicId
   /** Set by a group consumer. The position has moved without a delivery. */
   readonly onMoved?: (partition: number, position: number, isReset: boolean) => void
+  /** Set by a group consumer. Prefetched batches are merged up to this many records. */
+  readonly mergedRecordsMax?: number
   readonly partitions?: readonly number[] | undefined
   readonly from: ConsumeFrom
   readonly stopAtEnd: boolean

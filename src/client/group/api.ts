@@ -1,6 +1,13 @@
 // The public types of group consumers, documented in docs/develop/groups.md.
 
-import type { Bytes, ConsumerBatch, ConsumerOptions, ConsumerRecord, OffsetAt } from '../api.ts'
+import type {
+  Bytes,
+  CallOptions,
+  ConsumerBatch,
+  ConsumerOptions,
+  ConsumerRecord,
+  OffsetAt,
+} from '../api.ts'
 import type { RunOptions } from '../run/api.ts'
 
 export interface TopicPartition {
@@ -52,6 +59,11 @@ export interface GroupConsumerOptions extends SharedOptions {
   readonly metadataRefreshMs?: number
   /** Makes the member static: after a restart it gets the same partitions. Unique in the group. */
   readonly instanceId?: string
+  /**
+   * The most records in a batch. Smaller prefetched batches of a partition are merged up to it.
+   * Default: merges up to 500 records, and leaves larger batches whole.
+   */
+  readonly maxBatchRecords?: number
   /** Stop when all assigned partitions have been read to their end. Default false. */
   readonly stopAtEnd?: boolean
   /** Ends the iteration after this long without a record. Default: no timeout. */
@@ -77,7 +89,38 @@ export interface DeferredRecords {
   abandon(): void
 }
 
-/** Joins at the first `next()`. A record or batch is finished when the next one is requested. */
+export interface PartitionStatus extends TopicPartition {
+  /** All records before this offset are finished. */
+  readonly offset: number
+  /** Offsets from there to the last record; null if the partition's leader did not answer. */
+  readonly lag: number | null
+  /** The part of `lag` that an open transaction holds back. */
+  readonly heldBack: number | null
+  readonly paused: boolean
+}
+
+export interface ConsumerStatus {
+  /** 'new' until the first `next()` or `run`. */
+  readonly state: 'new' | 'running' | 'closed' | 'failed'
+  /** Why it has failed. */
+  readonly error: unknown
+  /** It is a member, and the leaders of all its partitions have answered this call. */
+  readonly connected: boolean
+  /** It has joined the group, and its heartbeats succeed. */
+  readonly member: boolean
+  /** When a record was last finished, in ms since 1970-01-01 UTC. */
+  readonly lastProgressAt: number | null
+  /** The time since it last finished a record, or since `status` last found none for it to process. */
+  readonly stalledMs: number
+  /** The sum over `partitions`; null unless `connected`. */
+  readonly lag: number | null
+  readonly partitions: readonly PartitionStatus[]
+}
+
+/**
+ * Joins at the first `next()`. A record or batch is finished when the next one is requested, so do
+ * not hand the iterator to code that reads ahead, such as `stream.pipeline`: use `run`.
+ */
 export interface GroupConsumer<K = Bytes, V = Bytes>
   extends AsyncIterable<ConsumerRecord<K, V>>,
     AsyncDisposable {
@@ -103,6 +146,8 @@ export interface GroupConsumer<K = Bytes, V = Bytes>
   /** The offset of the next record to deliver; undefined if the partition is not assigned. */
   position(partition: TopicPartition): number | undefined
   assignment(): readonly TopicPartition[]
+  /** For a health probe. Reports a broker's failure instead of rejecting. `timeoutMs` defaults to 800. */
+  status(options?: CallOptions): Promise<ConsumerStatus>
   /**
    * Commits finished records and hands the partitions over. Leaving a `for await` loop does the
    * same. With `leaveGroup: false`, a static member's partitions wait for its restart until the

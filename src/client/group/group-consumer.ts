@@ -6,21 +6,24 @@ import { EastGuardError } from '../../base/errors.ts'
 import { aborted, deadlineIn, nextTurn } from '../../base/timing.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
+import type { CallOptions, ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { Delivery, KeyedQueue } from '../run/keyed-queue.ts'
 import type { InputConsumer } from '../transaction/consumed-records.ts'
-import {
-  objectArgument,
-  optionalList,
-  topicArgument,
-  wholeArgument,
-} from '../validation/arguments.ts'
-import type { DeferredRecords, GroupConsumer, TopicPartition, TopicPartitionOffset } from './api.ts'
+import { optionalList } from '../validation/arguments.ts'
+import type {
+  ConsumerStatus,
+  DeferredRecords,
+  GroupConsumer,
+  TopicPartition,
+  TopicPartitionOffset,
+} from './api.ts'
+import { offsetArgument, partitionArgument } from './arguments.ts'
 import { Member } from './member.ts'
 import type { Commit } from './member-offsets.ts'
 import type { OwnedPartition } from './owned-partition.ts'
 import type { GroupSettings } from './settings.ts'
+import { partitionStatuses, statusDeadline } from './status.ts'
 import {
   type ReaderHost,
   type ReadyBatch,
@@ -33,6 +36,8 @@ type Result<T> = IteratorResult<T, undefined>
 const END: Result<never> = { done: true, value: undefined }
 /** Prefetched records need no IO, so the loop yields this often to let heartbeats run. */
 const YIELD_MS = 20
+/** Kafka's default for `max.poll.records`. */
+const MERGED_RECORDS_DEFAULT = 500
 
 export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   protected readonly cluster: Cluster
@@ -57,6 +62,11 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   /** The work of `run`. `stopAtEnd` and `idleTimeoutMs` wait for it. */
   protected tasks: KeyedQueue | undefined
   private waiting = false
+  private mergedRecordsMax = 0
+  /** When a record was last finished. */
+  private progressMs: number | undefined
+  /** When the consumer started, or `status` last found nothing for it to process. */
+  private caughtUpMs = 0
   private yieldAtMs = 0
   private wake: (() => void) | undefined
   private failure: { readonly error: unknown } | undefined
@@ -65,6 +75,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     isPaused: (owned) =>
       (this.paused.size === 0 ? undefined : this.paused.get(nameOf(owned))) ?? this.pausedAll,
     prefetchBytes: () => Math.ceil(this.settings.reading.prefetchBytes / this.member.topicCount),
+    mergedRecordsMax: () => this.mergedRecordsMax,
     onReady: (reader) => {
       this.pollable.add(reader)
       this.wake?.()
@@ -73,6 +84,11 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
       this.tasks === undefined ? this.fail(error) : this.tasks.failAfterEarlier(error),
     onResetToLatest: (owned) => this.member.commitSoon(owned),
     onError: (error) => this.fail(error),
+  }
+
+  private readonly hasLease = (): boolean => this.member.hasLease(this.clock.monotonic())
+  private readonly onFinished = (): void => {
+    this.progressMs = this.clock.monotonic()
   }
 
   constructor(cluster: Cluster, settings: GroupSettings, onClosed: () => void) {
@@ -95,7 +111,13 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   }
 
   batches(): AsyncIterable<ConsumerBatch> {
-    return { [Symbol.asyncIterator]: () => this.iterator(takeBatch) }
+    const { maxBatchRecords } = this.settings
+    const take = (ready: ReadyBatch): ConsumerBatch => takeBatch(ready, maxBatchRecords ?? Infinity)
+    const iterator = (): AsyncIterator<ConsumerBatch, undefined> => {
+      this.mergedRecordsMax = maxBatchRecords ?? MERGED_RECORDS_DEFAULT
+      return this.iterator(take)
+    }
+    return { [Symbol.asyncIterator]: iterator }
   }
 
   defer(): DeferredRecords {
@@ -106,7 +128,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
         'call defer() once per delivery, before requesting the next one',
       )
     this.delivered = undefined
-    return delivered.defer(() => this.member.hasLease(this.clock.monotonic()))
+    return delivered.defer(this.hasLease, this.onFinished)
   }
 
   /** Like `defer`, for the tasks of `run`. */
@@ -126,8 +148,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   }
 
   async commit(offsets?: readonly TopicPartitionOffset[]): Promise<void> {
-    const commits =
-      optionalList(offsets, (input) => this.offsetArgument(input)) ?? this.finishedOffsets()
+    const commits = optionalList(offsets, (input) => this.commitOf(input)) ?? this.finishedOffsets()
     // The loop's record may belong to an earlier ownership, or to a topic that was since recreated.
     const { delivered } = this
     const isLost = offsets !== undefined && delivered?.assigned === false
@@ -149,7 +170,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   }
 
   seek(to: TopicPartitionOffset): void {
-    const { owned, offset } = this.offsetArgument(to)
+    const { owned, offset } = this.commitOf(to)
     this.seekOwned(owned, offset, true)
   }
 
@@ -198,6 +219,36 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
 
   assignment(): readonly TopicPartition[] {
     return [...this.assigned.values()].map(({ topic, partition }) => ({ topic, partition }))
+  }
+
+  async status(options?: CallOptions): Promise<ConsumerStatus> {
+    const { cluster, clock, host } = this
+    const deadline = statusDeadline(cluster, options)
+    const owned = [...this.assigned.values()]
+    const partitions = await partitionStatuses(
+      cluster,
+      owned,
+      (each) => host.isPaused(each),
+      deadline,
+    )
+    const nowMs = clock.monotonic()
+    const member = this.hasLease()
+    const isKnown = member && partitions.every(({ lag }) => lag !== null)
+    const hasWork = partitions.some(({ lag, heldBack, paused }) => !paused && lag !== heldBack)
+    if (!this.started || (isKnown && !hasWork)) this.caughtUpMs = nowMs
+    const { progressMs, failure } = this
+    const open = this.started ? 'running' : 'new'
+    return {
+      state: failure !== undefined ? 'failed' : this.closing === undefined ? open : 'closed',
+      error: failure?.error,
+      connected: isKnown,
+      member,
+      lastProgressAt:
+        progressMs === undefined ? null : Math.round(clock.wall() - nowMs + progressMs),
+      stalledMs: Math.round(nowMs - Math.max(this.caughtUpMs, progressMs ?? 0)),
+      lag: isKnown ? partitions.reduce((sum, { lag }) => sum + (lag ?? 0), 0) : null,
+      partitions,
+    }
   }
 
   close(options?: { readonly leaveGroup?: boolean }): Promise<void> {
@@ -252,11 +303,12 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
           'calls to next() must not overlap; use defer() for concurrency',
         ),
       )
+    const nowMs = this.clock.monotonic()
+    if (this.delivered !== undefined) this.progressMs = nowMs
     this.delivered?.acknowledge()
     this.delivered?.endDelivery()
     this.delivered = undefined
     const ready = this.reader?.current
-    const nowMs = this.clock.monotonic()
     if (ready === undefined || nowMs >= this.yieldAtMs || !this.member.hasLease(nowMs))
       return this.waitForNext(take, nowMs)
     this.delivered = ready.owned
@@ -270,6 +322,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     const { clock } = this
     const idleAtMs = startMs + this.settings.reading.idleTimeoutMs
     if (!this.started && this.closing === undefined) this.member.start()
+    if (!this.started) this.caughtUpMs = startMs
     this.started = true
     this.waiting = true
     if (startMs >= this.yieldAtMs) {
@@ -395,13 +448,8 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     return [...this.assigned.values()].map((owned) => ({ owned, offset: owned.finished }))
   }
 
-  private offsetArgument(input: unknown): Commit {
-    const partition = partitionArgument(input)
-    const offset = wholeArgument(
-      'offset',
-      objectArgument('an offset', input)['offset'],
-      Number.MAX_SAFE_INTEGER,
-    )
+  private commitOf(input: unknown): Commit {
+    const { offset, ...partition } = offsetArgument(input)
     const owned = this.assigned.get(nameOf(partition))
     if (owned === undefined) throw this.notOwned(partition)
     return { owned, offset }
@@ -418,9 +466,4 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
 
 function nameOf({ topic, partition }: TopicPartition): string {
   return `${topic}:${partition}`
-}
-
-function partitionArgument(input: unknown): TopicPartition {
-  const { topic, partition } = objectArgument('a { topic, partition } argument', input)
-  return { topic: topicArgument(topic), partition: wholeArgument('partition', partition) }
 }

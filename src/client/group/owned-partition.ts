@@ -155,7 +155,7 @@ export class OwnedPartition implements PartitionEpoch {
   }
 
   /** Moves the delivery that is being processed to the background. */
-  defer(hasLease: () => boolean): DeferredRecords {
+  defer(hasLease: () => boolean, onFinished: () => void): DeferredRecords {
     const entry = { offset: this.processingFrom, end: this.position }
     const { deferred } = this
     const { signal } = this.interrupted
@@ -167,7 +167,10 @@ export class OwnedPartition implements PartitionEpoch {
     const settle = (finished: boolean): void => {
       if (settled) return
       settled = true
-      if (finished) deferred.delete(entry)
+      if (finished) {
+        deferred.delete(entry)
+        onFinished()
+      }
       this.running--
       this.notifyIfIdle()
     }

@@ -27,6 +27,7 @@ export interface GroupSettings {
   readonly releaseTimeoutMs: number
   readonly metadataRefreshMs: number
   readonly instanceId: string
+  readonly maxBatchRecords?: number | undefined
   readonly onAssigned?: GroupConsumerOptions['onAssigned']
   readonly onRevoked?: GroupConsumerOptions['onRevoked']
   /** Set by a pipeline. The result is committed before the first delivery, and kept from then on. */
@@ -76,6 +77,7 @@ const OPTIONS = z.object({
       `1 to ${MEMBER_NAME_MAX} characters are allowed`,
     )
     .default(''),
+  maxBatchRecords: whole(1, 1_000_000).optional(),
   onAssigned: callback<GroupSettings['onAssigned']>().optional(),
   onRevoked: callback<GroupSettings['onRevoked']>().optional(),
 })

@@ -18,6 +18,8 @@ export interface ReaderHost {
   isPaused(owned: OwnedPartition): boolean
   /** This topic's share of the prefetch limit. */
   prefetchBytes(): number
+  /** The size up to which batches are merged; 0 while the application reads by record. */
+  mergedRecordsMax(): number
   /** `poll` may now make progress. */
   onReady(reader: TopicReader): void
   onResetToLatest(owned: OwnedPartition): void
@@ -138,6 +140,7 @@ export class TopicReader {
         offsets: Object.fromEntries(active.map((owned) => [owned.partition, owned.position])),
       },
       prefetchBytes: this.host.prefetchBytes(),
+      mergedRecordsMax: this.host.mergedRecordsMax(),
       idleTimeoutMs: Infinity,
       signal: undefined,
       onMoved,
@@ -228,13 +231,13 @@ export function takeRecord(ready: ReadyBatch): ConsumerRecord {
   return record
 }
 
-export function takeBatch(ready: ReadyBatch): ConsumerBatch {
+export function takeBatch(ready: ReadyBatch, recordsMax: number): ConsumerBatch {
   const { batch, at, owned } = ready
-  ready.at = batch.records.length
-  const [first, last] = [batch.records[at], batch.records.at(-1)] as [
-    ConsumerRecord,
-    ConsumerRecord,
-  ]
-  owned.deliver(first.offset, last.offset, batch.nextOffset)
-  return at === 0 ? batch : { ...batch, records: batch.records.slice(at) }
+  ready.at = Math.min(batch.records.length, at + recordsMax)
+  const first = batch.records[at] as ConsumerRecord
+  const last = batch.records[ready.at - 1] as ConsumerRecord
+  const nextOffset = ready.at === batch.records.length ? batch.nextOffset : last.offset + 1
+  owned.deliver(first.offset, last.offset, nextOffset)
+  if (ready.at - at === batch.records.length) return batch
+  return { ...batch, records: batch.records.slice(at, ready.at), nextOffset }
 }

@@ -1,7 +1,14 @@
 // The public types of exactly-once pipelines, documented in docs/develop/exactly-once.md.
 
-import type { Bytes, ConsumerRecord, Data, Partitioner, ProducerRecord } from '../api.ts'
-import type { GroupConsumerOptions } from '../group/api.ts'
+import type {
+  Bytes,
+  CallOptions,
+  ConsumerRecord,
+  Data,
+  Partitioner,
+  ProducerRecord,
+} from '../api.ts'
+import type { ConsumerStatus, GroupConsumerOptions } from '../group/api.ts'
 import type { FailureOptions, HandlerContext, RetryOptions } from '../run/api.ts'
 import type { Deserializers, Serializers } from '../serialization.ts'
 
@@ -38,5 +45,7 @@ export interface PipelineOptions<K = Bytes, V = Bytes, OutK = Data, OutV = Data>
 export interface Pipeline extends AsyncDisposable {
   /** Resolves after `close`, or with `stopAtEnd` at the end. By default, rejects if a record fails. */
   run(): Promise<void>
+  /** The status of its input. */
+  status(options?: CallOptions): Promise<ConsumerStatus>
   close(): Promise<void>
 }

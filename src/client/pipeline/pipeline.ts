@@ -4,8 +4,8 @@
 import * as z from 'zod'
 import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import type { ConsumerBatch, ConsumerRecord, Partitioner } from '../api.ts'
-import type { DeferredRecords, GroupConsumerOptions } from '../group/api.ts'
+import type { CallOptions, ConsumerBatch, ConsumerRecord, Partitioner } from '../api.ts'
+import type { ConsumerStatus, DeferredRecords, GroupConsumerOptions } from '../group/api.ts'
 import type { OwnedPartition } from '../group/owned-partition.ts'
 import { type GroupSettings, groupSettings } from '../group/settings.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -126,6 +126,10 @@ export class ExactlyOncePipeline implements Pipeline {
         this.process(batch, { source, writer, task, deferred: task.delivery.deferred }),
       )
     })
+  }
+
+  status(options?: CallOptions): Promise<ConsumerStatus> {
+    return this.consumer.status(options)
   }
 
   close(): Promise<void> {
