@@ -194,8 +194,8 @@ export interface Client extends AsyncDisposable {
   /** Manages users, grants and tokens. The options apply to each of its calls. */
   access(options?: CallOptions): Access
   /** Closes the consumers and waits for their handlers, then closes the producers and connections. */
-  close(): Promise<void>
   close(options: CloseOptions): Promise<void>
+  close(): Promise<void>
 }
 
 export interface Producer<K = Data, V = Data> extends Transactional<K, V>, AsyncDisposable {
@@ -220,6 +220,6 @@ export interface Producer<K = Data, V = Data> extends Transactional<K, V>, Async
   /** Sends all buffered records now. Resolves when each has succeeded or failed. */
   flush(): Promise<void>
   /** Flushes the producer and rejects further sends. */
-  close(): Promise<void>
   close(options: CloseOptions): Promise<void>
+  close(): Promise<void>
 }

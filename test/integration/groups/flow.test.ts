@@ -144,7 +144,7 @@ test("the manual's way to feed a stream commits only what the sink has finished"
     const write = promisify<string, void>(sink.write.bind(sink))
     const running = rig.client
       .consumer(GROUP)
-      .run({ eachRecord: ({ value }) => write(`${value}\n`) })
+      .run({ eachRecord: ({ value }) => write(`${String(value)}\n`) })
     await assert.rejects(running, { message: 'disk full' })
     assert.equal((await rig.uncommitted()).length, 18)
   }))
