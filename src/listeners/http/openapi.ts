@@ -12,8 +12,18 @@ function content(schema: z.ZodType, type: string = 'application/json', example?:
   return { [type]: { schema: rest, example } }
 }
 
+/** What a caller may send, with the defaults, which zod shows only for the parsed query. */
+function parametersOf(query: z.ZodType): [string, object][] {
+  const parsed = z.toJSONSchema(query).properties ?? {}
+  const given = z.toJSONSchema(query, { io: 'input' }).properties ?? {}
+  return Object.entries(given).map(([name, schema]) => {
+    const { default: fallback } = parsed[name] as { default?: unknown }
+    return [name, { ...(schema as object), default: fallback }]
+  })
+}
+
 function operationOf(route: Route): object {
-  const query = Object.entries((route.query && z.toJSONSchema(route.query).properties) ?? {})
+  const query = route.query ? parametersOf(route.query) : []
   const result = content(route.response, route.isStream ? 'text/event-stream' : undefined)
   return {
     operationId: route.id,

@@ -25,17 +25,22 @@ const FIELD = z
   .unknown()
   .describe('A string, null, {"base64": "..."} for bytes, or other JSON, which is stored as text.')
   .pipe(BYTES)
+const HEADER = z.strictObject({ key: TEXT, value: FIELD })
+const { $schema: _dialect, ...HEADER_SCHEMA } = z.toJSONSchema(HEADER, { io: 'input' })
 const HEADERS = z
   .unknown()
   .meta({
     description: `An object of at most ${HEADERS_MAX} names and values, or a list of {"key", "value"}.`,
-    type: ['object', 'array'],
+    anyOf: [
+      { type: 'array', items: HEADER_SCHEMA, maxItems: HEADERS_MAX },
+      { type: 'object', maxProperties: HEADERS_MAX },
+    ],
   })
   .refine(
     (value) => Boolean(Array.isArray(value)),
     'expected an object of names and values, or a list of {"key", "value"}',
   )
-  .pipe(boundedArray(z.strictObject({ key: TEXT, value: FIELD }), HEADERS_MAX))
+  .pipe(boundedArray(HEADER, HEADERS_MAX))
 
 const RECORD = z.strictObject({
   key: FIELD.default(null),

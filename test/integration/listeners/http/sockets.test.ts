@@ -37,6 +37,14 @@ test('a broker with http_api enabled', async (t) => {
     const text = await (await fetch(`${base}/v1/openapi.json`)).text()
     for (const { id } of ROUTES) assert.ok(text.includes(`"operationId":"${id}"`), id)
     assert.match(text, /"name":"waitMs","in":"query","schema":\{[^}]*"maximum":30000/)
+    assert.match(
+      text,
+      /"name":"waitMs".{0,150}"type":"integer".{0,50}"type":"string".{0,100}"default":0/,
+    )
+    assert.match(
+      text,
+      /"headers":.{0,200}"type":"array","items":.{0,300}"required":\["key","value"\].{0,100}"type":"object"/,
+    )
     assert.match(text, /"maxItems":1000/)
     assert.match(text, /tokens\/\{id\}.*"name":"id","in":"path"/)
   })
