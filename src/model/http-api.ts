@@ -107,11 +107,21 @@ export interface ApiPartition {
   readonly replicas: readonly string[]
   readonly start: number
   readonly end: number | null
+  /** The records before `end` that readers do not get until an open transaction ends. */
+  readonly heldBack: number | null
 }
 
 export interface ApiTrimmed {
-  /** `start` is the first offset before the change, and `offset` after it. */
-  readonly partitions: readonly { partition: number; start: number; offset: number }[]
+  /**
+   * `start` is the first offset before the change, and `offset` after it. `heldBack` is present if an
+   * open transaction stopped the trim, and counts the records that it kept.
+   */
+  readonly partitions: readonly {
+    partition: number
+    start: number
+    offset: number
+    heldBack?: number | undefined
+  }[]
 }
 
 export interface ApiResized {
@@ -172,6 +182,8 @@ export interface ApiGroupStatus {
   readonly state: 'active' | 'empty'
   /** The sum over partitions with a commit. Null if an end is unknown, and for a named producer. */
   readonly lag: number | null
+  /** The further records that wait for an open transaction. Null when `lag` is. */
+  readonly heldBack: number | null
   /** The partitions that `lag` leaves out although they hold records, and those records. */
   readonly uncommitted: { readonly partitions: number; readonly records: number }
 }
@@ -191,6 +203,7 @@ export interface ApiGroupPartition extends ApiCommit {
   readonly start: number
   readonly end: number | null
   readonly lag: number | null
+  readonly heldBack: number | null
   /** The member that owns the partition. */
   readonly memberId: string | null
 }

@@ -1,6 +1,7 @@
 // The topic administration calls of BrokerApi.
 
 import type { EastGuardError } from '../../base/errors.ts'
+import type { PartitionEnd } from '../../model/group/lag.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { CompactionStatus } from '../../model/topic/compaction.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
@@ -103,11 +104,11 @@ export interface TopicsApi {
   usage(context: RequestContext, topics: readonly NamedTopic[]): Promise<readonly TopicUsage[]>
   /**
    * By partition, for display. Unlike `findOffsets`, it gives null instead of waiting for a leader.
-   * `forLag` leaves out open transactions and trailing markers.
+   * `forLag` leaves out trailing markers.
    */
   endOffsets(
     context: RequestContext,
     topicId: TopicId,
     options?: { readonly forLag: boolean },
-  ): Promise<readonly (number | null)[]>
+  ): Promise<readonly (PartitionEnd | null)[]>
 }

@@ -60,7 +60,12 @@ export const FIND_OFFSET = {
     }),
   ),
   response: json(
-    z.object({ offset: z.number(), timestamp: z.number(), recordsEnd: z.number().exactOptional() }),
+    z.object({
+      offset: z.number(),
+      timestamp: z.number(),
+      recordsEnd: z.number().exactOptional(),
+      highWatermark: z.number().exactOptional(),
+    }),
   ),
 }
 

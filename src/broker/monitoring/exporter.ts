@@ -105,6 +105,17 @@ function exportTopicsAndGroups(
         Array.from(lag.groups, ([group, { records }]) => [group, records]),
       ),
   })
+  metrics.family({
+    name: 'eastguard_group_held_back_records',
+    help: 'Records beyond the lag of a group that it cannot read until an open transaction ends',
+    type: 'gauge',
+    read: () =>
+      largest(
+        'group',
+        limit,
+        Array.from(lag.groups, ([group, { heldBack }]) => [group, heldBack]),
+      ),
+  })
 }
 
 /** One series for each of the largest values, and one for the sum of the rest. */

@@ -2,6 +2,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { GroupState } from '../../core/offsets/rules.ts'
+import { backlogOf } from '../../model/group/lag.ts'
 import { NO_OFFSET } from '../../model/group/offsets.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { RecordsApi } from '../api/records.ts'
@@ -18,6 +19,8 @@ const CONCURRENT_LOOKUPS = 64
 export interface GroupLag {
   /** Records after the committed offsets, summed over the group's partitions. */
   readonly records: number
+  /** The further records in those partitions that wait for an open transaction. */
+  readonly heldBack: number
   readonly trend: Pick<Trend, 'rises'>
 }
 
@@ -29,7 +32,7 @@ interface Dependencies {
 }
 
 export class GroupLagMeter {
-  readonly groups: Map<string, { records: number; trend: Trend }> = new Map()
+  readonly groups: Map<string, GroupLag & { trend: Trend }> = new Map()
   private readonly deps: Dependencies
   private readonly context: RequestContext = { ...requestContext(), routing: 'remote-reads' }
   private next = 0
@@ -49,16 +52,17 @@ export class GroupLagMeter {
       if (partitions >= ROUND_PARTITIONS_MAX || isStopped()) return
       partitions += Math.max(1, group.positions.size)
       this.next++
-      const records = await this.lagOf(group)
-      if (records === undefined) continue
+      const found = await this.lagOf(group)
+      if (found === undefined) continue
+      const { records, heldBack } = found
       const trend = this.groups.get(group.header.group)?.trend ?? new Trend()
       trend.add(records, clock.monotonic())
-      this.groups.set(group.header.group, { records, trend })
+      this.groups.set(group.header.group, { records, heldBack, trend })
     }
   }
 
   /** Undefined if a partition is unavailable, because a partial sum would look like progress. */
-  private async lagOf({ positions }: GroupState): Promise<number | undefined> {
+  private async lagOf({ positions }: GroupState): Promise<Omit<GroupLag, 'trend'> | undefined> {
     const { offsets, records } = this.deps
     const all = [...positions.values()]
     const topics = await offsets.topicsOf(all).catch(toEastGuardError)
@@ -66,7 +70,7 @@ export class GroupLagMeter {
     const committed = all
       .map((each) => forNative(each, topics))
       .filter(({ topicId, offset }) => offset !== NO_OFFSET && topics.has(topicId))
-    let lag = 0
+    const total = { records: 0, heldBack: 0 }
     while (committed.length > 0) {
       const chunk = committed.splice(-CONCURRENT_LOOKUPS)
       const ends = await records.findOffsets(
@@ -76,9 +80,11 @@ export class GroupLagMeter {
       for (const [at, { offset }] of chunk.entries()) {
         const end = ends[at]
         if (end === undefined || end instanceof EastGuardError) return undefined
-        lag += Math.max(0, (end.recordsEnd ?? end.offset) - offset)
+        const { lag, heldBack } = backlogOf(end, offset)
+        total.records += lag ?? 0
+        total.heldBack += heldBack
       }
     }
-    return lag
+    return total
   }
 }

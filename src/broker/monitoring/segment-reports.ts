@@ -23,6 +23,10 @@ const REPORT = z.object({
   bytes: z.number(),
   /** Of an open segment: each partition's end offset, or their sum as the only item. */
   ends: z.array(z.number()).readonly().optional(),
+  /** Its partitions that have an open transaction. Release 0.2.0 does not report them. */
+  unstable: z
+    .array(z.object({ partition: z.number(), stableOffset: z.number(), highWatermark: z.number() }))
+    .optional(),
 })
 export type SegmentReport = z.infer<typeof REPORT>
 
@@ -119,7 +123,15 @@ export class SegmentReports {
       wanted === 'records'
         ? all?.map((end, i) => state?.recordsEnd(range.firstPartition + i) ?? end)
         : all
-    return ends && { bytes: log?.bytes ?? 0, ends }
+    if (ends === undefined) return undefined
+    const bytes = log?.bytes ?? 0
+    if (wanted === 'sum' || state?.hasTransactions !== true) return { bytes, ends }
+    const unstable = state.committedOffsets().flatMap((highWatermark, i) => {
+      const partition = range.firstPartition + i
+      const stableOffset = state.stableOffset(partition)
+      return stableOffset < highWatermark ? { partition, stableOffset, highWatermark } : []
+    })
+    return { bytes, ends, unstable }
   }
 
   /** Without the lease, another broker may have taken over the range. */

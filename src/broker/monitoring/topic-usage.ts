@@ -6,6 +6,7 @@
 import { nextTurn } from '../../base/timing.ts'
 import { openOf } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
+import type { PartitionEnd } from '../../model/group/lag.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { storageNumber } from '../../model/segment/key.ts'
 import { type TopicUsage, UNKNOWN_USAGE } from '../../model/topic/usage.ts'
@@ -71,12 +72,26 @@ export class TopicUsageMeter {
     return topicIds.map((id) => this.measured.get(id)?.usage ?? UNKNOWN_USAGE)
   }
 
-  async endOffsets(topic: Topic, ends: Exclude<EndsWanted, 'sum'>): Promise<(number | null)[]> {
+  async endOffsets(
+    topic: Topic,
+    ends: Exclude<EndsWanted, 'sum'>,
+  ): Promise<(PartitionEnd | null)[]> {
     const open = unrecordedSegments(topic).filter(({ segment }) => segment.state === 'open')
     const reports = await this.reports.collect(open, ends)
-    return topic.active.flatMap((range): readonly (number | null)[] => {
+    return topic.active.flatMap((range): readonly (PartitionEnd | null)[] => {
       const segment = openOf(range) as Segment
-      return reports.get(segment)?.ends ?? segment.firstOffsets.map(() => null)
+      const report = reports.get(segment)
+      if (report?.ends === undefined) return segment.firstOffsets.map(() => null)
+      const unstable = new Map(report.unstable?.map((each) => [each.partition, each]))
+      return report.ends.map((end, i) => {
+        const found = unstable.get(range.firstPartition + i)
+        if (found === undefined) return { offset: end }
+        const { partition, stableOffset, highWatermark } = found
+        // The start of the transaction may have been deleted.
+        const offset = Math.max(stableOffset, topic.logStartOffsets[partition] ?? 0)
+        const hasMarkers = ends === 'records' && offset === stableOffset
+        return { offset, highWatermark, recordsEnd: hasMarkers ? end : undefined }
+      })
     })
   }
 

@@ -16,7 +16,13 @@ export async function latestOffset(cursor: Cursor): Promise<FoundOffset> {
   const { runtime, partition } = cursor
   const transactions = runtime.replicaOf(partition)?.state?.transactionsOf(partition)
   const recordsEnd = transactions?.beforeMarkers(offset) ?? offset
-  return { offset, timestamp: -1, ...(recordsEnd < offset && { recordsEnd }) }
+  const highWatermark = cursor.logEnd()
+  return {
+    offset,
+    timestamp: -1,
+    ...(recordsEnd < offset && { recordsEnd }),
+    ...(cursor.committedEnd() < highWatermark && { highWatermark }),
+  }
 }
 
 export async function earliestOffset(cursor: Cursor): Promise<FoundOffset> {

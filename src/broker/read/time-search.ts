@@ -21,6 +21,8 @@ export interface FoundOffset {
   readonly timestamp: number
   /** For the latest offset, if transaction markers precede it: the first of them. Lag counts up to here. */
   readonly recordsEnd?: number
+  /** For the latest offset, if an open transaction keeps it below the high watermark. */
+  readonly highWatermark?: number
 }
 
 interface SearchPorts {

@@ -2,7 +2,8 @@
 // number, leader first, in parentheses if out of sync (in-sync.ts).
 
 import { EastGuardError } from '../../base/errors.ts'
-import type { ClusterInfo } from '../../client/api.ts'
+import type { ClusterInfo, IsolationLevel } from '../../client/api.ts'
+import { backlogOf } from '../../model/group/lag.ts'
 import { isLost } from '../../model/segment/lost.ts'
 import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import { hasRemoteStorage, isCompacted, type TopicPolicy } from '../../model/topic/policy.ts'
@@ -39,23 +40,31 @@ export async function describeTopic(context: CommandContext, name: string): Prom
       ? remote
       : undefined
   let lost: unknown
-  const offsetsAt = (at: 'earliest' | 'latest') =>
-    admin.listOffsets(name, at, call).catch((error: unknown) => {
+  const offsetsAt = (at: 'earliest' | 'latest', isolation: IsolationLevel = 'read-committed') =>
+    admin.listOffsets(name, at, { ...call, isolation }).catch((error: unknown) => {
+      // Brokers before 0.3.0 do not report high watermarks.
+      if (error instanceof EastGuardError && error.code === 'UNKNOWN_OPERATION') return []
       // Still show the metadata when the partition leaders are unreachable.
       if (!(error instanceof EastGuardError) || !error.retriable) throw error
       lost = error
       return []
     })
-  const ends = await offsetsAt('latest')
+  // In this order, so that records which arrive meanwhile do not count as held back.
+  const watermarks = await offsetsAt('latest', 'read-uncommitted')
+  const ends = lost === undefined ? await offsetsAt('latest') : []
   const starts = view.isPartial
     ? (await offsetsAt('earliest')).map(({ offset }) => offset)
     : topic.logStartOffsets
   if (view.isPartial)
     out.warn("the topic has too many segments to describe; only each range's last one is shown")
-  const partitions = ends.map(({ partition, offset }) => ({
+  const partitions = ends.map(({ partition, offset }, i) => ({
     partition,
     start: starts[partition] ?? 0,
     end: offset,
+    held_back:
+      watermarks[i] === undefined
+        ? null
+        : backlogOf({ offset, highWatermark: watermarks[i].offset }).heldBack,
   }))
   if (out.json) {
     await out.document({
@@ -84,14 +93,42 @@ export async function describeTopic(context: CommandContext, name: string): Prom
     )
   }
   if (lost !== undefined) throw outOfReach(name, lost)
-  const used = partitions.filter(({ end }) => end > 0)
-  if (used.length === 0) await out.line('no records yet')
-  else {
-    await out.table(
-      ['partition', 'start', 'end', isCompacted(topic.policy) ? 'records (at most)' : 'records'],
-      used.map(({ partition, start, end }) => [partition, start, end, end - start]),
+  await showOffsets(context, partitions, isCompacted(topic.policy))
+}
+
+async function showOffsets(
+  { out }: CommandContext,
+  partitions: readonly {
+    partition: number
+    start: number
+    end: number
+    held_back: number | null
+  }[],
+  hasGaps: boolean,
+): Promise<void> {
+  const used = partitions.filter(({ end, held_back }) => end + (held_back ?? 0) > 0)
+  if (used.length === 0) return await out.line('no records yet')
+  const isHeld = used.some(({ held_back }) => (held_back ?? 0) > 0)
+  await out.table(
+    [
+      'partition',
+      'start',
+      'end',
+      hasGaps ? 'records (at most)' : 'records',
+      ...(isHeld ? ['held back'] : []),
+    ],
+    used.map(({ partition, start, end, held_back }) => [
+      partition,
+      start,
+      end,
+      end - start,
+      ...(isHeld ? [held_back ?? '-'] : []),
+    ]),
+  )
+  if (isHeld)
+    await out.line(
+      'held-back records follow the end, and wait for an open transaction; see list-transactions',
     )
-  }
 }
 
 async function showRanges(

@@ -74,19 +74,25 @@ async function listGroups({ out, client, call }: CommandContext): Promise<void> 
   const rows: Cell[][] = groups.map(({ group, kind }) => [group, kind])
   if (!out.terminal) return out.table(['group', 'kind'], rows)
   const deadline = performance.now() + FIGURES_WITHIN_MS
+  const heldBack: (number | undefined)[] = []
   await forEachConcurrently(groups, GROUPS_IN_FLIGHT, async ({ group }, i) => {
     const isLate = performance.now() >= deadline
     const found = isLate ? undefined : await ifAvailable(client.admin().describeGroup(group, call))
+    heldBack[i] = found?.heldBack
     rows[i]?.push(found?.state ?? '-', found?.members.length ?? '-', found ? lagCell(found) : '-')
   })
-  await out.table(['group', 'kind', 'state', 'members', 'lag'], rows)
+  const isHeld = heldBack.some((records = 0) => records > 0)
+  await out.table(
+    ['group', 'kind', 'state', 'members', 'lag', ...(isHeld ? ['held back'] : [])],
+    isHeld ? rows.map((row, i) => [...row, heldBack[i] ?? '-']) : rows,
+  )
   if (rows.some((row) => String(row.at(-1)).endsWith('+')))
     out.note('+: the lag of some partitions is unknown; describe-group lists them')
 }
 
 /** Nothing was ever written to the partition. */
-function isEmpty({ end, committed }: GroupPartition): boolean {
-  return end === 0 && (committed ?? 0) === 0
+function isEmpty({ end, committed, heldBack }: GroupPartition): boolean {
+  return end === 0 && (heldBack ?? 0) === 0 && (committed ?? 0) === 0
 }
 
 function lagCell({ partitions, lag }: GroupDescription): Cell {
@@ -117,12 +123,16 @@ async function watchGroup(
 
 async function printGroup(out: Output, description: GroupDescription, all: boolean): Promise<void> {
   if (out.json) return out.document(groupJson(description))
-  const { group, kind, state, members, partitions, lag } = description
+  const { group, kind, state, members, partitions, lag, heldBack } = description
   const unknown = partitions.filter((each) => each.lag === null && !isEmpty(each)).length
   const note = unknown === 0 ? '' : ` (unknown for ${plural(unknown, 'partition')})`
   await out.line(
     `${group}: ${kind} group, ${state}, ${plural(members.length, 'member')}, lag ${lag}${note}`,
   )
+  if (heldBack > 0)
+    await out.line(
+      `${plural(heldBack, 'more record')} held back by open transactions; see list-transactions`,
+    )
   if (members.length > 0) {
     await out.table(
       ['member', 'client', 'partitions'],
@@ -136,9 +146,25 @@ async function printGroup(out: Output, description: GroupDescription, all: boole
   const shown = partitions.filter((each) => all || !out.terminal || !isEmpty(each))
   if (shown.length > 0) {
     await out.table(
-      ['topic', 'partition', 'committed', 'end', 'lag', 'member'],
+      [
+        'topic',
+        'partition',
+        'committed',
+        'end',
+        'lag',
+        'member',
+        ...(heldBack > 0 ? ['held back'] : []),
+      ],
       shown.map((p) =>
-        [p.topic, p.partition, p.committed, p.end, p.lag, p.memberId].map((cell) => cell ?? '-'),
+        [
+          p.topic,
+          p.partition,
+          p.committed,
+          p.end,
+          p.lag,
+          p.memberId,
+          ...(heldBack > 0 ? [p.heldBack] : []),
+        ].map((cell) => cell ?? '-'),
       ),
     )
   }
@@ -149,15 +175,20 @@ async function printGroup(out: Output, description: GroupDescription, all: boole
   await out.line(`${folded} of ${of} not shown; --all lists them`)
 }
 
-function groupJson({ members, partitions, ...summary }: GroupDescription): Json {
+function groupJson({ members, partitions, heldBack: total, ...summary }: GroupDescription): Json {
   return {
     ...summary,
+    held_back: total,
     members: members.map((m) => ({
       member_id: m.memberId,
       client_id: m.clientId,
       assignment: m.assignment,
     })),
-    partitions: partitions.map(({ memberId, ...rest }) => ({ ...rest, member_id: memberId })),
+    partitions: partitions.map(({ memberId, heldBack, ...rest }) => ({
+      ...rest,
+      held_back: heldBack,
+      member_id: memberId,
+    })),
   }
 }
 

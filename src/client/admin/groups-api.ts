@@ -8,10 +8,12 @@ export interface GroupPartition {
   /** The next offset that the group reads; null without a commit. */
   readonly committed: number | null
   readonly metadata: string
-  /** The high watermark; null if the topic is unavailable. */
+  /** The last stable offset; null if the topic is unavailable. */
   readonly end: number | null
   /** `end - committed`; null if either is unknown. */
   readonly lag: number | null
+  /** The records from `end` on, which wait for an open transaction; null if the leader does not tell. */
+  readonly heldBack: number | null
   readonly memberId: string | null
 }
 
@@ -22,6 +24,8 @@ export interface GroupDescription extends GroupSummary {
   readonly partitions: readonly GroupPartition[]
   /** The sum of the known lags. */
   readonly lag: number
+  /** The sum of the known held-back records, which `lag` leaves out. */
+  readonly heldBack: number
 }
 
 export type ResetTarget =

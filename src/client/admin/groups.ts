@@ -3,12 +3,19 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/timing.ts'
 import { groupActive, positionKey, unknownGroup } from '../../core/offsets/rules.ts'
+import { backlogOf } from '../../model/group/lag.ts'
 import { checkGroupName } from '../../model/group/name.ts'
 import type { CommittedOffset, GroupOffsets } from '../../model/group/offsets.ts'
 import * as wire from '../../wire/native/groups.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { fetchOffsets } from '../offsets/committed.ts'
-import { offsetsAt, outOfRange, recordEndsOf } from '../offsets/lookup.ts'
+import {
+  type FoundOffset,
+  highWatermarks,
+  offsetsAt,
+  outOfRange,
+  recordEndsOf,
+} from '../offsets/lookup.ts'
 import {
   type Fields,
   hasFields,
@@ -34,7 +41,9 @@ export async function describeGroup(
   )
   const partitions = byTopic.flat()
   const lag = partitions.reduce((sum, each) => sum + (each.lag ?? 0), 0)
-  return { group, kind, state: members.length > 0 ? 'active' : 'empty', members, partitions, lag }
+  const heldBack = partitions.reduce((sum, each) => sum + (each.heldBack ?? 0), 0)
+  const state = members.length > 0 ? 'active' : 'empty'
+  return { group, kind, state, members, partitions, lag, heldBack }
 }
 
 async function progress(
@@ -50,9 +59,15 @@ async function progress(
     for (const partition of owned) owners.set(partition, memberId)
   }
   const partitions = [...new Set([...commits.keys(), ...owners.keys()])].sort((a, b) => a - b)
-  const ends = await cluster
+  const [watermarks = [], ends = []] = await cluster
     .freshRoute(topic, deadline)
-    .then((route) => offsetsAt(cluster, route, partitions, 'latest', deadline))
+    // In this order, so that records which arrive meanwhile do not count as held back.
+    .then(
+      async (route): Promise<FoundOffset[][]> => [
+        await highWatermarks(cluster, route, partitions, deadline),
+        await offsetsAt(cluster, route, partitions, 'latest', deadline),
+      ],
+    )
     .catch((error: unknown) => {
       // One unavailable topic must not hide the rest of the group.
       if (isPartial(error)) return []
@@ -69,12 +84,17 @@ async function progress(
   return partitions.map((partition, i) => {
     const { offset: committed = null, metadata = '' } = commits.get(partition) ?? {}
     const end = ends[i]?.offset ?? null
-    const lag =
-      committed === null || end === null
-        ? null
-        : Math.max(0, Math.min(end, recordEnds.get(partition) ?? end) - committed)
+    const recordsEnd = recordEnds.get(partition)
+    const watermark = watermarks[i]
+    const backlog =
+      end === null
+        ? undefined
+        : backlogOf({ offset: end, recordsEnd, highWatermark: watermark?.offset }, committed)
+    const lag = backlog?.lag ?? null
+    // A leader before 0.3.0 gives neither `recordsEnd` nor the high watermark.
+    const heldBack = watermark?.recordsEnd === undefined ? null : (backlog?.heldBack ?? null)
     const memberId = owners.get(partition) ?? null
-    return { topic, partition, committed, metadata, end, lag, memberId }
+    return { topic, partition, committed, metadata, end, lag, heldBack, memberId }
   })
 }
 

@@ -43,7 +43,11 @@ function Partitions({ group: { partitions, members } }: { group: ApiGroup }): VN
   return (
     <Card title="Partitions" tools={filter}>
       <Table
-        rows={onlyBehind ? partitions.filter((row) => unread(row) > 0) : partitions}
+        rows={
+          onlyBehind
+            ? partitions.filter((row) => unread(row) + (row.heldBack ?? 0) > 0)
+            : partitions
+        }
         keyOf={({ topic, partition }) => `${topic}/${partition}`}
         numeric={['Partition', 'Committed', 'Log end', 'Lag']}
         wide={['Topic']}
@@ -54,7 +58,14 @@ function Partitions({ group: { partitions, members } }: { group: ApiGroup }): VN
           Committed: ({ committed }) =>
             committed === null ? <span class="muted">none</span> : count(committed),
           'Log end': ({ end }) => count(end),
-          Lag: (row) => <Lag row={row} />,
+          Lag: (row) => (
+            <>
+              <Lag row={row} />
+              {Boolean(row.heldBack) && (
+                <span class="warn"> + {count(row.heldBack)} held back</span>
+              )}
+            </>
+          ),
           Owner: ({ memberId }) =>
             memberId === null ? (
               <span class="muted">none</span>
@@ -92,13 +103,20 @@ function Members({ group: { members } }: { group: ApiGroup }): VNode {
 }
 
 /** Caveats about the total lag. */
-function Warnings({ group: { uncommitted, partitions, lag } }: { group: ApiGroup }): VNode {
+function Warnings({
+  group: { uncommitted, partitions, lag, heldBack },
+}: {
+  group: ApiGroup
+}): VNode {
   const missed = partitions.reduce(
     (sum, { start, committed }) => sum + Math.max(0, start - (committed ?? start)),
     0,
   )
   const warnings = [
     lag === null && 'The lag is unknown, because the leader of a partition is unreachable.',
+    heldBack !== null &&
+      heldBack > 0 &&
+      `The lag leaves out ${plural(heldBack, 'record')} that the group cannot read until an open transaction ends.`,
     uncommitted.partitions > 0 &&
       `The lag leaves out ${plural(uncommitted.records, 'record')} in ${plural(uncommitted.partitions, 'partition')} without a commit.`,
     missed > 0 &&

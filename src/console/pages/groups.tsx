@@ -45,7 +45,7 @@ export function GroupList({ topic = '' }: { topic?: string }): VNode {
       path="groups"
       query={{ status: 'true', topic }}
       keyOf={({ group }) => group}
-      numeric={['Members', 'Lag', 'Without a commit']}
+      numeric={['Members', 'Lag', 'Without a commit', 'Held back']}
       wide={['Name']}
       columns={{
         Name: ({ group }) => <Link to="groups" name={group} />,
@@ -55,12 +55,16 @@ export function GroupList({ topic = '' }: { topic?: string }): VNode {
         Lag: ({ status }) => count(status?.lag),
         'Without a commit': ({ status }) =>
           status && status.lag !== null ? <Uncommitted of={status.uncommitted} /> : '–',
+        'Held back': ({ status }) => (
+          <span class={status?.heldBack ? 'warn' : 'muted'}>{count(status?.heldBack)}</span>
+        ),
       }}
       note={(rows) =>
         rows.length > 0 && (
           <Note>
             Lag counts the records after a group's commits{topic && ' in this topic'}. Records in
-            partitions without a commit are counted beside it.{' '}
+            partitions without a commit are counted beside it, as are those that an open transaction
+            holds back.{' '}
             {rows.some(
               ({ group, status }) => !isProducerGroup(group) && typeof status?.lag !== 'number',
             ) && 'A dash means that a leader is unreachable or runs release 0.1.0.'}

@@ -20,7 +20,7 @@ export function Partitions(props: TopicProps & { hasGaps: boolean }): VNode {
       path={`${path}/partitions`}
       intervalMs={2000}
       keyOf={({ partition }) => String(partition)}
-      numeric={['Start', 'End', 'Records', 'Range']}
+      numeric={['Start', 'End', 'Records', 'Held back', 'Range']}
       tools={
         <>
           <h2>Partitions</h2>
@@ -37,12 +37,17 @@ export function Partitions(props: TopicProps & { hasGaps: boolean }): VNode {
         End: ({ end }) => count(end),
         Records: ({ start, end }) =>
           end === null ? '–' : `${hasGaps && end > start ? '≤ ' : ''}${count(end - start)}`,
+        'Held back': ({ heldBack }) => (
+          <span class={heldBack ? 'warn' : 'muted'}>{count(heldBack)}</span>
+        ),
         Range: ({ range }) => range,
         Replicas: ({ replicas }) => <Replicas ids={replicas} brokers={brokers} />,
       }}
       note={(rows) => (
         <Note>
           The first replica leads. End is the offset of the next record.{' '}
+          {rows.some(({ heldBack }) => heldBack) &&
+            'Readers get the held-back records when an open transaction ends. '}
           {rows.some(({ end }) => end === null) && UNMEASURED}
         </Note>
       )}

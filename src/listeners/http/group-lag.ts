@@ -1,6 +1,7 @@
 // A group's partitions with their owners and lag, and its totals.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { backlogOf, type PartitionEnd } from '../../model/group/lag.ts'
 import { isProducerGroup } from '../../model/group/name.ts'
 import type { GroupOffsets } from '../../model/group/offsets.ts'
 import type { ApiGroupPartition, ApiGroupStatus } from '../../model/http-api.ts'
@@ -11,15 +12,13 @@ import type { Call } from './route.ts'
 interface TopicEnds {
   readonly topic: TopicView
   /** By partition. */
-  readonly ends: readonly (number | null)[]
-  /** Where lag ends, if that is earlier: before trailing transaction markers. */
-  readonly recordEnds?: readonly (number | undefined)[]
+  readonly ends: readonly (PartitionEnd | null)[]
 }
 
 /** Undefined for a deleted topic, or one that the caller may not see. An assignment can name both. */
 export type EndLookup = (name: string) => Promise<TopicEnds | undefined>
 
-function ifMissing(error: unknown): undefined {
+export function ifMissing(error: unknown): undefined {
   const code = error instanceof EastGuardError && error.code
   if (code === 'UNKNOWN_TOPIC' || code === 'NOT_AUTHORIZED') return undefined
   throw error
@@ -35,13 +34,7 @@ export function currentEnds({ api, context }: Call): EndLookup {
       context,
       partitionsOf(topic).map((partition) => ({ topicId, partition, at: 'latest' })),
     )
-    return {
-      topic,
-      ends: found.map((each) => (each instanceof EastGuardError ? null : each.offset)),
-      recordEnds: found.map((each) =>
-        each instanceof EastGuardError ? undefined : each.recordsEnd,
-      ),
-    }
+    return { topic, ends: found.map((each) => (each instanceof EastGuardError ? null : each)) }
   }
 }
 
@@ -72,10 +65,7 @@ export function commitsOf(group: GroupOffsets | undefined, name: string): Map<nu
   return new Map(commits?.map(({ partition, offset }) => [partition, offset]))
 }
 
-function partitionsIn(
-  group: GroupOffsets,
-  { topic, ends, recordEnds }: TopicEnds,
-): ApiGroupPartition[] {
+function partitionsIn(group: GroupOffsets, { topic, ends }: TopicEnds): ApiGroupPartition[] {
   const commits = commitsOf(group, topic.name)
   const owners = new Map<number, string>()
   for (const { memberId, assignment } of group.members) {
@@ -92,11 +82,8 @@ function partitionsIn(
       partition,
       committed,
       start: topic.logStartOffsets[partition] ?? 0,
-      end,
-      lag:
-        hasLag && end !== null && committed !== null
-          ? Math.max(0, (recordEnds?.[partition] ?? end) - committed)
-          : null,
+      end: end?.offset ?? null,
+      ...(hasLag && end !== null ? backlogOf(end, committed) : { lag: null, heldBack: null }),
       memberId: owners.get(partition) ?? null,
     }
   })
@@ -121,13 +108,15 @@ export function statusOf(
   const state = members.length > 0 ? 'active' : 'empty'
   const uncommitted = { partitions: 0, records: 0 }
   // A named producer's offsets are generations, not positions.
-  if (isProducerGroup(group)) return { state, lag: null, uncommitted }
-  let lag = 0
-  for (const { committed, start, end, lag: behind } of partitions) {
-    lag += behind ?? 0
+  if (isProducerGroup(group)) return { state, lag: null, heldBack: null, uncommitted }
+  const total = { lag: 0, heldBack: 0 }
+  for (const { committed, start, end, lag, heldBack } of partitions) {
+    total.lag += lag ?? 0
+    total.heldBack += heldBack ?? 0
     if (committed !== null || end === null || end <= start) continue
     uncommitted.partitions++
     uncommitted.records += end - start
   }
-  return { state, lag: partitions.every(({ end }) => end !== null) ? lag : null, uncommitted }
+  const isKnown = partitions.every(({ end }) => end !== null)
+  return { state, ...(isKnown ? total : { lag: null, heldBack: null }), uncommitted }
 }

@@ -18,6 +18,9 @@ type ApiTransaction = Omit<TransactionSummary, 'phase'> & {
 const text = z.string()
 const int = z.int()
 const unknownInt = int.nullable()
+const heldBack = unknownInt.describe(
+  'The records that readers do not get until an open transaction ends.',
+)
 
 export const TEXT: z.ZodType<string> = text.refine(
   (value) => !/\p{Surrogate}/u.test(value),
@@ -211,6 +214,7 @@ export const PARTITIONS: z.ZodType<Api.ApiList<Api.ApiPartition>> = listOf(
     replicas: z.array(text).describe('Node ids, leader first.'),
     start: int,
     end: unknownInt,
+    heldBack,
   }),
 )
 
@@ -220,6 +224,9 @@ export const TRIMMED: z.ZodType<Api.ApiTrimmed> = z.object({
       partition: int,
       start: int.describe('The first offset before the change.'),
       offset: int.describe('The first offset after it.'),
+      heldBack: int
+        .optional()
+        .describe('If an open transaction stopped the trim: the records that it kept.'),
     }),
   ),
 })
@@ -254,6 +261,7 @@ const commit = z.object({ topic: text, partition: int, committed: unknownInt })
 const groupStatus = z.object({
   state: z.enum(['active', 'empty']),
   lag: unknownInt.describe('The sum over partitions with a commit.'),
+  heldBack,
   uncommitted: z
     .object({ partitions: int, records: int })
     .describe('The partitions that hold records but have no commit, and those records.'),
@@ -278,7 +286,13 @@ export const TRANSACTIONS: z.ZodType<Api.ApiList<ApiTransaction>> = listOf(
 export const GROUP: z.ZodType<Api.ApiGroup> = groupSummary.extend({
   ...groupStatus.shape,
   partitions: z.array(
-    commit.extend({ start: int, end: unknownInt, lag: unknownInt, memberId: text.nullable() }),
+    commit.extend({
+      start: int,
+      end: unknownInt,
+      lag: unknownInt,
+      heldBack,
+      memberId: text.nullable(),
+    }),
   ),
   members: z.array(
     z.object({

@@ -69,8 +69,11 @@ test('groups are listed, described, reset and deleted', async () => {
     kind: 'native',
     state: 'empty',
     lag: 2,
+    held_back: 0,
     members: [],
-    partitions: [{ ...at, committed: 1, metadata: '', end: 3, lag: 2, member_id: null }],
+    partitions: [
+      { ...at, committed: 1, metadata: '', end: 3, lag: 2, held_back: 0, member_id: null },
+    ],
   })
   assert.match(await cli(client, 'describe-group g --watch --json', 2), /^(\{.*\}\n)\1$/)
 

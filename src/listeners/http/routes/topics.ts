@@ -1,6 +1,7 @@
 // Listing and describing topics.
 
 import * as z from 'zod'
+import { backlogOf, type PartitionEnd } from '../../../model/group/lag.ts'
 import type { ApiList, ApiPartition, ApiTopicSummary, WithUsage } from '../../../model/http-api.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { compactionPolicy, retentionLimits } from '../../../model/topic/policy.ts'
@@ -71,7 +72,7 @@ async function listTopics(
   }
 }
 
-function partitionOf(topic: TopicView, partition: number, end: number | null): ApiPartition {
+function partitionOf(topic: TopicView, partition: number, end: PartitionEnd | null): ApiPartition {
   const active = topic.ranges.find(
     ({ state, firstPartition, endPartition }) =>
       state === 'active' && partition >= firstPartition && partition < endPartition,
@@ -81,7 +82,8 @@ function partitionOf(topic: TopicView, partition: number, end: number | null): A
     range: active?.range ?? 0,
     replicas: active?.segments.at(-1)?.replicas ?? [],
     start: topic.logStartOffsets[partition] ?? 0,
-    end,
+    end: end && (end.highWatermark ?? end.offset),
+    heldBack: end && backlogOf(end).heldBack,
   }
 }
 
