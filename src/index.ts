@@ -43,6 +43,7 @@ export type {
   RecordPlace,
   SendOptions,
   SendResult,
+  TrimmedPartition,
   UnreadableRecords,
 } from './client/api.ts'
 export type * from './client/group/api.ts'

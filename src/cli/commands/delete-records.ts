@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import type { OffsetAt } from '../../client/api.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
+import { plural } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
 import { parseTimestamp } from './timestamp.ts'
 
@@ -45,10 +46,24 @@ async function deleteRecords(
   }
   const options = partition === undefined ? call : { ...call, partitions: [partition] }
   const starts = await client.admin().deleteRecords(topic, before, options)
+  const heldBack = starts.reduce((sum, each) => sum + (each.heldBack ?? 0), 0)
+  if (heldBack > 0) {
+    out.warn(
+      `kept ${plural(heldBack, 'record')} from the start of an open transaction on; repeat the command when it has ended (see list-transactions)`,
+    )
+  }
+  for (const { partition: each, deletedUnstable } of starts) {
+    if (deletedUnstable === undefined) continue
+    out.warn(
+      `deleted ${plural(deletedUnstable, 'record')} from the start of an open transaction on in partition ${each}; its rest can still commit, unless you use abort-transaction`,
+    )
+  }
   if (out.json) {
     const partitions = starts.map((entry) => ({
       partition: entry.partition,
       log_start_offset: entry.offset,
+      ...(entry.heldBack !== undefined && { held_back: entry.heldBack }),
+      ...(entry.deletedUnstable !== undefined && { deleted_unstable: entry.deletedUnstable }),
     }))
     await out.document({ topic, partitions })
     return

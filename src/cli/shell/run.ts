@@ -2,6 +2,7 @@
 
 import type { Readable } from 'node:stream'
 import { CommanderError } from 'commander'
+import { DELETION_MET_TRANSACTION } from '../../client/admin/delete-records.ts'
 import type { Client, ClientLog } from '../../client/api.ts'
 import {
   EXIT_OK,
@@ -126,7 +127,8 @@ class NotesLog {
   debug(): void {}
   info(): void {}
   warn(message: string): void {
-    if (message === this.last) return
+    // delete-records prints its own warning, with the counts.
+    if (message === this.last || message === DELETION_MET_TRANSACTION) return
     this.last = message
     if (this.out?.json === true && !message.includes('retrying')) this.out.warn(message)
     else this.out?.note(message)

@@ -53,6 +53,7 @@ import type {
   OffsetAt,
   PartitionOffset,
   PolicyChanges,
+  TrimmedPartition,
 } from '../api.ts'
 import {
   type Fields,
@@ -417,7 +418,7 @@ export class ClusterAdmin extends ClusterRecovery implements Admin {
     topic: string,
     before: number | OffsetAt,
     options: CallOptions & { readonly partitions?: readonly number[] } = {},
-  ): Promise<readonly PartitionOffset[]> {
+  ): Promise<readonly TrimmedPartition[]> {
     const input = optionalObject('the options argument of deleteRecords', options)
     checkNames('deleteRecords', input, [...CALL_OPTIONS, 'partitions'])
     const chosen = partitionsArgument(input['partitions'])

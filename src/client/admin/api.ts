@@ -62,6 +62,17 @@ export interface PartitionOffset {
   readonly timestamp: number
 }
 
+/** `offset` is the partition's new start. */
+export interface TrimmedPartition extends PartitionOffset {
+  /** Present if an open transaction stopped a deletion up to a time or 'latest': the records kept. */
+  readonly heldBack?: number
+  /**
+   * Present if the given offset lay behind the start of an open transaction: the offsets deleted from
+   * there on. If that transaction commits, readers get only the rest of it.
+   */
+  readonly deletedUnstable?: number
+}
+
 export interface BrokerInfo extends BrokerView {
   readonly version: string
   readonly diskTotalBytes: number
@@ -114,12 +125,15 @@ export interface Admin extends BackupAdmin, RecoveryAdmin {
   alterTopic(name: string, changes: PolicyChanges, options?: CallOptions): Promise<TopicView>
   /** Compacts everything written so far, except what `minCompactionLagMs` protects, and waits. */
   compactTopic(topic: string, options?: CompactOptions): Promise<CompactionProgress>
-  /** Deletes the records before an offset, a time or the end. Returns the new start offsets. */
+  /**
+   * Deletes the records before an offset, a time or the end. Returns the new start offsets. A time and
+   * 'latest' stop at an open transaction.
+   */
   deleteRecords(
     topic: string,
     before: number | OffsetAt,
     options?: CallOptions & { readonly partitions?: readonly number[] },
-  ): Promise<readonly PartitionOffset[]>
+  ): Promise<readonly TrimmedPartition[]>
   /** Increases the partition count to `partitions`. Some keys then map to other partitions. */
   addPartitions(name: string, partitions: number, options?: CallOptions): Promise<TopicView>
   /** Rejects with UNKNOWN_TOPIC. */

@@ -3,13 +3,20 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/timing.ts'
+import { backlogOf } from '../../model/group/lag.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 import { deleteRecords } from '../../wire/native/records.ts'
-import type { PartitionOffset } from '../api.ts'
+import type { OffsetAt, TrimmedPartition } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { offsetsAt } from '../offsets/lookup.ts'
+import type { TopicRoute } from '../network/route.ts'
+import { highWatermarks, offsetsAt } from '../offsets/lookup.ts'
 import { wholeArgument } from '../validation/arguments.ts'
 import { offsetAtArgument } from './arguments.ts'
+
+export const DELETION_MET_TRANSACTION =
+  'deleteRecords reached an open transaction; see heldBack and deletedUnstable in its result'
+
+type Cut = Omit<TrimmedPartition, 'timestamp'>
 
 export async function deleteRecordsBefore(
   cluster: Cluster,
@@ -17,7 +24,7 @@ export async function deleteRecordsBefore(
   before: unknown,
   chosen: readonly number[] | undefined,
   deadline: Deadline,
-): Promise<readonly PartitionOffset[]> {
+): Promise<readonly TrimmedPartition[]> {
   const isOffset =
     typeof before === 'number' ||
     typeof before === 'bigint' ||
@@ -34,15 +41,63 @@ export async function deleteRecordsBefore(
     throw new EastGuardError('INVALID_ARGUMENT', message, { hint: 'name the partition' })
   }
   const partitions = chosen ?? Array.from({ length: policy.partitions }, (_, i) => i)
-  const offsets =
+  const cuts =
     typeof at === 'number'
-      ? partitions.map((partition) => ({ partition, offset: at }))
-      : await offsetsAt(cluster, route, partitions, at, deadline)
-  const starts: PartitionOffset[] = []
-  for (let i = 0; i < offsets.length; i += REQUEST_PARTITIONS_MAX) {
-    const request = { topicId, partitions: offsets.slice(i, i + REQUEST_PARTITIONS_MAX) }
+      ? await cutsAtOffset(cluster, route, partitions, at, deadline)
+      : await cutsAtPosition(cluster, route, partitions, at, deadline)
+  const starts: TrimmedPartition[] = []
+  const byPartition = new Map(cuts.map((cut) => [cut.partition, cut]))
+  for (let i = 0; i < cuts.length; i += REQUEST_PARTITIONS_MAX) {
+    const request = { topicId, partitions: cuts.slice(i, i + REQUEST_PARTITIONS_MAX) }
     const response = await cluster.call(what, deleteRecords, request, deadline)
-    for (const start of response.partitions) starts.push({ ...start, timestamp: -1 })
+    for (const start of response.partitions)
+      starts.push({ ...byPartition.get(start.partition), ...start, timestamp: -1 })
   }
+  const heldBack = starts.reduce((sum, each) => sum + (each.heldBack ?? 0), 0)
+  const deletedUnstable = starts.reduce((sum, each) => sum + (each.deletedUnstable ?? 0), 0)
+  if (heldBack + deletedUnstable > 0)
+    cluster.ports.log.warn(DELETION_MET_TRANSACTION, { topic, heldBack, deletedUnstable })
   return starts
+}
+
+async function cutsAtOffset(
+  cluster: Cluster,
+  route: TopicRoute,
+  partitions: readonly number[],
+  offset: number,
+  deadline: Deadline,
+): Promise<Cut[]> {
+  const ends = await offsetsAt(cluster, route, partitions, 'latest', deadline)
+  return ends.map(({ partition, offset: stable }) => ({
+    partition,
+    offset,
+    ...(offset > stable && { deletedUnstable: offset - stable }),
+  }))
+}
+
+async function cutsAtPosition(
+  cluster: Cluster,
+  route: TopicRoute,
+  partitions: readonly number[],
+  at: OffsetAt,
+  deadline: Deadline,
+): Promise<Cut[]> {
+  // Looked up first, so that records which arrive meanwhile do not count as held back.
+  const ends = at === 'earliest' ? [] : await highWatermarks(cluster, route, partitions, deadline)
+  const found = await offsetsAt(cluster, route, partitions, at, deadline)
+  const limits = new Map<number, number>()
+  for (const [i, { partition, offset, timestamp }] of found.entries()) {
+    const end = ends[i]?.offset ?? 0
+    if (timestamp === -1 && offset < end) limits.set(partition, end)
+  }
+  if (typeof at === 'object' && limits.size > 0) {
+    const stopped = [...limits.keys()]
+    const beyond = await offsetsAt(cluster, route, stopped, at, deadline, 'read-uncommitted')
+    for (const { partition, offset } of beyond)
+      limits.set(partition, Math.min(offset, limits.get(partition) ?? 0))
+  }
+  return found.map(({ partition, offset }) => {
+    const { heldBack } = backlogOf({ offset, highWatermark: limits.get(partition) })
+    return { partition, offset, ...(heldBack > 0 && { heldBack }) }
+  })
 }

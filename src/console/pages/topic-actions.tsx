@@ -142,7 +142,13 @@ async function planTrim(topic: ApiTopic, field: Fields): Promise<Plan> {
     dryRun: true,
   })
   const rows = preview.partitions.filter(({ start, offset }) => offset > start)
-  if (rows.length === 0) return { summary: <p>There are no records before that position.</p> }
+  const heldBack = preview.partitions.reduce((sum, each) => sum + (each.heldBack ?? 0), 0)
+  const kept = `${plural(heldBack, 'record')} from the start of an open transaction on`
+  const warning = heldBack > 0 && (
+    <p class="notice warn">The trim keeps {kept}. Trim again when the transaction has ended.</p>
+  )
+  if (rows.length === 0)
+    return { summary: warning || <p>There are no records before that position.</p> }
   const total = rows.reduce((sum, { start, offset }) => sum + offset - start, 0)
   const records = `${cleanupPolicy === 'delete' ? '' : 'up to '}${plural(total, 'record')}`
   return {
@@ -153,6 +159,7 @@ async function planTrim(topic: ApiTopic, field: Fields): Promise<Plan> {
           whether or not consumers have read them? This cannot be undone. Disk space is freed in
           whole segments.
         </p>
+        {warning}
         <Table
           rows={rows}
           numeric={['Start', 'New start', 'Deleted']}
@@ -167,7 +174,10 @@ async function planTrim(topic: ApiTopic, field: Fields): Promise<Plan> {
     ),
     danger: 'Delete records',
     typed: name,
-    apply: () => post(path, { before: exactPosition(rows) }).then(() => `Deleted ${records}.`),
+    apply: () =>
+      post(path, { before: exactPosition(rows) }).then(
+        () => `Deleted ${records}.${heldBack > 0 ? ` Kept ${kept}.` : ''}`,
+      ),
   }
 }
 

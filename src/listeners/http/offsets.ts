@@ -91,22 +91,37 @@ export async function resolvePosition(
   position: Position,
   only: number | undefined,
   floorOf: (partition: number) => number,
+  /** Runs before the lookups, once their memory is reserved. */
+  onCharged?: () => Promise<void>,
 ): Promise<Map<number, number>> {
   // The body may be small, but the work and the response grow with the topic.
   const bytes = partitionsOf(topic, only).length * MEMORY_PER_PARTITION
   if (!(await call.memory.lastingCharge('polls').add(bytes))) throw disconnected()
+  await onCharged?.()
   if (typeof position === 'string' || 'timestamp' in position) {
     const at = typeof position === 'string' ? position : position.timestamp
     return await offsetsAt(call, topic, partitionsOf(topic, only), at)
   }
   const given = givenOffsets(topic, position, only)
-  for (const [partition, end] of await offsetsAt(call, topic, [...given.keys()], 'latest')) {
-    const [floor, offset] = [floorOf(partition), given.get(partition) as number]
+  const { topicId } = topic
+  const queries = [...given.keys()].map(
+    (partition) => ({ topicId, partition, at: 'latest' }) as const,
+  )
+  const ends = await call.api.records.findOffsets(call.context, queries)
+  for (const [i, [partition, offset]] of [...given].entries()) {
+    const found = ends[i] as (typeof ends)[number]
+    if (found instanceof EastGuardError) throw found
+    const [floor, end] = [floorOf(partition), found.offset]
     if (offset >= floor && offset <= end) continue
     const message = `partition ${partition} accepts offsets ${floor} to ${end}, not ${offset}`
-    throw new EastGuardError('OFFSET_OUT_OF_RANGE', message, {
-      hint: 'choose an offset in that span',
-    })
+    const isHeldBack = offset > end && offset <= (found.highWatermark ?? end)
+    throw new EastGuardError(
+      'OFFSET_OUT_OF_RANGE',
+      isHeldBack ? `${message}, because a transaction is open at offset ${end}` : message,
+      {
+        hint: `choose an offset in that span${isHeldBack ? ', or wait for the transaction or abort it' : ''}`,
+      },
+    )
   }
   return given
 }

@@ -22,6 +22,7 @@ function commands(options: ClientOptions) {
       assert.equal(code, 0, err)
       return Buffer.from(out, 'latin1').toString()
     },
+    warnings: async (line: string): Promise<string> => (await run(line)).err,
     async fails(line: string, message: RegExp): Promise<void> {
       const { code, err } = await run(`${line} --json`)
       assert.notEqual(code, 0, line)
@@ -147,4 +148,30 @@ test('grants on transactional ids are given, listed, checked and revoked', async
   await cli.fails('grant app consume --transactional-id pay-1', /use describe, produce/)
   await cli.ok('revoke app produce --transactional-id pay-*')
   await cli.fails('can-i produce --transactional-id pay-1 --as app', /NOT_AUTHORIZED/)
+})
+
+test('the commands show the records that an open transaction holds back', async () => {
+  await using broker = await startBroker()
+  await using client = new EastGuard({ seeds: [broker.address] })
+  const cli = commands({ seeds: [broker.address] })
+  await client.admin().createTopic('t', { policy: { partitions: 1 } })
+  await client.admin().resetOffsets('g', 'earliest', { topic: 't' })
+  await client
+    .producer({ transactionalId: 'a', transactionTimeoutMs: 600_000 })
+    .transaction(async (tx) => {
+      await tx.send({ topic: 't', value: 'open' })
+      await client.producer().send({ topic: 't', value: 'acknowledged' })
+      assert.match(await cli.ok('describe-group g'), /lag 0\n2 more records held back/)
+      assert.match(await cli.ok('describe-topic t'), /held back │\n(│ +0 ){4}│ +2 │\n/)
+      for (const line of ['describe-group g', 'describe-topic t', 'delete-records t latest --yes'])
+        assert.match(await cli.ok(`${line} --json`), /"held_back":2/)
+      assert.match(
+        await cli.warnings('delete-records t latest --yes'),
+        /^[^\n]*kept 2 records .* open transaction.*\n$/,
+      )
+      assert.match(
+        await cli.warnings('delete-records t 1 --yes'),
+        /deleted 1 record .* open transaction/,
+      )
+    })
 })

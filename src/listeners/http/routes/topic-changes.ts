@@ -3,13 +3,15 @@
 import * as z from 'zod'
 import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
+import { backlogOf } from '../../../model/group/lag.ts'
 import type { ApiResized, ApiTrimmed } from '../../../model/http-api.ts'
 import { COMPACTION_PHASES } from '../../../model/topic/compaction.ts'
+import type { TopicView } from '../../../model/topic/metadata.ts'
 import { isSystemTopic } from '../../../model/topic/name.ts'
 import { PARTITIONS_MAX } from '../../../model/topic/policy.ts'
 import type { ResizeRequest } from '../../../model/topic/resize.ts'
 import { alteredPolicy } from '../../../model/topic/stored-policy.ts'
-import { POSITION, resolvePosition } from '../offsets.ts'
+import { POSITION, partitionsOf, resolvePosition } from '../offsets.ts'
 import { POLICY, policyOf } from '../policy-body.ts'
 import { invalid } from '../responses.ts'
 import { type Call, ENCODED, jsonRoute, PLAIN, type Route } from '../route.ts'
@@ -30,6 +32,28 @@ const TRIM_BODY = z.strictObject({
   dryRun: DRY_RUN,
 })
 
+/** By partition, where a trim would stop if it ignored open transactions. */
+async function uncommittedOffsets(
+  { api, context }: Call,
+  topic: TopicView,
+  { before, partition: only }: z.infer<typeof TRIM_BODY>,
+): Promise<Map<number, number>> {
+  const at = typeof before === 'object' && 'timestamp' in before ? before.timestamp : before
+  if (typeof at === 'object' || at === 'earliest') return new Map()
+  const { topicId } = topic
+  const partitions = partitionsOf(topic, only)
+  const found = await api.records.findOffsets(
+    context,
+    partitions.map((partition) => ({ topicId, partition, at, isolation: 'uncommitted' })),
+  )
+  return new Map(
+    found.map((each, i) => {
+      if (each instanceof EastGuardError) throw each
+      return [partitions[i] as number, each.offset]
+    }),
+  )
+}
+
 async function trim(
   call: Call,
   query: SameTopic,
@@ -44,7 +68,12 @@ async function trim(
   if (isOffset && only === undefined && topic.policy.partitions > 1)
     throw invalid('each partition has its own offsets', 'name the partition')
   const startOf = (partition: number): number => topic.logStartOffsets[partition] ?? 0
-  const found = await resolvePosition(call, topic, before, only, () => 0)
+  let limits = new Map<number, number>()
+  // Looked up first, so that records which arrive meanwhile do not count as held back.
+  const findLimits = async (): Promise<void> => {
+    limits = await uncommittedOffsets(call, topic, body)
+  }
+  const found = await resolvePosition(call, topic, before, only, () => 0, findLimits)
   const wanted = Array.from(found, ([partition, offset]) => ({
     partition,
     offset: Math.max(offset, startOf(partition)),
@@ -52,7 +81,12 @@ async function trim(
   const starts = body.dryRun
     ? wanted
     : await api.topics.deleteRecords(context, { topicId: topic.topicId }, wanted)
-  return { partitions: starts.map((each) => ({ start: startOf(each.partition), ...each })) }
+  return {
+    partitions: starts.map(({ partition, offset }) => {
+      const { heldBack } = backlogOf({ offset, highWatermark: limits.get(partition) })
+      return { start: startOf(partition), partition, offset, ...(heldBack > 0 && { heldBack }) }
+    }),
+  }
 }
 
 async function resize(call: Call, query: SameTopic, request: ResizeRequest): Promise<ApiResized> {
