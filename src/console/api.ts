@@ -43,7 +43,10 @@ export function errorOf(thrown: unknown): ApiError {
   }
 }
 
-export function pathOf(kind: 'topics' | 'groups' | 'brokers' | 'users', name: string): string {
+export function pathOf(
+  kind: 'topics' | 'groups' | 'brokers' | 'users' | 'transactions',
+  name: string,
+): string {
   return `${kind}/${encodeURIComponent(name)}`
 }
 

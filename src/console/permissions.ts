@@ -18,8 +18,12 @@ export function useDenied(resource: ResourceType, name: string = ''): Denied | u
   return data?.denied ?? (error && {})
 }
 
-/** For a topic that a dialog names. Throws unless the user has the grant. */
-export async function requireGrant(operation: AccessOperation, topic: string): Promise<void> {
-  const reason = (await get<ApiPermissions>(pathFor('topic', topic))).denied[operation]
+/** For a resource that a dialog names. Throws unless the user has the grant. */
+export async function requireGrant(
+  operation: AccessOperation,
+  name: string,
+  resource: ResourceType = 'topic',
+): Promise<void> {
+  const reason = (await get<ApiPermissions>(pathFor(resource, name))).denied[operation]
   if (reason !== undefined) throw refusal(reason, 'ask an administrator for the grant')
 }

@@ -4,6 +4,7 @@ import type { Grant, Quota, TokenInfo } from './access/types.ts'
 import type { Alert, BrokerResources, BrokerSample } from './cluster/monitoring.ts'
 import { type RemoteStorageStatus } from './topic/remote-storage.ts'
 import type { TopicUsage } from './topic/usage.ts'
+import type { TransactionPhase, TransactionSummary } from './transaction/types.ts'
 
 /** Text if the bytes are valid UTF-8, otherwise base64. */
 export type JsonBytes = string | { readonly base64: string } | null
@@ -220,6 +221,16 @@ export interface ApiGroup extends ApiGroupSummary, ApiGroupStatus {
 export interface ApiReset {
   readonly topicId: string
   readonly partitions: readonly (ApiCommit & { offset: number })[]
+}
+
+export interface ApiTransaction extends Omit<TransactionSummary, 'phase'> {
+  readonly state: TransactionPhase
+  readonly ageMs: number
+}
+
+export interface ApiTransactionDetails extends ApiTransaction {
+  /** Sorted. Leaves out deleted topics, and those that the caller may not describe. */
+  readonly topics: readonly { topic: string; tier: string; partitions: readonly number[] }[]
 }
 
 export interface ApiPermissions {

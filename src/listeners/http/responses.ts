@@ -16,6 +16,8 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
   UNKNOWN_GROUP: 404,
   UNKNOWN_USER: 404,
   UNKNOWN_BROKER: 404,
+  UNKNOWN_TRANSACTIONAL_ID: 404,
+  INVALID_TRANSACTION_STATE: 409,
   TOPIC_EXISTS: 409,
   USER_EXISTS: 409,
   RANGE_FIXED: 409,
@@ -35,6 +37,8 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
 const HINTS: Partial<Record<ErrorCode, string>> = {
   AUTHENTICATION_REQUIRED: 'send "Authorization: Bearer TOKEN", or Basic credentials over TLS',
   IDEMPOTENCE_REQUIRED: "write with another client, or set the topic's idempotence to optional",
+  INVALID_TRANSACTION_STATE: 'check the list of open transactions',
+  UNKNOWN_TRANSACTIONAL_ID: 'check the id in the list of open transactions',
   TOPIC_EXISTS: 'use another name, or "ifNotExists": true to accept the existing topic',
 }
 

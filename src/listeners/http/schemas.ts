@@ -4,16 +4,7 @@ import * as z from 'zod'
 import { ACCESS_OPERATIONS, RESOURCE_TYPES } from '../../model/access/types.ts'
 import type { Margin } from '../../model/cluster/margin.ts'
 import type * as Api from '../../model/http-api.ts'
-import {
-  TRANSACTION_PHASES,
-  type TransactionPhase,
-  type TransactionSummary,
-} from '../../model/transaction/types.ts'
-
-type ApiTransaction = Omit<TransactionSummary, 'phase'> & {
-  readonly state: TransactionPhase
-  readonly ageMs: number
-}
+import { TRANSACTION_PHASES } from '../../model/transaction/types.ts'
 
 const text = z.string()
 const int = z.int()
@@ -271,17 +262,21 @@ export const GROUPS: z.ZodType<Api.ApiList<Api.ApiListedGroup>> = listOf(
   groupSummary.extend({ status: groupStatus.extend({ members: int }).nullable().optional() }),
 )
 
-export const TRANSACTIONS: z.ZodType<Api.ApiList<ApiTransaction>> = listOf(
-  z.object({
-    transactionalId: text,
-    state: z.enum(TRANSACTION_PHASES),
-    producerId: int,
-    epoch: int,
-    timeoutMs: int,
-    startedAtMs: int,
-    ageMs: int,
-  }),
-)
+const transaction = z.object({
+  transactionalId: text,
+  state: z.enum(TRANSACTION_PHASES),
+  producerId: int,
+  epoch: int,
+  timeoutMs: int,
+  startedAtMs: int,
+  ageMs: int,
+})
+
+export const TRANSACTIONS: z.ZodType<Api.ApiList<Api.ApiTransaction>> = listOf(transaction)
+
+export const TRANSACTION: z.ZodType<Api.ApiTransactionDetails> = transaction.extend({
+  topics: z.array(z.object({ topic: text, tier: text, partitions: z.array(int) })),
+})
 
 export const GROUP: z.ZodType<Api.ApiGroup> = groupSummary.extend({
   ...groupStatus.shape,

@@ -60,6 +60,8 @@ const CASES: Record<string, HttpCase> = {
   resetOffsets: { needs: ['consume group', 'consume topic'], body: RESET },
   deleteGroup: { needs: ['delete group'] },
   listTransactions: { needs: ['describe transactional-id'] },
+  describeTransaction: { needs: ['describe transactional-id'] },
+  abortTransaction: { needs: ['produce transactional-id', 'produce topic'], body: {} },
   listUsers: { ...ADMIN, query: `?search=${OTHER}` },
   describeUser: ADMIN,
   'describeUser, own': { needs: [] },

@@ -1,5 +1,6 @@
-// The list of open transactions.
+// Open transactions: their list, what they hold back, and their abort.
 
+import assert from 'node:assert/strict'
 import type { TestContext } from 'node:test'
 import kafkajs from 'kafkajs'
 import { EastGuard } from '../../../src/index.ts'
@@ -38,5 +39,32 @@ export async function transactionSteps(t: TestContext, ui: Operator): Promise<vo
     } finally {
       await producer.disconnect()
     }
+  })
+
+  await t.test('held-back records are shown, and an abort releases them', async () => {
+    const topic = 'refunds'
+    await client.admin().createTopic(topic, { policy: { partitions: 1 } })
+    await client.admin().resetOffsets('auditors', 'earliest', { topic })
+    const producer = client.producer({ transactionalId: `${ID}/2`, transactionTimeoutMs: 600_000 })
+    const aborted = producer.transaction(async (tx) => {
+      await tx.send({ topic, value: 'open' })
+      await client.producer().send({ topic, value: 'acknowledged' })
+      await ui.open('groups/auditors')
+      await ui.see(/leaves out 2 records that the group cannot read/)
+      await ui.open(`topics/${topic}/partitions`)
+      await ui.row('0 0 2 2 2 0')
+      await ui.review('Trim records', { at: 'latest' })
+      await ui.see(/keeps 2 records from the start of an open transaction/)
+      await ui.close()
+      await ui.follow('Transactions')
+      await ui.press(`Partitions of ${ID}/2`)
+      await ui.page.getByRole('link', { name: topic }).waitFor()
+      await ui.screenshot('transaction-partitions')
+      await ui.review(`Abort ${ID}/2`)
+      assert.equal(await ui.page.locator('main b, dialog b').count(), 0)
+      await ui.confirm('Abort transaction', /Aborted the transaction of/)
+      await ui.see(/^No open transactions$/)
+    })
+    await assert.rejects(aborted, { code: 'TRANSACTION_ABORTED' })
   })
 }
