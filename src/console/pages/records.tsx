@@ -12,6 +12,7 @@ import { Badge, Empty, Failure } from '../ui/layout.tsx'
 import { PositionFields, positionOf } from '../ui/position.tsx'
 import { Table } from '../ui/table.tsx'
 import { Preview, RecordDetail } from './record.tsx'
+import { asJsonLines, asRequestBody } from './record-export.ts'
 import { type Found, RECORDS_MAX, type Search, useRecords } from './record-search.ts'
 import type { TopicProps } from './topic-actions.tsx'
 
@@ -218,9 +219,19 @@ function Browser({ topic: { name, partitions } }: { topic: ApiTopic }): VNode {
           type="button"
           class="small"
           disabled={records.length === 0}
-          onClick={() => download(`${name}.json`, `${JSON.stringify({ records }, null, 2)}\n`)}
+          title="JSON lines for eg-cli produce --jsonl"
+          onClick={() => download(`${name}.jsonl`, asJsonLines(name, records))}
         >
           Download these
+        </button>
+        <button
+          type="button"
+          class="small"
+          disabled={records.length === 0}
+          title="The body of a request that writes these records"
+          onClick={() => download(`${name}.json`, asRequestBody(records))}
+        >
+          Download for the HTTP API
         </button>
       </div>
       {records.length > 0 && (

@@ -1,14 +1,17 @@
 // Publishing, searching, viewing and exporting records.
 
 import assert from 'node:assert/strict'
+import { Readable } from 'node:stream'
 import { buffer } from 'node:stream/consumers'
 import type { TestContext } from 'node:test'
+import { EastGuard } from '../../../src/index.ts'
 import type { ApiRecordPage } from '../../../src/model/http-api.ts'
+import { Rig } from '../../unit/cli/rig.ts'
 import { HTML, produce, type Scene } from './scene.ts'
 
 const DOCUMENT = '{"id":12345678901234567890,"note":"a, {b}","tags":[]}'
 
-export async function recordSteps(t: TestContext, { ui, client }: Scene): Promise<void> {
+export async function recordSteps(t: TestContext, { ui, client, cluster }: Scene): Promise<void> {
   const { page } = ui
   const topic = 'orders'
   const viewer = (name: string) => page.getByRole('region', { name, exact: true })
@@ -64,7 +67,7 @@ export async function recordSteps(t: TestContext, { ui, client }: Scene): Promis
       await page.reload()
       await ui.see('1 shown, 122 scanned')
       assert.equal(await page.getByLabel('Key or value contains').inputValue(), 'tags')
-      const file = await downloaded(() => ui.press('Download these'))
+      const file = await downloaded(() => ui.press('Download for the HTTP API'))
       assert.deepEqual(
         (JSON.parse(file.toString()) as ApiRecordPage).records.map(({ value }) => value),
         [DOCUMENT],
@@ -140,4 +143,35 @@ export async function recordSteps(t: TestContext, { ui, client }: Scene): Promis
       ])
     },
   )
+
+  await t.test('produce --jsonl writes a download back in order, byte for byte', async () => {
+    const binary = Uint8Array.of(0xff, 0, 0xfe)
+    const headers = [
+      { key: 'h', value: binary },
+      { key: 'h', value: null },
+    ]
+    const originals = [
+      { key: binary, value: binary, headers, timestamp: 1_700_000_000_002 },
+      { key: '', value: null, timestamp: 1_700_000_000_000 },
+      { key: null, value: `\ufeff ${DOCUMENT}\r\n\u2028`, timestamp: 1_700_000_000_001 },
+    ]
+    const read = async (name: string): Promise<unknown[]> => {
+      const found = []
+      for await (const each of client.consumer({ topic: name, from: 'earliest', stopAtEnd: true }))
+        found.push([each.key, each.value, each.headers, each.timestamp])
+      return found
+    }
+    for (const name of ['saved', 'restored'])
+      await client.admin().createTopic(name, { policy: { partitions: 1 } })
+    await client.producer().sendBatch(originals.map((each) => ({ topic: 'saved', ...each })))
+    await ui.open('topics/saved')
+    await ui.see('3 shown')
+    const file = await downloaded(() => ui.press('Download these'))
+    const rig = new Rig()
+    rig.connect = () => new EastGuard({ seeds: cluster.seeds })
+    const { code, err } = await rig.run(['produce', 'restored', '--jsonl'], Readable.from([file]))
+    assert.equal(code, 0, err)
+    assert.deepEqual(await read('restored'), await read('saved'))
+    for (const name of ['saved', 'restored']) await client.admin().deleteTopic(name)
+  })
 }
