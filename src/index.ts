@@ -43,6 +43,7 @@ export type {
   RecordPlace,
   SendOptions,
   SendResult,
+  TransactionReadOptions,
   TrimmedPartition,
   UnreadableRecords,
 } from './client/api.ts'

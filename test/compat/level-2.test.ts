@@ -27,11 +27,11 @@ import { FIRST_TIMESTAMP, verify, write } from './records.ts'
 
 const YEAR_MS = 365 * 86_400_000
 
-/** The offsets of the committed records. */
+/** The offsets of the committed records before the first open transaction. */
 async function ledgerOf(client: EastGuard): Promise<number[]> {
   const offsets = []
-  for await (const { offset } of client.consumer({ topic: 'ledger', stopAtEnd: true }))
-    offsets.push(offset)
+  const options = { topic: 'ledger', stopAtEnd: true, onOpenTransaction: 'stop' } as const
+  for await (const { offset } of client.consumer(options)) offsets.push(offset)
   return offsets
 }
 

@@ -70,7 +70,7 @@ export const OFFSETS_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'forget a position that moved without a delivery',
     file: 'src/client/consumer/feed.js',
-    find: 'this.settings.onMoved?.(from.partition, position, isReset);',
+    find: 'this.settings.onMoved?.(from.partition, position, isReset, Math.min(batch.hiddenFrom, position));',
     replace: '',
     judge: { file: 'test/integration/groups/positions.test.js', test: 'survives a crash' },
   },

@@ -5,7 +5,7 @@ import { batchEndOffset } from '../../model/batch/decode.ts'
 import { isTransactional } from '../../model/batch/header.ts'
 import { emptyBatch } from '../../model/batch/sparse.ts'
 import type { Entry } from '../../model/segment/entry.ts'
-import { type Abort, abortFinder, isMarker } from '../../model/transaction/marker.ts'
+import { type Abort, abortFinder, isMarker, setHidden } from '../../model/transaction/marker.ts'
 import { KEY_HASH_MAX } from '../common/sinks.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 
@@ -57,7 +57,11 @@ function stableEntries(entries: readonly Entry[], outcomes: Outcomes): readonly 
 }
 
 /** The stable entries, with one gap for each run of markers and aborted batches. */
-export function committedEntries(entries: readonly Entry[], outcomes: Outcomes): readonly Entry[] {
+export function committedEntries(
+  entries: readonly Entry[],
+  outcomes: Outcomes,
+  gapOf: typeof gapEntry = gapEntry,
+): readonly Entry[] {
   const abortOf = abortFinder(outcomes.aborts)
   const visible: Entry[] = []
   let gapFrom: number | undefined
@@ -68,12 +72,12 @@ export function committedEntries(entries: readonly Entry[], outcomes: Outcomes):
       gapFrom ??= baseOffset
       continue
     }
-    if (gapFrom !== undefined) visible.push(gapEntry(partition, gapFrom, baseOffset))
+    if (gapFrom !== undefined) visible.push(gapOf(partition, gapFrom, baseOffset))
     gapFrom = undefined
     visible.push(entry)
   }
   if (gapFrom !== undefined)
-    visible.push(gapEntry((stable[0] as Entry).partition, gapFrom, endOf(stable)))
+    visible.push(gapOf((stable[0] as Entry).partition, gapFrom, endOf(stable)))
   return visible
 }
 
@@ -100,6 +104,13 @@ export function withAborts(all: readonly Entry[], outcomes: Outcomes): EntriesWi
     entries: stable.filter(({ baseOffset, recordCount }) => baseOffset + recordCount <= end),
     aborts: aborts.sort((a, b) => a.firstOffset - b.firstOffset),
   }
+}
+
+/** A gap that a client can tell from one that compaction has left. */
+export function hiddenEntry(partition: number, from: number, end: number): Entry {
+  const entry = gapEntry(partition, from, end)
+  setHidden(entry.batch)
+  return entry
 }
 
 /** An entry without records for the offsets [from, end), or as many of them as a batch can span. */

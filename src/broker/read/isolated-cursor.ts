@@ -9,6 +9,7 @@ import {
   committedEntries,
   endOf,
   hasTransactions,
+  hiddenEntry,
   type OutcomeSource,
   type Outcomes,
 } from './committed.ts'
@@ -81,7 +82,7 @@ export class IsolatedCursor extends Cursor {
   }
 
   private hideAborted(entries: Entries, outcomes: Outcomes): Entries {
-    const visible = committedEntries(entries, outcomes)
+    const visible = committedEntries(entries, outcomes, hiddenEntry)
     if (visible.length > 0) return visible
     // A replica of the open segment can wait for the transaction's end.
     this.blockedAt = this.offset

@@ -2,11 +2,17 @@
 // search by time finds the batch by its maximum timestamp, then decodes it to find the record.
 
 import { type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
-import { maxTimestamp } from '../../model/batch/header.ts'
+import type { Entry } from '../../model/segment/entry.ts'
 import { NO_REDIRECT, redirectError } from '../../model/topic/redirect.ts'
+import { isMarker } from '../../model/transaction/marker.ts'
 import type { SegmentLog } from '../../storage/types.ts'
+import { endOf } from './committed.ts'
 import type { Cursor } from './cursor.ts'
 import type { FoundOffset, TimeSearch } from './time-search.ts'
+
+/** The time index is of no use after a marker that matches. Beyond this, a request accepts markers. */
+const BYTES_AFTER_MARKERS_MAX = 64 * 1024 * 1024
+const READ_BYTES_MAX = 64 * 1024
 
 export async function latestOffset(cursor: Cursor): Promise<FoundOffset> {
   await cursor.refreshEnd()
@@ -88,15 +94,21 @@ async function firstInSegment(
   timestamp: number,
   isRepeated: boolean,
 ): Promise<FoundOffset | undefined> {
-  let entry = await log.readByTime(partition, timestamp)
-  while (entry !== undefined) {
-    const found = await search.inBatch(entry.batch, timestamp, logStart, isRepeated)
-    if (found !== undefined) return found
-    // The batch's matches are below the log start offset, or its maximum timestamp is wrong.
-    const from = Math.max(entry.baseOffset + entry.recordCount, logStart)
-    const next = await log.read(partition, from, 1)
-    entry = next.find((candidate) => maxTimestamp(candidate.batch) >= timestamp)
-    if (entry === undefined && next.length > 0) entry = next[0]
+  const first = await log.readByTime(partition, timestamp)
+  let readBytes = 1
+  for (let entries: readonly Entry[] = first === undefined ? [] : [first]; entries.length > 0; ) {
+    for (const { batch } of entries) {
+      if (readBytes > 1) search.bytesAfterMarkers += batch.length
+      // A marker has the broker's time, which can be far ahead of the records around it.
+      if (isMarker(batch) && search.bytesAfterMarkers < BYTES_AFTER_MARKERS_MAX) {
+        readBytes = Math.min(2 * readBytes + 4096, READ_BYTES_MAX)
+        continue
+      }
+      const found = await search.inBatch(batch, timestamp, logStart, isRepeated)
+      if (found !== undefined) return found
+    }
+    // The match was a marker or below the log start offset, or a maximum timestamp is wrong.
+    entries = await log.read(partition, Math.max(endOf(entries), logStart), readBytes)
   }
   return undefined
 }

@@ -39,17 +39,32 @@ export interface UnreadableRecords {
   readonly error: EastGuardError
 }
 
-export interface ConsumerOptions {
+/** How a read treats the records of transactions. */
+export interface TransactionReadOptions {
+  /** Default 'read-committed'. */
+  readonly isolation?: IsolationLevel
+  /**
+   * What a read to the end does at another client's open transaction. Default 'wait'. 'stop' logs a
+   * warning and ends before its first record, without the acknowledged records that follow it.
+   */
+  readonly onOpenTransaction?: 'wait' | 'stop'
+  /** How long 'wait' lasts before TIMEOUT. Default 120,000 ms; Infinity is allowed. */
+  readonly openTransactionTimeoutMs?: number
+}
+
+export interface ConsumerOptions extends TransactionReadOptions {
   readonly topic: string
   /** Default: all partitions that exist when the consumer starts. */
   readonly partitions?: readonly number[]
   /** Default 'earliest'. */
   readonly from?: ConsumeFrom
   /**
-   * Stop at the end offsets as of the consumer's start, or at later ones if compaction replaces
-   * unread records meanwhile. Default false: wait for new records.
+   * Stop after the records that were acknowledged before the consumer's start, or later if
+   * compaction replaces unread records meanwhile. Default false: wait for new records.
    */
   readonly stopAtEnd?: boolean
+  /** With `stopAtEnd`: by partition, an offset before which to stop even if records follow. */
+  readonly endOffsets?: Readonly<Record<number, number>>
   readonly keySpan?: KeySpan
   /** Prefetch limit. Batches are not split, so one batch may exceed it. Default 8 MiB. */
   readonly prefetchBytes?: number

@@ -27,12 +27,15 @@ interface DecodedRecords {
   /** The offset after the last record, or after the batch if it is fully decoded. */
   readonly nextOffset: number
   readonly highWatermark: number
+  readonly hiddenOffsets?: number
 }
 
 type Result<T> = IteratorResult<T, undefined>
 const END: Result<never> = { done: true, value: undefined }
 
 export class LogConsumer implements Consumer {
+  /** How many offsets of the latest batch were transaction markers or aborted records. */
+  hiddenOffsets = 0
   private readonly cluster: Cluster
   private readonly settings: ConsumerSettings
   private readonly feed: Feed
@@ -184,6 +187,7 @@ export class LogConsumer implements Consumer {
   private deliverBatch(decoded: DecodedRecords): ConsumerBatch {
     const { from, epoch, records, nextOffset, highWatermark } = decoded
     if (from.epoch === epoch) from.position = nextOffset
+    this.hiddenOffsets = decoded.hiddenOffsets ?? 0
     const { topic } = this.settings
     return { topic, partition: from.partition, records, nextOffset, highWatermark }
   }
@@ -195,8 +199,8 @@ export class LogConsumer implements Consumer {
   /** The common case of `unpackNext`, without its promises, which cost more than a small batch. */
   private pollRecords(): DecodedRecords | undefined {
     const taken = this.isBetweenBatches ? this.feed.peek() : undefined
-    if (taken?.batch === undefined || this.canMerge(taken, recordCount(taken.batch)))
-      return undefined
+    if (taken?.batch === undefined || taken.hiddenFrom !== Infinity) return undefined
+    if (this.canMerge(taken, recordCount(taken.batch))) return undefined
     const { from, epoch, highWatermark } = taken
     const records = unpackSmall(taken.batch, this.filterOf(from))
     if (records === undefined || records.length === 0) return undefined
@@ -241,9 +245,9 @@ export class LogConsumer implements Consumer {
       const last = records.at(-1)
       const whole = decoder === undefined || decoder.done
       if (whole) this.opened = undefined
-      // A compacted batch can extend past the offset to stop at.
-      const batchEnd =
-        decoder === undefined ? taken.nextOffset : Math.min(taken.nextOffset, from.end)
+      // A compacted batch, or a run of markers, can extend past the offset to stop at.
+      const isClamped = decoder !== undefined || taken.hiddenFrom !== Infinity
+      const batchEnd = isClamped ? Math.min(taken.nextOffset, from.end) : taken.nextOffset
       const nextOffset = whole || last === undefined ? batchEnd : last.offset + 1
       if (records.length === 0) {
         if (whole) this.feed.skip(taken, nextOffset)
@@ -275,7 +279,7 @@ export class LogConsumer implements Consumer {
     }
     const { from, batch, lost } = taken
     if (lost !== undefined) return await this.skipOrFail(taken, lost)
-    if (batch === undefined) return { taken, decoder: undefined }
+    if (batch === undefined || taken.hiddenFrom !== Infinity) return { taken, decoder: undefined }
     try {
       const unpacking = this.unpack(from, batch)
       return { taken, decoder: unpacking instanceof Promise ? await unpacking : unpacking }

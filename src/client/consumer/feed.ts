@@ -17,6 +17,8 @@ import { Deque } from '../../base/deque.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import { aborted, deadlineIn } from '../../base/timing.ts'
 import { batchEndOffset, batchesIn } from '../../model/batch/decode.ts'
+import { baseOffset, isTransactional } from '../../model/batch/header.ts'
+import { isHidden } from '../../model/transaction/marker.ts'
 import type { ConsumeData } from '../../wire/native/consume-data.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { type LogRange, OFFSET_RESET, outOfRange } from '../offsets/lookup.ts'
@@ -24,6 +26,7 @@ import type { ReadPartition } from './fetch-state.ts'
 import { asError, Fetcher } from './fetcher.ts'
 import type { ConsumerSettings } from './settings.ts'
 import { pinnedRoute, routeFor, startOffsets } from './start.ts'
+import { TransactionWait } from './transaction-wait.ts'
 
 export interface FeedPartition extends ReadPartition {
   position: number
@@ -54,6 +57,8 @@ export class FetchedBatch {
   isReset = false
   /** It was delivered as part of an earlier batch. */
   isMerged = false
+  /** The offsets from here to `nextOffset` are transaction markers or aborted records. */
+  hiddenFrom: number = Infinity
 
   constructor(
     from: FeedPartition,
@@ -82,6 +87,7 @@ export class Feed implements Abortable {
   /** Bounded by credit, not by count. A ring buffer, so dequeued batches are released at once. */
   private queue: Deque<FetchedBatch> = unbounded()
   private readonly fetcher: Fetcher<FeedPartition>
+  private readonly transactionWait: TransactionWait
   private starting: Promise<void> | undefined
   private readonly seeks = new Map<number, number>()
   private readonly pauses = new Set<number>()
@@ -95,6 +101,7 @@ export class Feed implements Abortable {
   constructor(cluster: Cluster, settings: ConsumerSettings) {
     this.cluster = cluster
     this.settings = settings
+    this.transactionWait = new TransactionWait(cluster, settings, this.partitions)
     this.fetcher = new Fetcher<FeedPartition>(cluster, settings, {
       pushed: (state, data) => this.onData(state, data),
       outOfRange: (state, range) => this.onOutOfRange(state, range),
@@ -184,13 +191,13 @@ export class Feed implements Abortable {
 
   /** The idle timeout is an error unless every partition has been read to its end. */
   private onIdleTimeout(): void {
-    const unread = this.fetcher.unread()
+    const unread = this.unread()
     if (unread === undefined) this.close()
     else this.fail(unread)
   }
 
   unread(): EastGuardError | undefined {
-    return this.fetcher.unread()
+    return this.transactionWait.error() ?? this.fetcher.unread()
   }
 
   /** Moves the position past a batch that has no records for the application. */
@@ -199,7 +206,7 @@ export class Feed implements Abortable {
     const isReset = from.reset === batch
     if (isReset) from.reset = undefined
     from.position = position
-    this.settings.onMoved?.(from.partition, position, isReset)
+    this.settings.onMoved?.(from.partition, position, isReset, Math.min(batch.hiddenFrom, position))
   }
 
   /** Moves the positions to their pending offset resets, before the queue is discarded. */
@@ -295,9 +302,16 @@ export class Feed implements Abortable {
         reset: undefined,
         last: undefined,
       })
-      if (isReset) settings.onMoved?.(partition, position, true)
+      settings.onStarted?.(partition, position)
+      if (isReset) settings.onMoved?.(partition, position, true, position)
     }
-    if (!this.closed) this.fetcher.start(route, this.partitions.values())
+    if (this.closed) return
+    this.fetcher.start(route, this.partitions.values())
+    const { stopAtEnd, isolation, onOpenTransaction } = settings
+    if (!stopAtEnd || isolation !== 'read-committed' || onOpenTransaction !== 'wait') return
+    void this.transactionWait.run(route, this.closeController.signal).then((error) => {
+      if (error !== undefined) this.fail(error)
+    })
   }
 
   /** Invalidates the partition's prefetched batches and rewinds fetching to its position. */
@@ -313,7 +327,11 @@ export class Feed implements Abortable {
     for (const [i, batch] of batches.entries()) {
       const last = i === batches.length - 1
       const nextOffset = last ? data.nextOffset : batchEndOffset(batch)
-      this.enqueue(new FetchedBatch(state, batch, nextOffset, data.highWatermark))
+      const fetched = new FetchedBatch(state, batch, nextOffset, data.highWatermark)
+      if (isHidden(batch)) fetched.hiddenFrom = baseOffset(batch)
+      else if (isTransactional(batch) && baseOffset(batch) < state.end)
+        this.settings.onTransactional?.(state.partition, batch)
+      this.enqueue(fetched)
     }
     if (batches.length === 0)
       this.enqueue(new FetchedBatch(state, undefined, data.nextOffset, data.highWatermark))

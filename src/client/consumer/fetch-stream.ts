@@ -4,13 +4,19 @@
 import { EastGuardError, ERRORS } from '../../base/errors.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { redirectError } from '../../model/topic/redirect.ts'
-import { consume, consumeClose, consumeCredit } from '../../wire/native/consume.ts'
+import {
+  consume,
+  consumeClose,
+  consumeCredit,
+  consumeUncommitted,
+} from '../../wire/native/consume.ts'
 import { type ConsumeData, readConsumeData } from '../../wire/native/consume-data.ts'
 import { readResponse, requestFrame } from '../../wire/native/header.ts'
 import { VERSION_MAX } from '../../wire/native/operations.ts'
 import type { Redirecting } from '../../wire/native/redirect.ts'
-import type { KeySpan } from '../api.ts'
 import type { BrokerConnection, StreamHandler } from '../network/connection.ts'
+import { uncommittedError } from '../offsets/isolation.ts'
+import type { ConsumerSettings } from './settings.ts'
 
 export interface StreamPartition {
   readonly partition: number
@@ -62,7 +68,7 @@ export class FetchStream implements StreamHandler {
   /** `queuedBytes`, still queued from earlier streams, is deducted from the initial credit. */
   open(
     topicId: TopicId,
-    keySpan: KeySpan | undefined,
+    { keySpan, isolation }: Pick<ConsumerSettings, 'keySpan' | 'isolation'>,
     queuedBytes: number,
     timeoutMs: number,
   ): void {
@@ -71,7 +77,8 @@ export class FetchStream implements StreamHandler {
       keySpan,
       partitions: this.partitions.map(({ partition, offset }) => ({ topicId, partition, offset })),
     }
-    const frame = requestFrame(consume, VERSION_MAX, 0, request)
+    const message = isolation === 'read-uncommitted' ? consumeUncommitted : consume
+    const frame = requestFrame(message, VERSION_MAX, 0, request)
     this.requestId = this.connection.call([frame], timeoutMs, {
       onResponse: (payload) => this.onResponse(payload),
       onFailure: (error) => this.onLost(error),
@@ -117,7 +124,8 @@ export class FetchStream implements StreamHandler {
   onLost(error: EastGuardError): void {
     if (this.closed) return
     this.close()
-    this.events.lost(error)
+    const what = `consuming '${this.topicName}' from ${this.name}`
+    this.events.lost(error.code === 'UNKNOWN_OPERATION' ? uncommittedError(what, error) : error)
   }
 
   /** Returns credit to the broker once a quarter of the window has been consumed. */

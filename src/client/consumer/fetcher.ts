@@ -212,7 +212,7 @@ export class Fetcher<P extends ReadPartition> {
       if (fetchState.retryState !== undefined) fetchState.retryState.backingOff = false
     }
     const { requestTimeoutMs } = this.cluster.settings
-    stream.open(route.view.topicId, this.settings.keySpan, queuedBytes, requestTimeoutMs)
+    stream.open(route.view.topicId, this.settings, queuedBytes, requestTimeoutMs)
   }
 
   private onOpened(fetchState: FetchState<P> | undefined, end: number): void {
@@ -430,7 +430,7 @@ export class Fetcher<P extends ReadPartition> {
     const deadline = deadlineIn(clock, this.cluster.settings.requestTimeoutMs)
     const isCurrent = (): boolean =>
       !this.closed && openings === this.openings && epoch === state.epoch
-    logRange(this.cluster, route, state.partition, deadline).then(
+    logRange(this.cluster, route, state.partition, deadline, this.settings.isolation).then(
       (range) => {
         if (!isCurrent()) return
         const { earliest, latest } = range

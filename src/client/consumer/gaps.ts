@@ -4,11 +4,14 @@
 import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import type { ConsumeFrom, ConsumerRecord } from '../api.ts'
 
+/** A partition's gaps, taken as one. */
 export interface Gap {
   readonly partition: number
-  /** The gap's last offset. */
+  /** The last offset of the first gap. */
+  readonly firstOffset: number
+  /** The last offset of the latest gap. */
   readonly offset: number
-  /** When the read passed it. */
+  /** When the read passed the latest gap. */
   readonly atMs: number
   readonly followsRecord: boolean
 }
@@ -19,7 +22,7 @@ interface Progress {
 }
 
 export class GapTracker {
-  /** Each partition's latest gap. Compaction rewrites from the start, so it stands for them all. */
+  /** By partition. The latest gap cannot stand for the others, as it is a marker on a broker of 0.2.0. */
   readonly gaps: Map<number, Gap> = new Map()
   private readonly partitions = new Map<number, Progress>()
   private readonly from: ConsumeFrom
@@ -54,12 +57,18 @@ export class GapTracker {
     this.seek(last.partition, last.offset + 1)
   }
 
+  /** The offsets [from, to) are transaction markers or aborted records, and so no gap. */
+  onHidden(partition: number, from: number, to: number): void {
+    if (from < to) this.reach(partition, from).next = to
+  }
+
   /** The read has arrived at `offset` without a further record. */
   reach(partition: number, offset: number): Progress {
     const progress = this.progress(partition)
     if (offset <= progress.next) return progress
     progress.next = offset
-    const gap = { partition, offset: offset - 1, atMs: this.nowMs() }
+    const firstOffset = Math.min(this.gaps.get(partition)?.firstOffset ?? offset, offset - 1)
+    const gap = { partition, firstOffset, offset: offset - 1, atMs: this.nowMs() }
     this.gaps.set(partition, { ...gap, followsRecord: progress.hasRecord })
     return progress
   }
@@ -67,13 +76,12 @@ export class GapTracker {
   /** The gaps that may have been made between the views. Without `before`, any may have been. */
   newGaps(before: TopicView | undefined, after: TopicView): Gap[] {
     const { logStartOffsets } = before ?? after
-    return [...this.gaps.values()].filter(({ partition, offset }) => {
-      if (offset < (logStartOffsets[partition] ?? 0)) return false
+    return [...this.gaps.values()].filter(({ partition, firstOffset, offset }) => {
+      const from = Math.max(firstOffset, logStartOffsets[partition] ?? 0)
+      if (offset < from) return false
       if (before === undefined) return true
       if (isBrief(before) || isBrief(after)) return before.version !== after.version
-      return (
-        segmentAt(before, partition, offset)?.digest !== segmentAt(after, partition, offset)?.digest
-      )
+      return digests(before, partition, from, offset) !== digests(after, partition, from, offset)
     })
   }
 
@@ -100,6 +108,19 @@ export function isSealed(topic: TopicView, partition: number, offset: number): b
 /** The broker leaves the offsets and older segments out of a view that would be too large. */
 function isBrief({ ranges }: TopicView): boolean {
   return ranges[0]?.segments[0]?.firstOffsets.length === 0
+}
+
+/** The digests of the segments with the partition's offsets [from, to], as one string. */
+function digests(topic: TopicView, partition: number, from: number, to: number): string {
+  const found = [segmentAt(topic, partition, from)?.digest]
+  for (const { firstPartition, endPartition, segments } of topic.ranges) {
+    if (partition < firstPartition || partition >= endPartition) continue
+    for (const { firstOffsets, digest } of segments) {
+      const first = firstOffsets[partition - firstPartition] ?? 0
+      if (first > from && first <= to) found.push(digest)
+    }
+  }
+  return found.join()
 }
 
 function segmentAt(topic: TopicView, partition: number, offset: number): SegmentView | undefined {

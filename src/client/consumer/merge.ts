@@ -13,6 +13,8 @@ export interface Merged {
   readonly records: readonly ConsumerRecord[]
   readonly nextOffset: number
   readonly highWatermark: number
+  /** The transaction markers and aborted records that were passed. */
+  readonly hiddenOffsets?: number
 }
 
 /**
@@ -28,11 +30,14 @@ export async function mergeFollowing(
   const { from } = taken
   const records = [...first.records]
   let { nextOffset, highWatermark } = first
+  let hiddenOffsets = 0
   let bytes = bytesOf(records)
   for (let next = taken.next; next !== undefined && nextOffset < from.end; next = next.next) {
     const { batch } = next
     if (next.epoch !== from.epoch || next.lost !== undefined || next.isReset) break
-    if (batch !== undefined) {
+    if (next.hiddenFrom !== Infinity)
+      hiddenOffsets += Math.min(next.nextOffset, from.end) - Math.max(next.hiddenFrom, nextOffset)
+    else if (batch !== undefined) {
       if (bytes >= BYTES_MAX || records.length + recordCount(batch) > recordsMax) break
       const more = await decodeAll(batch, unpack).catch(() => undefined)
       if (more === undefined) break
@@ -43,7 +48,7 @@ export async function mergeFollowing(
     nextOffset = Math.min(next.nextOffset, from.end)
     highWatermark = next.highWatermark
   }
-  return { records, nextOffset, highWatermark }
+  return { records, nextOffset, highWatermark, hiddenOffsets }
 }
 
 async function decodeAll(

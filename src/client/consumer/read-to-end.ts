@@ -37,16 +37,26 @@ export class ReadToEnd implements Consumer {
   private startMs: number | undefined
   /** The segments of a compacted topic when its first record arrived. */
   private before: Promise<TopicView | undefined> | undefined
+  /** Whether the read must wait for `before`: with `endOffsets`, it has no later records to go by. */
+  private awaitsBefore: boolean
   /** Set once the current pass has ended. Resolves with whether another one follows. */
   private ending: Promise<boolean> | undefined
   private readonly closing = new AbortController()
 
   constructor(cluster: Cluster, settings: ConsumerSettings, onClosed: () => void) {
     this.cluster = cluster
-    this.settings = settings
+    this.settings = {
+      ...settings,
+      onMoved: (partition, to, _isReset, from) => this.tracker.onHidden(partition, from, to),
+      onStarted: (partition, position) => {
+        if (this.isBounded(partition) && settings.from !== 'earliest')
+          this.tracker.seek(partition, position)
+      },
+    }
     this.onClosed = onClosed
+    this.awaitsBefore = settings.endOffsets !== undefined
     this.tracker = new GapTracker(settings.from, () => cluster.ports.clock.monotonic())
-    this.consumer = new LogConsumer(cluster, settings, () => {})
+    this.consumer = new LogConsumer(cluster, this.settings, () => {})
   }
 
   [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord, undefined> {
@@ -141,6 +151,12 @@ export class ReadToEnd implements Consumer {
     const next = (): Promise<Result<T>> => {
       const { consumer } = this
       this.startMs ??= this.cluster.ports.clock.monotonic()
+      if (this.awaitsBefore) {
+        return (this.before ??= this.describeIfCompacted()).then(() => {
+          this.awaitsBefore = false
+          return next()
+        })
+      }
       if (pass.consumer !== consumer) pass = { consumer, read: readerOf(consumer) }
       return pass.read()
     }
@@ -150,10 +166,19 @@ export class ReadToEnd implements Consumer {
   private describeIfCompacted(): Promise<TopicView | undefined> {
     const known = this.cluster.routeIfKnown(this.settings.topic)?.view
     if (known !== undefined && !mayHaveCompactionGaps(known)) return Promise.resolve(undefined)
-    return this.describe(this.closing.signal).then(
+    return this.describe(this.signal()).then(
       (topic) => (mayHaveCompactionGaps(topic) ? topic : undefined),
       () => undefined,
     )
+  }
+
+  private signal(): AbortSignal {
+    const { signal } = this.closing
+    return AbortSignal.any([signal, this.settings.signal ?? signal])
+  }
+
+  private isBounded(partition: number): boolean {
+    return this.settings.endOffsets?.[partition] !== undefined
   }
 
   private describe(signal: AbortSignal): Promise<TopicView> {
@@ -197,7 +222,7 @@ export class ReadToEnd implements Consumer {
   private async overtaken(ends: ReadonlyMap<number, number>): Promise<TopicView | undefined> {
     const { cluster, settings, tracker, closing } = this
     if (tracker.gaps.size === 0 || closing.signal.aborted) return undefined
-    const signal = AbortSignal.any([closing.signal, settings.signal ?? closing.signal])
+    const signal = this.signal()
     const before = await this.before
     if (before === undefined) {
       const deadline = deadlineIn(cluster.ports.clock, cluster.settings.requestTimeoutMs, signal)
@@ -212,14 +237,32 @@ export class ReadToEnd implements Consumer {
       )
     }
     const fresh = tracker.newGaps(before, after)
+    this.checkBounded(fresh)
     this.checkTombstones(after, fresh)
     const isPassed = (topic: TopicView | undefined, { partition }: Gap): boolean =>
-      topic !== undefined && isSealed(topic, partition, ends.get(partition) ?? 0)
+      topic !== undefined &&
+      !this.isBounded(partition) &&
+      isSealed(topic, partition, ends.get(partition) ?? 0)
     // `before` was taken after the first ends were fixed, so it may already show the compaction.
     const isOvertaken =
       fresh.some((gap) => isPassed(after, gap)) ||
       [...tracker.gaps.values()].some((gap) => isPassed(before, gap))
     return isOvertaken ? after : undefined
+  }
+
+  /** A partition with an end offset cannot be read on to the records that replaced the removed ones. */
+  private checkBounded(gaps: readonly Gap[]): void {
+    const partition = gaps.find((gap) => this.isBounded(gap.partition))?.partition
+    if (partition === undefined) return
+    const { topic, onOffsetOutOfRange } = this.settings
+    const message = `'${topic}' was compacted during the read, so keys that were overwritten after its end offsets may be missing`
+    if (onOffsetOutOfRange !== 'error') return this.cluster.ports.log.warn(message, { topic })
+    const hint =
+      'read without endOffsets to get every key, or raise min_compaction_lag_ms to keep older values'
+    throw new EastGuardError('OFFSET_OUT_OF_RANGE', message, {
+      hint,
+      detail: { topic, partition, compacted: true },
+    })
   }
 
   /** A value that was delivered may have been deleted by a tombstone that has since expired. */

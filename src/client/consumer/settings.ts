@@ -1,9 +1,11 @@
 // A consumer's options with their defaults filled in and their bounds checked.
 
 import * as z from 'zod'
+import { EastGuardError } from '../../base/errors.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { MIB } from '../../model/topic/policy.ts'
-import type { ConsumeFrom, ConsumerOptions, KeySpan } from '../api.ts'
+import type { ConsumeFrom, ConsumerOptions, IsolationLevel, KeySpan } from '../api.ts'
+import { ISOLATION_LEVELS } from '../offsets/isolation.ts'
 import { type AnyDeserializers, DESERIALIZER_OPTIONS } from '../record-conversion.ts'
 import { checkOptions, flag, milliseconds, oneOf, whole } from '../validation/options.ts'
 
@@ -11,13 +13,29 @@ export interface ConsumerSettings extends AnyDeserializers {
   readonly topic: string
   /** Set by a group consumer, whose offsets must not be applied to a recreated topic. */
   readonly topicId?: TopicId
-  /** Set by a group consumer. The position has moved without a delivery. */
-  readonly onMoved?: (partition: number, position: number, isReset: boolean) => void
+  /**
+   * The position has moved without a delivery. The offsets from `hiddenFrom` up to it are known to
+   * be transaction markers or aborted records; those before may have been removed by compaction.
+   */
+  readonly onMoved?: (
+    partition: number,
+    position: number,
+    isReset: boolean,
+    hiddenFrom: number,
+  ) => void
+  /** Set by a table. A batch of a transaction has arrived. */
+  readonly onTransactional?: (partition: number, batch: Uint8Array) => void
+  /** The partition's start offset has been resolved. */
+  readonly onStarted?: (partition: number, position: number) => void
+  readonly endOffsets?: Readonly<Record<number, number>> | undefined
   /** Set by a group consumer. Prefetched batches are merged up to this many records. */
   readonly mergedRecordsMax?: number
   readonly partitions?: readonly number[] | undefined
   readonly from: ConsumeFrom
   readonly stopAtEnd: boolean
+  readonly isolation: IsolationLevel
+  readonly onOpenTransaction: 'wait' | 'stop'
+  readonly openTransactionTimeoutMs: number
   readonly keySpan?: KeySpan | undefined
   readonly prefetchBytes: number
   readonly onOffsetOutOfRange: 'error' | 'earliest' | 'latest'
@@ -35,6 +53,15 @@ const PREFETCH_BYTES_MAX: number = 1024 * MIB
 const hash = whole(0, HASH_MAX)
 const offset = whole(0, Number.MAX_SAFE_INTEGER)
 const end = z.enum(['earliest', 'latest'])
+
+const timeout = z.custom<number>((ms) => typeof ms === 'number' && ms >= 0, '0 or more is allowed')
+
+/** The names in TransactionReadOptions. */
+export const TRANSACTION_READ_OPTIONS = [
+  'isolation',
+  'onOpenTransaction',
+  'openTransactionTimeoutMs',
+] as const
 
 const OPTIONS = z.object({
   ...DESERIALIZER_OPTIONS,
@@ -59,6 +86,12 @@ const OPTIONS = z.object({
     )
     .default('earliest'),
   stopAtEnd: flag().default(false),
+  endOffsets: z
+    .record(z.string().regex(/^\d+$/), offset, 'offsets by partition are needed')
+    .optional(),
+  isolation: oneOf(ISOLATION_LEVELS).default('read-committed'),
+  onOpenTransaction: oneOf(['wait', 'stop']).default('wait'),
+  openTransactionTimeoutMs: timeout.default(120_000),
   keySpan: z
     .object({ least: hash, greatest: hash }, '{ least, greatest } is needed')
     .refine(({ least, greatest }) => least <= greatest, 'least must not be above greatest')
@@ -71,9 +104,7 @@ const OPTIONS = z.object({
       "'error', 'skip' or a function is allowed",
     )
     .default('error'),
-  unavailableTimeoutMs: z
-    .custom<number>((ms) => typeof ms === 'number' && ms >= 0, '0 or more is allowed')
-    .default(120_000),
+  unavailableTimeoutMs: timeout.default(120_000),
   idleTimeoutMs: milliseconds(1).default(Infinity),
   signal: z
     .custom<AbortSignal>((input) => input instanceof AbortSignal, 'an AbortSignal is needed')
@@ -82,5 +113,7 @@ const OPTIONS = z.object({
 
 /** Throws INVALID_ARGUMENT. */
 export function consumerSettings(options: ConsumerOptions): ConsumerSettings {
-  return checkOptions('a consumer', OPTIONS, options)
+  const settings = checkOptions('a consumer', OPTIONS, options)
+  if (settings.endOffsets === undefined || settings.stopAtEnd) return settings
+  throw new EastGuardError('INVALID_ARGUMENT', 'a consumer: endOffsets needs stopAtEnd: true')
 }

@@ -7,6 +7,7 @@ import type { OffsetAt, PartitionOffset } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'
 import { logRange, offsetsAt, outOfRange } from '../offsets/lookup.ts'
+import { endOffsets } from './end-offsets.ts'
 import type { ConsumerSettings } from './settings.ts'
 
 export interface Start {
@@ -62,9 +63,13 @@ export async function startOffsets(
     throw new EastGuardError('UNKNOWN_PARTITION', message)
   }
   const list = (of: readonly number[], at: OffsetAt): Promise<PartitionOffset[]> =>
-    of.length === 0 ? Promise.resolve([]) : offsetsAt(cluster, route, of, at, deadline)
+    of.length === 0
+      ? Promise.resolve([])
+      : offsetsAt(cluster, route, of, at, deadline, settings.isolation)
   // Resolve the end offsets first. Start offsets that are looked up later are clamped to them.
-  const ends = settings.stopAtEnd ? byPartition(await list(partitions, 'latest')) : undefined
+  const ends = settings.stopAtEnd
+    ? await endOffsets(cluster, route, settings, partitions, deadline)
+    : undefined
   const { from } = settings
   let named: Readonly<Record<number, number>> = {}
   let otherwise: OffsetAt = 'earliest'
@@ -79,7 +84,7 @@ export async function startOffsets(
   const unnamed = partitions.filter((partition) => named[partition] === undefined)
   const found = byPartition(await list(unnamed, otherwise))
   const starts = partitions.map((partition) => {
-    const end = ends?.get(partition) ?? Infinity
+    const end = ends?.get(partition)?.offset ?? Infinity
     const offset = named[partition] ?? Math.min(found.get(partition) ?? 0, end)
     return { partition, offset, end }
   })
@@ -90,8 +95,9 @@ export async function startOffsets(
     const { partition, offset, end } = start
     const { onOffsetOutOfRange } = settings
     if (offset <= end) return start
+    if (offset <= (ends?.get(partition)?.highWatermark ?? end)) return { ...start, end: offset }
     if (onOffsetOutOfRange === 'error') {
-      const range = await logRange(cluster, route, partition, deadline)
+      const range = await logRange(cluster, route, partition, deadline, settings.isolation)
       throw outOfRange(settings.topic, partition, offset, range)
     }
     const [entry] = await list([partition], onOffsetOutOfRange)

@@ -32,7 +32,13 @@ export type RevokeReason = 'rebalance' | 'close' | 'lost'
 
 type SharedOptions = Pick<
   ConsumerOptions,
-  'prefetchBytes' | 'onOffsetOutOfRange' | 'onUnreadable' | 'signal'
+  | 'prefetchBytes'
+  | 'onOffsetOutOfRange'
+  | 'onUnreadable'
+  | 'signal'
+  | 'isolation'
+  | 'onOpenTransaction'
+  | 'openTransactionTimeoutMs'
 >
 
 /** Give exactly one of `topic`, `topics` and `pattern`. */

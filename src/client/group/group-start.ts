@@ -142,7 +142,8 @@ export class GroupStart {
   ): Promise<(TopicPartition & { readonly offset: number })[]> {
     const all = Array.from({ length: partitions }, (_, partition) => partition)
     const route = await pinnedRoute(this.cluster, name, topicId, all, deadline)
-    const starts = await offsetsAt(this.cluster, route, all, this.settings.from, deadline)
+    const { from, reading } = this.settings
+    const starts = await offsetsAt(this.cluster, route, all, from, deadline, reading.isolation)
     return starts.map(({ partition, offset }) => ({ topicId, partition, offset }))
   }
 

@@ -198,7 +198,9 @@ export class MemberOffsets {
     const [{ topic, topicId }] = partitions
     const numbers = partitions.map(({ partition }) => partition)
     const route = await pinnedRoute(this.cluster, topic, topicId, numbers, deadline)
-    return (await offsetsAt(this.cluster, route, numbers, at, deadline)).map(({ offset }) => offset)
+    const { isolation } = this.settings.reading
+    const found = await offsetsAt(this.cluster, route, numbers, at, deadline, isolation)
+    return found.map(({ offset }) => offset)
   }
 
   /**

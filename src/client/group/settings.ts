@@ -11,7 +11,11 @@ import {
 import { checkGroupName } from '../../model/group/name.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import type { OffsetAt } from '../api.ts'
-import { type ConsumerSettings, consumerSettings } from '../consumer/settings.ts'
+import {
+  type ConsumerSettings,
+  consumerSettings,
+  TRANSACTION_READ_OPTIONS,
+} from '../consumer/settings.ts'
 import type { AnyDeserializers } from '../record-conversion.ts'
 import { callback, checkOptions, flag, milliseconds, text, whole } from '../validation/options.ts'
 import type { GroupConsumerOptions } from './api.ts'
@@ -44,6 +48,7 @@ const READING = [
   'keyDeserializer',
   'valueDeserializer',
   'stopAtEnd',
+  ...TRANSACTION_READ_OPTIONS,
   'idleTimeoutMs',
   'unavailableTimeoutMs',
 ] as const

@@ -93,7 +93,8 @@ export class TopicReader {
   private readyBatchOf(batch: ConsumerBatch): ReadyBatch | undefined {
     const owned = this.partitions.get(batch.partition)
     if (owned === undefined) return undefined
-    this.sawGap ||= batch.nextOffset - owned.position > batch.records.length
+    const known = batch.records.length + (this.consumer?.hiddenOffsets ?? 0)
+    this.sawGap ||= batch.nextOffset - owned.position > known
     return { owned, batch, at: 0 }
   }
 
@@ -118,13 +119,18 @@ export class TopicReader {
     const [first] = active
     if (first === undefined) return undefined
     const opened = new Map(active.map((owned) => [owned.partition, { owned, seeks: owned.seeks }]))
-    const onMoved = (partition: number, position: number, isReset: boolean): void => {
+    const onMoved = (
+      partition: number,
+      position: number,
+      isReset: boolean,
+      hiddenFrom: number,
+    ): void => {
       const reading = opened.get(partition)
       if (this.consumer !== consumer || reading === undefined) return
       const { owned } = reading
       // The application's seek takes precedence.
       if (reading.seeks !== owned.seeks) return
-      this.sawGap ||= !isReset && position > owned.position
+      this.sawGap ||= !isReset && hiddenFrom > owned.position
       if (isReset && this.settings.reading.onOffsetOutOfRange === 'latest') {
         owned.resetToLatest(position)
         this.host.onResetToLatest(owned)

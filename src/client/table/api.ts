@@ -1,9 +1,10 @@
 // The public types of `client.table`.
 
 import type { Bytes } from '../api.ts'
+import type { TransactionReadOptions } from '../consumer/api.ts'
 import type { Deserializer, Serializer } from '../serialization.ts'
 
-export interface TableOptions<K = Bytes, V = Bytes> {
+export interface TableOptions<K = Bytes, V = Bytes> extends TransactionReadOptions {
   /** A table is read synchronously, so it returns the promises of asynchronous deserializers. */
   readonly keyDeserializer?: Deserializer<K> | undefined
   readonly valueDeserializer?: Deserializer<V> | undefined
@@ -20,7 +21,7 @@ export interface TableOptions<K = Bytes, V = Bytes> {
  * and values are Buffers. Reading it throws before `ready`, and once it has failed or been closed.
  */
 export interface Table<K = Bytes, V = Bytes> extends Iterable<[key: K, value: V]>, AsyncDisposable {
-  /** Resolves when the table has caught up with the topic. */
+  /** Resolves when the table has the records acknowledged before its start, in whole transactions. */
   readonly ready: Promise<void>
   readonly size: number
   /** Without a `keySerializer`, the key must be bytes or a string, which is taken as UTF-8. */

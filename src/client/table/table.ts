@@ -7,24 +7,33 @@ import { EastGuardError } from '../../base/errors.ts'
 import { deadlineIn } from '../../base/timing.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { compactionPolicy } from '../../model/topic/policy.ts'
-import type { Consumer } from '../api.ts'
+import type { Consumer, ConsumerRecord } from '../api.ts'
 import { LogConsumer } from '../consumer/consumer.ts'
 import { ReadToEnd, wasTooSlow } from '../consumer/read-to-end.ts'
-import { type ConsumerSettings, consumerSettings } from '../consumer/settings.ts'
+import {
+  type ConsumerSettings,
+  consumerSettings,
+  TRANSACTION_READ_OPTIONS,
+} from '../consumer/settings.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { DESERIALIZER_OPTIONS, SERIALIZER_OPTIONS } from '../record-conversion.ts'
 import { callback, checkOptions } from '../validation/options.ts'
 import type { Table, TableOptions } from './api.ts'
 import { TableConversion } from './conversion.ts'
+import { WholeTransactions } from './whole-transactions.ts'
 
 const LOAD_ATTEMPTS = 3
+/** Transactions that overlap without a pause leave no offsets between them, so the search is limited. */
+const WHOLE_TRANSACTIONS_MS = 5000
+
+/** Validated by `consumerSettings`. */
+const READING = ['signal', ...TRANSACTION_READ_OPTIONS] as const
 
 const OPTIONS = z.object({
   ...DESERIALIZER_OPTIONS,
   keySerializer: SERIALIZER_OPTIONS.keySerializer,
   onChange: callback().optional(),
-  // Validated by `consumerSettings`.
-  signal: z.unknown().optional(),
+  ...Object.fromEntries(READING.map((name) => [name, z.unknown().optional()])),
 })
 
 export class TopicTable<K, V> implements Table<K, V> {
@@ -49,9 +58,9 @@ export class TopicTable<K, V> implements Table<K, V> {
 
   constructor(cluster: Cluster, topic: string, input: TableOptions<K, V>, onClosed: () => void) {
     const options = checkOptions('table', OPTIONS, input) as TableOptions<K, V>
-    const { signal } = options
+    const reading = Object.fromEntries(READING.map((name) => [name, options[name]]))
     this.cluster = cluster
-    this.settings = consumerSettings({ topic, ...(signal !== undefined && { signal }) })
+    this.settings = consumerSettings({ ...reading, topic })
     this.conversion = new TableConversion(topic, options)
     this.onChange = options.onChange
     this.onClosed = onClosed
@@ -125,7 +134,10 @@ export class TopicTable<K, V> implements Table<K, V> {
     const { cluster, offsets } = this
     const staleKeys = new Set(this.current().keys())
     this.loadedAtMs = cluster.ports.clock.monotonic()
-    const consumer = new ReadToEnd(cluster, { ...this.pinned(), stopAtEnd: true }, () => {})
+    const transactions = new WholeTransactions()
+    const onTransactional = (_: number, batch: Uint8Array): void => transactions.onApplied(batch)
+    const settings = { ...this.pinned(), stopAtEnd: true, onTransactional }
+    const consumer = new ReadToEnd(cluster, settings, () => {})
     this.consumer = consumer
     for await (const { partition, records, nextOffset } of consumer.batches()) {
       const applied = offsets[partition] ?? 0
@@ -140,13 +152,62 @@ export class TopicTable<K, V> implements Table<K, V> {
     for (const key of staleKeys) this.apply(Buffer.from(key, 'latin1'), null)
     for (const partition of consumer.partitions())
       offsets[partition] = consumer.position(partition) ?? 0
+    if (!transactions.isEmpty && settings.isolation === 'read-committed')
+      await this.completeTransactions(transactions)
+  }
+
+  /** Applies the rest of the transactions that the end of the scan has divided. */
+  private async completeTransactions(transactions: WholeTransactions): Promise<void> {
+    const { offsets, settings } = this
+    const { clock, log } = this.cluster.ports
+    const searched = { ...offsets }
+    const onTransactional = transactions.onLater.bind(transactions)
+    for (let untilMs: number | undefined; ; untilMs ??= clock.monotonic() + WHOLE_TRANSACTIONS_MS) {
+      await this.readOn(searched, { onTransactional }, () => {})
+      if (!transactions.extend()) break
+      if (untilMs === undefined || clock.monotonic() < untilMs) continue
+      const { topic } = settings
+      log.warn('transactions keep overlapping, so the table may be ready with a part of one', {
+        topic,
+      })
+      break
+    }
+    const { ends } = transactions
+    if (ends.size === 0) return
+    await this.readOn(
+      offsets,
+      { endOffsets: Object.fromEntries(ends), partitions: [...ends.keys()] },
+      (records) => {
+        for (const { key, value } of records) if (key !== null) this.apply(key, value)
+      },
+    )
+  }
+
+  /** Reads from `offsets` to the end, and advances them. */
+  private async readOn(
+    offsets: Record<number, number>,
+    changes: Partial<ConsumerSettings>,
+    onRecords: (records: readonly ConsumerRecord[]) => void,
+  ): Promise<void> {
+    this.current()
+    const settings = { ...this.pinned(), from: { offsets }, stopAtEnd: true, ...changes }
+    const consumer = new LogConsumer(this.cluster, settings, () => {})
+    this.consumer = consumer
+    for await (const { records } of consumer.batches()) onRecords(records)
+    this.current()
+    for (const partition of consumer.partitions())
+      offsets[partition] = consumer.position(partition) ?? 0
   }
 
   private async follow(): Promise<void> {
     const { cluster, offsets } = this
+    const onMoved: ConsumerSettings['onMoved'] = (partition, position, _isReset, hiddenFrom) => {
+      if (hiddenFrom <= (offsets[partition] ?? 0)) offsets[partition] = position
+    }
     for (;;) {
       this.current()
-      const consumer = new LogConsumer(cluster, { ...this.pinned(), from: { offsets } }, () => {})
+      const settings = { ...this.pinned(), from: { offsets }, onMoved }
+      const consumer = new LogConsumer(cluster, settings, () => {})
       this.consumer = consumer
       for await (const { partition, records, nextOffset } of consumer.batches()) {
         const hasGap = nextOffset - (offsets[partition] ?? 0) > records.length

@@ -3,11 +3,13 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { TransactionalProducer } from '../../model/transaction/types.ts'
+import type { ProducerRecord, RecordPlace } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { BatchingProducer } from '../producer/producer.ts'
 import type { FencedIdentity } from '../producer/sender.ts'
 import type { ProducerSettings } from '../producer/settings.ts'
 import type { Transaction } from './api.ts'
+import { TransactionWrites } from './own-writes.ts'
 
 function refusing(method: string, advice: string): () => never {
   return () => {
@@ -26,6 +28,7 @@ export class TransactionWriter {
   hasWritten = false
   readonly transaction: Transaction
   private readonly producer: BatchingProducer
+  private readonly writes: TransactionWrites
   private failure: { readonly error: unknown } | undefined
   private isOpen = true
 
@@ -44,10 +47,12 @@ export class TransactionWriter {
     }
     const producer = new BatchingProducer(cluster, settings, () => {}, fenced)
     this.producer = producer
+    this.writes = new TransactionWrites(cluster, () => producer.flush())
     this.transaction = {
       ...KAFKAJS_METHODS,
-      send: (record, options) => this.watch(() => producer.send(record, options)),
-      sendBatch: (records, options) => this.watch(() => producer.sendBatch(records, options)),
+      send: (record, options) => this.watch([record], () => producer.send(record, options)),
+      sendBatch: (records, options) =>
+        this.watch(records, () => producer.sendBatch(records, options)),
     }
   }
 
@@ -58,6 +63,7 @@ export class TransactionWriter {
   /** Refuses further sends, and rejects with the first failure once all have settled. */
   async finish(): Promise<void> {
     this.isOpen = false
+    this.writes.end()
     await this.producer.close()
     if (this.failure !== undefined) throw this.failure.error
   }
@@ -65,6 +71,7 @@ export class TransactionWriter {
   /** Refuses further sends, and fails the buffered ones instead of sending them. */
   discard(): void {
     this.isOpen = false
+    this.writes.end()
     const error = new EastGuardError('TRANSACTION_ABORTED', 'the transaction was aborted')
     this.failure ??= { error }
     void this.producer.close()
@@ -81,9 +88,14 @@ export class TransactionWriter {
   }
 
   /** Handles a rejection, so that a send which is not awaited fails only the transaction. */
-  private watch<T>(send: () => Promise<T>): Promise<T> {
+  private watch<T extends RecordPlace | readonly RecordPlace[]>(
+    records: readonly ProducerRecord[],
+    send: () => Promise<T>,
+  ): Promise<T> {
     if (!this.isOpen) return this.refuse()
     const sent = send()
+    // The records may be invalid, in which case `sent` rejects.
+    this.writes.track(sent, Array.isArray(records) ? records.map((each) => each?.topic) : [])
     sent.catch((error: unknown) => {
       this.failure ??= { error }
     })

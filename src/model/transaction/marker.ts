@@ -7,12 +7,21 @@
 // A marker may also maintain the partition's index of aborts (docs/internals/transactions.md), in
 // the header `eastguard.aborts`, which clients ignore.
 
-import { utf8 } from '../../base/bytes.ts'
+import { putU16, utf8 } from '../../base/bytes.ts'
 import { ByteReader, ByteWriter } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
 import { RecordReader } from '../batch/decode.ts'
 import { BatchBuilder } from '../batch/encode.ts'
-import { attributes, baseOffset, CONTROL, producerId, TRANSACTIONAL } from '../batch/header.ts'
+import {
+  attributes,
+  baseOffset,
+  CONTROL,
+  isTransactional,
+  producerId,
+  recordCount,
+  setBatchCrc,
+  TRANSACTIONAL,
+} from '../batch/header.ts'
 import type { ProducerEpoch } from './types.ts'
 
 const INDEX_HEADER = 'eastguard.aborts'
@@ -38,6 +47,17 @@ export interface Marker {
 
 export function isMarker(batch: Uint8Array): boolean {
   return (attributes(batch) & (CONTROL | TRANSACTIONAL)) === (CONTROL | TRANSACTIONAL)
+}
+
+/** True for a marker, and for the empty batch that a reader gets for markers and aborted batches. */
+export function isHidden(batch: Uint8Array): boolean {
+  return isTransactional(batch) && (isMarker(batch) || recordCount(batch) === 0)
+}
+
+/** Flags an empty batch for `isHidden`. Released SDKs would take the control flag for lost records. */
+export function setHidden(batch: Uint8Array): void {
+  putU16(batch, 21, TRANSACTIONAL)
+  setBatchCrc(batch)
 }
 
 export function encodeMarker(

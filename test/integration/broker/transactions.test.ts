@@ -28,9 +28,10 @@ test('readers get only committed records of old segments, before and after compa
   const policy = { partitions: 10_000, replicationFactor: 1, segmentEntries: 25 }
   await client.admin().createTopic(topic, { policy })
   await Promise.all([producer.connect(), blocker.connect()])
-  const read = async (): Promise<string[]> => {
+  const read = async (onOpenTransaction: 'wait' | 'stop' = 'wait'): Promise<string[]> => {
     const values: string[] = []
-    for await (const { value } of client.consumer({ topic, partitions: [0], stopAtEnd: true }))
+    const options = { topic, partitions: [0], stopAtEnd: true, onOpenTransaction }
+    for await (const { value } of client.consumer(options))
       values.push(Buffer.from(value ?? []).toString())
     return values
   }
@@ -44,7 +45,7 @@ test('readers get only committed records of old segments, before and after compa
     if (i % 8 === 0) committed.push(`${i}`)
     await (i % 8 === 0 ? transaction.commit() : transaction.abort())
   }
-  assert.deepEqual(await read(), [])
+  assert.deepEqual(await read('stop'), [])
   await open.commit()
   // Beginning the next transactions waits for the markers of the last ones.
   for (const each of [producer, blocker]) {

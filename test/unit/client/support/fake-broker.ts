@@ -299,6 +299,8 @@ export class FakeBroker {
       case OPERATION.CONSUME:
         this.streams.open(connection, frame)
         return
+      case OPERATION.LIST_UNCOMMITTED_OFFSETS:
+      case OPERATION.CONSUME_UNCOMMITTED:
       case OPERATION.PRODUCE_PROGRESS:
         // As a broker of release 0.1.0 does.
         answer(

@@ -1,0 +1,112 @@
+// Reports and limits the time that a read to the end waits for open transactions. A stream just
+// goes quiet at the last stable offset, so this asks the leaders where that is.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { deadlineIn, sleep } from '../../base/timing.ts'
+import type { PartitionOffset } from '../api.ts'
+import type { Cluster } from '../network/cluster.ts'
+import type { TopicRoute } from '../network/route.ts'
+import { offsetsAt } from '../offsets/lookup.ts'
+import type { ReadPartition } from './fetch-state.ts'
+import type { ConsumerSettings } from './settings.ts'
+
+const CHECK_MS = 1000
+const CHECK_MS_MIN = 10
+
+export class TransactionWait {
+  private readonly cluster: Cluster
+  private readonly settings: ConsumerSettings
+  private readonly partitions: ReadonlyMap<number, ReadPartition>
+  /** The last stable offsets of the partitions whose end lies above them. */
+  private held: readonly PartitionOffset[] = []
+
+  constructor(
+    cluster: Cluster,
+    settings: ConsumerSettings,
+    partitions: ReadonlyMap<number, ReadPartition>,
+  ) {
+    this.cluster = cluster
+    this.settings = settings
+    this.partitions = partitions
+  }
+
+  /** Resolves with the error if the wait times out, or else once there is nothing to wait for. */
+  async run(route: TopicRoute, signal: AbortSignal): Promise<EastGuardError | undefined> {
+    const { clock, log } = this.cluster.ports
+    const { openTransactionTimeoutMs: timeoutMs } = this.settings
+    const checkMs = Math.max(CHECK_MS_MIN, Math.min(CHECK_MS, timeoutMs))
+    let unknown = [...this.partitions.keys()]
+    let wait: { readonly at: PartitionOffset; readonly sinceMs: number } | undefined
+    while (unknown.length > 0) {
+      const checkedMs = clock.monotonic()
+      await sleep(clock, checkMs, signal).catch(() => {})
+      if (signal.aborted) break
+      if (!(await this.lookUp(route, unknown, signal))) continue
+      unknown = this.held.map(({ partition }) => partition)
+      const at = this.blockedAt()
+      if (at === undefined) wait = undefined
+      else if (at.partition !== wait?.at.partition || at.offset !== wait.at.offset) {
+        wait = { at, sinceMs: checkedMs }
+        log.warn(`waiting for ${this.describe(at)}`, this.fieldsOf(at))
+      }
+      if (wait !== undefined && clock.monotonic() - wait.sinceMs >= timeoutMs) return this.error()
+    }
+    return undefined
+  }
+
+  /** The error for a read that gives up now; undefined unless it waits only for transactions. */
+  error(): EastGuardError | undefined {
+    const at = this.blockedAt()
+    if (at === undefined) return undefined
+    const message = `the read is incomplete: it timed out waiting for ${this.describe(at)}`
+    const hint =
+      'read again once the transaction has ended or timed out (eg-cli list-transactions shows it), or raise openTransactionTimeoutMs'
+    const detail = { ...this.fieldsOf(at), openTransaction: true }
+    return new EastGuardError('TIMEOUT', message, { hint, detail, retriable: false })
+  }
+
+  /** Returns false on a failure, which the fetcher meets and reports too. */
+  private async lookUp(
+    route: TopicRoute,
+    partitions: readonly number[],
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { cluster } = this
+    const deadline = deadlineIn(cluster.ports.clock, cluster.settings.requestTimeoutMs, signal)
+    const known = cluster.routeIfKnown(route.view.name)
+    const current = known?.view.topicId === route.view.topicId ? known : route
+    try {
+      const stable = await offsetsAt(cluster, current, partitions, 'latest', deadline)
+      this.held = stable.filter(({ partition, offset }) => offset < this.endOf(partition))
+      return true
+    } catch {
+      this.held = []
+      return false
+    }
+  }
+
+  /** The first partition that has reached an open transaction, if no other has records to deliver. */
+  private blockedAt(): PartitionOffset | undefined {
+    const held = new Map(this.held.map((each) => [each.partition, each]))
+    let first: PartitionOffset | undefined
+    for (const { partition, position, end, paused } of this.partitions.values()) {
+      if (paused || position >= end) continue
+      const stable = held.get(partition)
+      if (stable === undefined || position < stable.offset) return undefined
+      first ??= stable
+    }
+    return first
+  }
+
+  private endOf(partition: number): number {
+    return this.partitions.get(partition)?.end ?? 0
+  }
+
+  private describe({ partition, offset }: PartitionOffset): string {
+    return `the open transaction at offset ${offset} of '${this.settings.topic}', partition ${partition}, to read up to offset ${this.endOf(partition)}`
+  }
+
+  private fieldsOf({ partition, offset }: PartitionOffset): Record<string, string | number> {
+    return { topic: this.settings.topic, partition, offset, highWatermark: this.endOf(partition) }
+  }
+}
