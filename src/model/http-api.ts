@@ -168,6 +168,15 @@ export interface ApiRecordPage {
   readonly scanned: number
   readonly cursor: string
   readonly atEnd: boolean
+  /** Where the read has reached an open transaction that holds back acknowledged records. */
+  readonly openTransactions?: readonly ApiHeldBack[] | undefined
+}
+
+interface ApiHeldBack {
+  readonly partition: number
+  /** The transaction's first offset. */
+  readonly offset: number
+  readonly highWatermark: number
 }
 
 export interface ApiProduced {

@@ -10,10 +10,12 @@ import type {
   Consumer,
   ConsumerOptions,
   ConsumerRecord,
+  IsolationLevel,
   OffsetAt,
   UnreadableRecords,
 } from '../../client/api.ts'
 import type { GroupConsumer } from '../../client/group/api.ts'
+import { ISOLATION_LEVELS } from '../../client/offsets/isolation.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
@@ -36,6 +38,9 @@ interface ConsumeOptions extends WindowOptions {
   readonly raw?: true
   readonly skipUnreadable?: true
   readonly timeoutMs?: number
+  readonly isolation?: IsolationLevel
+  readonly onOpenTransaction?: 'wait' | 'stop'
+  readonly openTransactionTimeoutMs?: number
 }
 
 const OFFSETS = 'an offset (with --partition), start, end, -N for --last N, or @TIMESTAMP'
@@ -74,11 +79,29 @@ export function addConsumeCommand(program: Command, context: () => CommandContex
     .option('--skip-unreadable', 'report and skip undecodable batches and lost records')
     .option('--raw', 'write values only, each followed by a newline')
     .option('--timeout-ms <ms>', 'stop after this long without a record', duration)
+    .addOption(
+      new Option(
+        '--isolation <level>',
+        'read-uncommitted also shows open and aborted transactions',
+      ).choices(ISOLATION_LEVELS),
+    )
+    .addOption(
+      new Option(
+        '--on-open-transaction <action>',
+        'wait for its end (default), or stop before it',
+      ).choices(['wait', 'stop']),
+    )
+    .option(
+      '--open-transaction-timeout-ms <ms>',
+      'fail after waiting this long (default 2m)',
+      duration,
+    )
     .addHelpText(
       'after',
       `
 Without a count or --follow, consume stops at the end offsets as of its start, or at later
-ones if compaction replaces unread records meanwhile. It fails if --timeout-ms
+ones if compaction replaces unread records meanwhile. It waits for open transactions that
+hold back records before those offsets. It fails if --timeout-ms
 expires before the count is reached, or if a partition cannot be read to its end.
 With --group, [from] applies only to partitions without a committed offset.
 At the interactive prompt a count does not wait, unless latest, --follow or --timeout-ms is given.`,
@@ -89,7 +112,7 @@ At the interactive prompt a count does not wait, unless latest, --follow or --ti
           throw new UsageError(`the count is given as both ${count} and ${options.count}`)
         }
         const counted = count === undefined ? options : { ...options, count }
-        await consume(context(), topic, withOffsetWord(from, counted))
+        await consume(context(), topic, withOffsetWord(from, counted)).catch(throwWithFlags)
       },
     )
 }
@@ -110,24 +133,29 @@ async function consume(
   const write = recordWriter(out, options)
   // Fail fast on an unreachable cluster or unknown topic; the consumer would keep retrying.
   const { timeoutMs = Infinity } = options
-  const view = await client.admin().describeTopic(topic, {
+  await client.admin().describeTopic(topic, {
     ...call,
     timeoutMs: Math.min(call.timeoutMs ?? Infinity, timeoutMs),
   })
-  const window = await resolveWindow(context, view, start, options)
   const countWaits = !context.atPrompt || start === 'latest' || options.timeoutMs !== undefined
   const stops = options.until !== undefined || options.exit === true
   const endless = options.follow === true || (count !== undefined && countWaits && !stops)
-  const consumer = openConsumer(client, options, {
+  const { isolation, onOpenTransaction, openTransactionTimeoutMs } = options
+  const reading: ConsumerOptions = {
     topic,
     stopAtEnd: !endless,
-    from: window.from ?? start,
+    from: start,
     signal,
+    ...(isolation && { isolation }),
+    ...(onOpenTransaction && { onOpenTransaction }),
+    ...(openTransactionTimeoutMs === undefined ? {} : { openTransactionTimeoutMs }),
     ...(options.follow === true ? {} : { unavailableTimeoutMs: UNAVAILABLE_MS }),
     ...(options.timeoutMs === undefined ? {} : { idleTimeoutMs: options.timeoutMs }),
     onUnreadable: unreadableHandler(out, options.skipUnreadable === true),
     prefetchBytes: PREFETCH_BYTES,
-  })
+  }
+  const window = await resolveWindow(context, reading, options)
+  const consumer = openConsumer(client, options, { ...reading, ...window })
   await using _closing = consumer
   const progress = out.terminal || options.follow === true ? undefined : out.progress(0, 'records')
   let left = count ?? Number.POSITIVE_INFINITY
@@ -137,7 +165,7 @@ async function consume(
   try {
     for await (const batch of consumer.batches()) {
       notice.cancel()
-      const records = window.clip(batch, consumer).slice(0, left)
+      const records = batch.records.slice(0, left)
       await write(records)
       if (records.length === left) await commitLast(consumer, records)
       left -= records.length
@@ -150,9 +178,7 @@ async function consume(
     notice.cancel()
     progress?.stop()
   }
-  if (left === 0) return
-  await window.verify?.()
-  if (count === undefined) return
+  if (left === 0 || count === undefined) return
   if (endless) {
     throw new EastGuardError(
       'TIMEOUT',
@@ -160,6 +186,25 @@ async function consume(
     )
   }
   out.note(`reached the end after ${done} of ${count} records; --follow waits for more`)
+}
+
+/** Replaces the SDK's options in an error with the command's flags. */
+function throwWithFlags(error: unknown): never {
+  if (!(error instanceof EastGuardError)) throw error
+  const { code, message, detail, retriable } = error
+  if (detail['openTransaction'] === true) {
+    const hint =
+      'list-transactions shows it; wait longer with --open-transaction-timeout-ms, or read up to it with --on-open-transaction stop'
+    throw new EastGuardError(code, message, { hint, detail, retriable })
+  }
+  if (detail['compacted'] !== true) throw error
+  throw new EastGuardError(
+    code,
+    `${String(detail['topic'])} was compacted during the read, so keys that were overwritten after --until may be missing`,
+    {
+      hint: 'read without --until to get every key, or raise min_compaction_lag_ms to keep older values',
+    },
+  )
 }
 
 function openConsumer(

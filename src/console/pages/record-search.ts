@@ -65,7 +65,7 @@ async function run(
     for (let pages = 0; pages < PAGES_MAX && !found.atEnd; pages++) {
       const limit = search.mode === 'latest' ? 5000 : RECORDS_MAX - found.records.length
       if (limit === 0) break
-      add(await get(`${path}/records?${query(limit)}`, signal))
+      add(await get(`${path}/records?${query(limit)}&onOpenTransaction=stop`, signal))
     }
     show({ ...found, isLoading: false })
   }

@@ -181,6 +181,9 @@ function Browser({ topic: { name, partitions } }: { topic: ApiTopic }): VNode {
           A topic with more than {READ_PARTITIONS_MAX} partitions is read one partition at a time.
         </p>
       )}
+      {found.openTransactions !== undefined && (
+        <p class="notice muted">An open transaction holds back newer records until it ends.</p>
+      )}
       <Failure error={error} />
       <div class="bar">
         <span class="muted">

@@ -3,7 +3,7 @@
 
 import type { EastGuardError } from '../../base/errors.ts'
 import type { HttpRequest, HttpResponse } from '../../ports/http.ts'
-import { isCursor } from './record-pager.ts'
+import { isCursor } from './read-cursor.ts'
 import { errorBody } from './responses.ts'
 
 const RECONNECT_MS = 1000

@@ -5,6 +5,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { disconnected, type OffsetQuery } from '../../broker/api.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import { PARTITIONS_MAX } from '../../model/topic/policy.ts'
+import type { Isolation } from '../../model/transaction/types.ts'
 import { invalid } from './responses.ts'
 import type { Call } from './route.ts'
 import { boundedArray } from './validation.ts'
@@ -54,8 +55,9 @@ export async function offsetsAt(
   partitions: readonly number[],
   at: OffsetQuery['at'],
   beforeMarkers: boolean = false,
+  isolation: Isolation = 'committed',
 ): Promise<Map<number, number>> {
-  const queries = partitions.map((partition) => ({ topicId, partition, at }))
+  const queries = partitions.map((partition) => ({ topicId, partition, at, isolation }))
   const results = await api.records.findOffsets(context, queries)
   return new Map(
     results.map((result, i) => {

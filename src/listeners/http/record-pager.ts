@@ -3,43 +3,27 @@
 import { utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { runStepsYielding, type Steps } from '../../base/steps.ts'
-import { disconnected, type FetchedPartition, memoryOf, startFetch } from '../../broker/api.ts'
+import { disconnected, memoryOf } from '../../broker/api.ts'
 import { RecordReader, recordsSection, type StoredRecord } from '../../model/batch/decode.ts'
 import { batchCodec } from '../../model/batch/header.ts'
 import type { ApiRecord, ApiRecordPage } from '../../model/http-api.ts'
-import type { TopicId } from '../../model/ids.ts'
 import type { Entry } from '../../model/segment/entry.ts'
+import { isMarker } from '../../model/transaction/marker.ts'
+import { fetchEntries, PAGE_BYTES, type ReadTopic } from './fetch-entries.ts'
 import { asBuffer, toJsonBytes } from './json-bytes.ts'
-import { invalid } from './responses.ts'
+import { formatCursor, type ReadCursor } from './read-cursor.ts'
+import { checkEnd } from './read-end.ts'
 import type { Call } from './route.ts'
 
-const PAGE_BYTES = 1024 * 1024
 const PAGE_DECOMPRESSED_BYTES = 64 * 1024 * 1024
-const PARTITION_BYTES = 256 * 1024
+/** The least wait of an empty page before the end, so that a client's loop does not spin. */
+const HELD_WAIT_MS = 1000
 const RECORD_BYTES_MAX = 16 * 1024 * 1024
 /** A record as objects, as JSON text and as bytes. JSON can escape one byte as six. */
 const MEMORY_PER_BYTE = 8
 const RECORD_OVERHEAD_BYTES = 512
 /** The JSON around a header, so that many empty headers count towards the limits. */
 const HEADER_BYTES = 24
-
-/** The next offset of each partition, in the order in which they will be read. */
-export type Positions = Map<number, number>
-
-const CURSOR_HINT = 'pass the cursor of an earlier page unchanged, or start without one'
-
-/** A cursor is `topicId.partition-offset.partition-offset...`. */
-export function isCursor(text: string): boolean {
-  return /^[0-9a-f]+(\.\d{1,6}-\d{1,15})+$/.test(text)
-}
-
-export function parseCursor(cursor: string, topicId: TopicId): Positions {
-  if (!isCursor(cursor)) throw invalid('the cursor is malformed', CURSOR_HINT)
-  const [id, ...pairs] = cursor.split('.')
-  if (id !== topicId)
-    throw invalid('the cursor belongs to another topic, or to a deleted one', CURSOR_HINT)
-  return new Map(pairs.map((pair) => pair.split('-').map(Number) as [number, number]))
-}
 
 interface Page {
   readonly records: ApiRecord[]
@@ -53,28 +37,38 @@ interface Page {
   missingBytes: number
 }
 
+interface PagerOptions {
+  readonly limit: number
+  readonly contains: string
+  /** Undefined for a tail, which does not look for open transactions. */
+  readonly onOpenTransaction?: 'wait' | 'stop'
+}
+
 export class RecordPager {
   private readonly call: Call
-  private readonly topicId: TopicId
-  private readonly positions: Positions
+  private readonly topic: ReadTopic
+  private readonly cursor: ReadCursor
+  private readonly onOpenTransaction: PagerOptions['onOpenTransaction']
   private readonly limit: number
   private readonly filter: Uint8Array
 
-  constructor(
-    call: Call,
-    topicId: TopicId,
-    positions: Positions,
-    options: { limit: number; contains: string },
-  ) {
+  constructor(call: Call, topic: ReadTopic, cursor: ReadCursor, options: PagerOptions) {
     this.call = call
-    this.topicId = topicId
-    this.positions = positions
+    this.topic = topic
+    this.cursor = cursor
+    this.onOpenTransaction = options.onOpenTransaction
     this.limit = options.limit
     this.filter = utf8(options.contains)
   }
 
   /** The call's response charge covers the page. When memory is scarce, pages are shorter. */
   async next(waitMs: number): Promise<ApiRecordPage> {
+    const page = await this.readWithMemory(waitMs)
+    const isHeld = page.openTransactions !== undefined && !page.atEnd && page.scanned === 0
+    return isHeld && waitMs < HELD_WAIT_MS ? this.readWithMemory(HELD_WAIT_MS - waitMs) : page
+  }
+
+  private async readWithMemory(waitMs: number): Promise<ApiRecordPage> {
     const { responseCharge } = this.call
     for (let maxWaitMs = waitMs; ; maxWaitMs = 0) {
       const page = await this.read(maxWaitMs)
@@ -86,9 +80,10 @@ export class RecordPager {
 
   /** Returns the memory to wait for if there was none for the first record. */
   private async read(waitMs: number): Promise<ApiRecordPage | number> {
-    const { positions } = this
+    const { call, topic, cursor, onOpenTransaction } = this
+    const { positions } = cursor
     const order = [...positions.keys()]
-    const fetched = await this.fetch(waitMs)
+    const fetched = await fetchEntries(call, topic, positions, waitMs)
     const usedBytes = fetched.reduce((sum, { entries }) => sum + memoryOf(entries), 0)
     const page: Page = {
       records: [],
@@ -117,8 +112,16 @@ export class RecordPager {
     }
     if (page.missingBytes > 0 && page.scanned === 0) return usedBytes + page.missingBytes
     if (storeError !== undefined && usedBytes === 0) throw storeError
-    const cursor = [this.topicId, ...Array.from(positions, (pair) => pair.join('-'))].join('.')
-    return { records: page.records, scanned: page.scanned, cursor, atEnd }
+    const { records, scanned } = page
+    const isChecked = atEnd && onOpenTransaction !== undefined && topic.isolation === 'committed'
+    const end = isChecked
+      ? await checkEnd(call, topic.topicId, cursor, onOpenTransaction).catch((error: unknown) => {
+          // The next page reports the error, so that this one's records are delivered.
+          if (scanned === 0) throw error
+          return { atEnd: false }
+        })
+      : { atEnd }
+    return { records, scanned, cursor: formatCursor(topic.topicId, cursor), ...end }
   }
 
   private isFull(page: Page): boolean {
@@ -130,34 +133,11 @@ export class RecordPager {
     )
   }
 
-  private fetch(maxWaitMs: number): Promise<readonly FetchedPartition[]> {
-    const { api, context, ports, signal, responseCharge: memory } = this.call
-    signal.throwIfAborted()
-    const partitions = Array.from(this.positions, ([partition, offset]) => ({
-      topicId: this.topicId,
-      partition,
-      offset,
-      maxBytes: PARTITION_BYTES,
-    }))
-    const query = { partitions, minBytes: 1, maxBytes: PAGE_BYTES, maxWaitMs, memory }
-    const pending = startFetch(api.records, context, ports.clock, query)
-    return new Promise((resolve, reject) => {
-      const cancel = (): void => {
-        pending.cancel()
-        reject(signal.reason)
-      }
-      signal.addEventListener('abort', cancel)
-      void pending.result.then((result) => {
-        signal.removeEventListener('abort', cancel)
-        resolve(result)
-      })
-    })
-  }
-
   /** Adds the entry's records to the page and returns the next offset to read. */
   private async scan(entry: Entry, partition: number, from: number, page: Page): Promise<number> {
     const { api, ports, signal } = this.call
     const { batch } = entry
+    if (isMarker(batch)) return entry.baseOffset + entry.recordCount
     const codec = batchCodec(batch)
     if (codec === undefined)
       throw new EastGuardError('DECODE_FAILED', 'a batch has an unknown codec')

@@ -240,6 +240,9 @@ export const RECORD_PAGE: z.ZodType<Api.ApiRecordPage> = z.object({
   scanned: int,
   cursor: text,
   atEnd: z.boolean(),
+  openTransactions: z
+    .array(z.object({ partition: int, offset: int, highWatermark: int }))
+    .optional(),
 })
 
 export const PRODUCED: z.ZodType<Api.ApiProduced> = z.object({

@@ -7,8 +7,11 @@ import { toEastGuardError } from '../../../broker/api.ts'
 import type { ApiRecordPage } from '../../../model/http-api.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'
 import { eventStream, failureEvent } from '../event-stream.ts'
+import type { ReadTopic } from '../fetch-entries.ts'
+import { startOfLast } from '../last-records.ts'
 import { offsetsAt, partitionsOf } from '../offsets.ts'
-import { type Positions, parseCursor, RecordPager } from '../record-pager.ts'
+import { type Positions, parseCursor } from '../read-cursor.ts'
+import { RecordPager } from '../record-pager.ts'
 import { invalid } from '../responses.ts'
 import { type Call, jsonRoute, PLAIN, type Route } from '../route.ts'
 import { RECORD_PAGE } from '../schemas.ts'
@@ -27,7 +30,7 @@ const QUERY = z.strictObject({
   timestamp: wholeNumber(0).optional().describe('Start at this time, in ms since 1970.'),
   last: wholeNumber(1)
     .optional()
-    .describe('Start this many offsets before the end of each partition.'),
+    .describe('Start this many records before the end of each partition.'),
   cursor: z.string().optional().describe('Continue a read. Overrides the start and `partition`.'),
   contains: z
     .string()
@@ -35,13 +38,21 @@ const QUERY = z.strictObject({
     .default('')
     .describe('Only records with this text in the key or value.'),
   limit: wholeNumber(1, 10_000).default(500).describe('Records per page.'),
+  isolation: z
+    .enum(['read-committed', 'read-uncommitted'])
+    .default('read-committed')
+    .describe('`read-uncommitted` also returns the records of open and aborted transactions.'),
 })
-type Query = z.infer<typeof QUERY>
+type Query = z.infer<typeof QUERY> & { readonly onOpenTransaction?: 'wait' | 'stop' }
 type Edge = 'earliest' | 'latest'
 
 function checkPartitionCount(count: number): void {
   if (count <= PARTITIONS_MAX) return
   throw invalid(`one read covers at most ${PARTITIONS_MAX} partitions`, 'choose a partition')
+}
+
+function readTopicOf({ topicId }: TopicView, { isolation }: Query): ReadTopic {
+  return { topicId, isolation: isolation === 'read-committed' ? 'committed' : 'uncommitted' }
 }
 
 async function startOf(call: Call, topic: TopicView, query: Query, edge: Edge): Promise<Positions> {
@@ -59,22 +70,21 @@ async function startOf(call: Call, topic: TopicView, query: Query, edge: Edge): 
       throw invalid('an offset needs a partition', 'add a parameter such as partition=0')
     return new Map(partitions.map((partition) => [partition, offset]))
   }
-  if (last === undefined) return offsetsAt(call, topic, partitions, timestamp ?? from ?? edge)
-  const positions = await offsetsAt(call, topic, partitions, 'latest', true)
-  for (const [partition, end] of positions) {
-    positions.set(partition, Math.max(end - last, topic.logStartOffsets[partition] ?? 0))
-  }
-  return positions
+  const read = readTopicOf(topic, query)
+  if (last === undefined)
+    return offsetsAt(call, topic, partitions, timestamp ?? from ?? edge, false, read.isolation)
+  const ends = await offsetsAt(call, topic, partitions, 'latest', true, read.isolation)
+  return startOfLast(call, read, topic.logStartOffsets, ends, last)
 }
 
 async function openPager(call: Call, query: Query, edge: Edge): Promise<RecordPager> {
   const topic = await call.api.topics.route(call.context, { name: call.name })
-  const positions =
+  const cursor =
     query.cursor === undefined
-      ? await startOf(call, topic, query, edge)
+      ? { positions: await startOf(call, topic, query, edge), ends: new Map<number, number>() }
       : parseCursor(query.cursor, topic.topicId)
-  checkPartitionCount(positions.size)
-  return new RecordPager(call, topic.topicId, positions, query)
+  checkPartitionCount(cursor.positions.size)
+  return new RecordPager(call, readTopicOf(topic, query), cursor, query)
 }
 
 interface PageEvent {
@@ -117,6 +127,12 @@ export const READ_ROUTES: readonly Route[] = [
         waitMs: quantity('duration', 0, 30_000)
           .default(0)
           .describe('How long to wait for a record, in ms or with a unit.'),
+        onOpenTransaction: z
+          .enum(['wait', 'stop'])
+          .default('wait')
+          .describe(
+            'With `stop`, `atEnd` is true at an open transaction, although records follow it.',
+          ),
       }),
       response: RECORD_PAGE,
     },
