@@ -1,8 +1,8 @@
 // A transaction that stays open until the test ends it.
 
-import type { Client, ProducerRecord } from '../../../src/client/api.ts'
+import type { Client, Producer, ProducerRecord } from '../../../src/client/api.ts'
 
-export interface OpenTransaction {
+export interface OpenTransaction extends Pick<Producer, 'sendBatch'> {
   send(record: ProducerRecord): Promise<unknown>
   commit(): Promise<void>
   abort(): Promise<void>
@@ -21,6 +21,7 @@ export function openTransaction(
       await new Promise<void>((resolve, reject) =>
         opened({
           send: (record) => tx.send(record),
+          sendBatch: (more) => tx.sendBatch(more),
           commit: () => {
             resolve()
             return ended
