@@ -69,12 +69,13 @@ test('a marker does not hide that a tombstone expired during a slow read', () =>
       ['b', '1'],
     ] as const)
       await producer.send({ topic: 't', key, value })
-    await rig.client.admin().alterTopic('t', { minCompactionLagMs: 20_000, segmentMs: 1000 })
-    await rig.pause(21_000)
-    // It is too new for compaction, so its marker follows the gap of the tombstone.
+    await rig.client.admin().alterTopic('t', { minCompactionLagMs: 40_000, segmentMs: 1000 })
+    await rig.pause(25_000)
+    // Its segment is sealed, but too new for compaction, and so does not change during the read.
     await commit(rig, 'c')
-    await rig.pause(100)
+    await rig.pause(3000)
     const expire = async (): Promise<void> => {
+      await rig.pause(15_000)
       for (const _ of [1, 2, 3]) {
         await rig.client.admin().compactTopic('t')
         await rig.pause(2500)
