@@ -36,6 +36,12 @@ const OUTAGE_MS_MAX = 60_000
 
 type View<T> = (table: GroupTable, nextOffset: number) => T
 
+interface Watcher {
+  readonly notify: View<void>
+  /** Answers that nothing has changed. */
+  readonly end: () => void
+}
+
 export class GroupService {
   readonly api: GroupsApi = {
     publish: ({ principal }, request) => this.publish(request, principal?.name),
@@ -44,7 +50,7 @@ export class GroupService {
   private readonly topics: SystemTopics
   private readonly ports: BrokerPorts
   /** Bounded by the listeners' limits on requests in flight. */
-  private readonly watchers = new Map<string, Set<View<void>>>()
+  private readonly watchers = new Map<string, Set<Watcher>>()
   /** By partition. */
   private readonly ages = Array.from({ length: SYSTEM_PARTITIONS }, () => new HeartbeatAges())
   private timer: Timer
@@ -57,6 +63,7 @@ export class GroupService {
 
   stop(): void {
     this.timer.cancel()
+    for (const watchers of this.watchers.values()) for (const { end } of watchers) end()
   }
 
   /** The members whose session has not timed out. Rejects with NOT_LEADER on other brokers. */
@@ -107,7 +114,7 @@ export class GroupService {
     return this.read(group, (table, nextOffset) => {
       const state = table.get(group)
       if (state === undefined || state.version === offset)
-        for (const notify of this.watchers.get(group) ?? []) notify(table, nextOffset)
+        for (const { notify } of this.watchers.get(group) ?? []) notify(table, nextOffset)
       if (message.kind === 'evict')
         this.reportEviction(group, offset, table.updateSince(group, offset - 1, nextOffset))
       const memberId = state?.senderOf(message)?.memberId ?? -1
@@ -212,15 +219,17 @@ export class GroupService {
       const watchers = this.watchers.get(group) ?? new Set()
       const finish = (update: GroupUpdate): void => {
         timer.cancel()
-        watchers.delete(notify)
+        watchers.delete(watcher)
         if (watchers.size === 0) this.watchers.delete(group)
         resolve(update)
       }
-      const notify: View<void> = (table, nextOffset) =>
-        finish(table.updateSince(group, version, nextOffset))
+      const watcher: Watcher = {
+        notify: (table, nextOffset) => finish(table.updateSince(group, version, nextOffset)),
+        end: () => finish({ changes: [] }),
+      }
       const waitMs = WATCH_MS - ((this.ports.clock.monotonic() + WATCH_MS) % EXPIRY_STEP_MS)
-      const timer = this.ports.clock.after(waitMs, () => finish({ changes: [] }))
-      this.watchers.set(group, watchers.add(notify))
+      const timer = this.ports.clock.after(waitMs, watcher.end)
+      this.watchers.set(group, watchers.add(watcher))
     })
   }
 

@@ -85,8 +85,9 @@ export class TransactionDeadlines {
 
   private async check(partition: number): Promise<void> {
     const { clock, log } = this.deps.ports
-    // After an outage, producers get one interval to use their ids again.
-    const expiryCheckAtMs = clock.monotonic() + Math.min(EXPIRY_CHECK_MS_MAX, this.deps.idExpiryMs)
+    const { idExpiryMs } = this.deps
+    // After an outage, producers get this long to use their ids again.
+    const expiryCheckAtMs = clock.monotonic() + Math.min(EXPIRY_CHECK_MS_MAX, idExpiryMs)
     const led = this.led.get(partition) ?? { isBusy: false, expiryCheckAtMs, seenAtMs: new Map() }
     this.led.set(partition, led)
     if (led.isBusy) return
@@ -94,7 +95,7 @@ export class TransactionDeadlines {
     try {
       await this.endOverdue(partition, led)
       if (clock.monotonic() >= led.expiryCheckAtMs) {
-        led.expiryCheckAtMs = expiryCheckAtMs
+        led.expiryCheckAtMs = clock.monotonic() + Math.min(EXPIRY_CHECK_MS_MAX, idExpiryMs / 10)
         await this.expireIds(partition)
       }
     } catch (err) {
