@@ -257,7 +257,7 @@ function hasCode(error: unknown, code: ErrorCode): boolean {
 function unknownOutcome(cause: EastGuardError): EastGuardError {
   const message = `the transaction may or may not be committed: ${cause.message}`
   const hint =
-    'await producer.init(), which makes the outcome final; then read to the end, and repeat the transaction only if its records are missing. A consumer continues at the right offset by itself'
+    'await producer.init(), which makes the outcome final; then read to the end with a client that has no transaction running, and repeat the transaction only if its records are missing. A consumer continues at the right offset by itself'
   return new EastGuardError(cause.code, message, {
     cause,
     hint: cause.code === 'PRODUCER_FENCED' ? cause.hint : hint,
