@@ -34,6 +34,8 @@ const IN_SOME_RUNS = [
   'mixed records',
   'stale commits',
   'restored records',
+  'unknown outcomes',
+  'producers that stay fenced',
 ]
 
 test('consumers miss only records that the topic policy removes, and expired data is deleted', async () => {
@@ -41,6 +43,13 @@ test('consumers miss only records that the topic policy removes, and expired dat
   for (const name of IN_EVERY_RUN) assert.ok((counts[name] ?? 0) > 100 * SEEDS, `too few ${name}`)
   for (const name of SOAK ? IN_SOME_RUNS : []) assert.ok((counts[name] ?? 0) > 0, `no ${name}`)
   if (SOAK) await sameHere('combined', digests, 1, 300)
+})
+
+test("the SDK's chained loops copy each record once, and a fenced producer stays fenced", async () => {
+  const { failed, counts } = await runSeeds('combined', 26, 1)
+  assert.equal(failed, undefined)
+  for (const name of ['chain steps', 'late answers', 'exports', 'producers that stay fenced'])
+    assert.ok((counts[name] ?? 0) > 0, `no ${name}`)
 })
 
 // The seeds of the sample have no such group.

@@ -7,6 +7,7 @@ import type { Topic } from '../../core/metadata/types.ts'
 import { SEGMENT_TIMING } from '../../core/segment/types.ts'
 import { DEFAULT_MEMORY_BYTES, memoryLimits } from '../../model/memory-limits.ts'
 import { MIB } from '../../model/topic/policy.ts'
+import { ID_EXPIRY_MS_MIN, TRANSACTION_LIMITS } from '../../model/transaction/types.ts'
 import type { ServerSettings } from '../../server/types.ts'
 import { FaultInjector } from '../cluster/faults.ts'
 import { METADATA_TIMING } from '../cluster/machines.ts'
@@ -190,6 +191,9 @@ export class Brokers implements Workload {
       leaseSyncMs: 250,
       membership: membershipOf([0], 60_000),
       compaction,
+      ...(plan.hasChain === true && {
+        transactions: { ...TRANSACTION_LIMITS, idExpiryMs: ID_EXPIRY_MS_MIN },
+      }),
       objectStore: plan.objectStore && OBJECT_STORE,
       memory: pools && { ...memoryLimits(DEFAULT_MEMORY_BYTES), pools },
       capabilities: { ...CAPABILITIES, featureLevel },

@@ -53,6 +53,8 @@ export interface CombinedPlan extends Setup {
   readonly steps: readonly TimedStep[]
   /** Whether tellers run transactions (bank.ts). */
   readonly hasTransactions?: boolean
+  /** Whether the SDK's loops run (chain.ts), and transactional ids expire after a minute. */
+  readonly hasChain?: boolean
   /** The slowest round trip of the object store, and the share of its requests that fail. */
   readonly objectStore?: { readonly latencyMs: number; readonly failures: number }
   /** Replaces the sizes of the memory pools, so that requests wait for memory. */
@@ -112,7 +114,8 @@ function drawPlan(seed: number, isWide: boolean): CombinedPlan {
     steps.push(...drawStoreSteps(store))
   }
   steps.sort((a, b) => a.atMs - b.atMs)
-  return { seed, ...setup, steps, hasTransactions: !isLevel1, ...pools, ...objectStore }
+  const hasChain = prng(seed * 7919 + 560).below(2) === 0 && !isLevel1
+  return { seed, ...setup, steps, hasTransactions: !isLevel1, hasChain, ...pools, ...objectStore }
 }
 
 function withRemoteStorage(rng: Prng, topic: TopicPlan): TopicPlan {

@@ -9,11 +9,13 @@ import { Backups } from './backups.ts'
 import { Bank } from './bank.ts'
 import { Brokers } from './brokers.ts'
 import { Browser } from './browser.ts'
+import { Chain } from './chain.ts'
 import { CompactionRace } from './compaction-race.ts'
 import { ConsumerProtocolMember } from './consumer-protocol-member.ts'
 import { type Context, retry, type Workload } from './context.ts'
 import { FAULTS_END_MS } from './episodes.ts'
 import { Group, type Member, type MemberOptions } from './group.ts'
+import { IdleProducers } from './idle-producers.ts'
 import { KafkaMember } from './kafka-member.ts'
 import { NativeMember } from './native-member.ts'
 import { Ownership } from './ownership.ts'
@@ -154,6 +156,9 @@ class CombinedRun extends Simulation implements Context {
       ...written.map((topic) => new Scanner(this, scanning, topic)),
       ...(plan.isWide === true ? [new Browser(this)] : []),
       ...(plan.hasTransactions === true ? [new Bank(this, brokers, this.clientsOn('bank'))] : []),
+      ...(plan.hasChain === true ? [new Chain(this, client)] : []),
+      // A wrong clock can let an id expire before its producer has renewed it.
+      ...(plan.hasChain === true && brokers.hasReliableTime ? [new IdleProducers(this)] : []),
       ...(brokers.objectStore ? [new Backups(this, brokers.objectStore, client, written)] : []),
     ]
   }

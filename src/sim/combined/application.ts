@@ -1,0 +1,50 @@
+// The process of an SDK application whose answers come late and out of order.
+
+import type { Prng } from '../../base/prng.ts'
+import type { Client } from '../../client/api.ts'
+import { withLateAnswers } from '../ports/late-answers.ts'
+import type { SimProcess } from '../process.ts'
+import { connect } from '../replication/client.ts'
+import type { Context } from './context.ts'
+
+export interface Application {
+  readonly client: Client
+  readonly life: SimProcess
+}
+
+const SLOW_MS_MAX = 2000
+const JITTER_MS_MAX = 50
+
+export class Applications {
+  /** Ends the delays. */
+  isCalm = false
+  private readonly context: Context
+  private readonly rng: Prng
+  private started = 0
+
+  constructor(context: Context, rng: Prng) {
+    this.context = context
+    this.rng = rng
+  }
+
+  /** Each process has its own slow kinds of calls. If all were slow, it would make no progress. */
+  start(name: string): Application {
+    const { context, rng } = this
+    // Killing a process closes all connections of its host.
+    const host = `${name}-${++this.started}`
+    const life = context.world.process(host, undefined, ({ level, message, fields }) => {
+      if (level === 'warn')
+        context.trace(`${host}: ${message} ${JSON.stringify({ ...fields, err: undefined })}`)
+    })
+    const isSlow = new Map<number, boolean>()
+    const streams = withLateAnswers(life.ports.streams, life.ports.clock, (operation) => {
+      if (this.isCalm) return 0
+      if (!isSlow.has(operation)) isSlow.set(operation, rng.below(4) === 0)
+      if (isSlow.get(operation) !== true || rng.below(2) === 0) return rng.below(JITTER_MS_MAX)
+      context.count('late answers')
+      return rng.below(SLOW_MS_MAX)
+    })
+    const ports = { ...life.ports, streams }
+    return { life, client: connect(host, { ports, brokers: context.plan.brokers.length }) }
+  }
+}
