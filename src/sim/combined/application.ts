@@ -2,6 +2,7 @@
 
 import type { Prng } from '../../base/prng.ts'
 import type { Client } from '../../client/api.ts'
+import { OPERATION } from '../../wire/native/operations.ts'
 import { withLateAnswers } from '../ports/late-answers.ts'
 import type { SimProcess } from '../process.ts'
 import { connect } from '../replication/client.ts'
@@ -12,7 +13,7 @@ export interface Application {
   readonly life: SimProcess
 }
 
-const SLOW_MS_MAX = 2000
+const SLOW_MS_MAX = 3000
 const JITTER_MS_MAX = 50
 
 export class Applications {
@@ -27,7 +28,10 @@ export class Applications {
     this.rng = rng
   }
 
-  /** Each process has its own slow kinds of calls. If all were slow, it would make no progress. */
+  /**
+   * Each process has its own slow kinds of calls. If all were slow, it would make no progress.
+   * Commits run in the background, so they are always among them.
+   */
   start(name: string): Application {
     const { context, rng } = this
     // Killing a process closes all connections of its host.
@@ -36,7 +40,7 @@ export class Applications {
       if (level === 'warn')
         context.trace(`${host}: ${message} ${JSON.stringify({ ...fields, err: undefined })}`)
     })
-    const isSlow = new Map<number, boolean>()
+    const isSlow = new Map<number, boolean>([[OPERATION.COMMIT_OFFSETS, true]])
     const streams = withLateAnswers(life.ports.streams, life.ports.clock, (operation) => {
       if (this.isCalm) return 0
       if (!isSlow.has(operation)) isSlow.set(operation, rng.below(4) === 0)

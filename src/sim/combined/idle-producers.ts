@@ -6,42 +6,43 @@ import { ID_EXPIRY_MS_MIN } from '../../model/transaction/types.ts'
 import type { SimProcess } from '../process.ts'
 import { connect } from '../replication/client.ts'
 import { type Context, retry, type Workload } from './context.ts'
+import { FAULTS_END_MS } from './episodes.ts'
 
 const TOPIC = 'idle'
-const IDLE_MS = ID_EXPIRY_MS_MIN + 15_000
+/** A coordinator that has just taken over lets no id expire for a minute. */
+const WAKE_MS = FAULTS_END_MS + ID_EXPIRY_MS_MIN + 10_000
 
 export class IdleProducers implements Workload {
   private readonly context: Context
-  private isDone = false
+  private done: Promise<unknown> | undefined
 
   constructor(context: Context) {
     this.context = context
   }
 
   start(): void {
-    const runs = [this.live(), this.fenced('awake'), this.fenced('suspended')]
-    void Promise.all(runs).then(() => {
-      this.isDone = true
-    })
+    const idle = this.context.sleep(WAKE_MS)
+    const runs = [this.live(idle), this.fenced('awake', idle), this.fenced('suspended', idle)]
+    this.done = Promise.all(runs)
   }
 
-  pending(): Promise<string | undefined> {
-    return Promise.resolve(this.isDone ? undefined : 'the idle producers have not written yet')
+  async pending(): Promise<undefined> {
+    await this.done
   }
 
-  private async live(): Promise<void> {
+  private async live(idle: Promise<void>): Promise<void> {
     const { producer } = await this.open('live')
-    await this.context.sleep(IDLE_MS)
+    await idle
     if (await this.isFenced(producer))
       this.context.violation('an idle producer without a successor is fenced')
   }
 
   /** The successor closes at once, so nothing renews the id. */
-  private async fenced(id: 'awake' | 'suspended'): Promise<void> {
+  private async fenced(id: 'awake' | 'suspended', idle: Promise<void>): Promise<void> {
     const { producer, life } = await this.open(id)
     if (id === 'suspended') life.pause()
     await (await this.open(id)).producer.close()
-    await this.context.sleep(IDLE_MS)
+    await idle
     if (id === 'suspended') life.resume()
     if (await this.isFenced(producer)) this.context.count('producers that stay fenced')
     else this.context.violation(`a fenced producer that was ${id} has committed`)
