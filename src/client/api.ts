@@ -10,7 +10,7 @@ import type { Admin } from './admin/api.ts'
 import type { Consumer, ConsumerOptions } from './consumer/api.ts'
 import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
 import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
-import type { Deserializers, Serializers } from './serialization.ts'
+import type { AsyncDeserializers, AsyncSerializers } from './serialization.ts'
 import type { Table, TableOptions } from './table/api.ts'
 import type { TlsOptions } from './tls-options.ts'
 import type { Transactional, TransactionalOptions } from './transaction/api.ts'
@@ -177,12 +177,14 @@ export interface ConsumerBatch<K = Bytes, V = Bytes> {
 }
 
 export interface Client extends AsyncDisposable {
-  producer<K = Data, V = Data>(options: ProducerOptions & Serializers<K, V>): Producer<K, V>
+  producer<K = Data, V = Data>(options: ProducerOptions & AsyncSerializers<K, V>): Producer<K, V>
   producer(options?: ProducerOptions): Producer
   consumer<K = Bytes, V = Bytes>(
-    options: GroupConsumerOptions & Deserializers<K, V>,
+    options: GroupConsumerOptions & AsyncDeserializers<K, V>,
   ): GroupConsumer<K, V>
-  consumer<K = Bytes, V = Bytes>(options: ConsumerOptions & Deserializers<K, V>): Consumer<K, V>
+  consumer<K = Bytes, V = Bytes>(
+    options: ConsumerOptions & AsyncDeserializers<K, V>,
+  ): Consumer<K, V>
   consumer(options: ConsumerOptions): Consumer
   /** Consumes, transforms and produces with each output record stored exactly once. */
   pipeline<K = Bytes, V = Bytes, OutK = Data, OutV = Data>(

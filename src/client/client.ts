@@ -26,6 +26,7 @@ import { type Closeable, closeWithin } from './closing.ts'
 import { LogConsumer } from './consumer/consumer.ts'
 import { ReadToEnd } from './consumer/read-to-end.ts'
 import { consumerSettings } from './consumer/settings.ts'
+import { deserializing } from './deserializing.ts'
 import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
 import { groupSettings } from './group/settings.ts'
 import { adaptedLog, isLog, LOG_NEEDED } from './log.ts'
@@ -36,9 +37,8 @@ import { ExactlyOncePipeline } from './pipeline/pipeline.ts'
 import type { ClientPorts } from './ports.ts'
 import { BatchingProducer } from './producer/producer.ts'
 import { isTransactional, producerSettings } from './producer/settings.ts'
-import { deserializing } from './record-conversion.ts'
 import { RunningConsumer } from './run/running-consumer.ts'
-import type { Deserializers, Serializers } from './serialization.ts'
+import type { AsyncDeserializers, AsyncSerializers } from './serialization.ts'
 import type { Table, TableOptions } from './table/api.ts'
 import { TopicTable } from './table/table.ts'
 import { TransactionalProducer } from './transaction/transactional-producer.ts'
@@ -73,10 +73,11 @@ const OPTIONS = z.object({
 
 export class EastGuardClient implements Client {
   private readonly cluster: Cluster
-  /** Includes pipelines and tables. */
-  private readonly consumers = new Set<Closeable>()
-  private readonly producers = new Set<Closeable>()
+  /** Group consumers and pipelines. Their handlers may use the others. */
+  private readonly members = new Set<Closeable>()
+  private readonly others = new Set<Closeable>()
   private closing: Promise<void> | undefined
+  private aborting: Promise<void> | undefined
 
   /** Throws INVALID_ARGUMENT. */
   constructor(options: ClientOptions, ports: ClientPorts) {
@@ -96,7 +97,7 @@ export class EastGuardClient implements Client {
     )
   }
 
-  producer<K = Data, V = Data>(options: ProducerOptions & Serializers<K, V>): Producer<K, V>
+  producer<K = Data, V = Data>(options: ProducerOptions & AsyncSerializers<K, V>): Producer<K, V>
   producer(options?: ProducerOptions): Producer
   producer(options: ProducerOptions = {}): Producer {
     this.checkOpenToHandlers()
@@ -105,16 +106,19 @@ export class EastGuardClient implements Client {
     const producer: Producer = isTransactional(settings)
       ? new TransactionalProducer(this.cluster, settings, onClosed)
       : new BatchingProducer(this.cluster, settings, onClosed)
-    return this.track(producer, this.producers)
+    return this.track(producer)
   }
 
   consumer<K = Bytes, V = Bytes>(
-    options: GroupConsumerOptions & Deserializers<K, V>,
+    options: GroupConsumerOptions & AsyncDeserializers<K, V>,
   ): GroupConsumer<K, V>
-  consumer<K = Bytes, V = Bytes>(options: ConsumerOptions & Deserializers<K, V>): Consumer<K, V>
+  consumer<K = Bytes, V = Bytes>(
+    options: ConsumerOptions & AsyncDeserializers<K, V>,
+  ): Consumer<K, V>
   consumer(options: ConsumerOptions): Consumer
   consumer(options: ConsumerOptions | GroupConsumerOptions): Consumer | GroupConsumer {
-    this.checkOpen()
+    if (namesGroup(options)) this.checkOpen()
+    else this.checkOpenToHandlers()
     const onClosed = (): void => this.untrack(consumer)
     const settings = namesGroup(options) ? groupSettings(options) : consumerSettings(options)
     const isGroup = 'group' in settings
@@ -123,7 +127,7 @@ export class EastGuardClient implements Client {
       : new (settings.stopAtEnd ? ReadToEnd : LogConsumer)(this.cluster, settings, onClosed)
     if (!isGroup) explainMissingRun(consumer, this.cluster.ports.log)
     Object.assign(consumer, deserializing(consumer, isGroup ? settings.reading : settings))
-    return this.track(consumer)
+    return this.track(consumer, isGroup ? this.members : this.others)
   }
 
   pipeline<K = Bytes, V = Bytes, OutK = Data, OutV = Data>(
@@ -133,11 +137,11 @@ export class EastGuardClient implements Client {
     const pipeline: Pipeline = new ExactlyOncePipeline(this.cluster, options, () =>
       this.untrack(pipeline),
     )
-    return this.track(pipeline)
+    return this.track(pipeline, this.members)
   }
 
   table<K = Bytes, V = Bytes>(topic: string, options: TableOptions<K, V> = {}): Table<K, V> {
-    this.checkOpen()
+    this.checkOpenToHandlers()
     const table: Table<K, V> = new TopicTable(this.cluster, topic, options, () =>
       this.untrack(table),
     )
@@ -158,7 +162,7 @@ export class EastGuardClient implements Client {
     return closeWithin(this.cluster, 'closing the client', options, {
       close: () => (this.closing ??= this.closeInOrder()),
       abandon: () => this.abandon(),
-      isInTransaction: [...this.producers].some((each) => each.isInTransaction === true),
+      isInTransaction: [...this.others].some((each) => each.isInTransaction === true),
     })
   }
 
@@ -167,36 +171,39 @@ export class EastGuardClient implements Client {
   }
 
   /** The process may exit once every producer, consumer, pipeline and table is closed. */
-  private track<T extends Closeable>(opened: T, set: Set<Closeable> = this.consumers): T {
+  private track<T extends Closeable>(opened: T, set: Set<Closeable> = this.others): T {
     set.add(opened)
     this.cluster.keepProcessAlive(true)
     return opened
   }
 
   private untrack(closed: Closeable): void {
-    this.consumers.delete(closed)
-    this.producers.delete(closed)
-    this.cluster.keepProcessAlive(this.consumers.size + this.producers.size > 0)
+    this.members.delete(closed)
+    this.others.delete(closed)
+    this.cluster.keepProcessAlive(this.members.size + this.others.size > 0)
   }
 
-  /** Running handlers may still send, so the consumers come first. */
+  /** The others close in one step, so that the result of a read that is cut short cannot be sent. */
   private async closeInOrder(): Promise<void> {
     const closeAll = (set: Set<Closeable>): Promise<unknown> =>
       Promise.all([...set].map((each) => each.closeAfterTransactions?.() ?? each.close()))
-    const consumersClosed = closeAll(this.consumers)
-    if (this.consumers.size > 0) await consumersClosed
-    await closeAll(this.producers)
+    if (this.members.size > 0) await closeAll(this.members)
+    await closeAll(this.others)
+    await this.aborting
     this.cluster.close()
   }
 
   private abandon(): number {
-    const counts = [...this.consumers, ...this.producers].map((each) => each.abandon?.() ?? 0)
-    this.cluster.close()
+    const open = [...this.members, ...this.others]
+    const counts = open.map((each) => each.abandon?.() ?? 0)
+    const aborts = open.flatMap(({ aborting }) => aborting ?? [])
+    if (aborts.length === 0) this.cluster.close()
+    else this.aborting = Promise.all(aborts).then(() => this.cluster.close())
     return counts.reduce((sum, count) => sum + count, 0)
   }
 
   private checkOpenToHandlers(): void {
-    if (this.consumers.size === 0) this.checkOpen()
+    if (this.members.size === 0) this.checkOpen()
   }
 
   private checkOpen(): void {

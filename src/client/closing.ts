@@ -12,6 +12,8 @@ export interface Closeable {
   closeAfterTransactions?(): Promise<void>
   /** Makes `close` end without further work. Returns the number of records whose sends it fails. */
   abandon?(): number
+  /** Set by `abandon` if a transaction is open: one brief attempt to abort it. Never rejects. */
+  readonly aborting?: Promise<unknown> | undefined
   /** The caller is the function of a transaction, for which `close` would wait. */
   readonly isInTransaction?: boolean
 }

@@ -3,11 +3,11 @@
 import * as z from 'zod'
 import { EastGuardError } from '../base/errors.ts'
 import type { ConsumerBatch, ConsumerRecord } from './api.ts'
-import type { Deserializers, Serializers } from './serialization.ts'
+import type { AsyncDeserializers, AsyncSerializers } from './serialization.ts'
 import { hasFields, isOmitted } from './validation/arguments.ts'
 
-export type AnySerializers = Serializers<unknown, unknown>
-export type AnyDeserializers = Deserializers<unknown, unknown>
+export type AnySerializers = AsyncSerializers<unknown, unknown>
+export type AnyDeserializers = AsyncDeserializers<unknown, unknown>
 export type AnyRecord = ConsumerRecord<unknown, unknown>
 export type AnyBatch = ConsumerBatch<unknown, unknown>
 type Shape<T> = { readonly [Name in keyof T]-?: z.ZodOptional<z.ZodType<T[Name]>> }
@@ -67,7 +67,7 @@ function ignoreRejection(result: unknown): void {
   if (isThenable(result)) result.then(undefined, () => {})
 }
 
-function hasDeserializer({ keyDeserializer, valueDeserializer }: AnyDeserializers): boolean {
+export function hasDeserializer({ keyDeserializer, valueDeserializer }: AnyDeserializers): boolean {
   return (keyDeserializer ?? valueDeserializer) !== undefined
 }
 
@@ -141,12 +141,13 @@ interface ReadablePart {
 export async function readablePart(
   batch: ConsumerBatch,
   deserializers: AnyDeserializers,
+  deserialize: typeof deserializeRecord = deserializeRecord,
 ): Promise<ReadablePart> {
   if (!hasDeserializer(deserializers)) return { readable: batch }
   const records: AnyRecord[] = []
   for (const record of batch.records) {
     try {
-      const typed = deserializeRecord(record, deserializers)
+      const typed = deserialize(record, deserializers)
       records.push(typed instanceof Promise ? await typed : typed)
     } catch (error) {
       return {
@@ -156,76 +157,4 @@ export async function readablePart(
     }
   }
   return { readable: { ...batch, records } }
-}
-
-interface Deliveries<Record, Batch> extends AsyncIterable<Record> {
-  batches(): AsyncIterable<Batch>
-}
-
-interface RawConsumer extends Deliveries<ConsumerRecord, ConsumerBatch> {
-  /** Takes back the latest delivery from this record on, so that it is delivered again. */
-  putBack(record: ConsumerRecord): void
-}
-
-/**
- * Replacements for a consumer's iterators. Without a deserializer they add no cost per record. A
- * failure comes after all earlier records of the partition, with the position at the failed record.
- */
-export function deserializing(
-  consumer: RawConsumer,
-  deserializers: AnyDeserializers,
-): Partial<Deliveries<AnyRecord, AnyBatch>> {
-  if (!hasDeserializer(deserializers)) return {}
-  const records = consumer[Symbol.asyncIterator]()
-  const batches = consumer.batches()
-  const refuse = (record: ConsumerRecord, error: unknown): never => {
-    consumer.putBack(record)
-    throw error
-  }
-  const ofRecord = (record: ConsumerRecord): AnyRecord | Promise<AnyRecord> => {
-    try {
-      const typed = deserializeRecord(record, deserializers)
-      return typed instanceof Promise ? typed.catch(refuse.bind(undefined, record)) : typed
-    } catch (error) {
-      return refuse(record, error)
-    }
-  }
-  const ofBatch = async (batch: ConsumerBatch): Promise<AnyBatch> => {
-    const { readable, failure } = await readablePart(batch, deserializers)
-    if (failure === undefined) return readable
-    consumer.putBack(failure.record)
-    if (readable.records.length === 0) throw failure.error
-    return readable
-  }
-  return {
-    [Symbol.asyncIterator]: () => mapped(records, ofRecord),
-    batches: () => ({
-      [Symbol.asyncIterator]: () => mapped(batches[Symbol.asyncIterator](), ofBatch),
-    }),
-  }
-}
-
-/** A failure closes the consumer, which leaves the delivery uncommitted. */
-function mapped<A, B>(
-  source: AsyncIterator<A>,
-  convert: (item: A) => B | Promise<B>,
-): AsyncIterator<B, undefined> {
-  const end = async (): Promise<IteratorReturnResult<undefined>> => {
-    await source.return?.()
-    return { done: true, value: undefined }
-  }
-  return {
-    return: end,
-    next: async () => {
-      const result = await source.next()
-      if (result.done === true) return { done: true, value: undefined }
-      try {
-        const value = convert(result.value)
-        return { done: false, value: value instanceof Promise ? await value : value }
-      } catch (error) {
-        await end()
-        throw error
-      }
-    },
-  }
 }

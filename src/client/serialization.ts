@@ -23,11 +23,21 @@ export interface AsyncDeserializer<T> {
 }
 
 export interface Serializers<K, V> {
+  readonly keySerializer?: Serializer<K> | undefined
+  readonly valueSerializer?: Serializer<V> | undefined
+}
+
+export interface Deserializers<K, V> {
+  readonly keyDeserializer?: Deserializer<K> | undefined
+  readonly valueDeserializer?: Deserializer<V> | undefined
+}
+
+export interface AsyncSerializers<K, V> {
   readonly keySerializer?: AsyncSerializer<K> | undefined
   readonly valueSerializer?: AsyncSerializer<V> | undefined
 }
 
-export interface Deserializers<K, V> {
+export interface AsyncDeserializers<K, V> {
   readonly keyDeserializer?: AsyncDeserializer<K> | undefined
   readonly valueDeserializer?: AsyncDeserializer<V> | undefined
 }

@@ -47,6 +47,8 @@ export class LogConsumer implements Consumer {
   /** Why the consumer stopped at unreadable records. Later calls reject with it too. */
   private failure: { readonly error: unknown } | undefined
   private busy = false
+  /** The number of the application's seeks, by partition. */
+  private readonly seeks = new Map<number, number>()
 
   constructor(cluster: Cluster, settings: ConsumerSettings, onClosed: () => void) {
     this.cluster = cluster
@@ -100,10 +102,14 @@ export class LogConsumer implements Consumer {
   }
 
   seek(partition: number, offset: number): void {
-    this.feed.seek(
-      wholeArgument('partition', partition),
-      wholeArgument('offset', offset, Number.MAX_SAFE_INTEGER),
-    )
+    const number = wholeArgument('partition', partition)
+    this.feed.seek(number, wholeArgument('offset', offset, Number.MAX_SAFE_INTEGER))
+    this.seeks.set(number, (this.seeks.get(number) ?? 0) + 1)
+  }
+
+  withhold({ partition }: ConsumerRecord): () => boolean {
+    const seeks = this.seeks.get(partition)
+    return () => this.seeks.get(partition) === seeks
   }
 
   putBack({ partition, offset }: ConsumerRecord): void {

@@ -95,6 +95,10 @@ export class ReadToEnd implements Consumer {
     this.seek(partition, offset)
   }
 
+  withhold(first: ConsumerRecord): () => boolean {
+    return this.consumer.withhold(first)
+  }
+
   position(partition: number): number | undefined {
     return this.consumer.position(partition) ?? this.starts.get(partition)
   }

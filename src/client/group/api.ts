@@ -98,9 +98,9 @@ export interface DeferredRecords {
 export interface PartitionStatus extends TopicPartition {
   /** All records before this offset are finished. */
   readonly offset: number
-  /** Offsets from there to the last record; null if the partition's leader did not answer. */
+  /** The offsets from there on that can be read now. Null if a leader of the topic did not answer. */
   readonly lag: number | null
-  /** The part of `lag` that an open transaction holds back. */
+  /** The further offsets that an open transaction holds back. */
   readonly heldBack: number | null
   readonly paused: boolean
 }
@@ -118,8 +118,9 @@ export interface ConsumerStatus {
   readonly lastProgressAt: number | null
   /** The time since it last finished a record, or since `status` last found none for it to process. */
   readonly stalledMs: number
-  /** The sum over `partitions`; null unless `connected`. */
+  /** These two are sums over `partitions`, and null unless `connected`. */
   readonly lag: number | null
+  readonly heldBack: number | null
   readonly partitions: readonly PartitionStatus[]
 }
 

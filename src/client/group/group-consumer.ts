@@ -23,7 +23,7 @@ import { Member } from './member.ts'
 import type { Commit } from './member-offsets.ts'
 import type { OwnedPartition } from './owned-partition.ts'
 import type { GroupSettings } from './settings.ts'
-import { partitionStatuses, statusDeadline } from './status.ts'
+import { partitionStatuses, statusDeadline, total } from './status.ts'
 import {
   type ReaderHost,
   type ReadyBatch,
@@ -61,6 +61,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   protected started = false
   /** The work of `run`. `stopAtEnd` and `idleTimeoutMs` wait for it. */
   protected tasks: KeyedQueue | undefined
+  /** The application is waiting for `next()`. */
   private waiting = false
   private mergedRecordsMax = 0
   /** When a record was last finished. */
@@ -213,6 +214,19 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     delivered.putBack(offset)
   }
 
+  withhold(first: ConsumerRecord): () => boolean {
+    const owned = this.delivered as OwnedPartition
+    const { seeks } = owned
+    this.waiting = true
+    return () => {
+      this.waiting = false
+      if (owned.seeks !== seeks) return false
+      if (owned.assigned && this.closing === undefined && !this.host.isPaused(owned)) return true
+      this.putBack(first)
+      return false
+    }
+  }
+
   position(partition: TopicPartition): number | undefined {
     return this.assigned.get(nameOf(partitionArgument(partition)))?.position
   }
@@ -224,17 +238,13 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   async status(options?: CallOptions): Promise<ConsumerStatus> {
     const { cluster, clock, host } = this
     const deadline = statusDeadline(cluster, options)
-    const owned = [...this.assigned.values()]
-    const partitions = await partitionStatuses(
-      cluster,
-      owned,
-      (each) => host.isPaused(each),
-      deadline,
-    )
+    const { isolation } = this.settings.reading
+    const query = { isolation, isPaused: host.isPaused, deadline }
+    const partitions = await partitionStatuses(cluster, [...this.assigned.values()], query)
     const nowMs = clock.monotonic()
     const member = this.hasLease()
     const isKnown = member && partitions.every(({ lag }) => lag !== null)
-    const hasWork = partitions.some(({ lag, heldBack, paused }) => !paused && lag !== heldBack)
+    const hasWork = partitions.some(({ lag, paused }) => !paused && lag !== 0)
     if (!this.started || (isKnown && !hasWork)) this.caughtUpMs = nowMs
     const { progressMs, failure } = this
     const open = this.started ? 'running' : 'new'
@@ -246,7 +256,8 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
       lastProgressAt:
         progressMs === undefined ? null : Math.round(clock.wall() - nowMs + progressMs),
       stalledMs: Math.round(nowMs - Math.max(this.caughtUpMs, progressMs ?? 0)),
-      lag: isKnown ? partitions.reduce((sum, { lag }) => sum + (lag ?? 0), 0) : null,
+      lag: isKnown ? total(partitions, 'lag') : null,
+      heldBack: isKnown ? total(partitions, 'heldBack') : null,
       partitions,
     }
   }
@@ -441,7 +452,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
         'the consumer is closed; commit before leaving the loop, or in onRevoked',
       )
     // A commit in a callback says nothing about the record that the loop is processing.
-    if (delivered !== undefined && this.member.rebalancer?.inCallback !== true) {
+    if (delivered !== undefined && !this.waiting && this.member.rebalancer?.inCallback !== true) {
       if (!delivered.assigned) throw this.notOwned(delivered)
       delivered.acknowledge()
     }

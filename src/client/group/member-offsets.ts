@@ -34,6 +34,8 @@ export class MemberOffsets {
   private lastCommit: Promise<unknown> = Promise.resolve()
   /** After a failure, each topic gets its own commit request until all succeed. */
   private isolatesTopics = false
+  /** The partitions of a `commitSoon` that waits for the commits before it. */
+  private readonly dueSoon = new Set<OwnedPartition>()
 
   constructor(cluster: Cluster, settings: GroupSettings) {
     this.cluster = cluster
@@ -113,6 +115,17 @@ export class MemberOffsets {
     const done = this.lastCommit.then(run, run)
     this.lastCommit = done
     return within(this.cluster.ports.clock, deadline, 'committing offsets', done)
+  }
+
+  /** Like `autoCommit`. The calls that are made during one commit share the next. */
+  async commitSoon(owned: OwnedPartition, signal: AbortSignal): Promise<void> {
+    const isScheduled = this.dueSoon.size > 0
+    this.dueSoon.add(owned)
+    if (isScheduled) return
+    await this.settled()
+    const partitions = [...this.dueSoon]
+    this.dueSoon.clear()
+    await this.autoCommit(partitions, signal)
   }
 
   /** Resolves when the commits that have been requested so far have ended. */

@@ -74,7 +74,7 @@ export class Member {
   /** Makes the partition's next automatic commit now. */
   commitSoon(owned: OwnedPartition): void {
     const { session } = this
-    session?.background(this.offsets.autoCommit([owned], session.signal))
+    session?.background(this.offsets.commitSoon(owned, session.signal))
   }
 
   /** Never rejects. */

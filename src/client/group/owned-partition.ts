@@ -103,7 +103,9 @@ export class OwnedPartition implements PartitionEpoch {
    */
   uncommittedEnd(includesGaps: boolean): number | undefined {
     const { committed, position, skipped } = this
-    if (this.hasUncommittedRewind) return undefined
+    // A rewind that raced with a transaction could undo its commit.
+    if (this.hasUncommittedRewind)
+      return skipped?.previousEnd === 0 && this.transactions.size === 0 ? skipped.end : undefined
     const isPassed = skipped !== undefined && skipped.previousEnd <= Math.max(0, committed)
     const done = isPassed ? Math.max(committed, skipped.end) : committed
     const end = (includesGaps || isPassed) && done >= this.deliveredEnd ? position : done

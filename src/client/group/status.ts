@@ -2,6 +2,8 @@
 // stuck has stopped fetching.
 
 import { type Deadline, deadlineIn } from '../../base/timing.ts'
+import { backlogOf, type PartitionEnd } from '../../model/group/lag.ts'
+import type { IsolationLevel } from '../api.ts'
 import { pinnedRoute } from '../consumer/start.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { highWatermarks, offsetsAt } from '../offsets/lookup.ts'
@@ -18,40 +20,49 @@ export function statusDeadline(cluster: Cluster, input: unknown): Deadline {
   return deadlineIn(cluster.ports.clock, timeoutMs, signalOption(options))
 }
 
-/** Never rejects: a partition whose end is not found in time has the lag null. */
+interface Query {
+  readonly isolation: IsolationLevel | undefined
+  readonly isPaused: (owned: OwnedPartition) => boolean
+  readonly deadline: Deadline
+}
+
+/** Never rejects: if a topic's ends are not all found in time, its partitions have the lag null. */
 export async function partitionStatuses(
   cluster: Cluster,
   partitions: readonly OwnedPartition[],
-  isPaused: (owned: OwnedPartition) => boolean,
-  deadline: Deadline,
+  query: Query,
 ): Promise<PartitionStatus[]> {
   const topics = groupBy(partitions, ({ topicId }) => topicId).map(async (ofTopic) => {
-    const ends = await endsOf(cluster, ofTopic, deadline).catch(() => [])
+    const ends = await endsOf(cluster, ofTopic, query).catch(() => [])
     return ofTopic.map((owned, i) => {
       const { topic, partition, finished: offset } = owned
       const end = ends[i]
-      const lag = end === undefined ? null : Math.max(0, end.records - offset)
-      const heldBack =
-        end === undefined ? null : Math.max(0, end.records - Math.max(offset, end.stable))
-      return { topic, partition, offset, lag, heldBack, paused: isPaused(owned) }
+      const backlog = end === undefined ? { lag: null, heldBack: null } : backlogOf(end, offset)
+      return { topic, partition, offset, ...backlog, paused: query.isPaused(owned) }
     })
   })
   return (await Promise.all(topics)).flat()
 }
 
+export function total(partitions: readonly PartitionStatus[], key: 'lag' | 'heldBack'): number {
+  return partitions.reduce((sum, partition) => sum + (partition[key] ?? 0), 0)
+}
+
 async function endsOf(
   cluster: Cluster,
   partitions: readonly [OwnedPartition, ...OwnedPartition[]],
-  deadline: Deadline,
-): Promise<{ readonly stable: number; readonly records: number }[]> {
+  { isolation, deadline }: Query,
+): Promise<PartitionEnd[]> {
   const [{ topic, topicId }] = partitions
   const numbers = partitions.map(({ partition }) => partition)
   const route = await pinnedRoute(cluster, topic, topicId, numbers, deadline)
   // In this order, a record that arrives between the lookups does not count as held back.
   const ends = await highWatermarks(cluster, route, numbers, deadline)
+  if (isolation === 'read-uncommitted') return ends
   const stable = await offsetsAt(cluster, route, numbers, 'latest', deadline)
-  return ends.map(({ offset, recordsEnd = offset }, i) => ({
-    records: recordsEnd,
-    stable: stable[i]?.offset ?? offset,
+  return ends.map(({ offset, recordsEnd }, i) => ({
+    offset: stable[i]?.offset ?? offset,
+    recordsEnd,
+    highWatermark: offset,
   }))
 }

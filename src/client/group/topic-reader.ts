@@ -15,7 +15,7 @@ import type { OwnedPartition } from './owned-partition.ts'
 import type { GroupSettings } from './settings.ts'
 
 export interface ReaderHost {
-  isPaused(owned: OwnedPartition): boolean
+  readonly isPaused: (owned: OwnedPartition) => boolean
   /** This topic's share of the prefetch limit. */
   prefetchBytes(): number
   /** The size up to which batches are merged; 0 while the application reads by record. */

@@ -10,7 +10,7 @@ import type {
 } from '../api.ts'
 import type { ConsumerStatus, GroupConsumerOptions } from '../group/api.ts'
 import type { FailureOptions, HandlerContext, RetryOptions } from '../run/api.ts'
-import type { Deserializers, Serializers } from '../serialization.ts'
+import type { AsyncDeserializers, AsyncSerializers } from '../serialization.ts'
 
 export type OutputRecord<K = Data, V = Data> = Omit<ProducerRecord<K, V>, 'topic'>
 
@@ -23,11 +23,11 @@ export type TransformResult<K = Data, V = Data> =
 export interface PipelineOptions<K = Bytes, V = Bytes, OutK = Data, OutV = Data>
   extends FailureOptions {
   /** The group consumer to read with. Its group name identifies the pipeline. */
-  readonly input: Omit<GroupConsumerOptions, 'autoCommit'> & Deserializers<K, V>
-  readonly output: { readonly topic: string; readonly partitioner?: Partitioner } & Serializers<
-    OutK,
-    OutV
-  >
+  readonly input: Omit<GroupConsumerOptions, 'autoCommit'> & AsyncDeserializers<K, V>
+  readonly output: {
+    readonly topic: string
+    readonly partitioner?: Partitioner
+  } & AsyncSerializers<OutK, OutV>
   /**
    * May be called more than once for a record. Each call must return the same number of records,
    * in the same order and for the same partitions.

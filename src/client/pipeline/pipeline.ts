@@ -14,10 +14,10 @@ import { choosePartition } from '../producer/partitioning.ts'
 import type { RecordBytes } from '../producer/pending-send.ts'
 import { capture } from '../producer/record.ts'
 import { type SerializedRecord, serializedRecord } from '../producer/serialized-record.ts'
-import { type AnySerializers, deserializeRecord, SERIALIZER_OPTIONS } from '../record-conversion.ts'
+import { type AnySerializers, SERIALIZER_OPTIONS } from '../record-conversion.ts'
 import { FailedRecords, isRefusal } from '../run/failed-records.ts'
 import type { RunningTask } from '../run/keyed-queue.ts'
-import { withRetries } from '../run/retry.ts'
+import { deserializeWithRetries, retryConversion, withRetries } from '../run/retry.ts'
 import { RunningConsumer } from '../run/running-consumer.ts'
 import {
   CONCURRENCY_MAX,
@@ -177,16 +177,26 @@ export class ExactlyOncePipeline implements Pipeline {
   }
 
   private async outputsOf(record: ConsumerRecord, { source, task }: Work): Promise<Output[]> {
-    const read = deserializeRecord(record, this.input.reading)
+    const { ports } = this.cluster
+    const read = deserializeWithRetries(ports, this.retry, task, record, this.input.reading)
     const typed = read instanceof Promise ? await read : read
-    const result = await withRetries(this.cluster.ports, this.retry, task, record, (context) =>
+    const result = await withRetries(ports, this.retry, task, record, (context) =>
       this.transform(typed, context),
     )
     if (isOmitted(result)) return []
     const { offset } = record
     const outputs: Output[] = []
-    for (const serialized of [result].flat().map((each) => this.serialize(each))) {
-      const bytes = serialized.pending === undefined ? serialized : await serialized.pending
+    const results = [result].flat()
+    for (const [i, serialized] of results.map((each) => this.serialize(each)).entries()) {
+      const bytes =
+        serialized.pending === undefined
+          ? serialized
+          : await serialized.pending.catch((error: unknown) =>
+              retryConversion(ports, this.retry, task, record, error, () => {
+                const again = this.serialize(results[i])
+                return again.pending ?? again
+              }),
+            )
       const partition = this.place(bytes, record.partition, source)
       outputs.push({ offset, index: outputs.length, record: bytes, partition })
     }

@@ -4,6 +4,7 @@ import { Backoff, nextTurn, sleep } from '../../base/timing.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ConsumerRecord } from '../api.ts'
 import type { ClientPorts } from '../ports.ts'
+import { type AnyDeserializers, type AnyRecord, deserializeRecord } from '../record-conversion.ts'
 import type { HandlerContext } from './api.ts'
 import type { RunningTask } from './keyed-queue.ts'
 import type { RetrySettings } from './settings.ts'
@@ -46,4 +47,40 @@ export async function withRetries<T>(
     backoff ??= new Backoff(random, retry.backoffMs, retry.backoffMaxMs)
     await sleep(clock, backoff.next(), signal)
   }
+}
+
+/**
+ * Repeats an asynchronous serializer or deserializer that has failed, since it may depend on a
+ * service. `isRetriable` gets its own error, which is the cause of `error`.
+ */
+export function retryConversion<T>(
+  ports: ClientPorts,
+  retry: RetrySettings,
+  task: RunningTask,
+  record: ConsumerRecord,
+  error: unknown,
+  convert: () => T,
+): Promise<Awaited<T>> {
+  const isRetriable = (each: unknown): boolean => retry.isRetriable((each as Error).cause ?? each)
+  return withRetries(ports, { ...retry, isRetriable }, task, record, ({ attempt }) => {
+    if (attempt === 1) throw error
+    return convert()
+  })
+}
+
+/** Returns a promise only if a deserializer does. */
+export function deserializeWithRetries(
+  ports: ClientPorts,
+  retry: RetrySettings,
+  task: RunningTask,
+  record: ConsumerRecord,
+  deserializers: AnyDeserializers,
+): AnyRecord | Promise<AnyRecord> {
+  const typed = deserializeRecord(record, deserializers)
+  if (!(typed instanceof Promise)) return typed
+  return typed.catch((error: unknown) =>
+    retryConversion(ports, retry, task, record, error, () =>
+      deserializeRecord(record, deserializers),
+    ),
+  )
 }

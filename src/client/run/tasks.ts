@@ -2,10 +2,10 @@
 
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { ClientPorts } from '../ports.ts'
-import { type AnyDeserializers, deserializeRecord, readablePart } from '../record-conversion.ts'
+import { type AnyDeserializers, readablePart } from '../record-conversion.ts'
 import type { FailedRecords } from './failed-records.ts'
 import type { RunningTask, Task } from './keyed-queue.ts'
-import { withRetries } from './retry.ts'
+import { deserializeWithRetries, withRetries } from './retry.ts'
 import type { RunSettings } from './settings.ts'
 
 /** An estimate of a decoded record's memory besides its data. */
@@ -43,7 +43,7 @@ export class HandlerTasks {
       bytes: bytesOf(record),
       run: async (task) => {
         try {
-          const result = deserializeRecord(record, this.deserializers)
+          const result = deserializeWithRetries(this.ports, retry, task, record, this.deserializers)
           const typed = result instanceof Promise ? await result : result
           await withRetries(this.ports, retry, task, record, (context) =>
             eachRecord?.(typed, context),
@@ -64,7 +64,9 @@ export class HandlerTasks {
     const { eachBatch, retry } = this.settings
     const { deferred } = work.task.delivery
     for (let rest = batch; rest.records.length > 0; ) {
-      const { readable, failure } = await readablePart(rest, this.deserializers)
+      const { readable, failure } = await readablePart(rest, this.deserializers, (record) =>
+        deserializeWithRetries(this.ports, retry, work.task, record, this.deserializers),
+      )
       const count = readable.records.length
       const [first] = readable.records
       try {

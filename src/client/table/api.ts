@@ -2,12 +2,12 @@
 
 import type { Bytes } from '../api.ts'
 import type { TransactionReadOptions } from '../consumer/api.ts'
-import type { Deserializer, Serializer } from '../serialization.ts'
+import type { Deserializers, Serializer } from '../serialization.ts'
 
-export interface TableOptions<K = Bytes, V = Bytes> extends TransactionReadOptions {
-  /** A table is read synchronously, so it returns the promises of asynchronous deserializers. */
-  readonly keyDeserializer?: Deserializer<K> | undefined
-  readonly valueDeserializer?: Deserializer<V> | undefined
+/** A table is read synchronously, so it returns the promises of asynchronous deserializers. */
+export interface TableOptions<K = Bytes, V = Bytes>
+  extends Deserializers<K, V>,
+    TransactionReadOptions {
   /** Converts the key that is given to `get` and `has`. */
   readonly keySerializer?: Serializer<K> | undefined
   /** Called after each change, including those of the initial load. Null means deleted. */

@@ -21,6 +21,8 @@ import {
 import type { Cluster } from '../network/cluster.ts'
 import type { TransactionalSettings } from '../producer/settings.ts'
 
+/** For the abort that follows a `close` which has given up. */
+const LAST_ABORT_MS = 500
 const RENEW_MS = ID_EXPIRY_MS_MIN / 3
 /** From this epoch on, a few more raises exhaust the epochs and bring a new producer id. */
 const LAST_EPOCHS = 0x7ff0
@@ -43,6 +45,7 @@ export class CoordinatorSession {
   private fenced: EastGuardError | undefined
   private renewal: Timer | undefined
   private isIdle = true
+  private isRenewing = false
   private readonly abandoned = new AbortController()
 
   constructor(cluster: Cluster, settings: TransactionalSettings) {
@@ -64,18 +67,24 @@ export class CoordinatorSession {
     await this.initIfNeeded()
   }
 
-  /** Keeps the id from expiring until the next `begin`, `init` or `stopRenewing`. */
+  /** Keeps the id from expiring until the next `begin`, `init` or `close`. */
   onIdle(): void {
     this.isIdle = true
     this.scheduleRenewal()
   }
 
-  stopRenewing(): void {
+  /** Leaves the initialisation after a failed end running, since it aborts the open transaction. */
+  close(): void {
+    this.stopRenewing()
+    if (this.isRenewing) this.abandon()
+  }
+
+  private stopRenewing(): void {
     this.isIdle = false
     this.renewal?.cancel()
   }
 
-  /** Ends the calls that are in progress, and fails later ones. */
+  /** Ends the calls that are in progress, and fails later ones except a brief abort. */
   abandon(): void {
     this.abandoned.abort()
   }
@@ -130,7 +139,9 @@ export class CoordinatorSession {
   abort(producer: TransactionalProducer): Promise<void> {
     const { ports, settings } = this.cluster
     const timeoutMs = Math.min(settings.requestTimeoutMs, this.settings.deliveryTimeoutMs)
-    return this.end(producer, false, deadlineIn(ports.clock, timeoutMs, this.abandoned.signal))
+    const { signal } = this.abandoned
+    if (signal.aborted) return this.end(producer, false, deadlineIn(ports.clock, LAST_ABORT_MS))
+    return this.end(producer, false, deadlineIn(ports.clock, timeoutMs, signal))
   }
 
   private async end(
@@ -167,9 +178,13 @@ export class CoordinatorSession {
     this.renewal?.cancel()
     if (!this.isIdle || this.current === undefined || this.fenced !== undefined) return
     this.renewal = this.cluster.ports.clock.after(RENEW_MS, () => {
+      this.isRenewing = true
       this.resuming = this.resume()
         .catch(() => {})
-        .then(() => this.scheduleRenewal())
+        .then(() => {
+          this.isRenewing = false
+          this.scheduleRenewal()
+        })
     })
   }
 

@@ -24,10 +24,11 @@ const RUNNING = new WeakMap<Cluster, Set<TransactionWrites>>()
 /** The writes of one transaction, until its function has returned or thrown. */
 export class TransactionWrites {
   readonly topics: Map<string, Map<number, Written>> = new Map()
-  hasUnknown = false
+  /** The topics to which a send may have been stored at an unknown offset. */
+  readonly unknown: Set<string> = new Set()
   private readonly running: Set<TransactionWrites>
   private readonly flush: () => Promise<void>
-  private readonly sends = new Set<Promise<void>>()
+  private readonly sends = new Map<Promise<void>, readonly string[]>()
 
   constructor(cluster: Cluster, flush: () => Promise<void>) {
     this.flush = flush
@@ -44,15 +45,17 @@ export class TransactionWrites {
       },
       () => {
         this.sends.delete(settled)
-        this.hasUnknown = true
+        for (const topic of topics) this.unknown.add(topic)
       },
     )
-    this.sends.add(settled)
+    this.sends.set(settled, topics)
   }
 
-  /** Resolves once the sends so far have been answered. */
-  async settle(): Promise<void> {
-    if (this.sends.size > 0) await Promise.all([...this.sends, this.flush()])
+  /** Resolves once the sends to `topic` so far have been answered. */
+  async settle(topic: string): Promise<void> {
+    const sends = [...this.sends].flatMap(([sent, topics]) => (topics.includes(topic) ? sent : []))
+    if (sends.length > 0) void this.flush()
+    await Promise.all(sends)
   }
 
   /** From here on the transaction ends without the application, so a read may wait for it. */
@@ -62,7 +65,7 @@ export class TransactionWrites {
 
   private add(topic: string, { partition, offset }: RecordPlace): void {
     if (offset < 0) {
-      this.hasUnknown = true
+      this.unknown.add(topic)
       return
     }
     let partitions = this.topics.get(topic)
@@ -98,14 +101,14 @@ export async function ownWrites(
   const nowMs = clock.monotonic()
   // Leave time for the lookups that follow.
   const limit = { ...deadline, atMs: nowMs + Math.min(SETTLE_MS, (deadline.atMs - nowMs) / 2) }
-  const settled = Promise.all(transactions.map((each) => each.settle()))
+  const settled = Promise.all(transactions.map((each) => each.settle(topic)))
   let isComplete = await within(clock, limit, 'sends', settled).then(
     () => true,
     () => false,
   )
   for (const transaction of transactions) {
     if (!running.has(transaction)) continue
-    if (transaction.hasUnknown) isComplete = false
+    if (transaction.unknown.has(topic)) isComplete = false
     for (const [partition, { firstOffset, records }] of transaction.topics.get(topic) ?? [])
       include(partitions, partition, firstOffset, records)
   }

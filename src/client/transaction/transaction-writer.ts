@@ -27,6 +27,7 @@ export class TransactionWriter {
   /** Whether a broker may have opened the transaction. */
   hasWritten = false
   readonly transaction: Transaction
+  readonly identity: TransactionalProducer
   private readonly producer: BatchingProducer
   private readonly writes: TransactionWrites
   private failure: { readonly error: unknown } | undefined
@@ -46,6 +47,7 @@ export class TransactionWriter {
       },
     }
     const producer = new BatchingProducer(cluster, settings, () => {}, fenced)
+    this.identity = identity
     this.producer = producer
     this.writes = new TransactionWrites(cluster, () => producer.flush())
     this.transaction = {

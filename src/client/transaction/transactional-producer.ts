@@ -1,6 +1,5 @@
 // A producer with a transactional id. Runs its transactions in call order, and ends each.
 
-import { AsyncLocalStorage } from 'node:async_hooks'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { deadlineIn, TIMER_MS_MAX, within } from '../../base/timing.ts'
 import type { TransactionalProducer as Identity } from '../../model/transaction/types.ts'
@@ -11,6 +10,7 @@ import type { Cluster } from '../network/cluster.ts'
 import type { TransactionalSettings } from '../producer/settings.ts'
 import { invalidType, objectArgument } from '../validation/arguments.ts'
 import type { Transaction, TransactionInput } from './api.ts'
+import { Caller } from './caller.ts'
 import { ConsumedRecords } from './consumed-records.ts'
 import { CoordinatorSession } from './coordinator-session.ts'
 import { TransactionWriter } from './transaction-writer.ts'
@@ -20,6 +20,7 @@ const QUEUED_MAX = 10_000
 type Work<T> = (tx: Transaction) => T | Promise<T>
 
 export class TransactionalProducer implements Producer {
+  aborting: Promise<unknown> | undefined
   private readonly cluster: Cluster
   private readonly settings: TransactionalSettings
   private readonly onClosed: () => void
@@ -30,8 +31,7 @@ export class TransactionalProducer implements Producer {
   private queued = 0
   /** A transaction's function has been called, and has not reached its first `await`. */
   private isInWork = false
-  /** Tells a call by the running function from a call by other code. */
-  private readonly caller = new AsyncLocalStorage<TransactionWriter>()
+  private caller: Caller | undefined
   private closing: Promise<void> | undefined
   private readonly abandoned = new AbortController()
 
@@ -66,7 +66,7 @@ export class TransactionalProducer implements Producer {
   }
 
   get isInTransaction(): boolean {
-    return this.writer !== undefined && this.caller.getStore() === this.writer
+    return this.caller?.isCalling === true
   }
 
   send(): Promise<never> {
@@ -96,7 +96,7 @@ export class TransactionalProducer implements Producer {
     this.closing ??= within(clock, deadline, 'closing', this.ended)
       .catch(() => {})
       .then(() => {
-        this.session.stopRenewing()
+        this.session.close()
         this.onClosed()
       })
     return this.closing
@@ -105,7 +105,10 @@ export class TransactionalProducer implements Producer {
   abandon(): number {
     this.abandoned.abort()
     this.session.abandon()
-    return this.writer?.abandon() ?? 0
+    const unacknowledged = this.writer?.abandon() ?? 0
+    // It would hold back readers until its time-out.
+    if (this.writer?.hasWritten === true) this.aborting ??= this.abort(this.writer.identity)
+    return unacknowledged
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -196,19 +199,20 @@ export class TransactionalProducer implements Producer {
       // An error of the application, for example from another producer, is passed on as it is.
       const isOwn = hasReturned || writer.hasFailedWith(error)
       if (!hasOffsets && !writer.hasWritten) throw error
-      const refusal = await this.abort(identity)
+      const refusal = await (this.aborting ?? this.abort(identity))
       throw isOwn ? explained(this.settings, error, refusal) : error
     } finally {
       this.writer = undefined
-      // Tracking callers slows every promise of the process.
-      this.caller.disable()
+      this.caller?.end()
+      this.caller = undefined
     }
   }
 
   private start<T>(work: Work<T>, writer: TransactionWriter): T | Promise<T> {
     this.isInWork = true
     try {
-      return this.caller.run(writer, work, writer.transaction)
+      this.caller = new Caller()
+      return this.caller.run(() => work(writer.transaction))
     } finally {
       this.isInWork = false
     }

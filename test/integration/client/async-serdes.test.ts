@@ -151,3 +151,84 @@ test("a table returns its deserializer's promises, and refuses an asynchronous k
     await keyed.ready
     assert.throws(() => keyed.get('bad'), { message: /must be synchronous/ })
   }))
+
+function slowText(rig: GroupRig) {
+  return { deserialize: (bytes: Uint8Array) => rig.pause(3000).then(() => String(bytes)) }
+}
+
+test('a commit leaves out the records that are still being deserialized', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 3)
+    const options = { group: 'g', topic: 't', autoCommit: false }
+    const consumer = rig.client.consumer({ ...options, valueDeserializer: slowText(rig) })
+    const next = consumer.batches()[Symbol.asyncIterator]().next()
+    await rig.pause(2000)
+    await consumer.commit()
+    await consumer.close()
+    assert.equal((await next).done, true)
+    assert.equal((await rig.uncommitted()).length, 3)
+  }))
+
+for (const group of [false, true])
+  test(`a seek drops the record that is being deserialized, ${group ? 'in' : 'without'} a group`, () =>
+    withGroups(async (rig) => {
+      await rig.create('t', 1, 10)
+      const options = { topic: 't', valueDeserializer: slowText(rig) }
+      const member = rig.client.consumer({ ...options, group: 'g' })
+      const single = rig.client.consumer(options)
+      const next = (group ? member : single)[Symbol.asyncIterator]().next()
+      await rig.pause(2000)
+      if (group) member.seek({ topic: 't', partition: 0, offset: 7 })
+      else single.seek(0, 7)
+      assert.equal((await next).value.offset, 7)
+    }))
+
+test('a record that is paused while it is deserialized comes after the resume', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 2)
+    const valueDeserializer = slowText(rig)
+    const consumer = rig.client.consumer({ group: 'g', topic: 't', valueDeserializer })
+    const offsets: number[] = []
+    void (async () => {
+      for await (const { offset } of consumer) offsets.push(offset)
+    })()
+    await rig.pause(2000)
+    consumer.pause()
+    await rig.pause(10_000)
+    assert.deepEqual([offsets.length, (await rig.uncommitted()).length], [0, 2])
+    consumer.resume()
+    await rig.pause(10_000)
+    assert.deepEqual(offsets, [0, 1])
+  }))
+
+for (const kind of ['eachRecord', 'eachBatch', 'pipeline'])
+  test(`with ${kind}, an outage of a schema registry is retried and makes no dead letters`, () =>
+    withGroups(async (rig) => {
+      await fill(rig, '1,bad,2')
+      class Unavailable extends Error {}
+      const failingOften = () => {
+        let calls = 0
+        return async (input: unknown): Promise<string> => {
+          if (++calls % 3 !== 0) throw new Unavailable()
+          if (String(input) === 'bad') throw new Error('unknown schema')
+          return String(input)
+        }
+      }
+      const valueDeserializer = { deserialize: failingOften() }
+      const input = { group: 'g', topic: 't', stopAtEnd: true, valueDeserializer }
+      const failures = {
+        deadLetterTopic: 'dead',
+        retry: {
+          attempts: Infinity,
+          isRetriable: (error: unknown) => error instanceof Unavailable,
+        },
+      }
+      const output = { topic: 'out', valueSerializer: { serialize: failingOften() } }
+      if (kind === 'pipeline')
+        await rig.client
+          .pipeline({ input, output, ...failures, transform: ({ value }) => ({ value }) })
+          .run()
+      else await rig.client.consumer(input).run({ ...failures, [kind]: () => {} })
+      assert.equal(await values(rig, 'dead'), 'bad')
+      assert.equal(await values(rig, 'out'), kind === 'pipeline' ? '1,2' : '')
+    }))

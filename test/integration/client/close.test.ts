@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
+import { EastGuardClient } from '../../../src/client/client.ts'
 import { numbers, readText } from '../groups/records.ts'
 import { withGroups } from '../groups/support.ts'
 
@@ -130,4 +131,67 @@ test('a close() that finishes in time resolves, and a bad option closes nothing'
     const sent = producer.send(RECORD)
     await producer.close({ timeoutMs: 5000 })
     assert.equal((await sent).offset, 0)
+  }))
+
+test("a client's close lets running handlers read its tables and topics", () =>
+  withGroups(async (rig) => {
+    for (const topic of ['t', 'out']) await rig.create(topic, 1, topic === 't' ? 1 : 0)
+    await rig.create('lookup', 1, 10)
+    const client = rig.connect(rig.world.process('app'))
+    const table = client.table('lookup')
+    await table.ready
+    let read = 0
+    const running = client.consumer({ group: 'g', topic: 't' }).run({
+      async eachRecord() {
+        for (const _pass of [1, 2])
+          for await (const _ of client.consumer({ topic: 'lookup', stopAtEnd: true })) {
+            read++
+            await rig.pause(100)
+          }
+        await client.producer().send({ topic: 'out', value: `${read} ${table.has('other')}` })
+      },
+    })
+    await rig.until(() => read >= 3, 3000)
+    await Promise.all([client.close(), running])
+    assert.equal((await readText(rig.client, 'out'))[0]?.value, '20 false')
+    assert.deepEqual(await rig.uncommitted(), [])
+  }))
+
+for (const closed of ['producer', 'client'] as const)
+  test(`a ${closed}'s close that times out aborts the open transaction`, () =>
+    withGroups(async (rig) => {
+      await rig.create('t', 1)
+      const client = rig.connect(rig.world.process('app'))
+      const producer = client.producer({ transactionalId: 'id' })
+      const ended = producer
+        .transaction((tx) => tx.send({ topic: 't', value: 'v' }).then(() => rig.pause(10_000)))
+        .catch(({ code }) => code)
+      await rig.pause(1000)
+      await assert.rejects({ producer, client }[closed].close({ timeoutMs: 1000 }), {
+        code: 'TIMEOUT',
+      })
+      await rig.pause(1000)
+      assert.deepEqual(await rig.client.admin().listTransactions(), [])
+      assert.equal(await ended, 'TRANSACTION_ABORTED')
+    }))
+
+test("a producer's close ends the renewal of its id", () =>
+  withGroups(async (rig) => {
+    const { ports } = rig.world.process('app')
+    let attempts = 0
+    const connect: typeof ports.streams.connect = (...args) => {
+      attempts++
+      return ports.streams.connect(...args)
+    }
+    const streams = { listen: ports.streams.listen.bind(ports.streams), connect }
+    const client = new EastGuardClient({ seeds: ['broker'] }, { ...ports, streams })
+    const producer = client.producer({ transactionalId: 'id' })
+    await producer.init()
+    rig.broker?.kill()
+    await rig.pause(22_000)
+    await producer.close()
+    await rig.pause(10_000)
+    const before = attempts
+    await rig.pause(30_000)
+    assert.equal(attempts, before)
   }))

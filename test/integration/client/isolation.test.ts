@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ListOffsetsOptions } from '../../../src/client/api.ts'
+import { readText } from '../groups/records.ts'
 import { withGroups } from '../groups/support.ts'
 import { openTransaction } from './open-transactions.ts'
 
@@ -22,4 +23,21 @@ test('the latest offset is the high watermark with read-uncommitted', () =>
     assert.equal(await latest(UNCOMMITTED), 15)
     assert.equal(await latest({ ...UNCOMMITTED, beforeMarkers: true }), 14)
     await assert.rejects(latest({ isolation: 'dirty' as never }), { code: 'INVALID_ARGUMENT' })
+  }))
+
+test("a slow send of the client's transaction to another topic does not shorten a read", () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 3)
+    await rig.create('u', 1)
+    const foreign = await openTransaction(rig.client, [{ topic: 't', value: 'open' }])
+    await rig.write('t', 1, 10)
+    const client = rig.connect(rig.world.process('app'))
+    const valueSerializer = { serialize: (value: string) => rig.pause(5000).then(() => value) }
+    const sent = client
+      .producer({ transactionalId: 'own', valueSerializer })
+      .transaction((tx) => tx.send({ topic: 'u', value: 'v' }))
+    await rig.pause(500)
+    const committed = rig.pause(4000).then(() => foreign.commit())
+    assert.equal((await readText(client, 't')).length, 14)
+    await Promise.all([sent, committed])
   }))

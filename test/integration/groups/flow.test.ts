@@ -5,6 +5,7 @@ import { Writable } from 'node:stream'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import type { ProducerOptions } from '../../../src/client/api.ts'
+import { openTransaction } from '../client/open-transactions.ts'
 import { numbers } from './records.ts'
 import { type GroupRig, withGroups } from './support.ts'
 
@@ -169,8 +170,8 @@ test('the status tells an idle consumer from a stuck, a held-back and a cut-off 
       await tx.send({ topic: 't', value: 'v' })
       await rig.write('t', 1, 3)
       await rig.pause(10_000)
-      assert.deepEqual(await summary(), ['running', true, true, 4, 'live'])
-      assert.equal((await consumer.status()).partitions[0]?.heldBack, 4)
+      assert.deepEqual(await summary(), ['running', true, true, 0, 'live'])
+      assert.equal((await consumer.status()).heldBack, 4)
       work = () => rig.pause(20_000)
     })
     await rig.pause(10_000)
@@ -189,4 +190,15 @@ test('the status tells an idle consumer from a stuck, a held-back and a cut-off 
     await rig.write('t', 1, 1)
     assert.match(String(await failed), /bug/)
     assert.deepEqual((await summary()).slice(0, 3), ['failed', false, false])
+  }))
+
+test('a stuck read-uncommitted consumer is stalled behind an open transaction too', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1)
+    await openTransaction(rig.client, [{ topic: 't', value: 'open' }])
+    const consumer = rig.client.consumer({ ...GROUP, isolation: 'read-uncommitted' })
+    await consumer[Symbol.asyncIterator]().next()
+    await rig.pause(20_000)
+    const { lag, heldBack, stalledMs } = await consumer.status()
+    assert.deepEqual([lag, heldBack, stalledMs >= 20_000], [1, 0, true])
   }))

@@ -169,3 +169,49 @@ test('a dead letter does not commit earlier records that the application has not
     })
     assert.deepEqual(await rig.uncommitted(), ['t:0:0', 't:0:1'])
   }))
+
+test('an output topic without transactions ends the run, and no record is skipped', () =>
+  withGroups(async (rig) => {
+    await createTopics(rig)
+    await rig.write('t', 1, 5)
+    await rig.client.admin().alterTopic('out', { transactions: 'disabled' })
+    const producer = rig.client.producer({ transactionalId: 'id' })
+    const consumer = rig.client.consumer({ ...INPUT, stopAtEnd: true })
+    const running = consumer.run({
+      onFailure: 'skip',
+      eachBatch: ({ records }) => copy(producer, consumer, records),
+    })
+    await assert.rejects(running, { code: 'TRANSACTIONS_DISABLED' })
+    assert.equal((await rig.uncommitted()).length, 5)
+  }))
+
+test('skipped records share their commits', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 2000)
+    const { ports } = rig.world.process('app')
+    let commits = 0
+    const streams = withLateAnswers(ports.streams, ports.clock, (operation) => {
+      if (operation === OPERATION.COMMIT_OFFSETS) commits++
+      return 5
+    })
+    await new EastGuardClient({ seeds: ['broker'] }, { ...ports, streams })
+      .consumer({ ...INPUT, stopAtEnd: true })
+      .run({ onFailure: 'skip', eachRecord: () => assert.fail('poison') })
+    assert.ok(commits < 100, `${commits} commits`)
+    assert.deepEqual(await rig.uncommitted(), [])
+  }))
+
+test('a dead letter that directly follows a seek is committed', () =>
+  withGroups(async (rig) => {
+    await createTopics(rig)
+    await rig.write('t', 1, 1)
+    for (const _ of [1, 2]) {
+      const consumer: GroupConsumer = rig.client.consumer({
+        ...INPUT,
+        stopAtEnd: true,
+        onAssigned: (partitions) => partitions.forEach((each) => consumer.seek(each)),
+      })
+      await consumer.run({ deadLetterTopic: 'dead', eachRecord: () => assert.fail('poison') })
+    }
+    assert.equal(await values(rig, 'dead'), 'v0')
+  }))
