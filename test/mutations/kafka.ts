@@ -37,6 +37,13 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
     judge: { file: MOVE_TESTS, test: 'keeps its order' },
   },
   {
+    name: "a former leader forwards librdkafka's batches after a failed one",
+    file: `${ORDERED}/partition-queue.js`,
+    find: 'this.connection.input.closeForResend()',
+    replace: 'false',
+    judge: { file: DRAIN_TESTS, test: 'crash has failed' },
+  },
+  {
     name: 'a drain ignores the batches that a stopping broker has refused',
     file: `${ORDERED}/drain-handler.js`,
     find: 'isNew = true',

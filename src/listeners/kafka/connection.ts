@@ -328,8 +328,7 @@ export class KafkaConnection extends ClientConnection {
       hasUnread: () => this.hasUnreadBatches,
       hasDropped: () => this.hasDropped && this.resendsInOrder,
       closeForResend: () => {
-        if (this.resendsInOrder)
-          this.reject('its batches must follow earlier ones that another broker has not stored')
+        if (this.resendsInOrder) this.reject('it must resend its batches to keep their order')
         return this.resendsInOrder
       },
       needsRedirect: () =>

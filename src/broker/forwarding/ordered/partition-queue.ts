@@ -41,6 +41,7 @@ const ANSWER_MS = 250
 const CATCH_UP_MS_MAX = 2000
 /** After this long without progress, a client that handles leader changes looks for one itself. */
 const RETRY_FOR_MS = 5000
+const RESEND_FIRST = 'earlier batches must be sent again first'
 const BACKOFF_MS_MIN = 5
 const BACKOFF_MS_MAX = 200
 /** The limits of one call. Its first batch may exceed them. */
@@ -146,10 +147,12 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     const { term } = entry
     const leader = this.otherLeader()
     const needsDrain = typeof term === 'object' && this.needsDrain(term)
-    if (this.appending > 0 && (needsDrain || leader !== undefined)) return false
+    const isRefused = this.writes.refused.has(this.ref.partition)
+    if (this.appending > 0 && (isRefused || needsDrain || leader !== undefined)) return false
     // The leader recognises only that many batches as duplicates.
     if (this.appending >= PRODUCER_WINDOW && isSequenced(entry)) return false
-    if (term === 'pending') this.waitFor(this.catchUp(entry))
+    if (isRefused) this.failAll(RESEND_FIRST)
+    else if (term === 'pending') this.waitFor(this.catchUp(entry))
     else if (needsDrain) this.waitFor(this.drain(term, entry))
     else if (leader === undefined) this.append(entry)
     else this.waitFor(this.forward(leader, entry))
@@ -217,15 +220,17 @@ export class PartitionQueue implements ProduceSink, Unanswered {
     const { runtime, partition } = this.ref
     const { epoch, openedAtMs } = term
     const drained = { topicId: runtime.topic.topicId, partition, epoch }
-    const mayAppend =
-      !writes.refused.has(partition) &&
-      ((await barrier.drain(connection, drained, openedAtMs, this.spareMs(first))) ||
-        !barrier.closeForResend(connection, term))
-    if (mayAppend) writes.drainedEpochs.set(partition, epoch)
-    else {
-      writes.refused.add(partition)
-      this.failAll('earlier batches must be sent again first')
-    }
+    const isComplete = await barrier.drain(connection, drained, openedAtMs, this.spareMs(first))
+    if (!isComplete && barrier.closeForResend(connection, term)) this.failAll(RESEND_FIRST)
+    else writes.drainedEpochs.set(partition, epoch)
+  }
+
+  /**
+   * The client retries a refused batch, but may have sent later ones before it learns of that. So
+   * its connection is closed, if that makes it resend them all in order.
+   */
+  private refuseLaterBatches(): void {
+    if (this.connection.input.closeForResend()) this.writes.refused.add(this.ref.partition)
   }
 
   // The local leader.
@@ -271,6 +276,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
       entry.batch = new Uint8Array(entry.batch)
     this.onAppendEnded()
     if (mayResend) return
+    if (code === 'NOT_LEADER' && !isRedirected) this.refuseLaterBatches()
     const { sink, slot } = this.remove(entry)
     sink.refused(slot, code, message, redirect)
   }
@@ -346,6 +352,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
       this.isLeaderWaiting ||= isRedirect(error) && redirectIn(error).brokers.length === 0
       return
     }
+    if (error?.code === 'NOT_LEADER') this.refuseLaterBatches()
     const { sink, slot } = this.remove(entry)
     if (error !== undefined) return sink.refused(slot, error.code, error.message)
     // The listener reads the time from the batch.
@@ -379,6 +386,7 @@ export class PartitionQueue implements ProduceSink, Unanswered {
 
   private failAll(reason: string): void {
     const message = `the leader of ${partitionName(this.ref)} did not take the batch: ${reason}`
+    this.refuseLaterBatches()
     for (const entry of Array.from(this.entries.values())) {
       const { sink, slot } = this.remove(entry)
       sink.refused(slot, 'NOT_LEADER', message)

@@ -154,6 +154,37 @@ for (const how of ['stops', 'is killed'] as const) {
     ))
 }
 
+test("a former leader takes none of librdkafka's later batches after one that a crash has failed", () =>
+  withKafkaCluster(async (cluster) => {
+    const { node: former } = await withTopic(cluster, {
+      leaderRotation: 'round-robin',
+      segmentEntries: 1,
+      retentionMs: -1,
+    })
+    const connect = async (to: Address) => (await cluster.connect(to)).identifyAs('librdkafka')
+    const client = await connect(former)
+    await put(client, 0)
+    await cluster.sleep(1000)
+    const { node: leader } = await locate(cluster)
+    const { client: follower } =
+      cluster.brokers.find(({ client: { host } }) => ![former.host, leader.host].includes(host)) ??
+      assert.fail()
+    cluster.world.network.cut(leader.host, follower.host)
+    const failed = put(client, 0)
+    await cluster.sleep(50)
+    cluster.kill(leader.host)
+    // The client sends these before it has seen the failure.
+    cluster.world.network.change(former.host, 'client', { latencyMs: [1000, 1000] })
+    await cluster.sleep(500)
+    const later = pipelined(client)
+    cluster.world.network.change(former.host, 'client', { latencyMs: [1, 1] })
+    assert.equal(await failed, KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER)
+    assert.deepEqual(await later, [undefined, undefined, undefined])
+    await client.closed
+    await cluster.sleep(6000)
+    assert.equal(await nextOffset(await connect(former)), 2)
+  }))
+
 /** Stops the leader of partition 0 while it has a producer, and resolves when the leader has moved. */
 async function whileStopping(cluster: KafkaCluster, software: string) {
   const connect = async (to: Address) => (await cluster.connect(to)).identifyAs(software)
