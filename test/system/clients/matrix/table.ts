@@ -86,7 +86,7 @@ const CLIENTS: readonly Client[] = [
     modes: {
       plain: { restart: ['missing', 'repeated', 'errors'], kill: ['missing', 'errors'] },
       idempotent: {},
-      transactional: { restart: ['errors', 'stalled'], kill: ['stalled'] },
+      transactional: { restart: ['errors', 'stalled'], kill: ['errors', 'died', 'stalled'] },
       group: { restart: ['died'], kill: ['died'] },
       'consumer-protocol': { restart: ['died'], kill: ['died'] },
       'safe-producer': {},
@@ -113,7 +113,13 @@ const CLIENTS: readonly Client[] = [
     id: 'confluent-js',
     title: '@confluentinc/kafka-javascript 1.11.1',
     command: () => nodeWithConfluent(program('confluent')),
-    modes: { plain: {}, idempotent: {}, transactional: {}, group: {}, 'consumer-protocol': {} },
+    modes: {
+      plain: { kill: ['repeated'] },
+      idempotent: {},
+      transactional: {},
+      group: {},
+      'consumer-protocol': {},
+    },
   },
   {
     id: 'kcat',
@@ -123,7 +129,7 @@ const CLIENTS: readonly Client[] = [
       return [process.execPath, program('kcat')]
     },
     modes: {
-      plain: {},
+      plain: { kill: ['repeated'] },
       idempotent: {},
       transactional: { restart: ['errors'], kill: ['errors'] },
       group: {},
@@ -160,7 +166,7 @@ const CLIENTS: readonly Client[] = [
     title: 'Java 4.4.0',
     command: () => javaConsumer('Matrix'),
     modes: {
-      plain: { kill: ['reordered'] },
+      plain: { kill: ['reordered', 'repeated'] },
       idempotent: {},
       transactional: {},
       group: {},
