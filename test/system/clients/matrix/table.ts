@@ -143,7 +143,7 @@ const CLIENTS: readonly Client[] = [
       plain: { kill: ['repeated'] },
       idempotent: {},
       transactional: {},
-      'unflushed-abort': { restart: ['errors'], kill: ['errors'] },
+      'unflushed-abort': { restart: ['errors'], kill: ['errors', 'stalled'] },
       group: {},
       'consumer-protocol': {},
     },
