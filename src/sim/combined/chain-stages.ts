@@ -12,7 +12,7 @@ export const CHAIN_PARTITIONS = 2
 export class HandlerFailure extends Error {}
 class Poison extends Error {}
 
-export interface StageOptions {
+interface StageOptions {
   readonly client: Client
   /** Takes time, and sometimes throws a HandlerFailure. */
   readonly work: () => Promise<void>
