@@ -11,6 +11,8 @@ import type { Context } from './context.ts'
 export interface Application {
   readonly client: Client
   readonly life: SimProcess
+  /** Whether a late answer to a commit has arrived since the last call. For aiming faults. */
+  readonly hadLateCommit: () => boolean
 }
 
 const SLOW_MS_MAX = 3000
@@ -41,14 +43,26 @@ export class Applications {
         context.trace(`${host}: ${message} ${JSON.stringify({ ...fields, err: undefined })}`)
     })
     const isSlow = new Map<number, boolean>([[OPERATION.COMMIT_OFFSETS, true]])
+    let lateCommitAtMs = Infinity
     const streams = withLateAnswers(life.ports.streams, life.ports.clock, (operation) => {
       if (this.isCalm) return 0
       if (!isSlow.has(operation)) isSlow.set(operation, rng.below(4) === 0)
       if (isSlow.get(operation) !== true || rng.below(2) === 0) return rng.below(JITTER_MS_MAX)
       context.count('late answers')
-      return rng.below(SLOW_MS_MAX)
+      const delayMs = rng.below(SLOW_MS_MAX)
+      if (operation === OPERATION.COMMIT_OFFSETS) lateCommitAtMs = context.nowMs() + delayMs
+      return delayMs
     })
+    const hadLateCommit = (): boolean => {
+      const hasArrived = context.nowMs() >= lateCommitAtMs
+      if (hasArrived) lateCommitAtMs = Infinity
+      return hasArrived
+    }
     const ports = { ...life.ports, streams }
-    return { life, client: connect(host, { ports, brokers: context.plan.brokers.length }) }
+    return {
+      life,
+      hadLateCommit,
+      client: connect(host, { ports, brokers: context.plan.brokers.length }),
+    }
   }
 }

@@ -45,12 +45,8 @@ export class Chain implements Workload {
     this.written = this.open()
   }
 
-  recover(): Promise<void> {
-    this.applications.isCalm = true
-    return Promise.resolve()
-  }
-
   async stop(): Promise<void> {
+    this.applications.isCalm = true
     this.source.isStopped = true
     await this.written
   }
@@ -116,12 +112,13 @@ export class Chain implements Workload {
   private async supervise(stage: Stage): Promise<never> {
     const { context, rng, applications } = this
     for (;;) {
-      const { client, life } = applications.start(stage.name)
+      const { client, life, hadLateCommit } = applications.start(stage.name)
       let isReplaced = false
       const work = async (): Promise<void> => {
         if (applications.isCalm) return
         if (rng.below(3) === 0) await sleep(life.ports.clock, rng.below(WORK_MS_MAX))
-        if (rng.below(4) === 0) throw new HandlerFailure()
+        // An abort makes the consumer rely on the offset that the late answer may have changed.
+        if (hadLateCommit() || rng.below(5) === 0) throw new HandlerFailure()
         context.count('chain steps')
       }
       const ended = stage
