@@ -31,7 +31,7 @@ export interface CallOptions {
 
 /** When a limit is reached, `close` fails what is left and rejects with `detail.unacknowledged`. */
 export interface CloseOptions {
-  /** Rejects with TIMEOUT after this long. Default: each record's `deliveryTimeoutMs`. */
+  /** Rejects with TIMEOUT after this long. Default: that of each step, such as `deliveryTimeoutMs`. */
   readonly timeoutMs?: number
   /** Aborting rejects with ABORTED. */
   readonly signal?: AbortSignal

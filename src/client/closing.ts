@@ -1,4 +1,4 @@
-// The time-out and the signal of a producer's or a client's `close`.
+// The time-out and the signal of a `close`.
 
 import { EastGuardError } from '../base/errors.ts'
 import { deadlineIn, TIMER_MS_MAX, within } from '../base/timing.ts'

@@ -54,7 +54,11 @@ export function stringSerde(): Serde<string> {
 /** JSON. A schema, such as one of Zod, validates what is read and determines the type. */
 export function jsonSerde<T = unknown>(schema?: { parse(value: unknown): T }): Serde<T> {
   return {
-    serialize: (value) => JSON.stringify(value),
+    serialize: (value) => {
+      // It would be stored as {}.
+      if (value instanceof Promise) throw new TypeError('the value is a promise; await it first')
+      return JSON.stringify(value)
+    },
     deserialize: (bytes) => {
       const value: unknown = JSON.parse(JSON_TEXT.decode(bytes))
       return schema === undefined ? (value as T) : schema.parse(value)

@@ -126,7 +126,7 @@ export const COMBINED_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'SDK: a late answer to a commit lowers the committed offset',
-    seed: 13,
+    seed: 26,
     file: 'src/client/group/owned-partition.js',
     find: 'Math.max(this.committed, offset)',
     replace: 'offset',

@@ -197,7 +197,7 @@ export class Feed implements Abortable {
   }
 
   unread(): EastGuardError | undefined {
-    return this.transactionWait.error() ?? this.fetcher.unread()
+    return this.transactionWait.error('idleTimeoutMs') ?? this.fetcher.unread()
   }
 
   /** Moves the position past a batch that has no records for the application. */

@@ -6,7 +6,7 @@ import type { TopicId } from '../../model/ids.ts'
 import type { OffsetAt, PartitionOffset } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'
-import { logRange, offsetsAt, outOfRange } from '../offsets/lookup.ts'
+import { logRange, outOfRange, startsAt } from '../offsets/lookup.ts'
 import { endOffsets } from './end-offsets.ts'
 import type { ConsumerSettings } from './settings.ts'
 
@@ -65,7 +65,7 @@ export async function startOffsets(
   const list = (of: readonly number[], at: OffsetAt): Promise<PartitionOffset[]> =>
     of.length === 0
       ? Promise.resolve([])
-      : offsetsAt(cluster, route, of, at, deadline, settings.isolation)
+      : startsAt(cluster, route, of, at, deadline, settings.isolation)
   // Resolve the end offsets first. Start offsets that are looked up later are clamped to them.
   const ends = settings.stopAtEnd
     ? await endOffsets(cluster, route, settings, partitions, deadline)

@@ -49,18 +49,18 @@ export class TransactionWait {
         wait = { at, sinceMs: checkedMs }
         log.warn(`waiting for ${this.describe(at)}`, this.fieldsOf(at))
       }
-      if (wait !== undefined && clock.monotonic() - wait.sinceMs >= timeoutMs) return this.error()
+      if (wait !== undefined && clock.monotonic() - wait.sinceMs >= timeoutMs)
+        return this.error('openTransactionTimeoutMs')
     }
     return undefined
   }
 
   /** The error for a read that gives up now; undefined unless it waits only for transactions. */
-  error(): EastGuardError | undefined {
+  error(limit: 'idleTimeoutMs' | 'openTransactionTimeoutMs'): EastGuardError | undefined {
     const at = this.blockedAt()
     if (at === undefined) return undefined
     const message = `the read is incomplete: it timed out waiting for ${this.describe(at)}`
-    const hint =
-      'read again once the transaction has ended or timed out (eg-cli list-transactions shows it), or raise openTransactionTimeoutMs'
+    const hint = `read again once the transaction has ended or timed out (eg-cli list-transactions shows it), or raise ${limit}`
     const detail = { ...this.fieldsOf(at), openTransaction: true }
     return new EastGuardError('TIMEOUT', message, { hint, detail, retriable: false })
   }

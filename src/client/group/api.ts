@@ -3,6 +3,7 @@
 import type {
   Bytes,
   CallOptions,
+  CloseOptions,
   ConsumerBatch,
   ConsumerOptions,
   ConsumerRecord,
@@ -95,6 +96,10 @@ export interface DeferredRecords {
   abandon(): void
 }
 
+export interface GroupCloseOptions extends CloseOptions {
+  readonly leaveGroup?: boolean
+}
+
 export interface PartitionStatus extends TopicPartition {
   /** All records before this offset are finished. */
   readonly offset: number
@@ -160,5 +165,5 @@ export interface GroupConsumer<K = Bytes, V = Bytes>
    * same. With `leaveGroup: false`, a static member's partitions wait for its restart until the
    * session times out.
    */
-  close(options?: { readonly leaveGroup?: boolean }): Promise<void>
+  close(options?: GroupCloseOptions): Promise<void>
 }

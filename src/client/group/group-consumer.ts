@@ -7,6 +7,7 @@ import { aborted, deadlineIn, nextTurn } from '../../base/timing.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { CallOptions, ConsumerBatch, ConsumerRecord } from '../api.ts'
+import { closeWithin } from '../closing.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { Delivery, KeyedQueue } from '../run/keyed-queue.ts'
 import type { InputConsumer } from '../transaction/consumed-records.ts'
@@ -14,11 +15,18 @@ import { optionalList } from '../validation/arguments.ts'
 import type {
   ConsumerStatus,
   DeferredRecords,
+  GroupCloseOptions,
   GroupConsumer,
   TopicPartition,
   TopicPartitionOffset,
 } from './api.ts'
-import { offsetArgument, partitionArgument } from './arguments.ts'
+import {
+  commitsByItself,
+  limitsOf,
+  notOwned,
+  offsetArgument,
+  partitionArgument,
+} from './arguments.ts'
 import { Member } from './member.ts'
 import type { Commit } from './member-offsets.ts'
 import type { OwnedPartition } from './owned-partition.ts'
@@ -88,8 +96,10 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   }
 
   private readonly hasLease = (): boolean => this.member.hasLease(this.clock.monotonic())
-  private readonly onFinished = (): void => {
-    this.progressMs = this.clock.monotonic()
+  /** A handler that has caught its transaction's abort gets the records again, as a loop would. */
+  private readonly onFinished = (owned: OwnedPartition, end: number): void => {
+    if (owned.abortedFrom < end) this.seekOwned(owned, owned.abortedFrom, false)
+    else this.progressMs = this.clock.monotonic()
   }
 
   constructor(cluster: Cluster, settings: GroupSettings, onClosed: () => void) {
@@ -154,7 +164,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     const { delivered } = this
     const isLost = offsets !== undefined && delivered?.assigned === false
     if (isLost && commits.some(({ owned }) => nameOf(owned) === nameOf(delivered)))
-      throw this.notOwned(delivered)
+      throw notOwned(this.settings.group, delivered)
     await this.member.offsets.commit(
       commits,
       deadlineIn(this.clock, this.cluster.settings.requestTimeoutMs),
@@ -182,14 +192,12 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
 
   asTransactionInput(): InputConsumer {
     const { group, autoCommit } = this.settings
-    if (autoCommit)
-      throw new EastGuardError(
-        'INVALID_ARGUMENT',
-        `the consumer of group '${group}' commits by itself`,
-        {
-          hint: 'create it with autoCommit: false to commit its offsets in transactions',
-        },
-      )
+    if (autoCommit) {
+      const error = commitsByItself(group)
+      // Every record would fail alike, so `run` must not dead-letter them.
+      if (this.tasks !== undefined) this.fail(error)
+      throw error
+    }
     this.member.offsets.commitsGaps = true
     return {
       group,
@@ -262,10 +270,15 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     }
   }
 
-  close(options?: { readonly leaveGroup?: boolean }): Promise<void> {
+  close(options?: GroupCloseOptions): Promise<void> {
     // The loop itself may be the caller, so its record cannot be waited for.
     this.delivered?.endDelivery()
-    return this.shutDown(options?.leaveGroup === false && this.settings.instanceId !== '')
+    const keepsMembership = options?.leaveGroup === false && this.settings.instanceId !== ''
+    return closeWithin(this.cluster, 'closing the consumer', limitsOf(options), {
+      close: () => this.shutDown(keepsMembership),
+      abandon: () => this.abandon(),
+      isInTransaction: false,
+    })
   }
 
   /** Makes `close` end without waiting for the application or the brokers. */
@@ -315,7 +328,9 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
         ),
       )
     const nowMs = this.clock.monotonic()
-    if (this.delivered !== undefined) this.progressMs = nowMs
+    // After an abort, the same records come again.
+    if (this.delivered !== undefined && this.delivered.deliveredFrom !== Infinity)
+      this.progressMs = nowMs
     this.delivered?.acknowledge()
     this.delivered?.endDelivery()
     this.delivered = undefined
@@ -453,7 +468,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
       )
     // A commit in a callback says nothing about the record that the loop is processing.
     if (delivered !== undefined && !this.waiting && this.member.rebalancer?.inCallback !== true) {
-      if (!delivered.assigned) throw this.notOwned(delivered)
+      if (!delivered.assigned) throw notOwned(this.settings.group, delivered)
       delivered.acknowledge()
     }
     return [...this.assigned.values()].map((owned) => ({ owned, offset: owned.finished }))
@@ -462,16 +477,8 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   private commitOf(input: unknown): Commit {
     const { offset, ...partition } = offsetArgument(input)
     const owned = this.assigned.get(nameOf(partition))
-    if (owned === undefined) throw this.notOwned(partition)
+    if (owned === undefined) throw notOwned(this.settings.group, partition)
     return { owned, offset }
-  }
-
-  private notOwned({ topic, partition }: TopicPartition): EastGuardError {
-    const { group } = this.settings
-    const message = `partition ${partition} of '${topic}' is not assigned to this member of group '${group}'`
-    return new EastGuardError('PARTITION_NOT_OWNED', message, {
-      detail: { group, topic, partition },
-    })
   }
 }
 

@@ -16,7 +16,7 @@ import type { OffsetAt } from '../api.ts'
 import { pinnedRoute } from '../consumer/start.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { claimOffsets, commitOffsets, fetchOffsets } from '../offsets/committed.ts'
-import { offsetsAt } from '../offsets/lookup.ts'
+import { startsAt } from '../offsets/lookup.ts'
 import type { GroupSession } from './session.ts'
 import type { GroupSettings } from './settings.ts'
 
@@ -143,7 +143,7 @@ export class GroupStart {
     const all = Array.from({ length: partitions }, (_, partition) => partition)
     const route = await pinnedRoute(this.cluster, name, topicId, all, deadline)
     const { from, reading } = this.settings
-    const starts = await offsetsAt(this.cluster, route, all, from, deadline, reading.isolation)
+    const starts = await startsAt(this.cluster, route, all, from, deadline, reading.isolation)
     return starts.map(({ partition, offset }) => ({ topicId, partition, offset }))
   }
 

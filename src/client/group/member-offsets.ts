@@ -8,7 +8,7 @@ import { pinnedRoute } from '../consumer/start.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { inRequests } from '../network/route.ts'
 import { claimOffsets, commitOffsets } from '../offsets/committed.ts'
-import { OFFSET_RESET, offsetsAt } from '../offsets/lookup.ts'
+import { OFFSET_RESET, startsAt } from '../offsets/lookup.ts'
 import type { GroupStart } from './group-start.ts'
 import { groupBy, type OwnedPartition } from './owned-partition.ts'
 import type { GroupSettings } from './settings.ts'
@@ -212,7 +212,7 @@ export class MemberOffsets {
     const numbers = partitions.map(({ partition }) => partition)
     const route = await pinnedRoute(this.cluster, topic, topicId, numbers, deadline)
     const { isolation } = this.settings.reading
-    const found = await offsetsAt(this.cluster, route, numbers, at, deadline, isolation)
+    const found = await startsAt(this.cluster, route, numbers, at, deadline, isolation)
     return found.map(({ offset }) => offset)
   }
 

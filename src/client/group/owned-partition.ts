@@ -38,6 +38,8 @@ export class OwnedPartition implements PartitionEpoch {
   previousEnd = 0
   /** The first offsets of the transactions that were requested since the latest seek and have not ended. */
   transactions: Set<{ readonly first: number }> = new Set()
+  /** Under `run`: the first offset of an aborted transaction that has not been made up for. */
+  abortedFrom = Infinity
   private latestEnd = 0
   /** The latest run of dead-lettered or skipped records, and the offset after the record before it. */
   private skipped: { readonly previousEnd: number; readonly end: number } | undefined
@@ -87,11 +89,13 @@ export class OwnedPartition implements PartitionEpoch {
     if (rewinds < this.committedRewinds) return
     this.committed = rewinds > this.committedRewinds ? offset : Math.max(this.committed, offset)
     this.committedRewinds = rewinds
+    if (offset > this.abortedFrom) this.abortedFrom = Infinity
   }
 
   /** The failed record at `offset` needs no more work. `previousEnd` is that of the record before it. */
   onSkipped(offset: number, previousEnd: number): void {
     const { skipped } = this
+    if (offset >= this.abortedFrom) this.abortedFrom = Infinity
     if (skipped !== undefined && offset < skipped.end) return
     const continues = skipped !== undefined && previousEnd <= skipped.end
     this.skipped = { previousEnd: continues ? skipped.previousEnd : previousEnd, end: offset + 1 }
@@ -157,7 +161,10 @@ export class OwnedPartition implements PartitionEpoch {
   }
 
   /** Moves the delivery that is being processed to the background. */
-  defer(hasLease: () => boolean, onFinished: () => void): DeferredRecords {
+  defer(
+    hasLease: () => boolean,
+    onFinished: (owned: OwnedPartition, end: number) => void,
+  ): DeferredRecords {
     const entry = { offset: this.processingFrom, end: this.position }
     const { deferred } = this
     const { signal } = this.interrupted
@@ -169,10 +176,8 @@ export class OwnedPartition implements PartitionEpoch {
     const settle = (finished: boolean): void => {
       if (settled) return
       settled = true
-      if (finished) {
-        deferred.delete(entry)
-        onFinished()
-      }
+      if (finished) deferred.delete(entry)
+      if (finished && !signal.aborted) onFinished(this, entry.end)
       this.running--
       this.notifyIfIdle()
     }
@@ -196,6 +201,7 @@ export class OwnedPartition implements PartitionEpoch {
     this.seeks++
     if (mayRewind) this.rewinds++
     this.latestEnd = 0
+    this.abortedFrom = Infinity
     this.skipped = undefined
     this.resetTo = undefined
     this.acknowledge()

@@ -35,6 +35,21 @@ export async function offsetsAt(
   return offsets.map(({ partition, offset, timestamp }) => ({ partition, offset, timestamp }))
 }
 
+/** Where a read begins. A time is searched past open transactions, whose records may precede it. */
+export function startsAt(
+  cluster: Cluster,
+  topic: TopicRoute,
+  partitions: readonly number[],
+  at: OffsetAt,
+  deadline: Deadline,
+  isolation: IsolationLevel = 'read-committed',
+): Promise<PartitionOffset[]> {
+  if (typeof at === 'string' || isolation === 'read-uncommitted')
+    return offsetsAt(cluster, topic, partitions, at, deadline, isolation)
+  const query = { at: atNumber(at), isolation: 'read-uncommitted', mayFallBack: true } as const
+  return lookUpOffsets(cluster, topic, partitions, query, deadline)
+}
+
 export interface FoundOffset extends PartitionOffset {
   /** For a high watermark: the offset before the transaction markers that precede it. */
   readonly recordsEnd?: number | undefined

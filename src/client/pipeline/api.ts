@@ -3,6 +3,7 @@
 import type {
   Bytes,
   CallOptions,
+  CloseOptions,
   ConsumerRecord,
   Data,
   Partitioner,
@@ -47,5 +48,6 @@ export interface Pipeline extends AsyncDisposable {
   run(): Promise<void>
   /** The status of its input. */
   status(options?: CallOptions): Promise<ConsumerStatus>
+  close(options: CloseOptions): Promise<void>
   close(): Promise<void>
 }

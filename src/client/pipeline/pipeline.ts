@@ -4,7 +4,13 @@
 import * as z from 'zod'
 import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import type { CallOptions, ConsumerBatch, ConsumerRecord, Partitioner } from '../api.ts'
+import type {
+  CallOptions,
+  CloseOptions,
+  ConsumerBatch,
+  ConsumerRecord,
+  Partitioner,
+} from '../api.ts'
 import type { ConsumerStatus, DeferredRecords, GroupConsumerOptions } from '../group/api.ts'
 import type { OwnedPartition } from '../group/owned-partition.ts'
 import { type GroupSettings, groupSettings } from '../group/settings.ts'
@@ -132,8 +138,8 @@ export class ExactlyOncePipeline implements Pipeline {
     return this.consumer.status(options)
   }
 
-  close(): Promise<void> {
-    return this.consumer.close()
+  close(options?: CloseOptions): Promise<void> {
+    return this.consumer.close(options)
   }
 
   abandon(): number {

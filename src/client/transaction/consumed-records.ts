@@ -136,6 +136,9 @@ export class ConsumedRecords {
       const isFatal =
         this.isOutOfOrder || (error instanceof EastGuardError && PRODUCER_ERRORS.has(error.code))
       if (isFatal) consumer.fail(error)
+      else if (isTransientAbort(error))
+        for (const { owned, seeks, first } of this.owned())
+          if (owned.seeks === seeks) owned.abortedFrom = Math.min(owned.abortedFrom, first)
       return
     }
     for (const { owned, seeks } of this.owned()) {
@@ -179,9 +182,17 @@ function checkDelivered(consumer: InputConsumer, span: Span): void {
   throw new EastGuardError('INVALID_ARGUMENT', message, { hint })
 }
 
+/** A handler may catch its own error to leave a record out, but not one of these. */
+function isTransientAbort(error: unknown): boolean {
+  return (
+    error instanceof EastGuardError && (error.retriable || error.code === 'TRANSACTION_ABORTED')
+  )
+}
+
 function staleReason({ owned, seeks, first, hasRepeats }: Span): string | undefined {
   if (owned?.assigned !== true || owned.fenced) return 'is no longer assigned to this member'
   if (owned.seeks !== seeks) return 'has been moved to another offset'
+  if (first > owned.abortedFrom) return 'has earlier records whose transaction was aborted'
   if (hasRepeats) return 'has records that are repeated or out of order'
   if (first < owned.committed && !owned.hasUncommittedRewind)
     return `is already committed up to offset ${owned.committed}`

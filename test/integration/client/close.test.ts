@@ -195,3 +195,17 @@ test("a producer's close ends the renewal of its id", () =>
     await rig.pause(30_000)
     assert.equal(attempts, before)
   }))
+
+test("a group consumer's close gives up in time while the broker is down", () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 1)
+    const consumer = rig.connect(rig.world.process('app')).consumer({ group: 'g', topic: 't' })
+    const running = consumer.run({ eachRecord: () => rig.broker?.kill() })
+    await rig.until(() => rig.broker?.alive === false, 3000)
+    const startMs = rig.world.clock.monotonic()
+    await assert.rejects(consumer.close({ timeoutMs: 1000 }), { code: 'TIMEOUT' })
+    assert.equal(Math.round(rig.world.clock.monotonic() - startMs), 1000)
+    // The member still tries to leave its group, for three seconds.
+    await running
+    assert.ok(rig.world.clock.monotonic() - startMs < 4100)
+  }))

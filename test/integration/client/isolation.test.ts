@@ -41,3 +41,24 @@ test("a slow send of the client's transaction to another topic does not shorten 
     assert.equal((await readText(client, 't')).length, 14)
     await Promise.all([sent, committed])
   }))
+
+for (const group of [false, true])
+  test(`a read from a time skips earlier held-back records, ${group ? 'in' : 'without'} a group`, () =>
+    withGroups(async (rig) => {
+      await rig.create('t', 1)
+      const open = await openTransaction(rig.client, [{ topic: 't', value: 'open' }])
+      const producer = rig.client.producer()
+      await producer.send({ topic: 't', value: 'early' })
+      await rig.pause(1000)
+      const { timestamp } = await producer.send({ topic: 't', value: 'late' })
+      const committed = rig.pause(4000).then(() => open.commit())
+      const options = { topic: 't', from: { timestampMs: timestamp }, stopAtEnd: true }
+      const client = rig.connect(rig.world.process('app'))
+      const read: string[] = []
+      const consumer = group
+        ? client.consumer({ ...options, group: 'g' })
+        : client.consumer(options)
+      for await (const { value } of consumer) read.push(String(value))
+      await committed
+      assert.deepEqual(read, ['late'])
+    }))

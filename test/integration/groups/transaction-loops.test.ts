@@ -215,3 +215,62 @@ test('a dead letter that directly follows a seek is committed', () =>
     }
     assert.equal(await values(rig, 'dead'), 'v0')
   }))
+
+for (const [handler, abortedAt] of [
+  ['eachRecord', 'v1'],
+  ['eachRecord', 'v3'],
+  ['eachBatch', 'v1'],
+  ['eachBatch', 'v3'],
+] as const)
+  test(`${handler} gets ${abortedAt} again if it catches the abort of its transaction`, () =>
+    withGroups(async (rig) => {
+      await createTopics(rig)
+      await rig.write('t', 1, 4)
+      const producer = rig.client.producer({ transactionalId: 'id' })
+      const consumer = rig.client.consumer({ ...INPUT, stopAtEnd: true })
+      const codes: string[] = []
+      const handle = async (records: readonly ConsumerRecord[]): Promise<void> => {
+        for (const record of records) {
+          const isAborted = codes.length === 0 && String(record.value) === abortedAt
+          const abort = () => isAborted && rig.client.admin().abortTransaction('id')
+          await copy(producer, consumer, [record], abort).catch(({ code }) => codes.push(code))
+        }
+      }
+      await consumer.run(
+        handler === 'eachBatch'
+          ? { eachBatch: ({ records }) => handle(records) }
+          : { eachRecord: (record) => handle([record]) },
+      )
+      assert.deepEqual(new Set(codes), new Set(['TRANSACTION_ABORTED']))
+      assert.equal(await values(rig, 'out'), 'v0,v1,v2,v3')
+    }))
+
+test('transactions on a consumer that commits by itself end the run without dead letters', () =>
+  withGroups(async (rig) => {
+    await createTopics(rig)
+    await rig.write('t', 1, 2)
+    const producer = rig.client.producer({ transactionalId: 'id' })
+    const consumer = rig.client.consumer({ group: 'g', topic: 't', stopAtEnd: true })
+    const running = consumer.run({
+      deadLetterTopic: 'dead',
+      eachBatch: ({ records }) => copy(producer, consumer, records),
+    })
+    await assert.rejects(running, { code: 'INVALID_ARGUMENT' })
+    assert.deepEqual([await values(rig, 'dead'), (await rig.uncommitted()).length], ['', 2])
+  }))
+
+test('a loop whose transactions all abort is stalled', () =>
+  withGroups(async (rig) => {
+    await createTopics(rig)
+    await rig.write('t', 1, 1)
+    const producer = rig.client.producer({ transactionalId: 'id' })
+    const consumer = rig.client.consumer(INPUT)
+    const fail = () => rig.pause(500).then(() => assert.fail('bug'))
+    void (async () => {
+      for await (const record of consumer)
+        await copy(producer, consumer, [record], fail).catch(() => {})
+    })()
+    await rig.pause(10_000)
+    const { lastProgressAt, stalledMs } = await consumer.status()
+    assert.deepEqual([lastProgressAt, stalledMs >= 10_000], [null, true])
+  }))
