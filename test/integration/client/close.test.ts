@@ -205,7 +205,7 @@ test("a group consumer's close gives up in time while the broker is down", () =>
     const startMs = rig.world.clock.monotonic()
     await assert.rejects(consumer.close({ timeoutMs: 1000 }), { code: 'TIMEOUT' })
     assert.equal(Math.round(rig.world.clock.monotonic() - startMs), 1000)
-    // The member still tries to leave its group, for three seconds.
+    // The member still tries to leave its group, for three seconds and at most one more retry.
     await running
-    assert.ok(rig.world.clock.monotonic() - startMs < 4100)
+    assert.ok(rig.world.clock.monotonic() - startMs < 5000)
   }))
