@@ -30,7 +30,6 @@ export class Connections {
       handovers: new WeakMap(),
       heldUp: undefined,
       hasProduced: false,
-      isRedirected: false,
       queueCount: 0,
       isClosed: false,
     }
