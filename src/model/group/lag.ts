@@ -11,9 +11,9 @@ export interface PartitionEnd {
 }
 
 export interface Backlog {
-  /** What the reader can read now. Null without a committed offset. */
+  /** The offsets that the reader can read now. Null without a committed offset. */
   readonly lag: number | null
-  /** What it can read only after an open transaction has ended. */
+  /** The offsets that it can read only after an open transaction has ended. */
   readonly heldBack: number
 }
 
