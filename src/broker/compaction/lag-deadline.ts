@@ -3,7 +3,7 @@
 
 import type { Topic } from '../../core/metadata/types.ts'
 import { compactionLagLimit, compactionPolicy } from '../../model/topic/policy.ts'
-import type { ClusterTime } from '../common/wall-clocks.ts'
+import { ageOf, type ClusterTime } from '../common/wall-clocks.ts'
 import { segmentTimes } from '../maintenance/segment-times.ts'
 import type { RangePlan } from './plan.ts'
 
@@ -14,6 +14,8 @@ export interface LagDeadline {
   readonly missedInMs: number
 }
 
+/** With a larger skew, or without a reading of a peer's clock, the job is retried instead. */
+const SKEW_MS_MAX = 1000
 const NONE: LagDeadline = { dueInMs: Infinity, missedInMs: Infinity }
 
 /** The earliest deadline among the sealed, uncompacted inputs. */
@@ -33,7 +35,10 @@ export function lagDeadline(
     )
     if (oldest < 0) continue
     const { openedMs, sealedMs = now.latestMs } = timeOf(range, oldest)
-    const dueAtMs = Math.max(openedMs + (minMs + maxMs) / 2, sealedMs + minMs)
+    // A plan measures the minimum lag by the earlier clock, and would refuse a job that came sooner.
+    const skewMs = minMs > 0 ? now.latestMs - sealedMs - ageOf(sealedMs, now) : 0
+    const eligibleAtMs = sealedMs + minMs + Math.min(SKEW_MS_MAX, Math.max(0, skewMs))
+    const dueAtMs = Math.max(openedMs + (minMs + maxMs) / 2, eligibleAtMs)
     dueInMs = Math.min(dueInMs, dueAtMs - now.latestMs)
     missedInMs = Math.min(missedInMs, sealedMs + maxMs - now.latestMs)
   }
