@@ -31,7 +31,7 @@ interface SearchPorts {
 }
 
 export class TimeSearch {
-  /** What the request has read in sequence to find the records that follow transaction markers. */
+  /** The amount that the request has read in sequence to find the records that follow transaction markers. */
   bytesAfterMarkers = 0
   private readonly ports: SearchPorts
   private readonly budget: DecompressionBudget

@@ -12,7 +12,7 @@ function content(schema: z.ZodType, type: string = 'application/json', example?:
   return { [type]: { schema: rest, example } }
 }
 
-/** What a caller may send, with the defaults, which zod shows only for the parsed query. */
+/** The input schema with its defaults, which zod shows only for the parsed query. */
 function parametersOf(query: z.ZodType): [string, object][] {
   const parsed = z.toJSONSchema(query).properties ?? {}
   const given = z.toJSONSchema(query, { io: 'input' }).properties ?? {}
