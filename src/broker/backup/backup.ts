@@ -125,6 +125,8 @@ export class Backup {
       startedAtMs: this.startedAtMs,
       finishedAtMs: deps.wallClocks.latest(),
       scheduled,
+      isConsistent: false,
+      gaps: [],
       topics: this.topics.sort((a, b) => (a.name < b.name ? -1 : 1)),
       groups: job.groups,
       groupPages: groupPages.length,

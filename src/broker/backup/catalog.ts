@@ -49,7 +49,13 @@ export async function listBackups(
   return summaries.sort((a, b) => a.startedAtMs - b.startedAtMs)
 }
 
-function summaryOf({ topics, groupPages: _pages, ...fields }: Manifest): BackupSummary {
+function summaryOf({
+  topics,
+  groupPages: _pages,
+  gaps: _gaps,
+  isConsistent: _is,
+  ...fields
+}: Manifest): BackupSummary {
   const bytes = topics.reduce((sum, topic) => sum + topic.bytes, 0)
   return { ...fields, topics: topics.length, bytes }
 }

@@ -27,7 +27,7 @@ export class Job {
   users = 0
   state: BackupJobStatus['state'] = 'running'
   error: EastGuardError | undefined
-  private readonly ref: BackupJobRef
+  readonly ref: BackupJobRef
   private readonly clock: Clock
   private readonly sleeper: ScrubPacer
   private readonly warnings: string[] = []

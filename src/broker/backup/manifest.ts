@@ -32,6 +32,8 @@ const FORMAT = 1
 const FIRST_LINE = /^eastguard-backup (\d+) ([0-9a-f]{8})\n/
 const FIRST_LINE_BYTES_MAX = 40
 
+const GAP = z.object({ topic: z.string(), partition: z.int(), from: z.number(), to: z.number() })
+
 const MANIFEST_FIELDS = z.object({
   id: z.string(),
   clusterId: z.string(),
@@ -42,6 +44,10 @@ const MANIFEST_FIELDS = z.object({
   topics: z.array(
     z.object({ name: z.string(), topicId: JSON_TOPIC_ID, page: z.int(), bytes: z.number() }),
   ),
+  /** Whether all topics and offsets are of one moment. Absent in format 1. */
+  isConsistent: z.boolean().default(false),
+  /** The records that could not be backed up. */
+  gaps: z.array(GAP).readonly().default([]),
   groups: z.int(),
   groupPages: z.int(),
   users: z.int(),
@@ -58,7 +64,7 @@ export interface BackupObject<T> {
   decode(bytes: Uint8Array): T
 }
 
-function jsonObject<T>(name: string, shape: z.ZodType<T>): BackupObject<T> {
+export function jsonObject<T>(name: string, shape: z.ZodType<T>): BackupObject<T> {
   return {
     name,
     encode: (value) => utf8(`${JSON.stringify(value)}\n`),
@@ -119,19 +125,27 @@ export function encodeObject<T>(object: BackupObject<T>, value: T): Uint8Array {
 }
 
 /** Undefined if it does not exist. Rejects with DAMAGED or UNSUPPORTED_VERSION. */
-export async function findObject<T>(
+export function findObject<T>(
   store: ObjectReader,
   id: string,
   object: BackupObject<T>,
 ): Promise<T | undefined> {
-  const key = backupKey(id, object)
+  return findObjectAt(store, backupKey(id, object), object)
+}
+
+/** Like `findObject`, for an object outside a backup's directory. */
+export async function findObjectAt<T>(
+  store: ObjectReader,
+  key: string,
+  object: BackupObject<T>,
+): Promise<T | undefined> {
   try {
     const bytes = await store.get(key)
     const start = String.fromCharCode(...bytes.subarray(0, FIRST_LINE_BYTES_MAX))
     const [line, format, crc = ''] = FIRST_LINE.exec(start) ?? []
     if (line === undefined) throw new Truncated('it is not part of a backup')
     if (Number(format) !== FORMAT) {
-      const message = `the backup ${id} has format ${format}, which needs a newer version of EastGuard`
+      const message = `the object ${key} has format ${format}, which needs a newer version of EastGuard`
       throw new EastGuardError('UNSUPPORTED_VERSION', message)
     }
     const body = bytes.subarray(line.length)

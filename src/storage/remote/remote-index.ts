@@ -87,6 +87,21 @@ export class RemoteIndex {
     }
   }
 
+  /** All pieces, in runs that one ranged read of about `maxBytes` returns. */
+  *spans(maxBytes: number): Generator<readonly RemotePiece[]> {
+    let run: RemotePiece[] = []
+    for (let line = 0; line < this.count; line++) {
+      const piece = this.piece(line) as RemotePiece
+      const { part, at } = run[0] ?? piece
+      if (run.length > 0 && (piece.part !== part || piece.at + piece.bytes - at > maxBytes)) {
+        yield run
+        run = []
+      }
+      run.push(piece)
+    }
+    if (run.length > 0) yield run
+  }
+
   /** The first offset of the partition's first piece with a record timestamp >= `timestamp`. */
   findTime(partition: number, timestamp: number): number | undefined {
     const piece = this.piece(this.firstLine(partition, (each) => each.maxTimestamp < timestamp))
