@@ -5,6 +5,8 @@ import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { Counter } from '../../ports/metrics.ts'
+import type { ObjectStore } from '../../ports/object-store.ts'
+import { DAMAGED_DIR, listAll, uploadOfDamageKey } from '../../storage/remote/keys.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { keyOf, type SegmentOfRange } from './request-upload.ts'
@@ -74,4 +76,16 @@ export function isReferenced(
   const range = topic && rangeByNumber(topic, key.range)
   const upload = range && segmentByNumber(range, key.segment)?.upload
   return upload !== undefined && upload.id === uploadId
+}
+
+/** The directories of the uploads that any broker has marked as damaged. It costs one listing. */
+export async function knownDamagedUploads(
+  store: Pick<ObjectStore, 'list'>,
+): Promise<ReadonlySet<string>> {
+  const dirs = new Set<string>()
+  for await (const { key } of listAll(store, DAMAGED_DIR)) {
+    const upload = uploadOfDamageKey(key)
+    if (upload !== undefined) dirs.add(upload.dir)
+  }
+  return dirs
 }

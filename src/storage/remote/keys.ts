@@ -1,12 +1,14 @@
 // The object keys of uploaded segments:
 //
 //   segments/<topic id>/<range>-<storage number>-<upload id>/000000, 000001, ... and index
+//   damaged/<topic id>/<range>-<storage number>-<upload id>, while one of those cannot be read
 
 import type { TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import type { ListedObject, ObjectStore } from '../../ports/object-store.ts'
 
 export const SEGMENTS_DIR = 'segments/'
+export const DAMAGED_DIR = 'damaged/'
 
 const UPLOAD_KEY = /^(segments\/([0-9a-f]{32})\/(\d+)-(\d+)-(r?[0-9a-f]{16})\/)(?:\d+|index)$/
 
@@ -38,6 +40,10 @@ export function uploadOfKey(objectKey: string): UploadLocation | undefined {
   if (dir === undefined || id === undefined) return undefined
   const key = { topicId: topicId as TopicId, range: Number(range), segment: Number(segment) }
   return { key, id, dir }
+}
+
+export function uploadOfDamageKey(objectKey: string): UploadLocation | undefined {
+  return uploadOfKey(indexKey(`${SEGMENTS_DIR}${objectKey.slice(DAMAGED_DIR.length)}/`))
 }
 
 /** All objects below a directory, in the order of their keys. */
