@@ -32,6 +32,16 @@ export interface ObjectStoreFaults {
   failLate: number
   lateMs: number
   outage: Outage
+  /** Whether a put with `ifAbsent` replaces an existing object, as it does on some servers. */
+  ignoresConditions: boolean
+}
+
+export interface ObjectDamage {
+  readonly kind: 'flip' | 'truncate' | 'empty'
+  /** The byte to flip a bit in, or the first one to cut off. A random one by default. */
+  readonly at?: number
+  /** Whether the modification time changes, as after an overwrite. */
+  readonly touch?: boolean
 }
 
 export interface SimObjectConnection extends ObjectStore {
@@ -87,6 +97,7 @@ export class SimObjectStore {
       failLate: 0,
       lateMs: 10_000,
       outage: 'none',
+      ignoresConditions: false,
       ...faults,
     }
   }
@@ -147,15 +158,21 @@ export class SimObjectStore {
 
   /** Flips one bit, in the byte `at` or a random one. */
   corrupt(key: string, at?: number): void {
+    this.damage(key, at === undefined ? { kind: 'flip' } : { kind: 'flip', at })
+  }
+
+  damage(key: string, { kind, at, touch = false }: ObjectDamage): void {
     const stored = this.objects.get(key)
     assert(stored !== undefined, `the object ${key} exists`)
+    const position = kind === 'empty' ? 0 : (at ?? this.rng.below(stored.bytes.length))
     // Copied, because observers may have kept the original.
-    const bytes = stored.bytes.slice()
-    const position = at ?? this.rng.below(bytes.length)
-    const byte = bytes[position]
-    assert(byte !== undefined, `the object ${key} has a byte at ${position}`)
-    bytes[position] = byte ^ (1 << this.rng.below(8))
-    this.objects.set(key, { bytes, modifiedMs: stored.modifiedMs })
+    const bytes = stored.bytes.slice(0, kind === 'flip' ? undefined : position)
+    if (kind === 'flip') {
+      const byte = bytes[position]
+      assert(byte !== undefined, `the object ${key} has a byte at ${position}`)
+      bytes[position] = byte ^ (1 << this.rng.below(8))
+    }
+    this.objects.set(key, { bytes, modifiedMs: touch ? this.clock.wall() : stored.modifiedMs })
   }
 
   /** `effect` returns its error, so that what an observer throws is not taken for the store's. */
@@ -213,7 +230,8 @@ export class SimObjectStore {
     ifAbsent: boolean,
   ): ObjectStoreError | undefined {
     const previous = this.peek(key)
-    if (ifAbsent && previous !== undefined) return failure('exists', `${key} already exists`)
+    if (ifAbsent && previous !== undefined && !this.faults.ignoresConditions)
+      return failure('exists', `${key} already exists`)
     this.objects.set(key, { bytes, modifiedMs: this.clock.wall() })
     this.counts.bytesPut += bytes.length
     for (const observer of this.observers)

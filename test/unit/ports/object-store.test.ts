@@ -63,3 +63,22 @@ test('a simulated put can land after it has failed', async () => {
   await clock.advance(11_000, settle)
   assert.deepEqual(bucket.keys(), ['k'])
 })
+
+test('a simulated store can ignore conditions, and its objects can be damaged', async () => {
+  const clock = new SimClock()
+  const bucket = new SimObjectStore(clock, prng(1), { ignoresConditions: true })
+  const store = bucket.connect()
+  await driven(clock, async () => {
+    await store.put('d/k', ONE)
+    await store.put('d/k', Uint8Array.of(1, 2, 3), { ifAbsent: true })
+    const listed = async () => (await store.list('d/')).objects[0]
+    const before = await listed()
+    bucket.damage('d/k', { kind: 'flip', at: 0 })
+    assert.notEqual(bucket.peek('d/k')?.[0], 1)
+    bucket.damage('d/k', { kind: 'truncate', at: 2 })
+    assert.deepEqual(await listed(), { ...before, bytes: 2 })
+    bucket.damage('d/k', { kind: 'empty', touch: true })
+    assert.equal((await listed())?.bytes, 0)
+    assert.notEqual((await listed())?.modifiedMs, before?.modifiedMs)
+  })
+})
