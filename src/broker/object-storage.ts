@@ -53,7 +53,14 @@ export class ObjectStorage {
     this.parts = parts
     this.calls = calls
     const { clusterId, objectStore: settings = NO_STORE } = options
-    const connection = new StoreConnection({ clusterId, objectStore, metadata, ports })
+    const connection = new StoreConnection({
+      clusterId,
+      objectStore,
+      metadata,
+      ports,
+      options,
+      calls,
+    })
     this.connection = connection
     this.damaged = new DamagedUploads(metadata, ports)
     this.reader = new OffloadedReader({

@@ -292,7 +292,7 @@ export function* objectStorageConditions(
   const subject = String(broker)
   const seconds = (ms: number): number => Math.round(ms / 1000)
   if (state.isRefused) {
-    const message = `broker ${subject} has no object store, or one that is not this cluster's`
+    const message = `broker ${subject} has no object store, or one that is not this cluster's or not shared by its brokers`
     yield { name: 'ObjectStoreFailing', subject, message }
   } else if (state.failingMs >= STORE_FAILING_MS) {
     const message = `work on the object store has been failing on broker ${subject} for ${seconds(state.failingMs)} s`

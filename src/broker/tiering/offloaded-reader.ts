@@ -225,7 +225,7 @@ export class OffloadedReader implements OffloadedReads {
   }
 
   private async segmentOf({ topic, located }: Source): Promise<RemoteSegment> {
-    const store = await this.deps.connection.ready()
+    const store = await this.deps.connection.reader()
     return new RemoteSegment(store, keyOf(topic, located), located.segment.upload?.id ?? '')
   }
 }

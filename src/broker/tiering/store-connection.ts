@@ -1,6 +1,7 @@
 // The broker's access to the object store. It is granted only once the store is known to be this
 // cluster's: its `cluster.json` names the cluster, and the metadata names that file's random id. The
-// first keeps two clusters off one prefix, and the second keeps one cluster off two.
+// first keeps two clusters off one prefix, and the second keeps one cluster off two. To write,
+// the live brokers must also see each other's objects.
 
 import * as z from 'zod'
 import { fromUtf8, toHex, utf8 } from '../../base/bytes.ts'
@@ -8,22 +9,29 @@ import { EastGuardError } from '../../base/errors.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import { type ObjectStore, ObjectStoreError } from '../../ports/object-store.ts'
 import { SEGMENTS_DIR } from '../../storage/remote/keys.ts'
-import { isNotFound } from '../../storage/remote/remote-segment.ts'
+import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
 import { toEastGuardError } from '../common/errors.ts'
-import type { BrokerPorts } from '../common/options.ts'
 import { requireFeatureLevel } from '../metadata/feature-level.ts'
-import type { MetadataLog } from '../metadata/types.ts'
+import {
+  getIfPresent,
+  honoursConditions,
+  putUnlessPresent,
+  withExclusivePuts,
+} from './exclusive-put.ts'
 import { meteredStore } from './metered-store.ts'
+import { pacedStore } from './paced-store.ts'
+import { PeerStore } from './peer-store.ts'
+import { type PeerDependencies, SharingProof } from './sharing-proof.ts'
+
+export { putUnlessPresent }
 
 const OWNER_KEY = 'cluster.json'
 const OWNER = z.object({ format: z.literal(1), clusterId: z.string(), storeId: z.string().min(1) })
 type Owner = z.infer<typeof OWNER>
 
-interface Dependencies {
+interface Dependencies extends PeerDependencies {
   readonly clusterId: string
   readonly objectStore: ObjectStore | undefined
-  readonly metadata: MetadataLog
-  readonly ports: BrokerPorts
 }
 
 export class StoreConnection {
@@ -31,12 +39,31 @@ export class StoreConnection {
   conflict: EastGuardError | undefined
   private readonly deps: Dependencies
   private readonly store: ObjectStore | undefined
+  private readonly sharing: SharingProof
+  private readonly peerStore: PeerStore
+  /** Whether the store is this cluster's, which is enough for reading. */
+  private isOwned = false
   private isVerified = false
   private verifying: Promise<ObjectStore> | undefined
 
   constructor(deps: Dependencies) {
     this.deps = deps
-    this.store = deps.objectStore && meteredStore(deps.objectStore, deps.ports.metrics)
+    const { objectStore, ports } = deps
+    this.store =
+      objectStore &&
+      pacedStore(meteredStore(withExclusivePuts(objectStore, ports), ports.metrics), ports.clock)
+    this.sharing = new SharingProof(deps, {
+      store: this.store,
+      readStoreId: async (store) => (await readOwner(store))?.storeId,
+      onDoubt: () => void this.verify().catch(() => {}),
+    })
+    this.peerStore = new PeerStore(deps, (key, range) =>
+      this.owned()
+        .then((store) => store.get(key, range))
+        .catch((error: unknown) => {
+          throw asBrokerError(error)
+        }),
+    )
   }
 
   /** Why the store cannot be used, as far as that is known without a request. */
@@ -46,7 +73,9 @@ export class StoreConnection {
 
   /** Rejects with OBJECT_STORE_MISCONFIGURED, UNSUPPORTED_VERSION or a retriable error. */
   ready(): Promise<ObjectStore> {
-    return this.isVerified && this.store !== undefined ? Promise.resolve(this.store) : this.verify()
+    const { store, sharing } = this
+    const isKnown = this.isVerified && store !== undefined && !sharing.isIncomplete
+    return isKnown ? Promise.resolve(store) : this.verify()
   }
 
   /**
@@ -54,10 +83,22 @@ export class StoreConnection {
    * an unmounted volume or a recreated bucket looks like an empty store.
    */
   verify(): Promise<ObjectStore> {
-    this.verifying ??= this.checkOwner().finally(() => {
+    this.verifying ??= this.check().finally(() => {
       this.verifying = undefined
     })
     return this.verifying
+  }
+
+  /** For reading segments. It goes through other brokers while this one must not use its store. */
+  async reader(): Promise<ObjectReader> {
+    if (this.conflict === undefined) {
+      try {
+        return await this.owned()
+      } catch (error) {
+        if (this.conflict === undefined) throw error
+      }
+    }
+    return this.peerStore.reader(this.conflict)
   }
 
   /** Fails the requests in progress. */
@@ -72,19 +113,33 @@ export class StoreConnection {
     return this.store
   }
 
-  private async checkOwner(): Promise<ObjectStore> {
+  private async owned(): Promise<ObjectStore> {
+    if (!this.isOwned) {
+      if (this.conflict !== undefined) throw this.conflict
+      await this.verify().catch((error: unknown) => {
+        if (!this.isOwned) throw error
+      })
+    }
+    return this.checkConfigured()
+  }
+
+  private async check(): Promise<ObjectStore> {
     // The lack of a store is a conflict only in a cluster that has one.
     if (this.deps.metadata.state.cluster?.objectStoreId === undefined) this.checkConfigured()
     let store: ObjectStore
+    let storeId: string | undefined
     try {
       store = this.checkConfigured()
-      await this.claim(store)
+      storeId = await this.claim(store)
+      this.isOwned = true
+      await this.sharing.check(store, storeId)
     } catch (thrown) {
       const error = asBrokerError(thrown)
       if (error.code !== 'OBJECT_STORE_MISCONFIGURED') throw error
       if (this.conflict?.message !== error.message)
         this.deps.ports.log.error(error.message, { hint: error.hint })
       this.conflict = error
+      this.isOwned = storeId !== undefined
       this.isVerified = false
       throw error
     }
@@ -94,7 +149,8 @@ export class StoreConnection {
     return store
   }
 
-  private async claim(store: ObjectStore): Promise<void> {
+  /** Returns the store's id. */
+  private async claim(store: ObjectStore): Promise<string> {
     const { clusterId, metadata } = this.deps
     let storeId = metadata.state.cluster?.objectStoreId
     const owner = storeId === undefined ? await this.readOrWrite(store) : await readOwner(store)
@@ -109,21 +165,23 @@ export class StoreConnection {
       if (!result.ok) throw new EastGuardError(result.code, result.message)
       storeId = result.answer.storeId
     }
-    if (owner !== undefined && owner.storeId === storeId) return
+    if (owner !== undefined && owner.storeId === storeId) return storeId
     throw misconfigured(
-      `${store.url} is not the object store that this cluster has used so far`,
-      `check that it is mounted, and that every broker has the same object_store_url; its ${OWNER_KEY} must read ${JSON.stringify({ format: 1, clusterId, storeId })}`,
+      `${store.url} is not the object store that this cluster has used so far, whose id is ${storeId}`,
+      `check that it is mounted, and that all brokers reach the same bucket or shared directory; do not copy ${OWNER_KEY} alone: see docs/operate/object-stores.md#one-cluster-one-prefix`,
     )
   }
 
   private async readOrWrite(store: ObjectStore): Promise<Owner | undefined> {
-    // A directory that does not exist yet is unavailable until the write below creates it.
-    const found = await readOwner(store).catch((error: unknown) => {
-      if (error instanceof ObjectStoreError && error.fault === 'unavailable') return 'unavailable'
-      throw error
+    const { clusterId, objectStore = store, ports } = this.deps
+    const found = await readOwner(store).catch(async (error: unknown) => {
+      if (!(error instanceof ObjectStoreError && error.fault === 'unavailable')) throw error
+      // A directory that does not exist yet is unavailable until the probe creates it.
+      await honoursConditions(objectStore, ports)
+      return await readOwner(store)
     })
-    if (typeof found === 'object') return found
-    if (found === undefined && (await store.list(SEGMENTS_DIR)).objects.length > 0) {
+    if (found !== undefined) return found
+    if ((await store.list(SEGMENTS_DIR)).objects.length > 0) {
       const owner = await readOwner(store)
       if (owner !== undefined) return owner
       throw misconfigured(
@@ -131,7 +189,6 @@ export class StoreConnection {
         'give this cluster an empty prefix or directory as its object_store_url',
       )
     }
-    const { clusterId, ports } = this.deps
     const owner: Owner = { format: 1, clusterId, storeId: toHex(ports.random.bytes(16)) }
     await putUnlessPresent(store, OWNER_KEY, utf8(`${JSON.stringify(owner)}\n`))
     return await readOwner(store)
@@ -139,40 +196,20 @@ export class StoreConnection {
 }
 
 async function readOwner(store: ObjectStore): Promise<Owner | undefined> {
-  let bytes: Uint8Array
-  try {
-    bytes = await store.get(OWNER_KEY)
-  } catch (error) {
-    if (isNotFound(error)) return undefined
-    throw error
-  }
+  const bytes = await getIfPresent(store, OWNER_KEY)
+  if (bytes === undefined) return undefined
   try {
     return OWNER.parse(JSON.parse(fromUtf8(bytes).trim()))
   } catch {
     throw misconfigured(
       `${OWNER_KEY} in ${store.url} is damaged, or was not written by this version of EastGuard`,
-      'check object_store_url: see docs/operate/object-storage.md#one-cluster-one-prefix',
+      'check object_store_url: see docs/operate/object-stores.md#one-cluster-one-prefix',
     )
   }
 }
 
-/** Returns whether it has stored the object. */
-export async function putUnlessPresent(
-  store: Pick<ObjectStore, 'put'>,
-  key: string,
-  bytes: Uint8Array,
-): Promise<boolean> {
-  try {
-    await store.put(key, bytes, { ifAbsent: true })
-    return true
-  } catch (error) {
-    if (error instanceof ObjectStoreError && error.fault === 'exists') return false
-    throw error
-  }
-}
-
 function noStore(): EastGuardError {
-  const hint = 'set object_store_url on every broker: see docs/operate/object-storage.md'
+  const hint = 'set object_store_url on every broker: see docs/operate/object-stores.md'
   return misconfigured('this broker has no object store', hint)
 }
 

@@ -68,7 +68,7 @@ export class ReadCluster extends StoreCluster {
       },
       ...changes,
     }
-    return this.start(index, this.auth, settings, async () => this.store.connect())
+    return this.start(index, this.auth, settings, async (url) => this.storeAt(url).connect())
   }
 
   async kafka(host: string = brokerHost(0)): Promise<RawClient> {
