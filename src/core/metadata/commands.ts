@@ -280,6 +280,16 @@ export const COMMANDS = {
   SetObjectStore: command({ number: 73, level: FEATURE_LEVEL_2, fields: { storeId: s.text } }),
   /** `seen` is the highest number that the store has. */
   CountCollection: command({ number: 74, level: FEATURE_LEVEL_2, fields: { seen: s.u53 } }),
+  /** Forgets these uploads of segments that still have exactly these replicas, and enough of them. */
+  ForgetUploads: command({
+    number: 75,
+    level: FEATURE_LEVEL_3,
+    fields: {
+      ...TOPIC,
+      range: s.u32,
+      segments: s.list(s.struct({ segment: s.u53, uploadId: s.text, replicas: NODE_IDS })),
+    },
+  }),
   /** Changes one user, its grants or its tokens. */
   AlterAccess: command({
     number: 30,
@@ -360,6 +370,7 @@ interface Answers {
   AbortCompaction: object
   RecordUpload: object
   OffloadSegments: { readonly offloaded: number }
+  ForgetUploads: { readonly forgotten: number }
   RestoreTopic: { readonly topic: Topic }
   /** The id that the cluster has, which may be another. */
   SetObjectStore: { readonly storeId: string }

@@ -28,6 +28,7 @@ import { addPartitions, alterTopic, createTopic, deleteTopic } from './topics.ts
 import type { MetadataState, Topic } from './types.ts'
 import {
   countCollection,
+  forgetUploads,
   offloadSegments,
   recordUpload,
   restoreTopic,
@@ -145,6 +146,8 @@ function stepOf(state: MetadataState, command: Command): Step {
       return commitCompaction(topic, command)
     case 'AbortCompaction':
       return abortCompaction(topic, command)
+    case 'ForgetUploads':
+      return forgetUploads(topic, command)
     case 'RecordUpload':
       return recordUpload(topic, command)
     case 'OffloadSegments':

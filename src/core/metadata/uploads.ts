@@ -1,6 +1,7 @@
 // Object store commands (docs/internals/object-storage.md).
 //
 //   settled ──RecordUpload──> uploaded, with replicas ──OffloadSegments──> uploaded, without replicas
+//           <─ForgetUploads─
 
 import { storageNumber } from '../../model/segment/key.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
@@ -55,6 +56,36 @@ export function offloadSegments(
   if (range === undefined || offloaded === 0) return { result }
   const segments = range.segments.map((one) => (mayGo(one) ? { ...one, replicas: [] } : one))
   return { result, topic: withRange(topic, { ...range, segments }) }
+}
+
+export function forgetUploads(
+  topic: Topic,
+  command: CommandOf<'ForgetUploads'>,
+): Step<ResultOf<'ForgetUploads'>> {
+  if (hasRemoteStorage(topic.policy))
+    return {
+      result: refuse('METADATA_CONFLICT', `the policy of '${topic.name}' keeps its uploads`),
+    }
+  const named = new Map(command.segments.map((seen) => [seen.segment, seen]))
+  const mayForget = (segment: Segment): boolean => {
+    const seen = named.get(storageNumber(segment))
+    return (
+      seen !== undefined &&
+      seen.uploadId === segment.upload?.id &&
+      seen.replicas.join() === segment.replicas.join() &&
+      segment.replicas.length >= topic.policy.replicationFactor
+    )
+  }
+  const range = rangeByNumber(topic, command.range)
+  const forgotten = range?.segments.filter(mayForget).length ?? 0
+  const result = { ok: true, answer: { forgotten } } as const
+  if (range === undefined || forgotten === 0) return { result }
+  const segments = range.segments.map((one) => (mayForget(one) ? withoutUpload(one) : one))
+  return { result, topic: withRange(topic, { ...range, segments }) }
+}
+
+function withoutUpload({ upload: _upload, ...segment }: Segment): Segment {
+  return segment
 }
 
 export function restoreTopic(

@@ -11,7 +11,7 @@ export function randomStoreCommand(topic: Topic, chance: Prng): Command {
   const segment = range.segments[chance.below(range.segments.length)] as Segment
   const target = { topicId: topic.topicId, range: range.range }
   const id = (): string => String(chance.below(2)).repeat(16)
-  switch (chance.below(8)) {
+  switch (chance.below(9)) {
     case 0: {
       const copyId = topicId(chance.below(1e9).toString(16).padStart(32, '0'))
       const { epochBase: _chosenByShard, ...saved } = topic
@@ -32,6 +32,14 @@ export function randomStoreCommand(topic: Topic, chance: Prng): Command {
         uploadId: each.upload?.id ?? '',
       }))
       return { kind: 'OffloadSegments', ...target, segments }
+    }
+    case 8: {
+      const segments = range.segments.map((each) => ({
+        segment: storageNumber(each),
+        uploadId: id(),
+        replicas: each.replicas,
+      }))
+      return { kind: 'ForgetUploads', ...target, segments }
     }
     default: {
       const upload = { id: id(), parts: 1, bytes: 200, maxTimestamp: 5, hasTransactions: false }
