@@ -19,4 +19,10 @@ export const OBJECT_STORE_ERRORS = {
     meaning: 'there is no such backup, or no such running backup or restore',
     hint: 'list the backups with eg-cli list-backups, and --from for those of another cluster',
   },
+  BACKUP_IN_USE: {
+    number: 135,
+    retriable: false,
+    meaning: 'a restore is reading the backup',
+    hint: 'wait for the restore to end, or stop it',
+  },
 } as const

@@ -18,8 +18,8 @@ export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'objects are deleted although a manifest needs them',
     seed: 1,
-    file: 'src/broker/backup/object-collector.js',
-    find: 'due.delete(dir);',
+    file: 'src/broker/backup/backup-references.js',
+    find: 'unused.delete(dir);',
     replace: ';',
   },
   {

@@ -22,6 +22,6 @@ export interface BackupsApi {
   cancel(context: RequestContext, job: BackupJobRef): Promise<BackupJobStatus>
   /** Oldest first. `from` is as in RestoreRequest. */
   list(context: RequestContext, from: string): Promise<readonly BackupSummary[]>
-  /** Deletes one of this cluster's backups. Rejects with UNKNOWN_BACKUP. */
+  /** Deletes one of this cluster's backups. Rejects with UNKNOWN_BACKUP or BACKUP_IN_USE. */
   delete(context: RequestContext, backupId: string): Promise<void>
 }

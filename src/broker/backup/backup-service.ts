@@ -13,7 +13,8 @@ import type { BackupsApi } from '../api/backups.ts'
 import { JSON_NODE_ID, json } from '../rpc/json.ts'
 import { asBrokerError } from '../tiering/store-connection.ts'
 import { Backup, type BackupDeps } from './backup.ts'
-import { deleteBackup, listBackups } from './catalog.ts'
+import { listBackups } from './catalog.ts'
+import { deleteBackup } from './deletion.ts'
 import { Job } from './job.ts'
 import { BACKUPS_DIR } from './manifest.ts'
 import { checkRestoreRequest, Restore, type RestoreDeps } from './restore.ts'
@@ -81,7 +82,7 @@ export class BackupService {
         deps.connection.checkConfigured()
         await deps.connection
           .verify()
-          .then((store) => deleteBackup(store, id))
+          .then((store) => deleteBackup(deps, store, id, (job) => this.status(job, false)))
           .catch(rethrow)
       },
     }

@@ -1,5 +1,6 @@
-// Lists, finds and deletes the backups in an object store.
+// Lists and finds the backups in an object store.
 
+import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { BackupSummary } from '../../model/cluster/backup.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
@@ -9,23 +10,37 @@ import {
   ABANDONED,
   BACKUP_ID,
   BACKUPS_DIR,
-  backupKey,
   findObject,
   MANIFEST,
   type Manifest,
 } from './manifest.ts'
 
+export const REQUESTS_AT_ONCE = 16
 const REMOVED_AT_ONCE = 1000
 
-/** The names of each backup's objects, oldest backup first. Unfinished ones are included. */
-export async function backupDirs(store: ObjectReader): Promise<ReadonlyMap<string, string[]>> {
-  const dirs = new Map<string, string[]>()
-  for await (const { key } of listAll(store, BACKUPS_DIR)) {
+export interface BackupDir {
+  /** The names of all objects but the manifest. */
+  readonly pages: string[]
+  /** Undefined if there is no manifest. */
+  manifestBytes: number | undefined
+}
+
+type OnDamaged = (id: string, error: EastGuardError) => void
+
+/** Of one backup, or of all, oldest first. Unfinished ones are included. */
+export async function backupDirs(
+  store: ObjectReader,
+  only?: string,
+): Promise<ReadonlyMap<string, BackupDir>> {
+  const dirs = new Map<string, BackupDir>()
+  const listed = listAll(store, only === undefined ? BACKUPS_DIR : `${BACKUPS_DIR}${only}/`)
+  for await (const { key, bytes } of listed) {
     const [id = '', name = ''] = key.slice(BACKUPS_DIR.length).split('/')
     if (!BACKUP_ID.test(id)) continue
-    const names = dirs.get(id) ?? []
-    names.push(name)
-    dirs.set(id, names)
+    const dir = dirs.get(id) ?? { pages: [], manifestBytes: undefined }
+    if (name === MANIFEST.name) dir.manifestBytes = bytes
+    else dir.pages.push(name)
+    dirs.set(id, dir)
   }
   return dirs
 }
@@ -33,20 +48,35 @@ export async function backupDirs(store: ObjectReader): Promise<ReadonlyMap<strin
 /** Oldest first. `onDamaged` is told of a backup whose manifest cannot be read, and may throw. */
 export async function listBackups(
   store: ObjectReader,
-  onDamaged: (id: string, error: EastGuardError) => void,
+  onDamaged: OnDamaged,
 ): Promise<readonly BackupSummary[]> {
-  const summaries: BackupSummary[] = []
-  for (const [id, names] of await backupDirs(store)) {
-    if (!names.includes(MANIFEST.name) || names.length === 1) continue
+  return await mapManifests(store, await finishedIds(store), onDamaged, summaryOf)
+}
+
+export async function finishedIds(store: ObjectReader): Promise<readonly string[]> {
+  return [...(await backupDirs(store))]
+    .filter(([, { pages, manifestBytes }]) => manifestBytes !== undefined && pages.length > 0)
+    .map(([id]) => id)
+}
+
+/** Oldest first. Only what `map` returns is kept, because manifests can be large. */
+export async function mapManifests<T extends Pick<Manifest, 'id' | 'startedAtMs'>>(
+  store: ObjectReader,
+  ids: readonly string[],
+  onDamaged: OnDamaged,
+  map: (manifest: Manifest) => T,
+): Promise<readonly T[]> {
+  const found: T[] = []
+  await forEachConcurrently(ids, REQUESTS_AT_ONCE, async (id) => {
     try {
       const manifest = await findObject(store, id, MANIFEST)
-      if (typeof manifest === 'object') summaries.push(summaryOf(manifest))
+      if (typeof manifest === 'object') found.push(map(manifest))
     } catch (error) {
-      if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
+      if (!isUnreadable(error)) throw error
       onDamaged(id, error)
     }
-  }
-  return summaries.sort((a, b) => a.startedAtMs - b.startedAtMs)
+  })
+  return found.sort((a, b) => a.startedAtMs - b.startedAtMs || (a.id < b.id ? -1 : 1))
 }
 
 function summaryOf({
@@ -62,47 +92,27 @@ function summaryOf({
 
 /** An empty id means the latest. An older backup never stands in for a damaged one. */
 export async function findBackup(store: ObjectReader, id: string): Promise<Manifest> {
-  const damaged = new Map<string, EastGuardError>()
-  const latest = async (): Promise<string> =>
-    (await listBackups(store, (each, error) => damaged.set(each, error))).at(-1)?.id ?? ''
-  const wanted = id === '' ? await latest() : id
-  for (const [each, error] of damaged) if (each > wanted) throw error
-  if (wanted === '') {
-    throw new EastGuardError('UNKNOWN_BACKUP', `there is no backup in ${store.url}`, {
-      hint: 'to restore on a new cluster, give the object_store_url of the old one with --from',
-    })
-  }
-  const manifest = BACKUP_ID.test(wanted) ? await findObject(store, wanted, MANIFEST) : undefined
-  if (manifest === undefined || manifest === ABANDONED) throw unknownBackup(store, wanted)
+  if (id === '') return await findLatest(store)
+  const manifest = BACKUP_ID.test(id) ? await findObject(store, id, MANIFEST) : undefined
+  if (manifest === undefined || manifest === ABANDONED) throw unknownBackup(store, id)
   return manifest
 }
 
-/** Also deletes a damaged backup. Its segments go later, unless something else needs them. */
-export async function deleteBackup(store: ObjectStore, id: string): Promise<void> {
-  const names = (await backupDirs(store)).get(id) ?? []
-  const manifest = names.includes(MANIFEST.name)
-    ? await findObject(store, id, MANIFEST).catch((error: unknown) => {
-        if (error instanceof EastGuardError && error.code === 'DAMAGED') return 'damaged'
-        throw error
-      })
-    : undefined
-  if (manifest === undefined || manifest === ABANDONED) throw unknownBackup(store, id)
-  // First, so that an interruption leaves no backup that lacks objects.
-  await store.remove([backupKey(id, MANIFEST)])
-  await removePages(store, id, names)
-}
-
-/** Removes all but the manifest. */
-export function removePages(
-  store: ObjectStore,
-  id: string,
-  names: readonly string[],
-): Promise<void> {
-  const pages = names.filter((name) => name !== MANIFEST.name)
-  return removeAll(
-    store,
-    pages.map((name) => backupKey(id, { name })),
-  )
+/** An id has its backup's start to the second, so only the manifests of the last second are read. */
+async function findLatest(store: ObjectReader): Promise<Manifest> {
+  const ids = await finishedIds(store)
+  const secondOf = (id: string): string => id.slice(0, id.indexOf('-'))
+  const fail: OnDamaged = (_id, error) => {
+    throw error
+  }
+  for (const second of new Set(ids.map(secondOf).reverse())) {
+    const same = ids.filter((id) => secondOf(id) === second)
+    const latest = (await mapManifests(store, same, fail, (manifest) => manifest)).at(-1)
+    if (latest !== undefined) return latest
+  }
+  throw new EastGuardError('UNKNOWN_BACKUP', `there is no backup in ${store.url}`, {
+    hint: 'to restore on a new cluster, give the object_store_url of the old one with --from',
+  })
 }
 
 export async function removeAll(store: ObjectStore, keys: readonly string[]): Promise<void> {
@@ -110,6 +120,11 @@ export async function removeAll(store: ObjectStore, keys: readonly string[]): Pr
     await store.remove(keys.slice(at, at + REMOVED_AT_ONCE))
 }
 
-function unknownBackup({ url }: ObjectReader, id: string): EastGuardError {
+export function unknownBackup({ url }: ObjectReader, id: string): EastGuardError {
   return new EastGuardError('UNKNOWN_BACKUP', `there is no backup '${id}' in ${url}`)
+}
+
+/** Whether reading the object again would fail again. A flipped bit can look like a later format. */
+export function isUnreadable(error: unknown): error is EastGuardError {
+  return error instanceof EastGuardError && ['DAMAGED', 'UNSUPPORTED_VERSION'].includes(error.code)
 }

@@ -1,55 +1,54 @@
-// The periodic work on the object store. Every broker checks that the store is this cluster's. The
-// leader of metadata shard 0 also takes the scheduled backups and deletes unused objects. Two
-// brokers that both believe they lead only repeat work.
+// The periodic work on the object store. Every broker checks that the store is this cluster's, and
+// describes the tiered topics of the shards that it leads. The leader of metadata shard 0 also takes
+// the scheduled backups and deletes unused objects. Two brokers that both believe they lead only
+// repeat work.
 
-import { toHex } from '../../base/bytes.ts'
 import { backoffMs, TIMER_MS_MAX } from '../../base/timing.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
+import type { TopicId } from '../../model/ids.ts'
 import type { Timer } from '../../ports/clock.ts'
-import type { BrokerOptions, BrokerPorts, ObjectStoreSettings } from '../common/options.ts'
-import { isPlausibleTime, type WallClocks } from '../common/wall-clocks.ts'
-import type { MetadataLog } from '../metadata/types.ts'
-import { asBrokerError, type StoreConnection } from '../tiering/store-connection.ts'
-import type { BackupService } from './backup-service.ts'
-import { deleteBackup, listBackups } from './catalog.ts'
+import { asBrokerError } from '../tiering/store-connection.ts'
 import { markCollection } from './collection-marks.ts'
 import { ObjectCollector } from './object-collector.ts'
+import { Schedule, type ScheduleDeps } from './schedule.ts'
+import { SpareUploads, type SpareUploadsDeps } from './spare-uploads.ts'
+import { TopicDescriber } from './topic-describer.ts'
 
 const CONNECT_RETRY_MS = 2000
 const VERIFY_MS = 60_000
 const INTERVAL_MS_MAX = 3_600_000
+/** A restart loses at most this much of the collector's waiting. */
+const SAVE_MS_MAX = 60_000
+const SAVES_PER_PASS = 8
+const DESCRIBE_MS_MAX = 5000
+const DESCRIBE_RETRY_MS_MAX = 30_000
 
-export type HousekeepingTask = 'connect' | 'collect' | 'backup'
+export type HousekeepingTask = 'connect' | 'collect' | 'describe' | 'backup'
 
-interface Dependencies {
-  readonly options: BrokerOptions
-  readonly settings: ObjectStoreSettings
-  readonly ports: BrokerPorts
-  readonly metadata: MetadataLog
-  readonly wallClocks: WallClocks
-  readonly connection: StoreConnection
-  readonly backups: BackupService
-}
+type Dependencies = ScheduleDeps & SpareUploadsDeps
 
 export class Housekeeping {
   /** Since when each task has been failing. */
   private readonly failures = new Map<HousekeepingTask, number>()
-  /** When the latest scheduled backup started. Known only to the leader. */
-  private lastBackupMs: number | undefined
-  /** After a failed backup. Attempts grow rarer, because each rolls all open segments. */
-  private retry: { failures: number; error: unknown; atMs: number } | undefined
   private readonly deps: Dependencies
+  private readonly describer: TopicDescriber
+  private readonly spareUploads: SpareUploads
+  /** These two exist only on the leader. */
   private collector: ObjectCollector | undefined
+  private schedule: Schedule | undefined
+  private nextPassMs = -Infinity
   private readonly timers = new Map<HousekeepingTask, Timer>()
   private verifiedMs = -Infinity
   private stopped = false
 
   constructor(deps: Dependencies) {
     this.deps = deps
+    this.describer = new TopicDescriber(deps)
+    this.spareUploads = new SpareUploads(deps)
   }
 
   get latestScheduledBackupMs(): number | undefined {
-    return this.leads ? this.lastBackupMs : undefined
+    return this.leads ? this.schedule?.latestMs : undefined
   }
 
   failingMs(task: HousekeepingTask): number {
@@ -60,17 +59,24 @@ export class Housekeeping {
   start(): void {
     const { options, settings } = this.deps
     const { retentionCheckMs } = options
-    const bounded = (ms: number): number =>
-      Math.max(retentionCheckMs, Math.min(INTERVAL_MS_MAX, ms))
     this.repeat('connect', 0, CONNECT_RETRY_MS, () => this.connect())
-    const collectMs = bounded(settings.deleteDelayMs / 2)
-    this.repeat('collect', collectMs, collectMs, () => this.collect())
+    const passMs = Math.max(retentionCheckMs, Math.min(INTERVAL_MS_MAX, settings.deleteDelayMs / 2))
+    const saveMs = Math.min(SAVE_MS_MAX, Math.max(retentionCheckMs, passMs / SAVES_PER_PASS))
+    this.repeat('collect', saveMs, saveMs, () => this.collect(passMs), passMs)
+    const describeMs = Math.min(retentionCheckMs, DESCRIBE_MS_MAX)
+    const describe = (): Promise<void> => this.describer.run()
+    this.repeat('describe', describeMs, describeMs, describe, DESCRIBE_RETRY_MS_MAX)
     const checkMs = Math.min(retentionCheckMs, settings.backupIntervalMs / 4)
     if (checkMs > 0) this.repeat('backup', checkMs, checkMs, () => this.backUpIfDue())
   }
 
+  onTopicChanged(topicId: TopicId): void {
+    this.describer.onTopicChanged(topicId)
+  }
+
   stop(): void {
     this.stopped = true
+    this.spareUploads.stop()
     for (const timer of this.timers.values()) timer.cancel()
   }
 
@@ -79,21 +85,31 @@ export class Housekeeping {
     return options.shards()[CLUSTER_SHARD]?.leader === options.nodeId
   }
 
+  /** After failures the pause grows to `retryMsMax`. */
   private repeat(
     task: HousekeepingTask,
-    afterMs: number,
+    firstMs: number,
     everyMs: number,
     work: () => Promise<unknown>,
+    retryMsMax: number = everyMs,
   ): void {
-    const run = async (): Promise<void> => {
-      await work().then(
-        () => this.failures.delete(task),
-        (error: unknown) => this.onFailure(task, error),
-      )
-      if (!this.stopped) this.repeat(task, everyMs, everyMs, work)
+    let failures = 0
+    const runAfter = (ms: number): void => {
+      const timer = this.deps.ports.clock.after(Math.min(ms, TIMER_MS_MAX), () => void run())
+      this.timers.set(task, timer)
     }
-    const timer = this.deps.ports.clock.after(Math.min(afterMs, TIMER_MS_MAX), () => void run())
-    this.timers.set(task, timer)
+    const run = async (): Promise<void> => {
+      try {
+        await work()
+        failures = 0
+        this.failures.delete(task)
+      } catch (error) {
+        failures++
+        this.onFailure(task, error)
+      }
+      if (!this.stopped) runAfter(failures > 0 ? backoffMs(failures, everyMs, retryMsMax) : everyMs)
+    }
+    runAfter(firstMs)
   }
 
   private onFailure(task: HousekeepingTask, thrown: unknown): void {
@@ -116,73 +132,39 @@ export class Housekeeping {
     this.verifiedMs = nowMs
   }
 
-  private async collect(): Promise<void> {
+  /** A new leader makes a pass at once. Between passes it saves how long it has waited. */
+  private async collect(passMs: number): Promise<void> {
     const { connection, metadata, ports, settings } = this.deps
+    const { clock } = ports
     if (!this.leads || metadata.isCollectionSuspended) {
       this.collector = undefined
+      this.nextPassMs = -Infinity
       return
     }
-    this.collector ??= new ObjectCollector({ clock: ports.clock, metadata, settings })
+    const { spareUploads } = this
+    const collector =
+      this.collector ?? new ObjectCollector({ clock, metadata, settings, spareUploads })
+    this.collector = collector
+    if (clock.monotonic() < this.nextPassMs) {
+      if (collector.waits.needsSaving) await collector.waits.save(await connection.verify())
+      return
+    }
     const store = await connection.verify()
     await markCollection(store, metadata, ports.random)
-    const segments = await this.collector.collect(store)
+    const segments = await collector.collect(store)
+    this.nextPassMs = clock.monotonic() + passMs
     if (segments > 0) ports.log.info('deleted unused segments from the object store', { segments })
   }
 
   private async backUpIfDue(): Promise<void> {
-    const { backups, ports, options, settings } = this.deps
-    if (!this.leads) this.retry = undefined
-    if (!this.leads || !this.isDue()) return
-    const { retry } = this
-    if (retry !== undefined && ports.clock.monotonic() < retry.atMs) throw retry.error
-    // Another leader may have taken one.
-    await this.prune()
-    this.retry = undefined
-    if (!this.isDue()) return
-    try {
-      await backups.runScheduled(toHex(ports.random.bytes(8)))
-    } catch (error) {
-      const failures = (retry?.failures ?? 0) + 1
-      const waitMs = backoffMs(failures, options.retentionCheckMs, settings.backupIntervalMs / 2)
-      this.retry = { failures, error, atMs: ports.clock.monotonic() + waitMs }
-      throw error
-    }
-    await this.prune()
-  }
-
-  private isDue(): boolean {
-    const { wallClocks, settings } = this.deps
-    return wallClocks.latest() - (this.lastBackupMs ?? -Infinity) >= settings.backupIntervalMs
-  }
-
-  /** Deletes the oldest scheduled backups, and notes the latest. */
-  private async prune(): Promise<void> {
-    const { connection, metadata, options, ports, settings, wallClocks } = this.deps
-    const store = await connection.ready()
-    const nowMs = wallClocks.latest()
-    // A backup that a wrong clock has dated ahead must not pass for the latest.
-    const scheduled = (await listBackups(store, () => {})).filter(
-      (backup) =>
-        backup.scheduled &&
-        backup.clusterId === options.clusterId &&
-        isPlausibleTime(backup.startedAtMs, 0, nowMs),
-    )
-    this.lastBackupMs = scheduled.at(-1)?.startedAtMs
-    const old = scheduled.slice(0, -settings.backupsKept)
-    if (old.length === 0 || metadata.isCollectionSuspended) return
-    try {
-      await markCollection(store, metadata, ports.random)
-    } catch (error) {
-      // A copy of the cluster takes backups here too. The collector reports that.
-      if (asBrokerError(error).code === 'OBJECT_STORE_MISCONFIGURED') return
-      throw error
-    }
-    for (const { id } of old) await deleteBackup(store, id)
+    this.schedule = this.leads ? (this.schedule ?? new Schedule(this.deps)) : undefined
+    await this.schedule?.run()
   }
 }
 
 const FAILED: Readonly<Record<HousekeepingTask, string>> = {
   connect: 'the object store cannot be used yet; the broker keeps trying',
   collect: 'unused objects could not be deleted from the object store',
+  describe: 'the descriptions of tiered topics could not be written to the object store',
   backup: 'a scheduled backup failed and will be tried again',
 }

@@ -14,7 +14,7 @@ import { JSON_NODE_ID, JSON_TOPIC_ID } from '../rpc/json.ts'
 import type { Job } from './job.ts'
 import { encodeObject, findObjectAt, jsonObject } from './manifest.ts'
 
-const PINS_DIR = 'pins/'
+export const PINS_DIR = 'pins/'
 const ID_BYTES = 8
 /** Within the time after which a pin counts as abandoned. */
 const RENEWALS = 12

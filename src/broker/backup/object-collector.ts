@@ -1,152 +1,153 @@
-// Deletes the objects that neither the metadata nor a backup needs. Each pass goes in this order,
-// on which a backup's pins rely:
+// Deletes the objects that nothing needs. Each pass goes in this order, on which the jobs rely:
 //
-//   list the uploads ──> read barrier per topic ──> unused for long enough ──> read the pins ──> delete
+//   list the uploads ──> read barrier per topic ──> list the backups and the restores' records
+//     ──> read the jobs' pins ──> read the backups' pins ──> unused for long enough ──> delete
 //
-// The waiting is kept in memory, so after a restart or on another broker it only starts again.
+// An upload's wait starts in the first pass that finds nothing that needs it.
 
-import { isObsolete } from '../../core/metadata/lookup.ts'
-import type { Topic } from '../../core/metadata/types.ts'
-import { shardOfTopic } from '../../model/cluster/shards.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { RESTORED_ID_PREFIX } from '../../model/segment/upload.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
-import {
-  listAll,
-  SEGMENTS_DIR,
-  type UploadLocation,
-  uploadOfKey,
-} from '../../storage/remote/keys.ts'
+import { listAll } from '../../storage/remote/keys.ts'
 import type { ObjectStoreSettings } from '../common/options.ts'
+import { Pacer } from '../listing/sorted.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import { isReferenced } from '../tiering/damaged-uploads.ts'
 import { putUnlessPresent } from '../tiering/store-connection.ts'
-import { backupDirs, removeAll, removePages } from './catalog.ts'
-import {
-  ABANDONED,
-  backupKey,
-  encodeObject,
-  findObject,
-  MANIFEST,
-  pinsPage,
-  readObject,
-} from './manifest.ts'
+import { BackupReferences, withAdvice } from './backup-references.ts'
+import { type BackupDir, backupDirs, removeAll } from './catalog.ts'
+import { DELETED_MARK, readablePins, removePages } from './deletion.ts'
+import type { Pin } from './job-pins.ts'
+import { ABANDONED, backupKey, encodeObject, findObject, MANIFEST } from './manifest.ts'
+import type { SpareUpload, SpareUploads } from './spare-uploads.ts'
+import { type Candidate, surveyUploads } from './upload-survey.ts'
+import { DELETED, removeDescriptions } from './uploaded-topics.ts'
+import { Waits } from './waits.ts'
+
+const RESTORES_DIR = 'restores/'
+/** A failed restore can be resumed for this many times `abandonedMs`. */
+const RESUMABLE_FACTOR = 24
+/** Every real manifest is larger. */
+const ABANDONED_BYTES_MAX = 64
+/** How long one pass goes on having replicas read their copies. */
+const FORGET_MS = 10 * 60_000
+const STEPS_PER_CANDIDATE = 4
 
 interface Dependencies {
   readonly clock: Clock
   readonly metadata: MetadataLog
+  readonly spareUploads: SpareUploads
   readonly settings: Pick<ObjectStoreSettings, 'deleteDelayMs' | 'abandonedMs'>
 }
 
-interface ListedUpload extends UploadLocation {
-  objects: number
-}
-
-/** Since when something has been unused, with this many objects. */
-interface Unused {
-  readonly sinceMs: number
-  readonly objects: number
-}
-
 export class ObjectCollector {
+  readonly waits: Waits
   private readonly deps: Dependencies
-  /** By upload directory, and by the id of a backup without a manifest. */
-  private unused = new Map<string, Unused>()
-  private next = new Map<string, Unused>()
+  private readonly references = new BackupReferences()
 
   constructor(deps: Dependencies) {
     this.deps = deps
+    this.waits = new Waits(deps.clock)
   }
 
   /** Returns the number of uploads that it has deleted. */
   async collect(store: ObjectStore): Promise<number> {
-    this.next = new Map()
-    const due = new Set<string>()
-    const { metadata } = this.deps
-    const silent = new Set<number>()
-    for await (const [topicId, uploads] of uploadsByTopic(store)) {
-      // A topic whose shard does not answer keeps its objects.
-      const shard = shardOfTopic(topicId, metadata.state.cluster?.shards ?? 1)
-      if (silent.has(shard)) continue
-      const topic = await metadata.readBarrier({ topicId }).catch(() => 'unknown' as const)
-      if (topic === 'unknown') silent.add(shard)
-      else for (const dir of this.dueOf(topic, uploads)) due.add(dir)
-    }
-    for (const [id, names] of await backupDirs(store)) await this.applyPins(store, id, names, due)
-    this.unused = this.next
+    const { clock, metadata, settings, spareUploads } = this.deps
+    const { waits } = this
+    await waits.beginPass(store)
+    const { candidates, deleted } = await surveyUploads(store, metadata)
+    const backups = await backupDirs(store)
     if (metadata.isCollectionSuspended) return 0
-    for (const dir of due) {
-      const keys: string[] = []
-      for await (const { key } of listAll(store, dir)) keys.push(key)
-      await removeAll(store, keys)
+    const { pins, restoring } = await this.tidyJobs(store)
+    await this.tidyBackups(store, backups, pins)
+    // A description that was written late would have arrived by now.
+    for (const topicId of deleted) {
+      if (waits.hasWaited(`deleted ${topicId}`, 0, settings.abandonedMs))
+        await removeDescriptions(store, topicId, [DELETED])
     }
-    return due.size
+    const isBackingUp = hasBackup(pins)
+    for (const [dir, { topicId, spare }] of candidates)
+      if (spare === undefined ? restoring.has(topicId) : isBackingUp) candidates.delete(dir)
+    await this.references.exclude(store, backups, candidates)
+    const { dirs, keys, spare } = await this.dueOf(candidates)
+    waits.endPass()
+    if (metadata.isCollectionSuspended) return 0
+    await removeAll(store, keys)
+    for (const dir of dirs) waits.end(dir)
+    await waits.save(store)
+    await spareUploads.forget(spare, clock.monotonic() + FORGET_MS, async () => {
+      if (hasBackup([...(await readablePins(store)).values()])) return false
+      return [...(await backupDirs(store)).keys()].every((id) => backups.has(id))
+    })
+    return dirs.length
   }
 
-  private dueOf(topic: Topic | undefined, uploads: readonly ListedUpload[]): readonly string[] {
-    const { deleteDelayMs, abandonedMs } = this.deps.settings
-    const total = uploads.reduce((sum, { objects }) => sum + objects, 0)
-    const isDue = ({ key, id, dir, objects }: ListedUpload): boolean => {
-      if (isReferenced(topic, { key, uploadId: id })) return false
-      // A restore records all uploads of its topic at once, so each waits while any of them grows.
-      const mayBeRestored = topic === undefined && id.startsWith(RESTORED_ID_PREFIX)
-      const mayBeRecorded = topic === undefined ? mayBeRestored : !isObsolete(topic, key)
-      const waitMs = mayBeRecorded ? Math.max(deleteDelayMs, abandonedMs) : deleteDelayMs
-      return this.unusedMs(dir, mayBeRestored ? total : objects) >= waitMs
-    }
-    return uploads.filter(isDue).map(({ dir }) => dir)
-  }
-
-  private unusedMs(name: string, objects: number): number {
-    const nowMs = this.deps.clock.monotonic()
-    const known = this.unused.get(name)
-    const unused = known?.objects === objects ? known : { sinceMs: nowMs, objects }
-    this.next.set(name, unused)
-    return nowMs - unused.sinceMs
-  }
-
-  /** Removes from `due` what the backup needs. Rejects if that is not known, so that nothing goes. */
-  private async applyPins(
+  /** Removes old pins, and the records that no pin names. What it removes still counts in this pass. */
+  private async tidyJobs(
     store: ObjectStore,
-    id: string,
-    names: readonly string[],
-    due: Set<string>,
+  ): Promise<{ pins: readonly Pin[]; restoring: ReadonlySet<string> }> {
+    const { abandonedMs } = this.deps.settings
+    const records: string[] = []
+    for await (const { key } of listAll(store, RESTORES_DIR)) records.push(key)
+    const byKey = await readablePins(store)
+    const pins = [...byKey.values()]
+    const named = new Set<string>(pins.flatMap(({ topicIds }): readonly TopicId[] => topicIds))
+    const topicOf = (key: string): string => key.split('/')[1] ?? ''
+    const old = [...byKey].filter(([key, { kind, version }]) =>
+      this.waits.hasWaited(key, version, (kind === 'backup' ? 1 : RESUMABLE_FACTOR) * abandonedMs),
+    )
+    const unnamed = records.filter((key) => !named.has(topicOf(key)))
+    await removeAll(store, [...unnamed, ...old.map(([key]) => key)])
+    return { pins, restoring: new Set([...named, ...records.map(topicOf)]) }
+  }
+
+  /** Removes the pages of deleted and abandoned backups that no job uses. */
+  private async tidyBackups(
+    store: ObjectStore,
+    backups: ReadonlyMap<string, BackupDir>,
+    pins: readonly Pin[],
   ): Promise<void> {
-    const isFinished = names.includes(MANIFEST.name)
-    if (!isFinished && this.unusedMs(id, names.length) >= this.deps.settings.abandonedMs)
-      await putUnlessPresent(store, backupKey(id, MANIFEST), encodeObject(MANIFEST, ABANDONED))
-    if (isFinished && names.length === 1) return
-    const manifest = await findObject(store, id, MANIFEST)
-    if (manifest === ABANDONED) return await removePages(store, id, names)
-    if (due.size === 0) return
-    const pages =
-      manifest?.topics.map(({ page }) => page) ??
-      names.filter((name) => name.endsWith('.pins')).map((name) => Number.parseInt(name, 10))
-    const read = manifest === undefined ? findObject : readObject
-    for (const page of new Set(pages))
-      for (const dir of (await read(store, id, pinsPage(page))) ?? []) due.delete(dir)
+    const pinned = new Set(pins.map(({ backupId }) => backupId))
+    for (const [id, dir] of backups) {
+      if (pinned.has(id) || dir.pages.length === 0) continue
+      const isOver = await this.isOver(store, id, dir).catch((error: unknown) => {
+        throw withAdvice(id, dir, error)
+      })
+      if (isOver) await removePages(store, id, dir.pages)
+    }
+  }
+
+  private async isOver(store: ObjectStore, id: string, dir: BackupDir): Promise<boolean> {
+    const { pages, manifestBytes } = dir
+    if (manifestBytes === undefined) {
+      if (pages.includes(DELETED_MARK)) return true
+      if (!this.waits.hasWaited(id, pages.length, this.deps.settings.abandonedMs)) return false
+      // Some servers ignore the condition of the write.
+      if ((await findObject(store, id, MANIFEST)) === undefined)
+        await putUnlessPresent(store, backupKey(id, MANIFEST), encodeObject(MANIFEST, ABANDONED))
+    } else if (manifestBytes > ABANDONED_BYTES_MAX) return false
+    return (await findObject(store, id, MANIFEST)) === ABANDONED
+  }
+
+  private async dueOf(unused: ReadonlyMap<string, Candidate>) {
+    const { clock, settings } = this.deps
+    const { deleteDelayMs, abandonedMs } = settings
+    const due = { dirs: [] as string[], keys: [] as string[], spare: [] as SpareUpload[] }
+    const pacer = new Pacer(clock)
+    for (const [dir, candidate] of unused) {
+      if (pacer.isDue(STEPS_PER_CANDIDATE)) await pacer.pause()
+      if (candidate.spare !== undefined) {
+        if (this.waits.hasWaited(`spare ${dir}`, 0, deleteDelayMs)) due.spare.push(candidate.spare)
+        continue
+      }
+      const waitMs = candidate.mayBeRecorded ? Math.max(deleteDelayMs, abandonedMs) : deleteDelayMs
+      if (!this.waits.hasWaited(dir, candidate.progress, waitMs)) continue
+      due.dirs.push(dir)
+      due.keys.push(...candidate.keys)
+    }
+    return due
   }
 }
 
-async function* uploadsByTopic(
-  store: ObjectStore,
-): AsyncGenerator<readonly [TopicId, readonly ListedUpload[]]> {
-  let uploads: ListedUpload[] = []
-  for await (const { key } of listAll(store, SEGMENTS_DIR)) {
-    const found = uploadOfKey(key)
-    if (found === undefined) continue
-    const last = uploads.at(-1)
-    if (last?.dir === found.dir) {
-      last.objects++
-      continue
-    }
-    if (last !== undefined && last.key.topicId !== found.key.topicId) {
-      yield [last.key.topicId, uploads]
-      uploads = []
-    }
-    uploads.push({ objects: 1, ...found })
-  }
-  const topicId = uploads[0]?.key.topicId
-  if (topicId !== undefined) yield [topicId, uploads]
+function hasBackup(pins: readonly Pin[]): boolean {
+  return pins.some(({ kind }) => kind === 'backup')
 }

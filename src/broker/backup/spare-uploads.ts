@@ -1,0 +1,137 @@
+// Makes the metadata forget the uploads that only a deleted backup needed, so that the collector
+// deletes them. Every replica first reads its copy, because the upload may be the only sound one.
+
+import * as z from 'zod'
+import type { Topic } from '../../core/metadata/types.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
+import { MIB } from '../../model/topic/policy.ts'
+import type { LogStore } from '../../storage/types.ts'
+import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
+import type { MetadataLog } from '../metadata/types.ts'
+import { ScrubPacer } from '../repair/scrub-pacer.ts'
+import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
+import { isAlive, keyOf } from '../tiering/request-upload.ts'
+import { uploadsOf } from './topic-cut.ts'
+import { isTiered } from './uploaded-cut.ts'
+
+const SEGMENTS_PER_COMMAND = 32
+const CALL_MS_MIN = 30_000
+/** The slowest reading that a call waits for. */
+const BYTES_PER_SECOND_MIN = MIB / 4
+
+const KEY = z.object({ topicId: JSON_TOPIC_ID, range: z.int(), segment: z.int() })
+const IS_SOUND = {
+  name: 'backup.isCopySound',
+  request: json(z.object({ key: KEY, endEntry: z.int() })),
+  response: json(z.boolean()),
+}
+
+export interface SpareUpload {
+  readonly key: SegmentKey
+  readonly dir: string
+  readonly uploadId: string
+  readonly replicas: readonly NodeId[]
+  readonly endEntry: number
+  readonly bytes: number
+}
+
+export interface SpareUploadsDeps {
+  readonly options: BrokerOptions
+  readonly ports: BrokerPorts
+  readonly metadata: MetadataLog
+  readonly calls: PeerCalls
+  readonly store: LogStore
+}
+
+/** The uploads that the topic itself does not need. */
+export function spareUploadsOf(topic: Topic): readonly SpareUpload[] {
+  if (isTiered(topic)) return []
+  return uploadsOf(topic)
+    .filter(({ segment }) => segment.replicas.length >= topic.policy.replicationFactor)
+    .map((of) => ({
+      key: keyOf(topic, of),
+      dir: of.dir,
+      uploadId: of.upload.id,
+      replicas: of.segment.replicas,
+      endEntry: of.segment.endEntry ?? 0,
+      bytes: of.upload.bytes,
+    }))
+}
+
+export class SpareUploads {
+  private readonly deps: SpareUploadsDeps
+  private readonly pacer: ScrubPacer
+
+  constructor(deps: SpareUploadsDeps) {
+    this.deps = deps
+    this.pacer = new ScrubPacer(deps.ports.clock, deps.options.scrub?.bytesPerSecond ?? Infinity)
+    deps.calls.register(IS_SOUND, ({ key, endEntry }) => this.isSoundHere(key, endEntry))
+  }
+
+  stop(): void {
+    this.pacer.stop()
+  }
+
+  /** Takes them in the order of their ranges. Starts nothing after `endMs`, or once `mayGoOn` fails. */
+  async forget(
+    spare: readonly SpareUpload[],
+    endMs: number,
+    mayGoOn: () => Promise<boolean>,
+  ): Promise<void> {
+    const { metadata, ports } = this.deps
+    const hasTime = (): boolean => !this.pacer.stopped && ports.clock.monotonic() < endMs
+    for (const batch of batchesOf(spare)) {
+      const sound: SpareUpload[] = []
+      for (const each of batch) if (hasTime() && (await this.isSound(each))) sound.push(each)
+      if (sound[0] === undefined) continue
+      if (!(await mayGoOn()) || metadata.isCollectionSuspended) return
+      const { topicId, range } = sound[0].key
+      const segments = sound.map(({ key, uploadId, replicas }) => ({
+        segment: key.segment,
+        uploadId,
+        replicas,
+      }))
+      // After a refusal, the next pass sees what has changed.
+      await metadata.propose({ kind: 'ForgetUploads', topicId, range, segments })
+    }
+  }
+
+  private async isSound({ key, replicas, endEntry, bytes }: SpareUpload): Promise<boolean> {
+    const { calls, options } = this.deps
+    if (!replicas.every((node) => isAlive(options, node))) return false
+    const rate = Math.min(BYTES_PER_SECOND_MIN, (options.scrub?.bytesPerSecond ?? Infinity) / 2)
+    const timeoutMs = CALL_MS_MIN + (1000 * bytes) / rate
+    const answers = replicas.map((node) =>
+      calls.call(node, IS_SOUND, { key, endEntry }, timeoutMs).catch(() => false),
+    )
+    return (await Promise.all(answers)).every(Boolean)
+  }
+
+  private async isSoundHere(key: SegmentKey, endEntry: number): Promise<boolean> {
+    const log = this.deps.store.find(key)
+    const seemsSound = (): boolean =>
+      log?.durableEnd === endEntry && log.damage === undefined && log.verifier.fault === undefined
+    if (!seemsSound()) return false
+    await log?.verifier.verify(async (bytes) => {
+      await this.pacer.consume(bytes)
+      this.deps.calls.throwIfStopped()
+    })
+    return seemsSound() && this.deps.store.find(key) === log
+  }
+}
+
+function* batchesOf(spare: readonly SpareUpload[]): Generator<readonly SpareUpload[]> {
+  let batch: SpareUpload[] = []
+  for (const each of spare) {
+    const { topicId, range } = (batch[0] ?? each).key
+    const isOtherRange = topicId !== each.key.topicId || range !== each.key.range
+    if (isOtherRange || batch.length === SEGMENTS_PER_COMMAND) {
+      yield batch
+      batch = []
+    }
+    batch.push(each)
+  }
+  yield batch
+}

@@ -1,0 +1,101 @@
+// Helpers for the tests of what is kept in the object store.
+
+import { Job } from '../../../src/broker/backup/job.ts'
+import { JobPin, type Pin } from '../../../src/broker/backup/job-pins.ts'
+import {
+  backupKey,
+  encodeObject,
+  MANIFEST,
+  type Manifest,
+  newBackupId,
+  pinsPage,
+} from '../../../src/broker/backup/manifest.ts'
+import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
+import type { BrokerPorts, ObjectStoreSettings } from '../../../src/broker/common/options.ts'
+import type { NodeId, TopicId } from '../../../src/model/ids.ts'
+import type { ServerSettings } from '../../../src/server/types.ts'
+import type { StoreCluster } from './support.ts'
+
+export const ABANDONED_MS = 20_000
+export const LEVEL_2: Partial<ServerSettings> = {
+  capabilities: { ...CAPABILITIES, featureLevel: 2 },
+}
+const NO_BROKER = 'f'.repeat(32) as NodeId
+
+export function portsOf(c: StoreCluster): BrokerPorts {
+  return c.ports() as unknown as BrokerPorts
+}
+
+/** Writes and renews the pin of a job. By default its broker does not answer. */
+export async function pinOf(
+  c: StoreCluster,
+  kind: Pin['kind'],
+  backupId: string,
+  { broker = NO_BROKER, token = 'token', topicIds = [] as TopicId[] } = {},
+): Promise<JobPin> {
+  const ports = portsOf(c)
+  const job = new Job({ broker, token }, ports.clock)
+  job.backupId = backupId
+  const pin = new JobPin({ ports, abandonedMs: ABANDONED_MS }, c.store.connect(), job, kind)
+  await pin.write(topicIds)
+  return pin
+}
+
+/** Stores a scheduled backup that has only a manifest and pins. Returns its id. */
+export async function plantBackup(
+  c: StoreCluster,
+  fields: Partial<Manifest> & Pick<Manifest, 'startedAtMs' | 'clusterId'>,
+  pages: readonly string[][] = [[]],
+): Promise<string> {
+  const store = c.store.connect()
+  const id = newBackupId(fields.startedAtMs, portsOf(c).random)
+  const manifest = {
+    id,
+    finishedAtMs: fields.startedAtMs,
+    scheduled: true,
+    topics: [],
+    isConsistent: false,
+    gaps: [],
+    groups: 0,
+    groupPages: 0,
+    users: 0,
+    ...fields,
+  }
+  await Promise.all(
+    pages.map((dirs, page) =>
+      store.put(backupKey(id, pinsPage(page)), encodeObject(pinsPage(page), dirs)),
+    ),
+  )
+  await store.put(backupKey(id, MANIFEST), encodeObject(MANIFEST, manifest))
+  return id
+}
+
+export async function restartAll(
+  c: StoreCluster,
+  changes: Partial<ObjectStoreSettings> = {},
+  others: Partial<ServerSettings> = {},
+): Promise<void> {
+  await Promise.all([0, 1, 2].map((index) => c.startWithStore(index, changes, others)))
+}
+
+export async function backupIds(c: StoreCluster): Promise<string[]> {
+  return (await c.admin.admin().listBackups()).map(({ id }) => id)
+}
+
+export function segmentKeys(c: StoreCluster): string[] {
+  return c.store.keys('segments/')
+}
+
+export function logText(c: StoreCluster): string {
+  return JSON.stringify(c.logs)
+}
+
+/** Creates the topic `t`, backs it up and deletes it. */
+export async function onlyInBackup(c: StoreCluster): Promise<{ id: string; written: string[] }> {
+  const admin = c.admin.admin()
+  await admin.createTopic('t', { policy: { partitions: 2, segmentMs: 1000 } })
+  const written = await c.write('t', 2)
+  const { backupId: id } = await admin.backup()
+  await admin.deleteTopic('t')
+  return { id, written }
+}
