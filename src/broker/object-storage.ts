@@ -102,6 +102,7 @@ export class ObjectStorage {
 
   onTopicChanged(topicId: TopicId): void {
     this.offloader.onTopicChanged(topicId)
+    this.housekeeping?.onTopicChanged(topicId)
   }
 
   /** Kept for a moment, because it visits the segments of the tiered topics that this broker leads. */
@@ -115,7 +116,7 @@ export class ObjectStorage {
       pendingBytes,
       uploadLagMs: lagMs,
       isRefused: this.connection.conflict !== undefined,
-      failingMs: Math.max(failingMs, failing('connect'), failing('collect')),
+      failingMs: Math.max(failingMs, failing('connect'), failing('collect'), failing('describe')),
       damagedSegments: this.damaged.count(),
       cachedBytes: this.reader.cachedBytes,
       backupFailingMs: failing('backup'),

@@ -1,0 +1,187 @@
+// The descriptions of tiered topics in the object store.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SavedTopic } from '../../../src/broker/backup/saved-topic.ts'
+import { readUploadedTopics, writeDescription } from '../../../src/broker/backup/uploaded-topics.ts'
+import { endOf } from '../../../src/broker/read/committed.ts'
+import { activeOf } from '../../../src/core/metadata/lookup.ts'
+import type { Range, Segment, Topic } from '../../../src/core/metadata/types.ts'
+import type { TopicId } from '../../../src/model/ids.ts'
+import { driven } from '../../unit/ports/support.ts'
+import { LEVEL_2, restartAll, segmentKeys } from './keep-support.ts'
+import { recordsOf, StoreCluster, TIERED, withStore } from './support.ts'
+
+async function described(c: StoreCluster): Promise<readonly Topic[]> {
+  const { topics, damaged } = await readUploadedTopics(c.store.connect())
+  assert.deepEqual(damaged, [])
+  return topics
+}
+
+/** The `partition@offset` of the last record of each batch that a restore of the only description would read. */
+async function recoverable(c: StoreCluster): Promise<string[]> {
+  const [topic] = await described(c)
+  if (topic === undefined) return []
+  const saved = new SavedTopic(c.store.connect(), topic)
+  const places: string[] = []
+  for (const range of topic.ranges) {
+    const sealed = range.segments.filter(({ state }) => state === 'sealed').length
+    for await (const { entries } of saved.read(range, 0, sealed)) {
+      for (const entry of entries) {
+        const last = endOf([entry]) - 1
+        if (last >= (topic.logStartOffsets[entry.partition] ?? 0))
+          places.push(`${entry.partition}@${last}`)
+      }
+    }
+  }
+  return places.sort()
+}
+
+async function matches(c: StoreCluster, count: number): Promise<void> {
+  await c.until(`the description has ${count} records`, async () => {
+    const places = (await recordsOf(c.admin, 't')).map((record) => record.split(' ')[0])
+    return places.length === count && places.join() === (await recoverable(c)).join()
+  })
+}
+
+test('a description follows uploads, a split, delete-records, retention and the policy', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await admin.createTopic('plain', { policy: { partitions: 2 } })
+    await admin.createTopic('t', { policy: TIERED })
+    await c.write('t', 2)
+    await matches(c, 4)
+    await admin.splitRange('t', 0)
+    await c.write('t', 1)
+    await matches(c, 6)
+    await admin.deleteRecords('t', 1, { partitions: [0] })
+    await matches(c, 5)
+    await admin.alterTopic('t', { retentionMs: 1000 })
+    await matches(c, 0)
+    await c.until('the objects are gone', () => segmentKeys(c).length === 0)
+    const topics = await described(c)
+    assert.deepEqual(
+      topics.map(({ name, policy }) => [name, policy.retentionMs]),
+      [['t', 1000]],
+    )
+    assert.equal(c.store.keys('topics/').length, 1)
+    await admin.alterTopic('t', { remoteStorage: 'disabled', localRetentionMs: -1 })
+    await c.until('it is removed', () => c.store.keys('topics/').length === 0)
+  }))
+
+test("a description keeps compaction's inputs until the outputs are uploaded", () =>
+  withStore(
+    async (c) => {
+      const admin = c.admin.admin()
+      const policy = { ...TIERED, cleanupPolicy: 'compact', minCleanableRatio: 1 } as const
+      await admin.createTopic('t', { policy })
+      await c.write('t', 3)
+      await c.until('described', async () => (await recoverable(c)).includes('1@2'))
+      await c.write('t', 1)
+      await admin.compactTopic('t')
+      await c.until('the outputs are described', async () => {
+        const places = await recoverable(c)
+        assert.ok(places.length >= 2, `only ${places} could be restored`)
+        return places.join() === '0@3,1@3'
+      })
+    },
+    { uploadBytesPerSecond: 30, deleteDelayMs: 0 },
+  ))
+
+test('descriptions go on after a fail-over, with more brokers than replicas', () =>
+  withStore(async (c) => {
+    for (const index of [3, 4]) await c.startWithStore(index)
+    await c.pause(5000)
+    await c.admin.admin().createTopic('t', { policy: TIERED })
+    for (const index of [1, 2, 3, 4]) {
+      await c.broker(index).stop()
+      await c.write('t', 1)
+      await matches(c, 2 * index)
+      await c.startWithStore(index)
+    }
+  }))
+
+test('a deleted topic does not return, even if its description arrives late', () =>
+  withStore(
+    async (c) => {
+      const admin = c.admin.admin()
+      await admin.createTopic('t', { policy: TIERED })
+      await c.write('t', 1)
+      await matches(c, 2)
+      const [key = ''] = c.store.keys('topics/')
+      const bytes = c.store.peek(key) as Uint8Array
+      await admin.deleteTopic('t')
+      await c.pause(1500)
+      await c.store.connect().put(key, bytes)
+      assert.deepEqual(await described(c), [])
+      await c.until(
+        'all is gone',
+        () => [...c.store.keys('topics/'), ...segmentKeys(c)].length === 0,
+      )
+    },
+    { deleteDelayMs: 10_000 },
+  ))
+
+test('of two topics with one name the later wins, and a damaged description is named', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    const copy = c.storeAt('copy')
+    let topicId = ''
+    for (let i = 0; i < 4; i++) {
+      ;({ topicId } = await admin.createTopic('t', { policy: TIERED }))
+      await c.pause(2000)
+      for (const key of c.store.keys(`topics/${topicId}/`))
+        await copy.connect().put(key, c.store.peek(key) as Uint8Array)
+      const { topics } = await readUploadedTopics(copy.connect())
+      assert.deepEqual(
+        topics.map((topic) => topic.topicId),
+        [topicId],
+      )
+      await admin.deleteTopic('t')
+    }
+    const damaged = copy.keys(`topics/${topicId}/`)
+    copy.corrupt(damaged[0] ?? '')
+    assert.deepEqual((await readUploadedTopics(copy.connect())).damaged, damaged)
+  }))
+
+test('a topic that was tiered at feature level 2 is described after the upgrade', () => {
+  const c = new StoreCluster()
+  return driven(c.world.clock, async () => {
+    await restartAll(c, {}, LEVEL_2)
+    await c.pause(5000)
+    await c.admin.admin().createTopic('t', { policy: TIERED })
+    await c.write('t', 2)
+    await c.offloaded('t', 2)
+    for (const index of [0, 1, 2]) {
+      assert.deepEqual(c.store.keys('topics/'), [])
+      await c.startWithStore(index)
+      await c.pause(3000)
+    }
+    await matches(c, 4)
+  })
+})
+
+test('the description of 10,000 segments is one object of about 2 MB', () =>
+  withStore(async (c) => {
+    await c.admin.admin().createTopic('t', { policy: TIERED })
+    await c.write('t', 1)
+    await matches(c, 2)
+    const small = (await described(c))[0] as Topic
+    const range = small.ranges[0] as Range
+    const segments = Array.from({ length: 10_001 }, (_, i) => ({
+      ...(range.segments.at(i < 10_000 ? 0 : -1) as Segment),
+      segment: i + 1,
+      firstOffsets: [i, i],
+    }))
+    const ranges = [{ ...range, segments }]
+    const topic = {
+      ...small,
+      topicId: 'ab'.repeat(16) as TopicId,
+      ranges,
+      active: activeOf(ranges),
+    }
+    const store = c.storeAt('large').connect()
+    assert.ok((await writeDescription(store, { topic, index: 1 })) < 2_200_000)
+    const { topics } = await readUploadedTopics(store)
+    assert.equal(topics[0]?.ranges[0]?.segments.length, 10_001)
+  }))
