@@ -204,7 +204,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: critical, job: 'eastguard', instance: 'a' }
             exp_annotations:
-              summary: An object in the object store is missing or corrupt.
+              summary: An object in the object store cannot be read.
               runbook: docs/operate/alerts.md#objectdamaged
 
   - interval: 1m

@@ -125,7 +125,7 @@ groups:
         expr: eastguard_object_store_damaged_segments > 0
         labels: { severity: critical }
         annotations:
-          summary: An object in the object store is missing or corrupt.
+          summary: An object in the object store cannot be read.
           runbook: docs/operate/alerts.md#objectdamaged
 
       - alert: EastGuardUploadLagging

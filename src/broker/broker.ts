@@ -171,7 +171,13 @@ export class Broker {
         objectStorage.onTopicChanged(topicId)
       }
     })
-    this.scrubber = new Scrubber(context, options, parts.ports, () => repairs.fetched)
+    this.scrubber = new Scrubber(
+      context,
+      options,
+      parts.ports,
+      () => repairs.fetched,
+      (topic) => objectStorage.uploadsToScrub(topic),
+    )
     this.maintenance = new MaintenanceScheduler(context, options, runtimes, parts.wallClocks)
     // Limits file reads across all clients.
     const reads = new FileReads(parts.memory.limits.fileReadBytes)

@@ -1,5 +1,6 @@
 // Wires tiering and backups together. Without an object store it only answers that there is none.
 
+import type { Topic } from '../core/metadata/types.ts'
 import type { TopicId } from '../model/ids.ts'
 import type { BackupsApi } from './api/backups.ts'
 import type { OffsetsApi } from './api/offsets.ts'
@@ -9,17 +10,23 @@ import { RangeEnds } from './backup/range-ends.ts'
 import type { BrokerOptions } from './common/options.ts'
 import type { TopicList } from './listing/topic-list.ts'
 import { exportObjectStorage, type ObjectStorageState } from './monitoring/object-storage-state.ts'
+import { ObjectScrubber } from './object-scrub/object-scrubber.ts'
+import { pinnedAmong } from './object-scrub/pinned-uploads.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
 import type { TopicRuntimes } from './range/topic-runtimes.ts'
+import type { UploadToScrub } from './repair/scrub-pass.ts'
 import type { PeerCalls } from './rpc/peer-calls.ts'
 import type { LocalPartitions } from './service/local-partitions.ts'
 import type { TopicCreator } from './service/topic-creator.ts'
 import { DamagedUploads } from './tiering/damaged-uploads.ts'
 import { OffloadedReader } from './tiering/offloaded-reader.ts'
 import { Offloader } from './tiering/offloader.ts'
+import { uploadsToScrub } from './tiering/requested-scrub.ts'
 import { StoreConnection } from './tiering/store-connection.ts'
+import { UploadChecker } from './tiering/upload-checker.ts'
 import { Uploader } from './tiering/uploader.ts'
+import { watchedStore } from './tiering/watched-store.ts'
 
 const STATE_AGE_MS = 500
 /** No upload starts without a store, so these have no effect. */
@@ -40,15 +47,20 @@ export class ObjectStorage {
   private readonly options: BrokerOptions
   private readonly parts: BrokerParts
   private readonly calls: PeerCalls
+  private readonly checker: UploadChecker
   private readonly damaged: DamagedUploads
   private readonly uploader: Uploader
   private readonly offloader: Offloader
   private last: { readonly atMs: number; readonly state: ObjectStorageState } | undefined
   private backups: BackupService | undefined
   private housekeeping: Housekeeping | undefined
+  private scrubber: ObjectScrubber | undefined
 
   constructor(options: BrokerOptions, parts: BrokerParts, context: RangeContext, calls: PeerCalls) {
-    const { metadata, ports, objectStore, memory } = parts
+    const { metadata, ports, memory } = parts
+    const objectStore =
+      parts.objectStore &&
+      watchedStore(parts.objectStore, (key, range) => this.damaged.onGetFailed(key, range))
     this.options = options
     this.parts = parts
     this.calls = calls
@@ -62,7 +74,17 @@ export class ObjectStorage {
       calls,
     })
     this.connection = connection
-    this.damaged = new DamagedUploads(metadata, ports)
+    const checker = new UploadChecker(connection, ports.clock, settings.uploadBytesPerSecond)
+    this.checker = checker
+    this.damaged = new DamagedUploads({
+      options,
+      ports,
+      metadata,
+      calls,
+      connection,
+      checker,
+      pinnedAmong,
+    })
     this.reader = new OffloadedReader({
       options,
       clock: ports.clock,
@@ -70,15 +92,11 @@ export class ObjectStorage {
       damaged: this.damaged,
       memoryBytes: memory.limits.fileReadBytes,
     })
-    this.uploader = new Uploader({
-      context,
-      ports,
-      calls,
-      connection,
-      settings,
-      limits: memory.limits,
-    })
-    this.offloader = new Offloader({ ...parts, options, context, calls, connection })
+    const { damaged } = this
+    const { limits } = memory
+    const shared = { ...parts, options, context, calls, connection, checker, damaged, limits }
+    this.uploader = new Uploader({ ...shared, settings })
+    this.offloader = new Offloader(shared)
   }
 
   start({ partitions, runtimes, ...services }: Services): BackupsApi {
@@ -96,6 +114,12 @@ export class ObjectStorage {
     this.housekeeping = settings && new Housekeeping({ ...shared, settings, backups })
     this.housekeeping?.start()
     this.offloader.start()
+    const { checker, damaged } = this
+    if (settings !== undefined) damaged.start()
+    this.scrubber =
+      settings?.scrub &&
+      new ObjectScrubber({ ...shared, ...services, checker, damaged, settings: settings.scrub })
+    this.scrubber?.start()
     exportObjectStorage(parts.ports.metrics, () => this.state())
     return backups.api
   }
@@ -103,6 +127,11 @@ export class ObjectStorage {
   onTopicChanged(topicId: TopicId): void {
     this.offloader.onTopicChanged(topicId)
     this.housekeeping?.onTopicChanged(topicId)
+  }
+
+  uploadsToScrub(topic: Topic): readonly UploadToScrub[] {
+    const { options, checker, damaged } = this
+    return uploadsToScrub({ nodeId: options.nodeId, checker, damaged }, topic)
   }
 
   /** Kept for a moment, because it visits the segments of the tiered topics that this broker leads. */
@@ -116,8 +145,14 @@ export class ObjectStorage {
       pendingBytes,
       uploadLagMs: lagMs,
       isRefused: this.connection.conflict !== undefined,
-      failingMs: Math.max(failingMs, failing('connect'), failing('collect'), failing('describe')),
-      damagedSegments: this.damaged.count(),
+      failingMs: Math.max(
+        failingMs,
+        failing('connect'),
+        failing('collect'),
+        failing('describe'),
+        this.scrubber?.failingMs ?? 0,
+      ),
+      damagedSegments: this.damaged.count() + (this.scrubber?.damagedBackups ?? 0),
       cachedBytes: this.reader.cachedBytes,
       backupFailingMs: failing('backup'),
       latestBackupMs: housekeeping?.latestScheduledBackupMs ?? 0,
@@ -129,6 +164,9 @@ export class ObjectStorage {
   async stop(): Promise<void> {
     this.housekeeping?.stop()
     this.offloader.stop()
+    this.scrubber?.stop()
+    this.damaged.stop()
+    this.checker.stop()
     this.backups?.stop()
     this.reader.stop()
     this.connection.close()

@@ -66,6 +66,10 @@ export function objectStoreSettings(config: ResolvedConfig): ServerSettings['obj
   return {
     url: config.objectStoreUrl,
     uploadBytesPerSecond: config.objectStoreUploadBytesPerSecond,
+    scrub: {
+      intervalMs: config.scrubIntervalMs,
+      bytesPerSecond: config.objectStoreScrubBytesPerSecond,
+    },
     deleteDelayMs: config.objectStoreDeleteDelayMs,
     abandonedMs: ABANDONED_MS,
     backupIntervalMs: config.backupIntervalMs,

@@ -67,6 +67,8 @@ export const REPLICATION_DEFAULTS: ReplicationOptions = {
 export interface ObjectStoreSettings {
   readonly url: string
   readonly uploadBytesPerSecond: number
+  /** Absent, or with a 0: no background scrub of the objects. */
+  readonly scrub?: { readonly intervalMs: number; readonly bytesPerSecond: number }
   /** How long objects stay after the last reference to them has gone. */
   readonly deleteDelayMs: number
   /** An upload, backup or restore counts as abandoned when it has written nothing for this long. */

@@ -8,7 +8,7 @@ export interface ObjectStorageState {
   readonly uploadLagMs: number
   /** The store belongs to another cluster, or is not the one that this cluster has used. */
   readonly isRefused: boolean
-  /** How long connecting, some topic's uploads, or deleting unused objects have been failing. */
+  /** How long connecting, some topic's uploads, the scrub, or deleting unused objects have been failing. */
   readonly failingMs: number
   readonly damagedSegments: number
   readonly cachedBytes: number
@@ -29,7 +29,7 @@ export function exportObjectStorage(metrics: Metrics, state: () => ObjectStorage
     [
       'damaged_segments',
       'damagedSegments',
-      'Segments in which a read met a missing or corrupt object',
+      'Uploaded segments and backups that are known to have an unreadable object',
     ],
     ['cached_bytes', 'cachedBytes', 'Memory that reads from the object store use'],
     ['backup_failing_seconds', 'backupFailingMs', 'How long scheduled backups have been failing'],

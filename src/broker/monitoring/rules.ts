@@ -147,7 +147,7 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     severity: 'critical',
     scope: 'broker',
     forMs: 0,
-    hint: "the broker's log names the objects; put them back from the store's versions or replicas",
+    hint: "the broker's log names the objects; unless a replica uploads them again, put them back from the store's versions",
   },
   UploadLagging: {
     severity: 'warning',
@@ -299,7 +299,7 @@ export function* objectStorageConditions(
     yield { name: 'ObjectStoreFailing', subject, message }
   }
   if (state.damagedSegments > 0) {
-    const message = `segments in which broker ${subject} has met a missing or corrupt object: ${state.damagedSegments}`
+    const message = `uploaded segments and backups that broker ${subject} knows to have an unreadable object: ${state.damagedSegments}`
     yield { name: 'ObjectDamaged', subject, message }
   }
   if (state.uploadLagMs >= UPLOAD_LAG_MS) {

@@ -1,10 +1,12 @@
-// One scrub pass: verifies this broker's copies of some topics, then waits for their repair.
+// One scrub pass: verifies this broker's copies of some topics, then waits for their repair. A
+// requested pass also verifies uploads, each of which counts as one more copy.
 
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { SCRUB_OUTCOMES, type ScrubFinding, type ScrubStatus } from '../../model/segment/scrub.ts'
 import type { Counter } from '../../ports/metrics.ts'
+import type { Throttle } from '../../storage/types.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { DamageTracker } from './damage-tracker.ts'
 import type { ScrubPacer } from './scrub-pacer.ts'
@@ -19,6 +21,19 @@ const TOPICS_PER_TURN = 100
 const REPAIR_POLL_MS = 100
 /** The pass stops waiting when no repair advances for this long. The repairs keep retrying. */
 const REPAIR_STALL_MS = 20_000
+/** After this many unchecked uploads in a row, the others are not tried. Each may take a time-out. */
+const STORE_FAILURES_MAX = 3
+
+export interface UploadToScrub {
+  readonly key: SegmentKey
+  readonly bytes: number
+  /** Returns the problem, if any. Rejects if the object store does not answer. */
+  verify(throttle: Throttle): Promise<string | undefined>
+  /** Returns whether the damage is gone. */
+  repair(): Promise<boolean>
+}
+
+export type UploadsOf = (topic: Topic) => readonly UploadToScrub[]
 
 export interface ScrubEnv {
   readonly context: ScrubDeps
@@ -32,6 +47,7 @@ export interface ScrubEnv {
 interface Target {
   readonly topic: string
   readonly key: SegmentKey
+  readonly upload?: UploadToScrub
 }
 
 interface Finding extends Target {
@@ -46,8 +62,11 @@ export class ScrubPass {
   private readonly env: ScrubEnv
   private readonly findings: Finding[] = []
   private readonly counts = { segmentsTotal: 0, segmentsDone: 0, bytesTotal: 0, bytesRead: 0 }
+  private readonly uploadsOf: UploadsOf
+  private readonly storeFailures: string[] = []
 
-  constructor(env: ScrubEnv) {
+  constructor(env: ScrubEnv, uploadsOf: UploadsOf = () => []) {
+    this.uploadsOf = uploadsOf
     this.env = env
   }
 
@@ -60,7 +79,7 @@ export class ScrubPass {
     const targets = await this.plan(topics)
     const first = Math.floor(startAt * targets.length)
     for (const target of [...targets.slice(first), ...targets.slice(0, first)]) {
-      await this.verify(target)
+      await (target.upload ? this.verifyUpload(target, target.upload) : this.verify(target))
       this.counts.segmentsDone++
       await this.sleep(SEGMENT_PAUSE_MS)
     }
@@ -73,7 +92,8 @@ export class ScrubPass {
   private async plan(topics: readonly Topic[]): Promise<readonly Target[]> {
     const { store, nodeId } = this.env.context
     const targets: Target[] = []
-    for (const [i, { name, topicId, ranges }] of topics.entries()) {
+    for (const [i, topic] of topics.entries()) {
+      const { name, topicId, ranges } = topic
       const keys = ranges.flatMap(({ range, segments }) =>
         segments
           .filter(({ replicas }) => replicas.includes(nodeId))
@@ -83,6 +103,11 @@ export class ScrubPass {
         targets.push({ topic: name, key })
         this.counts.segmentsTotal++
         this.counts.bytesTotal += store.find(key)?.verifier.fileBytes ?? 0
+      }
+      for (const upload of this.uploadsOf(topic)) {
+        targets.push({ topic: name, key: upload.key, upload })
+        this.counts.segmentsTotal++
+        this.counts.bytesTotal += upload.bytes
       }
       if ((i + 1) % TOPICS_PER_TURN === 0) await this.sleep(0)
     }
@@ -111,6 +136,24 @@ export class ScrubPass {
     if (problem !== undefined) this.findings.push({ ...target, outcome: 'unrepaired', problem })
   }
 
+  private async verifyUpload(target: Target, upload: UploadToScrub): Promise<void> {
+    const { storeFailures, findings } = this
+    if (storeFailures.length < STORE_FAILURES_MAX) {
+      try {
+        const problem = await upload.verify((bytes) => this.throttle(bytes))
+        storeFailures.length = 0
+        if (problem === undefined) return
+        const outcome = (await upload.repair()) ? 'repaired' : 'unrepaired'
+        findings.push({ ...target, outcome, problem })
+        return
+      } catch (error) {
+        this.throwIfCancelled()
+        storeFailures.push(messageOf(error))
+      }
+    }
+    findings.push({ ...target, outcome: 'unchecked', problem: storeFailures.at(-1) ?? '' })
+  }
+
   private async throttle(bytes: number): Promise<void> {
     this.counts.bytesRead += bytes
     this.env.counters.bytes.add(bytes)
@@ -122,7 +165,7 @@ export class ScrubPass {
     const { tracker } = this.env
     for (let stalledMs = 0; stalledMs < REPAIR_STALL_MS; ) {
       this.updateOutcomes()
-      if (!this.withOutcome('unrepaired').some(({ key }) => tracker.hasOtherReplicas(key))) return
+      if (!this.unrepairedFiles().some(({ key }) => tracker.hasOtherReplicas(key))) return
       const before = this.env.repairProgress()
       await this.sleep(REPAIR_POLL_MS)
       stalledMs = this.env.repairProgress() === before ? stalledMs + REPAIR_POLL_MS : 0
@@ -130,9 +173,13 @@ export class ScrubPass {
   }
 
   private updateOutcomes(): void {
-    for (const finding of this.withOutcome('unrepaired')) {
+    for (const finding of this.unrepairedFiles()) {
       if (this.env.tracker.isResolved(finding.key)) finding.outcome = 'repaired'
     }
+  }
+
+  private unrepairedFiles(): readonly Finding[] {
+    return this.withOutcome('unrepaired').filter(({ upload }) => upload === undefined)
   }
 
   private withOutcome(expected: Finding['outcome']): readonly Finding[] {

@@ -12,7 +12,7 @@ import type { RangeContext } from '../range/context.ts'
 import { DamageTracker } from './damage-tracker.ts'
 import { FileChecker } from './file-checker.ts'
 import { ScrubPacer } from './scrub-pacer.ts'
-import { type ScrubEnv, ScrubPass } from './scrub-pass.ts'
+import { type ScrubEnv, ScrubPass, type UploadsOf } from './scrub-pass.ts'
 
 type ScrubberDeps = Pick<
   RangeContext,
@@ -28,6 +28,7 @@ const REQUESTED_MAX = 16
 export class Scrubber {
   readonly files: FileChecker
   private readonly env: ScrubEnv
+  private readonly uploadsOf: UploadsOf
   private readonly requested = new Map<string, ScrubPass>()
   private readonly running = new Set<Promise<void>>()
   private lastCompletedMs = 0
@@ -37,6 +38,7 @@ export class Scrubber {
     { scrub }: Pick<BrokerOptions, 'scrub'>,
     { metrics, random }: Pick<BrokerPorts, 'metrics' | 'random'>,
     repairProgress: () => number,
+    uploadsOf: UploadsOf,
   ) {
     const tracker = new DamageTracker(context, metrics)
     const pacer = new ScrubPacer(context.clock, scrub?.bytesPerSecond ?? Number.POSITIVE_INFINITY)
@@ -54,6 +56,7 @@ export class Scrubber {
       () => Math.floor(this.lastCompletedMs / 1000),
     )
     this.env = { context, tracker, pacer, counters, repairProgress }
+    this.uploadsOf = uploadsOf
     this.files = new FileChecker(context, tracker)
     if (scrub !== undefined && scrub.intervalMs > 0) {
       this.track(this.runPeriodically(scrub.intervalMs, random))
@@ -91,7 +94,7 @@ export class Scrubber {
       const message = `the broker already runs ${REQUESTED_MAX} scrubs, which is the limit`
       throw new EastGuardError('NOT_READY', message, { hint: 'wait for one of them to finish' })
     }
-    const pass = this.renew(new ScrubPass(this.env))
+    const pass = this.renew(new ScrubPass(this.env, this.uploadsOf))
     this.requested.set(scrubId, pass)
     this.track(this.run(pass, topic, 0))
     return pass.status()

@@ -1,22 +1,22 @@
 // Applies `remote_storage` to the ranges that this broker leads, and to their sealed ancestors.
 //
-//   settled ──a replica uploads it──> recorded ──past local retention, objects listed──> offloaded
+//   settled ──a replica uploads it──> recorded ──past local retention, objects read back──> offloaded
 //
 // Replicas delete their files when they apply OffloadSegments, as after any reassignment. Topics
 // take turns, a few segments each. All state follows from the metadata, so a new leader just goes on.
 
+import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
 import { backoffMs } from '../../base/timing.ts'
-import { activeRange, isOffloaded, needsUpload, openOf } from '../../core/metadata/lookup.ts'
+import { isOffloaded, needsUpload, openOf } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
+import { type MemoryLimits, transfersAtOnce } from '../../model/memory-limits.ts'
 import { storageNumber } from '../../model/segment/key.ts'
-import { hasRemoteStorage, localRetentionLimits } from '../../model/topic/policy.ts'
+import { hasRemoteStorage, localRetentionLimits, MIB } from '../../model/topic/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
-import type { ListedObject } from '../../ports/object-store.ts'
-import { listAll, uploadDir } from '../../storage/remote/keys.ts'
-import { isComplete } from '../../storage/remote/remote-segment.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import { isAlone } from '../maintenance/maintenance-scheduler.ts'
@@ -24,13 +24,20 @@ import { dropsOf } from '../maintenance/retention.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
+import type { DamagedUploads } from './damaged-uploads.ts'
 import { remoteStatusOf } from './remote-status.ts'
-import { keyOf, requestUpload, type SegmentOfRange } from './request-upload.ts'
+import { requestUpload, type SegmentOfRange } from './request-upload.ts'
 import { asBrokerError, type StoreConnection } from './store-connection.ts'
+import type { UploadChecker } from './upload-checker.ts'
+import { rangesLedBy, recordedUpload } from './uploads.ts'
 
 const TOPICS_AT_ONCE = 8
 const UPLOADS_PER_TURN = 4
 const OFFLOADS_PER_TURN = 32
+/** Of segments that are not small, a turn reads back as many as it uploads. */
+const SMALL_BYTES_MAX = MIB
+/** The memory that reading one of those can need. */
+const LARGE_BYTES = 16 * MIB
 const RETRY_MS_MIN = 500
 const RETRY_MS_MAX = 30_000
 const LOG_INTERVAL_MS = 60_000
@@ -43,6 +50,9 @@ interface Dependencies {
   readonly wallClocks: WallClocks
   readonly calls: PeerCalls
   readonly connection: StoreConnection
+  readonly checker: UploadChecker
+  readonly damaged: DamagedUploads
+  readonly limits: MemoryLimits
 }
 
 interface Tracked {
@@ -66,6 +76,7 @@ export class Offloader {
   private readonly tracked = new Map<TopicId, Tracked>()
   private readonly queue = new Set<TopicId>()
   private readonly logged = new LogRateLimiter(LOG_INTERVAL_MS, LOGGED_KINDS_MAX)
+  private readonly large: PrioritySemaphore
   private running = 0
   private timer: Timer | undefined
   private isScheduled = false
@@ -73,6 +84,7 @@ export class Offloader {
 
   constructor(deps: Dependencies) {
     this.deps = deps
+    this.large = new PrioritySemaphore(transfersAtOnce(deps.limits, LARGE_BYTES))
   }
 
   start(): void {
@@ -132,7 +144,7 @@ export class Offloader {
   }
 
   private rangesOf(topic: Topic): readonly Range[] {
-    return topic.ranges.filter((range) => this.leads(activeRange(topic, range.firstPartition)))
+    return rangesLedBy(topic, this.deps.options.nodeId)
   }
 
   private schedulePass(): void {
@@ -233,38 +245,53 @@ export class Offloader {
           one.digest !== '' &&
           !(isOffloaded(one) || needsUpload(one)),
       )
-      if (due.length > 0) await this.offload(topic, range, due.slice(0, OFFLOADS_PER_TURN))
+      const next = this.nextOffloads(topic, range, due)
+      if (next.length > 0) await this.offload(topic, range, next)
     }
   }
 
-  /** The objects may have been lost since their upload. They are then uploaded again. */
+  /** A damaged upload waits for its repair. */
+  private nextOffloads(topic: Topic, range: Range, due: readonly Segment[]): readonly Segment[] {
+    const next: Segment[] = []
+    let large = 0
+    for (const segment of due) {
+      const at = recordedUpload(topic, { range, segment })?.at
+      if (at !== undefined && this.deps.damaged.has(at)) continue
+      next.push(segment)
+      if (isLarge(segment)) large++
+      if (next.length === OFFLOADS_PER_TURN || large === UPLOADS_PER_TURN) break
+    }
+    return next
+  }
+
   private async offload(topic: Topic, range: Range, due: readonly Segment[]): Promise<void> {
     const { connection, context, ports } = this.deps
-    const store = await connection.ready()
     const segments: { segment: number; uploadId: string }[] = []
-    const incomplete: Segment[] = []
-    for (const segment of due) {
-      const { upload } = segment
-      const objects: ListedObject[] = []
-      if (upload !== undefined) {
-        const dir = uploadDir(keyOf(topic, { range, segment }), upload.id)
-        for await (const object of listAll(store, dir)) objects.push(object)
-      }
-      if (upload !== undefined && !isComplete(upload, objects)) incomplete.push(segment)
-      else segments.push({ segment: storageNumber(segment), uploadId: upload?.id ?? '' })
-    }
+    await forEachConcurrently(due, UPLOADS_PER_TURN, async (segment) => {
+      if (await this.isSound(topic, { range, segment }))
+        segments.push({ segment: storageNumber(segment), uploadId: segment.upload?.id ?? '' })
+    })
+    if (segments.length === 0) return
     await connection.verify()
-    if (segments.length > 0) {
-      const command = { topicId: topic.topicId, range: range.range, segments }
-      const result = await context.metadata.propose({ kind: 'OffloadSegments', ...command })
-      const offloaded = result.ok ? result.answer.offloaded : 0
-      const what = 'segments past their local retention are now only in the object store'
-      if (offloaded > 0) ports.log.info(what, { topic: topic.name, segments: offloaded })
-    }
-    for (const segment of incomplete) {
-      const what = 'objects of an uploaded segment are missing; it is uploaded again'
-      ports.log.warn(what, { topic: topic.name, range: range.range, segment: segment.segment })
-      await this.upload(topic, { range, segment })
-    }
+    const command = { topicId: topic.topicId, range: range.range, segments }
+    const result = await context.metadata.propose({ kind: 'OffloadSegments', ...command })
+    const offloaded = result.ok ? result.answer.offloaded : 0
+    const what = 'segments past their local retention are now only in the object store'
+    if (offloaded > 0) ports.log.info(what, { topic: topic.name, segments: offloaded })
   }
+
+  /** An empty segment has no upload, and needs none. */
+  private async isSound(topic: Topic, of: SegmentOfRange): Promise<boolean> {
+    const { checker, damaged } = this.deps
+    const at = recordedUpload(topic, of)?.at
+    if (at === undefined) return true
+    const check = () => checker.check(at, { upload: of.segment.upload })
+    const damage = await (isLarge(of.segment) ? this.large.run(check) : check())
+    if (damage !== undefined) await damaged.reportIfInTopic(at, damage)
+    return damage === undefined
+  }
+}
+
+function isLarge({ upload }: Segment): boolean {
+  return (upload?.bytes ?? 0) > SMALL_BYTES_MAX
 }

@@ -32,8 +32,9 @@ export function isAlive({ nodeId, others }: UploadCalls['options'], node: NodeId
 }
 
 /**
- * Resolves when the segment has an upload other than the one in `of`, or is gone. `onPoll` gets the
- * bytes sent since its last call, and may throw to stop the waiting.
+ * Resolves when the segment has an upload, or is gone. The upload in `of`, if any, counts only once it
+ * has been read back: it is repaired in place or replaced. `onPoll` gets the bytes sent since its last
+ * call, and may throw to stop the waiting.
  */
 export async function requestUpload(
   { options, calls }: UploadCalls,

@@ -23,9 +23,13 @@ export class UploadDeadline {
     this.endMs = Math.max(this.endMs, endMs)
   }
 
+  get hasPassed(): boolean {
+    return this.clock.monotonic() > this.endMs
+  }
+
   /** Call it just before the proposal that records the objects. */
   check(): void {
-    if (this.clock.monotonic() <= this.endMs) return
+    if (!this.hasPassed) return
     const seconds = Math.round(this.stallMs / 1000)
     throw new EastGuardError('TIMEOUT', `an upload has made no progress for ${seconds} s`)
   }

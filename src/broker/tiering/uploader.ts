@@ -1,19 +1,25 @@
 // Uploads this broker's copy of a settled segment, when a range leader or a backup asks for it.
 //
 //   read by partition ──> parts and index ──> digest equals the settled one ──> RecordUpload
+//
+// A damaged upload is rewritten under its own id, which also repairs the backups that name it. That
+// needs the same entries in the same places. Otherwise, or if it does not help, a new upload replaces it.
 
 import * as z from 'zod'
-import { toHex } from '../../base/bytes.ts'
+import { EMPTY, equalBytes } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
-import { waitAtMost } from '../../base/timing.ts'
+import { backoffMs, waitAtMost } from '../../base/timing.ts'
 import { endOffsetsOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import { isHole } from '../../model/batch/hole.ts'
 import { type MemoryLimits, transfersAtOnce } from '../../model/memory-limits.ts'
-import { keyText } from '../../model/segment/key.ts'
-import { UPLOAD_ID_BYTES } from '../../model/segment/upload.ts'
+import { keyText, segmentRefOf } from '../../model/segment/key.ts'
+import type { Upload } from '../../model/segment/upload.ts'
 import { MIB } from '../../model/topic/policy.ts'
+import { damageKey, indexKey, uploadLocation } from '../../storage/remote/keys.ts'
+import { RemoteIndex } from '../../storage/remote/remote-index.ts'
+import { damagedKey, isDamage, isNotFound } from '../../storage/remote/remote-segment.ts'
 import { RemoteWriter } from '../../storage/remote/remote-writer.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { BrokerPorts, ObjectStoreSettings } from '../common/options.ts'
@@ -25,7 +31,8 @@ import { ScrubPacer } from '../repair/scrub-pacer.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { asBrokerError, type StoreConnection } from './store-connection.ts'
-import { UploadDeadline } from './upload-deadline.ts'
+import { UploadAttempt } from './upload-attempt.ts'
+import type { UploadChecker } from './upload-checker.ts'
 
 /** A call returns after this long, and the caller repeats it until the upload is done. */
 export const UPLOAD_POLL_MS = 2000
@@ -38,6 +45,8 @@ const SMALL_BYTES_MAX = MIB
 const JOBS_MAX = 256
 const PUT_ATTEMPTS = 3
 const PUT_RETRY_MS = 200
+const RETRY_MS_MIN = 500
+const RETRY_MS_MAX = 30_000
 
 const REQUEST = z.object({
   key: z.object({ topicId: JSON_TOPIC_ID, range: z.number(), segment: z.number() }),
@@ -58,6 +67,7 @@ interface Dependencies {
   readonly calls: PeerCalls
   readonly limits: MemoryLimits
   readonly connection: StoreConnection
+  readonly checker: UploadChecker
   readonly settings: Pick<ObjectStoreSettings, 'uploadBytesPerSecond' | 'abandonedMs'>
 }
 
@@ -79,6 +89,7 @@ export class Uploader {
   private readonly jobs = new Map<string, { progress: Progress; done: Promise<void> }>()
   /** Copies that differ from their settled segments. Another replica has to upload those. */
   private readonly differing = new WeakSet<SegmentLog>()
+  private readonly attempts = new WeakMap<SegmentLog, UploadAttempt>()
   private readonly large: PrioritySemaphore
   private readonly small = new PrioritySemaphore(SMALL_MAX)
 
@@ -111,23 +122,58 @@ export class Uploader {
   }
 
   private async run(request: UploadRequest, progress: Progress): Promise<void> {
-    const { store } = this.deps.context
+    const { context, ports } = this.deps
+    const { store } = context
     const { key } = request
-    const isSmall = (store.find(key)?.bytes ?? 0) <= SMALL_BYTES_MAX
     try {
-      await (isSmall ? this.small : this.large).run(async () => {
-        const copy = await this.localCopy(request)
-        if (copy === undefined) return
-        await this.upload(request, copy, progress).catch(async (error: unknown) => {
-          // It is no failure if retention or compaction has dropped the segment meanwhile.
-          if (store.find(key) === copy.log || (await this.localCopy(request))) throw error
-        })
-      })
-      progress.isDone = true
+      while (!progress.isDone) {
+        const log = store.find(key)
+        const waitMs =
+          ((log && this.attempts.get(log))?.retryAtMs ?? -Infinity) - ports.clock.monotonic()
+        if (waitMs > 0) await this.pacer.sleep(waitMs)
+        const slots = (log?.bytes ?? 0) <= SMALL_BYTES_MAX ? this.small : this.large
+        progress.isDone = await slots.run(() => this.attempt(request, progress))
+      }
     } catch (error) {
-      if (store.find(key)?.damage !== undefined) this.deps.context.damaged(key)
+      if (store.find(key)?.damage !== undefined) context.damaged(key)
       throw asBrokerError(error)
     }
+  }
+
+  /** Returns false after a failure with progress, because another replica would start again. */
+  private async attempt(request: UploadRequest, progress: Progress): Promise<boolean> {
+    const { context, ports } = this.deps
+    const copy = await this.localCopy(request)
+    if (copy === undefined) return true
+    if (this.differing.has(copy.log)) throw differs()
+    const attempt = this.attemptAt(copy)
+    const storedBefore = attempt.stored.size
+    try {
+      const { upload } = copy.segment
+      if (upload === undefined || !(await this.repair(copy, upload, attempt, progress)))
+        await this.upload(copy, attempt, progress)
+      this.attempts.delete(copy.log)
+      return true
+    } catch (error) {
+      // It is no failure if retention or compaction has dropped the segment meanwhile.
+      if (context.store.find(request.key) !== copy.log && !(await this.localCopy(request)))
+        return true
+      const waitMs = backoffMs(++attempt.failures, RETRY_MS_MIN, RETRY_MS_MAX)
+      attempt.retryAtMs = ports.clock.monotonic() + waitMs
+      if (attempt.stored.size <= storedBefore || attempt.deadline.hasPassed) throw error
+      return false
+    }
+  }
+
+  private attemptAt({ log, segment }: LocalCopy): UploadAttempt {
+    const { ports, settings } = this.deps
+    const replaces = segment.upload?.id ?? ''
+    const last = this.attempts.get(log)
+    if (last?.replaces === replaces && !last.deadline.hasPassed) return last
+    const attempt = new UploadAttempt(ports, settings.abandonedMs, replaces)
+    attempt.failures = last?.failures ?? 0
+    this.attempts.set(log, attempt)
+    return attempt
   }
 
   /** Undefined if the segment needs no upload any more. */
@@ -147,30 +193,25 @@ export class Uploader {
     throw new EastGuardError('NOT_REPLICA', 'a replica has no complete copy of the segment')
   }
 
-  private async upload({ key }: UploadRequest, copy: LocalCopy, progress: Progress): Promise<void> {
-    const { connection, context, ports, settings } = this.deps
-    const { segment, log } = copy
-    if (this.differing.has(log)) throw differs()
+  private async upload(copy: LocalCopy, attempt: UploadAttempt, progress: Progress): Promise<void> {
+    const { connection, checker, context, ports } = this.deps
+    const { key } = copy.log
+    const { id, replaces } = attempt
     const store = await connection.ready()
-    const deadline = new UploadDeadline(ports.clock, settings.abandonedMs)
-    const writer = new RemoteWriter({
-      key,
-      id: toHex(ports.random.bytes(UPLOAD_ID_BYTES)),
-      expectedBytes: log.bytes,
-      put: (name, bytes) => deadline.extendBy(() => this.retried(() => store.put(name, bytes))),
-    })
-    const { hasHoles } = await this.copyEntries(copy, writer, progress)
-    const upload = await writer.finish()
+    const { upload, hasHoles } = await this.write(copy, id, progress, (name, bytes) =>
+      attempt.put(name, () => this.retried(() => store.put(name, bytes))),
+    )
     // Last, so that attempts during an outage of the store cost little.
-    const pause = digestPacer(ports.clock, () => false)
-    const digest = await log.digest(undefined, () => pause().then(() => this.checkRunning()))
-    // An operator has accepted that loss, and there is no better copy.
-    const isRepaired = hasHoles && segment.replicas.length === 1
-    if (digest !== segment.digest && !isRepaired) this.differing.add(log)
-    if (this.differing.has(log) || context.store.find(key) !== log) throw differs()
+    await this.checkDigest(copy, hasHoles)
+    // Otherwise a store that damages every object would get one upload after another.
+    const damage =
+      replaces === '' ? undefined : await checker.check(uploadLocation(key, id), { upload })
+    if (damage !== undefined) {
+      attempt.stored.delete(damagedKey(damage))
+      throw damage
+    }
     await connection.verify()
-    deadline.check()
-    const replaces = segment.upload?.id ?? ''
+    attempt.deadline.check()
     const result = await context.metadata.propose({
       kind: 'RecordUpload',
       ...key,
@@ -181,12 +222,86 @@ export class Uploader {
     if (result.ok) ports.log.debug('uploaded a segment', { ...key, bytes: upload.bytes })
   }
 
-  private async copyEntries(
-    { topic, range, segment, log }: LocalCopy,
-    writer: RemoteWriter,
+  /** Returns whether the upload is sound now. */
+  private async repair(
+    copy: LocalCopy,
+    upload: Upload,
+    attempt: UploadAttempt,
     progress: Progress,
-  ): Promise<{ hasHoles: boolean }> {
+  ): Promise<boolean> {
+    const { connection, checker, ports } = this.deps
+    const store = await connection.ready()
+    const at = uploadLocation(copy.log.key, upload.id)
+    const damage = await checker.check(at, { upload })
+    if (damage !== undefined) {
+      if (attempt.isRewriteFutile || !(await this.isSourceOf(copy, upload))) return false
+      try {
+        await this.write(copy, upload.id, progress, async (name, bytes) => {
+          if (equalBytes(bytes, await this.storedBytes(name))) return
+          await checker.insist(name, () => store.put(name, bytes))
+        })
+      } catch (error) {
+        if (!isDamage(error)) throw error
+        return false
+      }
+      const left = await checker.check(at, { upload, suspect: damagedKey(damage) })
+      attempt.isRewriteFutile = left !== undefined
+      if (attempt.isRewriteFutile) return false
+      ports.log.info('rewrote the damaged objects of a segment', { upload: at.dir })
+    }
+    // The brokers that follow the damage remove the mark too, but later.
+    await store.remove([damageKey(at.dir)]).catch(() => {})
+    return true
+  }
+
+  /** Whether the copy gives the upload's entries in the same places, so that their objects can mix. */
+  private async isSourceOf(copy: LocalCopy, upload: Upload): Promise<boolean> {
+    const { key } = copy.log
+    const name = indexKey(uploadLocation(key, upload.id).dir)
+    let index = EMPTY
+    const made = await this.write(copy, upload.id, { bytes: 0 }, async (each, bytes) => {
+      if (each === name) index = bytes
+    })
+    const { parts, bytes, maxTimestamp } = made.upload
+    if (parts !== upload.parts || bytes !== upload.bytes || maxTimestamp !== upload.maxTimestamp)
+      return false
+    const stored = await this.storedBytes(name)
+    const isReadable = typeof RemoteIndex.decode(segmentRefOf(key), stored) !== 'string'
+    if (isReadable && !equalBytes(stored, index)) return false
+    return (await this.checkDigest(copy, made.hasHoles)) === copy.segment.digest
+  }
+
+  /** Empty if the object cannot be read. */
+  private async storedBytes(name: string): Promise<Uint8Array> {
+    try {
+      return await (await this.deps.checker.reader()).get(name)
+    } catch (error) {
+      if (!isDamage(error) && !isNotFound(error)) throw error
+      return EMPTY
+    }
+  }
+
+  /** Returns the copy's digest. Rejects if the copy must not be uploaded. */
+  private async checkDigest({ log, segment }: LocalCopy, hasHoles: boolean): Promise<string> {
+    const { context, ports } = this.deps
+    const pause = digestPacer(ports.clock, () => false)
+    const digest = await log.digest(undefined, () => pause().then(() => this.checkRunning()))
+    // An operator has accepted that loss, and there is no better copy.
+    const isRepaired = hasHoles && segment.replicas.length === 1
+    if (digest !== segment.digest && !isRepaired) this.differing.add(log)
+    if (this.differing.has(log) || context.store.find(log.key) !== log) throw differs()
+    return digest
+  }
+
+  private async write(
+    { topic, range, segment, log }: LocalCopy,
+    id: string,
+    progress: Pick<Progress, 'bytes'>,
+    put: (name: string, bytes: Uint8Array) => Promise<void>,
+  ): Promise<{ upload: Upload; hasHoles: boolean }> {
+    const writer = new RemoteWriter({ key: log.key, id, expectedBytes: log.bytes, put })
     let hasHoles = false
+    let sent = 0
     const ends = endOffsetsOf(topic, range, range.segments.indexOf(segment)) ?? []
     for (const [i, firstOffset] of segment.firstOffsets.entries()) {
       const partition = range.firstPartition + i
@@ -205,12 +320,13 @@ export class Uploader {
         hasHoles ||= entries.some(({ batch }) => isHole(batch))
         await writer.add(entries)
         const bytes = entries.reduce((sum, { batch }) => sum + batch.length, 0)
-        progress.bytes += bytes
+        sent += bytes
+        progress.bytes = Math.max(progress.bytes, sent)
         await this.pacer.consume(bytes)
         this.checkRunning()
       }
     }
-    return { hasHoles }
+    return { upload: await writer.finish(), hasHoles }
   }
 
   /** One failed request should not waste a whole segment's upload. */

@@ -2,8 +2,8 @@
 
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
-import type { ScrubReport } from '../../client/admin/scrub-api.ts'
-import type { ScrubCounts } from '../../model/segment/scrub.ts'
+import type { BrokerScrub, ScrubReport } from '../../client/admin/scrub-api.ts'
+import { OBJECT_PROBLEM, type ScrubCounts, type ScrubFinding } from '../../model/segment/scrub.ts'
 import type { CommandContext } from '../context.ts'
 import { type Json, type Output, type Progress, plural, showBytesCount } from '../output.ts'
 import { ifAvailable } from './broker-survey.ts'
@@ -78,9 +78,17 @@ function copies(count: number): string {
   return plural(count, 'segment copy', 'segment copies')
 }
 
+function objectsWith({ findings }: BrokerScrub, outcome: ScrubFinding['outcome']): number {
+  return findings.filter((one) => one.outcome === outcome && one.problem.startsWith(OBJECT_PROBLEM))
+    .length
+}
+
 /** A broker with a full disk cannot store the healthy copy, however many there are. */
 function repairHint({ brokers }: ScrubReport, full: readonly number[]): string {
-  const affected = brokers.filter(({ damaged, repaired }) => damaged > repaired)
+  const affected = brokers.filter((broker) => {
+    const listed = Math.min(broker.damaged - broker.repaired, broker.findings.length || Infinity)
+    return listed > objectsWith(broker, 'unrepaired')
+  })
   const waiting = affected.filter(({ nodeNumber }) => full.includes(nodeNumber))
   const hints = waiting.map(
     ({ nodeNumber }) =>
@@ -91,6 +99,8 @@ function repairHint({ brokers }: ScrubReport, full: readonly number[]): string {
       "start any replica that is down; if there is no healthy one, stop the broker and run 'eastguard repair <data_dir>'",
     )
   }
+  if (brokers.some((broker) => objectsWith(broker, 'unrepaired') > 0))
+    hints.push('put the damaged objects back: see docs/operate/object-storage.md#damage')
   return hints.join('; ')
 }
 
@@ -103,7 +113,9 @@ function failureOf(report: ScrubReport, full: readonly number[]): EastGuardError
   }
   if (unchecked > 0) {
     return new EastGuardError('NOT_READY', `${copies(unchecked)} could not be checked`, {
-      hint: 'check file permissions and the open file limit, then scrub again',
+      hint: brokers.some((broker) => objectsWith(broker, 'unchecked') > 0)
+        ? 'scrub again when the brokers can reach the object store'
+        : 'check file permissions and the open file limit, then scrub again',
     })
   }
   const missing = plural(brokers.filter(({ error }) => error !== undefined).length, 'broker')

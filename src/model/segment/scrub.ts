@@ -2,17 +2,19 @@
 
 export const SCRUB_PHASES = ['scanning', 'repairing', 'done'] as const
 export const SCRUB_OUTCOMES = ['unrepaired', 'unchecked', 'repaired'] as const
+/** Begins the problem of a finding about the object store's copy. */
+export const OBJECT_PROBLEM = 'the object '
 
 export interface ScrubFinding {
   readonly topic: string
   readonly range: number
   readonly segment: number
-  /** `unchecked`: the file could not be opened, so its condition is unknown. */
+  /** `unchecked`: the file could not be opened or the store did not answer, so its condition is unknown. */
   readonly outcome: (typeof SCRUB_OUTCOMES)[number]
   readonly problem: string
 }
 
-/** Each replica of a segment counts separately. */
+/** Each replica of a segment counts separately, and so does its upload. */
 export interface ScrubCounts {
   readonly segmentsTotal: number
   readonly segmentsDone: number

@@ -42,8 +42,20 @@ export function uploadOfKey(objectKey: string): UploadLocation | undefined {
   return { key, id, dir }
 }
 
+export function uploadLocation(key: SegmentKey, id: string): UploadLocation {
+  return { key, id, dir: uploadDir(key, id) }
+}
+
+export function uploadOfDir(dir: string): UploadLocation | undefined {
+  return uploadOfKey(indexKey(dir))
+}
+
+export function damageKey(dir: string): string {
+  return `${DAMAGED_DIR}${dir.slice(SEGMENTS_DIR.length, -1)}`
+}
+
 export function uploadOfDamageKey(objectKey: string): UploadLocation | undefined {
-  return uploadOfKey(indexKey(`${SEGMENTS_DIR}${objectKey.slice(DAMAGED_DIR.length)}/`))
+  return uploadOfDir(`${SEGMENTS_DIR}${objectKey.slice(DAMAGED_DIR.length)}/`)
 }
 
 /** All objects below a directory, in the order of their keys. */

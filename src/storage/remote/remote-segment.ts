@@ -4,6 +4,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { Entry, SegmentRef } from '../../model/segment/entry.ts'
 import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
+import { OBJECT_PROBLEM } from '../../model/segment/scrub.ts'
 import type { Upload } from '../../model/segment/upload.ts'
 import {
   type ByteRange,
@@ -103,10 +104,19 @@ export function damagedObject(
   key: string,
   why: string,
 ): EastGuardError {
-  return new EastGuardError('DAMAGED', `the object ${key} in ${url} is damaged: ${why}`, {
+  return new EastGuardError('DAMAGED', `${OBJECT_PROBLEM}${key} in ${url} is damaged: ${why}`, {
     detail: { key },
     hint: 'see docs/operate/object-storage.md#damage',
   })
+}
+
+export function isDamage(error: unknown): error is EastGuardError {
+  return error instanceof EastGuardError && error.code === 'DAMAGED'
+}
+
+/** The key in an error of `damagedObject`. */
+export function damagedKey({ detail }: EastGuardError): string {
+  return String(detail['key'])
 }
 
 /** Whether the objects in an upload's directory are those that the metadata describes. */

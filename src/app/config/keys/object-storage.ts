@@ -42,10 +42,20 @@ export const OBJECT_STORAGE_KEYS = {
     least: 1024,
     most: 1_099_511_627_776,
     section: 'Object storage',
-    what: 'The rate of all uploads from this broker together, for remote_storage and for backups. A restore is not limited.',
+    what: 'The rate of all uploads from this broker together, for remote_storage and for backups. Reading them back before local copies go has the same limit. A restore is not limited.',
     raising:
       'frees disks and finishes backups sooner; leaves less disk, network and CPU for clients',
     lowering: 'leaves more for clients; below the write rate, uploads fall behind',
+  },
+  object_store_scrub_bytes_per_second: {
+    kind: 'size',
+    default: '4MiB',
+    least: 0,
+    most: 1_099_511_627_776,
+    section: 'Object storage',
+    what: 'The rate at which the cluster reads its uploaded segments in the background, to find damage. Passes are scrub_interval_ms apart. 0 turns them off. Set the same on every broker.',
+    raising: 'finds damage sooner; costs more requests and traffic',
+    lowering: 'costs less; damage may stay unnoticed until no broker has the segment any more',
   },
   object_store_delete_delay_ms: {
     kind: 'duration',
