@@ -268,6 +268,12 @@ export const COMMANDS = {
       segments: s.list(s.struct({ segment: s.u53, uploadId: s.text })),
     },
   }),
+  /** Gives restored segments, by storage number, the replicas that have downloaded and verified them. */
+  ReplicateSegments: command({
+    number: 77,
+    level: FEATURE_LEVEL_3,
+    fields: { ...TOPIC, range: s.u32, segments: OFFSETS, replicas: NODE_IDS },
+  }),
   /** Creates a topic whose sealed segments are in the object store. */
   RestoreTopic: command({
     number: 72,
@@ -369,6 +375,7 @@ interface Answers {
   CommitCompaction: object
   AbortCompaction: object
   RecordUpload: object
+  ReplicateSegments: { readonly replicated: number }
   OffloadSegments: { readonly offloaded: number }
   ForgetUploads: { readonly forgotten: number }
   RestoreTopic: { readonly topic: Topic }

@@ -21,6 +21,7 @@ import { dropEmptySegments } from './empty-segments.ts'
 import { setSupportedLevel } from './features.ts'
 import { mergeRange, splitRange } from './ranges.ts'
 import { declareLost, recoverTopic, resumeCollection } from './recovery/commands.ts'
+import { replicateSegments } from './restored-segments.ts'
 import { dropSegments, setLogStart } from './retention.ts'
 import { cancelEnd, reassignSegment, rollSegment, settleSegment } from './segments.ts'
 import { refuse } from './topic.ts'
@@ -148,6 +149,8 @@ function stepOf(state: MetadataState, command: Command): Step {
       return abortCompaction(topic, command)
     case 'ForgetUploads':
       return forgetUploads(topic, command)
+    case 'ReplicateSegments':
+      return replicateSegments(topic, command)
     case 'RecordUpload':
       return recordUpload(topic, command)
     case 'OffloadSegments':

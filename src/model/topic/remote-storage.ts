@@ -1,5 +1,7 @@
 // How much of a topic is in the object store.
 
+import { hasRemoteStorage, isCompacted, type TopicPolicy } from './policy.ts'
+
 export interface RemoteStorageStatus {
   /** One copy of the segments that are in the object store. */
   readonly uploadedBytes: number
@@ -12,4 +14,14 @@ export interface RemoteStorageStatus {
   readonly pendingSegments: number
   /** How long ago the oldest of those was sealed; 0 if there is none. */
   readonly lagMs: number
+}
+
+/**
+ * Whether restored segments get local replicas. A local limit still counts after `remote_storage`
+ * is disabled, because such a topic may be much larger than the disks.
+ */
+export function downloadsRestoredSegments(policy: TopicPolicy): boolean {
+  const { localRetentionMs = -1, localRetentionBytes = -1 } = policy
+  const isTiered = hasRemoteStorage(policy) || localRetentionMs >= 0 || localRetentionBytes >= 0
+  return isCompacted(policy) || !isTiered
 }

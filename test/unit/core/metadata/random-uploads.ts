@@ -11,7 +11,7 @@ export function randomStoreCommand(topic: Topic, chance: Prng): Command {
   const segment = range.segments[chance.below(range.segments.length)] as Segment
   const target = { topicId: topic.topicId, range: range.range }
   const id = (): string => String(chance.below(2)).repeat(16)
-  switch (chance.below(9)) {
+  switch (chance.below(10)) {
     case 0: {
       const copyId = topicId(chance.below(1e9).toString(16).padStart(32, '0'))
       const { epochBase: _chosenByShard, ...saved } = topic
@@ -32,6 +32,11 @@ export function randomStoreCommand(topic: Topic, chance: Prng): Command {
         uploadId: each.upload?.id ?? '',
       }))
       return { kind: 'OffloadSegments', ...target, segments }
+    }
+    case 9: {
+      const replicas = topic.active[0]?.segments.at(-1)?.replicas ?? []
+      const segments = range.segments.map(storageNumber)
+      return { kind: 'ReplicateSegments', ...target, segments, replicas }
     }
     case 8: {
       const segments = range.segments.map((each) => ({
