@@ -3,8 +3,8 @@
 // An object appears whole or not at all, and `get` and `list` see every completed `put` and `remove`.
 // Objects are small enough to hold in memory, so there are no multipart uploads.
 //
-// Every call ends within the store's time-out, and rejects only with an ObjectStoreError. A `put` or
-// `remove` that failed as `unavailable` may still take effect, even later.
+// A call fails if it makes no progress for the store's time-out, and only with an ObjectStoreError. A
+// `put` or `remove` that failed as `unavailable` may still take effect, even later.
 
 /**
  * `not-found` is a definite answer about one key. A missing bucket or root directory is `unavailable`,

@@ -15,6 +15,7 @@ import { MEMORY_KEYS } from './keys/memory.ts'
 import { OBJECT_STORAGE_KEYS } from './keys/object-storage.ts'
 import { PORT_KEYS } from './keys/ports.ts'
 import { REPLICATION_KEYS } from './keys/replication.ts'
+import { S3_KEYS } from './keys/s3.ts'
 import { TLS_KEYS } from './keys/tls.ts'
 import { TOPIC_DEFAULT_KEYS } from './keys/topic-defaults.ts'
 import { WAL_KEYS } from './keys/wal.ts'
@@ -33,6 +34,7 @@ type Keys = typeof IDENTITY_KEYS &
   typeof KAFKA_KEYS &
   typeof WALRUS_KEYS &
   typeof OBJECT_STORAGE_KEYS &
+  typeof S3_KEYS &
   typeof MAINTENANCE_KEYS
 
 export const KEYS: Keys = {
@@ -49,5 +51,6 @@ export const KEYS: Keys = {
   ...KAFKA_KEYS,
   ...WALRUS_KEYS,
   ...OBJECT_STORAGE_KEYS,
+  ...S3_KEYS,
   ...MAINTENANCE_KEYS,
 }

@@ -254,6 +254,7 @@ function derive(values: Record<string, ConfigValue>, machineName: string): Resol
     objectStoreRegion: trimmed('objectStoreRegion'),
     objectStoreAccessKeyId: trimmed('objectStoreAccessKeyId'),
     objectStoreSecretAccessKey: trimmed('objectStoreSecretAccessKey'),
+    objectStoreKmsKeyId: trimmed('objectStoreKmsKeyId'),
   } as unknown as ResolvedConfig
 }
 

@@ -38,6 +38,8 @@ export function objectStorageFaults(config: ResolvedConfig): string[] {
     faults.push(
       'set both object_store_access_key_id and object_store_secret_access_key, or neither',
     )
+  if (config.objectStoreKmsKeyId !== '' && config.objectStoreEncryption !== 'sse-kms')
+    faults.push('object_store_kms_key_id is set, so object_store_encryption must be sse-kms')
   return faults
 }
 
@@ -48,7 +50,7 @@ export function objectStorageWarnings(config: ResolvedConfig): string[] {
   const warnings: string[] = []
   if (location?.kind !== 's3' && Object.values(objectStoreOptions(config)).some(Boolean)) {
     warnings.push(
-      "the object store's endpoint, region and keys have no effect without an s3:// object_store_url",
+      "the object store's endpoint, region, addressing, encryption and keys have no effect without an s3:// object_store_url",
     )
   }
   if (location?.kind === 'file' && `${location.directory}${sep}`.startsWith(resolve(dataDir) + sep))
@@ -78,7 +80,11 @@ export function objectStoreSettings(config: ResolvedConfig): ServerSettings['obj
 }
 
 export function objectStoreOptions(config: ResolvedConfig): ObjectStoreOptions {
+  const [addressing, encryption] = [config.objectStoreAddressing, config.objectStoreEncryption]
   return {
+    addressing: addressing === 'auto' ? undefined : addressing,
+    encryption: encryption === 'bucket' ? undefined : encryption,
+    kmsKeyId: config.objectStoreKmsKeyId,
     endpoint: config.objectStoreEndpoint,
     region: config.objectStoreRegion,
     accessKeyId: config.objectStoreAccessKeyId,

@@ -1,309 +1,154 @@
-// An object store in a directory that several processes share. A key is a path below the root.
+// An object store in a directory. A child process makes the calls to the file system.
 //
-// A put writes and syncs a file in `.tmp`, renames it (or links it, which fails if the key exists),
-// and syncs the directories up to the root. There are no locks: a removal deletes empty directories
-// with rmdir, and a put that loses its directory that way creates it again.
-//
-// A missing root may be an unmounted volume. So only a put with `ifAbsent` creates it, and no call
-// concludes that something is absent without seeing the root before and afterwards.
+// A call on a hung share blocks its thread and cannot be cancelled. In this process it would take
+// one of the four threads that the WAL needs, and Node would wait for that thread on exit. The child
+// starts with the first call, and is killed when a call times out or the store is closed.
 
-import { randomUUID } from 'node:crypto'
-import fs from 'node:fs/promises'
-import { dirname, join } from 'node:path'
-import { isObjectKey, KEYS_MAX } from '../../base/object-keys.ts'
+import { type ChildProcess, fork } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { fileURLToPath } from 'node:url'
 import {
   type ByteRange,
-  type ListedObject,
   type ObjectPage,
   type ObjectStore,
   ObjectStoreError,
 } from '../../ports/object-store.ts'
-import { diskError, errorCode, meaningOf } from '../disk/faults.ts'
+import { errorCode } from '../disk/faults.ts'
+import type { FileOperation, FileReply, FileRequest } from './file-messages.ts'
 import type { FileLocation } from './location.ts'
-import { type Backend, timedStore } from './timed-store.ts'
+import { type Backend, type Call, timedStore } from './timed-store.ts'
 
-const TEMPORARY = '.tmp'
-/** The age at which a temporary file is deleted, and the interval between looks. Allows for clock skew. */
-const ABANDONED_MS = 3_600_000
-/**
- * A call on a hung mount blocks one of Node's four file system threads even after its time-out,
- * and the WAL needs the others. Each call runs one operation at a time.
- */
-const CALLS_MAX = 2
-/** Records are not for other users. With a umask of 007, brokers of one group can share a store. */
-const FILE_MODE = 0o660
-const DIRECTORY_MODE = 0o770
+/** Relative to this file, and to a bundle in a directory of `build`. */
+const PROGRAMS = ['./file-process.js', '../src/io/object-store/file-process.js']
 
 export function fileStore({ url, directory }: FileLocation, timeoutMs: number): ObjectStore {
-  return timedStore(url, timeoutMs, new FileBackend(directory, timeoutMs))
+  return timedStore(url, timeoutMs, new FileBackend(directory))
 }
 
 class FileBackend implements Backend {
+  /** The child's threads. Each call runs one operation at a time. */
+  readonly callsMax = 4
   private readonly root: string
-  private readonly abandonedMs: number
-  private readonly waiting = new Set<() => void>()
-  private active = 0
-  private sweptMs = -Infinity
+  private child: FileProcess | undefined
 
-  constructor(root: string, timeoutMs: number) {
+  constructor(root: string) {
     this.root = root
-    this.abandonedMs = Math.max(ABANDONED_MS, 2 * timeoutMs)
   }
 
-  put(key: string, bytes: Uint8Array, ifAbsent: boolean, signal: AbortSignal): Promise<void> {
-    return this.inTurn(signal, async () => {
-      if (ifAbsent) await this.createRoot()
-      await this.requireRoot()
-      await makeDirectory(join(this.root, TEMPORARY))
-      // Before writing, since abandoned files may be what fills the disk.
-      await this.sweep().catch(() => {})
-      const temporary = join(this.root, TEMPORARY, randomUUID())
-      try {
-        await writeDurably(temporary, bytes, signal)
-        const placed = await this.place(temporary, key, ifAbsent, signal)
-        // All of them, and for an existing object too: its writer may not have synced them yet.
-        for (const directory of this.parentsOf(key)) await ifPresent(syncDirectory(directory))
-        await syncDirectory(this.root)
-        if (!placed) throw new ObjectStoreError('exists', 'it already exists')
-      } finally {
-        await fs.unlink(temporary).catch(() => {})
-      }
-    })
+  async put(key: string, bytes: Uint8Array, ifAbsent: boolean, call: Call): Promise<void> {
+    await this.run({ kind: 'put', key, bytes, ifAbsent }, call)
   }
 
-  get(key: string, range: ByteRange | undefined, signal: AbortSignal): Promise<Uint8Array> {
-    return this.inTurn(signal, async () => {
-      await this.requireRoot()
-      const bytes = await readRange(join(this.root, key), range)
-      if (bytes !== undefined) return bytes
-      await this.requireRoot()
-      throw new ObjectStoreError('not-found', 'it does not exist')
-    })
+  get(key: string, range: ByteRange | undefined, call: Call): Promise<Uint8Array> {
+    return this.run({ kind: 'get', key, range }, call) as Promise<Uint8Array>
   }
 
-  list(directory: string, after: string, signal: AbortSignal): Promise<ObjectPage> {
-    return this.inTurn(signal, async () => {
-      await this.requireRoot()
-      const found: ListedObject[] = []
-      await this.walk(directory, after, found, signal)
-      await this.requireRoot()
-      return { objects: found.slice(0, KEYS_MAX), more: found.length > KEYS_MAX }
-    })
+  list(directory: string, after: string, call: Call): Promise<ObjectPage> {
+    return this.run({ kind: 'list', directory, after }, call) as Promise<ObjectPage>
   }
 
-  remove(keys: readonly string[], signal: AbortSignal): Promise<void> {
-    return this.inTurn(signal, async () => {
-      await this.requireRoot()
-      for (const key of keys) {
-        signal.throwIfAborted()
-        await removeFile(join(this.root, key))
-      }
-      // Longest first, so that a directory comes before its parent.
-      const parents = [...new Set(keys.flatMap((key) => this.parentsOf(key)))]
-      for (const directory of parents.sort((a, b) => b.length - a.length)) {
-        signal.throwIfAborted()
-        await fs.rmdir(directory).catch(() => ifPresent(syncDirectory(directory)))
-      }
-      await syncDirectory(this.root)
-    })
+  async remove(keys: readonly string[], call: Call): Promise<void> {
+    await this.run({ kind: 'remove', keys }, call)
   }
 
   explain(error: unknown): ObjectStoreError {
-    const { fault } = diskError('use', this.root, error)
-    const code = errorCode(error) ?? 'unknown error'
-    if (fault === 'denied' || fault === 'read-only')
-      return new ObjectStoreError('denied', `${meaningOf(fault)} (${code})`)
-    const reason = fault === 'full' ? meaningOf(fault) : 'the file system reports an error'
-    return new ObjectStoreError('unavailable', `${reason} (${code})`)
+    return processError(`failed (${errorCode(error) ?? 'unknown error'})`)
   }
 
-  private async inTurn<T>(signal: AbortSignal, work: () => Promise<T>): Promise<T> {
-    if (this.active < CALLS_MAX) this.active++
-    else {
-      await new Promise<void>((resolve, reject) => {
-        this.waiting.add(resolve)
-        signal.addEventListener('abort', () => {
-          if (this.waiting.delete(resolve)) reject(signal.reason)
-        })
-      })
-    }
-    try {
-      return await work()
-    } finally {
-      const [next] = this.waiting
-      if (next === undefined) this.active--
-      else {
-        this.waiting.delete(next)
-        next()
+  close(): void {
+    this.child?.kill()
+  }
+
+  private async run(operation: FileOperation, call: Call): Promise<unknown> {
+    // Some file systems keep even a killed process waiting. Such processes must not pile up.
+    if (this.child?.state === 'killed') await this.child.whenEnded(call.signal)
+    call.signal.throwIfAborted()
+    if (this.child === undefined || this.child.state === 'ended')
+      this.child = new FileProcess(this.root)
+    return await this.child.run(operation, call)
+  }
+}
+
+interface Pending {
+  readonly call: Call
+  readonly resolve: (result: unknown) => void
+  readonly reject: (error: ObjectStoreError) => void
+}
+
+class FileProcess {
+  state: 'running' | 'killed' | 'ended' = 'running'
+  private readonly child: ChildProcess
+  private readonly pending = new Map<number, Pending>()
+  private readonly waiting = new Set<() => void>()
+  private nextId = 0
+
+  constructor(root: string) {
+    const programs = PROGRAMS.map((path) => fileURLToPath(new URL(path, import.meta.url)))
+    const program = programs.find((path) => existsSync(path))
+    if (program === undefined) throw processError('is not installed')
+    this.child = fork(program, [root], {
+      // The broker's options, such as --inspect, are not meant for it.
+      execArgv: [],
+      env: { ...process.env, NODE_OPTIONS: '' },
+      serialization: 'advanced',
+      stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+    })
+    this.child.on('message', (reply) => this.onReply(reply as FileReply))
+    this.child.on('exit', (code, signal) => this.onEnd(`has ended (${signal ?? code})`))
+    this.child.on('error', (error) => this.onEnd(`failed (${errorCode(error)})`))
+    // The time-outs of the calls keep this process running.
+    this.child.unref()
+    this.child.channel?.unref()
+  }
+
+  run(operation: FileOperation, call: Call): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const request: FileRequest = { id: this.nextId++, operation }
+      this.pending.set(request.id, { call, resolve, reject })
+      call.signal.addEventListener('abort', () => this.kill())
+      // A child that could not be started has no channel, and reports an error.
+      if (this.child.connected) this.child.send(request, (error) => error && this.kill())
+    })
+  }
+
+  kill(): void {
+    if (this.state !== 'running') return
+    this.state = 'killed'
+    this.child.kill('SIGKILL')
+    this.failPending('was stopped, because another call did not end')
+  }
+
+  whenEnded(signal: AbortSignal): Promise<void> {
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        this.waiting.delete(wake)
+        resolve()
       }
-    }
+      this.waiting.add(wake)
+      signal.addEventListener('abort', wake)
+    })
   }
 
-  private async requireRoot(): Promise<void> {
-    const stats = await ifPresent(fs.stat(this.root))
-    if (stats?.isDirectory() === true) return
-    const reason =
-      stats === undefined
-        ? 'does not exist; check that its volume is mounted'
-        : 'is not a directory'
-    throw new ObjectStoreError('unavailable', `${this.root} ${reason}`)
+  private onReply(reply: FileReply): void {
+    const pending = this.pending.get(reply.id)
+    if (reply.kind !== 'progress') this.pending.delete(reply.id)
+    if (reply.kind === 'progress') pending?.call.onProgress(reply.sentBytes)
+    else if (reply.kind === 'done') pending?.resolve(reply.result)
+    else pending?.reject(new ObjectStoreError(reply.fault, reply.message))
   }
 
-  private async createRoot(): Promise<void> {
-    const missing: string[] = []
-    for (let path = this.root; path !== dirname(path); path = dirname(path)) {
-      if ((await ifPresent(fs.stat(path))) !== undefined) break
-      missing.unshift(path)
-    }
-    for (const path of missing) {
-      await makeDirectory(path)
-      await syncDirectory(dirname(path))
-    }
+  private onEnd(how: string): void {
+    this.state = 'ended'
+    this.failPending(how)
+    for (const wake of this.waiting) wake()
   }
 
-  /** The directories between the root and the key, outermost first. */
-  private parentsOf(key: string): string[] {
-    const names = key.split('/').slice(0, -1)
-    return names.map((_, i) => join(this.root, ...names.slice(0, i + 1)))
-  }
-
-  /** Gives the file its name. False if `ifAbsent` is set and the name is taken. */
-  private async place(
-    temporary: string,
-    key: string,
-    ifAbsent: boolean,
-    signal: AbortSignal,
-  ): Promise<boolean> {
-    const path = join(this.root, key)
-    for (;;) {
-      // After a failure the caller may have changed the bytes while they were being written.
-      signal.throwIfAborted()
-      try {
-        await (ifAbsent ? fs.link(temporary, path) : fs.rename(temporary, path))
-        return true
-      } catch (error) {
-        const code = errorCode(error)
-        // NFS can answer a retransmitted link with EEXIST although it made the link.
-        if (ifAbsent && code === 'EEXIST') return (await fs.stat(temporary)).nlink > 1
-        if (code !== 'ENOENT') throw error
-      }
-      await this.requireRoot()
-      // Fails if it was the temporary file that was missing.
-      await fs.stat(temporary)
-      for (const directory of this.parentsOf(key)) await ifPresent(makeDirectory(directory))
-    }
-  }
-
-  /** Deletes the temporary files of killed writers. */
-  private async sweep(): Promise<void> {
-    if (performance.now() - this.sweptMs < ABANDONED_MS) return
-    this.sweptMs = performance.now()
-    for (const name of await fs.readdir(join(this.root, TEMPORARY))) {
-      const path = join(this.root, TEMPORARY, name)
-      const stats = await ifPresent(fs.stat(path))
-      if (stats !== undefined && Date.now() - stats.mtimeMs > this.abandonedMs)
-        await fs.unlink(path).catch(() => {})
-    }
-  }
-
-  /** Adds objects in order until there is one more than a page. Skips directories before `after`. */
-  private async walk(
-    directory: string,
-    after: string,
-    found: ListedObject[],
-    signal: AbortSignal,
-  ): Promise<void> {
-    const entries = await ifPresent(fs.readdir(join(this.root, directory), { withFileTypes: true }))
-    const keys: string[] = []
-    for (const entry of entries ?? []) {
-      if (!isObjectKey(entry.name)) continue
-      const name = directory + entry.name
-      const target = entry.isSymbolicLink() ? await fs.stat(join(this.root, name)) : entry
-      // With its slash, a directory sorts where its keys do: `a-b`, `a/x`, `a0`.
-      const key = target.isDirectory() ? `${name}/` : name
-      if (key > after || (key.endsWith('/') && after.startsWith(key))) keys.push(key)
-    }
-    for (const key of keys.sort()) {
-      if (found.length > KEYS_MAX) return
-      signal.throwIfAborted()
-      if (key.endsWith('/')) await this.walk(key, after, found, signal)
-      else {
-        const stats = await ifPresent(fs.stat(join(this.root, key)))
-        if (stats?.isFile() === true)
-          found.push({ key, bytes: stats.size, modifiedMs: Math.floor(stats.mtimeMs) })
-      }
-    }
+  private failPending(how: string): void {
+    for (const { reject } of this.pending.values()) reject(processError(how))
+    this.pending.clear()
   }
 }
 
-/** Undefined if the path does not exist. */
-async function ifPresent<T>(operation: Promise<T>): Promise<T | undefined> {
-  try {
-    return await operation
-  } catch (error) {
-    const code = errorCode(error)
-    if (code === 'ENOENT' || code === 'ENOTDIR') return undefined
-    throw error
-  }
-}
-
-/** Never recursive, which could create the root. */
-async function makeDirectory(path: string): Promise<void> {
-  try {
-    await fs.mkdir(path, DIRECTORY_MODE)
-  } catch (error) {
-    if (errorCode(error) !== 'EEXIST') throw error
-  }
-}
-
-async function syncDirectory(path: string): Promise<void> {
-  const directory = await fs.open(path, 'r')
-  try {
-    await directory.sync()
-  } finally {
-    await directory.close()
-  }
-}
-
-async function writeDurably(path: string, bytes: Uint8Array, signal: AbortSignal): Promise<void> {
-  const file = await fs.open(path, 'wx', FILE_MODE)
-  try {
-    for (let at = 0; at < bytes.length; ) {
-      signal.throwIfAborted()
-      at += (await file.write(bytes, at, bytes.length - at, at)).bytesWritten
-    }
-    await file.sync()
-  } finally {
-    await file.close()
-  }
-}
-
-/** Undefined if there is no such file. */
-async function readRange(path: string, range?: ByteRange): Promise<Uint8Array | undefined> {
-  const file = await ifPresent(fs.open(path, 'r'))
-  if (file === undefined) return undefined
-  try {
-    const stats = await file.stat()
-    if (stats.isDirectory()) return undefined
-    const { from, bytes: wanted } = range ?? { from: 0, bytes: stats.size }
-    const length = Math.max(0, Math.min(wanted, stats.size - from))
-    const bytes = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer)
-    for (let at = 0; at < length; ) {
-      const { bytesRead } = await file.read(bytes, at, length - at, from + at)
-      if (bytesRead === 0) throw new ObjectStoreError('unavailable', 'the file shrank while read')
-      at += bytesRead
-    }
-    return bytes
-  } finally {
-    await file.close()
-  }
-}
-
-/** A directory is not an object, so it stays. */
-async function removeFile(path: string): Promise<void> {
-  try {
-    await ifPresent(fs.unlink(path))
-  } catch (error) {
-    if ((await ifPresent(fs.stat(path)))?.isDirectory() === false) throw error
-  }
+function processError(how: string): ObjectStoreError {
+  return new ObjectStoreError('unavailable', `the process that accesses the directory ${how}`)
 }

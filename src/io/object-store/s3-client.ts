@@ -8,16 +8,22 @@ import type * as S3 from '@aws-sdk/client-s3'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { errorCode } from '../disk/faults.ts'
 import type { ObjectStoreOptions } from './options.ts'
+import { REGION_NAME } from './s3-errors.ts'
+import { isGoogle } from './s3-google.ts'
 
 export interface S3Connection {
   readonly sdk: typeof S3
-  readonly client: S3.S3Client
+  /** Whether the credentials are given, and not taken from the AWS environment. */
+  readonly hasFixedKeys: boolean
+  /** Whether an answer has come from Google Cloud Storage. */
+  isGoogle: boolean
+  /** The clients share their sockets. Each reads the credentials anew. */
+  newClient(region: string | undefined): S3.S3Client
   close(): void
 }
 
 /** The tested version. Releases after January 2027 need Node.js 22. */
 const INSTALL = 'npm install @aws-sdk/client-s3@3.1194.0'
-const SOCKETS_MAX = 32
 /** Below the idle limit of common servers, so that a request rarely meets a closing connection. */
 const IDLE_MS = 4000
 const VERSION_WARNING_OFF = 'AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'
@@ -29,40 +35,54 @@ const SILENT = { debug(): void {}, info(): void {}, warn(): void {}, error(): vo
 export async function connectS3(options: ObjectStoreOptions): Promise<S3Connection> {
   const settings = settingsOf(options)
   const sdk = await loadSdk()
-  const pool = { keepAlive: true, maxSockets: SOCKETS_MAX, timeout: IDLE_MS }
+  const pool = { keepAlive: true, timeout: IDLE_MS }
   const agents = { httpAgent: new http.Agent(pool), httpsAgent: new https.Agent(pool) }
-  const client = withoutVersionWarning(
-    () =>
-      new sdk.S3Client({
-        ...settings,
-        logger: SILENT,
-        requestHandler: { ...agents, logger: SILENT },
-        // The mode `auto`, which the environment can select, asks the instance metadata service.
-        defaultsMode: 'standard',
-        // If a write were repeated, its first attempt could take effect after the call succeeded.
-        maxAttempts: 1,
-        // By default the SDK sends x-amz-checksum-crc32, which some servers refuse and others ignore.
-        requestChecksumCalculation: 'WHEN_REQUIRED',
-        responseChecksumValidation: 'WHEN_REQUIRED',
-        expectContinueHeader: false,
-      }),
-  )
-  client.middlewareStack.add(
-    (next, { commandName }) =>
-      (args) => {
-        useContentMd5(commandName, args.request as Request)
-        return next(args)
-      },
-    { step: 'build', priority: 'low' },
-  )
-  return {
+  const config = {
+    ...settings,
+    logger: SILENT,
+    requestHandler: { ...agents, logger: SILENT },
+    // The mode `auto`, which the environment can select, asks the instance metadata service.
+    defaultsMode: 'standard',
+    // If a write were repeated, its first attempt could take effect after the call succeeded.
+    maxAttempts: 1,
+    // By default the SDK sends x-amz-checksum-crc32, which some servers refuse and others ignore.
+    requestChecksumCalculation: 'WHEN_REQUIRED',
+    responseChecksumValidation: 'WHEN_REQUIRED',
+    expectContinueHeader: false,
+    // By default the SDK keeps the content of a credentials file for the life of the process.
+    ignoreCache: true,
+  } as const
+  const connection: S3Connection = {
     sdk,
-    client,
+    hasFixedKeys: settings.credentials !== undefined,
+    isGoogle: false,
+    newClient(region): S3.S3Client {
+      const client = withoutVersionWarning(
+        () => new sdk.S3Client({ ...config, ...(region !== undefined && { region }) }),
+      )
+      client.middlewareStack.add(
+        (next, { commandName }) =>
+          (args) => {
+            useContentMd5(commandName, args.request as Request)
+            return next(args)
+          },
+        { step: 'build', priority: 'low' },
+      )
+      client.middlewareStack.add(
+        (next) => async (args) => {
+          const answer = await next(args)
+          connection.isGoogle ||= isGoogle((answer.response as Pick<Request, 'headers'>).headers)
+          return answer
+        },
+        { step: 'deserialize', priority: 'low' },
+      )
+      return client
+    },
     close(): void {
-      client.destroy()
       for (const agent of Object.values(agents)) agent.destroy()
     },
   }
+  return connection
 }
 
 interface Request {
@@ -93,8 +113,9 @@ function settingsOf(options: ObjectStoreOptions): S3.S3ClientConfig {
   const settings: S3.S3ClientConfig = endpoint
     ? { endpoint: checkedEndpoint(endpoint), forcePathStyle: true, region: 'us-east-1' }
     : {}
+  if (options.addressing !== undefined) settings.forcePathStyle = options.addressing === 'path'
   if (region) {
-    if (!/^[a-z0-9]([a-z0-9-]*[a-z0-9])?$/i.test(region))
+    if (!REGION_NAME.test(region))
       refuse('the object store region is not valid: write a name such as eu-west-1')
     settings.region = region
   }

@@ -2,12 +2,13 @@
 //
 // Answers are checked, because the endpoint may be a proxy or not an S3 server at all, and the
 // broker deletes its own copy of what a put has stored. A read that fails in transit or with a
-// server error is repeated once. A write is never repeated.
+// server error is repeated once. A write is repeated only after a refusal: see s3-sender.ts.
 
 import { createHash } from 'node:crypto'
-import { addAbortSignal, type Readable } from 'node:stream'
-import { setImmediate as nextTurn } from 'node:timers/promises'
-import type { GetObjectCommandOutput } from '@aws-sdk/client-s3'
+import { addAbortSignal, Readable } from 'node:stream'
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises'
+import type { GetObjectCommandOutput, PutObjectCommandInput, S3Client } from '@aws-sdk/client-s3'
+import { forEachConcurrently } from '../../base/concurrently.ts'
 import { isObjectKey, KEYS_MAX } from '../../base/object-keys.ts'
 import {
   type ByteRange,
@@ -19,11 +20,18 @@ import {
 import type { S3Location } from './location.ts'
 import type { ObjectStoreOptions } from './options.ts'
 import { connectS3, type S3Connection } from './s3-client.ts'
-import { failureOf, storeError } from './s3-errors.ts'
-import { type Backend, timedStore } from './timed-store.ts'
+import { failureOf, isUnsupported, storeError } from './s3-errors.ts'
+import { type HttpRequest, useGoogleCondition } from './s3-google.ts'
+import { S3Sender } from './s3-sender.ts'
+import { type Backend, type Call, timedStore } from './timed-store.ts'
 
 /** Hashed per turn of the event loop. */
 const HASH_STEP_BYTES = 512 * 1024
+/** Progress is reported whenever the socket has taken this much. */
+const SEND_STEP_BYTES = 128 * 1024
+const REPEAT_MS = 100
+const REMOVALS_AT_ONCE = 8
+const ENCRYPTIONS = { 'sse-s3': 'AES256', 'sse-kms': 'aws:kms' } as const
 const NOT_S3 = 'the answer is not that of an S3 server; check the endpoint'
 
 export async function s3Store(
@@ -31,55 +39,101 @@ export async function s3Store(
   options: ObjectStoreOptions,
   timeoutMs: number,
 ): Promise<ObjectStore> {
-  const secrets = [options.accessKeyId, options.secretAccessKey].flatMap((s) => s?.trim() || [])
-  const backend = new S3Backend(await connectS3(options), location, secrets)
+  const backend = new S3Backend(await connectS3(options), location, options)
   return timedStore(location.url, timeoutMs, backend)
 }
 
+/** How a put says that its key must be free. */
+type Condition = 'none' | 's3' | 'google'
+
 class S3Backend implements Backend {
+  readonly callsMax = 32
   private readonly s3: S3Connection
+  private readonly sender: S3Sender
   private readonly bucket: string
   private readonly prefix: string
+  private readonly options: ObjectStoreOptions
   private readonly secrets: readonly string[]
+  /** What the server has done with a condition. */
+  private conditions: 'unknown' | 'enforced' | 'refused' = 'unknown'
+  private removesSingly = false
 
-  constructor(s3: S3Connection, { bucket, prefix }: S3Location, secrets: readonly string[]) {
+  constructor(s3: S3Connection, { bucket, prefix }: S3Location, options: ObjectStoreOptions) {
     this.s3 = s3
+    this.sender = new S3Sender(s3)
     this.bucket = bucket
     this.prefix = prefix
-    this.secrets = secrets
+    this.options = options
+    this.secrets = [options.accessKeyId, options.secretAccessKey].flatMap((s) => s?.trim() || [])
   }
 
-  async put(key: string, bytes: Uint8Array, ifAbsent: boolean, signal: AbortSignal): Promise<void> {
-    const command = new this.s3.sdk.PutObjectCommand({
+  async put(key: string, bytes: Uint8Array, ifAbsent: boolean, call: Call): Promise<void> {
+    const { encryption, kmsKeyId } = this.options
+    const input = {
       Bucket: this.bucket,
       Key: this.prefix + key,
       Body: bytes,
-      ContentMD5: await md5(bytes, signal),
-      IfNoneMatch: ifAbsent ? '*' : undefined,
-    })
+      ContentMD5: await md5(bytes, call.signal),
+      ServerSideEncryption: encryption && ENCRYPTIONS[encryption],
+      SSEKMSKeyId: kmsKeyId || undefined,
+    }
+    const send = (condition: Condition): Promise<void> =>
+      this.sender.send(call, (client) => this.putObject(client, input, condition, call))
+    if (!ifAbsent || this.conditions === 'refused') return await send('none')
+    // Google's condition would drop the headers that ask for encryption.
+    const condition = this.s3.isGoogle && encryption === undefined ? 'google' : 's3'
     try {
-      const { ETag } = await this.s3.client.send(command, { abortSignal: signal })
-      if (ETag === undefined) throw unavailable(NOT_S3)
+      await send(condition)
     } catch (error) {
-      if (ifAbsent && failureOf(error).status === 412)
+      const failure = failureOf(error)
+      if (failure.status === 412) {
+        this.conditions = 'enforced'
         throw new ObjectStoreError('exists', 'it already exists')
-      throw error
+      }
+      const isRefused = isUnsupported(failure) || (condition === 'google' && failure.status === 403)
+      if (!isRefused || this.conditions === 'enforced') throw error
+      await send('none')
+      if (this.conditions === 'unknown') this.conditions = 'refused'
     }
   }
 
-  async get(key: string, range: ByteRange | undefined, signal: AbortSignal): Promise<Uint8Array> {
+  private async putObject(
+    client: S3Client,
+    input: PutObjectCommandInput & { readonly Body: Uint8Array },
+    condition: Condition,
+    call: Call,
+  ): Promise<void> {
+    const IfNoneMatch = condition === 's3' ? '*' : undefined
+    const command = new this.s3.sdk.PutObjectCommand({ ...input, IfNoneMatch })
+    // This runs after the request has been signed.
+    command.middlewareStack.add(
+      (next) => async (args) => {
+        const request = args.request as HttpRequest
+        if (condition === 'google') useGoogleCondition(request, await client.config.credentials())
+        if (input.Body.length > SEND_STEP_BYTES)
+          request.body = Readable.from(stepsOf(input.Body, call), { highWaterMark: 1 })
+        return await next(args)
+      },
+      { step: 'deserialize', priority: 'low' },
+    )
+    const { ETag } = await client.send(command, { abortSignal: call.signal })
+    if (ETag === undefined) throw unavailable(NOT_S3)
+  }
+
+  async get(key: string, range: ByteRange | undefined, call: Call): Promise<Uint8Array> {
+    const { signal } = call
     const input = {
       Bucket: this.bucket,
       Key: this.prefix + key,
       Range: range && `bytes=${range.from}-${range.from + range.bytes - 1}`,
     }
     try {
-      return await repeatedOnce(signal, async () => {
+      return await this.read(call, async (client) => {
         const command = new this.s3.sdk.GetObjectCommand(input)
-        const answer = await this.s3.client.send(command, { abortSignal: signal })
+        const answer = await client.send(command, { abortSignal: signal })
         const body = answer.Body as Readable
         try {
-          return await readExactly(addAbortSignal(signal, body), lengthOf(answer, range))
+          return await readExactly(addAbortSignal(signal, body), lengthOf(answer, range), call)
         } finally {
           // Closes the connection only if the body was not read to its end.
           body.destroy()
@@ -87,14 +141,25 @@ class S3Backend implements Backend {
       })
     } catch (error) {
       const { status, code } = failureOf(error)
-      if (status === 404 && code === 'NoSuchKey')
+      const isHidden = code === 'AccessDenied' && (await this.isUnlisted(input.Key, call))
+      if (isHidden || (status === 404 && code === 'NoSuchKey'))
         throw new ObjectStoreError('not-found', 'it does not exist')
       if (status === 416 && range !== undefined) return new Uint8Array(0)
       throw error
     }
   }
 
-  async list(directory: string, after: string, signal: AbortSignal): Promise<ObjectPage> {
+  /** S3 denies the read of a missing key to those who may list only a prefix of the bucket. */
+  private async isUnlisted(key: string, call: Call): Promise<boolean> {
+    const input = { Bucket: this.bucket, Prefix: key, MaxKeys: 1 }
+    const page = await this.read(call, (client) =>
+      client.send(new this.s3.sdk.ListObjectsV2Command(input), { abortSignal: call.signal }),
+    ).catch(() => undefined)
+    const first = page?.Contents?.[0]?.Key
+    return first === undefined ? page?.IsTruncated === false : first !== key
+  }
+
+  async list(directory: string, after: string, call: Call): Promise<ObjectPage> {
     // Servers differ in what they make of a start outside the prefix.
     const inside = after.startsWith(directory)
     if (!inside && after > directory) return { objects: [], more: false }
@@ -109,8 +174,8 @@ class S3Backend implements Backend {
         StartAfter: inside && token === undefined ? this.prefix + after : undefined,
         ContinuationToken: token,
       }
-      const page = await repeatedOnce(signal, () =>
-        this.s3.client.send(new this.s3.sdk.ListObjectsV2Command(input), { abortSignal: signal }),
+      const page = await this.read(call, (client) =>
+        client.send(new this.s3.sdk.ListObjectsV2Command(input), { abortSignal: call.signal }),
       )
       if (page.IsTruncated === undefined) throw unavailable(NOT_S3)
       for (const { Key, Size, LastModified } of page.Contents ?? []) {
@@ -133,13 +198,38 @@ class S3Backend implements Backend {
     }
   }
 
-  async remove(keys: readonly string[], signal: AbortSignal): Promise<void> {
+  /** Some servers, such as Google's, may lack DeleteObjects. */
+  async remove(keys: readonly string[], call: Call): Promise<void> {
     if (keys.length === 0) return
-    const command = new this.s3.sdk.DeleteObjectsCommand({
+    try {
+      if (!this.removesSingly) return await this.removeTogether(keys, call)
+    } catch (error) {
+      if (!isUnsupported(failureOf(error))) throw error
+    }
+    await forEachConcurrently(keys, REMOVALS_AT_ONCE, (key) => this.removeOne(key, call))
+    this.removesSingly = true
+  }
+
+  private async removeOne(key: string, call: Call): Promise<void> {
+    const input = { Bucket: this.bucket, Key: this.prefix + key }
+    try {
+      await this.sender.send(call, (client) =>
+        client.send(new this.s3.sdk.DeleteObjectCommand(input), { abortSignal: call.signal }),
+      )
+    } catch (error) {
+      if (failureOf(error).code !== 'NoSuchKey') throw error
+    }
+    call.onProgress()
+  }
+
+  private async removeTogether(keys: readonly string[], call: Call): Promise<void> {
+    const input = {
       Bucket: this.bucket,
       Delete: { Objects: keys.map((key) => ({ Key: this.prefix + key })), Quiet: true },
-    })
-    const { Errors = [] } = await this.s3.client.send(command, { abortSignal: signal })
+    }
+    const { Errors = [] } = await this.sender.send(call, (client) =>
+      client.send(new this.s3.sdk.DeleteObjectsCommand(input), { abortSignal: call.signal }),
+    )
     const failed = Errors.filter(({ Code }) => Code !== 'NoSuchKey')
     const [first] = failed
     if (first === undefined) return
@@ -149,6 +239,17 @@ class S3Backend implements Backend {
     )
     const key = keys.find((one) => this.prefix + one === first.Key) ?? 'an unknown key'
     throw new ObjectStoreError(fault, `${failed.length} not removed; for ${key}, ${message}`)
+  }
+
+  private async read<T>(call: Call, request: (client: S3Client) => Promise<T>): Promise<T> {
+    try {
+      return await this.sender.send(call, request)
+    } catch (error) {
+      const { status = 0, code } = failureOf(error)
+      if (!(status >= 500 || code === 'ECONNRESET' || code === 'EPIPE')) throw error
+      await sleep(REPEAT_MS, null, { signal: call.signal })
+      return await this.sender.send(call, request)
+    }
   }
 
   explain(error: unknown): ObjectStoreError {
@@ -164,13 +265,11 @@ function unavailable(reason: string): ObjectStoreError {
   return new ObjectStoreError('unavailable', reason)
 }
 
-async function repeatedOnce<T>(signal: AbortSignal, read: () => Promise<T>): Promise<T> {
-  try {
-    return await read()
-  } catch (error) {
-    const { status = 0, code } = failureOf(error)
-    if (signal.aborted || !(status >= 500 || code === 'ECONNRESET' || code === 'EPIPE')) throw error
-    return read()
+function* stepsOf(bytes: Uint8Array, call: Call): Generator<Uint8Array> {
+  for (let at = 0; at < bytes.length; at += SEND_STEP_BYTES) {
+    const step = bytes.subarray(at, at + SEND_STEP_BYTES)
+    call.onProgress(at + step.length)
+    yield step
   }
 }
 
@@ -203,7 +302,7 @@ function lengthOf(answer: GetObjectCommandOutput, range: ByteRange | undefined):
   throw unavailable('the server sent a different range than was requested')
 }
 
-async function readExactly(body: Readable, length: number): Promise<Uint8Array> {
+async function readExactly(body: Readable, length: number, call: Call): Promise<Uint8Array> {
   const bytes = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer)
   let at = 0
   for await (const chunk of body as AsyncIterable<Uint8Array>) {
@@ -211,6 +310,7 @@ async function readExactly(body: Readable, length: number): Promise<Uint8Array> 
     // The only copy: the socket's chunks become one array.
     bytes.set(chunk, at)
     at += chunk.length
+    call.onProgress()
   }
   if (at < length) throw unavailable(`the server sent only ${at} of ${length} bytes`)
   return bytes

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type LoadedConfig, loadConfig } from '../../../../src/app/config/load.ts'
+import { objectStoreOptions } from '../../../../src/app/config/object-storage.ts'
 
 const SECRET = 'hunter2'
 const S3 = { object_store_url: 's3://bucket/prefix' }
@@ -32,6 +33,9 @@ test('a mistyped object storage key is refused with its name and without a secre
       `https://id:${SECRET}@storage.example.com`,
     ],
     object_store_region: ['US East (N. Virginia)', '"us-east-1"'],
+    object_store_addressing: ['virtual'],
+    object_store_encryption: ['true'],
+    object_store_kms_key_id: ['alias/without-sse-kms'],
     object_store_access_key_id: ['id'],
     object_store_secret_access_key: [SECRET],
     object_store_upload_bytes_per_second: ['0', '100MB/s'],
@@ -76,4 +80,18 @@ test('object storage keys that are valid but unlikely to be meant give a warning
   const data = { data_dir: '/srv/data' }
   assert.match(warningOf({ ...data, object_store_url: 'file:///srv/data/store' }), /in data_dir/)
   assert.equal(warningOf({ ...data, object_store_url: 'file:///srv/data-store' }), '')
+})
+
+test('the addressing and encryption keys reach the store', () => {
+  const optionsOf = (values: Values): unknown[] => {
+    const { addressing, encryption, kmsKeyId } = objectStoreOptions(load(values).config)
+    return [addressing, encryption, kmsKeyId]
+  }
+  assert.deepEqual(optionsOf({}), [undefined, undefined, ''])
+  const values = {
+    object_store_addressing: 'virtual-host',
+    object_store_encryption: 'aws:kms',
+    object_store_kms_key_id: 'alias/k\n',
+  }
+  assert.deepEqual(optionsOf(values), ['virtual-host', 'sse-kms', 'alias/k'])
 })

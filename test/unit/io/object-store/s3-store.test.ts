@@ -2,72 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { createHash } from 'node:crypto'
-import { once } from 'node:events'
-import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
-import { type TestContext, test } from 'node:test'
+import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { openObjectStore } from '../../../../src/io/object-store/open.ts'
 import type { ObjectStore } from '../../../../src/ports/object-store.ts'
 import { within } from '../../../support/time.ts'
 import { fails } from '../../ports/object-store.suite.ts'
-
-process.env['AWS_EC2_METADATA_DISABLED'] = 'true'
-const ONE = Uint8Array.of(1)
-const KEYS = { accessKeyId: 'HiddenId', secretAccessKey: 'HiddenSecret' }
-
-type Answer = (response: ServerResponse) => unknown
-
-interface Mock {
-  readonly server: Server
-  readonly endpoint: string
-  readonly store: ObjectStore
-  /** Since the latest `answer`. */
-  readonly requests: IncomingMessage[]
-  /** One for each request from now on. The last one repeats. */
-  readonly answer: (...answers: Answer[]) => void
-}
-
-async function mock(t: TestContext, timeoutMs: number = 60_000): Promise<Mock> {
-  let answers: Answer[] = []
-  const requests: IncomingMessage[] = []
-  const server = createServer((request, response) => {
-    const answer = answers[requests.push(request) - 1] ?? answers.at(-1)
-    request.resume().on('end', () => void answer?.(response))
-  })
-  await once(server.listen(0, '127.0.0.1'), 'listening')
-  const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  const store = await openObjectStore('s3://bucket/p', { endpoint, ...KEYS, timeoutMs })
-  t.after(() => {
-    store.close()
-    server.close().closeAllConnections()
-  })
-  const answer = (...next: Answer[]): void => {
-    answers = next
-    requests.length = 0
-  }
-  return { server, endpoint, store, requests, answer }
-}
-
-function body(text: string, status: number = 200, headers: Record<string, string> = {}): Answer {
-  return (r) => r.writeHead(status, { 'content-length': text.length, ...headers }).end(text)
-}
-
-/** Like Amazon's, the message quotes the request. */
-function error(status: number, code: string): Answer {
-  const message = `${KEYS.accessKeyId} ${KEYS.secretAccessKey}`
-  return body(`<Error><Code>${code}</Code><Message>${message}</Message></Error>`, status)
-}
-
-function page(keys: readonly string[], token?: string): Answer {
-  const time = '<LastModified>2026-01-01T00:00:00Z</LastModified>'
-  const contents = keys.map(
-    (key) => `<Contents><Key>p/${key}</Key><Size>1</Size>${time}</Contents>`,
-  )
-  const next = token === undefined ? '' : `<NextContinuationToken>${token}</NextContinuationToken>`
-  const truncated = `<IsTruncated>${token !== undefined}</IsTruncated>`
-  return body(`<ListBucketResult>${truncated}${next}${contents.join('')}</ListBucketResult>`)
-}
+import { type Answer, body, error, KEYS, mock, ONE, page } from './s3-mock.ts'
 
 function everyCall(store: ObjectStore): Promise<unknown>[] {
   return [store.get('k'), store.put('k', ONE), store.list('d/'), store.remove(['k'])]
@@ -187,7 +128,7 @@ test('a listing passes pages without objects, and refuses keys out of order', as
 })
 
 test('calls time out before the answer and within its body, and close their connections', async (t) => {
-  const { server, store, answer } = await mock(t, 500)
+  const { server, store, answer } = await mock(t, { timeoutMs: 500 })
   let open = 0
   server.on('connection', (socket) => {
     open++
