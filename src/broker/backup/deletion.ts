@@ -103,7 +103,8 @@ export function removePages(
 export function readablePins(store: ObjectReader): Promise<ReadonlyMap<string, Pin>> {
   return readPins(store).catch((error: unknown) => {
     if (!isUnreadable(error)) throw error
-    const object = error.detail['key'] ?? `that it names below ${PINS_DIR}`
+    const { key } = error.detail
+    const object = typeof key === 'string' ? key : `that it names below ${PINS_DIR}`
     throw new EastGuardError(error.code, `nothing is deleted, because ${error.message}`, {
       hint: `once no backup or restore is running, delete the object ${object}`,
     })

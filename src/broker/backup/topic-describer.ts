@@ -117,7 +117,7 @@ export class TopicDescriber {
     const { metadata, ports } = this.deps
     const pacer = new Pacer(ports.clock)
     const due: TopicId[] = []
-    for (const topicId of [...this.changed]) {
+    for (const topicId of Array.from(this.changed)) {
       const topic = ifPresent(metadata.topic(topicId))
       const fromMs = this.described.get(topicId)
       if (fromMs === undefined && (topic === undefined || !isTiered(topic)))
@@ -151,7 +151,7 @@ export class TopicDescriber {
     const isWanted = isTiered(topic)
     if (isWanted && !versions.includes(topic.version)) {
       const index = metadata.appliedOf(metadata.shardOf(topicId))
-      const bytes = await writeDescription(store, { topic, index })
+      const bytes = await writeDescription(store, { topic, index }, ports.clock)
       const pauseMs = (1000 * bytes) / BYTES_PER_SECOND_PER_TOPIC
       this.described.set(topicId, ports.clock.monotonic() + pauseMs)
     }

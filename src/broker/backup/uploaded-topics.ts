@@ -1,39 +1,31 @@
 // The descriptions of tiered topics, from which a lost cluster's uploads are restored without a backup.
 //
-//   topics/<topic id>/<version>   a metadata snapshot of the topic, cut off where its uploads end
+//   topics/<topic id>/<version>   the topic, cut off where its uploads end (description-codec.ts)
 //   topics/<topic id>/deleted     the topic was deleted
 //
 // Only the highest version counts, and none beside `deleted`, so a write that arrives late is harmless.
 
-import { assert } from '../../base/assert.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
-import { topicFault } from '../../core/metadata/invariants.ts'
-import { emptyState, putTopic } from '../../core/metadata/machine.ts'
+import { runStepsYielding } from '../../base/steps.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { listAll } from '../../storage/remote/keys.ts'
 import { damagedObject, type ObjectReader } from '../../storage/remote/remote-segment.ts'
 import { isUnreadable, REQUESTS_AT_ONCE, removeAll } from './catalog.ts'
-import { encodeObject, findObjectAt, topicsPage } from './manifest.ts'
-import { uploadedCut } from './uploaded-cut.ts'
+import { DESCRIPTION, type Description, encodeDescription } from './description-codec.ts'
+import { findObjectAt } from './manifest.ts'
 
 const TOPICS_DIR = 'topics/'
 export const DELETED = 'deleted'
 const KEY = /^topics\/([0-9a-f]{32})\/(\d{1,15}|deleted)$/
-const SNAPSHOT = topicsPage(0)
 /** A running cluster can replace a description between the listing and the read. */
 const READ_ATTEMPTS = 4
 
 export interface StoredDescriptions {
   readonly versions: number[]
   isDeleted: boolean
-}
-
-interface Description {
-  readonly topic: Topic
-  /** The position in the shard's log. Topics of one name have one shard, so it orders them. */
-  readonly index: number
 }
 
 /** Sorted by name. `damaged` has the keys of the descriptions that cannot be read. */
@@ -84,10 +76,9 @@ export async function readDescription(
   let stored: StoredDescriptions | undefined = listed
   for (let attempt = 1; stored?.isDeleted === false && stored.versions.length > 0; attempt++) {
     const key = descriptionKey(topicId, Math.max(...stored.versions))
-    const state = await findObjectAt(store, key, SNAPSHOT)
-    const topic = state?.topics.get(topicId)
-    if (state !== undefined && topic !== undefined) return { topic, index: state.appliedIndex }
-    if (state !== undefined) throw damagedObject(store, key, 'it describes another topic')
+    const found = await findObjectAt(store, key, DESCRIPTION)
+    if (found?.topic.topicId === topicId) return found
+    if (found !== undefined) throw damagedObject(store, key, 'it describes another topic')
     if (attempt === READ_ATTEMPTS) throw damagedObject(store, key, 'it is missing')
     stored = (await listDescriptions(store, topicId)).get(topicId)
   }
@@ -97,14 +88,11 @@ export async function readDescription(
 /** Returns the size of the object. */
 export async function writeDescription(
   store: Pick<ObjectStore, 'put'>,
-  { topic, index }: Description,
+  description: Description,
+  clock: Pick<Clock, 'nextTurn'>,
 ): Promise<number> {
-  const cut = uploadedCut(topic)
-  const fault = topicFault(cut)
-  assert(fault === undefined, `the uploaded part of '${topic.name}' is a valid topic: ${fault}`)
-  const state = { ...emptyState(), appliedIndex: index }
-  putTopic(state, cut)
-  const bytes = encodeObject(SNAPSHOT, state)
+  const { topic } = description
+  const bytes = await runStepsYielding(encodeDescription(description), clock)
   await store.put(descriptionKey(topic.topicId, topic.version), bytes)
   return bytes.length
 }

@@ -97,7 +97,7 @@ function readRange(r: ByteReader, snapshot: number): Range {
   return { range, state, firstPartition, endPartition, segments, parents, children }
 }
 
-function writeSegment(w: ByteWriter, segment: Segment, snapshot: number): void {
+export function writeSegment(w: ByteWriter, segment: Segment, snapshot: number): void {
   w.i64(segment.segment).i64(segment.endEntry ?? OPEN)
   NODE_IDS.write(w, segment.replicas)
   OFFSETS.write(w, segment.firstOffsets)
@@ -107,7 +107,7 @@ function writeSegment(w: ByteWriter, segment: Segment, snapshot: number): void {
   OPTIONAL_NUMBER.write(w, segment.generation)
   if (snapshot >= VERSION_WITH_UPLOADS) OPTIONAL_UPLOAD.write(w, segment.upload)
 }
-function readSegment(r: ByteReader, snapshot: number): Segment {
+export function readSegment(r: ByteReader, snapshot: number): Segment {
   const segment = r.u53()
   const endEntry = r.i64()
   if (endEntry < OPEN) throw new Truncated(`the end of segment ${segment} is ${endEntry}`)

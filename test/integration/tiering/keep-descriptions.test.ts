@@ -81,7 +81,7 @@ test("a description keeps compaction's inputs until the outputs are uploaded", (
       await admin.compactTopic('t')
       await c.until('the outputs are described', async () => {
         const places = await recoverable(c)
-        assert.ok(places.length >= 2, `only ${places} could be restored`)
+        assert.ok(places.length >= 2, `only ${places.length} records could be restored`)
         return places.join() === '0@3,1@3'
       })
     },
@@ -161,7 +161,7 @@ test('a topic that was tiered at feature level 2 is described after the upgrade'
   })
 })
 
-test('the description of 10,000 segments is one object of about 2 MB', () =>
+test('the description of 10,000 segments is one object of at most 2.2 MB', () =>
   withStore(async (c) => {
     await c.admin.admin().createTopic('t', { policy: TIERED })
     await c.write('t', 1)
@@ -181,7 +181,7 @@ test('the description of 10,000 segments is one object of about 2 MB', () =>
       active: activeOf(ranges),
     }
     const store = c.storeAt('large').connect()
-    assert.ok((await writeDescription(store, { topic, index: 1 })) < 2_200_000)
+    assert.ok((await writeDescription(store, { topic, index: 1 }, c.world.clock)) < 2_200_000)
     const { topics } = await readUploadedTopics(store)
-    assert.equal(topics[0]?.ranges[0]?.segments.length, 10_001)
+    assert.deepEqual(topics, [topic])
   }))

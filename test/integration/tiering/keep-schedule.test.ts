@@ -114,7 +114,7 @@ test('a year of daily backups of 1,000 topics is listed, found, collected and pr
     const store = c.store.connect()
     const within = async (limitMs: number, work: () => Promise<unknown>): Promise<void> => {
       const tookMs = await c.timed(work)
-      assert.ok(tookMs < limitMs, `${work} took ${tookMs} ms`)
+      assert.ok(tookMs < limitMs, `${String(work)} took ${tookMs} ms`)
     }
     await within(2000, async () => assert.deepEqual(await backupIds(c), ids))
     await within(500, async () => assert.equal((await findBackup(store, '')).id, ids.at(-1)))
