@@ -20,9 +20,11 @@ import type { PeerCalls } from './rpc/peer-calls.ts'
 import type { LocalPartitions } from './service/local-partitions.ts'
 import type { TopicCreator } from './service/topic-creator.ts'
 import { DamagedUploads } from './tiering/damaged-uploads.ts'
+import { Downloader } from './tiering/downloader.ts'
 import { OffloadedReader } from './tiering/offloaded-reader.ts'
 import { Offloader } from './tiering/offloader.ts'
 import { uploadsToScrub } from './tiering/requested-scrub.ts'
+import { RestoredReplicas } from './tiering/restored-replicas.ts'
 import { StoreConnection } from './tiering/store-connection.ts'
 import { UploadChecker } from './tiering/upload-checker.ts'
 import { Uploader } from './tiering/uploader.ts'
@@ -51,6 +53,8 @@ export class ObjectStorage {
   private readonly damaged: DamagedUploads
   private readonly uploader: Uploader
   private readonly offloader: Offloader
+  private readonly downloader: Downloader
+  private readonly restored: RestoredReplicas
   private last: { readonly atMs: number; readonly state: ObjectStorageState } | undefined
   private backups: BackupService | undefined
   private housekeeping: Housekeeping | undefined
@@ -97,6 +101,8 @@ export class ObjectStorage {
     const shared = { ...parts, options, context, calls, connection, checker, damaged, limits }
     this.uploader = new Uploader({ ...shared, settings })
     this.offloader = new Offloader(shared)
+    this.downloader = new Downloader({ ...shared, bytesPerSecond: settings.uploadBytesPerSecond })
+    this.restored = new RestoredReplicas(shared)
   }
 
   start({ partitions, runtimes, ...services }: Services): BackupsApi {
@@ -114,6 +120,7 @@ export class ObjectStorage {
     this.housekeeping = settings && new Housekeeping({ ...shared, settings, backups })
     this.housekeeping?.start()
     this.offloader.start()
+    this.restored.start()
     const { checker, damaged } = this
     if (settings !== undefined) damaged.start()
     this.scrubber =
@@ -126,6 +133,7 @@ export class ObjectStorage {
 
   onTopicChanged(topicId: TopicId): void {
     this.offloader.onTopicChanged(topicId)
+    this.restored.onTopicChanged(topicId)
     this.housekeeping?.onTopicChanged(topicId)
   }
 
@@ -164,12 +172,13 @@ export class ObjectStorage {
   async stop(): Promise<void> {
     this.housekeeping?.stop()
     this.offloader.stop()
+    this.restored.stop()
     this.scrubber?.stop()
     this.damaged.stop()
     this.checker.stop()
     this.backups?.stop()
     this.reader.stop()
     this.connection.close()
-    await this.uploader.stop()
+    await Promise.all([this.uploader.stop(), this.downloader.stop()])
   }
 }

@@ -149,6 +149,10 @@ class Store implements LogStore {
     return this.space.bytes
   }
 
+  get reserveBytes(): number {
+    return this.env.options.reserveBytes
+  }
+
   get isFull(): boolean {
     return this.space.isFull
   }

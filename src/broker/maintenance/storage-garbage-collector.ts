@@ -7,6 +7,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { isObsolete, openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
+import { awaitsReplicas } from '../../core/metadata/restored-segments.ts'
 import { lastSegment } from '../../core/metadata/topic.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import { parentOfToken } from '../../core/segment/child-token.ts'
@@ -91,7 +92,9 @@ export class StorageGarbageCollector {
     this.dropTails(topic)
     if (this.context.metadata.isCollectionSuspended) return
     if (before !== undefined) this.removeExpired(topic, before)
-    const known = this.retryTopics.delete(topic.topicId) ? undefined : before
+    // A new policy may end the wait for replicas, and with it the need for downloaded copies.
+    const checksAll = this.retryTopics.delete(topic.topicId) || topic.policy !== before?.policy
+    const known = checksAll ? undefined : before
     for (const { range, segment } of changedSegments(topic, known)) {
       this.removeIfReassigned(topic, range, segment)
     }
@@ -171,14 +174,17 @@ export class StorageGarbageCollector {
   private removeIfReassigned(topic: Topic, { range }: Range, segment: Segment): void {
     const { topicId } = topic
     const key = { topicId, range, segment: storageNumber(segment) }
-    if (!this.isReassigned(segment) || this.context.store.find(key) === undefined) return
+    if (!this.isReassigned(topic, segment) || this.context.store.find(key) === undefined) return
     const text = keyText(key)
     if (this.removing.has(text)) return
     this.removing.add(text)
     void this.confirmAndRemove(key, segment.endEntry ?? 0).finally(() => this.removing.delete(text))
   }
 
-  private isReassigned({ state, digest, replicas }: Segment): boolean {
+  private isReassigned(topic: Topic, segment: Segment): boolean {
+    const { state, digest, replicas } = segment
+    // This broker may have told the range's leader that it has downloaded the segment.
+    if (awaitsReplicas(topic, segment)) return false
     if (this.context.metadata.isCollectionSuspended || isLost({ digest })) return false
     return state === 'sealed' && digest !== '' && !replicas.includes(this.context.nodeId)
   }
@@ -198,7 +204,7 @@ export class StorageGarbageCollector {
     const topic = ifPresent(metadata.topic(topicId))
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
-    if (segment === undefined || !this.isReassigned(segment)) return
+    if (topic === undefined || segment === undefined || !this.isReassigned(topic, segment)) return
     log.info('removing the local copy of a reassigned segment', { ...key })
     this.logFailure(store.dropSegments([key]), 'a reassigned segment')
   }

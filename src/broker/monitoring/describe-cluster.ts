@@ -1,8 +1,10 @@
 // Builds this broker's view of the cluster: brokers, metadata shards and range health.
 
+import { featureLevel } from '../../core/metadata/features.ts'
 import type { ClusterView } from '../../core/metadata/types.ts'
 import { keptVotes } from '../../core/metadata/voters.ts'
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
+import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { RedirectBroker } from '../../model/topic/redirect.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
@@ -61,10 +63,11 @@ export function localDamageAlerts({ broken }: Pick<ReplicaIndex, 'broken'>): rea
   }))
 }
 
-export function livenessOf(options: BrokerOptions, { nodes }: ClusterView): Liveness {
+export function livenessOf(options: BrokerOptions, state: ClusterView): Liveness {
   const peers = options.others().filter(({ state }) => state === 'alive' || state === 'suspect')
   const alive = new Set([options.nodeId, ...peers.map(({ nodeId }) => nodeId)])
-  return { alive, usable: eligibleLocations(options, nodes, undefined, alive.size).length }
+  const usable = eligibleLocations(options, state.nodes, undefined, alive.size).length
+  return { alive, usable, downloadsRestored: featureLevel(state) >= FEATURE_LEVEL_3 }
 }
 
 function describeBrokers(

@@ -3,9 +3,11 @@
 //   unavailable        not writable (the open segment has no live replica, or has lost one and
 //                      too few brokers remain for a successor), or not fully readable (a sealed
 //                      segment has no live replica and no upload)
-//   under-replicated   a segment has fewer live replicas than the replication factor
+//   under-replicated   a segment has fewer live replicas than the replication factor, or was
+//                      restored and has yet to get them
 
 import { isOffloaded, openOf } from '../../core/metadata/lookup.ts'
+import { awaitsReplicas } from '../../core/metadata/restored-segments.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { RangeIssue } from '../../model/topic/metadata.ts'
@@ -15,6 +17,8 @@ export interface Liveness {
   readonly alive: ReadonlySet<NodeId>
   /** The number of brokers that can take a new segment, including draining ones. */
   readonly usable: number
+  /** From feature level 3. Before it, an issue would hold up the upgrade that resolves it. */
+  readonly downloadsRestored?: boolean
 }
 
 const NO_LIVE_REPLICA = 'no broker that holds it is alive'
@@ -61,6 +65,13 @@ function issueOf(
   if (short !== undefined) {
     const why = `${aliveCount(short, liveness)} of ${topic.policy.replicationFactor} replicas are alive`
     return issue(short.segment, 'under-replicated', why)
+  }
+  const restored = liveness.downloadsRestored
+    ? range.segments.find((segment) => awaitsReplicas(topic, segment))
+    : undefined
+  if (restored !== undefined) {
+    const why = 'it was restored, and is only in the object store until brokers have downloaded it'
+    return issue(restored.segment, 'under-replicated', why)
   }
   if (ofOpen === undefined) return undefined
   return issue(ofOpen.key.segment, 'under-replicated', ofOpen.text)

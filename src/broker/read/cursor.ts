@@ -223,9 +223,9 @@ export class Cursor implements PartitionReader {
     return this.fromCache(this.log, entries)
   }
 
-  /** Only compaction puts holes in the cache. */
-  private fromCache({ key }: SegmentLog, entries: readonly Entry[]): readonly Entry[] {
-    return key.segment < GENERATION_BASE ? entries : this.withoutHoles(entries)
+  /** Only compaction and the copy of a restored segment put holes in the cache. */
+  private fromCache({ key, sealed }: SegmentLog, entries: readonly Entry[]): readonly Entry[] {
+    return sealed || key.segment >= GENERATION_BASE ? this.withoutHoles(entries) : entries
   }
 
   seek(offset: number): void {

@@ -8,6 +8,7 @@ import { isLost } from '../../model/segment/lost.ts'
 import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import { hasRemoteStorage, isCompacted, type TopicPolicy } from '../../model/topic/policy.ts'
 import { policyKeyName } from '../../model/topic/policy-keys.ts'
+import { downloadsRestoredSegments } from '../../model/topic/remote-storage.ts'
 import type { CommandContext } from '../context.ts'
 import { plural, showBytesCount } from '../output.ts'
 import {
@@ -91,6 +92,10 @@ export async function describeTopic(context: CommandContext, name: string): Prom
       ['uploaded', 'offloaded', 'pending', 'upload lag'],
       [[...sizes.map((bytes) => showBytesCount(bytes)), `${Math.floor(uploads.lagMs / 1000)} s`]],
     )
+    if (uploads.offloadedSegments > 0 && downloadsRestoredSegments(topic.policy))
+      await out.line(
+        'offloaded segments have no replica; brokers download those that were restored',
+      )
   }
   if (lost !== undefined) throw outOfReach(name, lost)
   await showOffsets(context, partitions, isCompacted(topic.policy))

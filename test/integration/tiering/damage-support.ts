@@ -23,7 +23,7 @@ export class DamageCluster extends StoreCluster {
     }
     this.store.connect = (clock) => {
       const connection = connect(clock)
-      const { get, put } = connection
+      const [get, put] = [connection.get.bind(connection), connection.put.bind(connection)]
       connection.get = (key, range) => pass('get', key, () => get(key, range))
       connection.put = (key, bytes, options) => pass('put', key, () => put(key, bytes, options))
       return connection

@@ -231,6 +231,7 @@ export class MemoryStore implements LogStore {
 
   isFull = false
   readonly freeBytes: number = 2 ** 40
+  readonly reserveBytes: number = 0
   oldestSyncAgeMs(): number {
     return this.running ? this.now() - this.runningSince : 0
   }

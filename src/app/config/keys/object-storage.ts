@@ -42,7 +42,7 @@ export const OBJECT_STORAGE_KEYS = {
     least: 1024,
     most: 1_099_511_627_776,
     section: 'Object storage',
-    what: 'The rate of all uploads from this broker together, for remote_storage and for backups. Reading them back before local copies go has the same limit. A restore is not limited.',
+    what: 'The rate of all uploads from this broker together, for remote_storage and for backups. Reading them back before local copies go, and downloading restored segments, each have the same limit. A restore is not limited.',
     raising:
       'frees disks and finishes backups sooner; leaves less disk, network and CPU for clients',
     lowering: 'leaves more for clients; below the write rate, uploads fall behind',

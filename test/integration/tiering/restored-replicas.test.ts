@@ -1,0 +1,285 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
+import type { SegmentView } from '../../../src/model/topic/metadata.ts'
+import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
+import { membershipOf } from '../../../src/sim/membership/brokers.ts'
+import { driven } from '../../unit/ports/support.ts'
+import { DamageCluster, withDamage } from './damage-support.ts'
+import { NO_STORE } from './read-support.ts'
+import { recordsOf, TIERED, valuesOf } from './support.ts'
+
+const PLAIN = { partitions: 2, segmentMs: 1000 }
+const SLOW = { uploadBytesPerSecond: 100 }
+
+/** Backs up and deletes the topic `t`. Returns its records. */
+async function saved(
+  c: DamageCluster,
+  policy: Partial<TopicPolicy> = PLAIN,
+  fill: () => Promise<unknown> = () => c.write('t', 3),
+): Promise<string[]> {
+  const admin = c.admin.admin()
+  await admin.createTopic('t', { policy })
+  await fill()
+  const records = await recordsOf(c.admin, 't')
+  await admin.backup()
+  await admin.deleteTopic('t')
+  await c.until('the files are gone', () => c.segmentFiles('t').length === 0)
+  return records
+}
+
+async function sealed(c: DamageCluster): Promise<SegmentView[]> {
+  const { ranges } = await c.admin.admin().describeTopic('t')
+  return ranges.flatMap(({ segments }) => segments.filter(({ endEntry = 0 }) => endEntry > 0))
+}
+
+async function replicaCounts(c: DamageCluster): Promise<number[]> {
+  return (await sealed(c)).map(({ replicas }) => replicas.length)
+}
+
+async function issuesOf(c: DamageCluster): Promise<string> {
+  return (await c.admin.admin().describeCluster()).issues.map(({ why }) => why).join()
+}
+
+async function replicated(c: DamageCluster, replicas: number = 3): Promise<void> {
+  await c.until('replicated', async () => (await replicaCounts(c)).every((n) => n === replicas))
+}
+
+async function readsWithoutStore(c: DamageCluster, records: readonly string[]): Promise<void> {
+  await c.until('healthy', async () => (await issuesOf(c)) === '')
+  const { healthy, damaged } = await c.admin.admin().scrub('t')
+  assert.deepEqual([healthy, damaged], [true, 0])
+  c.store.faults.outage = 'refuse'
+  assert.deepEqual(await recordsOf(c.admin, 't'), records)
+  c.store.faults.outage = 'none'
+}
+
+/** Restores `t`, and lets no broker read the new objects until the result is called. */
+async function restoreBlocked(c: DamageCluster): Promise<() => void> {
+  c.faultOf = (operation, key) =>
+    operation === 'get' && isRestored(key) ? 'unavailable' : undefined
+  await c.admin.admin().restore()
+  return () => {
+    c.faultOf = () => undefined
+  }
+}
+
+function isRestored(key: string): boolean {
+  return /^segments\/.*-r[0-9a-f]{16}\//.test(key)
+}
+
+test('a restored topic with splits and transactions gets its replicas, and outlives the store', () =>
+  withDamage(async (c) => {
+    const admin = c.admin.admin()
+    await c.access.grant('admin', [
+      { operation: 'produce', resource: 'transactional-id', name: 'tx' },
+    ])
+    const records = await saved(c, { partitions: 2 }, async () => {
+      const producer = c.admin.producer({ transactionalId: 'tx' })
+      for (const [i, value] of ['aborted', 'aborted', 'aborted', 'kept', 'aborted'].entries()) {
+        const outcome = producer.transaction(async (tx) => {
+          for (const partition of [1, 0]) await tx.send({ topic: 't', partition, value: value + i })
+          if (value === 'aborted') throw new Error('abort')
+        })
+        await outcome.catch(() => {})
+      }
+      await admin.splitRange('t', 0)
+      await c.write('t', 1)
+    })
+    assert.equal(records.length, 4)
+    await admin.restore()
+    await replicated(c)
+    for (const index of [0, 1, 2]) await c.startWithStore(index)
+    await readsWithoutStore(c, records)
+    for (const { id } of await admin.listBackups()) await admin.deleteBackup(id)
+    await c.until('the store is empty', () => c.store.keys('segments/').length === 0)
+    await readsWithoutStore(c, records)
+  }))
+
+test('a segment of several parts is repaired in place, restored and downloaded', () =>
+  withDamage(async (c) => {
+    const admin = c.admin.admin()
+    await admin.createTopic('t', { policy: { partitions: 2, segmentBytes: 2 ** 26 } })
+    const producer = c.admin.producer()
+    for (let i = 0; i < 45; i++)
+      await producer.send({ topic: 't', partition: i % 2, value: String(i).padEnd(200_000) })
+    const records = await recordsOf(c.admin, 't')
+    await admin.backup()
+    const keys = c.store.keys('segments/')
+    assert.equal(keys.length, 3)
+    c.store.damage(keys[1] ?? '', { kind: 'truncate' })
+    c.requests.put.length = 0
+    assert.equal((await admin.scrub('t')).repaired, 1)
+    assert.deepEqual(
+      c.requests.put.filter((key) => key.startsWith('segments/')),
+      [keys[1]],
+    )
+    await admin.deleteTopic('t')
+    await admin.restore()
+    await replicated(c)
+    await readsWithoutStore(c, records)
+  }))
+
+test('a restored compacted topic gets its replicas despite remote_storage, and is compacted again', () =>
+  withDamage(async (c) => {
+    const admin = c.admin.admin()
+    const records = await saved(c, { ...TIERED, cleanupPolicy: 'compact' }, async () => {
+      await c.write('t', 2)
+      await admin.compactTopic('t')
+    })
+    await admin.restore()
+    await replicated(c)
+    await readsWithoutStore(c, records)
+    const newest = await c.write('t', 1, 'n')
+    await admin.compactTopic('t')
+    assert.deepEqual(await valuesOf(c.admin, 't'), newest)
+  }))
+
+test('disabling remote_storage downloads nothing until the local limits are removed too', () =>
+  withDamage(async (c) => {
+    const admin = c.admin.admin()
+    const records = await saved(c, TIERED)
+    await admin.restore()
+    await c.write('t', 1, 'n')
+    await c.offloaded('t', 4)
+    await admin.alterTopic('t', { remoteStorage: 'disabled' })
+    await c.pause(5000)
+    assert.deepEqual([await replicaCounts(c), await issuesOf(c)], [[0, 0, 0, 0], ''])
+    await admin.alterTopic('t', { localRetentionMs: -1 })
+    await c.until('replicated', async () => (await replicaCounts(c)).join() === '3,3,3,0')
+    assert.equal((await recordsOf(c.admin, 't')).length, records.length + 2)
+  }))
+
+test('slow downloads survive restarts and a fail-over, and health reports them meanwhile', () =>
+  withDamage(async (c) => {
+    const records = await saved(c, PLAIN, () => c.write('t', 6))
+    for (const index of [0, 1, 2]) await c.startWithStore(index, SLOW)
+    await c.admin.admin().restore()
+    await c.pause(5000)
+    assert.match(await issuesOf(c), /only in the object store/)
+    assert.deepEqual(await recordsOf(c.admin, 't'), records)
+    for (const index of [0, 1, 2]) await c.startWithStore(index, SLOW)
+    await c.broker(2).stop()
+    await replicated(c, 2)
+    await c.startWithStore(2)
+    await replicated(c)
+    await c.until('copied', async () => (await c.admin.admin().scrub('t')).damaged === 0)
+    await readsWithoutStore(c, records)
+  }))
+
+test('a broker keeps its downloads across a restart while another is still downloading', () =>
+  withDamage(async (c) => {
+    const records = await saved(c, PLAIN, () => c.write('t', 6))
+    await c.startWithStore(2, { uploadBytesPerSecond: 60 })
+    await c.admin.admin().restore()
+    await c.until('two brokers have their copies', () => c.segmentFiles('t').length === 12)
+    await c.startWithStore(1)
+    await c.pause(3000)
+    assert.deepEqual([c.segmentFiles('t').length, await replicaCounts(c)], [12, [0, 0, 0, 0, 0, 0]])
+    await replicated(c)
+    await readsWithoutStore(c, records)
+  }))
+
+test('a damaged segment is reported, holds up no other, and is downloaded once it is put back', () =>
+  withDamage(async (c) => {
+    const records = await saved(c)
+    const unblock = await restoreBlocked(c)
+    const key = c.store.keys().findLast((each) => isRestored(each) && each.endsWith('0')) ?? ''
+    const sound = c.store.peek(key) ?? assert.fail()
+    c.store.corrupt(key)
+    unblock()
+    await c.until('the others', async () => (await replicaCounts(c)).join() === '3,3,0')
+    await c.until('the alert fires', () => c.isAlerting())
+    await c.store.connect().put(key, sound)
+    await replicated(c)
+    await c.cleared()
+    c.store.delete(key)
+    assert.equal((await c.admin.admin().scrub('t')).repaired, 1)
+    assert.equal(c.store.peek(key)?.length, sound.length)
+    await readsWithoutStore(c, records)
+  }))
+
+test('downloads wait for disk space without stopping writes', () =>
+  withDamage(async (c) => {
+    await saved(c)
+    const disk = c.disks[1] ?? assert.fail()
+    disk.capacityBytes = Math.ceil(disk.usedBytes() * 1.11)
+    await c.pause(2000)
+    await c.admin.admin().restore()
+    await c.write('t', 1, 'n')
+    await c.pause(5000)
+    assert.deepEqual(await replicaCounts(c), [0, 0, 0, 3])
+    assert.ok(c.logs.some(({ fields }) => /free disk space/.test(String(fields['why']))))
+    const records = await recordsOf(c.admin, 't')
+    disk.capacityBytes = Infinity
+    await replicated(c)
+    await readsWithoutStore(c, records)
+  }))
+
+test('replicas go to different zones, and not to a draining broker', () =>
+  withDamage(async (c) => {
+    const admin = c.admin.admin()
+    const records = await saved(c, { ...PLAIN, replicationFactor: 2, minInsyncReplicas: 1 })
+    for (const [index, rackLabel] of ['a', 'a', 'a', 'b', 'b'].entries())
+      await c.startWithStore(index, {}, { membership: { ...membershipOf([0], 60_000), rackLabel } })
+    await c.pause(5000)
+    const { brokers } = await admin.describeCluster()
+    const [draining, other] = brokers.filter(({ rackLabel }) => rackLabel === 'b')
+    await admin.setBrokerRole(draining?.nodeId ?? assert.fail(), 'draining')
+    await admin.restore()
+    await replicated(c, 2)
+    for (const { replicas } of await sealed(c))
+      assert.deepEqual(
+        [draining, other].map((broker) => replicas.some((node) => node === broker?.nodeId)),
+        [false, true],
+      )
+    await readsWithoutStore(c, records)
+  }))
+
+test('a broker without the store gets its replicas from the others', () =>
+  withDamage(async (c) => {
+    const records = await saved(c)
+    await c.startWithStore(2, {}, NO_STORE)
+    await c.admin.admin().restore()
+    await replicated(c)
+    await c.until('healthy', async () => (await issuesOf(c)) === '')
+    c.store.faults.outage = 'refuse'
+    assert.deepEqual(await recordsOf(c.admin, 't'), records)
+  }))
+
+test('a topic that was restored at feature level 2 gets its replicas after the upgrade', async () => {
+  const c = new DamageCluster()
+  const older = { capabilities: { ...CAPABILITIES, featureLevel: 2 } }
+  await driven(c.world.clock, async () => {
+    await Promise.all([0, 1, 2].map((index) => c.startWithStore(index, {}, older)))
+    await c.pause(3000)
+    const records = await saved(c)
+    await c.admin.admin().restore()
+    for (const index of [0, 1, 2]) {
+      await c.until('healthy', async () => (await issuesOf(c)) === '')
+      assert.deepEqual(await replicaCounts(c), [0, 0, 0])
+      await c.startWithStore(index)
+    }
+    await replicated(c)
+    await readsWithoutStore(c, records)
+  })
+})
+
+const ENDINGS: Readonly<Record<string, (c: DamageCluster) => Promise<unknown>>> = {
+  retention: (c) => c.admin.admin().alterTopic('t', { retentionMs: 1000 }),
+  remote_storage: (c) => c.admin.admin().alterTopic('t', { remoteStorage: 'enabled' }),
+  'a deletion': (c) => c.admin.admin().deleteTopic('t'),
+}
+
+for (const [name, end] of Object.entries(ENDINGS)) {
+  test(`downloads that ${name} makes unnecessary leave no files`, () =>
+    withDamage(async (c) => {
+      await saved(c, PLAIN, () => c.write('t', 6))
+      await c.startWithStore(2, SLOW)
+      await c.admin.admin().restore()
+      await c.until('a copy is written', () => c.segmentFiles('t').length > 0)
+      await end(c)
+      await c.pause(20_000)
+      assert.deepEqual(c.segmentFiles('t'), [])
+    }))
+}
