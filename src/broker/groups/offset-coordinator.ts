@@ -321,6 +321,18 @@ export class OffsetCoordinator {
     return topics
   }
 
+  /** A restore stores the offsets of a topic before it creates the topic. */
+  async ofDeletedTopics(all: readonly TopicPartition[]): Promise<readonly TopicPartition[]> {
+    const { metadata } = this.deps
+    const topics = await this.topicsOf(all)
+    return all.filter(
+      ({ topicId }) =>
+        !topics.has(topicId) &&
+        metadata.topic(topicId) === 'absent' &&
+        metadata.reservation({ topicId }) === undefined,
+    )
+  }
+
   private async inactiveVersion(group: string): Promise<number> {
     const header = await this.load(group)
     if (header === undefined) return 0

@@ -42,9 +42,7 @@ export async function expireOffsets(
       return true
     }
   }
-  const all = [...positions.values()]
-  const topics = await coordinator.topicsOf(all)
-  const partitions = all.filter(({ topicId }) => !topics.has(topicId))
+  const partitions = await coordinator.ofDeletedTopics([...positions.values()])
   if (partitions.length > 0)
     await coordinator.append({ type: 'remove', group, version, partitions })
   return false

@@ -36,6 +36,7 @@ export async function finishDeletions(
   }
   for (const topicId of await store.topics()) {
     if (metadata.topic(topicId) !== 'absent' || !includes(topicId)) continue
+    if (metadata.reservation({ topicId }) !== undefined) continue
     ports.log.info('finishing the deletion of a topic', { topicId })
     await store.dropTopic(topicId)
   }

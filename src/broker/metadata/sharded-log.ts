@@ -4,7 +4,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { decodeCommand, encodeCommand, requirementOf } from '../../core/metadata/command-codec.ts'
 import type { Command, CommandKind, Result, ResultOf } from '../../core/metadata/commands.ts'
-import type { ClusterView, Topic } from '../../core/metadata/types.ts'
+import type { ClusterView, Reservation, Topic } from '../../core/metadata/types.ts'
 import {
   CLUSTER_SHARD,
   hashOfName,
@@ -36,6 +36,7 @@ const GROWING: ReadonlySet<CommandKind> = new Set<CommandKind>([
   'CreateTopic',
   'AddPartitions',
   'RestoreTopic',
+  'RestoreReservedTopic',
 ])
 
 /** Failed read barriers after which start-up continues without a shard. */
@@ -166,6 +167,14 @@ export class ShardedLog implements MetadataLog {
 
   topicNamed(name: string): TopicLookup {
     return this.topicsByName.get(name) ?? this.missing({ name })
+  }
+
+  reservation(ref: TopicRef): Reservation | undefined {
+    const hash = hashOfRef(ref)
+    return this.shards.copies
+      .of(this.shardOfHash(hash))
+      .current.reservations.get(hash)
+      ?.find(({ name, topicId }) => name === ref.name || topicId === ref.topicId)
   }
 
   private missing(ref: TopicRef): 'absent' | 'unknown' {

@@ -2,7 +2,7 @@
 
 import type { ShardVoters } from '../../core/margin/survey.ts'
 import type { Command, ResultOf } from '../../core/metadata/commands.ts'
-import type { ClusterView, Topic } from '../../core/metadata/types.ts'
+import type { ClusterView, Reservation, Topic } from '../../core/metadata/types.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { TopicLookup, TopicRef } from './topic-lookup.ts'
 
@@ -18,6 +18,8 @@ export interface MetadataLog {
   /** A local lookup, which may be stale. A topic with a segment or files here is never unknown. */
   topic(topicId: TopicId): TopicLookup
   topicNamed(name: string): TopicLookup
+  /** A restore's reservation for an absent topic. A local lookup, as fresh as that of the topic. */
+  reservation(ref: TopicRef): Reservation | undefined
   /** The topics that this broker has. They include all that it holds, but not all that exist. */
   localTopics(): ReadonlyMap<TopicId, Topic>
   /** A lookup for a client. It keeps the topic known for a while, or starts to fetch it. */

@@ -19,6 +19,7 @@ import type { Clock } from '../../ports/clock.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import { resultOf, validateResize } from '../coordinator/resize/resize-request.ts'
 import { recordedLevel } from '../metadata/feature-level.ts'
+import { refused } from '../metadata/refused.ts'
 import {
   countShards,
   describeCluster,
@@ -31,7 +32,7 @@ import type { CoordinatorClient, CoordinatorRedirect } from '../range/types.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import type { ServiceDeps } from './dependencies.ts'
 import { forwardedResize } from './forwarded-resize.ts'
-import { findFresh, refused } from './topic-lookup.ts'
+import { findFresh } from './topic-lookup.ts'
 
 const SPACE_AGE_MS_MAX = 1000
 const STATUS_AGE_MS_MAX = 100

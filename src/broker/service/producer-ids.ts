@@ -1,7 +1,7 @@
 // Hands out producer ids from blocks that the metadata log reserves for this broker.
 
+import { refused } from '../metadata/refused.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import { refused } from './topic-lookup.ts'
 
 const PRODUCER_IDS_BLOCK = 1000
 

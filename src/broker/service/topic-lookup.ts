@@ -1,8 +1,6 @@
-// Finds topics in the metadata, and turns a refused command into the error that a client gets.
+// Finds topics in the metadata.
 
-import { EastGuardError } from '../../base/errors.ts'
 import { waitAtMost } from '../../base/timing.ts'
-import type { Refusal } from '../../core/metadata/commands.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { ifPresent, missingTopic, type TopicRef } from '../metadata/topic-lookup.ts'
@@ -37,8 +35,4 @@ export async function findKnown(metadata: MetadataLog, ref: TopicRef): Promise<T
 function orThrow(ref: TopicRef, topic: Topic | undefined): Topic {
   if (topic === undefined) throw missingTopic(ref, 'absent')
   return topic
-}
-
-export function refused({ code, message, detail }: Refusal, hint?: string): EastGuardError {
-  return new EastGuardError(code, message, { detail, ...(hint === undefined ? {} : { hint }) })
 }

@@ -32,18 +32,20 @@ import { needsOperator } from '../compaction/compactor.ts'
 import { REQUEST, STATUS_MS } from '../compaction/methods.ts'
 import { openReplicasOf, totalBytes } from '../compaction/plan.ts'
 import { requireFeatureLevel } from '../metadata/feature-level.ts'
-import { ifPresent, type TopicRef } from '../metadata/topic-lookup.ts'
+import { refused } from '../metadata/refused.ts'
+import { ifPresent, missingTopic, type TopicRef } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { remoteStatusOf } from '../tiering/remote-status.ts'
 import type { ServiceDeps } from './dependencies.ts'
-import { findFresh, findKnown, findRoute, refused } from './topic-lookup.ts'
+import { findFresh, findKnown, findRoute } from './topic-lookup.ts'
 
 export function topicsApi(deps: ServiceDeps): TopicsApi {
   const { metadata, creator } = deps
   return {
     create: (_context, request) => creator.create(request),
     async delete(_context, ref) {
-      const { topicId } = await findFresh(metadata, ref)
+      const topicId = (await metadata.readBarrier(ref))?.topicId
+      if (topicId === undefined) return await giveUpRestore(metadata, ref)
       const result = await metadata.propose({
         kind: 'DeleteTopic',
         topicId,
@@ -293,4 +295,18 @@ function withLocalSizes(topic: Topic, store: Pick<LogStore, 'find'>): TopicView 
       segments: range.segments.map((segment) => withLocalSize(range.range, segment)),
     })),
   }
+}
+
+/** Deleting a topic that a restore has not created yet frees its name. */
+async function giveUpRestore(metadata: MetadataLog, ref: TopicRef): Promise<void> {
+  const reservation = metadata.reservation(ref)
+  if (reservation?.holder === undefined) throw missingTopic(ref, 'absent')
+  const { name, topicId, holder } = reservation
+  const result = await metadata.propose({
+    kind: 'ReleaseTopic',
+    topicId,
+    name,
+    token: holder.token,
+  })
+  if (!result.ok) throw refused(result)
 }

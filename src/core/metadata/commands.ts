@@ -10,7 +10,7 @@ import {
   FEATURE_LEVEL_3,
 } from '../../model/cluster/versions.ts'
 import { CLUSTER_ID, NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
-import type { NodeId } from '../../model/ids.ts'
+import type { NodeId, TopicId } from '../../model/ids.ts'
 import { UPLOAD } from '../../model/segment/upload.ts'
 import type { NodeRole } from '../../model/topic/metadata.ts'
 import { type CommandSchema, command } from './command-schema.ts'
@@ -21,6 +21,7 @@ import {
   NODE_PROFILE,
   NODE_ROLE,
   OFFSETS,
+  RESERVATION,
 } from './fields.ts'
 import { CHANGES, POLICY, readPositionalChanges, readPositionalPolicy } from './policy-codec.ts'
 import { WHOLE_TOPIC } from './topic-codec.ts'
@@ -282,6 +283,25 @@ export const COMMANDS = {
     policyOf: ({ topic }) => topic.policy,
     extension: EPOCH_BASE,
   }),
+  /** `topicId` is used unless the same restore has reserved one. `replaces` is the token of an ended job. */
+  ReserveTopic: command({
+    number: 76,
+    level: FEATURE_LEVEL_3,
+    fields: { ...RESERVATION, replaces: s.text },
+  }),
+  /** Frees the name, if the job with this token holds it. */
+  ReleaseTopic: command({
+    number: 78,
+    level: FEATURE_LEVEL_3,
+    fields: { ...TOPIC, name: s.text, token: s.text },
+  }),
+  /** RestoreTopic, if the job with this token holds the name. */
+  RestoreReservedTopic: command({
+    number: 79,
+    level: FEATURE_LEVEL_3,
+    fields: { ...TOPIC, topic: WHOLE_TOPIC, token: s.text },
+    extension: EPOCH_BASE,
+  }),
   /** Names the cluster's object store, unless it has one. */
   SetObjectStore: command({ number: 73, level: FEATURE_LEVEL_2, fields: { storeId: s.text } }),
   /** `seen` is the highest number that the store has. */
@@ -379,6 +399,9 @@ interface Answers {
   OffloadSegments: { readonly offloaded: number }
   ForgetUploads: { readonly forgotten: number }
   RestoreTopic: { readonly topic: Topic }
+  ReserveTopic: { readonly topicId: TopicId }
+  ReleaseTopic: object
+  RestoreReservedTopic: { readonly topic: Topic }
   /** The id that the cluster has, which may be another. */
   SetObjectStore: { readonly storeId: string }
   CountCollection: { readonly collection: number }

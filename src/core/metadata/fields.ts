@@ -1,7 +1,7 @@
 // Fields that commands and snapshots share.
 
 import * as s from '../../base/schema.ts'
-import { NODE_ID } from '../../model/id-bytes.ts'
+import { NODE_ID, TOPIC_ID } from '../../model/id-bytes.ts'
 import type { CleanerCheckpoint } from '../../model/topic/compaction.ts'
 import { NODE_ROLES } from '../../model/topic/metadata.ts'
 
@@ -27,3 +27,10 @@ export const NODE_PROFILE = s.struct({
 })
 
 export const CLOCK_RECORD = s.struct({ timeMs: s.u53, heldMs: s.u53 })
+
+export const RESERVATION = {
+  name: s.text,
+  topicId: TOPIC_ID,
+  creationToken: s.text,
+  holder: s.omittable(s.optional(s.struct({ broker: NODE_ID, token: s.text }))),
+}

@@ -21,6 +21,7 @@ import { dropEmptySegments } from './empty-segments.ts'
 import { setSupportedLevel } from './features.ts'
 import { mergeRange, splitRange } from './ranges.ts'
 import { declareLost, recoverTopic, resumeCollection } from './recovery/commands.ts'
+import { dropReservation, releaseTopic, reserveTopic } from './reservations.ts'
 import { replicateSegments } from './restored-segments.ts'
 import { dropSegments, setLogStart } from './retention.ts'
 import { cancelEnd, reassignSegment, rollSegment, settleSegment } from './segments.ts'
@@ -60,6 +61,7 @@ export function emptyState(): MetadataState {
   return {
     topics: new Map(),
     topicsByName: new Map(),
+    reservations: new Map(),
     deletedEpoch: 0,
     nextProducerId: FIRST_PRODUCER_ID,
     cluster: undefined,
@@ -77,6 +79,7 @@ export function apply(state: MetadataState, command: Command, index: number): Ap
   if (step.deleted !== undefined) return forget(state, step.result, step.deleted)
   if (step.topic === undefined) return { result: step.result, changed: NO_TOPICS }
   putTopic(state, step.topic)
+  dropReservation(state, step.topic.name)
   return { result: step.result, changed: [step.topic.topicId] }
 }
 
@@ -95,7 +98,10 @@ function forget(state: MetadataState, result: Result, topicId: TopicId): Applied
 
 function stepOf(state: MetadataState, command: Command): Step {
   if (command.kind === 'CreateTopic') return createTopic(state, command)
-  if (command.kind === 'RestoreTopic') return restoreTopic(state, command)
+  if (command.kind === 'RestoreTopic' || command.kind === 'RestoreReservedTopic')
+    return restoreTopic(state, command)
+  if (command.kind === 'ReserveTopic') return { result: reserveTopic(state, command) }
+  if (command.kind === 'ReleaseTopic') return { result: releaseTopic(state, command) }
   if (command.kind === 'SetObjectStore') return { result: setObjectStore(state, command) }
   if (command.kind === 'CountCollection') return { result: countCollection(state, command) }
   if (command.kind === 'AllocateProducerIds') return { result: allocate(state, command) }

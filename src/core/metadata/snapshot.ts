@@ -17,6 +17,7 @@
 //         [from version 7: bool, then the upload, see model/segment/upload.ts]
 //     [from version 5: bool, then the compaction state, see topic-codec.ts]
 //     [from version 8: bool, then i64 epoch base]
+//   [from version 8, if there are any: the list of reservations]
 //
 // Topics are written in creation order, so equal states have equal bytes. Decoding checks the
 // invariants. Older versions are still read: 4 has a positional policy, 3 has no sizes, and 2 has
@@ -36,10 +37,11 @@ import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_3 } from '../../model/cluster/version
 import { CLUSTER_ID, NODE_ID } from '../../model/id-bytes.ts'
 import { storedRequirement } from '../../model/topic/stored-policy.ts'
 import { putUser } from './access.ts'
-import { CLOCK_RECORD, NODE_PROFILE, NODE_ROLE } from './fields.ts'
+import { CLOCK_RECORD, NODE_PROFILE, NODE_ROLE, RESERVATION } from './fields.ts'
 import { stateFault } from './invariants.ts'
 import { isOffloaded } from './lookup.ts'
 import { emptyState, putTopic } from './machine.ts'
+import { putReservation } from './reservations.ts'
 import { readTopic, VERSION_OF_LEVEL_3, VERSION_WITH_UPLOADS, writeTopic } from './topic-codec.ts'
 import type { AccessState, MetadataState, Segment, Topic } from './types.ts'
 
@@ -69,6 +71,7 @@ const NODE_DETAILS = s.struct({
   profile: s.omittable(s.optional(NODE_PROFILE)),
   replacedBy: s.omittable(s.optional(NODE_ID)),
 })
+const RESERVATIONS = s.list(s.struct(RESERVATION))
 const ACCESS = s.struct({ version: s.u53, decoySeed: s.text, users: s.list(USER) })
 
 export function encodeSnapshot(state: MetadataState): Uint8Array {
@@ -80,10 +83,13 @@ export function encodeSnapshot(state: MetadataState): Uint8Array {
   ACCESS.write(w, { ...state.access, users: [...state.access.users.values()] })
   w.u32(state.topics.size)
   for (const topic of state.topics.values()) writeTopic(w, topic, version)
+  if (state.reservations.size > 0) RESERVATIONS.write(w, [...state.reservations.values()].flat())
   return w.finish()
 }
 
-function versionFor({ cluster, nodes, topics, deletedEpoch }: MetadataState): number {
+function versionFor(state: MetadataState): number {
+  const { cluster, nodes, topics, deletedEpoch, reservations } = state
+  if (reservations.size > 0) return VERSION_OF_LEVEL_3
   if ([...nodes.values()].some(({ profile }) => profile !== undefined)) return VERSION_OF_LEVEL_3
   if (deletedEpoch > 0 || (cluster?.voters ?? cluster?.clock ?? cluster?.recovery) !== undefined)
     return VERSION_OF_LEVEL_3
@@ -118,6 +124,8 @@ export function decodeSnapshot(bytes: Uint8Array): MetadataState {
   if (version >= 5) readAccess(r, state.access)
   const topics = r.count(TOPIC_BYTES_MIN)
   for (let i = 0; i < topics; i++) putTopic(state, readTopic(r, version))
+  if (version >= VERSION_OF_LEVEL_3 && r.left > 0)
+    for (const reservation of RESERVATIONS.read(r)) putReservation(state, reservation)
   r.done()
   const fault = state.topics.size === topics ? stateFault(state) : 'a topic id occurs twice'
   if (fault !== undefined) throw new Truncated(fault)

@@ -27,6 +27,7 @@ import { reserveEpochs, withEpochBase } from './epoch-base.ts'
 import { requireTiles } from './invariants.ts'
 import { activeOf } from './lookup.ts'
 import type { Step } from './machine.ts'
+import { reservationFault } from './reservations.ts'
 import { openRange, openSegment, placementFault, refuse, withRanges, zeros } from './topic.ts'
 import type { MetadataState, MetadataView, Placement, Range, Topic } from './types.ts'
 
@@ -99,7 +100,7 @@ export function newTopicFault(
 
 function createFault(state: MetadataView, command: CommandOf<'CreateTopic'>): Refusal | undefined {
   const { policy, placement } = command
-  const topicFault = newTopicFault(state, command)
+  const topicFault = newTopicFault(state, command) ?? reservationFault(state, command)
   if (topicFault !== undefined) return topicFault
   const rangesMax = command.system ? policy.partitions : policy.ranges
   if (placement.length < policy.ranges || placement.length > rangesMax) {

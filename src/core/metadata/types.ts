@@ -9,6 +9,7 @@
 // open, and is removed when retention drops its last segment.
 
 import type { User } from '../../model/access/types.ts'
+import type { BackupJobRef } from '../../model/cluster/backup.ts'
 import type { ClusterId, NodeId, TopicId } from '../../model/ids.ts'
 import { type Upload } from '../../model/segment/upload.ts'
 import type { CompactionState } from '../../model/topic/compaction.ts'
@@ -63,6 +64,12 @@ export interface Topic extends TopicView {
   readonly creationToken: string
   /** Absent until the first compaction. */
   readonly compaction?: CompactionState
+}
+
+/** The name and id of a topic that a restore will create. See reservations.ts. */
+export interface Reservation extends Pick<Topic, 'name' | 'topicId' | 'creationToken'> {
+  /** The job that keeps others from creating the topic. It may have failed. */
+  readonly holder?: BackupJobRef
 }
 
 /** Cluster properties that are fixed at founding. */
@@ -147,11 +154,14 @@ export interface MetadataView extends ClusterView {
   readonly topicsByName: ReadonlyMap<string, Topic>
   /** The highest leader epoch of the shard's deleted topics. See epoch-base.ts. */
   readonly deletedEpoch: number
+  /** By the hash of the name. */
+  readonly reservations: ReadonlyMap<number, readonly Reservation[]>
 }
 
 export interface MetadataState extends MetadataView {
   readonly topics: Map<TopicId, Topic>
   readonly topicsByName: Map<string, Topic>
+  readonly reservations: Map<number, readonly Reservation[]>
   deletedEpoch: number
   nextProducerId: number
   cluster: ClusterRecord | undefined

@@ -11,6 +11,7 @@ import { withEpochBase } from './epoch-base.ts'
 import { topicFault } from './invariants.ts'
 import { isOffloaded, openOf, rangeByNumber, segmentByNumber } from './lookup.ts'
 import type { Step } from './machine.ts'
+import { reservationFault } from './reservations.ts'
 import { conflict, withSegment } from './segments.ts'
 import { placementFault, refuse, withRange } from './topic.ts'
 import { newTopicFault } from './topics.ts'
@@ -90,8 +91,9 @@ function withoutUpload({ upload: _upload, ...segment }: Segment): Segment {
 
 export function restoreTopic(
   state: MetadataView,
-  { topicId, topic: saved, epochBase }: CommandOf<'RestoreTopic'>,
+  command: CommandOf<'RestoreTopic' | 'RestoreReservedTopic'>,
 ): Step<ResultOf<'RestoreTopic'>> {
+  const { topicId, topic: saved, epochBase } = command
   const topic = withEpochBase(state, saved, epochBase)
   const { name, policy } = topic
   const existing = state.topicsByName.get(name)
@@ -104,6 +106,7 @@ export function restoreTopic(
       : topicFault(topic)
   if (invalid !== undefined) return { result: refuse('INTERNAL', `invalid restore: ${invalid}`) }
   const fault =
+    reservationFault(state, { ...command, name }) ??
     newTopicFault(state, { ...topic, system: false }) ??
     topic.active
       .map((range) => placementFault(openOf(range) as Segment, policy))

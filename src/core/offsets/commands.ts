@@ -10,6 +10,11 @@
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
 import {
+  BASE_FEATURE_LEVEL,
+  FEATURE_LEVEL_2,
+  FEATURE_LEVEL_3,
+} from '../../model/cluster/versions.ts'
+import {
   ADVANCE_REQUEST,
   CLAIM_REQUEST,
   COMMIT_REQUEST,
@@ -43,6 +48,8 @@ const COMMANDS = {
   expire: s.variant(8, { group: s.text, activeAtMs: s.i64 }),
   /** Only in a transaction: a Kafka producer's commit that names no member. */
   put: s.variant(9, { group: s.text, offsets: groupPartitionList(OFFSET_COMMIT) }),
+  /** Adds the offsets that the group lacks, and leaves its members alone. Needs feature level 3. */
+  restore: s.variant(10, RESET_REQUEST),
 }
 const { variantOf } = s.union('type', COMMANDS)
 export type OffsetCommand = s.Union<'type', typeof COMMANDS>
@@ -60,8 +67,10 @@ export function encodeCommand(command: OffsetCommand, timeMs: number): Uint8Arra
   return w.finish()
 }
 
-export function hasLeaderEpochs(encodedCommand: Uint8Array): boolean {
-  return encodedCommand[0] === FORMAT_WITH_EPOCHS
+/** The feature level that an encoded command needs. */
+export function levelOfCommand([format, tag]: Uint8Array): number {
+  if (tag === COMMANDS.restore.tag) return FEATURE_LEVEL_3
+  return format === FORMAT_WITH_EPOCHS ? FEATURE_LEVEL_2 : BASE_FEATURE_LEVEL
 }
 
 /** Throws Truncated. */

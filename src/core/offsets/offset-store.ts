@@ -32,7 +32,7 @@ import {
   type StateSection,
 } from '../../model/segment/state-section.ts'
 import { decodeMarker, isMarker } from '../../model/transaction/marker.ts'
-import { decodeCommand, hasLeaderEpochs } from './commands.ts'
+import { decodeCommand, levelOfCommand } from './commands.ts'
 import { type PendingOffset, PendingOffsets } from './pending-offsets.ts'
 import {
   type Change,
@@ -305,9 +305,10 @@ export const OFFSETS_SECTION: SectionType<OffsetStore> = {
   id: 1,
   levels: SHARE_LEVELS.levels,
   levelOf: (batch) =>
-    hasLeaderEpochs(new RecordReader(batch).next()?.value ?? EMPTY)
-      ? FEATURE_LEVEL_2
-      : SHARE_LEVELS.levelOf(batch),
+    Math.max(
+      levelOfCommand(new RecordReader(batch).next()?.value ?? EMPTY),
+      SHARE_LEVELS.levelOf(batch),
+    ),
   create: () => new OffsetStore(),
   decode: (r, version) => OffsetStore.decode(r, version),
 }

@@ -8,6 +8,7 @@ import {
   type CommitRequest,
   NO_OFFSET,
   type OffsetCommit,
+  type ResetRequest,
   type SaveGroupRequest,
   type StoredGroup,
   type TopicPartition,
@@ -72,6 +73,7 @@ export function decide(
   if (command.type === 'commit') return commit(state, command)
   if (command.type === 'advance') return advance(state, command, serial)
   if (command.type === 'save') return save(state, command, serial)
+  if (command.type === 'restore') return restore(state, command, serial)
   if (command.type === 'put') {
     const header = state?.header ?? newHeader(group, 'kafka', serial)
     if (header.kind === 'cursor') throw groupActive(group)
@@ -123,6 +125,13 @@ function commit(state: GroupState | undefined, request: CommitRequest): Change {
     return { ...kept, epoch: isKafka ? current.epoch : next.epoch }
   })
   return { header, put }
+}
+
+function restore(state: GroupState | undefined, request: ResetRequest, serial: number): Change {
+  const put = request.offsets
+    .filter((next) => state?.positions.has(positionKey(next)) !== true)
+    .map((next) => ({ epoch: UNCLAIMED, ...next }))
+  return { header: state?.header ?? newHeader(request.group, request.kind, serial), put }
 }
 
 function advance(state: GroupState | undefined, request: AdvanceRequest, serial: number): Change {

@@ -154,6 +154,9 @@ function openStore(
     identity: dataDir.identity,
     catalog: {
       ...catalogOf(metadata.localTopics(), dataDir.nodeId),
+      // A restore stages range states before it creates the topic.
+      topicName: (topicId) =>
+        (metadata.localTopics().get(topicId) ?? metadata.reservation({ topicId }))?.name,
       unavailable: {
         hasAny: () => metadata.mayLackTopics,
         has: (topicId) => metadata.topic(topicId) === 'unknown',

@@ -22,6 +22,7 @@ export class CompleteMetadata<State extends Pick<MetadataView, 'topics' | 'topic
 
   topic = (topicId: TopicId): TopicLookup => this.state.topics.get(topicId) ?? 'absent'
   topicNamed = (name: string): TopicLookup => this.state.topicsByName.get(name) ?? 'absent'
+  reservation = (_ref: TopicRef) => undefined
   localTopics = () => this.state.topics
   watch = (ref: TopicRef) =>
     ref.name === undefined ? this.topic(ref.topicId) : this.topicNamed(ref.name)

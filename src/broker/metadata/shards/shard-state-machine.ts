@@ -7,7 +7,7 @@ import { decodeCommand } from '../../../core/metadata/command-codec.ts'
 import type { Command, Result } from '../../../core/metadata/commands.ts'
 import { apply, emptyState } from '../../../core/metadata/machine.ts'
 import { decodeSnapshot } from '../../../core/metadata/snapshot.ts'
-import type { MetadataState, Topic } from '../../../core/metadata/types.ts'
+import type { MetadataState, MetadataView, Topic } from '../../../core/metadata/types.ts'
 import type { Entry, Members, ProposalId, Snapshot } from '../../../model/cluster/raft.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
 
@@ -18,6 +18,7 @@ export interface AppliedShard {
   readonly appliedTerm: number
   readonly members: Members | undefined
   readonly topics: ReadonlyMap<TopicId, Topic>
+  readonly reservations: MetadataView['reservations']
 }
 
 export interface ShardListener {
@@ -57,6 +58,10 @@ export class ShardStateMachine implements AppliedShard {
 
   get topics(): ReadonlyMap<TopicId, Topic> {
     return this.state.topics
+  }
+
+  get reservations(): MetadataView['reservations'] {
+    return this.state.reservations
   }
 
   /** Returns to the state before the first entry, without telling the listener. */

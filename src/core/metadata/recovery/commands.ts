@@ -70,7 +70,7 @@ function isOpen(change: SealedRecovery): change is OpenRecovery {
 
 function relocated(segment: Segment, { replicas }: SealedRecovery): Segment {
   const hasCopy = replicas.length > 0 || segment.upload !== undefined
-  return hasCopy ? { ...segment, replicas } : lost(segment, LOST_SEALED)
+  return hasCopy ? { ...segment, replicas } : lostSegment(segment, LOST_SEALED)
 }
 
 /** The successor may have too few replicas. It then refuses acks `all`, and rolls once brokers join. */
@@ -82,10 +82,13 @@ function reopened(
 ): Range {
   const offsets = segment.firstOffsets.map(() => offset)
   const next = openSegment(successor, offsets, { replicas, token: '', stateDigest: '' }, timeMs)
-  return { ...range, segments: [...range.segments.slice(0, -1), lost(segment, LOST_OPEN), next] }
+  return {
+    ...range,
+    segments: [...range.segments.slice(0, -1), lostSegment(segment, LOST_OPEN), next],
+  }
 }
 
-function lost(segment: Segment, digest: string): Segment {
+export function lostSegment(segment: Segment, digest: string): Segment {
   return {
     ...segment,
     state: 'sealed',

@@ -3,7 +3,7 @@
 import type { Prng } from '../../../../src/base/prng.ts'
 import type { Command } from '../../../../src/core/metadata/commands.ts'
 import type { Range, Segment, Topic } from '../../../../src/core/metadata/types.ts'
-import { topicId } from '../../../../src/model/ids.ts'
+import { nodeId, topicId } from '../../../../src/model/ids.ts'
 import { storageNumber } from '../../../../src/model/segment/key.ts'
 
 export function randomStoreCommand(topic: Topic, chance: Prng): Command {
@@ -11,12 +11,24 @@ export function randomStoreCommand(topic: Topic, chance: Prng): Command {
   const segment = range.segments[chance.below(range.segments.length)] as Segment
   const target = { topicId: topic.topicId, range: range.range }
   const id = (): string => String(chance.below(2)).repeat(16)
-  switch (chance.below(10)) {
+  const number = 1 + chance.below(6)
+  const reserved = { name: `topic-${number}`, topicId: topicId(String(number).repeat(32)) }
+  const holder = { broker: nodeId('1'.repeat(32)), token: id() }
+  switch (chance.below(13)) {
     case 0: {
       const copyId = topicId(chance.below(1e9).toString(16).padStart(32, '0'))
       const { epochBase: _chosenByShard, ...saved } = topic
       const copy = { ...saved, topicId: copyId, name: `topic-${1 + chance.below(6)}` }
       return { kind: 'RestoreTopic', topicId: copyId, topic: copy }
+    }
+    case 10:
+      return { kind: 'ReserveTopic', ...reserved, creationToken: id(), holder, replaces: id() }
+    case 11:
+      return { kind: 'ReleaseTopic', ...reserved, token: id() }
+    case 12: {
+      const { epochBase: _chosenByShard, ...saved } = topic
+      const copy = { ...saved, ...reserved }
+      return { kind: 'RestoreReservedTopic', topicId: copy.topicId, topic: copy, token: id() }
     }
     case 1:
     case 2:

@@ -1,7 +1,7 @@
 // Some topics of a shard. For each name hash that it covers, the view has exactly the topics that
 // the shard had at `appliedIndex`. It covers every topic that this broker holds at that index.
 //
-// A command reads only the topics of its own hash, so it has the same result here as in the shard.
+// A command reads only the topics and reservations of its own hash, so it has the same result here.
 // The state is private, so that it cannot become a Raft snapshot or be served to another broker.
 
 import { Truncated } from '../../../../base/cursor.ts'
@@ -9,7 +9,7 @@ import { decodeCommand } from '../../../../core/metadata/command-codec.ts'
 import type { Command } from '../../../../core/metadata/commands.ts'
 import { apply, emptyState, putTopic } from '../../../../core/metadata/machine.ts'
 import { decodeSnapshot } from '../../../../core/metadata/snapshot.ts'
-import type { Topic } from '../../../../core/metadata/types.ts'
+import type { MetadataView, Topic } from '../../../../core/metadata/types.ts'
 import type { Members, ProposalId } from '../../../../model/cluster/raft.ts'
 import { hashOfTopic } from '../../../../model/cluster/shards.ts'
 import type { TopicId } from '../../../../model/ids.ts'
@@ -26,6 +26,7 @@ interface DecodedEntry {
 export interface DecodedChange extends Omit<ViewChange, 'entries' | 'topics'> {
   readonly entries: readonly DecodedEntry[]
   readonly topics: ReadonlyMap<TopicId, Topic>
+  readonly reservations: MetadataView['reservations']
 }
 
 const NO_TOPICS: readonly TopicId[] = []
@@ -50,6 +51,7 @@ export class PartialView implements AppliedShard {
     this.listener = listener
     for (const hash of hashes) this.covered.set(hash, NO_TOPICS)
     for (const topic of full.topics.values()) this.put(topic)
+    this.takeReservations(this.covered.keys(), full)
   }
 
   get appliedIndex(): number {
@@ -58,6 +60,10 @@ export class PartialView implements AppliedShard {
 
   get topics(): ReadonlyMap<TopicId, Topic> {
     return this.state.topics
+  }
+
+  get reservations(): MetadataView['reservations'] {
+    return this.state.reservations
   }
 
   hashes(): IterableIterator<number> {
@@ -88,8 +94,8 @@ export class PartialView implements AppliedShard {
       return { index, id: payload.id, command }
     })
     if (change.index < last) throw new Truncated(`index ${change.index} follows index ${last}`)
-    const { topics } = change.topics.length > 0 ? decodeSnapshot(change.topics) : emptyState()
-    return { ...change, entries, topics }
+    const added = change.topics.length > 0 ? decodeSnapshot(change.topics) : emptyState()
+    return { ...change, entries, topics: added.topics, reservations: added.reservations }
   }
 
   apply(change: DecodedChange): void {
@@ -103,8 +109,20 @@ export class PartialView implements AppliedShard {
     this.state.appliedIndex = change.index
     this.appliedTerm = change.term
     this.members = change.members ?? this.members
+    this.takeReservations(change.added, change)
     this.add(change.added, change.topics)
     if (change.index > before) this.listener.advanced(this, change.isReset)
+  }
+
+  private takeReservations(
+    hashes: Iterable<number>,
+    from: Pick<AppliedShard, 'reservations'>,
+  ): void {
+    for (const hash of hashes) {
+      const reservations = from.reservations.get(hash)
+      if (reservations === undefined) this.state.reservations.delete(hash)
+      else this.state.reservations.set(hash, reservations)
+    }
   }
 
   private add(hashes: readonly number[], topics: ReadonlyMap<TopicId, Topic>): void {
@@ -134,6 +152,7 @@ export class PartialView implements AppliedShard {
         this.remove(topic)
         changed.push(topic.topicId)
       }
+      this.state.reservations.delete(hash)
       this.covered.delete(hash)
       this.wanted.delete(hash)
     }

@@ -137,7 +137,7 @@ export class ViewSource {
     const { payload } = entry
     if (payload.kind !== 'command' || this.machine.state.deletedEpoch === 0) return entry
     const command = decodeCommand(payload.data)
-    if (command.kind !== 'CreateTopic' && command.kind !== 'RestoreTopic') return entry
+    if (command.kind !== 'CreateTopic' && !('topic' in command)) return entry
     const epochBase = this.machine.topics.get(command.topicId)?.epochBase
     if (epochBase === undefined) return entry
     return { ...entry, payload: { ...payload, data: encodeCommand({ epochBase, ...command }) } }
@@ -188,10 +188,13 @@ export class ViewSource {
     const topics = hashes
       .flatMap((hash) => this.topicIds.get(hash) ?? [])
       .flatMap((topicId) => this.machine.topics.get(topicId) ?? [])
-    if (topics.length === 0) return EMPTY
     const part = emptyState()
     for (const topic of topics) putTopic(part, topic)
-    return encodeSnapshot(part)
+    for (const hash of hashes) {
+      const reservations = this.machine.reservations.get(hash)
+      if (reservations !== undefined) part.reservations.set(hash, reservations)
+    }
+    return topics.length + part.reservations.size === 0 ? EMPTY : encodeSnapshot(part)
   }
 }
 
