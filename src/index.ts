@@ -6,7 +6,11 @@ export { EastGuard } from './app/client.ts'
 export type { Codec } from './base/compression/codecs.ts'
 export { EastGuardError, ERRORS, type ErrorCode } from './base/errors.ts'
 export type { Access, CreatedToken, Credentials, GrantSpec } from './client/admin/access-api.ts'
-export type { BackupOptions, RestoreOptions } from './client/admin/backups-api.ts'
+export type {
+  BackupOptions,
+  RestoreOptions,
+  VerifyBackupOptions,
+} from './client/admin/backups-api.ts'
 export type * from './client/admin/groups-api.ts'
 export type { OrphanedRecords } from './client/admin/recovery-api.ts'
 export type { BrokerScrub, ScrubOptions, ScrubReport } from './client/admin/scrub-api.ts'
@@ -56,7 +60,12 @@ export type * from './client/table/api.ts'
 export type { TlsOptions } from './client/tls-options.ts'
 export type { Transaction, TransactionInput } from './client/transaction/api.ts'
 export type { Grant, Identity, Quota, UserInfo, Verdict } from './model/access/types.ts'
-export type { BackupJobStatus, BackupSummary } from './model/cluster/backup.ts'
+export type {
+  BackupGap,
+  BackupJobResult,
+  BackupJobStatus,
+  BackupSummary,
+} from './model/cluster/backup.ts'
 export type { BrokerUsage } from './model/cluster/broker-usage.ts'
 export type { Margin, Risk, Tolerance } from './model/cluster/margin.ts'
 export type { Alert } from './model/cluster/monitoring.ts'

@@ -24,6 +24,7 @@ import { clusterUsage } from './listing/usage.ts'
 import { isAlone, MaintenanceScheduler } from './maintenance/maintenance-scheduler.ts'
 import { StorageGarbageCollector } from './maintenance/storage-garbage-collector.ts'
 import { SystemMaintenance } from './maintenance/system-maintenance.ts'
+import { PAUSE_RETENTION, TopicPauses } from './maintenance/topic-pauses.ts'
 import { type Margins, startMargins } from './margin/margins.ts'
 import { exportMetrics } from './monitoring/exporter.ts'
 import { Monitor } from './monitoring/monitor.ts'
@@ -178,7 +179,14 @@ export class Broker {
       () => repairs.fetched,
       (topic) => objectStorage.uploadsToScrub(topic),
     )
-    this.maintenance = new MaintenanceScheduler(context, options, runtimes, parts.wallClocks)
+    const pauses = new TopicPauses(clock, calls, PAUSE_RETENTION)
+    this.maintenance = new MaintenanceScheduler(
+      context,
+      options,
+      runtimes,
+      parts.wallClocks,
+      pauses,
+    )
     // Limits file reads across all clients.
     const reads = new FileReads(parts.memory.limits.fileReadBytes)
     const local = { ...parts, options, runtimes, reads, isStopped: () => this.stopped }
@@ -257,6 +265,10 @@ export class Broker {
         topicList,
         creator,
         offsets: offsetsService,
+        systemTopics,
+        offsetCoordinator: offsets,
+        holds: this.transactions.holds,
+        context,
       }),
       groups: this.groups.api,
       kafkaGroups: kafkaGroupsApi({ systemTopics, calls, clock }, this.kafkaGroups),

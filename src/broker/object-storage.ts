@@ -5,6 +5,7 @@ import type { TopicId } from '../model/ids.ts'
 import type { BackupsApi } from './api/backups.ts'
 import type { OffsetsApi } from './api/offsets.ts'
 import { BackupService } from './backup/backup-service.ts'
+import type { CoordinatorsDeps } from './backup/coordinators.ts'
 import { Housekeeping, type HousekeepingTask } from './backup/housekeeping.ts'
 import { RangeEnds } from './backup/range-ends.ts'
 import type { BrokerOptions } from './common/options.ts'
@@ -35,7 +36,8 @@ const STATE_AGE_MS = 500
 const NO_STORE = { uploadBytesPerSecond: Infinity, abandonedMs: Infinity }
 
 /** What exists only after the readers have been wired. */
-interface Services {
+interface Services extends Omit<CoordinatorsDeps, 'calls'> {
+  readonly context: RangeContext
   readonly runtimes: TopicRuntimes
   readonly partitions: LocalPartitions
   readonly topicList: TopicList
@@ -110,6 +112,7 @@ export class ObjectStorage {
     const settings = options.objectStore
     const rangeEnds = new RangeEnds({
       calls,
+      metadata: parts.metadata,
       runtimes,
       checkLeads: (topicId, partition) => partitions.findOffset(topicId, partition, 'latest'),
     })

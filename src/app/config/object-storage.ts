@@ -72,6 +72,7 @@ export function objectStoreSettings(config: ResolvedConfig): ServerSettings['obj
       intervalMs: config.scrubIntervalMs,
       bytesPerSecond: config.objectStoreScrubBytesPerSecond,
     },
+    restoreBytesPerSecond: config.objectStoreRestoreBytesPerSecond,
     deleteDelayMs: config.objectStoreDeleteDelayMs,
     abandonedMs: ABANDONED_MS,
     backupIntervalMs: config.backupIntervalMs,

@@ -2,9 +2,9 @@
 
 import type {
   BackupJobRef,
-  BackupJobStatus,
+  BackupJobResult,
   BackupSummary,
-  RestoreRequest,
+  RestoreJobRequest,
 } from '../../model/cluster/backup.ts'
 import type { RequestContext } from './request-context.ts'
 
@@ -14,13 +14,17 @@ import type { RequestContext } from './request-context.ts'
  * OBJECT_STORE_MISCONFIGURED, OBJECT_STORE_UNAVAILABLE, or UNSUPPORTED_VERSION below feature level 2.
  */
 export interface BackupsApi {
-  start(context: RequestContext, token: string): Promise<BackupJobStatus>
-  restore(context: RequestContext, token: string, request: RestoreRequest): Promise<BackupJobStatus>
+  start(context: RequestContext, token: string): Promise<BackupJobResult>
+  restore(
+    context: RequestContext,
+    token: string,
+    request: RestoreJobRequest,
+  ): Promise<BackupJobResult>
   /** Any broker answers. Rejects with UNKNOWN_BACKUP if the job's broker has restarted. */
-  status(context: RequestContext, job: BackupJobRef): Promise<BackupJobStatus>
+  status(context: RequestContext, job: BackupJobRef): Promise<BackupJobResult>
   /** The job fails with ABORTED at its next step. Topics that it has restored stay. */
-  cancel(context: RequestContext, job: BackupJobRef): Promise<BackupJobStatus>
-  /** Oldest first. `from` is as in RestoreRequest. */
+  cancel(context: RequestContext, job: BackupJobRef): Promise<BackupJobResult>
+  /** Oldest first. `from` is as in RestoreJobRequest. */
   list(context: RequestContext, from: string): Promise<readonly BackupSummary[]>
   /** Deletes one of this cluster's backups. Rejects with UNKNOWN_BACKUP or BACKUP_IN_USE. */
   delete(context: RequestContext, backupId: string): Promise<void>

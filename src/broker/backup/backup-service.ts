@@ -2,22 +2,29 @@
 
 import * as z from 'zod'
 import { EastGuardError, ERRORS, type ErrorCode, messageOf } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import {
   BACKUP_JOB_STATES,
   type BackupJobRef,
-  type BackupJobStatus,
+  type BackupJobResult,
 } from '../../model/cluster/backup.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
 import type { BackupsApi } from '../api/backups.ts'
+import { ScrubPacer } from '../repair/scrub-pacer.ts'
 import { JSON_NODE_ID, json } from '../rpc/json.ts'
+import type { SnapshotStoreDeps } from '../staging/stager.ts'
+import { isAlive } from '../tiering/request-upload.ts'
 import { asBrokerError } from '../tiering/store-connection.ts'
 import { Backup, type BackupDeps } from './backup.ts'
 import { listBackups } from './catalog.ts'
+import { type CoordinatorsDeps, coordinators } from './coordinators.ts'
 import { deleteBackup } from './deletion.ts'
 import { Job } from './job.ts'
-import { BACKUPS_DIR } from './manifest.ts'
+import { BACKUPS_DIR, GAP } from './manifest.ts'
+import { serveStaging } from './pipelines.ts'
 import { checkRestoreRequest, Restore, type RestoreDeps } from './restore.ts'
+import { Verification } from './verification.ts'
 
 const RUNNING_MAX = 2
 const FINISHED_MAX = 32
@@ -44,31 +51,43 @@ const JOB_STATUS = {
       groups: z.number(),
       users: z.number(),
       warnings: z.array(z.string()).readonly(),
+      isConsistent: z.boolean().default(false),
+      gaps: z.array(GAP).readonly().default([]),
       error: z.object({ code: CODE, message: z.string(), hint: z.string() }).optional(),
     }),
   ),
 }
 
-type Dependencies = BackupDeps & RestoreDeps
+type Dependencies = Omit<BackupDeps & RestoreDeps, 'coordinators' | 'isRunning' | 'pacer'> &
+  CoordinatorsDeps & { readonly context: SnapshotStoreDeps }
 
 export class BackupService {
   readonly api: BackupsApi
-  private readonly deps: Dependencies
+  private readonly deps: BackupDeps & RestoreDeps
   private readonly jobs = new Map<string, { readonly job: Job; readonly done: Promise<void> }>()
   /** The stores of other clusters that are being read. */
   private readonly sources = new Set<ObjectStore>()
 
-  constructor(deps: Dependencies) {
+  constructor(given: Dependencies) {
+    const { ports, options } = given
+    const deps = {
+      ...given,
+      coordinators: coordinators(given),
+      pacer: new ScrubPacer(ports.clock, options.objectStore?.restoreBytesPerSecond ?? Infinity),
+      isRunning: (job: BackupJobRef) => this.isRunning(job),
+    }
     this.deps = deps
+    serveStaging(deps.calls, deps.context)
     deps.calls.register(JOB_STATUS, ({ token, cancel }) => this.localStatus(token, cancel))
     this.api = {
       start: async (_context, token) => this.startBackup(token, false).job.status,
       restore: async (_context, token, request) => {
         checkRestoreRequest(request)
-        return this.start('restore', token, (store, job) =>
+        return this.start(request.verifyOnly ? 'verification' : 'restore', token, (store, job) =>
           this.withSource(request.from, async (source) => {
             await job.retry(() => source.list(BACKUPS_DIR), SOURCE_RETRY_MS)
-            await new Restore(deps, source, store, job).run(request)
+            if (request.verifyOnly) await new Verification(deps, source, store, job).run(request)
+            else await new Restore(deps, request, { source, target: store }, job).run()
           }),
         ).job.status
       },
@@ -99,6 +118,7 @@ export class BackupService {
   stop(): void {
     const error = new EastGuardError('BROKER_STOPPED', 'the broker that ran it was stopped')
     for (const { job } of this.jobs.values()) job.interrupt(error)
+    this.deps.pacer.stop()
     for (const source of this.sources) source.close()
   }
 
@@ -109,7 +129,7 @@ export class BackupService {
   }
 
   private start(
-    kind: 'backup' | 'restore',
+    kind: 'backup' | 'restore' | 'verification',
     token: string,
     work: (store: ObjectStore, job: Job) => Promise<unknown>,
   ) {
@@ -147,12 +167,21 @@ export class BackupService {
     return started
   }
 
-  private async status({ broker, token }: BackupJobRef, cancel: boolean): Promise<BackupJobStatus> {
+  private async status({ broker, token }: BackupJobRef, cancel: boolean): Promise<BackupJobResult> {
     const status = await this.deps.calls.call(broker, JOB_STATUS, { token, cancel }, CALL_MS)
     return { ...status, error: status.error }
   }
 
-  private localStatus(token: string, cancel: boolean): BackupJobStatus {
+  /** A broker that is alive but does not answer may still be running the job. */
+  private isRunning(job: BackupJobRef): Promise<boolean> {
+    return this.status(job, false).then(
+      ({ state }) => state === 'running',
+      (error: unknown) =>
+        !hasCode(error, 'UNKNOWN_BACKUP') && isAlive(this.deps.options, job.broker),
+    )
+  }
+
+  private localStatus(token: string, cancel: boolean): BackupJobResult {
     const job = this.jobs.get(token)?.job
     if (job === undefined) {
       throw new EastGuardError('UNKNOWN_BACKUP', 'the broker that ran it has restarted', {

@@ -79,15 +79,9 @@ export async function mapManifests<T extends Pick<Manifest, 'id' | 'startedAtMs'
   return found.sort((a, b) => a.startedAtMs - b.startedAtMs || (a.id < b.id ? -1 : 1))
 }
 
-function summaryOf({
-  topics,
-  groupPages: _pages,
-  gaps: _gaps,
-  isConsistent: _is,
-  ...fields
-}: Manifest): BackupSummary {
+function summaryOf({ topics, groupPages: _pages, gaps, ...fields }: Manifest): BackupSummary {
   const bytes = topics.reduce((sum, topic) => sum + topic.bytes, 0)
-  return { ...fields, topics: topics.length, bytes }
+  return { ...fields, topics: topics.length, bytes, gaps: gaps.length }
 }
 
 /** An empty id means the latest. An older backup never stands in for a damaged one. */

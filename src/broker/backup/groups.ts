@@ -1,9 +1,6 @@
 // Saves and restores the committed offsets of consumer groups.
 
 import { forEachConcurrently } from '../../base/concurrently.ts'
-import { EastGuardError } from '../../base/errors.ts'
-import { activeRange } from '../../core/metadata/lookup.ts'
-import { lastSegment } from '../../core/metadata/topic.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { isProducerGroup } from '../../model/group/name.ts'
 import type { OffsetCommit, ResetRequest } from '../../model/group/offsets.ts'
@@ -11,95 +8,88 @@ import type { TopicId } from '../../model/ids.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
 import { requestContext } from '../api/request-context.ts'
 import type { Job } from './job.ts'
-import { type BackupObject, groupsPage } from './manifest.ts'
+import { type NewIdOf, withNewOutput } from './pipelines.ts'
+import { sealedEnd } from './topic-cut.ts'
 
-const GROUPS_AT_ONCE = 16
+export const GROUPS_AT_ONCE = 16
 const OFFSETS_PER_PAGE = 20_000
 
-type Groups = readonly ResetRequest[]
+export type Groups = readonly ResetRequest[]
 
 /** Producer names are left out, because producer ids do not carry over to a restored topic. */
-export async function saveGroups(
-  api: OffsetsApi,
-  job: Job,
-): Promise<readonly (readonly [BackupObject<Groups>, Groups])[]> {
+export async function readGroups(api: OffsetsApi, job: Job): Promise<Groups> {
   const context = requestContext()
-  const listed = await job.retry(() => api.list(context))
+  const groups: ResetRequest[] = []
+  await forEachConcurrently(
+    await job.retry(() => api.list(context)),
+    GROUPS_AT_ONCE,
+    async ({ group }) => {
+      const found = isProducerGroup(group)
+        ? undefined
+        : await job.retry(() => api.fetch(context, group))
+      if (found !== undefined && found.offsets.length > 0)
+        groups.push({ group, kind: found.kind, offsets: found.offsets })
+    },
+  )
+  return groups
+}
+
+export function pagesOfGroups(groups: Groups): readonly Groups[] {
   const pages: ResetRequest[][] = []
   let count = Infinity
-  await forEachConcurrently(listed, GROUPS_AT_ONCE, async ({ group }) => {
-    if (isProducerGroup(group)) return
-    const found = await job.retry(() => api.fetch(context, group))
-    if (found === undefined || found.offsets.length === 0) return
+  for (const group of groups) {
     if (count >= OFFSETS_PER_PAGE) {
       pages.push([])
       count = 0
     }
-    pages.at(-1)?.push({ group, kind: found.kind, offsets: found.offsets })
-    count += found.offsets.length
-    job.groups++
-  })
-  return pages.map((groups, page) => [groupsPage(page), groups])
-}
-
-/** A topic in this cluster, and its state in the backup. */
-export interface RestoredTopic {
-  readonly topicId: TopicId
-  readonly saved: Topic
-}
-
-/** `topics` is by the id in the backup. Offsets that a group already has in a topic stay. */
-export async function restoreGroups(
-  api: OffsetsApi,
-  job: Job,
-  groups: Groups,
-  topics: ReadonlyMap<TopicId, RestoredTopic>,
-): Promise<void> {
-  const context = requestContext()
-  await forEachConcurrently(groups, GROUPS_AT_ONCE, async (saved) => {
-    const { group, kind } = saved
-    const all = restoredOffsets(saved, topics)
-    if (all.length === 0) return
-    try {
-      await job.retry(async () => {
-        const present = new Set(
-          (await api.fetch(context, group))?.offsets.map((each) => each.topicId),
-        )
-        const offsets = all.filter(({ topicId }) => !present.has(topicId))
-        if (offsets.length > 0) await api.reset(context, { group, kind, offsets })
-      })
-      job.groups++
-    } catch (error) {
-      if (!(error instanceof EastGuardError) || error.code !== 'GROUP_ACTIVE') throw error
-      job.warn(
-        `the offsets of group '${group}' were not restored, because it has members; stop them and run the restore again`,
-      )
-    }
-  })
-}
-
-function restoredOffsets(
-  { kind, offsets }: ResetRequest,
-  topics: ReadonlyMap<TopicId, RestoredTopic>,
-): readonly OffsetCommit[] {
-  const byTopic = new Map<RestoredTopic, Map<number, OffsetCommit>>()
-  for (const { topicId, partition, offset, metadata } of offsets) {
-    const topic = topics.get(topicId)
-    const range = topic && activeRange(topic.saved, partition)
-    const end = range && lastSegment(range).firstOffsets[partition - range.firstPartition]
-    if (topic === undefined || end === undefined) continue
-    const commit = { topicId: topic.topicId, partition, offset: Math.min(offset, end), metadata }
-    byTopic.set(
-      topic,
-      (byTopic.get(topic) ?? new Map<number, OffsetCommit>()).set(partition, commit),
-    )
+    pages.at(-1)?.push(group)
+    count += group.offsets.length
   }
-  return [...byTopic].flatMap(([{ topicId, saved }, commits]) => {
-    if (kind !== 'native') return [...commits.values()]
-    // A native group reads a partition without an offset from its start. After a reset, it would
-    // apply `from` instead, which could skip records.
-    return saved.logStartOffsets.map(
-      (offset, partition) => commits.get(partition) ?? { topicId, partition, offset, metadata: '' },
-    )
-  })
+  return pages
+}
+
+/** For each topic, its groups with their offsets in it. */
+export function offsetsByTopic(groups: Groups): ReadonlyMap<TopicId, Groups> {
+  const byTopic = new Map<TopicId, (ResetRequest & { offsets: OffsetCommit[] })[]>()
+  for (const { group, kind, offsets } of groups) {
+    for (const offset of offsets) {
+      const ofTopic = byTopic.get(offset.topicId) ?? []
+      byTopic.set(offset.topicId, ofTopic)
+      if (ofTopic.at(-1)?.group !== group) ofTopic.push({ group, kind, offsets: [] })
+      ofTopic.at(-1)?.offsets.push(offset)
+    }
+  }
+  return byTopic
+}
+
+/** A group's offsets in one topic of the backup, as they apply to the restored topic. */
+export async function restoredOffsets(
+  { group, kind, offsets }: ResetRequest,
+  saved: Topic,
+  newIdOf: NewIdOf,
+): Promise<ResetRequest> {
+  const topicId = await newIdOf(saved.topicId)
+  const commits = new Map<number, OffsetCommit>()
+  // A native group reads a partition without an offset from its start. After a restore, it would
+  // apply `from` instead, which could skip records.
+  for (const [partition, offset] of kind === 'native' ? saved.logStartOffsets.entries() : [])
+    commits.set(partition, { topicId, partition, offset, metadata: '' })
+  for (const { partition, offset, metadata } of offsets) {
+    if (partition >= saved.policy.partitions) continue
+    commits.set(partition, {
+      topicId,
+      partition,
+      offset: Math.min(offset, sealedEnd(saved, partition)),
+      metadata: await withNewOutput(metadata, newIdOf),
+    })
+  }
+  return { group, kind, offsets: [...commits.values()] }
+}
+
+/** For a topic that exists. Offsets that the group already has in it stay. Rejects with GROUP_ACTIVE. */
+export async function resetUnlessPresent(api: OffsetsApi, request: ResetRequest): Promise<void> {
+  const context = requestContext()
+  const present = (await api.fetch(context, request.group))?.offsets ?? []
+  if (!present.some(({ topicId }) => topicId === request.offsets[0]?.topicId))
+    await api.reset(context, request)
 }

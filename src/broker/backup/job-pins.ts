@@ -71,7 +71,7 @@ export class JobPin {
 
   /** Resolves once the store has the pin. It is then renewed until `stop`. */
   write(topicIds: Pin['topicIds'] = this.pin.topicIds): Promise<void> {
-    this.pin = { ...this.pin, topicIds }
+    this.pin = { ...this.pin, backupId: this.job.backupId, topicIds }
     const put = (): Promise<void> => this.put()
     this.writing = this.writing.then(put, put)
     return this.writing

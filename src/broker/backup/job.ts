@@ -2,7 +2,12 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { backoffMs } from '../../base/timing.ts'
-import type { BackupJobRef, BackupJobStatus } from '../../model/cluster/backup.ts'
+import type {
+  BackupGap,
+  BackupJobRef,
+  BackupJobResult,
+  BackupJobStatus,
+} from '../../model/cluster/backup.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { ObjectStoreError } from '../../ports/object-store.ts'
@@ -12,9 +17,12 @@ import { asBrokerError } from '../tiering/store-connection.ts'
 
 /** How long a step is retried. */
 const RETRY_MS = 60_000
+/** Longer than Kafka's longest transaction, and than the wait for a lost replica. */
+export const WAIT_MS: number = 20 * 60_000
 const BACKOFF_MS_MIN = 20
 const BACKOFF_MS_MAX = 1000
-const WARNINGS_MAX = 100
+/** Of the warnings, and of the gaps. */
+const REPORTED_MAX = 100
 
 export class Job {
   backupId = ''
@@ -25,6 +33,8 @@ export class Job {
   bytesTotal = 0
   groups = 0
   users = 0
+  isConsistent = false
+  gaps: readonly BackupGap[] = []
   state: BackupJobStatus['state'] = 'running'
   error: EastGuardError | undefined
   readonly ref: BackupJobRef
@@ -40,7 +50,7 @@ export class Job {
     this.sleeper = new ScrubPacer(clock, Infinity)
   }
 
-  get status(): BackupJobStatus {
+  get status(): BackupJobResult {
     const { backupId, topicsDone, topicsTotal, bytesDone, groups, users, state, error } = this
     const obstacle = state === 'running' ? this.obstacle : undefined
     return {
@@ -55,12 +65,15 @@ export class Job {
       groups,
       users,
       warnings: [...this.warnings],
+      isConsistent: this.isConsistent,
+      gaps: this.gaps.slice(0, REPORTED_MAX),
       error: error && { code: error.code, message: error.message, hint: error.hint },
     }
   }
 
   warn(text: string): void {
-    if (this.warnings.length < WARNINGS_MAX) this.warnings.push(text)
+    if (this.warnings.length < REPORTED_MAX && !this.warnings.includes(text))
+      this.warnings.push(text)
   }
 
   interrupt(error: EastGuardError): void {
@@ -68,12 +81,21 @@ export class Job {
     this.sleeper.stop()
   }
 
+  get isCancelled(): boolean {
+    return this.interruption?.code === 'ABORTED'
+  }
+
   throwIfInterrupted(): void {
     if (this.interruption !== undefined) throw this.interruption
   }
 
-  /** Lets the event loop run. */
-  async pause(ms: number = 0): Promise<void> {
+  /** Accounts for bytes that were read from a store, and lets the event loop run. */
+  async pace(pacer: ScrubPacer, bytes: number): Promise<void> {
+    await pacer.consume(bytes)
+    this.throwIfInterrupted()
+  }
+
+  async pause(ms: number): Promise<void> {
     await this.sleeper.sleep(ms)
     this.throwIfInterrupted()
   }

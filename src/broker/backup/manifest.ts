@@ -1,12 +1,16 @@
 // The objects of a backup, below backups/<id>/:
 //
-//   <n>.topics   a metadata snapshot of some topics, each cut off after its uploaded segments
-//   <n>.pins     the upload directories that those topics need
-//   <n>.groups   committed offsets
-//   users        a metadata snapshot of the users
-//   manifest     JSON that names the others. It is written last, and makes the backup exist
+//   <n>.topics      a metadata snapshot of some topics, each cut off after its uploaded segments
+//   <n>.pins        the upload directories that those topics need
+//   <n>.positions   the positions of the pipelines that write to them, if the backup is consistent
+//   <n>.groups      committed offsets
+//   users           a metadata snapshot of the users
+//   verified        the uploads that were read back, with the time of their newest object
+//   manifest        JSON that names the others. It is written last, and makes the backup exist
 //
-// Each begins with the line "eastguard-backup <format> <CRC32C of the rest>".
+// Each begins with the line "eastguard-backup <format> <CRC32C of the rest>". The format is 1, except
+// for the manifest of a backup that is consistent or has gaps. Its topics can end before their uploads
+// do, or have lost segments, which release 0.2.0 would restore wrongly.
 
 import * as z from 'zod'
 import { concatBytes, fromUtf8, toHex, utf8 } from '../../base/bytes.ts'
@@ -29,10 +33,16 @@ import { decodeBody, encodeBody } from '../rpc/method.ts'
 export const BACKUPS_DIR = 'backups/'
 export const BACKUP_ID = /^\d{8}T\d{6}Z-[0-9a-f]{6}$/
 const FORMAT = 1
+const FORMAT_WITH_CUT = 2
 const FIRST_LINE = /^eastguard-backup (\d+) ([0-9a-f]{8})\n/
 const FIRST_LINE_BYTES_MAX = 40
 
-const GAP = z.object({ topic: z.string(), partition: z.int(), from: z.number(), to: z.number() })
+export const GAP = z.object({
+  topic: z.string(),
+  partition: z.int(),
+  from: z.number(),
+  to: z.number(),
+})
 
 const MANIFEST_FIELDS = z.object({
   id: z.string(),
@@ -59,6 +69,7 @@ export const ABANDONED = 'abandoned'
 
 export interface BackupObject<T> {
   readonly name: string
+  formatOf?(value: T): number
   encode(value: T): Uint8Array
   /** Throws Truncated. */
   decode(bytes: Uint8Array): T
@@ -84,9 +95,14 @@ function snapshotObject(name: string): BackupObject<MetadataState> {
 
 const GROUPS = s.list(s.struct(RESET_REQUEST))
 
-export const MANIFEST: BackupObject<Manifest | typeof ABANDONED> = jsonObject(
-  'manifest',
-  z.union([MANIFEST_FIELDS, z.literal(ABANDONED)]),
+export const MANIFEST: BackupObject<Manifest | typeof ABANDONED> = {
+  ...jsonObject('manifest', z.union([MANIFEST_FIELDS, z.literal(ABANDONED)])),
+  formatOf: (value) =>
+    value !== ABANDONED && (value.isConsistent || value.gaps.length > 0) ? FORMAT_WITH_CUT : FORMAT,
+}
+export const VERIFIED: BackupObject<[string, number][]> = jsonObject(
+  'verified',
+  z.array(z.tuple([z.string(), z.number()])),
 )
 export const USERS: BackupObject<MetadataState> = snapshotObject('users')
 
@@ -96,6 +112,22 @@ export function topicsPage(page: number): BackupObject<MetadataState> {
 
 export function pinsPage(page: number): BackupObject<string[]> {
   return jsonObject(`${page}.pins`, z.array(z.string()))
+}
+
+/** The last output that a pipeline's source has stored in a partition. */
+export const PIPELINE_POSITION = z.object({
+  partition: z.int(),
+  source: z.string(),
+  offset: z.number(),
+  index: z.int(),
+})
+export type PipelinePosition = z.infer<typeof PIPELINE_POSITION>
+const POSITIONS = z.array(
+  z.object({ topicId: JSON_TOPIC_ID, positions: z.array(PIPELINE_POSITION).readonly() }),
+)
+
+export function positionsPage(page: number): BackupObject<z.infer<typeof POSITIONS>> {
+  return jsonObject(`${page}.positions`, POSITIONS)
 }
 
 export function groupsPage(page: number): BackupObject<s.ValueOf<typeof GROUPS>> {
@@ -121,7 +153,8 @@ export function backupKey(id: string, { name }: { readonly name: string }): stri
 export function encodeObject<T>(object: BackupObject<T>, value: T): Uint8Array {
   const body = object.encode(value)
   const crc = crc32c(body).toString(16).padStart(8, '0')
-  return concatBytes([utf8(`eastguard-backup ${FORMAT} ${crc}\n`), body])
+  const format = object.formatOf?.(value) ?? FORMAT
+  return concatBytes([utf8(`eastguard-backup ${format} ${crc}\n`), body])
 }
 
 /** Undefined if it does not exist. Rejects with DAMAGED or UNSUPPORTED_VERSION. */
@@ -144,7 +177,7 @@ export async function findObjectAt<T>(
     const start = String.fromCharCode(...bytes.subarray(0, FIRST_LINE_BYTES_MAX))
     const [line, format, crc = ''] = FIRST_LINE.exec(start) ?? []
     if (line === undefined) throw new Truncated('it is not part of a backup')
-    if (Number(format) !== FORMAT) {
+    if (Number(format) > FORMAT_WITH_CUT) {
       const message = `the object ${key} has format ${format}, which needs a newer version of EastGuard`
       throw new EastGuardError('UNSUPPORTED_VERSION', message)
     }

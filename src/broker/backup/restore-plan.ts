@@ -1,5 +1,6 @@
 // The shape of a restored topic: the backup's ranges and offsets, under a new id and with new times.
 
+import { EastGuardError } from '../../base/errors.ts'
 import { activeOf } from '../../core/metadata/lookup.ts'
 import { lastSegment, openSegment } from '../../core/metadata/topic.ts'
 import type { Placement, Range, Segment, Topic } from '../../core/metadata/types.ts'
@@ -8,7 +9,7 @@ import { MIB } from '../../model/topic/policy.ts'
 import { segmentTimes } from '../maintenance/segment-times.ts'
 
 /** One metadata command carries the whole topic. */
-export const TOPIC_BYTES_MAX: number = 12 * MIB
+const TOPIC_BYTES_MAX = 12 * MIB
 const TOPIC_BYTES_TARGET = 4 * MIB
 /** An encoded segment without its offsets. */
 const SEGMENT_BYTES = 200
@@ -19,6 +20,8 @@ export interface PlannedSegment {
   readonly from: number
   readonly to: number
   readonly generation: number | undefined
+  /** The size of their uploads. */
+  readonly bytes: number
 }
 
 export interface RestorePlan {
@@ -49,7 +52,11 @@ export function planRestore(saved: Topic, bytesTarget: number = TOPIC_BYTES_TARG
       )
     return starts.map((from, i): PlannedSegment => {
       const generation = step === 1 ? range.segments[i]?.generation : nextGeneration++
-      return { range, from, to: starts[i + 1] ?? count, generation }
+      const to = starts[i + 1] ?? count
+      const bytes = range.segments
+        .slice(from, to)
+        .reduce((sum, { upload }) => sum + (upload?.bytes ?? 0), 0)
+      return { range, from, to, generation, bytes }
     })
   })
   const ranges = [...segments.map(({ range }) => range), ...saved.active]
@@ -59,6 +66,13 @@ export function planRestore(saved: Topic, bytesTarget: number = TOPIC_BYTES_TARG
     metadataBytes:
       ranges.reduce((sum, range) => sum + bytesOf(range), 0) + 32 * saved.policy.partitions,
   }
+}
+
+/** Throws INVALID_ARGUMENT. */
+export function checkRestorable({ name }: Topic, { metadataBytes }: RestorePlan): void {
+  if (metadataBytes <= TOPIC_BYTES_MAX) return
+  const message = `the topic '${name}' has too many ranges and partitions to be restored`
+  throw new EastGuardError('INVALID_ARGUMENT', message)
 }
 
 export interface RestoredParts

@@ -1,153 +1,193 @@
 // Restores a backup into this cluster. It copies and verifies every record, so the restored topics
 // do not depend on the source, which it only reads.
 //
-//   per topic: copy under a new id ──> RestoreTopic        then: committed offsets ──> users
+//   pin ──> reserve the names ──> per topic: copy ──> offsets ──> pipeline positions ──> create ──> users
 //
 // A topic appears whole or not at all. Its creation token names the backup, so that a repeated
-// restore skips it.
+// restore skips it. Below feature level 3 nothing is reserved, and the offsets follow the topic.
 
-import { toHex } from '../../base/bytes.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
-import type { Command } from '../../core/metadata/commands.ts'
+import { featureLevel } from '../../core/metadata/features.ts'
 import type { Placement, Segment, Topic } from '../../core/metadata/types.ts'
-import type { AccessChange } from '../../model/access/codec.ts'
-import type { RestoreRequest } from '../../model/cluster/backup.ts'
-import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/cluster/shards.ts'
+import type { BackupGap, RestoreJobRequest } from '../../model/cluster/backup.ts'
+import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { type MemoryLimits, transfersAtOnce } from '../../model/memory-limits.ts'
-import { segmentRefOf, storageNumber } from '../../model/segment/key.ts'
-import { RESTORED_ID_PREFIX, UPLOAD_ID_BYTES } from '../../model/segment/upload.ts'
+import { transfersAtOnce } from '../../model/memory-limits.ts'
 import { checkTopicName, isSystemTopic } from '../../model/topic/name.ts'
-import { MIB, minInsyncDefault, type TopicPolicy } from '../../model/topic/policy.ts'
+import { minInsyncDefault, type TopicPolicy } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
 import { alteredPolicy, type StoredPolicy } from '../../model/topic/stored-policy.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
-import { RemoteWriter } from '../../storage/remote/remote-writer.ts'
-import { EntryDigest } from '../../storage/segment/digest.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
-import type { BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
-import type { MetadataLog } from '../metadata/types.ts'
-import { type StoreConnection } from '../tiering/store-connection.ts'
-import { UploadDeadline } from '../tiering/upload-deadline.ts'
-import { findBackup } from './catalog.ts'
-import { type RestoredTopic, restoreGroups } from './groups.ts'
+import { requireFeatureLevel } from '../metadata/feature-level.ts'
+import { refused } from '../metadata/refused.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
+import type { StoreConnection } from '../tiering/store-connection.ts'
+import type { Coordinators } from './coordinators.ts'
+import { describeGaps, mergeGaps } from './gaps.ts'
+import {
+  GROUPS_AT_ONCE,
+  type Groups,
+  offsetsByTopic,
+  resetUnlessPresent,
+  restoredOffsets,
+} from './groups.ts'
 import type { Job } from './job.ts'
-import { groupsPage, type Manifest, readObject, topicsPage, USERS } from './manifest.ts'
-import { type PlannedSegment, planRestore, restoredTopic, TOPIC_BYTES_MAX } from './restore-plan.ts'
-import { SavedTopic } from './saved-topic.ts'
+import { JobPin, readPins } from './job-pins.ts'
+import type { PipelinePosition } from './manifest.ts'
+import { type NewIdOf, stagePositions, withNewInputs } from './pipelines.ts'
+import { checkRestorable, planRestore, type RestorePlan, restoredTopic } from './restore-plan.ts'
+import { listOf, openBackup, type SavedBackup, selectEntries } from './saved-backup.ts'
+import { COPY_BYTES, type CopyJob, TopicCopy, type TopicCopyDeps } from './topic-copy.ts'
+import { bytesOf } from './topic-cut.ts'
+import { TopicNames, type TopicNamesDeps, type Wanted } from './topic-names.ts'
+import { restoreUsers } from './users.ts'
 
 const TOPICS_AT_ONCE = 8
-const SEGMENTS_PER_TOPIC = 4
-/** The memory that the copy of a large segment can need. */
-const COPY_BYTES = 36 * MIB
-const SMALL_BYTES_MAX = MIB
 
-export interface RestoreDeps {
-  readonly ports: BrokerPorts
-  readonly metadata: MetadataLog
+export interface RestoreDeps extends TopicCopyDeps, TopicNamesDeps {
   readonly wallClocks: WallClocks
+  readonly calls: PeerCalls
   readonly offsets: OffsetsApi
+  readonly coordinators: Coordinators
   readonly connection: Pick<StoreConnection, 'verify'>
-  readonly abandonedMs: number
-  readonly memory: { readonly limits: MemoryLimits }
   readonly creator: {
     checkBrokers(replicas: number): void
     placements(topicId: TopicId, ranges: number, policy: TopicPolicy): readonly Placement[]
   }
 }
 
-interface Wanted extends Pick<Topic, 'name' | 'policy' | 'creationToken'> {
+interface Loaded {
   readonly saved: Topic
-  readonly bytes: number
+  readonly positions: readonly PipelinePosition[]
+  readonly policy: StoredPolicy
 }
 
 export class Restore {
   private readonly deps: RestoreDeps
-  private readonly source: ObjectReader
-  private readonly target: Pick<ObjectStore, 'put'>
+  private readonly request: RestoreJobRequest
   private readonly job: Job
-  private readonly large: PrioritySemaphore
-  private readonly restored = new Map<TopicId, RestoredTopic>()
+  private readonly hasLevel3: boolean
+  private readonly copyJob: CopyJob
+  private readonly pin: JobPin
+  private readonly names: TopicNames
+  private readonly loaded = new Map<Wanted, Loaded>()
+  /** What was left out, and why. */
+  private readonly failures = new Map<string, Error>()
+  private readonly gaps: BackupGap[] = []
+  private readonly restoredGroups = new Set<string>()
+  private readonly activeGroups = new Set<string>()
+  private groups: ReadonlyMap<TopicId, Groups> = new Map()
+  private newIdOf: NewIdOf = async (topicId) => topicId
+  private hasBegun = false
 
-  constructor(deps: RestoreDeps, source: ObjectReader, target: ObjectStore, job: Job) {
+  constructor(
+    deps: RestoreDeps,
+    request: RestoreJobRequest,
+    stores: { readonly source: ObjectReader; readonly target: ObjectStore },
+    job: Job,
+  ) {
     this.deps = deps
-    this.source = job.reader(source)
-    this.target = job.writer(target)
+    this.request = request
     this.job = job
-    this.large = new PrioritySemaphore(transfersAtOnce(deps.memory.limits, COPY_BYTES))
+    this.hasLevel3 = featureLevel(deps.metadata.state) >= FEATURE_LEVEL_3
+    this.copyJob = {
+      job,
+      source: job.reader(stores.source),
+      target: stores.target,
+      large: new PrioritySemaphore(transfersAtOnce(deps.memory.limits, COPY_BYTES)),
+      isResumable: this.hasLevel3,
+      allowsGaps: request.allowGaps,
+    }
+    this.pin = new JobPin(deps, stores.target, job, 'restore')
+    this.names = new TopicNames(deps, job, this.hasLevel3)
   }
 
-  async run(request: RestoreRequest): Promise<void> {
-    const { deps, job, source } = this
-    job.step = 'reading the manifest'
-    const manifest = await findBackup(source, request.backupId)
-    job.backupId = manifest.id
-    const wanted = await this.select(manifest, request)
-    job.topicsTotal = wanted.length
-    const left = await this.withoutRestored(wanted)
-    job.topicsDone = wanted.length - left.length
-    const done = wanted
-      .filter((topic) => this.restored.has(topic.saved.topicId))
-      .map(({ name }) => name)
-    if (done.length > 0)
-      job.warn(`restored from this backup earlier, and left as they are: ${listOf(done)}`)
-    job.bytesTotal = left.reduce((sum, { bytes }) => sum + bytes, 0)
-    job.step = 'copying'
-    const damaged = new Map<string, EastGuardError>()
-    await forEachConcurrently(left, TOPICS_AT_ONCE, async (topic) => {
-      try {
-        await this.restoreTopic(topic)
-        job.topicsDone++
-      } catch (error) {
-        if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
-        damaged.set(topic.saved.name, error)
-      }
-    })
-    job.step = 'restoring the committed offsets'
-    for (let page = 0; page < manifest.groupPages; page++) {
-      const groups = await readObject(source, manifest.id, groupsPage(page))
-      await restoreGroups(deps.offsets, job, groups, this.restored)
+  /** A restore that fails keeps its pin and its names, so that it can be resumed. */
+  async run(): Promise<void> {
+    const { job, pin } = this
+    try {
+      await this.restoreAll()
+    } catch (error) {
+      await (this.hasBegun ? pin.stop() : pin.remove())
+      if (job.isCancelled) await this.names.releaseAll()
+      throw error
     }
-    if (request.topic === '') await this.restoreUsers(manifest)
-    const [first] = damaged.values()
-    if (first === undefined) return
-    const message = `all was restored except ${listOf([...damaged.keys()])}, because ${first.message}`
-    const hint =
-      'put the object back and run the restore again, or restore the topic from another backup with --topic'
-    throw new EastGuardError('DAMAGED', message, { hint })
+    await (this.failures.size > 0 ? pin.stop() : this.removePins())
+    this.reportLosses()
+  }
+
+  private async restoreAll(): Promise<void> {
+    const { deps, job, request, names } = this
+    const backup = await openBackup(this.copyJob.source, request, job, this.pin)
+    const wanted = await this.select(backup)
+    this.newIdOf = (topicId) => names.newIdOf(topicId, backup.entries)
+    this.groups = offsetsByTopic(await this.groupsOf(backup))
+    const left = new Set(await names.acquire(wanted))
+    this.hasBegun = true
+    await this.pin.write([...names.ids.values()])
+    const earlier = wanted.filter((topic) => !left.has(topic))
+    if (earlier.length > 0) {
+      const list = listOf(earlier.map(({ name }) => name))
+      job.warn(`restored from this backup earlier, and left as they are: ${list}`)
+    }
+    for (const topic of left) {
+      const saved = this.loaded.get(topic)?.saved
+      job.bytesTotal += saved === undefined ? 0 : bytesOf(saved)
+    }
+    job.step = 'copying'
+    await forEachConcurrently(wanted, TOPICS_AT_ONCE, (topic) =>
+      this.unlessDamaged(topic.name, () => this.restoreOne(topic, left.has(topic))),
+    )
+    if (request.topics.length > 0) return
+    for (const why of backup.damage) this.failures.set('some topics', new Error(why))
+    job.step = 'restoring the users'
+    await this.unlessDamaged('the users', async () => restoreUsers(deps, job, await backup.users()))
   }
 
   /** Checks all topics before anything is copied. */
-  private async select(manifest: Manifest, request: RestoreRequest): Promise<readonly Wanted[]> {
-    const listed = manifest.topics.filter(({ name }) => ['', name].includes(request.topic))
-    if (request.topic !== '' && listed.length === 0) {
-      const message = `the backup ${manifest.id} has no topic '${request.topic}'`
-      throw new EastGuardError('UNKNOWN_TOPIC', message, { hint: 'check the name and the backup' })
-    }
-    const wanted: Wanted[] = []
-    for (const page of new Set(listed.map((topic) => topic.page))) {
-      const { topics } = await readObject(this.source, manifest.id, topicsPage(page))
-      for (const { name, topicId, bytes } of listed.filter((topic) => topic.page === page)) {
-        const saved = topics.get(topicId)
-        if (saved === undefined)
-          throw new EastGuardError('DAMAGED', `the backup ${manifest.id} lacks the topic '${name}'`)
-        wanted.push({
-          saved,
-          bytes,
-          name: request.newName || name,
-          policy: this.policyOf(saved, request),
-          creationToken: `restore ${manifest.id} ${topicId}`,
-        })
-      }
-    }
+  private async select(backup: SavedBackup): Promise<readonly Wanted[]> {
+    const { job, request, deps } = this
+    const entries = selectEntries(backup, request.topics, job.backupId)
+    if (job.isConsistent || request.allowGaps)
+      requireFeatureLevel(deps.metadata, { feature: 'this restore', level: FEATURE_LEVEL_3 })
+    const wanted = entries.map((entry) => ({ entry, name: request.newName || entry.name }))
+    job.topicsTotal = wanted.length
+    await forEachConcurrently(wanted, TOPICS_AT_ONCE, async (each) => {
+      // A damaged page is reported when the turn of its topics comes.
+      const found = await each.entry.load().catch((error: unknown) => {
+        if (!hasCode(error, 'DAMAGED')) throw error
+      })
+      if (found === undefined) return
+      const { topic: saved, positions } = found
+      checkRestorable(saved, planRestore(saved))
+      this.loaded.set(each, { saved, positions, policy: this.policyOf(saved) })
+    })
     return wanted
   }
 
-  private policyOf(saved: Topic, { replicationFactor }: RestoreRequest): StoredPolicy {
+  private async groupsOf(backup: SavedBackup): Promise<Groups> {
+    try {
+      return await backup.groups()
+    } catch (error) {
+      if (!hasCode(error, 'DAMAGED')) throw error
+      if (this.request.allowGaps) this.failures.set('the committed offsets', error as Error)
+      else {
+        const message = `nothing was restored, because the committed offsets cannot be read: ${(error as Error).message}`
+        const hint = 'restore another backup, or this one without its offsets with --allow-gaps'
+        throw new EastGuardError('DAMAGED', message, { hint })
+      }
+      return []
+    }
+  }
+
+  private policyOf(saved: Topic): StoredPolicy {
+    const { replicationFactor } = this.request
     const policy =
       replicationFactor === 0 ? saved.policy : withReplicas(saved.policy, replicationFactor)
     checkPolicy(policy)
@@ -158,130 +198,157 @@ export class Restore {
       const hint = 'add brokers, or restore with a lower --replication-factor'
       throw new EastGuardError(code, `topic '${saved.name}': ${message}`, { detail, hint })
     }
-    if (planRestore(saved).metadataBytes <= TOPIC_BYTES_MAX) return policy
-    const message = `the topic '${saved.name}' has too many ranges and partitions to be restored`
-    throw new EastGuardError('INVALID_ARGUMENT', message)
+    return policy
   }
 
-  private async withoutRestored(wanted: readonly Wanted[]): Promise<readonly Wanted[]> {
-    const { job, deps } = this
-    const taken: string[] = []
-    await forEachConcurrently(wanted, TOPICS_AT_ONCE, async ({ name, creationToken, saved }) => {
-      const topic = await job.retry(() => deps.metadata.readBarrier({ name }))
-      if (topic?.creationToken === creationToken)
-        this.restored.set(saved.topicId, { topicId: topic.topicId, saved })
-      else if (topic !== undefined) taken.push(name)
-    })
-    if (taken.length === 0) return wanted.filter(({ saved }) => !this.restored.has(saved.topicId))
-    throw new EastGuardError(
-      'TOPIC_EXISTS',
-      `nothing was restored, because these topics exist: ${listOf(taken)}`,
-      {
-        hint: 'restore one topic at a time with --topic, under another name with --as',
-      },
-    )
+  private async restoreOne(wanted: Wanted, isMissing: boolean): Promise<void> {
+    const { entry } = wanted
+    await entry.load()
+    const loaded = this.loaded.get(wanted) as Loaded
+    if (isMissing) {
+      if (entry.gaps.length > 0 && !this.request.allowGaps)
+        throw new EastGuardError('DAMAGED', `the backup lacks ${describeGaps(entry.gaps)}`)
+      const plan = planRestore(loaded.saved)
+      const topicId = await this.newIdOf(entry.topicId)
+      const copy = new TopicCopy(this.deps, this.copyJob, loaded.saved, topicId)
+      const copies = await copy.run(plan)
+      if (this.hasLevel3) await this.restoreOffsets(loaded.saved, 'before')
+      await this.create(wanted, { ...loaded, plan, copies, topicId, copy })
+      for (const gap of [...entry.gaps, ...copy.gaps]) this.gaps.push(gap)
+    }
+    if (!(isMissing && this.hasLevel3)) await this.restoreOffsets(loaded.saved, 'after')
+    this.job.topicsDone++
   }
 
-  private async restoreTopic({ saved, bytes: _bytes, ...identity }: Wanted): Promise<void> {
+  private async create(
+    wanted: Wanted,
+    {
+      saved,
+      positions,
+      policy,
+      plan,
+      copies,
+      topicId,
+      copy,
+    }: Loaded & {
+      readonly plan: RestorePlan
+      readonly copies: readonly Segment[]
+      readonly topicId: TopicId
+      readonly copy: TopicCopy
+    },
+  ): Promise<void> {
     const { deps, job } = this
-    const { ports, creator, wallClocks } = deps
-    const topicId = newTopicId(identity.name, ports.random.bytes(TOPIC_ID_RANDOM_BYTES))
-    const records = new SavedTopic(this.source, saved)
-    await this.large.run(() => records.loadOutcomes(() => job.pause()))
-    const plan = planRestore(saved)
-    const deadline = new UploadDeadline(ports.clock, deps.abandonedMs)
-    const copies: Segment[] = []
-    await forEachConcurrently(plan.segments, SEGMENTS_PER_TOPIC, async (planned, i) => {
-      copies[i] = await this.copy(records, topicId, planned, deadline)
-    })
-    const { topic } = await job.retry(async () => {
-      await deps.connection.verify()
-      deadline.check()
-      const placements = creator.placements(topicId, saved.active.length, identity.policy)
-      const parts = { ...identity, topicId, copies, placements, nowMs: wallClocks.latest() }
-      return await this.propose({
-        kind: 'RestoreTopic',
+    const { name, entry } = wanted
+    const { creationToken } = entry
+    const renamed = await withNewInputs(positions, this.newIdOf)
+    const created = await job.retry(async () => {
+      const parts = {
+        name,
         topicId,
-        topic: restoredTopic(saved, plan, parts),
+        policy,
+        creationToken,
+        copies,
+        nowMs: deps.wallClocks.latest(),
+      }
+      const chosen = deps.creator.placements(topicId, saved.active.length, policy)
+      const unstaged = restoredTopic(saved, plan, { ...parts, placements: chosen })
+      const placements = [...chosen]
+      await forEachConcurrently(unstaged.active, TOPICS_AT_ONCE, async (range, i) => {
+        placements[i] = await stagePositions(deps, unstaged, range, renamed)
       })
+      const topic = restoredTopic(saved, plan, { ...parts, placements })
+      await deps.connection.verify()
+      copy.deadline.check()
+      this.pin.check()
+      const result = await deps.metadata.propose(
+        this.hasLevel3
+          ? { kind: 'RestoreReservedTopic', topicId, topic, token: job.ref.token }
+          : { kind: 'RestoreTopic', topicId, topic },
+      )
+      if (result.ok) return result.answer.topic
+      // Without reservations, another restore of this backup can come first.
+      const existing = await deps.metadata.readBarrier({ name })
+      if (existing?.creationToken !== creationToken) throw refused(result)
+      return existing
     })
-    this.restored.set(saved.topicId, { topicId: topic.topicId, saved })
-    ports.log.info('restored a topic', { topic: topic.name, backup: job.backupId })
+    this.names.onCreated(wanted, created.topicId)
+    deps.ports.log.info('restored a topic', { topic: name, backup: job.backupId })
   }
 
-  private async copy(
-    records: SavedTopic,
-    topicId: TopicId,
-    { range, from, to, generation }: PlannedSegment,
-    deadline: UploadDeadline,
-  ): Promise<Segment> {
-    const { job, deps } = this
-    const sources = range.segments.slice(from, to)
-    const segment = { ...(sources[0] as Segment), ...(generation !== undefined && { generation }) }
-    const expectedBytes = sources.reduce((sum, { upload }) => sum + (upload?.bytes ?? 0), 0)
-    if (expectedBytes === 0) return segment
-    const key = { topicId, range: range.range, segment: storageNumber(segment) }
-    const copy = async (): Promise<Segment> => {
-      const writer = new RemoteWriter({
-        key,
-        id: RESTORED_ID_PREFIX + toHex(deps.ports.random.bytes(UPLOAD_ID_BYTES)),
-        expectedBytes,
-        put: (name, bytes) => deadline.extendBy(() => this.target.put(name, bytes)),
-      })
-      const digest = new EntryDigest(segmentRefOf(key))
-      let endEntry = 0
-      for await (const { entries, bytes } of records.read(range, from, to)) {
-        const numbered = entries.map((entry) => ({ ...entry, entryNumber: endEntry++ }))
-        for (const entry of numbered) digest.add(entry)
-        await writer.add(numbered)
-        job.bytesDone += bytes
-        await job.pause()
-      }
-      const upload = await writer.finish()
-      return { ...segment, endEntry, digest: digest.hex(), bytes: upload.bytes, upload }
-    }
-    return await (expectedBytes > SMALL_BYTES_MAX ? this.large.run(copy) : copy())
-  }
-
-  /** A user that exists stays as it is, so that revoked grants do not return. */
-  private async restoreUsers({ id }: Manifest): Promise<void> {
+  /** Before the topic exists, no member can have an offset in it, so members are no obstacle. */
+  private restoreOffsets(saved: Topic, when: 'before' | 'after'): Promise<void> {
     const { deps, job } = this
-    job.step = 'restoring the users'
-    const { users } = (await readObject(this.source, id, USERS)).access
-    for (const { name: user, credentials, grants, quota } of users.values()) {
-      const alter = (change: AccessChange): Promise<unknown> =>
-        job.retry(() =>
-          this.propose({ kind: 'AlterAccess', change, timeMs: deps.wallClocks.latest() }),
+    const groups = this.groups.get(saved.topicId) ?? []
+    return forEachConcurrently(groups, GROUPS_AT_ONCE, async (each) => {
+      const group = await restoredOffsets(each, saved, this.newIdOf)
+      if (group.offsets.length === 0) return
+      try {
+        await job.retry(() =>
+          when === 'before'
+            ? deps.coordinators.restoreOffsets(group)
+            : resetUnlessPresent(deps.offsets, group),
         )
-      const existing = deps.metadata.state.access.users.get(user)
-      if (existing !== undefined) {
-        const lacksGrants =
-          existing.grants.length < grants.length ? ', with fewer grants than in the backup' : ''
-        job.warn(`the user '${user}' exists, and was left as it is${lacksGrants}`)
-        continue
+        job.groups = this.restoredGroups.add(group.group).size
+      } catch (error) {
+        if (!hasCode(error, 'GROUP_ACTIVE')) throw error
+        this.activeGroups.add(group.group)
       }
-      await alter({ kind: 'createUser', user, credentials })
-      await alter({ kind: 'setQuota', user, quota })
-      if (grants.length > 0) await alter({ kind: 'grant', user, grants })
-      job.users++
+    })
+  }
+
+  private async unlessDamaged(what: string, work: () => Promise<void>): Promise<void> {
+    try {
+      await work()
+    } catch (error) {
+      if (!hasCode(error, 'DAMAGED')) throw error
+      this.failures.set(what, error as Error)
     }
   }
 
-  private async propose<C extends Command>(command: C) {
-    const result = await this.deps.metadata.propose(command)
-    if (result.ok) return result.answer
-    throw new EastGuardError(result.code, result.message, { detail: result.detail })
+  /** Also those of earlier attempts whose topics all exist now. The collector removes what remains. */
+  private async removePins(): Promise<void> {
+    const { target } = this.copyJob
+    const restored = new Set(this.names.ids.values())
+    await this.pin.remove()
+    for (const [key, pin] of await readPins(target).catch(() => [])) {
+      const isFinished =
+        pin.kind === 'restore' &&
+        pin.backupId === this.job.backupId &&
+        pin.topicIds.every((topicId) => restored.has(topicId))
+      if (isFinished && !(await this.deps.isRunning(pin)))
+        await target.remove([key]).catch(() => {})
+    }
   }
-}
 
-function listOf(names: readonly string[]): string {
-  return names.toSorted().slice(0, 5).join(', ') + (names.length > 5 ? ' and others' : '')
+  private reportLosses(): void {
+    const { job, failures, activeGroups } = this
+    job.gaps = mergeGaps(this.gaps)
+    for (const [what, { message }] of failures) job.warn(`not restored: ${what}: ${message}`)
+    const [first] = failures.values()
+    if (first !== undefined) {
+      const message = `all was restored except ${listOf([...failures.keys()])}, because ${first.message}`
+      const hint =
+        'restore those topics from another backup with --topic, or what is left of them with --allow-gaps; until then, or until delete-topic, clients cannot create them'
+      throw new EastGuardError('DAMAGED', message, { hint })
+    }
+    if (job.gaps.length > 0) {
+      const hint = 'readers get RECORDS_LOST there: see docs/operate/backup.md#gaps'
+      throw new EastGuardError('DAMAGED', `all was restored except ${describeGaps(job.gaps)}`, {
+        hint,
+      })
+    }
+    if (activeGroups.size === 0) return
+    const message = `the topics were restored, but not the offsets of these groups, which have members: ${listOf([...activeGroups])}`
+    const hint =
+      'stop the members and run the restore again; if they have committed meanwhile, use reset-offsets'
+    throw new EastGuardError('GROUP_ACTIVE', message, { hint })
+  }
 }
 
 /** Throws INVALID_ARGUMENT, INVALID_TOPIC_NAME or TOPIC_PROTECTED. */
-export function checkRestoreRequest({ topic, newName }: RestoreRequest): void {
+export function checkRestoreRequest({ topics, newName }: RestoreJobRequest): void {
   if (newName === '') return
-  if (topic === '')
+  if (topics.length !== 1 || topics.some((name) => name.includes('*')))
     throw new EastGuardError('INVALID_ARGUMENT', 'a new name needs one topic to restore')
   checkTopicName(newName)
   if (isSystemTopic(newName))

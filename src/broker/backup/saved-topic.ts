@@ -2,9 +2,11 @@
 //
 // A restored topic starts without producers or transactions. So, as in compaction, markers and
 // aborted batches become gaps, and committed batches lose their producer. A transaction that the
-// backup does not see end counts as aborted.
+// backup does not see end counts as aborted. Entries beyond a segment's end are not in the backup.
 
+import { assert } from '../../base/assert.ts'
 import { putI64, putU16, putU32 } from '../../base/bytes.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { endOffsetsOf } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import { overlapping } from '../../core/producers/partition-transactions.ts'
@@ -12,12 +14,15 @@ import {
   attributes,
   isTransactional,
   NO_PRODUCER,
+  placeBatch,
   producerId,
   setBatchCrc,
   TRANSACTIONAL,
 } from '../../model/batch/header.ts'
-import { isHole } from '../../model/batch/hole.ts'
+import { holeBatch, isHole } from '../../model/batch/hole.ts'
+import type { BackupGap } from '../../model/cluster/backup.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/segment/entry.ts'
+import { isLost, OFFSET_GAP } from '../../model/segment/lost.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import { type Abort, decodeMarker, isMarker } from '../../model/transaction/marker.ts'
 import type { RemotePiece } from '../../storage/remote/remote-index.ts'
@@ -26,7 +31,7 @@ import {
   RemoteSegment,
   type RemoteSpan,
 } from '../../storage/remote/remote-segment.ts'
-import { committedEntries, endOf, hasTransactions } from '../read/committed.ts'
+import { committedEntries, endOf, gapEntry, hasTransactions } from '../read/committed.ts'
 import { keyOf } from '../tiering/request-upload.ts'
 
 const SPAN_BYTES = 2 * MIB
@@ -38,31 +43,45 @@ interface Transactions {
   readonly aborts: Abort[]
 }
 
+/** Some of a partition's offsets in one segment, which ends at `end`. */
 interface PlannedSpan {
   readonly source: RemoteSegment
-  readonly pieces: readonly RemotePiece[]
+  readonly partition: number
+  readonly from: number
+  readonly end: number
+  /** An error if the index does not say where the offsets are. */
+  readonly pieces: readonly RemotePiece[] | Error
+}
+
+interface Observer {
+  /** Gets the size of each piece, and may wait. */
+  onRead(bytes: number): Promise<void>
+  /** The offsets become a hole, unless it throws. It can get the same ones twice. */
+  onDamage(gap: BackupGap, error: Error): void
 }
 
 export class SavedTopic {
   private readonly store: ObjectReader
   private readonly topic: Topic
+  private readonly observer: Observer
   private readonly partitions = new Map<number, Transactions>()
 
-  constructor(store: ObjectReader, topic: Topic) {
+  constructor(store: ObjectReader, topic: Topic, observer: Observer) {
+    this.observer = observer
     this.store = store
     this.topic = topic
   }
 
   /** Call it once before `read`. It reads only the segments that have transactions. */
-  async loadOutcomes(onPiece: () => Promise<void>): Promise<void> {
+  async loadOutcomes(): Promise<void> {
     // Parents have lower numbers than their children.
     for (const range of this.topic.ranges) {
-      for (const [index, { upload }] of range.segments.entries()) {
-        if (upload?.hasTransactions !== true) continue
-        for await (const entries of this.pieces(range, index, index + 1)) {
+      for (const [index, segment] of range.segments.entries()) {
+        for (const [i, offset] of isLost(segment) ? segment.firstOffsets.entries() : [])
+          this.onLoss(range.firstPartition + i, offset)
+        if (segment.upload?.hasTransactions !== true) continue
+        for await (const entries of this.pieces(range, index, index + 1))
           for (const entry of entries) this.track(entry)
-          await onPiece()
-        }
       }
     }
     for (const transactions of this.partitions.values()) abortAll(transactions, Infinity)
@@ -75,16 +94,21 @@ export class SavedTopic {
     to: number,
   ): AsyncGenerator<{ readonly entries: readonly Entry[]; readonly bytes: number }> {
     for await (const entries of this.pieces(range, from, to)) {
-      const bytes = entries.reduce((sum, { batch }) => sum + ENVELOPE_BYTES + batch.length, 0)
+      const bytes = sizeOf(entries)
       yield { entries: hasTransactions(entries) ? this.committed(entries) : entries, bytes }
     }
   }
 
-  private track({ partition, baseOffset, batch }: Entry): void {
+  /** The lost records may have held a marker. */
+  private onLoss(partition: number, offset: number): void {
     const known = this.partitions.get(partition)
-    // The lost records may have held a marker.
-    if (known !== undefined && isHole(batch)) abortAll(known, baseOffset)
+    if (known !== undefined) abortAll(known, offset)
+  }
+
+  private track({ partition, baseOffset, batch }: Entry): void {
+    if (isHole(batch)) this.onLoss(partition, baseOffset)
     if (!isTransactional(batch)) return
+    const known = this.partitions.get(partition)
     const { open, aborts } = known ?? { open: new Map<number, number>(), aborts: [] }
     if (known === undefined) this.partitions.set(partition, { open, aborts })
     const id = producerId(batch)
@@ -110,17 +134,55 @@ export class SavedTopic {
 
   private async *pieces(range: Range, from: number, to: number): AsyncGenerator<readonly Entry[]> {
     const spans = await this.planSpans(range, from, to)
-    const loads: Promise<RemoteSpan>[] = []
-    for (const [i, { source }] of spans.entries()) {
-      for (const next of spans.slice(i + loads.length, i + SPANS_AT_ONCE)) {
-        const load = next.source.loadSpan(next.pieces)
+    const loads: Promise<RemoteSpan | Error>[] = []
+    for (const [i, planned] of spans.entries()) {
+      for (const { source, pieces } of spans.slice(i + loads.length, i + SPANS_AT_ONCE)) {
+        const load =
+          pieces instanceof Error
+            ? Promise.resolve(pieces)
+            : source.loadSpan(pieces).catch(asDamage)
         // The failure is reported when its turn comes.
         load.catch(() => {})
         loads.push(load)
       }
-      const span = await (loads.shift() as Promise<RemoteSpan>)
-      for (const piece of span.pieces) yield source.entriesOf(span, piece)
+      for (const entries of this.entriesOf(
+        planned,
+        await (loads.shift() as Promise<RemoteSpan | Error>),
+      )) {
+        await this.observer.onRead(sizeOf(entries))
+        yield entries
+      }
     }
+  }
+
+  private *entriesOf(planned: PlannedSpan, span: RemoteSpan | Error): Generator<readonly Entry[]> {
+    const { source, partition, from, end, pieces } = planned
+    if (span instanceof Error) {
+      const to = pieces instanceof Error ? end : (pieces.at(-1) as RemotePiece).nextOffset
+      yield this.holes(partition, from, Math.min(to, end), span)
+      return
+    }
+    for (const piece of span.pieces) {
+      let entries: readonly Entry[]
+      try {
+        entries = below(source.entriesOf(span, piece), end)
+      } catch (error) {
+        entries = this.holes(
+          partition,
+          piece.firstOffset,
+          Math.min(piece.nextOffset, end),
+          asDamage(error),
+        )
+      }
+      yield entries
+    }
+  }
+
+  private holes(partition: number, from: number, to: number, error: Error): readonly Entry[] {
+    const { name: topic, logStartOffsets } = this.topic
+    const start = Math.max(from, logStartOffsets[partition] ?? 0)
+    if (start < to) this.observer.onDamage({ topic, partition, from: start, to }, error)
+    return holeEntries(partition, from, to)
   }
 
   private async planSpans(range: Range, from: number, to: number): Promise<PlannedSpan[]> {
@@ -130,17 +192,52 @@ export class SavedTopic {
       if (segment.upload === undefined) continue
       const key = keyOf(this.topic, { range, segment })
       const source = new RemoteSegment(this.store, key, segment.upload.id)
-      const index = await source.loadIndex()
+      const index = await source.loadIndex().catch(asDamage)
       for (const [i, end] of (endOffsetsOf(this.topic, range, at) ?? []).entries()) {
+        const partition = range.firstPartition + i
         for (let offset = segment.firstOffsets[i] as number; offset < end; ) {
-          const pieces = source.piecesAt(index, range.firstPartition + i, offset, SPAN_BYTES)
-          byPartition[i]?.push({ source, pieces })
-          offset = (pieces.at(-1) as RemotePiece).nextOffset
+          const pieces =
+            index instanceof Error
+              ? index
+              : source
+                  .piecesAt(index, partition, offset, SPAN_BYTES)
+                  .filter(({ firstOffset }) => firstOffset < end)
+          byPartition[i]?.push({ source, partition, from: offset, end, pieces })
+          offset = pieces instanceof Error ? end : (pieces.at(-1) as RemotePiece).nextOffset
         }
       }
     }
     return byPartition.flat()
   }
+}
+
+function asDamage(error: unknown): Error {
+  if (hasCode(error, 'DAMAGED')) return error as Error
+  throw error
+}
+
+function sizeOf(entries: readonly Entry[]): number {
+  return entries.reduce((sum, { batch }) => sum + ENVELOPE_BYTES + batch.length, 0)
+}
+
+function below(all: readonly Entry[], end: number): readonly Entry[] {
+  if (endOf(all) <= end) return all
+  const entries = all.filter(({ baseOffset }) => baseOffset < end)
+  if (endOf(entries) <= end) return entries
+  const { batch, partition, baseOffset } = entries.pop() as Entry
+  assert(isHole(batch), 'a cut divides no batch')
+  return [...entries, ...holeEntries(partition, baseOffset, end)]
+}
+
+function holeEntries(partition: number, from: number, to: number): readonly Entry[] {
+  const entries: Entry[] = []
+  for (let at = from; at < to; at += OFFSET_GAP) {
+    const count = Math.min(OFFSET_GAP, to - at)
+    const batch = holeBatch(count)
+    placeBatch(batch, at, 0)
+    entries.push({ ...gapEntry(partition, at, at + count), batch })
+  }
+  return entries
 }
 
 function abortAll({ open, aborts }: Transactions, markerOffset: number): void {

@@ -69,6 +69,8 @@ export interface ObjectStoreSettings {
   readonly uploadBytesPerSecond: number
   /** Absent, or with a 0: no background scrub of the objects. */
   readonly scrub?: { readonly intervalMs: number; readonly bytesPerSecond: number }
+  /** Limits what backups, restores and verifications read from a store. Absent: no limit. */
+  readonly restoreBytesPerSecond?: number
   /** How long objects stay after the last reference to them has gone. */
   readonly deleteDelayMs: number
   /** An upload, backup or restore counts as abandoned when it has written nothing for this long. */

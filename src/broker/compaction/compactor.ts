@@ -20,6 +20,7 @@ import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
 import { isAlone } from '../maintenance/maintenance-scheduler.ts'
+import { PAUSE_COMPACTION, TopicPauses } from '../maintenance/topic-pauses.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
@@ -28,14 +29,7 @@ import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { ChunkBuffer } from './chunk-buffer.ts'
 import { Job, type JobDeps } from './job.ts'
 import { lagDeadline } from './lag-deadline.ts'
-import {
-  type CompactionRequest,
-  IS_COMPACTING,
-  PAUSE,
-  PAUSE_MS,
-  REQUEST,
-  STATUS_MS,
-} from './methods.ts'
+import { type CompactionRequest, IS_COMPACTING, REQUEST, STATUS_MS } from './methods.ts'
 import { OnDemandWorker } from './on-demand-worker.ts'
 import {
   hasPendingWork,
@@ -74,8 +68,6 @@ interface Tracked {
   lagTimer?: Timer
   /** The monotonic time at which that lag is exceeded. */
   missedAtMs?: number
-  /** Monotonic. Set while a backup uploads the segments that a job would replace. */
-  pausedUntilMs?: number
 }
 
 export class Compactor {
@@ -84,6 +76,7 @@ export class Compactor {
   private readonly runtimes: TopicRuntimes
   private readonly topics = new Map<TopicId, Tracked>()
   private readonly queue = new Set<TopicId>()
+  private readonly pauses: TopicPauses
   private readonly completed: Counter
   private draining = false
   private job: Job | undefined
@@ -132,11 +125,7 @@ export class Compactor {
     )
     calls.register(IS_COMPACTING, (topicId) => this.job?.plan.topic.topicId === topicId)
     calls.register(REQUEST, (request) => this.onRequest(request))
-    calls.register(PAUSE, (topicId) => {
-      const tracked = this.topics.get(topicId)
-      if (tracked !== undefined) tracked.pausedUntilMs = clock.monotonic() + PAUSE_MS
-      return null
-    })
+    this.pauses = new TopicPauses(clock, calls, PAUSE_COMPACTION)
     for (const topicId of parts.metadata.localTopics().keys()) this.onTopicChanged(topicId)
   }
 
@@ -235,8 +224,8 @@ export class Compactor {
     await this.abortOrphans(topicId)
     const tracked = this.topics.get(topicId)
     if (tracked === undefined) return
-    const { requested, failures, pausedUntilMs = 0 } = tracked
-    const isPaused = this.deps.ports.clock.monotonic() < pausedUntilMs
+    const { requested, failures } = tracked
+    const isPaused = this.pauses.has(topicId)
     const topic = this.topic(topicId)
     const isLeader = topic?.active.some((range) => this.leads(topic, range)) === true
     const isDue = (plan: Plan): boolean =>

@@ -74,11 +74,3 @@ export const REQUEST = {
   ),
 }
 export type CompactionRequest = s.ValueOf<typeof REQUEST.request>
-
-/** For PAUSE_MS, the topic is compacted only on request or for `max_compaction_lag_ms`. */
-export const PAUSE = {
-  name: 'compaction.pause',
-  request: json(JSON_TOPIC_ID),
-  response: json(z.null()),
-}
-export const PAUSE_MS = 15_000

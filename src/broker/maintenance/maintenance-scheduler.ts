@@ -16,6 +16,7 @@ import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { warnOfEmptiedPartitions } from './emptied-partitions.ts'
 import { applyRetention, dropsOf } from './retention.ts'
 import { segmentTimes } from './segment-times.ts'
+import type { TopicPauses } from './topic-pauses.ts'
 
 /** Empty segments are dropped in batches of at least this many. */
 const EMPTY_SEGMENTS_MIN = 7
@@ -42,6 +43,7 @@ export class MaintenanceScheduler {
   private readonly runtimes: TopicRuntimes
   private readonly wallClocks: WallClocks
   private readonly context: SchedulerDeps
+  private readonly pauses: TopicPauses
   private deadlineTimer: Timer | undefined
   private passTimer: Timer | undefined
   private passing: Promise<void> = Promise.resolve()
@@ -52,7 +54,9 @@ export class MaintenanceScheduler {
     options: SchedulerOptions,
     runtimes: TopicRuntimes,
     wallClocks: WallClocks,
+    pauses: TopicPauses,
   ) {
+    this.pauses = pauses
     this.options = options
     this.runtimes = runtimes
     this.wallClocks = wallClocks
@@ -116,6 +120,9 @@ export class MaintenanceScheduler {
       await this.pinProducerExpiry(runtime)
       if (this.context.metadata.isCollectionSuspended) return
       await dropEmptySegments(this.context, runtime.topic, () => this.allBrokersUp())
+      // On a full disk, the backup itself would wait for the space.
+      if (this.pauses.has(runtime.topic.topicId) && this.context.store.capacity(0) !== 'full')
+        return
       const before = runtime.topic
       const { dropped, after } = await applyRetention(this.context, runtime, now)
       if (dropped > 0) {

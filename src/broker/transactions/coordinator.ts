@@ -37,6 +37,7 @@ import type { Log } from '../../ports/log.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import type { SystemTopics } from '../groups/system-topics.ts'
+import { CommitHolds } from './commit-holds.ts'
 import { type MarkerSenderDeps, sendMarkers } from './marker-sender.ts'
 
 /** How long a request waits for the markers of the id's previous transaction. */
@@ -63,16 +64,30 @@ interface Ending {
 }
 
 export class TransactionCoordinator {
+  readonly holds: CommitHolds
   private readonly deps: CoordinatorDeps
   private readonly endings = new Map<string, Ending>()
   private isStopped = false
 
   constructor(deps: CoordinatorDeps) {
     this.deps = deps
+    this.holds = new CommitHolds(deps.clock, {
+      openSegment: async (partition) => {
+        await this.read(partition, () => undefined)
+        return (await deps.systemTopics.leaderOf(TRANSACTIONS_TOPIC, partition)).segment
+      },
+      unfinishedCommits: (partition) =>
+        this.read(partition, ({ open }) =>
+          [...open.values()]
+            .filter(({ header }) => commits(header))
+            .map((state) => this.finish(state).completed),
+        ),
+    })
   }
 
   stop(): void {
     this.isStopped = true
+    this.holds.stop()
   }
 
   async init(request: InitRequest & { readonly user: string | undefined }): Promise<ProducerEpoch> {
@@ -114,7 +129,12 @@ export class TransactionCoordinator {
     return verify(await this.load(producer.transactionalId), producer, partitions)
   }
 
-  async end(request: EndRequest, awaitsMarkers: boolean): Promise<ProducerEpoch> {
+  end(request: EndRequest, awaitsMarkers: boolean): Promise<ProducerEpoch> {
+    const end = (): Promise<ProducerEpoch> => this.decideEnd(request, awaitsMarkers)
+    return request.commit ? this.holds.commit(groupPartition(request.transactionalId), end) : end()
+  }
+
+  private async decideEnd(request: EndRequest, awaitsMarkers: boolean): Promise<ProducerEpoch> {
     const { transactionalId, raisesEpoch } = request
     let state = await this.load(transactionalId)
     const isNext = state !== undefined && raisesEpoch && request.epoch === state.header.epoch
@@ -197,6 +217,7 @@ export class TransactionCoordinator {
       !this.isStopped &&
       systemTopics.leads(TRANSACTIONS_TOPIC, partition) &&
       (this.endings.get(transactionalId)?.serial ?? serial) <= serial
+    if (commits(state.header)) this.holds.onMarkers(partition)
     const sent = sendMarkers(this.deps, state, isWanted)
     const completed = sent
       .then(async (isDone) => {

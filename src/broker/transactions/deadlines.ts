@@ -123,6 +123,8 @@ export class TransactionDeadlines {
       else if (Math.max(earliestMs - startedAtMs, nowMs - seenAt(state)) >= timeoutMs + graceMs)
         overdue.push(state.header)
     }
+    // The commit of an overdue transaction may be waiting for a backup.
+    if (coordinator.holds.isHeld(partition)) return
     await forEachConcurrently(overdue, CONCURRENT_RECORDS, async (header) => {
       const { transactionalId, serial, timeoutMs } = header
       await coordinator.append({ type: 'abort', transactionalId, serial })

@@ -31,6 +31,7 @@ import type { MetadataLog } from '../metadata/types.ts'
 import type { RangeLeader } from '../range/leader.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { BatchVerifier } from './batch-verifier.ts'
+import type { CommitHolds } from './commit-holds.ts'
 import { TransactionCoordinator } from './coordinator.ts'
 import { type CoordinatorCalls, coordinatorCalls } from './coordinator-calls.ts'
 import { TransactionDeadlines } from './deadlines.ts'
@@ -63,6 +64,7 @@ const HIDDEN_RETRY_MS = 15_000
 export class Transactions {
   readonly api: TransactionsApi
   readonly verifier: BatchVerifier
+  readonly holds: CommitHolds
   private readonly deps: Dependencies
   private readonly coordinator: TransactionCoordinator
   private readonly coordinators: CoordinatorCalls
@@ -94,6 +96,7 @@ export class Transactions {
     reportStalls(ports, deps.transactionalLeaders, timeoutMsMax)
     this.deps = deps
     this.coordinator = coordinator
+    this.holds = coordinator.holds
     this.coordinators = coordinators
     this.verifier = new BatchVerifier({ ...deps, coordinators })
     this.deadlines = new TransactionDeadlines({ ...deps, coordinator, idExpiryMs })

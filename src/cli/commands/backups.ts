@@ -1,8 +1,14 @@
-// The commands that take, restore, list and delete backups.
+// The commands that take, restore, verify, list and delete backups.
 
 import type { Command } from 'commander'
-import type { BackupOptions } from '../../client/admin/backups-api.ts'
-import type { BackupJobStatus } from '../../model/cluster/backup.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import type { BackupOptions, VerifyBackupOptions } from '../../client/admin/backups-api.ts'
+import {
+  type BackupJobResult,
+  type BackupJobStatus,
+  describeGap,
+  UPLOADS,
+} from '../../model/cluster/backup.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { type Progress, plural, showBytesCount } from '../output.ts'
@@ -11,12 +17,18 @@ import { report } from './users.ts'
 
 interface RestoreFlags {
   readonly from?: string
-  readonly topic?: string
+  readonly topic?: readonly string[]
+  readonly uploads?: true
+  readonly allowGaps?: true
   readonly as?: string
   readonly replicationFactor?: number
 }
 
 const FROM_HELP = "another cluster's object_store_url"
+const ID_HELP = 'an id from list-backups; the latest by default'
+const TOPIC_HELP =
+  "only these topics: repeat it, separate names with commas, or use a pattern such as 'orders-*'"
+const UPLOADS_HELP = 'use what the tiered topics have uploaded, instead of a backup'
 
 export function addBackupCommands(program: Command, context: () => CommandContext): void {
   program
@@ -25,13 +37,23 @@ export function addBackupCommands(program: Command, context: () => CommandContex
     .action(() => backup(context()))
   program
     .command('restore')
-    .description('restore a backup, or one topic of it')
-    .argument('[backup-id]', 'an id from list-backups; the latest by default')
+    .description('restore a backup, or some of its topics')
+    .argument('[backup-id]', ID_HELP)
     .option('--from <url>', FROM_HELP)
-    .option('--topic <topic>', 'restore this topic only')
+    .option('--topic <topic>', TOPIC_HELP, topicNames)
     .option('--as <name>', 'another name for --topic')
     .option('--replication-factor <N>', "replace the topics' replication factor", wholeNumber(1))
+    .option('--allow-gaps', 'restore what is left of damaged topics; the exit code still says so')
+    .option('--uploads', UPLOADS_HELP)
     .action((id: string | undefined, flags: RestoreFlags) => restore(context(), id ?? '', flags))
+  program
+    .command('verify-backup')
+    .description('read a backup as a restore would, and change nothing')
+    .argument('[backup-id]', ID_HELP)
+    .option('--from <url>', FROM_HELP)
+    .option('--topic <topic>', TOPIC_HELP, topicNames)
+    .option('--uploads', UPLOADS_HELP)
+    .action((id: string | undefined, flags: RestoreFlags) => verify(context(), id ?? '', flags))
   program
     .command('list-backups')
     .description('list the backups, oldest first')
@@ -49,22 +71,49 @@ function backup(context: CommandContext): Promise<void> {
   return follow(context, 'took', (options) => context.client.admin().backup(options))
 }
 
-async function restore(
-  context: CommandContext,
-  backupId: string,
-  { from = '', topic = '', as: newName = '', replicationFactor = 0 }: RestoreFlags,
-): Promise<void> {
-  if (newName !== '' && topic === '') throw new UsageError('--as needs --topic')
-  const request = { from: checkedUrl(from), backupId, topic, newName, replicationFactor }
+async function restore(context: CommandContext, id: string, flags: RestoreFlags): Promise<void> {
+  const { topic = [], as: newName = '', replicationFactor = 0, allowGaps = false } = flags
+  if (newName !== '' && (topic.length !== 1 || topic.join().includes('*')))
+    throw new UsageError('--as needs --topic with one name')
+  const request = { ...selection(id, flags), newName, replicationFactor, allowGaps }
   await follow(context, 'restored', (options) =>
     context.client.admin().restore({ ...options, ...request }),
   )
 }
 
+async function verify(context: CommandContext, id: string, flags: RestoreFlags): Promise<void> {
+  const request = selection(id, flags)
+  await follow(context, 'verified', (options) =>
+    context.client.admin().verifyBackup({ ...options, ...request }),
+  )
+}
+
+function topicNames(text: string, earlier: readonly string[] = []): readonly string[] {
+  return [
+    ...earlier,
+    ...text
+      .split(',')
+      .map((name) => name.trim())
+      .filter((name) => name !== ''),
+  ]
+}
+
+function selection(
+  id: string,
+  { from = '', topic = [], uploads }: RestoreFlags,
+): VerifyBackupOptions {
+  if (uploads && id !== '') throw new UsageError('--uploads takes no backup id')
+  return {
+    from: checkedUrl(from),
+    backupId: uploads ? UPLOADS : id,
+    ...(topic.length > 0 && { topics: topic }),
+  }
+}
+
 async function follow(
   { out, call }: CommandContext,
-  verb: string,
-  run: (options: BackupOptions) => Promise<BackupJobStatus>,
+  verb: 'took' | 'restored' | 'verified',
+  run: (options: BackupOptions) => Promise<BackupJobResult>,
 ): Promise<void> {
   let bar: Progress | undefined
   let total: number | undefined
@@ -76,39 +125,53 @@ async function follow(
     }
     bar?.update(bytesDone, step)
   }
-  const status = await run({ ...call, onProgress }).finally(() => bar?.stop())
-  const { backupId, topicsDone: topics, groups, users, bytesDone, warnings } = status
+  const result = await run({ ...call, onProgress })
+    .finally(() => bar?.stop())
+    .catch((error: unknown) => {
+      const job =
+        error instanceof EastGuardError
+          ? (error.detail['job'] as BackupJobResult | undefined)
+          : undefined
+      for (const warning of out.json ? [] : (job?.warnings ?? [])) out.warn(warning)
+      for (const gap of out.json ? [] : (job?.gaps ?? [])) out.warn(`missing: ${describeGap(gap)}`)
+      throw error
+    })
+  const { backupId, topicsDone: topics, groups, users, bytesDone, warnings } = result
+  const bytes = verb === 'verified' ? 'read' : 'copied'
   if (out.json)
     return await out.document({
       backup_id: backupId,
       topics,
       groups,
       users,
-      copied_bytes: bytesDone,
+      [`${bytes}_bytes`]: bytesDone,
+      consistent: result.isConsistent,
       warnings: [...warnings],
     })
   for (const warning of warnings) out.warn(warning)
   const counts = [plural(topics, 'topic'), plural(groups, 'group'), plural(users, 'user')]
-  await out.line(
-    `${verb} backup ${backupId}: ${counts.join(', ')}; copied ${showBytesCount(bytesDone)}`,
-  )
+  const what = backupId === UPLOADS ? 'the uploads' : `backup ${backupId}`
+  await out.line(`${verb} ${what}: ${counts.join(', ')}; ${bytes} ${showBytesCount(bytesDone)}`)
 }
 
 async function list({ out, client, call }: CommandContext, from: string): Promise<void> {
   const found = await client.admin().listBackups({ ...call, from: checkedUrl(from) })
   if (out.json) {
-    const backups = found.map(({ id, clusterId, startedAtMs, finishedAtMs, ...rest }) => ({
-      backup_id: id,
-      cluster_id: clusterId,
-      started_at_ms: startedAtMs,
-      finished_at_ms: finishedAtMs,
-      ...rest,
-    }))
+    const backups = found.map(
+      ({ id, clusterId, startedAtMs, finishedAtMs, isConsistent, ...rest }) => ({
+        backup_id: id,
+        cluster_id: clusterId,
+        started_at_ms: startedAtMs,
+        finished_at_ms: finishedAtMs,
+        ...rest,
+        consistent: isConsistent,
+      }),
+    )
     return await out.document({ backups })
   }
   if (found.length === 0) return out.note('there are no backups')
   await out.table(
-    ['id', 'started', 'kind', 'topics', 'groups', 'users', 'size'],
+    ['id', 'started', 'kind', 'topics', 'groups', 'users', 'size', 'state'],
     found.map((each) => [
       each.id,
       new Date(each.startedAtMs).toISOString(),
@@ -117,6 +180,12 @@ async function list({ out, client, call }: CommandContext, from: string): Promis
       each.groups,
       each.users,
       showBytesCount(each.bytes),
+      [
+        each.isConsistent ? 'consistent' : 'inconsistent',
+        each.gaps > 0 ? plural(each.gaps, 'gap') : [],
+      ]
+        .flat()
+        .join(', '),
     ]),
   )
 }

@@ -1,6 +1,11 @@
 // Public types of backups and remote storage.
 
-import type { BackupJobStatus, BackupSummary, RestoreRequest } from '../../model/cluster/backup.ts'
+import type {
+  BackupJobResult,
+  BackupJobStatus,
+  BackupSummary,
+  RestoreRequest,
+} from '../../model/cluster/backup.ts'
 import type { RemoteStorageStatus } from '../../model/topic/remote-storage.ts'
 
 interface RequestOptions {
@@ -14,13 +19,28 @@ export interface BackupOptions extends RequestOptions {
   readonly onProgress?: (status: BackupJobStatus) => void
 }
 
-export interface RestoreOptions extends BackupOptions, Partial<RestoreRequest> {}
+export interface VerifyBackupOptions
+  extends BackupOptions,
+    Partial<Pick<RestoreRequest, 'from' | 'backupId'>> {
+  /** Names, in which `*` stands for any characters. Default: all topics. */
+  readonly topics?: readonly string[]
+}
+
+export interface RestoreOptions extends VerifyBackupOptions, Partial<RestoreRequest> {
+  /** Restores what is left of a damaged topic. The call still rejects, and names the gaps. */
+  readonly allowGaps?: boolean
+}
 
 export interface BackupAdmin {
-  /** Backs the cluster up to its object store, and resolves when that is done. */
-  backup(options?: BackupOptions): Promise<BackupJobStatus>
+  /**
+   * Backs the cluster up to its object store, and resolves when that is done. If a job fails, the
+   * error has its result as `detail.job`.
+   */
+  backup(options?: BackupOptions): Promise<BackupJobResult>
   /** Restores a backup, by default all of the latest one. */
-  restore(options?: RestoreOptions): Promise<BackupJobStatus>
+  restore(options?: RestoreOptions): Promise<BackupJobResult>
+  /** Reads a backup as a restore would. Rejects with DAMAGED if a part of it is missing. */
+  verifyBackup(options?: VerifyBackupOptions): Promise<BackupJobResult>
   /** Oldest first. `from` is another cluster's `object_store_url`. */
   listBackups(
     options?: RequestOptions & { readonly from?: string },

@@ -2,8 +2,16 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { type Deadline, deadlineIn, sleep } from '../../base/timing.ts'
-import type { BackupJobStatus, BackupSummary } from '../../model/cluster/backup.ts'
+import {
+  type BackupJobResult,
+  type BackupJobStatus,
+  type BackupOutcome,
+  type BackupSummary,
+  type RestoreJobRequest,
+  UPLOADS,
+} from '../../model/cluster/backup.ts'
 import type { RemoteStorageStatus } from '../../model/topic/remote-storage.ts'
 import * as wire from '../../wire/native/backups.ts'
 import type { Message } from '../../wire/native/message.ts'
@@ -16,7 +24,12 @@ import {
   topicArgument,
   wholeArgument,
 } from '../validation/arguments.ts'
-import type { BackupAdmin, BackupOptions, RestoreOptions } from './backups-api.ts'
+import type {
+  BackupAdmin,
+  BackupOptions,
+  RestoreOptions,
+  VerifyBackupOptions,
+} from './backups-api.ts'
 
 const TOKEN_BYTES = 16
 const POLL_FIRST_MS = 20
@@ -24,14 +37,10 @@ const POLL_MAX_MS = 500
 const CANCEL_MS = 2000
 const CALL_OPTIONS = ['timeoutMs', 'signal']
 const JOB_OPTIONS = [...CALL_OPTIONS, 'onProgress']
-const RESTORE_OPTIONS = [
-  ...JOB_OPTIONS,
-  'from',
-  'backupId',
-  'topic',
-  'newName',
-  'replicationFactor',
-]
+const VERIFY_OPTIONS = [...JOB_OPTIONS, 'from', 'backupId', 'topics']
+const RESTORE_OPTIONS = [...VERIFY_OPTIONS, 'topic', 'newName', 'replicationFactor', 'allowGaps']
+/** What a broker of release 0.2.0 does not report. */
+const NO_OUTCOME: BackupOutcome = { isConsistent: false, gaps: [] }
 
 export abstract class ClusterBackups implements BackupAdmin {
   protected readonly cluster: Cluster
@@ -42,34 +51,44 @@ export abstract class ClusterBackups implements BackupAdmin {
 
   protected abstract deadlineOf(input: Fields): Deadline
 
-  async backup(options: BackupOptions = {}): Promise<BackupJobStatus> {
+  async backup(options: BackupOptions = {}): Promise<BackupJobResult> {
     const input = this.cluster.callOptions.read('backup', options, JOB_OPTIONS)
     return await this.runJob('backing up', input, (what, token) =>
       this.send(what, wire.startBackup, { token }, input),
     )
   }
 
-  async restore(options: RestoreOptions = {}): Promise<BackupJobStatus> {
+  async restore(options: RestoreOptions = {}): Promise<BackupJobResult> {
     const input = this.cluster.callOptions.read('restore', options, RESTORE_OPTIONS)
-    const replicationFactor = wholeArgument('replicationFactor', input['replicationFactor'] ?? 0)
-    if (replicationFactor > 0xffff)
-      throw invalidArgument('replicationFactor', replicationFactor, 'it is too large')
-    const request = {
-      from: textOption(input, 'from'),
-      backupId: textOption(input, 'backupId'),
-      topic: textOption(input, 'topic'),
-      newName: textOption(input, 'newName'),
-      replicationFactor,
-    }
+    const request = restoreRequest(input)
+    const { topics, allowGaps, backupId } = request
+    const [topic = '', ...others] = topics
+    const isNew = allowGaps || others.length > 0 || topic.includes('*') || backupId === UPLOADS
     return await this.runJob('restoring', input, (what, token) =>
-      this.send(what, wire.startRestore, { token, ...request }, input),
+      isNew
+        ? this.send(what, wire.startRestoreJob, { token, ...request }, input)
+        : this.send(what, wire.startRestore, { token, topic, ...request }, input),
+    )
+  }
+
+  async verifyBackup(options: VerifyBackupOptions = {}): Promise<BackupJobResult> {
+    const input = this.cluster.callOptions.read('verifyBackup', options, VERIFY_OPTIONS)
+    const request = { ...restoreRequest(input), verifyOnly: true }
+    return await this.runJob('verifying a backup', input, (what, token) =>
+      this.send(what, wire.startRestoreJob, { token, ...request }, input),
     )
   }
 
   async listBackups(options: object = {}): Promise<readonly BackupSummary[]> {
     const input = this.cluster.callOptions.read('listBackups', options, [...CALL_OPTIONS, 'from'])
+    const what = 'listing backups'
     const request = { from: textOption(input, 'from') }
-    return (await this.send('listing backups', wire.listBackups, request, input)).backups
+    const described = await this.send(what, wire.describeBackups, request, input).catch(
+      unlessTooOld,
+    )
+    if (described !== undefined) return described.backups
+    const { backups } = await this.send(what, wire.listBackups, request, input)
+    return backups.map((backup) => ({ ...backup, isConsistent: false, gaps: 0 }))
   }
 
   async deleteBackup(id: string, options: object = {}): Promise<void> {
@@ -96,7 +115,7 @@ export abstract class ClusterBackups implements BackupAdmin {
     what: string,
     input: Fields,
     start: (what: string, token: string) => Promise<BackupJobStatus>,
-  ): Promise<BackupJobStatus> {
+  ): Promise<BackupJobResult> {
     const onProgress = input['onProgress'] ?? (() => undefined)
     if (typeof onProgress !== 'function')
       throw invalidArgument('onProgress', onProgress, 'a function is needed')
@@ -124,9 +143,18 @@ export abstract class ClusterBackups implements BackupAdmin {
         ])
       throw error
     }
-    if (status.error === undefined) return status
+    const outcome = await this.send(what, wire.describeBackupOutcome, job, input)
+      .catch(unlessTooOld)
+      .catch((cause: unknown) => {
+        if (status.error === undefined) throw lostJob(what, cause)
+      })
+    const result = { ...status, ...(outcome ?? NO_OUTCOME) }
+    if (status.error === undefined) return result
     const { code, message, hint } = status.error
-    throw new EastGuardError(code, message, hint === '' ? {} : { hint })
+    throw new EastGuardError(code, message, {
+      detail: { job: result },
+      ...(hint !== '' && { hint }),
+    })
   }
 
   private async send<Request, Response>(
@@ -139,13 +167,49 @@ export abstract class ClusterBackups implements BackupAdmin {
       return await this.cluster.call(what, message, request, this.deadlineOf(input))
     } catch (cause) {
       if (!(cause instanceof EastGuardError) || cause.code !== 'UNKNOWN_OPERATION') throw cause
-      throw new EastGuardError(
-        'UNSUPPORTED_VERSION',
-        `${what}: the broker is too old for object storage`,
-        { cause, hint: 'upgrade all brokers' },
-      )
+      throw new EastGuardError('UNSUPPORTED_VERSION', `${what}: the broker is too old for this`, {
+        cause,
+        hint: 'upgrade all brokers',
+      })
     }
   }
+}
+
+function unlessTooOld(error: unknown): undefined {
+  if (error instanceof EastGuardError && hasCode(error.cause, 'UNKNOWN_OPERATION')) return undefined
+  throw error
+}
+
+function restoreRequest(input: Fields): RestoreJobRequest {
+  const replicationFactor = wholeArgument('replicationFactor', input['replicationFactor'] ?? 0)
+  if (replicationFactor > 0xffff)
+    throw invalidArgument('replicationFactor', replicationFactor, 'it is too large')
+  const allowGaps = input['allowGaps'] ?? false
+  if (typeof allowGaps !== 'boolean')
+    throw invalidArgument('allowGaps', allowGaps, 'true or false is needed')
+  return {
+    from: textOption(input, 'from'),
+    backupId: textOption(input, 'backupId'),
+    topics: topicsOption(input),
+    newName: textOption(input, 'newName'),
+    replicationFactor,
+    allowGaps,
+    verifyOnly: false,
+  }
+}
+
+/** An empty list is refused, because it would select all topics. */
+function topicsOption(input: Fields): readonly string[] {
+  const { topics } = input
+  const one = [textOption(input, 'topic')].filter((name) => name !== '')
+  if (isOmitted(topics)) return one
+  if (!Array.isArray(topics) || topics.length === 0 || topics.length >= wire.RESTORED_NAMES_MAX)
+    throw invalidArgument(
+      'topics',
+      topics,
+      `a list of 1 to ${wire.RESTORED_NAMES_MAX - 1} names or patterns is needed`,
+    )
+  return [...one, ...topics.map((topic: unknown) => textOption({ topic }, 'topic'))]
 }
 
 function lostJob(what: string, cause: unknown): unknown {

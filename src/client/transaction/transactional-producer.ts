@@ -1,6 +1,7 @@
 // A producer with a transactional id. Runs its transactions in call order, and ends each.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { deadlineIn, TIMER_MS_MAX, within } from '../../base/timing.ts'
 import type { TransactionalProducer as Identity } from '../../model/transaction/types.ts'
 import type { CloseOptions, Producer } from '../api.ts'
@@ -252,10 +253,6 @@ function consumedOf(input: unknown): ConsumedRecords {
   if (!(consumer instanceof GroupLogConsumer))
     throw invalidType('consumer', consumer, 'a consumer with a group is needed')
   return new ConsumedRecords(consumer.asTransactionInput(), records)
-}
-
-function hasCode(error: unknown, code: ErrorCode): boolean {
-  return error instanceof EastGuardError && error.code === code
 }
 
 function unknownOutcome(cause: EastGuardError): EastGuardError {

@@ -35,6 +35,11 @@ export class Sections {
     return this.byType.get(type)?.get(partition) as S | undefined
   }
 
+  /** Gives a partition without entries its first state. */
+  set<S extends StateSection>(type: SectionType<S>, partition: number, section: S): void {
+    this.byType.get(type)?.set(partition, section)
+  }
+
   /** The sections of one type, by partition. */
   ofType<S extends StateSection>(type: SectionType<S>): ReadonlyMap<number, S> {
     return (this.byType.get(type) as Map<number, S> | undefined) ?? new Map()

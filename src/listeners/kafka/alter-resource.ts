@@ -1,6 +1,7 @@
 // The part that AlterConfigs and IncrementalAlterConfigs have in common.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import type { StoredPolicy } from '../../model/topic/stored-policy.ts'
 import { type ConfigEdit, changesOf, checkOperations } from './configs/edit.ts'
@@ -102,10 +103,6 @@ async function policyOf(
     }
     throw error
   }
-}
-
-function hasCode(error: unknown, code: ErrorCode): boolean {
-  return error instanceof EastGuardError && error.code === code
 }
 
 export function invalidRequest(message: string): EastGuardError {

@@ -6,6 +6,7 @@ import { GRANTS_PER_USER_MAX } from '../../model/access/types.ts'
 import { GROUP_PARTITIONS_MAX } from '../../model/group/membership.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 import { MIB, PARTITIONS_MAX } from '../../model/topic/policy.ts'
+import { RESTORED_NAMES_MAX } from '../../wire/native/backups.ts'
 import { DESCRIBE_TOPICS_MAX } from '../../wire/native/describe-topics.ts'
 import { OPERATION, type OperationName, operationName } from '../../wire/native/operations.ts'
 
@@ -91,6 +92,9 @@ export const NATIVE_COSTS: Readonly<Record<Decoded, NativeCost>> = {
   CHECK_ACCESS: NO_LIST,
   START_BACKUP: BACKUP_STATE,
   START_RESTORE: BACKUP_STATE,
+  START_RESTORE_JOB: { ...list(RESTORED_NAMES_MAX, 2, 256), build: 'encode' },
+  DESCRIBE_BACKUP_OUTCOME: BACKUP_STATE,
+  DESCRIBE_BACKUPS: BACKUP_STATE,
   DESCRIBE_BACKUP_JOB: BACKUP_STATE,
   CANCEL_BACKUP_JOB: BACKUP_STATE,
   LIST_BACKUPS: BACKUP_STATE,

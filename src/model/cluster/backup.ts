@@ -17,7 +17,27 @@ export interface BackupSummary {
   readonly users: number
   /** One copy of its segments, including those that it shares with other backups. */
   readonly bytes: number
+  /** As in BackupOutcome. */
+  readonly isConsistent: boolean
+  /** The number of its gaps. */
+  readonly gaps: number
 }
+
+/** Offsets of one partition that a backup or a restored topic lacks. */
+export interface BackupGap {
+  readonly topic: string
+  readonly partition: number
+  readonly from: number
+  /** The first offset after the gap. -1 if the partition's end is not known. */
+  readonly to: number
+}
+
+export function describeGap({ topic, partition, from, to }: BackupGap): string {
+  return `offsets ${from} to ${to < 0 ? 'the end' : to - 1} of ${topic}/${partition}`
+}
+
+/** In place of a backup id: what a cluster has uploaded of its tiered topics. */
+export const UPLOADS = 'uploads'
 
 export interface RestoreRequest {
   /** The `object_store_url` of the cluster that took the backup. Empty: this cluster's own. */
@@ -30,6 +50,15 @@ export interface RestoreRequest {
   readonly newName: string
   /** Replaces the replication factor of the topics. 0: each keeps its own. */
   readonly replicationFactor: number
+}
+
+export interface RestoreJobRequest extends Omit<RestoreRequest, 'topic'> {
+  /** Names, in which `*` stands for any characters. None: all topics, and the users. */
+  readonly topics: readonly string[]
+  /** Restores what is left of a damaged topic. The job still fails, and names the gaps. */
+  readonly allowGaps: boolean
+  /** Reads the backup as a restore would, and stores nothing. */
+  readonly verifyOnly: boolean
 }
 
 /** Names a running backup or restore. */
@@ -63,3 +92,12 @@ export interface BackupJobStatus extends BackupJobRef {
     | { readonly code: ErrorCode; readonly message: string; readonly hint: string }
     | undefined
 }
+
+export interface BackupOutcome {
+  /** Whether the backup has all topics and committed offsets as of one moment. */
+  readonly isConsistent: boolean
+  /** The first 100. A job with gaps fails with DAMAGED, after it has done the rest. */
+  readonly gaps: readonly BackupGap[]
+}
+
+export interface BackupJobResult extends BackupJobStatus, BackupOutcome {}

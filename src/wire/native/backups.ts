@@ -49,6 +49,32 @@ export const startRestore = {
   response: JOB_STATUS,
 }
 
+export const RESTORED_NAMES_MAX = 10_000
+
+export const startRestoreJob = {
+  operation: OPERATION.START_RESTORE_JOB,
+  request: s.struct({
+    token: s.text,
+    from: s.text,
+    backupId: s.text,
+    topics: s.list(s.text, { max: [RESTORED_NAMES_MAX, 'topics'] }),
+    newName: s.text,
+    replicationFactor: s.u16,
+    allowGaps: s.bool,
+    verifyOnly: s.bool,
+  }),
+  response: JOB_STATUS,
+}
+
+export const describeBackupOutcome = {
+  operation: OPERATION.DESCRIBE_BACKUP_OUTCOME,
+  request: s.struct(JOB),
+  response: s.struct({
+    isConsistent: s.bool,
+    gaps: s.list(s.struct({ topic: s.text, partition: s.u32, from: s.u53, to: s.i64 })),
+  }),
+}
+
 export const describeBackupJob = {
   operation: OPERATION.DESCRIBE_BACKUP_JOB,
   request: s.struct(JOB),
@@ -61,7 +87,7 @@ export const cancelBackupJob = {
   response: JOB_STATUS,
 }
 
-const SUMMARY = s.struct({
+const SUMMARY = {
   id: s.text,
   clusterId: s.text,
   startedAtMs: s.i64,
@@ -71,12 +97,20 @@ const SUMMARY = s.struct({
   groups: s.u32,
   users: s.u32,
   bytes: s.u53,
-})
+}
 
 export const listBackups = {
   operation: OPERATION.LIST_BACKUPS,
   request: s.struct({ from: s.text }),
-  response: s.struct({ backups: s.list(SUMMARY) }),
+  response: s.struct({ backups: s.list(s.struct(SUMMARY)) }),
+}
+
+export const describeBackups = {
+  operation: OPERATION.DESCRIBE_BACKUPS,
+  request: s.struct({ from: s.text }),
+  response: s.struct({
+    backups: s.list(s.struct({ ...SUMMARY, isConsistent: s.bool, gaps: s.u32 })),
+  }),
 }
 
 export const deleteBackup = {

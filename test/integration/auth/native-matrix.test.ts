@@ -358,6 +358,31 @@ const CASES: Partial<Record<OperationName, Case>> = {
     })),
     allowed: 'OBJECT_STORE_MISCONFIGURED',
   },
+  START_RESTORE_JOB: {
+    ...needing(['admin cluster'], backups.startRestoreJob, () => ({
+      token: NAME,
+      from: NAME,
+      backupId: NAME,
+      topics: [NAME],
+      newName: '',
+      replicationFactor: 0,
+      allowGaps: false,
+      verifyOnly: true,
+    })),
+    allowed: 'OBJECT_STORE_MISCONFIGURED',
+  },
+  DESCRIBE_BACKUP_OUTCOME: {
+    ...needing(['admin cluster'], backups.describeBackupOutcome, () => ({
+      broker: nodeId('0'.repeat(32)),
+      token: NAME,
+    })),
+    // No broker has this node id.
+    allowed: 'CONNECTION_FAILED',
+  },
+  DESCRIBE_BACKUPS: {
+    ...needing(['admin cluster'], backups.describeBackups, () => ({ from: NAME })),
+    allowed: 'OBJECT_STORE_MISCONFIGURED',
+  },
   DESCRIBE_BACKUP_JOB: {
     ...needing(['admin cluster'], backups.describeBackupJob, () => ({
       broker: nodeId('0'.repeat(32)),

@@ -65,6 +65,7 @@ export class SecuredCluster {
   /** The clock of the first broker's machine. */
   readonly firstClock: MachineClock = trueClock()
   readonly disks: SimDisk[] = []
+  private readonly processes: ReturnType<World['process']>[] = []
   private root: EastGuardClient | undefined
   private hosts = 0
 
@@ -78,12 +79,14 @@ export class SecuredCluster {
     await this.brokers[index]?.stop()
     const host = brokerHost(index)
     this.disks[index] ??= this.world.disk({ latencyMs: 1 })
-    const { ports, disk } = this.world.process(
+    const process = this.world.process(
       host,
       this.disks[index],
       (line) => this.logs.push(line),
       index === 0 ? this.firstClock : trueClock(),
     )
+    const { ports, disk } = process
+    this.processes[index] = process
     this.brokers[index] = await startServer({
       auth,
       ports: { ...ports, disk, openObjectStore },
@@ -95,6 +98,11 @@ export class SecuredCluster {
       version: '0.0.0',
       hooks: { onFatal: (error) => assert.fail(error) },
     })
+  }
+
+  /** Kills a broker for good. */
+  kill(index: number): void {
+    this.processes[index]?.kill()
   }
 
   get admin(): EastGuardClient {

@@ -2,25 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Client } from '../../../src/client/api.ts'
 import { driven } from '../../unit/ports/support.ts'
 import { LEVEL_1, login, outcomeOf } from '../auth/support.ts'
+import { consume } from './backup-support.ts'
 import { withListeners } from './read-support.ts'
 import { viaWalrus, walrusOf } from './readers.ts'
 import { recordsOf, StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
 
-/** Reads and commits this many records as a member of the group. */
-async function consume(client: Client, group: string, topic: string, count: number) {
-  const consumer = client.consumer({ group, topics: [topic], from: 'latest' })
-  const values: string[] = []
-  for await (const { value } of consumer) {
-    await consumer.commit()
-    if (values.push(Buffer.from(value ?? []).toString()) === count) break
-  }
-  return values
-}
-
-test('a group resumes in a restored topic where it was, and a running one is left alone', () =>
+test('a group resumes in a restored topic where it was, also one that has members', () =>
   withStore(async (c) => {
     const admin = c.admin.admin()
     await admin.createTopic('t', { policy: { partitions: 2 } })
@@ -35,8 +24,7 @@ test('a group resumes in a restored topic where it was, and a running one is lef
     const member = c.admin.consumer({ group: 'running', topics: ['other'] })
     const running = member.run({ eachRecord: async () => {} })
     await c.until('it has joined', () => member.assignment().length > 0)
-    const { warnings } = await admin.restore({ topic: 't' })
-    assert.match(warnings.join(), /^the offsets of group 'running' were not restored/)
+    assert.deepEqual((await admin.restore({ topic: 't' })).warnings, [])
     assert.deepEqual([...before, ...(await consume(c.admin, 'stopped', 't', 4))].sort(), written)
     await member.close()
     await running

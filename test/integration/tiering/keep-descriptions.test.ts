@@ -22,7 +22,10 @@ async function described(c: StoreCluster): Promise<readonly Topic[]> {
 async function recoverable(c: StoreCluster): Promise<string[]> {
   const [topic] = await described(c)
   if (topic === undefined) return []
-  const saved = new SavedTopic(c.store.connect(), topic)
+  const saved = new SavedTopic(c.store.connect(), topic, {
+    onRead: async () => {},
+    onDamage: (_gap, error) => assert.fail(error),
+  })
   const places: string[] = []
   for (const range of topic.ranges) {
     const sealed = range.segments.filter(({ state }) => state === 'sealed').length

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { prng } from '../../../src/base/prng.ts'
+import { ABANDONED, encodeObject, MANIFEST } from '../../../src/broker/backup/manifest.ts'
 import { repairDataDir } from '../../../src/server/offline-repair.ts'
 import type { SimDisk } from '../../../src/sim/ports/disk.ts'
 import { brokerSettings } from '../../../src/sim/storage/machine.ts'
@@ -175,9 +176,11 @@ test('readers that retry at once send few requests to a store that refuses them'
 test('a scheduled backup that keeps failing is tried ever more rarely', () =>
   withStore(async (c) => {
     await c.admin.admin().createTopic('t', { policy: TIERED })
-    await c.write('t', 1)
-    await c.offloaded('t', 1)
-    c.store.delete(c.store.keys('segments/')[0] ?? '')
+    const collector = c.store.connect()
+    c.store.observe(({ kind, key }) => {
+      if (kind === 'put' && key.endsWith('.pins'))
+        void collector.put(key.replace(/[^/]+$/, MANIFEST.name), encodeObject(MANIFEST, ABANDONED))
+    })
     for (const index of BROKERS) await c.startWithStore(index, { backupIntervalMs: DAY_MS })
     await c.pause(40_000)
     const attempts = JSON.stringify(c.logs).split('a backup has failed').length - 1

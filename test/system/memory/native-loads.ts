@@ -248,6 +248,21 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
       newName: TEXT,
       replicationFactor: 0,
     })),
+    START_RESTORE_JOB: one(backups.startRestoreJob, () => ({
+      token: TEXT,
+      from: TEXT,
+      backupId: TEXT,
+      topics: new Array<string>(backups.RESTORED_NAMES_MAX).fill('t'),
+      newName: '',
+      replicationFactor: 0,
+      allowGaps: false,
+      verifyOnly: true,
+    })),
+    DESCRIBE_BACKUP_OUTCOME: one(backups.describeBackupOutcome, () => ({
+      broker: nodeId('0'.repeat(32)),
+      token: TEXT,
+    })),
+    DESCRIBE_BACKUPS: one(backups.describeBackups, () => ({ from: TEXT })),
     DESCRIBE_BACKUP_JOB: one(backups.describeBackupJob, () => ({
       broker: nodeId('0'.repeat(32)),
       token: TEXT,

@@ -195,6 +195,7 @@ export class FakeClient implements Client {
       backup: () => Promise.reject(new Error('the fake client has no object store')),
       restore: () => Promise.reject(new Error('the fake client has no object store')),
       deleteBackup: () => Promise.reject(new Error('the fake client has no object store')),
+      verifyBackup: () => assert.fail('not scripted'),
       listBackups: async () => [],
       describeRemoteStorage: async () => ({
         uploadedBytes: 0,

@@ -42,7 +42,7 @@ export const OBJECT_STORAGE_KEYS = {
     least: 1024,
     most: 1_099_511_627_776,
     section: 'Object storage',
-    what: 'The rate of all uploads from this broker together, for remote_storage and for backups. Reading them back before local copies go, and downloading restored segments, each have the same limit. A restore is not limited.',
+    what: 'The rate of all uploads from this broker together, for remote_storage and for backups. Reading them back before local copies go, and downloading restored segments, each have the same limit.',
     raising:
       'frees disks and finishes backups sooner; leaves less disk, network and CPU for clients',
     lowering: 'leaves more for clients; below the write rate, uploads fall behind',
@@ -66,6 +66,16 @@ export const OBJECT_STORAGE_KEYS = {
     what: 'How long objects stay at least after retention, compaction or a deletion has removed their segment.',
     raising: 'lists the store less often; keeps deleted records there for longer',
     lowering: 'erases records sooner; lists the store more often',
+  },
+  object_store_restore_bytes_per_second: {
+    kind: 'size',
+    default: '128MiB',
+    least: 1024,
+    most: 1_099_511_627_776,
+    section: 'Object storage',
+    what: 'The rate at which the restores, verifications and backups of this broker together read from an object store.',
+    raising: 'restores sooner; leaves less network and CPU for clients',
+    lowering: 'leaves more for clients; restores and backups take longer',
   },
   backup_interval_ms: {
     kind: 'duration',

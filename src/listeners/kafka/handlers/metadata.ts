@@ -1,4 +1,5 @@
 import { EastGuardError, type ErrorCode } from '../../../base/errors.ts'
+import { hasCode } from '../../../base/has-code.ts'
 import { topicId } from '../../../model/ids.ts'
 import { leaderEpochOf, type TopicView } from '../../../model/topic/metadata.ts'
 import { checkTopicName, isSystemTopic } from '../../../model/topic/name.ts'
@@ -152,10 +153,6 @@ async function findOrCreate(
     if (!hasCode(error, 'TOPIC_EXISTS')) throw error
     return await topics.route(context, ref)
   }
-}
-
-function hasCode(error: unknown, code: ErrorCode): boolean {
-  return error instanceof EastGuardError && error.code === code
 }
 
 /** With the partitions [from, to). */

@@ -5,9 +5,21 @@ import { type HandlerEntry, handler } from './handler.ts'
 
 export const BACKUP_HANDLERS: readonly HandlerEntry[] = [
   handler(wire.startBackup, (api, context, { token }) => api.backups.start(context, token)),
-  handler(wire.startRestore, (api, context, { token, ...request }) =>
+  handler(wire.startRestore, (api, context, { token, topic, ...request }) =>
+    api.backups.restore(context, token, {
+      ...request,
+      topics: topic === '' ? [] : [topic],
+      allowGaps: false,
+      verifyOnly: false,
+    }),
+  ),
+  handler(wire.startRestoreJob, (api, context, { token, ...request }) =>
     api.backups.restore(context, token, request),
   ),
+  handler(wire.describeBackupOutcome, (api, context, job) => api.backups.status(context, job)),
+  handler(wire.describeBackups, async (api, context, { from }) => ({
+    backups: await api.backups.list(context, from),
+  })),
   handler(wire.describeBackupJob, (api, context, job) => api.backups.status(context, job)),
   handler(wire.cancelBackupJob, (api, context, job) => api.backups.cancel(context, job)),
   handler(wire.listBackups, async (api, context, { from }) => ({

@@ -25,7 +25,7 @@ const response = fc.record({
     nil: undefined,
   }),
 })
-const summary = fc.record({
+const summary = {
   id: text,
   clusterId: text,
   startedAtMs: size,
@@ -35,7 +35,8 @@ const summary = fc.record({
   groups: count,
   users: count,
   bytes: size,
-})
+}
+const gap = fc.record({ topic: text, partition: count, from: size, to: fc.maxSafeInteger() })
 
 export const BACKUP_MESSAGES: readonly MessageCase[] = [
   {
@@ -58,6 +59,37 @@ export const BACKUP_MESSAGES: readonly MessageCase[] = [
     response,
   },
   {
+    name: 'START_RESTORE_JOB',
+    message: wire.startRestoreJob,
+    request: fc.record({
+      token: text,
+      from: text,
+      backupId: text,
+      topics: fc.array(text, { maxLength: 2 }),
+      newName: text,
+      replicationFactor: fc.nat(9),
+      allowGaps: fc.boolean(),
+      verifyOnly: fc.boolean(),
+    }),
+    response,
+  },
+  {
+    name: 'DESCRIBE_BACKUP_OUTCOME',
+    message: wire.describeBackupOutcome,
+    request: fc.record(job),
+    response: fc.record({ isConsistent: fc.boolean(), gaps: fc.array(gap, { maxLength: 2 }) }),
+  },
+  {
+    name: 'DESCRIBE_BACKUPS',
+    message: wire.describeBackups,
+    request: fc.record({ from: text }),
+    response: fc.record({
+      backups: fc.array(fc.record({ ...summary, isConsistent: fc.boolean(), gaps: count }), {
+        maxLength: 2,
+      }),
+    }),
+  },
+  {
     name: 'DESCRIBE_BACKUP_JOB',
     message: wire.describeBackupJob,
     request: fc.record(job),
@@ -68,7 +100,7 @@ export const BACKUP_MESSAGES: readonly MessageCase[] = [
     name: 'LIST_BACKUPS',
     message: wire.listBackups,
     request: fc.record({ from: text }),
-    response: fc.record({ backups: fc.array(summary, { maxLength: 2 }) }),
+    response: fc.record({ backups: fc.array(fc.record(summary), { maxLength: 2 }) }),
   },
   {
     name: 'DELETE_BACKUP',

@@ -1,0 +1,170 @@
+// What a restore or a verification reads: a backup, or what a cluster has uploaded of its tiered topics.
+
+import { forEachConcurrently } from '../../base/concurrently.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
+import type { Topic } from '../../core/metadata/types.ts'
+import type { User } from '../../model/access/types.ts'
+import { type BackupGap, type RestoreJobRequest, UPLOADS } from '../../model/cluster/backup.ts'
+import type { NamedTopic } from '../../model/topic/summary.ts'
+import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
+import { findBackup } from './catalog.ts'
+import type { Groups } from './groups.ts'
+import type { Job } from './job.ts'
+import type { JobPin } from './job-pins.ts'
+import {
+  groupsPage,
+  type Manifest,
+  type PipelinePosition,
+  positionsPage,
+  readObject,
+  topicsPage,
+  USERS,
+} from './manifest.ts'
+import { readUploadedTopics } from './uploaded-topics.ts'
+
+const PAGES_AT_ONCE = 8
+
+export interface SavedEntry extends NamedTopic {
+  /** Marks a topic that was restored from this entry. */
+  readonly creationToken: string
+  /** What the backup could not store. */
+  readonly gaps: readonly BackupGap[]
+  /** Rejects with DAMAGED. */
+  load(): Promise<{ readonly topic: Topic; readonly positions: readonly PipelinePosition[] }>
+}
+
+export interface SavedBackup {
+  readonly entries: readonly SavedEntry[]
+  /** Why topics may be missing from `entries`. */
+  readonly damage: readonly string[]
+  /** Both reject with DAMAGED. */
+  groups(): Promise<Groups>
+  users(): Promise<readonly User[]>
+}
+
+/** Finds and pins the backup. A store without any stands for its uploads, unless it is this cluster's. */
+export async function openBackup(
+  source: ObjectReader,
+  { backupId, from }: RestoreJobRequest,
+  job: Job,
+  pin: JobPin,
+): Promise<SavedBackup> {
+  job.step = 'reading the manifest'
+  let missing: unknown = new EastGuardError(
+    'UNKNOWN_BACKUP',
+    `there is no tiered topic in ${source.url}`,
+  )
+  if (backupId !== UPLOADS) {
+    try {
+      job.backupId = (await findBackup(source, backupId)).id
+    } catch (error) {
+      if (!hasCode(error, 'UNKNOWN_BACKUP') || backupId !== '' || from === '') throw error
+      missing = error
+    }
+  }
+  job.backupId ||= UPLOADS
+  await pin.write()
+  // A deletion that has not seen the pin has removed the manifest by now.
+  if (job.backupId !== UPLOADS)
+    return ofManifest(source, await findBackup(source, job.backupId), job)
+  const uploaded = await readUploadedTopics(source)
+  if (uploaded.topics.length + uploaded.damaged.length === 0) throw missing
+  job.warn(
+    'this is no backup, but what the tiered topics had uploaded: their newest records, the other topics, the committed offsets and the users are missing, and transactions can be there in part',
+  )
+  return {
+    entries: uploaded.topics.map((topic) => ({
+      name: topic.name,
+      topicId: topic.topicId,
+      creationToken: `restore ${UPLOADS} ${topic.topicId} ${topic.version}`,
+      gaps: [],
+      load: async () => ({ topic, positions: [] }),
+    })),
+    damage: uploaded.damaged,
+    groups: async () => [],
+    users: async () => [],
+  }
+}
+
+function ofManifest(source: ObjectReader, manifest: Manifest, job: Job): SavedBackup {
+  const { id, isConsistent } = manifest
+  job.isConsistent = isConsistent
+  if (!isConsistent)
+    job.warn(
+      'the backup is inconsistent, so it can have parts of transactions, and pipelines can repeat outputs',
+    )
+  const readPage = (page: number) =>
+    Promise.all([
+      readObject(source, id, topicsPage(page)),
+      isConsistent ? readObject(source, id, positionsPage(page)) : [],
+    ])
+  const pages = new Map<number, ReturnType<typeof readPage>>()
+  const entryOf = ({ name, topicId, page }: Manifest['topics'][number]): SavedEntry => ({
+    name,
+    topicId,
+    creationToken: `restore ${id} ${topicId}`,
+    gaps: manifest.gaps.filter((gap) => gap.topic === name),
+    async load() {
+      const loading = pages.get(page) ?? readPage(page)
+      pages.set(page, loading)
+      const [{ topics }, pipelines] = await loading
+      const topic = topics.get(topicId)
+      if (topic === undefined)
+        throw new EastGuardError('DAMAGED', `the backup ${id} lacks the topic '${name}'`)
+      return {
+        topic,
+        positions: pipelines.find((each) => each.topicId === topicId)?.positions ?? [],
+      }
+    },
+  })
+  return {
+    entries: manifest.topics.map(entryOf),
+    damage: [],
+    async groups() {
+      const all = Array.from({ length: manifest.groupPages }, (): Groups => [])
+      await forEachConcurrently(all, PAGES_AT_ONCE, async (_, page) => {
+        all[page] = await readObject(source, id, groupsPage(page))
+      })
+      return all.flat()
+    },
+    users: async () => [...(await readObject(source, id, USERS)).access.users.values()],
+  }
+}
+
+/** No names stand for all topics. A `*` in a name stands for any characters. */
+export function selectEntries(
+  { entries }: SavedBackup,
+  names: readonly string[],
+  backupId: string,
+): readonly SavedEntry[] {
+  if (names.length === 0) return entries
+  const byName = new Map(entries.map((entry) => [entry.name, entry]))
+  const selected = new Set<SavedEntry>()
+  for (const name of names) {
+    const found = name.includes('*')
+      ? entries.filter((entry) => matches(name, entry.name))
+      : [byName.get(name) ?? []].flat()
+    if (found.length === 0) {
+      const message = `the backup ${backupId} has no topic '${name}'`
+      throw new EastGuardError('UNKNOWN_TOPIC', message, { hint: 'check the name and the backup' })
+    }
+    for (const entry of found) selected.add(entry)
+  }
+  return entries.filter((entry) => selected.has(entry))
+}
+
+function matches(pattern: string, name: string): boolean {
+  const [first = '', ...others] = pattern.split('*')
+  const last = others.pop() ?? ''
+  let at = name.startsWith(first) ? first.length : -1
+  for (const part of others) {
+    const found = at < 0 ? -1 : name.indexOf(part, at)
+    at = found < 0 ? -1 : found + part.length
+  }
+  return at >= 0 && at <= name.length - last.length && name.endsWith(last)
+}
+
+export function listOf(names: readonly string[]): string {
+  return names.toSorted().slice(0, 5).join(', ') + (names.length > 5 ? ' and others' : '')
+}

@@ -1,0 +1,242 @@
+// A backup has all topics, offsets and pipeline positions as of one moment.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { driven } from '../../unit/ports/support.ts'
+import {
+  acrossClusters,
+  allowTransactions,
+  consume,
+  LEVEL_2,
+  repeating,
+  text,
+} from './backup-support.ts'
+import { recordsOf, StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
+
+const SLOW = { uploadBytesPerSecond: 20_000 }
+
+function copying(c: StoreCluster, from: string, to: string) {
+  const pipeline = c.admin.pipeline({
+    input: { group: `${from}-${to}`, topic: from },
+    output: { topic: to },
+    transform: ({ value }) => ({ key: value, value }),
+  })
+  const running = pipeline.run()
+  return () => pipeline.close().then(() => running)
+}
+
+test('a slow backup has both halves of each transfer between a tiered topic and a plain one', async () => {
+  let before: string[] = []
+  await acrossClusters(
+    async (c) => {
+      const admin = c.admin.admin()
+      await allowTransactions(c)
+      await admin.createTopic('debits', { policy: TIERED })
+      await admin.createTopic('credits', { policy: { partitions: 2 } })
+      const committed: string[] = []
+      const tellers = ['tx-a', 'tx-b'].map((transactionalId) => {
+        const producer = c.admin.producer({ transactionalId })
+        return repeating(async (round) => {
+          const value = `${transactionalId}-${round}`
+          await producer.transaction(async (tx) => {
+            await tx.send({ topic: 'debits', key: value, value })
+            await c.pause(60)
+            await tx.send({ topic: 'credits', key: value.padEnd(1000), value })
+          })
+          committed.push(value)
+        })
+      })
+      await c.pause(1500)
+      before = [...committed]
+      const { isConsistent, warnings } = await admin.backup()
+      assert.deepEqual({ isConsistent, warnings }, { isConsistent: true, warnings: [] })
+      assert.ok(committed.length > before.length + 20, 'transfers went on during the backup')
+      for (const stop of tellers) await stop()
+    },
+    async (c) => {
+      await c.admin.admin().restore({ from: 'old' })
+      const debits = await valuesOf(c.admin, 'debits')
+      assert.deepEqual(await valuesOf(c.admin, 'credits'), debits)
+      assert.deepEqual(
+        before.filter((value) => !debits.includes(value)),
+        [],
+      )
+    },
+    SLOW,
+  )
+})
+
+test('an open transaction neither delays a backup nor is restored, also if it commits during the upload', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await allowTransactions(c)
+    await admin.createTopic('t', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
+    const producer = c.admin.producer({ transactionalId: 'tx', codec: 'none' })
+    await c.admin
+      .producer({ codec: 'none' })
+      .send({ topic: 't', key: 'big'.padEnd(50_000), value: 'plain' })
+    let backup: Promise<unknown> | undefined
+    await producer.transaction(async (tx) => {
+      await tx.send({ topic: 't', key: 'k', value: 'open' })
+      let step = ''
+      backup = admin.backup({ onProgress: (status) => void (step = status.step) })
+      await c.until('it has cut', () => step === 'uploading')
+    })
+    await backup
+    await admin.restore({ topic: 't', newName: 'copy' })
+    assert.deepEqual(await valuesOf(c.admin, 't'), ['open', 'plain'])
+    assert.deepEqual(await valuesOf(c.admin, 'copy'), ['plain'])
+  }, SLOW))
+
+for (const order of [[['a', 'b', 'c']], [['c'], ['b'], ['a']]]) {
+  test(`chained pipelines store each output once after a restore of ${order.join(' then ')}`, async () => {
+    await acrossClusters(
+      async (c) => {
+        const admin = c.admin.admin()
+        await admin.createTopic('a', { policy: { partitions: 2 } })
+        await admin.createTopic('b', { policy: TIERED })
+        await admin.createTopic('c', { policy: { partitions: 3 } })
+        const producer = c.admin.producer()
+        const stops = [
+          repeating((round) => producer.send({ topic: 'a', key: `${round}`, value: `${round}` })),
+          copying(c, 'a', 'b'),
+          copying(c, 'b', 'c'),
+        ]
+        await c.until(
+          'records pass through',
+          async () => (await recordsOf(c.admin, 'c')).length > 0,
+        )
+        // The pipelines keep writing to the partitions that they first saw.
+        await admin.addPartitions('c', 5)
+        await admin.splitRange('b', 0)
+        assert.equal((await admin.backup()).isConsistent, true)
+        for (const stop of stops) await stop()
+      },
+      async (c) => {
+        for (const topics of order) await c.admin.admin().restore({ from: 'old', topics })
+        await c.startWithStore(1)
+        const producer = c.admin.producer()
+        for (let i = 0; i < 10; i++)
+          await producer.send({ topic: 'a', key: `${i}`, value: `new-${i}` })
+        const input = await valuesOf(c.admin, 'a')
+        const stops = [copying(c, 'a', 'b'), copying(c, 'b', 'c')]
+        await c.until(
+          'all is copied',
+          async () => (await valuesOf(c.admin, 'c')).length >= input.length,
+        )
+        await c.pause(2000)
+        for (const stop of stops) await stop()
+        assert.deepEqual(await valuesOf(c.admin, 'b'), input)
+        assert.deepEqual(await valuesOf(c.admin, 'c'), input)
+      },
+    )
+  })
+}
+
+test('a compaction that is requested during the upload leads to a later cut', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await allowTransactions(c)
+    await admin.createTopic('latest', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
+    await admin.createTopic('log', { policy: { partitions: 1 } })
+    const producer = c.admin.producer({ transactionalId: 'tx', codec: 'none' })
+    const write = (value: string, key: string) =>
+      producer.transaction(async (tx) => {
+        await tx.send({ topic: 'latest', key: 'k', value })
+        await tx.send({ topic: 'log', key, value })
+      })
+    await write('1', 'slow'.padEnd(200_000))
+    let step = ''
+    const backup = admin.backup({ onProgress: (status) => void (step = status.step) })
+    await c.until('it has cut', () => step === 'uploading')
+    await write('2', '')
+    await admin.compactTopic('latest')
+    assert.equal((await backup).isConsistent, true)
+    for (const topic of ['latest', 'log']) await admin.deleteTopic(topic)
+    await admin.restore()
+    assert.deepEqual(await valuesOf(c.admin, 'latest'), ['2'])
+    assert.deepEqual(await valuesOf(c.admin, 'log'), ['1', '2'])
+  }, SLOW))
+
+test('records that a group reads and deletes during the upload are restored for it', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await admin.createTopic('queue', { policy: { partitions: 1 } })
+    await admin.resetOffsets('g', 'earliest', { topic: 'queue' })
+    const producer = c.admin.producer({ codec: 'none' })
+    for (const value of ['a', 'b'])
+      await producer.send({ topic: 'queue', key: value.padEnd(100_000), value })
+    let step = ''
+    const backup = admin.backup({ onProgress: (status) => void (step = status.step) })
+    await c.until('it has cut', () => step === 'uploading')
+    await admin.deleteRecords('queue', 2)
+    assert.equal((await backup).isConsistent, true)
+    await c.until('retention goes on', () => c.segmentFiles('queue').length === 0)
+    await admin.deleteTopic('queue')
+    await admin.restore()
+    assert.deepEqual(await consume(c.admin, 'g', 'queue', 2), ['a', 'b'])
+  }, SLOW))
+
+test('a backup whose every cut is overtaken is stored as inconsistent, and says so', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await admin.createTopic('keyed', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
+    await admin.createTopic('plain', { policy: { partitions: 1 } })
+    const producer = c.admin.producer({ codec: 'none' })
+    const write = async () => {
+      await producer.send({ topic: 'plain', value: ''.padEnd(100_000) })
+      await producer.send({ topic: 'keyed', key: 'k', value: 'v' })
+    }
+    const cuts = () =>
+      c.logs.filter((line) => JSON.stringify(line).includes('could not use its cut')).length
+    await write()
+    let step = ''
+    const backup = admin.backup({ onProgress: (status) => void (step = status.step) })
+    for (let failed = 0; failed < 5; failed++) {
+      await c.until('it has cut', () => step === 'uploading')
+      await write()
+      await admin.compactTopic('keyed')
+      await c.until('the cut has failed', () => cuts() > failed)
+      await c.pause(600)
+      step = ''
+    }
+    const { isConsistent, warnings } = await backup
+    assert.equal(isConsistent, false)
+    assert.match(
+      warnings.join(),
+      /^the backup is inconsistent.*keyed was compacted during the upload$/,
+    )
+    assert.equal((await admin.listBackups())[0]?.isConsistent, false)
+    assert.match(
+      (await admin.restore({ topic: 'keyed', newName: 'copy' })).warnings.join(),
+      /inconsistent/,
+    )
+  }, SLOW))
+
+test('below feature level 3, a backup is inconsistent, in the released format, and restores its offsets', () => {
+  const c = new StoreCluster()
+  return driven(c.world.clock, async () => {
+    await Promise.all(
+      [0, 1, 2].map((index) => c.startWithStore(index, {}, index === 0 ? LEVEL_2 : {})),
+    )
+    await c.pause(5000)
+    const admin = c.admin.admin()
+    await admin.createTopic('t', { policy: { partitions: 2 } })
+    await admin.resetOffsets('g', 'earliest', { topic: 't' })
+    const written = await c.write('t', 2)
+    const { backupId, isConsistent } = await admin.backup()
+    assert.equal(isConsistent, false)
+    for (const key of c.store.keys(`backups/${backupId}/`))
+      assert.match(text(c.store.peek(key) ?? null), /^eastguard-backup 1 /)
+    await admin.deleteTopic('t')
+    await admin.createTopic('other', { policy: { partitions: 1 } })
+    const member = c.admin.consumer({ group: 'g', topics: ['other'] })
+    const running = member.run({ eachRecord: async () => {} })
+    await c.until('it has joined', () => member.assignment().length > 0)
+    await assert.rejects(admin.restore(), { code: 'GROUP_ACTIVE', message: /have members: g$/ })
+    await member.close()
+    await running
+    await Promise.all([admin.restore(), admin.restore()])
+    assert.deepEqual((await consume(c.admin, 'g', 't', 4)).sort(), written)
+  })
+})

@@ -1,0 +1,189 @@
+// Backups, restores and verifications of damaged segments and objects.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EastGuardError } from '../../../src/base/errors.ts'
+import type { BackupJobResult } from '../../../src/model/cluster/backup.ts'
+import { outcomeOf } from '../auth/support.ts'
+import { allowTransactions, text } from './backup-support.ts'
+import { recordsOf, type StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
+
+const ONE_PER_SEGMENT = { partitions: 1, segmentEntries: 1 }
+const gap = (from: number, to: number) => ({ topic: 't', partition: 0, from, to })
+
+async function damagedJob(work: Promise<unknown>, message: RegExp): Promise<BackupJobResult> {
+  const error = await work.then(
+    () => assert.fail('the job succeeded'),
+    (thrown: unknown) => thrown,
+  )
+  assert.ok(error instanceof EastGuardError)
+  assert.equal(error.code, 'DAMAGED')
+  assert.match(error.message, message)
+  return error.detail['job'] as BackupJobResult
+}
+
+/** Writes a, b and c to the topic `t`, and one record to the topic `sound`. */
+async function fill(c: StoreCluster, policy: object): Promise<void> {
+  await c.admin.admin().createTopic('t', { policy })
+  await c.admin.admin().createTopic('sound', { policy: { partitions: 1 } })
+  const producer = c.admin.producer({ codec: 'none' })
+  for (const value of ['a', 'b', 'c'])
+    await producer.send({ topic: 't', key: ''.padEnd(300_000), value })
+  await producer.send({ topic: 'sound', value: 'v' })
+}
+
+async function objectOf(c: StoreCluster, segment: number, name: string): Promise<string> {
+  const { topicId } = await c.admin.admin().describeTopic('t')
+  const found = c.store.keys(`segments/${topicId}/0-${segment}-`).find((key) => key.endsWith(name))
+  return found ?? assert.fail('no such object')
+}
+
+/** Reads past each loss, and notes it as `-`. */
+async function readAroundLosses(c: StoreCluster, topic: string): Promise<string[]> {
+  const values: string[] = []
+  for (let from = 0; ; ) {
+    try {
+      for await (const { value } of c.admin.consumer({
+        topic,
+        partitions: [0],
+        from: { offset: from },
+        stopAtEnd: true,
+      }))
+        values.push(text(value))
+      return values
+    } catch (error) {
+      assert.ok(error instanceof EastGuardError && error.code === 'RECORDS_LOST', String(error))
+      values.push('-')
+      from = error.detail['nextOffset'] as number
+    }
+  }
+}
+
+test('a segment that no replica can read is a named gap, and the rest is backed up', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await fill(c, ONE_PER_SEGMENT)
+    for (const index of [0, 1, 2]) await c.startWithStore(index)
+    await c.pause(3000)
+    for (const disk of c.disks) {
+      const files = disk
+        .paths()
+        .filter((path) => path.startsWith('topics/t-') && path.endsWith('.log'))
+      disk.flipBit(files.find((path) => /\b0*2\.log$/.test(path)) ?? assert.fail(), 150_000, 1)
+    }
+    const backup = await damagedJob(admin.backup(), /was stored without offsets 1 to 1 of t\/0$/)
+    assert.deepEqual(backup.gaps, [gap(1, 2)])
+    assert.deepEqual(
+      (await admin.listBackups()).map(({ gaps }) => gaps),
+      [1],
+    )
+    assert.deepEqual((await damagedJob(admin.verifyBackup(), /lacks offsets 1 to 1/)).gaps, [
+      gap(1, 2),
+    ])
+    for (const topic of ['t', 'sound']) await admin.deleteTopic(topic)
+    await damagedJob(
+      admin.restore(),
+      /^all was restored except t, because the backup lacks offsets 1/,
+    )
+    assert.deepEqual(await valuesOf(c.admin, 'sound'), ['v'])
+    assert.equal(await outcomeOf(admin.describeTopic('t')), 'UNKNOWN_TOPIC')
+    await damagedJob(
+      admin.restore({ allowGaps: true }),
+      /^all was restored except offsets 1 to 1 of t\/0$/,
+    )
+    assert.deepEqual(await readAroundLosses(c, 't'), ['a', '-', 'c'])
+  }))
+
+test('a range without a leader is a gap of unknown length, whose offsets are not used again', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await fill(c, { partitions: 1, replicationFactor: 1, minInsyncReplicas: 1 })
+    await admin.backup()
+    await c.admin.producer().send({ topic: 't', value: 'd' })
+    const [leader] = (await admin.describeTopic('t')).ranges[0]?.segments.at(-1)?.replicas ?? []
+    c.kill(c.brokers.findIndex(({ nodeId }) => nodeId === leader))
+    const { gaps, isConsistent } = await damagedJob(
+      admin.backup(),
+      /without offsets 3 to the end of t\/0$/,
+    )
+    assert.deepEqual({ gaps, isConsistent }, { gaps: [gap(3, -1)], isConsistent: true })
+    await damagedJob(
+      admin.restore({ topic: 't', newName: 'copy', allowGaps: true }),
+      /3 to the end/,
+    )
+    assert.ok((await c.admin.producer().send({ topic: 'copy', value: 'e' })).offset > 3)
+    assert.deepEqual(await readAroundLosses(c, 'copy'), ['a', 'b', 'c', '-', 'e'])
+  }))
+
+for (const [name, kind] of [
+  ['index', 'empty'],
+  ['000000', 'flip'],
+] as const) {
+  test(`a backup replaces an earlier upload whose object ${name} is damaged (${kind}), and reads no sound one twice`, () =>
+    withStore(async (c) => {
+      const admin = c.admin.admin()
+      await fill(c, ONE_PER_SEGMENT)
+      await admin.backup()
+      await c.pause(1000)
+      c.store.damage(await objectOf(c, 2, name), { kind, touch: true })
+      await damagedJob(
+        admin.verifyBackup(),
+        /lacks offsets 1 to 1 of t\/0; the object .* is damaged/,
+      )
+      await admin.backup()
+      const { bytesGot } = c.store.counts
+      await admin.backup()
+      assert.ok(c.store.counts.bytesGot - bytesGot < 300_000)
+      assert.equal((await admin.verifyBackup()).topicsDone, 2)
+      await admin.restore({ topic: 't', newName: 'copy' })
+      assert.deepEqual(await valuesOf(c.admin, 'copy'), ['a', 'b', 'c'])
+    }))
+}
+
+test('a damaged object without a local copy is a gap, and a restore loses only its damaged piece', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await fill(c, { ...TIERED, partitions: 1, segmentMs: 5000 })
+    await c.offloaded('t', 1)
+    c.store.damage(await objectOf(c, 1, '000000'), { kind: 'flip', at: 450_000 })
+    assert.deepEqual((await damagedJob(admin.backup(), /was stored without/)).gaps, [gap(0, 3)])
+    await damagedJob(
+      admin.restore({ topic: 't', newName: 'copy', allowGaps: true }),
+      /except offsets/,
+    )
+    assert.deepEqual(await readAroundLosses(c, 'copy'), ['a', '-', 'c'])
+  }))
+
+test('records whose abort marker is in a gap stay hidden', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await allowTransactions(c)
+    await admin.createTopic('t', { policy: ONE_PER_SEGMENT })
+    const producer = c.admin.producer({ transactionalId: 'tx' })
+    const aborted = producer.transaction(async (tx) => {
+      await tx.send({ topic: 't', value: 'aborted' })
+      throw new Error('abort')
+    })
+    await assert.rejects(aborted, /abort/)
+    await producer.transaction((tx) => tx.send({ topic: 't', value: 'kept' }))
+    await admin.backup()
+    c.store.delete(await objectOf(c, 2, '000000'))
+    await admin.deleteTopic('t')
+    await damagedJob(admin.restore(), /it is missing/)
+    await damagedJob(admin.restore({ allowGaps: true }), /except offsets 1 to 1/)
+    assert.deepEqual(await readAroundLosses(c, 't'), ['-', 'kept'])
+  }))
+
+test('damaged offsets stop a restore unless gaps are allowed, and fail a verification', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await fill(c, ONE_PER_SEGMENT)
+    await admin.resetOffsets('g', 'earliest', { topic: 't' })
+    const { backupId } = await admin.backup()
+    c.store.corrupt(`backups/${backupId}/0.groups`, 40)
+    await damagedJob(admin.verifyBackup(), /0\.groups/)
+    await admin.deleteTopic('t')
+    await damagedJob(admin.restore({ topic: 't' }), /^nothing was restored/)
+    await damagedJob(admin.restore({ topic: 't', allowGaps: true }), /except the committed offsets/)
+    assert.equal((await recordsOf(c.admin, 't')).length, 3)
+  }))

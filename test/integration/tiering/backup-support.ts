@@ -1,0 +1,60 @@
+// Workloads and second clusters for the tests of backups.
+
+import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
+import type { Client } from '../../../src/client/api.ts'
+import { StoreCluster, withStore } from './support.ts'
+
+export const LEVEL_2 = { capabilities: { ...CAPABILITIES, featureLevel: 2 } }
+
+export const text = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString()
+
+export async function allowTransactions(c: StoreCluster): Promise<void> {
+  const grant = {
+    operation: 'produce',
+    resource: 'transactional-id',
+    name: 'tx',
+    prefix: true,
+  } as const
+  await c.access.grant('admin', [grant])
+}
+
+/** Repeats `step` until the returned function is called. */
+export function repeating(step: (round: number) => Promise<unknown>): () => Promise<void> {
+  let isStopped = false
+  const running = (async () => {
+    for (let round = 0; !isStopped; round++) await step(round)
+  })()
+  return () => {
+    isStopped = true
+    return running
+  }
+}
+
+/** Reads and commits this many records as a member of a group that starts at the end. */
+export async function consume(client: Client, group: string, topic: string, count: number) {
+  const consumer = client.consumer({ group, topics: [topic], from: 'latest' })
+  const values: string[] = []
+  for await (const { value } of consumer) {
+    await consumer.commit()
+    if (values.push(text(value)) === count) break
+  }
+  return values
+}
+
+/** Runs `after` on a new cluster, whose store 'old' has what `before` has left in its own. */
+export async function acrossClusters(
+  before: (c: StoreCluster) => Promise<void>,
+  after: (c: StoreCluster) => Promise<void>,
+  changes: Parameters<typeof withStore>[1] = {},
+): Promise<void> {
+  const objects = new Map<string, Uint8Array>()
+  await withStore(async (c) => {
+    await before(c)
+    for (const key of c.store.keys()) objects.set(key, c.store.peek(key) as Uint8Array)
+  }, changes)
+  await withStore(async (c) => {
+    const source = c.storeAt('old').connect()
+    await Promise.all(Array.from(objects, ([key, bytes]) => source.put(key, bytes)))
+    await after(c)
+  })
+}

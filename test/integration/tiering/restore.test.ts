@@ -1,0 +1,212 @@
+// Restores beside returning clients, failures, other restores and the schedule.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { BackupJobStatus } from '../../../src/model/cluster/backup.ts'
+import type { RunningBroker } from '../../../src/server/types.ts'
+import { driven } from '../../unit/ports/support.ts'
+import { login, outcomeOf } from '../auth/support.ts'
+import { BROKERS, SETTINGS, SETTLE_MS } from '../server/partial-views.ts'
+import { acrossClusters, text } from './backup-support.ts'
+import { recordsOf, StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
+
+const RECORD_BYTES = 20_000
+/** A record takes two seconds. */
+const SLOW = { restoreBytesPerSecond: RECORD_BYTES / 2 }
+const SEGMENTS = 12
+
+/** Backs up and deletes a topic that has one record in each segment. */
+async function lostTopic(c: StoreCluster, before: () => Promise<unknown> = async () => {}) {
+  const admin = c.admin.admin()
+  await admin.createTopic('t', { policy: { partitions: 1, segmentEntries: 1 } })
+  await before()
+  const producer = c.admin.producer({ codec: 'none' })
+  const values = Array.from({ length: SEGMENTS }, (_, i) => `${i + 10}`)
+  for (const value of values)
+    await producer.send({ topic: 't', key: ''.padEnd(RECORD_BYTES), value })
+  const { backupId } = await admin.backup()
+  await admin.deleteTopic('t')
+  return { values, backupId }
+}
+
+/** Starts a restore, and resolves once it has copied two thirds. */
+async function twoThirdsRestored(c: StoreCluster, signal?: AbortSignal) {
+  let status: BackupJobStatus | undefined
+  const outcome = outcomeOf(
+    c.admin.admin().restore({ signal, onProgress: (each) => void (status = each) }),
+  )
+  await c.until('it has copied some', () => c.store.keys('restores/').length >= (SEGMENTS * 2) / 3)
+  return { outcome, broker: c.brokers.findIndex(({ nodeId }) => nodeId === status?.broker) }
+}
+
+test('clients that return during a restore cannot create its topic, and their group skips nothing', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    const { values } = await lostTopic(c, () => admin.resetOffsets('g', 'earliest', { topic: 't' }))
+    await admin.createTopic('two', { policy: { partitions: 1 } })
+    const read: string[] = []
+    const member = c.admin.consumer({ group: 'g', pattern: /^t/, from: 'latest' })
+    const running = member.run({ eachRecord: async ({ value }) => void read.push(text(value)) })
+    await c.until('it has joined', () => member.assignment().length > 0)
+    const { outcome } = await twoThirdsRestored(c)
+    await assert.rejects(admin.createTopic('t', { timeoutMs: 1000 }), /is being restored/)
+    const created = admin.createTopic('t', { ifNotExists: true })
+    assert.equal(await outcome, 'ok')
+    await created
+    await c.until('it has read all', () => read.length >= SEGMENTS)
+    assert.deepEqual(read, values)
+    await member.close()
+    await running
+  }, SLOW))
+
+test('a restore goes on where it was after its broker has restarted, and the name stays reserved', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    const { values } = await lostTopic(c)
+    const { outcome, broker } = await twoThirdsRestored(c)
+    await c.startWithStore(broker, SLOW)
+    assert.notEqual(await outcome, 'ok')
+    await c.pause(30_000)
+    await assert.rejects(admin.createTopic('t', { timeoutMs: 1000 }), /is being restored/)
+    const { bytesDone } = await admin.restore()
+    assert.ok(bytesDone < (RECORD_BYTES * SEGMENTS) / 2, `it copied ${bytesDone} bytes again`)
+    assert.deepEqual(await valuesOf(c.admin, 't'), values)
+    await c.until(
+      'nothing is left',
+      () => [...c.store.keys('pins/'), ...c.store.keys('restores/')].length === 0,
+    )
+  }, SLOW))
+
+test('a cancelled restore frees the name and can be resumed, and no id is used twice', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    const { values } = await lostTopic(c)
+    const stop = new AbortController()
+    const { outcome } = await twoThirdsRestored(c, stop.signal)
+    stop.abort()
+    assert.equal(await outcome, 'ABORTED')
+    await c.pause(10_000)
+    assert.equal(await outcomeOf(admin.deleteTopic('t')), 'UNKNOWN_TOPIC')
+    assert.ok((await admin.restore()).bytesDone < (RECORD_BYTES * SEGMENTS) / 2)
+    const { topicId } = await admin.describeTopic('t')
+    await admin.deleteTopic('t')
+    await admin.restore()
+    assert.notEqual((await admin.describeTopic('t')).topicId, topicId)
+    assert.deepEqual(await valuesOf(c.admin, 't'), values)
+  }, SLOW))
+
+test('deleting a topic that is being restored gives the restore up', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await lostTopic(c)
+    const { outcome } = await twoThirdsRestored(c)
+    await admin.deleteTopic('t')
+    await admin.createTopic('t')
+    assert.equal(await outcome, 'TOPIC_EXISTS')
+    assert.deepEqual(await recordsOf(c.admin, 't'), [])
+  }, SLOW))
+
+test('of two restores at once, one copies and the other waits for it', () =>
+  withStore(async (c) => {
+    const { values } = await lostTopic(c)
+    const results = await Promise.all(
+      [0, 1].map((at) => c.client(login('admin'), at).admin().restore()),
+    )
+    assert.deepEqual(results.map(({ bytesDone }) => bytesDone > 0).sort(), [false, true])
+    assert.deepEqual(await valuesOf(c.admin, 't'), values)
+  }, SLOW))
+
+test('a slow restore of a deleted topic finishes although the schedule would prune its backup', () => {
+  const scheduled = { ...SLOW, backupIntervalMs: 3000, backupsKept: 1 }
+  return withStore(async (c) => {
+    const admin = c.admin.admin()
+    await admin.createTopic('t', { policy: { partitions: 1, segmentEntries: 1 } })
+    const producer = c.admin.producer({ codec: 'none' })
+    for (let i = 0; i < SEGMENTS; i++)
+      await producer.send({ topic: 't', value: ''.padEnd(RECORD_BYTES) })
+    let backupId = ''
+    await c.until('a backup has it all', async () => {
+      const latest = (await admin.listBackups()).at(-1)
+      backupId = latest?.id ?? ''
+      return (latest?.bytes ?? 0) > RECORD_BYTES * SEGMENTS
+    })
+    await admin.deleteTopic('t')
+    const restore = admin.restore({ backupId })
+    await c.pause(10_000)
+    assert.notEqual(await outcomeOf(admin.deleteBackup(backupId)), 'ok')
+    await restore
+    assert.equal((await recordsOf(c.admin, 't')).length, SEGMENTS)
+    await c.until('it is pruned', async () =>
+      (await admin.listBackups()).every(({ id }) => id !== backupId),
+    )
+  }, scheduled)
+})
+
+test('a restore takes several names and patterns', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    const names = ['orders-eu', 'orders-us', 'orders', 'eu', 'old.orders-eu']
+    for (const name of names) await admin.createTopic(name, { policy: { partitions: 1 } })
+    await admin.backup()
+    for (const name of names) await admin.deleteTopic(name)
+    assert.equal(await outcomeOf(admin.restore({ topics: ['orders', 'or*x'] })), 'UNKNOWN_TOPIC')
+    assert.equal(
+      await outcomeOf(admin.restore({ topic: 'orders-*', newName: 'x' })),
+      'INVALID_ARGUMENT',
+    )
+    assert.equal(await outcomeOf(admin.restore({ topics: [] })), 'INVALID_ARGUMENT')
+    assert.equal((await admin.restore({ topics: ['o*s-*u', 'eu', 'orders-*'] })).topicsDone, 4)
+    const restored = await admin.listTopics()
+    assert.deepEqual(restored, ['eu', 'old.orders-eu', 'orders-eu', 'orders-us'])
+    assert.deepEqual(c.store.keys('pins/'), [])
+  }))
+
+test('a restore keeps to its rate', () =>
+  withStore(async (c) => {
+    await lostTopic(c)
+    const ms = await c.timed(() => c.admin.admin().restore())
+    assert.ok(ms > 2000 * (SEGMENTS - 1) && ms < 2000 * (SEGMENTS + 2), `${ms} ms`)
+  }, SLOW))
+
+test('without a backup, a new cluster restores what the tiered topics had uploaded', async () => {
+  let written: string[] = []
+  await acrossClusters(
+    async (c) => {
+      await c.admin.admin().createTopic('t', { policy: TIERED })
+      await c.admin.admin().createTopic('plain')
+      written = await c.write('t', 3)
+      await c.offloaded('t', 3)
+      await c.pause(15_000)
+    },
+    async (c) => {
+      const admin = c.admin.admin()
+      assert.equal((await admin.verifyBackup({ from: 'old' })).topicsDone, 1)
+      const { backupId, warnings } = await admin.restore({ from: 'old' })
+      assert.equal(backupId, 'uploads')
+      assert.match(warnings.join(), /^this is no backup/)
+      assert.deepEqual(await valuesOf(c.admin, 't'), written)
+      assert.equal(await outcomeOf(admin.restore({ from: 'empty' })), 'UNKNOWN_BACKUP')
+    },
+  )
+})
+
+test('brokers that keep only some topics respect a reservation that they learn late', () => {
+  const c = new StoreCluster()
+  const settings = { ...SETTINGS, metadataReplicationFactor: 3 }
+  return driven(c.world.clock, async () => {
+    await Promise.all(BROKERS.map((index) => c.startWithStore(index, SLOW, settings)))
+    await c.pause(SETTLE_MS)
+    const { values } = await lostTopic(c)
+    const { outcome } = await twoThirdsRestored(c)
+    const isUnknown = ({ shards }: RunningBroker) =>
+      shards.copies.all.every(({ current }) => current.reservations.size === 0)
+    assert.ok(c.brokers.some(isUnknown))
+    const clients = BROKERS.map((at) => c.client(login('admin'), at))
+    const creations = clients.map((client) =>
+      outcomeOf(client.admin().createTopic('t', { timeoutMs: 1000 })),
+    )
+    assert.ok(!(await Promise.all(creations)).includes('ok'))
+    assert.equal(await outcome, 'ok')
+    for (const client of clients) assert.deepEqual(await valuesOf(client, 't'), values)
+  })
+})
