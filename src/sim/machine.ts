@@ -11,13 +11,14 @@
 
 import type { EastGuardError } from '../base/errors.ts'
 import type { NodeId } from '../model/ids.ts'
+import type { Clock } from '../ports/clock.ts'
+import type { ObjectStore } from '../ports/object-store.ts'
 import { startServer } from '../server/server.ts'
 import type { RunningBroker, ServerOptions, ServerSettings } from '../server/types.ts'
 import type { Crash, DiskImage, SimDisk } from './ports/disk.ts'
 import type { FaultPlan } from './ports/disk-faults.ts'
 import type { LogLine } from './ports/log.ts'
 import { type MachineClock, trueClock } from './ports/machine-clock.ts'
-import { type SimObjectStore } from './ports/object-store.ts'
 import type { SimProcess } from './process.ts'
 import type { DiskTiming, World } from './world.ts'
 
@@ -47,8 +48,8 @@ export interface MachineOptions {
   /** Called on each start. */
   readonly settings: () => ServerSettings
   readonly auth?: ServerOptions['auth']
-  /** Connects each new process to an object store. */
-  readonly objectStore?: SimObjectStore | undefined
+  /** Connects a process, whose clock it gets, to an object store. */
+  readonly openObjectStore?: ((url: string, clock: Clock) => ObjectStore) | undefined
   /** Defaults to a clock without skew. */
   readonly clock?: MachineClock
   /** A start that takes longer is reported as a violation. */
@@ -138,8 +139,8 @@ export class Machine {
         this.watcher.violation(`start-up timed out after ${startMsMax} ms`)
       }
     })
-    const { objectStore } = this.options
-    const openObjectStore = objectStore && (async () => objectStore.connect(life.ports.clock))
+    const open = this.options.openObjectStore
+    const openObjectStore = open && (async (url: string) => open(url, life.ports.clock))
     startServer({
       auth: this.options.auth,
       ports: { ...life.ports, disk: life.disk, openObjectStore },

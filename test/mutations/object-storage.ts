@@ -49,7 +49,7 @@ export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
         replace: '',
       },
       {
-        file: 'src/broker/backup/backup.js',
+        file: 'src/broker/backup/topic-uploads.js',
         find: 'this.job.retry(() => this.deps.metadata.readBarrier({ topicId }))',
         replace: `this.job.retry(() => this.deps.metadata.readBarrier({ topicId })).then((topic) => {
           const stale = (one) => globalThis.inputs?.get(topicId + one.generation) ?? one;
@@ -62,8 +62,36 @@ export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a backup leaves out the open segments',
     seed: 1,
+    file: 'src/broker/backup/range-ends.js',
+    find: 'topic.ends[firstPartition + i] = end;',
+    replace: '',
+  },
+  {
+    name: 'backup: a restore does not pin its backup',
+    seed: 1,
+    file: 'src/broker/backup/job-pins.js',
+    find: 'backupId: this.job.backupId, topicIds',
+    replace: 'topicIds',
+  },
+  {
+    name: 'backup: local copies are deleted without reading the upload back',
+    seed: 1,
+    file: 'src/broker/tiering/offloader.js',
+    find: 'if (await this.isSound(topic, { range, segment }))',
+    replace: '',
+  },
+  {
+    name: 'backup: each topic ends where its upload has got to, which tears transfers',
+    seed: 1,
     file: 'src/broker/backup/backup.js',
-    find: 'target.ends = committed;',
-    replace: 'target.ends = [];',
+    find: 'topic = trimTopic(topic, found);',
+    replace: '',
+  },
+  {
+    name: 'backup: the positions of pipelines are not restored',
+    seed: 1,
+    file: 'src/broker/backup/pipelines.js',
+    find: 'if (positions.length === 0)',
+    replace: 'if (true)',
   },
 ]

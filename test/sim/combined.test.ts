@@ -34,6 +34,8 @@ const IN_SOME_RUNS = [
   'mixed records',
   'stale commits',
   'restored records',
+  'restored transfers',
+  'corrupted objects',
   'unknown outcomes',
   'producers that stay fenced',
 ]

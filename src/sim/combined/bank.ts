@@ -6,7 +6,7 @@ import type { Admin, Client } from '../../client/api.ts'
 import { TRANSACTIONS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { Brokers } from './brokers.ts'
 import { CommittedConsumer, type Pair, pairOf } from './committed-consumer.ts'
-import { type Context, expected, retry, type Workload } from './context.ts'
+import { type Context, expected, type RestoreCheck, retry, type Workload } from './context.ts'
 import { Resizer } from './resizer.ts'
 import type { Step } from './step.ts'
 import {
@@ -176,8 +176,10 @@ export class Bank implements Workload {
   }
 
   /** Undefined if the scan failed. */
-  private async scan(topic: string): Promise<Pair[] | undefined> {
-    const client = this.clients[this.scans++ % this.clients.length] as Client
+  private async scan(
+    topic: string,
+    client: Client = this.clients[this.scans++ % this.clients.length] as Client,
+  ): Promise<Pair[] | undefined> {
     const read: Pair[] = []
     try {
       for await (const record of client.consumer({
@@ -194,6 +196,36 @@ export class Bank implements Workload {
       return undefined
     }
     return read
+  }
+
+  /** Transfers that had not committed yet may be in the backup or not, but only as a whole. */
+  onBackup(): RestoreCheck {
+    const due = new Set(this.transfers.filter(({ outcome }) => outcome === 'committed'))
+    return async (connect) => {
+      const client = connect()
+      if (!(await this.hasTopics(client)))
+        return due.size > 0 ? 'a topic of the bank is missing' : undefined
+      const scans: Pair[][] = []
+      for (const topic of BANK_TOPICS) scans.push((await this.scan(topic, client)) ?? [])
+      const [debits = [], credits = [], latest = []] = scans
+      const transfers = this.transfers.map(
+        (transfer): Transfer =>
+          transfer.outcome === 'committed' && !due.has(transfer)
+            ? { ...transfer, outcome: 'unknown' }
+            : transfer,
+      )
+      this.context.count('restored transfers', debits.length)
+      return (
+        this.wrongTransfer(debits, credits, new Set(debits.map(([key]) => key)), transfers) ??
+        this.wrongLatest(debits, new Map(latest)) ??
+        (await this.wrongOffset(debits, client.admin()))
+      )
+    }
+  }
+
+  private async hasTopics(client: Client): Promise<boolean> {
+    const names = await client.admin().listTopics()
+    return BANK_TOPICS.every((name) => names.includes(name))
   }
 
   async pending(): Promise<string | undefined> {
@@ -232,8 +264,9 @@ export class Bank implements Workload {
     debits: readonly Pair[],
     credits: readonly Pair[],
     visible: ReadonlySet<string>,
+    transfers: readonly Transfer[] = this.transfers,
   ): string | undefined {
-    for (const { number, outcome } of this.transfers) {
+    for (const { number, outcome } of transfers) {
       const name = `${number}`
       const [out = [], into = []] = [debits, credits].map((pairs) =>
         pairs.flatMap(([key, value]) => (key === name ? Number(value) : [])),
@@ -267,11 +300,16 @@ export class Bank implements Workload {
     return undefined
   }
 
-  private async wrongOffset(debits: readonly Pair[]): Promise<string | undefined> {
+  private async wrongOffset(
+    debits: readonly Pair[],
+    admin: Admin = this.admin,
+  ): Promise<string | undefined> {
     for (const [name, last] of this.lastTransfers(debits)) {
       if (last === undefined) continue
-      const { partitions } = await retry(this.context, () => this.admin.describeGroup(name))
-      const offset = partitions.find(({ partition }) => partition === 0)?.committed
+      const { partitions } = await retry(this.context, () => admin.describeGroup(name))
+      const commit = partitions.find(({ partition }) => partition === 0)
+      // A restore lowers an offset that lies beyond the records, and keeps its metadata.
+      const offset = admin === this.admin ? commit?.committed : Number(commit?.metadata)
       if (offset !== last) return `group ${name} is at offset ${offset}, not ${last}`
     }
     return undefined

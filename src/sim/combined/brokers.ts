@@ -1,14 +1,19 @@
 // The brokers of the combined scenario, each with a Kafka listener, and their faults.
 
 import { prng } from '../../base/prng.ts'
+import { sleep } from '../../base/timing.ts'
 import { CAPABILITIES } from '../../broker/capabilities.ts'
+import type { ObjectStoreSettings } from '../../broker/common/options.ts'
 import { activeRange, openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { SEGMENT_TIMING } from '../../core/segment/types.ts'
 import { DEFAULT_MEMORY_BYTES, memoryLimits } from '../../model/memory-limits.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import { ID_EXPIRY_MS_MIN, TRANSACTION_LIMITS } from '../../model/transaction/types.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { ObjectStore } from '../../ports/object-store.ts'
 import type { ServerSettings } from '../../server/types.ts'
+import { SEGMENTS_DIR } from '../../storage/remote/keys.ts'
 import { FaultInjector } from '../cluster/faults.ts'
 import { METADATA_TIMING } from '../cluster/machines.ts'
 import { brokerHost } from '../cluster/step.ts'
@@ -26,7 +31,10 @@ import { memberHost } from './plan.ts'
 import type { Step } from './step.ts'
 
 const HOUR_MS = 3_600_000
-const OBJECT_STORE = {
+/** Names the cluster's own store, behind a link on which each read of a segment takes seconds. */
+export const SLOW_STORE_URL = 'slow'
+const SLOW_READ_MS = 5000
+export const OBJECT_STORE: ObjectStoreSettings = {
   url: 'simulated',
   uploadBytesPerSecond: 4 * MIB,
   deleteDelayMs: 2000,
@@ -52,8 +60,22 @@ export class Brokers implements Workload {
     this.context = context
     this.wrongClock = clocks[plan.wrongClock] as MachineClock
     const objectStore =
-      plan.objectStore && new SimObjectStore(world.clock, prng(plan.seed), { timeoutMs: 3000 })
+      plan.objectStore &&
+      new SimObjectStore(world.clock, prng(plan.seed), {
+        timeoutMs: 3000,
+        ignoresConditions: plan.objectStore.ignoresConditions === true,
+      })
     this.objectStore = objectStore
+    const openObjectStore =
+      objectStore &&
+      ((url: string, clock: Clock): ObjectStore => {
+        const store = objectStore.connect(clock)
+        const get: ObjectStore['get'] = (key, range) =>
+          sleep(clock, key.startsWith(SEGMENTS_DIR) ? SLOW_READ_MS : 0).then(() =>
+            store.get(key, range),
+          )
+        return url === SLOW_STORE_URL ? { ...store, get } : store
+      })
     const machines = clocks.map((clock, broker) => {
       const host = brokerHost(broker)
       // A lone broker takes an error below an hour for an outage, and below level 3 any error. One of
@@ -69,7 +91,7 @@ export class Brokers implements Workload {
       const settings = (): ServerSettings => this.settingsOf(host)
       return new Machine(
         world,
-        { host, settings, clock, onStart, startMsMax: Infinity, objectStore },
+        { host, settings, clock, onStart, startMsMax: Infinity, openObjectStore },
         context,
       )
     })

@@ -45,6 +45,17 @@ export class ChainSource {
     return this.sent.flatMap(({ outcome }, number) => (outcome === 'visible' ? number : []))
   }
 
+  /** Writes new numbers to each partition of a restored cluster's topic, and returns them. */
+  async sendToCopy(producer: Producer): Promise<number[]> {
+    const numbers: number[] = []
+    for (let i = 0; i < 2 * CHAIN_PARTITIONS; i++) {
+      const number = this.sent.push({ partition: i % CHAIN_PARTITIONS, outcome: 'unknown' }) - 1
+      await this.write(producer, number)
+      numbers.push(number)
+    }
+    return numbers
+  }
+
   /** `read` has the numbers of each partition. */
   check(reader: string, read: readonly number[][], due: readonly number[]): void {
     const wrong = (what: string): void => this.context.violation(`${reader} of ${topic} ${what}`)

@@ -1,7 +1,7 @@
 // Runs the manual's exactly-once loops through the public SDK, each on the output of the one before,
 // while their processes crash, close and are suspended. Each output must equal its input.
 
-import { EastGuardError } from '../../base/errors.ts'
+import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { type Prng, prng } from '../../base/prng.ts'
 import { sleep } from '../../base/timing.ts'
 import type { Client } from '../../client/api.ts'
@@ -16,7 +16,7 @@ import {
   STAGES,
   type Stage,
 } from './chain-stages.ts'
-import { type Context, expected, retry, type Workload } from './context.ts'
+import { type Context, expected, type RestoreCheck, retry, type Workload } from './context.ts'
 import { Resizer } from './resizer.ts'
 
 const POLICY = { partitions: CHAIN_PARTITIONS, retentionMs: -1, segmentEntries: 40 }
@@ -24,6 +24,8 @@ const TIERED = { remoteStorage: 'enabled', localRetentionMs: 0 } as const
 const PROCESS_MS_MAX = 40_000
 const SUSPENDED_MS_MAX = 8000
 const WORK_MS_MAX = 1200
+const RESUME_MS = 30_000
+const RESUME_POLL_MS = 1000
 
 export class Chain implements Workload {
   private readonly context: Context
@@ -51,14 +53,39 @@ export class Chain implements Workload {
     await this.written
   }
 
-  async pending(): Promise<string | undefined> {
+  pending(): Promise<string | undefined> {
+    return this.checkTopics(this.client, this.source.acknowledged())
+  }
+
+  /** The loops go on in the restored cluster, first with what the backup has and then with new input. */
+  onBackup(): RestoreCheck {
+    const { context, source } = this
+    const due = source.acknowledged()
+    return async (connect) => {
+      const client = connect()
+      await this.createTopics(client)
+      for (const stage of STAGES)
+        stage
+          .run({ client: connect(), work: async () => {} })
+          .catch((error: unknown) =>
+            context.violation(`the restored ${stage.name} failed: ${messageOf(error)}`),
+          )
+      const added = await source.sendToCopy(client.producer())
+      for (const untilMs = context.nowMs() + RESUME_MS; ; await context.sleep(RESUME_POLL_MS)) {
+        const pending = await this.checkTopics(client, [...due, ...added])
+        if (pending === undefined || context.nowMs() > untilMs) return pending
+      }
+    }
+  }
+
+  private async checkTopics(client: Client, due: readonly number[]): Promise<string | undefined> {
     const read = (topic: string): Promise<number[][]> =>
-      retry(this.context, () => readNumbers(this.client, topic))
+      retry(this.context, () => readNumbers(client, topic))
     // From the last to the first, so that no output is newer than its input.
     const rejected = (await read(CHAIN_REJECTED)).flat()
     const topics: number[][][] = []
     for (const topic of CHAIN_TOPICS.toReversed()) topics.unshift(await read(topic))
-    this.source.check('the last read', topics[0] ?? [], this.source.acknowledged())
+    this.source.check('the last read', topics[0] ?? [], due)
     return STAGES.map((stage, i) =>
       this.checkStage(stage, topics[i] ?? [], topics[i + 1] ?? [], rejected),
     ).find((each) => each !== undefined)
@@ -87,12 +114,16 @@ export class Chain implements Workload {
     return missing === undefined ? pending : `${name} has written no dead letter for ${missing}`
   }
 
-  private async open(): Promise<void> {
+  private async createTopics(client: Client): Promise<void> {
     const { context } = this
-    const admin = this.client.admin()
+    const admin = client.admin()
     const policy = { ...POLICY, ...(context.plan.objectStore && TIERED) }
     for (const name of [...CHAIN_TOPICS, CHAIN_REJECTED])
       await retry(context, () => admin.createTopic(name, { policy, ifNotExists: true }))
+  }
+
+  private async open(): Promise<void> {
+    await this.createTopics(this.client)
     for (const stage of STAGES) void this.supervise(stage)
     void this.resize()
     await this.source.run()

@@ -1,6 +1,7 @@
 // The state shared by the workloads of the combined scenario, and the interface of a workload.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import type { Client } from '../../client/api.ts'
 import type { Watcher } from '../machine.ts'
 import type { World } from '../world.ts'
 import type { CombinedPlan } from './plan.ts'
@@ -17,6 +18,9 @@ export interface Context extends Watcher {
   count(event: string, times?: number): void
 }
 
+/** `connect` starts a client of the restored cluster. Resolves with what is wrong there, if anything. */
+export type RestoreCheck = (connect: () => Client) => Promise<string | undefined>
+
 /** The scenario calls these in order, and finishes each on all workloads before the next. */
 export interface Workload {
   /** Begins background work. The topics exist. */
@@ -27,6 +31,8 @@ export interface Workload {
   recover?(): Promise<void>
   /** Resolves when the workload has stopped changing topics. */
   stop?(): Promise<void>
+  /** A backup starts now. If it is consistent, a new cluster restores it, and the result checks that. */
+  onBackup?(): RestoreCheck
   /** Describes what has yet to happen. Called repeatedly, and must end with undefined. */
   pending?(): Promise<string | undefined>
 }

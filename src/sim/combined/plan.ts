@@ -55,8 +55,14 @@ export interface CombinedPlan extends Setup {
   readonly hasTransactions?: boolean
   /** Whether the SDK's loops run (chain.ts), and transactional ids expire after a minute. */
   readonly hasChain?: boolean
-  /** The slowest round trip of the object store, and the share of its requests that fail. */
-  readonly objectStore?: { readonly latencyMs: number; readonly failures: number }
+  readonly objectStore?: {
+    /** The slowest round trip. */
+    readonly latencyMs: number
+    /** The share of the requests that fail, and of the uploaded objects that are stored wrongly. */
+    readonly failures: number
+    readonly corruption?: number
+    readonly ignoresConditions?: boolean
+  }
   /** Replaces the sizes of the memory pools, so that requests wait for memory. */
   readonly pools?: Readonly<Record<PoolName, number>>
 }
@@ -105,9 +111,15 @@ function drawPlan(seed: number, isWide: boolean): CombinedPlan {
     steps.push(...drawMemberSteps(other, group))
   }
   const store = prng(seed * 7919 + 400)
+  const quirks = prng(seed * 7919 + 570)
   const objectStore = store.below(2) === 0 &&
     !isLevel1 && {
-      objectStore: { latencyMs: oneOf(store, [20, 300]), failures: oneOf(store, [0, 0.1]) },
+      objectStore: {
+        latencyMs: oneOf(store, [20, 300]),
+        failures: oneOf(store, [0, 0.1]),
+        corruption: oneOf(quirks, [0, 0.05, 0.2]),
+        ignoresConditions: quirks.below(2) === 0,
+      },
     }
   if (objectStore !== false) {
     setup.topics = setup.topics.map((topic) => withRemoteStorage(store, topic))

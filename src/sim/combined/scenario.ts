@@ -146,7 +146,7 @@ class CombinedRun extends Simulation implements Context {
     const admins = new Map(
       topics.map((topic) => [topic.plan.name, new TopicAdmin(this, client.admin(), topic)]),
     )
-    return [
+    const workloads = [
       brokers,
       new CompactionRace(this, brokers, admins),
       new Resizer(this, client.admin()),
@@ -159,8 +159,9 @@ class CombinedRun extends Simulation implements Context {
       ...(plan.hasChain === true ? [new Chain(this, client)] : []),
       // A wrong clock can let an id expire before its producer has renewed it.
       ...(plan.hasChain === true && brokers.hasReliableTime ? [new IdleProducers(this)] : []),
-      ...(brokers.objectStore ? [new Backups(this, brokers.objectStore, client, written)] : []),
     ]
+    const store = brokers.objectStore
+    return store ? [...workloads, new Backups(this, store, client, written, workloads)] : workloads
   }
 
   private groupWorkloads(plan: GroupPlan, client: Client): Workload[] {

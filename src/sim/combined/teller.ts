@@ -294,7 +294,8 @@ export class Teller {
     const { name, raisesEpoch } = this.plan
     const group = { ...this.identity, groupId: name }
     if (!raisesEpoch) await this.addGroup()
-    const topics = [{ name: LATEST_TOPIC, partitions: [{ partitionIndex: 0, committedOffset }] }]
+    const commit = { partitionIndex: 0, committedOffset, committedMetadata: `${committedOffset}` }
+    const topics = [{ name: LATEST_TOPIC, partitions: [commit] }]
     await this.send('group', async (client, host) => {
       const request = { ...group, topics }
       const response = await client.call(

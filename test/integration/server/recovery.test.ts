@@ -6,6 +6,7 @@ import { prng } from '../../../src/base/prng.ts'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import type { ObjectStoreSettings } from '../../../src/broker/common/options.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
+import type { Clock } from '../../../src/ports/clock.ts'
 import { SimObjectStore } from '../../../src/sim/ports/object-store.ts'
 import type { Setup } from '../../../src/sim/zones/brokers.ts'
 import { listAll, topicDir } from '../../../src/storage/remote/keys.ts'
@@ -182,7 +183,9 @@ test('uploads replace lost copies, a backup keeps the gap, and objects wait for 
         backupsKept: 1,
       }
       for (const machine of brokers.machines) {
-        Object.assign(machine['options'], { objectStore: store })
+        Object.assign(machine['options'], {
+          openObjectStore: (_url: string, clock: Clock) => store.connect(clock),
+        })
         machine.kill({ keepUnsynced: true }, 0, 'gets an object store')
       }
       await cluster.caughtUp()

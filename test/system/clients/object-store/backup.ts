@@ -1,4 +1,4 @@
-// A cluster is backed up under load and wiped. Its groups go on in a new cluster.
+// A cluster is backed up under plain and transactional load, and wiped. Its groups go on in a new cluster.
 
 import assert from 'node:assert/strict'
 import { EMPTY, fromUtf8 } from '../../../../src/base/bytes.ts'
@@ -25,6 +25,9 @@ const GROUPS = [
   { group: 'kafka-group', topic: TOPIC },
   { group: 'native-group', topic: PLAIN },
 ] as const
+/** Each transaction writes one number to both. The first is tiered. */
+const LEDGERS = ['debits', 'credits'] as const
+const TELLERS = ['north', 'south', 'east']
 const TICK_MS = 20
 const RESTORED = new RegExp(`-${RESTORED_ID_PREFIX}[0-9a-f]{16}/`)
 
@@ -40,6 +43,9 @@ export async function backupAndRestore(harness: Harness, server: SeaweedFs): Pro
   const tiered = { remoteStorage: 'enabled', localRetentionMs: 0, segmentMs: 2000 } as const
   await admin.createTopic(TOPIC, { policy: { ...policy, ...tiered } })
   await admin.createTopic(PLAIN, { policy })
+  await admin.createTopic(LEDGERS[0], { policy: { ...policy, ...tiered } })
+  await admin.createTopic(LEDGERS[1], { policy })
+  const bank = transfer(harness, source)
   const load = produce(harness, source, 'old')
   const before = consume(harness, source, false)
   const committed = new Map<string, number>()
@@ -54,12 +60,15 @@ export async function backupAndRestore(harness: Harness, server: SeaweedFs): Pro
   })
 
   const acknowledged = new Map(GROUPS.map(({ topic }) => [topic, [...load.rows(topic)]]))
-  await egCli(harness, source, 'backup')
+  const transferred = [...bank.committed]
+  assert.equal(JSON.parse(await egCli(harness, source, 'backup --json')).consistent, true)
+  assert.ok(transferred.length > 0 && bank.committed.length > transferred.length)
   // The groups get ahead of the backup.
   const counts = GROUPS.map(({ topic }) => load.rows(topic).length)
   await harness.until('the groups read newer records', () =>
     GROUPS.every(({ topic }, i) => before.rows(topic).length > (counts[i] ?? 0) + 30),
   )
+  await bank.stop()
   await load.stop()
   await before.stop()
   await source.cluster.stop()
@@ -67,7 +76,22 @@ export async function backupAndRestore(harness: Harness, server: SeaweedFs): Pro
   const target = await startSite(harness, storeConfig(server, 'target'))
   const objects = await objectsOf(server, 'source')
   assert.ok(objects.some((object) => object.includes('/manifest ')))
-  assert.match(await egCli(harness, target, `restore --from ${source.url}`), /2 topics/)
+  for (const command of ['verify-backup', 'restore'])
+    assert.match(await egCli(harness, target, `${command} --from ${source.url}`), /4 topics/)
+  const [debits = [], credits] = await Promise.all(
+    LEDGERS.map(async (topic) =>
+      (await readAll(target.native, topic)).map(({ value }) => value).sort(),
+    ),
+  )
+  assert.deepEqual(credits, debits)
+  assert.deepEqual(
+    transferred.filter((name) => !debits.includes(name)),
+    [],
+  )
+  assert.deepEqual(
+    debits.filter((name) => !bank.committed.includes(name)),
+    [],
+  )
   for (const { topic } of GROUPS) {
     const restored = await readAll(target.native, topic)
     for (const partition of PARTITIONS) {
@@ -101,10 +125,44 @@ export async function backupAndRestore(harness: Harness, server: SeaweedFs): Pro
   const copies = async (): Promise<number> =>
     (await keysOf(server, 'target')).filter((key) => RESTORED.test(key)).length
   assert.ok((await copies()) > 0)
-  for (const { topic } of GROUPS)
+  for (const topic of [TOPIC, PLAIN, ...LEDGERS])
     await egCli(harness, target, `delete-records ${topic} latest --yes`)
   await harness.until('the new cluster deletes its copies', async () => (await copies()) === 0)
   assert.deepEqual(await objectsOf(server, 'source'), objects)
+}
+
+/** Runs transactions until it is stopped, and aborts every fifth. */
+function transfer(harness: Harness, { native }: Site) {
+  const committed: string[] = []
+  const stopping = new AbortController()
+  harness.cleanups.push(() => stopping.abort())
+  const abort = new Error('abort')
+  const running = Promise.all(
+    TELLERS.map(async (transactionalId) => {
+      const producer = native.producer({ transactionalId })
+      for (let round = 1; !stopping.signal.aborted; round++) {
+        const value = `${transactionalId}-${round}`
+        try {
+          await producer.transaction(async (tx) => {
+            for (const topic of LEDGERS) await tx.send({ topic, key: value, value })
+            if (round % 5 === 0) throw abort
+          })
+          committed.push(value)
+        } catch (error) {
+          if (error !== abort) throw error
+        }
+      }
+    }),
+  )
+  // `stop` reports it.
+  running.catch(() => {})
+  return {
+    committed,
+    async stop() {
+      stopping.abort()
+      await running
+    },
+  }
 }
 
 /** Writes to both topics until it is stopped. Its rows are the acknowledged records. */
