@@ -108,7 +108,7 @@ export class ObjectStorage {
   }
 
   start({ partitions, runtimes, ...services }: Services): BackupsApi {
-    const { options, parts, calls, connection } = this
+    const { options, parts, calls, connection, checker, damaged } = this
     const settings = options.objectStore
     const rangeEnds = new RangeEnds({
       calls,
@@ -118,13 +118,12 @@ export class ObjectStorage {
     })
     const { abandonedMs } = settings ?? NO_STORE
     const shared = { ...parts, options, calls, connection }
-    const backups = new BackupService({ ...shared, ...services, rangeEnds, abandonedMs })
+    const backups = new BackupService({ ...shared, ...services, rangeEnds, abandonedMs, damaged })
     this.backups = backups
     this.housekeeping = settings && new Housekeeping({ ...shared, settings, backups })
     this.housekeeping?.start()
     this.offloader.start()
     this.restored.start()
-    const { checker, damaged } = this
     if (settings !== undefined) damaged.start()
     this.scrubber =
       settings?.scrub &&

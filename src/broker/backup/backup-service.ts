@@ -9,11 +9,13 @@ import {
   type BackupJobResult,
 } from '../../model/cluster/backup.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
-import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
+import { uploadOfDir, uploadOfKey } from '../../storage/remote/keys.ts'
+import { damagedKey, type ObjectReader } from '../../storage/remote/remote-segment.ts'
 import type { BackupsApi } from '../api/backups.ts'
 import { ScrubPacer } from '../repair/scrub-pacer.ts'
 import { JSON_NODE_ID, json } from '../rpc/json.ts'
 import type { SnapshotStoreDeps } from '../staging/stager.ts'
+import type { DamagedUploads } from '../tiering/damaged-uploads.ts'
 import { isAlive } from '../tiering/request-upload.ts'
 import { asBrokerError } from '../tiering/store-connection.ts'
 import { Backup, type BackupDeps } from './backup.ts'
@@ -26,6 +28,7 @@ import { serveStaging } from './pipelines.ts'
 import { checkRestoreRequest, Restore, type RestoreDeps } from './restore.ts'
 import { Verification } from './verification.ts'
 
+/** Of each kind, so that restores from a store that hangs do not keep backups from starting. */
 const RUNNING_MAX = 2
 const FINISHED_MAX = 32
 const TOKEN_LENGTH_MAX = 64
@@ -58,13 +61,20 @@ const JOB_STATUS = {
   ),
 }
 
-type Dependencies = Omit<BackupDeps & RestoreDeps, 'coordinators' | 'isRunning' | 'pacer'> &
-  CoordinatorsDeps & { readonly context: SnapshotStoreDeps }
+type Kind = 'backup' | 'restore' | 'verification'
+type Dependencies = Omit<
+  BackupDeps & RestoreDeps,
+  'coordinators' | 'isRunning' | 'pacer' | 'reportDamage'
+> &
+  CoordinatorsDeps & { readonly context: SnapshotStoreDeps; readonly damaged: DamagedUploads }
 
 export class BackupService {
   readonly api: BackupsApi
   private readonly deps: BackupDeps & RestoreDeps
-  private readonly jobs = new Map<string, { readonly job: Job; readonly done: Promise<void> }>()
+  private readonly jobs = new Map<
+    string,
+    { readonly kind: Kind; readonly job: Job; readonly done: Promise<void> }
+  >()
   /** The stores of other clusters that are being read. */
   private readonly sources = new Set<ObjectStore>()
 
@@ -75,6 +85,10 @@ export class BackupService {
       coordinators: coordinators(given),
       pacer: new ScrubPacer(ports.clock, options.objectStore?.restoreBytesPerSecond ?? Infinity),
       isRunning: (job: BackupJobRef) => this.isRunning(job),
+      reportDamage: async (error: EastGuardError) => {
+        const at = uploadOfKey(damagedKey(error)) ?? uploadOfDir(damagedKey(error))
+        if (at !== undefined) await given.damaged.report(at, error)
+      },
     }
     this.deps = deps
     serveStaging(deps.calls, deps.context)
@@ -100,7 +114,7 @@ export class BackupService {
       delete: async (_context, id) => {
         deps.connection.checkConfigured()
         await deps.connection
-          .verify()
+          .verifyOwner()
           .then((store) => deleteBackup(deps, store, id, (job) => this.status(job, false)))
           .catch(rethrow)
       },
@@ -129,7 +143,7 @@ export class BackupService {
   }
 
   private start(
-    kind: 'backup' | 'restore' | 'verification',
+    kind: Kind,
     token: string,
     work: (store: ObjectStore, job: Job) => Promise<unknown>,
   ) {
@@ -143,15 +157,20 @@ export class BackupService {
       )
     connection.checkConfigured()
     const finished = [...this.jobs].filter(([, { job }]) => job.state !== 'running')
-    if (this.jobs.size - finished.length >= RUNNING_MAX) {
-      const message = `this broker is already running ${RUNNING_MAX} backups or restores`
+    const running = [...this.jobs.values()].filter(
+      (each) => each.kind === kind && each.job.state === 'running',
+    )
+    if (running.length >= RUNNING_MAX) {
+      const message = `this broker is already running ${RUNNING_MAX} ${kind}s`
       throw new EastGuardError('TOO_MANY_REQUESTS', message, { hint: 'wait for one to finish' })
     }
     for (const [old] of finished.slice(0, -FINISHED_MAX)) this.jobs.delete(old)
     const job = new Job({ broker: options.nodeId, token }, ports.clock)
     const run = async (): Promise<void> => {
       try {
-        await work(await job.retry(() => connection.verify()), job)
+        const connect = () =>
+          kind === 'verification' ? connection.verifyOwner() : connection.verify()
+        await work(await job.retry(connect), job)
         job.state = 'done'
         job.step = 'done'
         const { backupId: backup, topicsTotal: topics, bytesDone: bytes } = job
@@ -162,7 +181,7 @@ export class BackupService {
         ports.log.warn(`a ${kind} has failed`, { backup: job.backupId, why: job.error.message })
       }
     }
-    const started = { job, done: run() }
+    const started = { kind, job, done: run() }
     this.jobs.set(token, started)
     return started
   }
@@ -195,7 +214,7 @@ export class BackupService {
   private async withSource<T>(url: string, work: (source: ObjectReader) => Promise<T>): Promise<T> {
     const { connection, ports } = this.deps
     connection.checkConfigured()
-    if (url === '') return await connection.verify().then(work).catch(rethrow)
+    if (url === '') return await connection.verifyOwner().then(work).catch(rethrow)
     const source = await ports.openObjectStore?.(url).catch((error: unknown) => {
       throw new EastGuardError('INVALID_ARGUMENT', messageOf(error))
     })

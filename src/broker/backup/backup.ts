@@ -155,6 +155,7 @@ export class Backup {
         if (!(error instanceof FailedCut)) throw error
         why = error.message
         this.retention.releaseAll()
+        if (error.isFinal) break
         this.deps.ports.log.info('a backup could not use its cut', { backup: job.backupId, why })
       }
     }
@@ -216,6 +217,10 @@ export class Backup {
       await forEachConcurrently(left, TOPICS_AT_ONCE, async (target) => {
         const topic = await this.uploads.complete(target)
         if (topic !== undefined) saved.push(this.savedForm(attempt, topic))
+        else
+          this.job.warn(
+            `the topic ${attempt.cut.topics.get(target.topicId)?.name} was deleted before it was stored, and is left out`,
+          )
       })
       const page = await this.writePage(
         attempt.cut,

@@ -7,7 +7,7 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
-import { EastGuardError } from '../../base/errors.ts'
+import { EastGuardError, messageOf } from '../../base/errors.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { ResetRequest } from '../../model/group/offsets.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -49,8 +49,11 @@ export interface Cut {
 
 type Ends = Map<TopicId, TopicEnds>
 
-/** The cut cannot be used, and another may succeed. */
-export class FailedCut extends Error {}
+/** The cut cannot be used. */
+export class FailedCut extends Error {
+  /** Whether another would fail too. */
+  isFinal = false
+}
 
 export class CutChooser {
   private readonly deps: CutDeps
@@ -76,7 +79,14 @@ export class CutChooser {
     const { coordinators, ports } = this.deps
     // Producers wait during the hold, so it begins only when everything answers.
     await this.availableEnds(topics)
-    await this.job.retry(() => Promise.all([coordinators.checkReady(), coordinators.readOffsets()]))
+    await this.job.retry(() => coordinators.readOffsets())
+    await this.job
+      .retry(() => coordinators.checkReady())
+      .catch((error: unknown) => {
+        this.job.throwIfInterrupted()
+        const why = `a transaction coordinator does not answer: ${messageOf(error)}`
+        throw Object.assign(new FailedCut(why), { isFinal: true })
+      })
     const read = async (): Promise<Cut> => {
       const groups = await coordinators.readOffsets()
       const ends = await this.endsInHold(await this.list())

@@ -11,7 +11,7 @@ import type {
 import type { Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { ObjectStoreError } from '../../ports/object-store.ts'
-import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
+import { getAfterFailure, type ObjectReader } from '../../storage/remote/remote-segment.ts'
 import { ScrubPacer } from '../repair/scrub-pacer.ts'
 import { asBrokerError } from '../tiering/store-connection.ts'
 
@@ -95,7 +95,7 @@ export class Job {
     this.throwIfInterrupted()
   }
 
-  async pause(ms: number): Promise<void> {
+  async pause(ms: number = 0): Promise<void> {
     await this.sleeper.sleep(ms)
     this.throwIfInterrupted()
   }
@@ -127,7 +127,10 @@ export class Job {
   reader(store: ObjectReader): ObjectReader {
     return {
       url: store.url,
-      get: (key, range) => this.retry(() => store.get(key, range)),
+      get: (key, range) =>
+        this.retry(() => store.get(key, range)).catch((error: unknown) =>
+          getAfterFailure(store, key, range, error),
+        ),
       list: (directory, after) => this.retry(() => store.list(directory, after)),
     }
   }

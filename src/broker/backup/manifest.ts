@@ -21,9 +21,11 @@ import * as s from '../../base/schema.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../core/metadata/snapshot.ts'
 import type { MetadataState } from '../../core/metadata/types.ts'
 import { RESET_REQUEST } from '../../model/group/offsets.ts'
-import { type Random } from '../../ports/random.ts'
+import { ObjectStoreError } from '../../ports/object-store.ts'
+import type { Random } from '../../ports/random.ts'
 import {
   damagedObject,
+  getAfterFailure,
   isNotFound,
   type ObjectReader,
 } from '../../storage/remote/remote-segment.ts'
@@ -173,7 +175,10 @@ export async function findObjectAt<T>(
   object: BackupObject<T>,
 ): Promise<T | undefined> {
   try {
-    const bytes = await store.get(key)
+    const bytes = await store.get(key).catch((error: unknown) => {
+      if (!(error instanceof ObjectStoreError) || error.fault !== 'denied') throw error
+      return getAfterFailure(store, key, undefined, error)
+    })
     const start = String.fromCharCode(...bytes.subarray(0, FIRST_LINE_BYTES_MAX))
     const [line, format, crc = ''] = FIRST_LINE.exec(start) ?? []
     if (line === undefined) throw new Truncated('it is not part of a backup')

@@ -50,6 +50,7 @@ const ROLL = {
 
 /** The lists are by partition. */
 export interface TopicEnds {
+  readonly name: string
   readonly ends: number[]
   readonly stable: number[]
   readonly logStarts: number[]
@@ -88,9 +89,10 @@ export class RangeEnds {
   async of(topics: readonly TopicSummary[]): Promise<ReadonlyMap<TopicId, TopicEnds>> {
     const found = new Map<TopicId, TopicEnds>()
     const byLeader = new Map<NodeId, Question[]>()
-    for (const { topicId, policy, active } of topics) {
+    for (const { name, topicId, policy, active } of topics) {
       const zeros = (): number[] => new Array<number>(policy.partitions).fill(0)
       const topic = {
+        name,
         ends: zeros(),
         stable: zeros(),
         logStarts: zeros(),

@@ -12,7 +12,7 @@ import { hasCode } from '../../base/has-code.ts'
 import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import type { Placement, Segment, Topic } from '../../core/metadata/types.ts'
-import type { BackupGap, RestoreJobRequest } from '../../model/cluster/backup.ts'
+import { type BackupGap, type RestoreJobRequest, UPLOADS } from '../../model/cluster/backup.ts'
 import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { transfersAtOnce } from '../../model/memory-limits.ts'
@@ -28,6 +28,7 @@ import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import { refused } from '../metadata/refused.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import type { StoreConnection } from '../tiering/store-connection.ts'
+import { backupDirs, isUnreadable } from './catalog.ts'
 import type { Coordinators } from './coordinators.ts'
 import { describeGaps, mergeGaps } from './gaps.ts'
 import {
@@ -38,11 +39,11 @@ import {
   restoredOffsets,
 } from './groups.ts'
 import type { Job } from './job.ts'
-import { JobPin, readPins } from './job-pins.ts'
+import { JobPin, type Pin, readPins } from './job-pins.ts'
 import type { PipelinePosition } from './manifest.ts'
 import { type NewIdOf, stagePositions, withNewInputs } from './pipelines.ts'
 import { checkRestorable, planRestore, type RestorePlan, restoredTopic } from './restore-plan.ts'
-import { listOf, openBackup, type SavedBackup, selectEntries } from './saved-backup.ts'
+import { listOf, matches, openBackup, type SavedBackup, selectEntries } from './saved-backup.ts'
 import { COPY_BYTES, type CopyJob, TopicCopy, type TopicCopyDeps } from './topic-copy.ts'
 import { bytesOf } from './topic-cut.ts'
 import { TopicNames, type TopicNamesDeps, type Wanted } from './topic-names.ts'
@@ -103,6 +104,7 @@ export class Restore {
       large: new PrioritySemaphore(transfersAtOnce(deps.memory.limits, COPY_BYTES)),
       isResumable: this.hasLevel3,
       allowsGaps: request.allowGaps,
+      onDamage: (error) => void (request.from === '' && deps.reportDamage(error)),
     }
     this.pin = new JobPin(deps, stores.target, job, 'restore')
     this.names = new TopicNames(deps, job, this.hasLevel3)
@@ -115,7 +117,7 @@ export class Restore {
       await this.restoreAll()
     } catch (error) {
       await (this.hasBegun ? pin.stop() : pin.remove())
-      if (job.isCancelled) await this.names.releaseAll()
+      if (job.isCancelled || !this.hasBegun) await this.names.releaseAll()
       throw error
     }
     await (this.failures.size > 0 ? pin.stop() : this.removePins())
@@ -124,11 +126,20 @@ export class Restore {
 
   private async restoreAll(): Promise<void> {
     const { deps, job, request, names } = this
-    const backup = await openBackup(this.copyJob.source, request, job, this.pin)
-    const wanted = await this.select(backup)
-    this.newIdOf = (topicId) => names.newIdOf(topicId, backup.entries)
-    this.groups = offsetsByTopic(await this.groupsOf(backup))
+    const backup = await openBackup(this.copyJob.source, request, job, () => this.pin.write())
+    const others = await this.otherRestores()
+    if (request.backupId === '') await this.checkNoOtherIsMeant(others)
+    if (job.isConsistent || request.allowGaps)
+      requireFeatureLevel(deps.metadata, { feature: 'this restore', level: FEATURE_LEVEL_3 })
+    const wanted = selectEntries(backup, request.topics, job.backupId).map((entry) => ({
+      entry,
+      name: request.newName || entry.name,
+    }))
+    job.topicsTotal = wanted.length
     const left = new Set(await names.acquire(wanted))
+    this.newIdOf = (topicId) => names.newIdOf(topicId, backup.entries)
+    await this.load(wanted)
+    this.groups = offsetsByTopic(await this.groupsOf(backup))
     this.hasBegun = true
     await this.pin.write([...names.ids.values()])
     const earlier = wanted.filter((topic) => !left.has(topic))
@@ -144,20 +155,48 @@ export class Restore {
     await forEachConcurrently(wanted, TOPICS_AT_ONCE, (topic) =>
       this.unlessDamaged(topic.name, () => this.restoreOne(topic, left.has(topic))),
     )
-    if (request.topics.length > 0) return
-    for (const why of backup.damage) this.failures.set('some topics', new Error(why))
+    const { topics } = request
+    if (topics.length === 0 || topics.some((name) => name.includes('*')))
+      for (const why of backup.damage) this.failures.set('a topic', new Error(why))
+    if (topics.length > 0) return
     job.step = 'restoring the users'
-    await this.unlessDamaged('the users', async () => restoreUsers(deps, job, await backup.users()))
+    const isResumed = others.some(({ backupId }) => backupId === job.backupId)
+    await this.unlessDamaged('the users', async () =>
+      restoreUsers(deps, job, await backup.users(), isResumed),
+    )
+  }
+
+  /** The pins of the restores that are running or can be resumed. The collector reports a damaged one. */
+  private async otherRestores(): Promise<readonly Pin[]> {
+    const { job, copyJob } = this
+    const pins = await readPins(job.reader(copyJob.target)).catch((error: unknown) => {
+      if (!isUnreadable(error)) throw error
+      return new Map<string, Pin>()
+    })
+    return [...pins.values()].filter(
+      ({ token, topicIds }) => token !== job.ref.token && topicIds.length > 0,
+    )
+  }
+
+  /** A restore that is run again without an id would otherwise go on with a newer backup, which may lack its topics. */
+  private async checkNoOtherIsMeant(others: readonly Pin[]): Promise<void> {
+    const { job, request, copyJob } = this
+    const wanted = request.newName === '' ? request.topics : [request.newName]
+    const isWanted = (name: string): boolean =>
+      wanted.length === 0 || wanted.some((pattern) => matches(pattern, name))
+    for (const { backupId, topicIds } of others) {
+      if (backupId === job.backupId || !(await this.names.reservedAmong(topicIds)).some(isWanted))
+        continue
+      if (backupId !== UPLOADS && !(await backupDirs(copyJob.source, backupId)).has(backupId))
+        continue
+      const message = `the restore of ${backupId} is unfinished, and the latest backup is ${job.backupId}`
+      const hint = `name the backup: eg-cli restore ${backupId} goes on with it`
+      throw new EastGuardError('INVALID_ARGUMENT', message, { hint })
+    }
   }
 
   /** Checks all topics before anything is copied. */
-  private async select(backup: SavedBackup): Promise<readonly Wanted[]> {
-    const { job, request, deps } = this
-    const entries = selectEntries(backup, request.topics, job.backupId)
-    if (job.isConsistent || request.allowGaps)
-      requireFeatureLevel(deps.metadata, { feature: 'this restore', level: FEATURE_LEVEL_3 })
-    const wanted = entries.map((entry) => ({ entry, name: request.newName || entry.name }))
-    job.topicsTotal = wanted.length
+  private async load(wanted: readonly Wanted[]): Promise<void> {
     await forEachConcurrently(wanted, TOPICS_AT_ONCE, async (each) => {
       // A damaged page is reported when the turn of its topics comes.
       const found = await each.entry.load().catch((error: unknown) => {
@@ -168,7 +207,6 @@ export class Restore {
       checkRestorable(saved, planRestore(saved))
       this.loaded.set(each, { saved, positions, policy: this.policyOf(saved) })
     })
-    return wanted
   }
 
   private async groupsOf(backup: SavedBackup): Promise<Groups> {

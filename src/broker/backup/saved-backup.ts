@@ -11,7 +11,6 @@ import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
 import { findBackup } from './catalog.ts'
 import type { Groups } from './groups.ts'
 import type { Job } from './job.ts'
-import type { JobPin } from './job-pins.ts'
 import {
   groupsPage,
   type Manifest,
@@ -48,7 +47,7 @@ export async function openBackup(
   source: ObjectReader,
   { backupId, from }: RestoreJobRequest,
   job: Job,
-  pin: JobPin,
+  pin: () => Promise<void>,
 ): Promise<SavedBackup> {
   job.step = 'reading the manifest'
   let missing: unknown = new EastGuardError(
@@ -64,7 +63,7 @@ export async function openBackup(
     }
   }
   job.backupId ||= UPLOADS
-  await pin.write()
+  await pin()
   // A deletion that has not seen the pin has removed the manifest by now.
   if (job.backupId !== UPLOADS)
     return ofManifest(source, await findBackup(source, job.backupId), job)
@@ -81,7 +80,7 @@ export async function openBackup(
       gaps: [],
       load: async () => ({ topic, positions: [] }),
     })),
-    damage: uploaded.damaged,
+    damage: uploaded.damaged.map((key) => `the object ${key}, which describes a topic, is damaged`),
     groups: async () => [],
     users: async () => [],
   }
@@ -134,7 +133,7 @@ function ofManifest(source: ObjectReader, manifest: Manifest, job: Job): SavedBa
 
 /** No names stand for all topics. A `*` in a name stands for any characters. */
 export function selectEntries(
-  { entries }: SavedBackup,
+  { entries, damage }: SavedBackup,
   names: readonly string[],
   backupId: string,
 ): readonly SavedEntry[] {
@@ -145,6 +144,8 @@ export function selectEntries(
     const found = name.includes('*')
       ? entries.filter((entry) => matches(name, entry.name))
       : [byName.get(name) ?? []].flat()
+    if (found.length === 0 && damage.length > 0)
+      throw new EastGuardError('DAMAGED', `the topic '${name}' was not found, and ${damage[0]}`)
     if (found.length === 0) {
       const message = `the backup ${backupId} has no topic '${name}'`
       throw new EastGuardError('UNKNOWN_TOPIC', message, { hint: 'check the name and the backup' })
@@ -154,7 +155,8 @@ export function selectEntries(
   return entries.filter((entry) => selected.has(entry))
 }
 
-function matches(pattern: string, name: string): boolean {
+export function matches(pattern: string, name: string): boolean {
+  if (!pattern.includes('*')) return pattern === name
   const [first = '', ...others] = pattern.split('*')
   const last = others.pop() ?? ''
   let at = name.startsWith(first) ? first.length : -1

@@ -6,7 +6,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { putI64, putU16, putU32 } from '../../base/bytes.ts'
-import { hasCode } from '../../base/has-code.ts'
+import type { EastGuardError } from '../../base/errors.ts'
 import { endOffsetsOf } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import { overlapping } from '../../core/producers/partition-transactions.ts'
@@ -27,6 +27,7 @@ import { MIB } from '../../model/topic/policy.ts'
 import { type Abort, decodeMarker, isMarker } from '../../model/transaction/marker.ts'
 import type { RemotePiece } from '../../storage/remote/remote-index.ts'
 import {
+  isDamage,
   type ObjectReader,
   RemoteSegment,
   type RemoteSpan,
@@ -50,14 +51,15 @@ interface PlannedSpan {
   readonly from: number
   readonly end: number
   /** An error if the index does not say where the offsets are. */
-  readonly pieces: readonly RemotePiece[] | Error
+  readonly pieces: readonly RemotePiece[] | EastGuardError
 }
 
 interface Observer {
   /** Gets the size of each piece, and may wait. */
   onRead(bytes: number): Promise<void>
   /** The offsets become a hole, unless it throws. It can get the same ones twice. */
-  onDamage(gap: BackupGap, error: Error): void
+  onDamage(gap: BackupGap, error: EastGuardError): void
+  warn(text: string): void
 }
 
 export class SavedTopic {
@@ -77,8 +79,11 @@ export class SavedTopic {
     // Parents have lower numbers than their children.
     for (const range of this.topic.ranges) {
       for (const [index, segment] of range.segments.entries()) {
-        for (const [i, offset] of isLost(segment) ? segment.firstOffsets.entries() : [])
-          this.onLoss(range.firstPartition + i, offset)
+        const ends = isLost(segment) ? endOffsetsOf(this.topic, range, index) : undefined
+        for (const [i, end] of ends?.entries() ?? []) {
+          const offset = segment.firstOffsets[i] as number
+          if (offset < end) this.onLoss(range.firstPartition + i, offset)
+        }
         if (segment.upload?.hasTransactions !== true) continue
         for await (const entries of this.pieces(range, index, index + 1))
           for (const entry of entries) this.track(entry)
@@ -102,7 +107,11 @@ export class SavedTopic {
   /** The lost records may have held a marker. */
   private onLoss(partition: number, offset: number): void {
     const known = this.partitions.get(partition)
-    if (known !== undefined) abortAll(known, offset)
+    if (known === undefined || known.open.size === 0) return
+    this.observer.warn(
+      `records of ${this.topic.name}/${partition} before offset ${offset} count as aborted, because the end of their transaction may be among the lost offsets there`,
+    )
+    abortAll(known, offset)
   }
 
   private track({ partition, baseOffset, batch }: Entry): void {
@@ -134,7 +143,7 @@ export class SavedTopic {
 
   private async *pieces(range: Range, from: number, to: number): AsyncGenerator<readonly Entry[]> {
     const spans = await this.planSpans(range, from, to)
-    const loads: Promise<RemoteSpan | Error>[] = []
+    const loads: Promise<RemoteSpan | EastGuardError>[] = []
     for (const [i, planned] of spans.entries()) {
       for (const { source, pieces } of spans.slice(i + loads.length, i + SPANS_AT_ONCE)) {
         const load =
@@ -147,7 +156,7 @@ export class SavedTopic {
       }
       for (const entries of this.entriesOf(
         planned,
-        await (loads.shift() as Promise<RemoteSpan | Error>),
+        await (loads.shift() as Promise<RemoteSpan | EastGuardError>),
       )) {
         await this.observer.onRead(sizeOf(entries))
         yield entries
@@ -155,7 +164,10 @@ export class SavedTopic {
     }
   }
 
-  private *entriesOf(planned: PlannedSpan, span: RemoteSpan | Error): Generator<readonly Entry[]> {
+  private *entriesOf(
+    planned: PlannedSpan,
+    span: RemoteSpan | EastGuardError,
+  ): Generator<readonly Entry[]> {
     const { source, partition, from, end, pieces } = planned
     if (span instanceof Error) {
       const to = pieces instanceof Error ? end : (pieces.at(-1) as RemotePiece).nextOffset
@@ -178,7 +190,12 @@ export class SavedTopic {
     }
   }
 
-  private holes(partition: number, from: number, to: number, error: Error): readonly Entry[] {
+  private holes(
+    partition: number,
+    from: number,
+    to: number,
+    error: EastGuardError,
+  ): readonly Entry[] {
     const { name: topic, logStartOffsets } = this.topic
     const start = Math.max(from, logStartOffsets[partition] ?? 0)
     if (start < to) this.observer.onDamage({ topic, partition, from: start, to }, error)
@@ -211,8 +228,9 @@ export class SavedTopic {
   }
 }
 
-function asDamage(error: unknown): Error {
-  if (hasCode(error, 'DAMAGED')) return error as Error
+/** Returns a DAMAGED error, and throws any other. */
+export function asDamage(error: unknown): EastGuardError {
+  if (isDamage(error)) return error
   throw error
 }
 

@@ -6,6 +6,7 @@
 import * as z from 'zod'
 import { toHex } from '../../base/bytes.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
+import { EastGuardError } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
 import type { PrioritySemaphore } from '../../base/priority-semaphore.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
@@ -19,6 +20,7 @@ import type { ObjectStore } from '../../ports/object-store.ts'
 import { listAll } from '../../storage/remote/keys.ts'
 import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
 import { RemoteWriter } from '../../storage/remote/remote-writer.ts'
+import { verifyUpload } from '../../storage/remote/verify.ts'
 import { EntryDigest } from '../../storage/segment/digest.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import type { ScrubPacer } from '../repair/scrub-pacer.ts'
@@ -26,8 +28,9 @@ import { UploadDeadline } from '../tiering/upload-deadline.ts'
 import type { Job } from './job.ts'
 import { encodeObject, findObjectAt, jsonObject } from './manifest.ts'
 import type { PlannedSegment, RestorePlan } from './restore-plan.ts'
-import { SavedTopic } from './saved-topic.ts'
+import { asDamage, SavedTopic } from './saved-topic.ts'
 
+const COPIES_MAX = 3
 const SEGMENTS_PER_TOPIC = 4
 /** The memory that the copy of a large segment can need. */
 export const COPY_BYTES: number = 36 * MIB
@@ -52,6 +55,8 @@ export interface TopicCopyDeps {
   readonly abandonedMs: number
   readonly memory: { readonly limits: MemoryLimits }
   readonly pacer: ScrubPacer
+  /** Raises the alert for a damaged object of this cluster's store, and starts its repair. */
+  reportDamage(error: EastGuardError): Promise<void>
 }
 
 export interface CopyJob {
@@ -63,6 +68,8 @@ export interface CopyJob {
   /** Whether the topic's id is reserved, and all collectors respect the job's pin. */
   readonly isResumable: boolean
   readonly allowsGaps: boolean
+  /** Gets each damaged object of the source. */
+  onDamage(error: EastGuardError): void
 }
 
 export class TopicCopy {
@@ -86,7 +93,9 @@ export class TopicCopy {
     )
     this.records = new SavedTopic(of.source, saved, {
       onRead: (bytes) => of.job.pace(deps.pacer, bytes),
+      warn: (text) => of.job.warn(text),
       onDamage: (gap, error) => {
+        of.onDamage(error)
         if (!of.allowsGaps) throw error
         if (this.gaps.push(gap) === 1) of.job.warn(error.message)
       },
@@ -129,15 +138,35 @@ export class TopicCopy {
           if (!hasCode(error, 'DAMAGED')) throw error
         })
       : undefined
-    if (earlier !== undefined) {
+    if (earlier !== undefined && (await this.damageOf(key, earlier)) === undefined) {
       job.bytesTotal -= planned.bytes
       return earlier
     }
-    const contents = await this.copy(planned, key)
+    const contents = await this.soundCopy(planned, key)
     // A later attempt may find the damaged objects repaired.
     if (isResumable && this.gaps.length === 0)
       await job.writer(target).put(progressKey, encodeObject(PROGRESS, contents))
     return contents
+  }
+
+  /** The copy is the only one until brokers download it, and for a tiered topic for good. */
+  private async soundCopy(planned: PlannedSegment, key: SegmentKey): Promise<Contents> {
+    for (let attempt = 1; ; attempt++) {
+      const contents = await this.copy(planned, key)
+      const damage = await this.damageOf(key, contents)
+      if (damage === undefined) return contents
+      if (attempt < COPIES_MAX) continue
+      const message = `this cluster's store does not return what the restore writes: ${damage.message}`
+      throw new EastGuardError('OBJECT_STORE_UNAVAILABLE', message, { retriable: false })
+    }
+  }
+
+  private damageOf(key: SegmentKey, { upload }: Contents): Promise<EastGuardError | undefined> {
+    const { job, target } = this.of
+    return verifyUpload(job.reader(target), key, upload.id, () => job.pause()).then(
+      () => undefined,
+      asDamage,
+    )
   }
 
   private async copy(

@@ -3,7 +3,6 @@
 
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import type { Reservation } from '../../core/metadata/types.ts'
 import type { BackupJobRef } from '../../model/cluster/backup.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/cluster/shards.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -63,6 +62,18 @@ export class TopicNames {
     }
   }
 
+  /** The names of those of these ids that are still reserved. */
+  async reservedAmong(topicIds: readonly TopicId[]): Promise<readonly string[]> {
+    const { metadata } = this.deps
+    const names: string[] = []
+    await forEachConcurrently(topicIds, TOPICS_AT_ONCE, async (topicId) => {
+      await this.job.retry(() => metadata.readBarrier({ topicId }))
+      const name = metadata.reservation({ topicId })?.name
+      if (name !== undefined) names.push(name)
+    })
+    return names
+  }
+
   /** The topic has been created, which has ended its reservation. */
   onCreated({ entry, name }: Wanted, topicId: TopicId): void {
     this.held.delete(name)
@@ -108,7 +119,11 @@ export class TopicNames {
       const reservation = { name, topicId: this.randomId(name), creationToken }
       const result = await metadata.propose({ kind: 'ReserveTopic', ...reservation, replaces: '' })
       if (result.ok) return result.answer.topicId
-      if (result.code !== 'TOPIC_EXISTS') return topicId
+      if (result.code === 'TOPIC_EXISTS') continue
+      this.job.warn(
+        `another restore holds the topic ${name}, so pipelines between it and these topics can repeat outputs`,
+      )
+      return topicId
     }
   }
 
@@ -120,7 +135,11 @@ export class TopicNames {
     await forEachConcurrently(wanted, TOPICS_AT_ONCE, async (each) => {
       const { name, entry } = each
       const topic = await this.job.retry(() => metadata.readBarrier({ name }))
-      const holder: Reservation['holder'] = metadata.reservation({ name })?.holder
+      const { holder, creationToken = entry.creationToken } = metadata.reservation({ name }) ?? {}
+      if (creationToken !== entry.creationToken)
+        this.job.warn(
+          `an earlier restore expected ${name} from another backup; pipelines from it to the topics of that restore can repeat outputs`,
+        )
       if (topic === undefined) missing.add(each)
       else if (topic.creationToken === entry.creationToken)
         this.ids.set(entry.topicId, topic.topicId)

@@ -23,6 +23,7 @@ import { listAll, topicDir, uploadOfKey } from '../../storage/remote/keys.ts'
 import {
   damagedObject,
   isComplete,
+  isDamage,
   type ObjectReader,
 } from '../../storage/remote/remote-segment.ts'
 import { verifyUpload } from '../../storage/remote/verify.ts'
@@ -54,6 +55,7 @@ export interface TopicUploadsDeps extends UploadCalls {
   readonly rangeEnds: RangeEnds
   /** Limits what backups and restores read from the store. */
   readonly pacer: ScrubPacer
+  reportDamage(error: EastGuardError): Promise<void>
 }
 
 export interface Target {
@@ -253,15 +255,15 @@ export class TopicUploads {
           )
         this.verified.set(of.dir, writtenMs)
       } catch (error) {
-        if (!hasCode(error, 'DAMAGED')) throw error
+        if (!isDamage(error)) throw error
         isCurrent = false
-        await this.repair(topic, of.dir, error as Error)
+        await this.repair(topic, of.dir, error)
       }
     })
     return isCurrent
   }
 
-  private async repair({ topicId }: Topic, dir: string, error: Error): Promise<void> {
+  private async repair({ topicId }: Topic, dir: string, error: EastGuardError): Promise<void> {
     const topic = await this.fresh({ topicId })
     const of = topic && uploadsOf(topic).find((each) => each.dir === dir)
     if (topic === undefined || of === undefined) return
@@ -271,6 +273,7 @@ export class TopicUploads {
     this.verifiedEarlier.delete(dir)
     if (!isOffloaded(of.segment) && attempts <= REPAIRS_MAX)
       return await this.uploadSegment(topic, of)
+    await this.deps.reportDamage(error)
     if (!this.allowsGaps) throw error
     this.job.warn(error.message)
     this.damaged.add(dir)

@@ -1,30 +1,47 @@
 // Restores the users of a backup.
 
-import type { AccessChange } from '../../model/access/codec.ts'
+import { equalBytes } from '../../base/bytes.ts'
+import * as s from '../../base/schema.ts'
+import { type AccessChange, CREDENTIAL } from '../../model/access/codec.ts'
 import type { User } from '../../model/access/types.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import { refused } from '../metadata/refused.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+import { encodeBody } from '../rpc/method.ts'
 import type { Job } from './job.ts'
 
-/** A user that exists stays as it is, so that revoked grants do not return. */
+const CREDENTIALS = s.list(CREDENTIAL)
+
+/**
+ * A user that exists stays as it is, so that revoked grants do not return. The exception is one that
+ * an interrupted attempt has created, but not given its grants.
+ */
 export async function restoreUsers(
   { metadata, wallClocks }: { readonly metadata: MetadataLog; readonly wallClocks: WallClocks },
   job: Job,
   users: readonly User[],
+  isResumed: boolean,
 ): Promise<void> {
-  const alter = (change: AccessChange): Promise<void> =>
-    job.retry(async () => {
-      const result = await metadata.propose({
-        kind: 'AlterAccess',
-        change,
-        timeMs: wallClocks.latest(),
-      })
-      if (!result.ok) throw refused(result)
-    })
   for (const { name: user, credentials, grants, quota } of users) {
+    const isBare = (): boolean => {
+      const found = metadata.state.access.users.get(user)
+      return (
+        found?.grants.length === 0 &&
+        equalBytes(encodeBody(CREDENTIALS, found.credentials), encodeBody(CREDENTIALS, credentials))
+      )
+    }
+    const alter = (change: AccessChange): Promise<void> =>
+      job.retry(async () => {
+        const result = await metadata.propose({
+          kind: 'AlterAccess',
+          change,
+          timeMs: wallClocks.latest(),
+        })
+        // An attempt that seemed to fail may have created the user.
+        if (!result.ok && !(change.kind === 'createUser' && isBare())) throw refused(result)
+      })
     const existing = metadata.state.access.users.get(user)
-    if (existing !== undefined) {
+    if (existing !== undefined && !(isResumed && isBare())) {
       const lacksGrants =
         existing.grants.length < grants.length ? ', with fewer grants than in the backup' : ''
       job.warn(`the user '${user}' exists, and was left as it is${lacksGrants}`)

@@ -1,7 +1,7 @@
 // Reads a backup as a restore would, and stores nothing.
 
 import { forEachConcurrently } from '../../base/concurrently.ts'
-import { EastGuardError } from '../../base/errors.ts'
+import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
 import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
 import type { BackupGap, RestoreJobRequest } from '../../model/cluster/backup.ts'
@@ -27,6 +27,7 @@ export class Verification {
   private readonly large: PrioritySemaphore
   private readonly gaps: BackupGap[] = []
   private readonly damage = new Set<string>()
+  private readonly objects = new Map<string, EastGuardError>()
 
   constructor(deps: TopicCopyDeps, source: ObjectReader, own: ObjectStore, job: Job) {
     this.deps = deps
@@ -40,6 +41,8 @@ export class Verification {
   async run(request: RestoreJobRequest): Promise<void> {
     const { job, damage } = this
     await this.read(request).finally(() => this.pin.remove())
+    if (request.from === '')
+      for (const error of this.objects.values()) await this.deps.reportDamage(error)
     for (const message of damage) job.warn(message)
     job.gaps = mergeGaps(this.gaps)
     const [first] = damage
@@ -53,7 +56,12 @@ export class Verification {
 
   private async read(request: RestoreJobRequest): Promise<void> {
     const { job } = this
-    const backup = await openBackup(this.source, request, job, this.pin)
+    const backup = await openBackup(this.source, request, job, () =>
+      // The store may be full.
+      this.pin
+        .write()
+        .catch((error: unknown) => job.warn(`the backup was not pinned: ${messageOf(error)}`)),
+    )
     const entries = selectEntries(backup, request.topics, job.backupId)
     for (const message of backup.damage) this.damage.add(message)
     job.topicsTotal = entries.length
@@ -78,9 +86,11 @@ export class Verification {
     for (const gap of entry.gaps) this.gaps.push(gap)
     const records = new SavedTopic(this.source, topic, {
       onRead: (bytes) => job.pace(deps.pacer, bytes),
+      warn: (text) => job.warn(text),
       onDamage: (gap, error) => {
         this.gaps.push(gap)
         this.damage.add(error.message)
+        this.objects.set(error.message, error)
       },
     })
     await large.run(() => records.loadOutcomes())

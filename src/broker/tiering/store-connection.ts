@@ -8,7 +8,7 @@ import { fromUtf8, toHex, utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import { type ObjectStore, ObjectStoreError } from '../../ports/object-store.ts'
-import { SEGMENTS_DIR } from '../../storage/remote/keys.ts'
+import { OWNER_KEY, SEGMENTS_DIR } from '../../storage/remote/keys.ts'
 import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import { requireFeatureLevel } from '../metadata/feature-level.ts'
@@ -25,7 +25,6 @@ import { type PeerDependencies, SharingProof } from './sharing-proof.ts'
 
 export { putUnlessPresent }
 
-const OWNER_KEY = 'cluster.json'
 const OWNER = z.object({ format: z.literal(1), clusterId: z.string(), storeId: z.string().min(1) })
 type Owner = z.infer<typeof OWNER>
 
@@ -87,6 +86,14 @@ export class StoreConnection {
       this.verifying = undefined
     })
     return this.verifying
+  }
+
+  /** Like `verify`, but a store that refuses writes passes, so that its backups can be listed and deleted. */
+  verifyOwner(): Promise<ObjectStore> {
+    return this.verify().catch((error: unknown) => {
+      if (!this.isOwned || this.conflict !== undefined) throw error
+      return this.checkConfigured()
+    })
   }
 
   /** For reading segments. It goes through other brokers while this one must not use its store. */

@@ -88,14 +88,14 @@ async function verify(context: CommandContext, id: string, flags: RestoreFlags):
   )
 }
 
+/** An empty name is refused, because leaving it out could select all topics. */
 function topicNames(text: string, earlier: readonly string[] = []): readonly string[] {
-  return [
-    ...earlier,
-    ...text
-      .split(',')
-      .map((name) => name.trim())
-      .filter((name) => name !== ''),
-  ]
+  const names = text
+    .split(',')
+    .map((name) => name.trim())
+    .filter((name) => name !== '')
+  if (names.length === 0) throw new UsageError('--topic needs a name')
+  return [...earlier, ...names]
 }
 
 function selection(

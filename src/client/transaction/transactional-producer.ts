@@ -1,6 +1,6 @@
 // A producer with a transactional id. Runs its transactions in call order, and ends each.
 
-import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import { EastGuardError } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
 import { deadlineIn, TIMER_MS_MAX, within } from '../../base/timing.ts'
 import type { TransactionalProducer as Identity } from '../../model/transaction/types.ts'

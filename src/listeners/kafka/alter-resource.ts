@@ -1,6 +1,6 @@
 // The part that AlterConfigs and IncrementalAlterConfigs have in common.
 
-import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import { EastGuardError } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import type { StoredPolicy } from '../../model/topic/stored-policy.ts'

@@ -7,6 +7,8 @@ import type { TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import type { ListedObject, ObjectStore } from '../../ports/object-store.ts'
 
+/** Names the store's cluster. */
+export const OWNER_KEY = 'cluster.json'
 export const SEGMENTS_DIR = 'segments/'
 export const DAMAGED_DIR = 'damaged/'
 

@@ -13,7 +13,7 @@ import {
   ObjectStoreError,
 } from '../../ports/object-store.ts'
 import { readPiece } from '../segment/check.ts'
-import { indexKey, partKey, uploadDir } from './keys.ts'
+import { indexKey, OWNER_KEY, partKey, uploadDir } from './keys.ts'
 import { RemoteIndex, type RemotePiece } from './remote-index.ts'
 
 export type ObjectReader = Pick<ObjectStore, 'url' | 'get' | 'list'>
@@ -107,6 +107,28 @@ export function damagedObject(
   return new EastGuardError('DAMAGED', `${OBJECT_PROBLEM}${key} in ${url} is damaged: ${why}`, {
     detail: { key },
     hint: 'see docs/operate/object-storage.md#damage',
+  })
+}
+
+/**
+ * For a read that has failed for good. If the store answers another, the object is read once more, and
+ * counts as damaged if that fails too, as when it is denied or archived.
+ */
+export async function getAfterFailure(
+  store: ObjectReader,
+  key: string,
+  range: ByteRange | undefined,
+  failure: unknown,
+): Promise<Uint8Array> {
+  if (!(failure instanceof ObjectStoreError) || isNotFound(failure)) throw failure
+  await store.get(OWNER_KEY).catch(() => Promise.reject(failure))
+  return await store.get(key, range).catch((error: unknown) => {
+    if (!(error instanceof ObjectStoreError) || isNotFound(error)) throw error
+    throw damagedObject(
+      store,
+      key,
+      `requests for it fail, though the store answers others: ${error.message}`,
+    )
   })
 }
 

@@ -240,3 +240,17 @@ test('below feature level 3, a backup is inconsistent, in the released format, a
     assert.deepEqual((await consume(c.admin, 'g', 't', 4)).sort(), written)
   })
 })
+
+test('a topic that is deleted after the cut is named in a warning', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await admin.createTopic('t', { policy: { partitions: 1 } })
+    await c.admin.producer({ codec: 'none' }).send({ topic: 't', value: ''.padEnd(100_000) })
+    let step = ''
+    const backup = admin.backup({ onProgress: (status) => void (step = status.step) })
+    await c.until('it has cut', () => step === 'uploading')
+    await admin.deleteTopic('t')
+    assert.deepEqual((await backup).warnings, [
+      'the topic t was deleted before it was stored, and is left out',
+    ])
+  }, SLOW))

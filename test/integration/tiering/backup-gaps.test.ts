@@ -6,6 +6,7 @@ import { EastGuardError } from '../../../src/base/errors.ts'
 import type { BackupJobResult } from '../../../src/model/cluster/backup.ts'
 import { outcomeOf } from '../auth/support.ts'
 import { allowTransactions, text } from './backup-support.ts'
+import { withDamage } from './damage-support.ts'
 import { recordsOf, type StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
 
 const ONE_PER_SEGMENT = { partitions: 1, segmentEntries: 1 }
@@ -38,6 +39,18 @@ async function objectOf(c: StoreCluster, segment: number, name: string): Promise
   return found ?? assert.fail('no such object')
 }
 
+/** On every replica, after a restart has emptied the caches. */
+async function damageSecondSegment(c: StoreCluster): Promise<void> {
+  for (const index of [0, 1, 2]) await c.startWithStore(index)
+  await c.pause(3000)
+  for (const disk of c.disks) {
+    const files = disk
+      .paths()
+      .filter((path) => path.startsWith('topics/t-') && path.endsWith('.log'))
+    disk.flipBit(files.find((path) => /\b0*2\.log$/.test(path)) ?? assert.fail(), 150_000, 1)
+  }
+}
+
 /** Reads past each loss, and notes it as `-`. */
 async function readAroundLosses(c: StoreCluster, topic: string): Promise<string[]> {
   const values: string[] = []
@@ -63,14 +76,7 @@ test('a segment that no replica can read is a named gap, and the rest is backed 
   withStore(async (c) => {
     const admin = c.admin.admin()
     await fill(c, ONE_PER_SEGMENT)
-    for (const index of [0, 1, 2]) await c.startWithStore(index)
-    await c.pause(3000)
-    for (const disk of c.disks) {
-      const files = disk
-        .paths()
-        .filter((path) => path.startsWith('topics/t-') && path.endsWith('.log'))
-      disk.flipBit(files.find((path) => /\b0*2\.log$/.test(path)) ?? assert.fail(), 150_000, 1)
-    }
+    await damageSecondSegment(c)
     const backup = await damagedJob(admin.backup(), /was stored without offsets 1 to 1 of t\/0$/)
     assert.deepEqual(backup.gaps, [gap(1, 2)])
     assert.deepEqual(
@@ -126,10 +132,6 @@ for (const [name, kind] of [
       await admin.backup()
       await c.pause(1000)
       c.store.damage(await objectOf(c, 2, name), { kind, touch: true })
-      await damagedJob(
-        admin.verifyBackup(),
-        /lacks offsets 1 to 1 of t\/0; the object .* is damaged/,
-      )
       await admin.backup()
       const { bytesGot } = c.store.counts
       await admin.backup()
@@ -186,4 +188,68 @@ test('damaged offsets stop a restore unless gaps are allowed, and fail a verific
     await damagedJob(admin.restore({ topic: 't' }), /^nothing was restored/)
     await damagedJob(admin.restore({ topic: 't', allowGaps: true }), /except the committed offsets/)
     assert.equal((await recordsOf(c.admin, 't')).length, 3)
+  }))
+
+test('damage that a verification finds is repaired, although the object seems unchanged', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await fill(c, ONE_PER_SEGMENT)
+    const { backupId } = await admin.backup()
+    c.store.corrupt(await objectOf(c, 2, '000000'))
+    await damagedJob(admin.verifyBackup(), /lacks offsets 1 to 1 of t\/0; the object .* is damaged/)
+    await admin.backup()
+    await admin.verifyBackup()
+    await admin.verifyBackup({ backupId })
+  }))
+
+test('a lost segment hides no transaction of a partition that had no offset in it', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await allowTransactions(c)
+    await admin.createTopic('t', { policy: { partitions: 2, segmentEntries: 1 } })
+    await c.admin.producer({ transactionalId: 'tx' }).transaction(async (tx) => {
+      await tx.send({ topic: 't', partition: 1, value: 'debit' })
+      await c.admin
+        .producer({ codec: 'none' })
+        .send({ topic: 't', partition: 0, value: ''.padEnd(300_000) })
+    })
+    await damageSecondSegment(c)
+    await damagedJob(admin.backup(), /without offsets 0 to 0 of t\/0$/)
+    await damagedJob(admin.restore({ topic: 't', newName: 'copy', allowGaps: true }), /of t\/0$/)
+    const values: string[] = []
+    for await (const { value } of c.admin.consumer({
+      topic: 'copy',
+      partitions: [1],
+      stopAtEnd: true,
+    }))
+      values.push(text(value))
+    assert.deepEqual(values, ['debit'])
+  }))
+
+test('a denied object is a gap, and a backup with a denied manifest can be deleted', () =>
+  withDamage(async (c) => {
+    const admin = c.admin.admin()
+    await fill(c, { ...TIERED, ...ONE_PER_SEGMENT })
+    await c.offloaded('t', 3)
+    let denied = await objectOf(c, 2, '000000')
+    c.faultOf = (operation, key) => (operation === 'get' && key === denied ? 'denied' : undefined)
+    const { backupId } = await damagedJob(admin.backup(), /without offsets 1 to 1 of t\/0$/)
+    await damagedJob(admin.restore({ topic: 't', newName: 'copy', allowGaps: true }), /1 to 1/)
+    assert.deepEqual(await readAroundLosses(c, 'copy'), ['a', '-', 'c'])
+    denied = `backups/${backupId}/manifest`
+    assert.deepEqual(await admin.listBackups(), [])
+    await admin.deleteBackup(backupId)
+  }))
+
+test('the backups in a store that refuses writes can be listed, verified and deleted', () =>
+  withDamage(async (c) => {
+    const admin = c.admin.admin()
+    await fill(c, ONE_PER_SEGMENT)
+    const { backupId } = await admin.backup()
+    c.faultOf = (operation) => (operation === 'put' ? 'unavailable' : undefined)
+    await c.startWithStore(2)
+    await c.pause(8000)
+    assert.equal((await admin.listBackups()).length, 1)
+    assert.match((await admin.verifyBackup()).warnings.join(), /^the backup was not pinned/)
+    await admin.deleteBackup(backupId)
   }))

@@ -24,6 +24,7 @@ async function recoverable(c: StoreCluster): Promise<string[]> {
   if (topic === undefined) return []
   const saved = new SavedTopic(c.store.connect(), topic, {
     onRead: async () => {},
+    warn: assert.fail,
     onDamage: (_gap, error) => assert.fail(error),
   })
   const places: string[] = []

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import type { BackupJobStatus } from '../../../src/model/cluster/backup.ts'
 import type { RunningBroker } from '../../../src/server/types.ts'
 import { driven } from '../../unit/ports/support.ts'
-import { login, outcomeOf } from '../auth/support.ts'
+import { login, outcomeOf, topicGrant } from '../auth/support.ts'
 import { BROKERS, SETTINGS, SETTLE_MS } from '../server/partial-views.ts'
 import { acrossClusters, text } from './backup-support.ts'
 import { recordsOf, StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
@@ -210,3 +210,57 @@ test('brokers that keep only some topics respect a reservation that they learn l
     for (const client of clients) assert.deepEqual(await valuesOf(client, 't'), values)
   })
 })
+
+test('a restore that is run again after a newer backup asks which one is meant', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    const { values, backupId } = await lostTopic(c)
+    const { outcome, broker } = await twoThirdsRestored(c)
+    await c.startWithStore(broker, SLOW)
+    await outcome
+    await admin.backup()
+    for (const options of [{}, { topic: 't' }])
+      await assert.rejects(admin.restore(options), {
+        code: 'INVALID_ARGUMENT',
+        hint: new RegExp(backupId),
+      })
+    await admin.restore({ backupId })
+    assert.deepEqual(await valuesOf(c.admin, 't'), values)
+  }, SLOW))
+
+test('a resumed restore gives its grants to a user that was only created', () =>
+  withStore(async (c) => {
+    await c.user('reader', topicGrant('consume', 't'), topicGrant('describe', 't'))
+    const { values } = await lostTopic(c)
+    const stop = new AbortController()
+    const { outcome } = await twoThirdsRestored(c, stop.signal)
+    stop.abort()
+    await outcome
+    await c.access.revoke('reader', [topicGrant('consume', 't'), topicGrant('describe', 't')])
+    assert.equal((await c.admin.admin().restore()).users, 1)
+    assert.deepEqual(await valuesOf(c.client(login('reader')), 't'), values)
+  }, SLOW))
+
+test('a restore that is refused after it has reserved its names frees them', () =>
+  withStore(async (c) => {
+    await lostTopic(c)
+    assert.equal(
+      await outcomeOf(c.admin.admin().restore({ replicationFactor: 5 })),
+      'NOT_ENOUGH_BROKERS',
+    )
+    await c.admin.admin().createTopic('t', { timeoutMs: 1000 })
+    assert.deepEqual(c.store.keys('pins/'), [])
+  }))
+
+test('a restore reads its copies back, and writes a damaged one again', () =>
+  withStore(async (c) => {
+    const { values } = await lostTopic(c)
+    let left = Infinity
+    c.store.observe(({ kind, key }) => {
+      if (kind === 'put' && /-r[0-9a-f]{16}\/000000$/.test(key) && left-- > 0) c.store.corrupt(key)
+    })
+    await assert.rejects(c.admin.admin().restore(), /store does not return what the restore writes/)
+    left = 2
+    await c.admin.admin().restore()
+    assert.deepEqual(await valuesOf(c.admin, 't'), values)
+  }))

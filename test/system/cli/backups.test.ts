@@ -41,6 +41,8 @@ test('a deleted topic is restored, also under another name', async (t) => {
   const { backup_id: id } = JSON.parse(eg('backup --json')) as { backup_id: string }
   assert.ok(eg('list-backups').includes(id))
   assert.match(eg('describe-topic orders'), /upload lag/i)
+  assert.match(eg('list-backups'), / consistent/)
+  assert.match(eg('verify-backup --topic ord*,orders'), /^verified backup .*1 topic/)
   eg('delete-topic orders --yes')
   assert.match(eg('restore'), /restored backup .*1 topic/)
   assert.equal(eg('consume orders --raw'), 'a\nb\n')
@@ -56,5 +58,6 @@ test('errors name the missing store and repeat no credentials', async (t) => {
   const eg = await start(t, false)
   assert.match(eg('backup', 1), /object_store_url/)
   assert.match(eg('restore --as copy', 2), /--as needs --topic/)
+  assert.match(eg('restore --topic ,', 2), /--topic needs a name/)
   assert.doesNotMatch(eg('list-backups --from file://user:hunter2@/store', 2), /hunter2/)
 })

@@ -1,4 +1,4 @@
-import { EastGuardError, type ErrorCode } from '../../../base/errors.ts'
+import { EastGuardError } from '../../../base/errors.ts'
 import { hasCode } from '../../../base/has-code.ts'
 import { topicId } from '../../../model/ids.ts'
 import { leaderEpochOf, type TopicView } from '../../../model/topic/metadata.ts'
