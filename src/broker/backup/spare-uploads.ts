@@ -1,13 +1,15 @@
 // Makes the metadata forget the uploads that only a deleted backup needed, so that the collector
 // deletes them. Every replica first reads its copy, because the upload may be the only sound one.
+// A copy in which `eastguard repair` has left holes has valid checksums, so its digest is compared too.
 
 import * as z from 'zod'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import { MIB } from '../../model/topic/policy.ts'
-import type { LogStore } from '../../storage/types.ts'
+import type { LogStore, SegmentLog } from '../../storage/types.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
+import { digestPacer } from '../control/digest-pacer.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { ScrubPacer } from '../repair/scrub-pacer.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
@@ -24,7 +26,7 @@ const BYTES_PER_SECOND_MIN = MIB / 4
 const KEY = z.object({ topicId: JSON_TOPIC_ID, range: z.int(), segment: z.int() })
 const IS_SOUND = {
   name: 'backup.isCopySound',
-  request: json(z.object({ key: KEY, endEntry: z.int() })),
+  request: json(z.object({ key: KEY, endEntry: z.int(), digest: z.string() })),
   response: json(z.boolean()),
 }
 
@@ -34,6 +36,7 @@ export interface SpareUpload {
   readonly uploadId: string
   readonly replicas: readonly NodeId[]
   readonly endEntry: number
+  readonly digest: string
   readonly bytes: number
 }
 
@@ -56,6 +59,7 @@ export function spareUploadsOf(topic: Topic): readonly SpareUpload[] {
       uploadId: of.upload.id,
       replicas: of.segment.replicas,
       endEntry: of.segment.endEntry ?? 0,
+      digest: of.segment.digest,
       bytes: of.upload.bytes,
     }))
 }
@@ -63,11 +67,15 @@ export function spareUploadsOf(topic: Topic): readonly SpareUpload[] {
 export class SpareUploads {
   private readonly deps: SpareUploadsDeps
   private readonly pacer: ScrubPacer
+  /** Copies that differ from their settled segments, and need not be read again. */
+  private readonly differing = new WeakSet<SegmentLog>()
 
   constructor(deps: SpareUploadsDeps) {
     this.deps = deps
     this.pacer = new ScrubPacer(deps.ports.clock, deps.options.scrub?.bytesPerSecond ?? Infinity)
-    deps.calls.register(IS_SOUND, ({ key, endEntry }) => this.isSoundHere(key, endEntry))
+    deps.calls.register(IS_SOUND, ({ key, endEntry, digest }) =>
+      this.isSoundHere(key, endEntry, digest),
+    )
   }
 
   stop(): void {
@@ -98,27 +106,33 @@ export class SpareUploads {
     }
   }
 
-  private async isSound({ key, replicas, endEntry, bytes }: SpareUpload): Promise<boolean> {
+  private async isSound({ key, replicas, endEntry, digest, bytes }: SpareUpload): Promise<boolean> {
     const { calls, options } = this.deps
     if (!replicas.every((node) => isAlive(options, node))) return false
     const rate = Math.min(BYTES_PER_SECOND_MIN, (options.scrub?.bytesPerSecond ?? Infinity) / 2)
     const timeoutMs = CALL_MS_MIN + (1000 * bytes) / rate
     const answers = replicas.map((node) =>
-      calls.call(node, IS_SOUND, { key, endEntry }, timeoutMs).catch(() => false),
+      calls.call(node, IS_SOUND, { key, endEntry, digest }, timeoutMs).catch(() => false),
     )
     return (await Promise.all(answers)).every(Boolean)
   }
 
-  private async isSoundHere(key: SegmentKey, endEntry: number): Promise<boolean> {
-    const log = this.deps.store.find(key)
+  private async isSoundHere(key: SegmentKey, endEntry: number, digest: string): Promise<boolean> {
+    const { calls, ports, store } = this.deps
+    const log = store.find(key)
+    if (log === undefined || this.differing.has(log)) return false
     const seemsSound = (): boolean =>
-      log?.durableEnd === endEntry && log.damage === undefined && log.verifier.fault === undefined
+      log.durableEnd === endEntry && log.damage === undefined && log.verifier.fault === undefined
     if (!seemsSound()) return false
-    await log?.verifier.verify(async (bytes) => {
+    await log.verifier.verify(async (bytes) => {
       await this.pacer.consume(bytes)
-      this.deps.calls.throwIfStopped()
+      calls.throwIfStopped()
     })
-    return seemsSound() && this.deps.store.find(key) === log
+    if (!seemsSound()) return false
+    const pause = digestPacer(ports.clock, () => false)
+    const found = await log.digest(undefined, () => pause().then(() => calls.throwIfStopped()))
+    if (found !== digest) this.differing.add(log)
+    return found === digest && seemsSound() && store.find(key) === log
   }
 }
 

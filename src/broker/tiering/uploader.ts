@@ -286,8 +286,9 @@ export class Uploader {
     const { context, ports } = this.deps
     const pause = digestPacer(ports.clock, () => false)
     const digest = await log.digest(undefined, () => pause().then(() => this.checkRunning()))
-    // An operator has accepted that loss, and there is no better copy.
-    const isRepaired = hasHoles && segment.replicas.length === 1
+    // An operator has accepted that loss, and there is no better copy. An upload may be one, even
+    // while it cannot be read.
+    const isRepaired = hasHoles && segment.replicas.length === 1 && segment.upload === undefined
     if (digest !== segment.digest && !isRepaired) this.differing.add(log)
     if (this.differing.has(log) || context.store.find(log.key) !== log) throw differs()
     return digest
