@@ -148,13 +148,14 @@ export class ObjectStorage {
   state(): ObjectStorageState {
     const nowMs = this.parts.ports.clock.monotonic()
     if (this.last !== undefined && nowMs - this.last.atMs < STATE_AGE_MS) return this.last.state
-    const { housekeeping } = this
+    const { connection, housekeeping } = this
     const { pendingBytes, lagMs, failingMs } = this.offloader.backlog()
+    const usesStore = this.parts.metadata.state.cluster?.objectStoreId !== undefined
     const failing = (task: HousekeepingTask): number => housekeeping?.failingMs(task) ?? 0
     const state = {
       pendingBytes,
       uploadLagMs: lagMs,
-      isRefused: this.connection.conflict !== undefined,
+      isRefused: (usesStore ? connection.knownFault : connection.conflict) !== undefined,
       failingMs: Math.max(
         failingMs,
         failing('connect'),
