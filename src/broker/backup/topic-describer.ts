@@ -1,5 +1,6 @@
 // Keeps the descriptions of tiered topics (uploaded-topics.ts) up to date. The leader of a metadata
 // shard writes those of its topics, from feature level 3: an older collector would not honour them.
+// It also reads them back in turn, and writes again one that it cannot read, whatever the cause.
 
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import type { Topic } from '../../core/metadata/types.ts'
@@ -7,17 +8,19 @@ import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { hasRemoteStorage } from '../../model/topic/policy.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
+import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import { Pacer } from '../listing/sorted.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import type { StoreConnection } from '../tiering/store-connection.ts'
+import { asBrokerError, type StoreConnection } from '../tiering/store-connection.ts'
 import { markCollection } from './collection-marks.ts'
 import { isTiered, lacksCompacted } from './uploaded-cut.ts'
 import {
   describeAsDeleted,
   listDescriptions,
+  readDescription,
   removeDescriptions,
   writeDescription,
 } from './uploaded-topics.ts'
@@ -27,6 +30,10 @@ const TOPICS_AT_ONCE = 8
 const BYTES_PER_SECOND_PER_TOPIC = 128 * 1024
 /** How often a leader looks for descriptions that are missing or left over. */
 const COMPARE_MS = 3_600_000
+/** How often each description is read back, unless the store is scrubbed more often. */
+const READ_BACK_MS = 3_600_000
+const READS_PER_RUN = 8
+const READ_BYTES_PER_SECOND = 128 * 1024
 
 interface Dependencies {
   readonly options: BrokerOptions
@@ -42,6 +49,11 @@ export class TopicDescriber {
   /** The topics that may have a description, and from when the next may be written. */
   private readonly described = new Map<TopicId, number>()
   private readonly changed = new Set<TopicId>()
+  /** The topics whose descriptions are left to read back in this round. */
+  private unread: TopicId[] = []
+  private readonly unreadable = new Set<TopicId>()
+  private nextRoundMs = -Infinity
+  private nextReadMs = -Infinity
 
   constructor(deps: Dependencies) {
     this.deps = deps
@@ -60,6 +72,7 @@ export class TopicDescriber {
     const { connection, metadata, ports } = this.deps
     const shards = this.shardsToCompare()
     if (shards.size > 0) await this.compare(await connection.verify(), shards)
+    await this.readBack()
     const due = await this.dueTopics()
     if (due.length === 0) return
     const store = await connection.verify()
@@ -91,7 +104,7 @@ export class TopicDescriber {
         hasLost = this.comparedMs.delete(shard) || hasLost
       else if (ports.clock.monotonic() - comparedMs >= COMPARE_MS) due.add(shard)
     }
-    for (const topics of hasLost ? [this.described, this.changed] : []) {
+    for (const topics of hasLost ? [this.described, this.changed, this.unreadable] : []) {
       for (const topicId of topics.keys())
         if (!this.comparedMs.has(metadata.shardOf(topicId))) topics.delete(topicId)
     }
@@ -111,6 +124,51 @@ export class TopicDescriber {
       if (!shards.has(metadata.shardOf(topicId))) continue
       if (stored.get(topicId)?.versions.includes(version) !== true) this.changed.add(topicId)
     }
+  }
+
+  private async readBack(): Promise<void> {
+    const { connection, options, ports } = this.deps
+    const nowMs = ports.clock.monotonic()
+    if (nowMs < this.nextReadMs) return
+    if (this.unread.length === 0 && this.described.size > 0 && nowMs >= this.nextRoundMs) {
+      this.unread = [...this.described.keys()]
+      const scrubMs = options.objectStore?.scrub?.intervalMs || Infinity
+      this.nextRoundMs = nowMs + Math.min(READ_BACK_MS, scrubMs)
+    }
+    let bytes = 0
+    for (const topicId of this.unread.slice(0, READS_PER_RUN)) {
+      if (bytes >= READ_BYTES_PER_SECOND) return
+      if (this.described.has(topicId) && !this.unreadable.has(topicId))
+        bytes += await this.check(await connection.ready(), topicId)
+      this.unread.shift()
+      this.nextReadMs = nowMs + (1000 * bytes) / READ_BYTES_PER_SECOND
+    }
+  }
+
+  /** Returns the number of bytes that it has read. */
+  private async check(store: ObjectStore, topicId: TopicId): Promise<number> {
+    const { connection, ports } = this.deps
+    let bytes = 0
+    const counting: ObjectReader = {
+      url: store.url,
+      list: (directory, after) => store.list(directory, after),
+      async get(key) {
+        const object = await store.get(key)
+        bytes += object.length
+        return object
+      },
+    }
+    try {
+      if (!(await hasDescription(counting, topicId))) this.changed.add(topicId)
+    } catch (error) {
+      // An outage is not damage.
+      await connection.verify()
+      const why = asBrokerError(error).message
+      ports.log.warn("a topic's description cannot be read and will be written again", { why })
+      this.unreadable.add(topicId)
+      this.changed.add(topicId)
+    }
+    return bytes
   }
 
   private async dueTopics(): Promise<readonly TopicId[]> {
@@ -142,6 +200,7 @@ export class TopicDescriber {
     if (topic === 'absent') {
       await mark()
       await describeAsDeleted(store, topicId, stored)
+      this.unreadable.delete(topicId)
       return void this.described.delete(topicId)
     }
     const versions = stored?.versions ?? []
@@ -149,15 +208,24 @@ export class TopicDescriber {
     // Until compaction's outputs are uploaded, the earlier description has more records.
     if (older.length > 0 && hasRemoteStorage(topic.policy) && lacksCompacted(topic)) return
     const isWanted = isTiered(topic)
-    if (isWanted && !versions.includes(topic.version)) {
+    if (isWanted && (this.unreadable.has(topicId) || !versions.includes(topic.version))) {
       const index = metadata.appliedOf(metadata.shardOf(topicId))
       const bytes = await writeDescription(store, { topic, index }, ports.clock)
+      // If that has not helped, the failure raises an alert.
+      if (this.unreadable.has(topicId)) await hasDescription(store, topicId)
       const pauseMs = (1000 * bytes) / BYTES_PER_SECOND_PER_TOPIC
       this.described.set(topicId, ports.clock.monotonic() + pauseMs)
     }
+    this.unreadable.delete(topicId)
     await removeDescriptions(store, topicId, older)
     if (!isWanted) this.described.delete(topicId)
   }
+}
+
+/** Reads it, and rejects if it cannot. */
+async function hasDescription(store: ObjectReader, topicId: TopicId): Promise<boolean> {
+  const stored = (await listDescriptions(store, topicId)).get(topicId)
+  return stored !== undefined && (await readDescription(store, topicId, stored)) !== undefined
 }
 
 function segmentsIn(topic: Topic | undefined): number {
