@@ -17,7 +17,15 @@ import { BackupReferences, withAdvice } from './backup-references.ts'
 import { type BackupDir, backupDirs, removeAll } from './catalog.ts'
 import { DELETED_MARK, readablePins, removePages } from './deletion.ts'
 import type { Pin } from './job-pins.ts'
-import { ABANDONED, backupKey, encodeObject, findObject, MANIFEST } from './manifest.ts'
+import {
+  ABANDONED,
+  BACKUP_ID,
+  BACKUPS_DIR,
+  backupKey,
+  encodeObject,
+  findObject,
+  MANIFEST,
+} from './manifest.ts'
 import type { SpareUpload, SpareUploads } from './spare-uploads.ts'
 import { type Candidate, surveyUploads } from './upload-survey.ts'
 import { DELETED, removeDescriptions } from './uploaded-topics.ts'
@@ -76,7 +84,7 @@ export class ObjectCollector {
     await waits.save(store)
     await spareUploads.forget(spare, clock.monotonic() + FORGET_MS, async () => {
       if (hasBackup([...(await readablePins(store)).values()])) return false
-      return [...(await backupDirs(store)).keys()].every((id) => backups.has(id))
+      return !(await hasLaterBackup(store, backups))
     })
     return dirs.length
   }
@@ -146,6 +154,21 @@ export class ObjectCollector {
     }
     return due
   }
+}
+
+/**
+ * Lists only what follows the known backups. Wrong clocks can hide a new one, which costs no data: its
+ * pins keep the objects of a forgotten upload.
+ */
+async function hasLaterBackup(
+  store: ObjectStore,
+  known: ReadonlyMap<string, BackupDir>,
+): Promise<boolean> {
+  const [lastId, dir] = [...known].at(-1) ?? []
+  const after = lastId && backupKey(lastId, { name: dir?.pages.at(-1) ?? MANIFEST.name })
+  const { objects } = await store.list(BACKUPS_DIR, after)
+  const ids = objects.map(({ key }) => key.split('/')[1] ?? '')
+  return ids.some((id) => BACKUP_ID.test(id) && !known.has(id))
 }
 
 function hasBackup(pins: readonly Pin[]): boolean {

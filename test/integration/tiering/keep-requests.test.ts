@@ -1,0 +1,88 @@
+// The requests that background work makes in a store with many backups.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { pinnedAfter, pinnedAmong } from '../../../src/broker/object-scrub/pinned-uploads.ts'
+import type { TopicId } from '../../../src/model/ids.ts'
+import { uploadDir } from '../../../src/storage/remote/keys.ts'
+import type { ObjectReader } from '../../../src/storage/remote/remote-segment.ts'
+import { driven } from '../../unit/ports/support.ts'
+import { plantBackup, segmentKeys } from './keep-support.ts'
+import { StoreCluster, withStore } from './support.ts'
+
+const BACKUPS = 40
+const DAY_MS = 86_400_000
+const TOPIC_IDS = ['c', 'a', 'd', 'b'].map((digit) => digit.repeat(32) as TopicId)
+
+function dirOf(topicId: TopicId, segment: number): string {
+  return uploadDir({ topicId, range: 0, segment }, '0'.repeat(16))
+}
+
+test('a search of the pins reads only the pages of its topics, several at a time', () => {
+  const c = new StoreCluster()
+  return driven(c.world.clock, async () => {
+    const topics = TOPIC_IDS.map((topicId, page) => ({ name: `t${page}`, topicId, page, bytes: 0 }))
+    const all = new Set<string>()
+    for (let day = 0; day < BACKUPS; day++) {
+      const pages = TOPIC_IDS.map((id) => [0, 1, 2, 3].map((i) => dirOf(id, day + i)))
+      for (const dir of pages.flat()) all.add(dir)
+      await plantBackup(c, { startedAtMs: day * DAY_MS, clusterId: 'c', topics }, pages)
+    }
+    const connection = c.store.connect()
+    let [pagesRead, running, runningMax] = [0, 0, 0]
+    const store: ObjectReader = {
+      url: connection.url,
+      list: (directory, after) => connection.list(directory, after),
+      async get(key) {
+        if (key.endsWith('.pins')) pagesRead++
+        runningMax = Math.max(runningMax, ++running)
+        await c.pause(40)
+        running--
+        return await connection.get(key)
+      },
+    }
+    const [oldest = '', unknown = ''] = [0, 999].map((i) => dirOf(TOPIC_IDS[2] as TopicId, i))
+    assert.deepEqual([...(await pinnedAmong(store, new Set([oldest, unknown])))], [oldest])
+    assert.deepEqual([pagesRead, runningMax], [BACKUPS, 16])
+    const found: string[] = []
+    for (let count = -1; found.length > count; ) {
+      count = found.length
+      pagesRead = 0
+      for (const { dir } of await pinnedAfter(store, found.at(-1) ?? '', 3)) found.push(dir)
+      assert.ok(pagesRead <= 2 * BACKUPS + 1, `${pagesRead} pages`)
+    }
+    assert.deepEqual(found, [...all].sort())
+  })
+})
+
+test('freeing the uploads of many ranges does not list all backups for each', () => {
+  const c = new StoreCluster()
+  const connect = c.store.connect.bind(c.store)
+  const listed: string[] = []
+  c.store.connect = (clock) => {
+    const connection = connect(clock)
+    const list = connection.list.bind(connection)
+    connection.list = (directory, after) => {
+      if (after === undefined) listed.push(directory)
+      return list(directory, after)
+    }
+    return connection
+  }
+  const count = (directory: string): number => listed.filter((each) => each === directory).length
+  return withStore(
+    async () => {
+      const admin = c.admin.admin()
+      await plantBackup(c, { startedAtMs: DAY_MS, clusterId: 'c', scheduled: false })
+      for (let i = 0; i < 6; i++) {
+        await admin.createTopic(`t${i}`, { policy: { partitions: 2 } })
+        await c.write(`t${i}`, 1)
+      }
+      await admin.deleteBackup((await admin.backup()).backupId)
+      listed.length = 0
+      await c.until('the objects are gone', () => segmentKeys(c).length === 0)
+      assert.ok(count('backups/') <= count('segments/') + 1, `${count('backups/')} listings`)
+    },
+    {},
+    c,
+  )
+})
