@@ -72,7 +72,8 @@ export class TopicDescriber {
     const { connection, metadata, ports } = this.deps
     const shards = this.shardsToCompare()
     if (shards.size > 0) await this.compare(await connection.verify(), shards)
-    await this.readBack()
+    // The connection's own check reports a store that cannot be used.
+    await this.readBack().catch(() => {})
     const due = await this.dueTopics()
     if (due.length === 0) return
     const store = await connection.verify()
@@ -159,9 +160,10 @@ export class TopicDescriber {
       },
     }
     try {
-      if (!(await hasDescription(counting, topicId))) this.changed.add(topicId)
+      const read = (): Promise<boolean> => hasDescription(counting, topicId)
+      if (!(await read().catch(read))) this.changed.add(topicId)
     } catch (error) {
-      // An outage is not damage.
+      // Neither one failed request nor an outage is damage.
       await connection.verify()
       const why = asBrokerError(error).message
       ports.log.warn("a topic's description cannot be read and will be written again", { why })
