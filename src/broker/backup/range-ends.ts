@@ -90,7 +90,7 @@ export class RangeEnds {
     const found = new Map<TopicId, TopicEnds>()
     const byLeader = new Map<NodeId, Question[]>()
     for (const { name, topicId, policy, active } of topics) {
-      const zeros = (): number[] => new Array<number>(policy.partitions).fill(0)
+      const zeros = (): number[] => Array.from({ length: policy.partitions }, () => 0)
       const topic = {
         name,
         ends: zeros(),

@@ -40,7 +40,11 @@ export class Verification {
   /** Rejects with DAMAGED if a restore would not return everything. */
   async run(request: RestoreJobRequest): Promise<void> {
     const { job, damage } = this
-    await this.read(request).finally(() => this.pin.remove())
+    try {
+      await this.read(request)
+    } finally {
+      await this.pin.remove()
+    }
     if (request.from === '')
       for (const error of this.objects.values()) await this.deps.reportDamage(error)
     for (const message of damage) job.warn(message)

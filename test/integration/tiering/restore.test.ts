@@ -112,7 +112,7 @@ test('of two restores at once, one copies and the other waits for it', () =>
     const results = await Promise.all(
       [0, 1].map((at) => c.client(login('admin'), at).admin().restore()),
     )
-    assert.deepEqual(results.map(({ bytesDone }) => bytesDone > 0).sort(), [false, true])
+    assert.equal(results.filter(({ bytesDone }) => bytesDone > 0).length, 1)
     assert.deepEqual(await valuesOf(c.admin, 't'), values)
   }, SLOW))
 

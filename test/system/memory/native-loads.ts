@@ -252,7 +252,7 @@ function variantsOf({ topics: ids }: Fixture): Record<OperationName, Variants> {
       token: TEXT,
       from: TEXT,
       backupId: TEXT,
-      topics: new Array<string>(backups.RESTORED_NAMES_MAX).fill('t'),
+      topics: Array.from({ length: backups.RESTORED_NAMES_MAX }, () => 't'),
       newName: '',
       replicationFactor: 0,
       allowGaps: false,
