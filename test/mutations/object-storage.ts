@@ -68,14 +68,14 @@ export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'backup: a restore does not pin its backup',
-    seed: 1,
+    seed: 31,
     file: 'src/broker/backup/job-pins.js',
     find: 'backupId: this.job.backupId, topicIds',
     replace: 'topicIds',
   },
   {
     name: 'backup: local copies are deleted without reading the upload back',
-    seed: 1,
+    seed: 31,
     file: 'src/broker/tiering/offloader.js',
     find: 'if (await this.isSound(topic, { range, segment }))',
     replace: '',
@@ -89,7 +89,7 @@ export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'backup: the positions of pipelines are not restored',
-    seed: 1,
+    seed: 31,
     file: 'src/broker/backup/pipelines.js',
     find: 'if (positions.length === 0)',
     replace: 'if (true)',

@@ -25,7 +25,14 @@ export interface BackupsApi {
   /** The job fails with ABORTED at its next step. Topics that it has restored stay. */
   cancel(context: RequestContext, job: BackupJobRef): Promise<BackupJobResult>
   /** Oldest first. `from` is as in RestoreJobRequest. */
-  list(context: RequestContext, from: string): Promise<readonly BackupSummary[]>
+  list(
+    context: RequestContext,
+    from: string,
+  ): Promise<{
+    readonly backups: readonly BackupSummary[]
+    /** The ids of those whose manifest cannot be read. */
+    readonly damaged: readonly string[]
+  }>
   /** Deletes one of this cluster's backups. Rejects with UNKNOWN_BACKUP or BACKUP_IN_USE. */
   delete(context: RequestContext, backupId: string): Promise<void>
 }

@@ -3,6 +3,7 @@
 import * as z from 'zod'
 import { EastGuardError, ERRORS, type ErrorCode, messageOf } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
+import { waitAtMost } from '../../base/timing.ts'
 import {
   BACKUP_JOB_STATES,
   type BackupJobRef,
@@ -33,6 +34,7 @@ const RUNNING_MAX = 2
 const FINISHED_MAX = 32
 const TOKEN_LENGTH_MAX = 64
 const CALL_MS = 3000
+const CANCEL_MS = 1500
 /** Short, because a source that fails from the start is most likely mistyped. */
 const SOURCE_RETRY_MS = 3000
 
@@ -108,9 +110,14 @@ export class BackupService {
       status: (_context, job) => this.status(job, false),
       cancel: (_context, job) => this.status(job, true),
       list: (_context, from) =>
-        this.withSource(from, (source) =>
-          listBackups(source, (_id, error) => deps.ports.log.error(error.message)),
-        ),
+        this.withSource(from, async (source) => {
+          const damaged: string[] = []
+          const backups = await listBackups(source, (id, error) => {
+            deps.ports.log.error(error.message)
+            damaged.push(id)
+          })
+          return { backups, damaged: damaged.sort() }
+        }),
       delete: async (_context, id) => {
         deps.connection.checkConfigured()
         await deps.connection
@@ -132,7 +139,6 @@ export class BackupService {
   stop(): void {
     const error = new EastGuardError('BROKER_STOPPED', 'the broker that ran it was stopped')
     for (const { job } of this.jobs.values()) job.interrupt(error)
-    this.deps.pacer.stop()
     for (const source of this.sources) source.close()
   }
 
@@ -200,15 +206,19 @@ export class BackupService {
     )
   }
 
-  private localStatus(token: string, cancel: boolean): BackupJobResult {
-    const job = this.jobs.get(token)?.job
-    if (job === undefined) {
+  private async localStatus(token: string, cancel: boolean): Promise<BackupJobResult> {
+    const known = this.jobs.get(token)
+    if (known === undefined) {
       throw new EastGuardError('UNKNOWN_BACKUP', 'the broker that ran it has restarted', {
         hint: 'start it again; what is finished is not repeated',
       })
     }
-    if (cancel) job.interrupt(new EastGuardError('ABORTED', 'it was cancelled'))
-    return job.status
+    if (cancel) {
+      known.job.interrupt(new EastGuardError('ABORTED', 'it was cancelled'))
+      // So that the names of a restore are free when its command returns.
+      await waitAtMost(this.deps.ports.clock, CANCEL_MS, known.done)
+    }
+    return known.job.status
   }
 
   private async withSource<T>(url: string, work: (source: ObjectReader) => Promise<T>): Promise<T> {

@@ -123,7 +123,8 @@ export class Backup {
     }
     if (job.gaps.length === 0) return
     const message = `the backup ${job.backupId} was stored without ${describeGaps(job.gaps)}`
-    const hint = 'repair those topics and take another backup: see docs/operate/backup.md#gaps'
+    const hint =
+      'run eg-cli scrub, repair those topics and take another backup: see docs/operate/backup.md#gaps'
     throw new EastGuardError('DAMAGED', message, { hint })
   }
 

@@ -96,8 +96,12 @@ export async function findBackup(store: ObjectReader, id: string): Promise<Manif
 async function findLatest(store: ObjectReader): Promise<Manifest> {
   const ids = await finishedIds(store)
   const secondOf = (id: string): string => id.slice(0, id.indexOf('-'))
-  const fail: OnDamaged = (_id, error) => {
-    throw error
+  const fail: OnDamaged = (id, { code, message, detail }) => {
+    const hint = 'give the id of an earlier backup from list-backups'
+    throw new EastGuardError(code, `the latest backup, ${id}, cannot be read: ${message}`, {
+      detail,
+      hint,
+    })
   }
   for (const second of new Set(ids.map(secondOf).reverse())) {
     const same = ids.filter((id) => secondOf(id) === second)

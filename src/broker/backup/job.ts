@@ -90,9 +90,8 @@ export class Job {
   }
 
   /** Accounts for bytes that were read from a store, and lets the event loop run. */
-  async pace(pacer: ScrubPacer, bytes: number): Promise<void> {
-    await pacer.consume(bytes)
-    this.throwIfInterrupted()
+  pace(pacer: ScrubPacer, bytes: number): Promise<void> {
+    return this.pause(pacer.delayAfter(bytes))
   }
 
   async pause(ms: number = 0): Promise<void> {

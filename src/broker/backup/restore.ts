@@ -46,7 +46,7 @@ import { checkRestorable, planRestore, type RestorePlan, restoredTopic } from '.
 import { listOf, matches, openBackup, type SavedBackup, selectEntries } from './saved-backup.ts'
 import { COPY_BYTES, type CopyJob, TopicCopy, type TopicCopyDeps } from './topic-copy.ts'
 import { bytesOf } from './topic-cut.ts'
-import { TopicNames, type TopicNamesDeps, type Wanted } from './topic-names.ts'
+import { TopicNames, type TopicNamesDeps, type Wanted, WITH_GAPS } from './topic-names.ts'
 import { restoreUsers } from './users.ts'
 
 const TOPICS_AT_ONCE = 8
@@ -142,7 +142,7 @@ export class Restore {
     this.groups = offsetsByTopic(await this.groupsOf(backup))
     this.hasBegun = true
     await this.pin.write([...names.ids.values()])
-    const earlier = wanted.filter((topic) => !left.has(topic))
+    const earlier = wanted.filter((topic) => !left.has(topic) && !names.incomplete.has(topic))
     if (earlier.length > 0) {
       const list = listOf(earlier.map(({ name }) => name))
       job.warn(`restored from this backup earlier, and left as they are: ${list}`)
@@ -277,7 +277,8 @@ export class Restore {
   ): Promise<void> {
     const { deps, job } = this
     const { name, entry } = wanted
-    const { creationToken } = entry
+    const creationToken =
+      entry.creationToken + (entry.gaps.length + copy.gaps.length > 0 ? WITH_GAPS : '')
     const renamed = await withNewInputs(positions, this.newIdOf)
     const created = await job.retry(async () => {
       const parts = {
@@ -306,8 +307,11 @@ export class Restore {
       if (result.ok) return result.answer.topic
       // Without reservations, another restore of this backup can come first.
       const existing = await deps.metadata.readBarrier({ name })
-      if (existing?.creationToken !== creationToken) throw refused(result)
-      return existing
+      if (existing?.creationToken === creationToken) return existing
+      throw refused(
+        result,
+        'run the restore again, under another name with --as if the topic exists',
+      )
     })
     this.names.onCreated(wanted, created.topicId)
     deps.ports.log.info('restored a topic', { topic: name, backup: job.backupId })
@@ -363,17 +367,23 @@ export class Restore {
     job.gaps = mergeGaps(this.gaps)
     for (const [what, { message }] of failures) job.warn(`not restored: ${what}: ${message}`)
     const [first] = failures.values()
+    const done = job.topicsDone === 0 ? 'could not restore' : 'all was restored except'
     if (first !== undefined) {
-      const message = `all was restored except ${listOf([...failures.keys()])}, because ${first.message}`
-      const hint =
-        'restore those topics from another backup with --topic, or what is left of them with --allow-gaps; until then, or until delete-topic, clients cannot create them'
+      const message = `${done} ${listOf([...failures.keys()])}, because ${first.message}`
+      const hint = this.request.allowGaps
+        ? 'another backup may have what is missing'
+        : 'restore those topics from another backup with --topic, or what is left of them with --allow-gaps; until then, or until delete-topic, clients cannot create them'
       throw new EastGuardError('DAMAGED', message, { hint })
     }
     if (job.gaps.length > 0) {
       const hint = 'readers get RECORDS_LOST there: see docs/operate/backup.md#gaps'
-      throw new EastGuardError('DAMAGED', `all was restored except ${describeGaps(job.gaps)}`, {
-        hint,
-      })
+      throw new EastGuardError('DAMAGED', `${done} ${describeGaps(job.gaps)}`, { hint })
+    }
+    const incomplete = Array.from(this.names.incomplete, ({ name }) => name)
+    if (incomplete.length > 0) {
+      const message = `these topics were restored earlier with gaps, and still have them: ${listOf(incomplete)}`
+      const hint = 'to restore one again, use another name with --as'
+      throw new EastGuardError('DAMAGED', message, { hint })
     }
     if (activeGroups.size === 0) return
     const message = `the topics were restored, but not the offsets of these groups, which have members: ${listOf([...activeGroups])}`

@@ -7,7 +7,8 @@ import type { Topic } from '../../core/metadata/types.ts'
 import type { User } from '../../model/access/types.ts'
 import { type BackupGap, type RestoreJobRequest, UPLOADS } from '../../model/cluster/backup.ts'
 import type { NamedTopic } from '../../model/topic/summary.ts'
-import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
+import { OWNER_KEY } from '../../storage/remote/keys.ts'
+import { isNotFound, type ObjectReader } from '../../storage/remote/remote-segment.ts'
 import { findBackup } from './catalog.ts'
 import type { Groups } from './groups.ts'
 import type { Job } from './job.ts'
@@ -23,6 +24,8 @@ import {
 import { readUploadedTopics } from './uploaded-topics.ts'
 
 const PAGES_AT_ONCE = 8
+/** How many names a message lists. */
+export const NAMED_MAX = 5
 
 export interface SavedEntry extends NamedTopic {
   /** Marks a topic that was restored from this entry. */
@@ -68,7 +71,10 @@ export async function openBackup(
   if (job.backupId !== UPLOADS)
     return ofManifest(source, await findBackup(source, job.backupId), job)
   const uploaded = await readUploadedTopics(source)
-  if (uploaded.topics.length + uploaded.damaged.length === 0) throw missing
+  if (uploaded.topics.length + uploaded.damaged.length === 0) {
+    await checkIsStore(source)
+    throw missing
+  }
   job.warn(
     'this is no backup, but what the tiered topics had uploaded: their newest records, the other topics, the committed offsets and the users are missing, and transactions can be there in part',
   )
@@ -84,6 +90,19 @@ export async function openBackup(
     groups: async () => [],
     users: async () => [],
   }
+}
+
+/** Throws UNKNOWN_BACKUP for a directory or prefix that no cluster has used. */
+async function checkIsStore(source: ObjectReader): Promise<void> {
+  await source.get(OWNER_KEY).catch((error: unknown) => {
+    if (!isNotFound(error)) throw error
+    const hint = "give the other cluster's object_store_url exactly, without a directory below it"
+    throw new EastGuardError(
+      'UNKNOWN_BACKUP',
+      `${source.url} is no cluster's store: it has no ${OWNER_KEY}`,
+      { hint },
+    )
+  })
 }
 
 function ofManifest(source: ObjectReader, manifest: Manifest, job: Job): SavedBackup {
@@ -147,7 +166,10 @@ export function selectEntries(
     if (found.length === 0 && damage.length > 0)
       throw new EastGuardError('DAMAGED', `the topic '${name}' was not found, and ${damage[0]}`)
     if (found.length === 0) {
-      const message = `the backup ${backupId} has no topic '${name}'`
+      const message =
+        backupId === UPLOADS
+          ? `no tiered topic '${name}' has uploads there`
+          : `the backup ${backupId} has no topic '${name}'`
       throw new EastGuardError('UNKNOWN_TOPIC', message, { hint: 'check the name and the backup' })
     }
     for (const entry of found) selected.add(entry)
@@ -168,5 +190,8 @@ export function matches(pattern: string, name: string): boolean {
 }
 
 export function listOf(names: readonly string[]): string {
-  return names.toSorted().slice(0, 5).join(', ') + (names.length > 5 ? ' and others' : '')
+  return (
+    names.toSorted().slice(0, NAMED_MAX).join(', ') +
+    (names.length > NAMED_MAX ? ' and others' : '')
+  )
 }

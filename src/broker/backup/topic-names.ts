@@ -10,9 +10,11 @@ import type { BrokerPorts } from '../common/options.ts'
 import { refused } from '../metadata/refused.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { Job } from './job.ts'
-import { listOf, type SavedEntry } from './saved-backup.ts'
+import { listOf, NAMED_MAX, type SavedEntry } from './saved-backup.ts'
 
 const TOPICS_AT_ONCE = 16
+/** Ends the creation token of a topic that was restored in part. */
+export const WITH_GAPS = ' with gaps'
 const POLL_MS = 1000
 
 export interface TopicNamesDeps {
@@ -31,6 +33,8 @@ export interface Wanted {
 export class TopicNames {
   /** The wanted topics, by their ids in the backup. */
   readonly ids: Map<TopicId, TopicId> = new Map()
+  /** Those that an earlier attempt has restored in part. */
+  readonly incomplete: Set<Wanted> = new Set()
   private readonly deps: TopicNamesDeps
   private readonly job: Job
   private readonly mayReserve: boolean
@@ -114,7 +118,9 @@ export class TopicNames {
     for (;;) {
       const topic = await metadata.readBarrier({ name })
       if (topic !== undefined)
-        return topic.creationToken === creationToken ? topic.topicId : topicId
+        return topic.creationToken.replace(WITH_GAPS, '') === creationToken
+          ? topic.topicId
+          : topicId
       if (!this.mayReserve) return topicId
       const reservation = { name, topicId: this.randomId(name), creationToken }
       const result = await metadata.propose({ kind: 'ReserveTopic', ...reservation, replaces: '' })
@@ -141,12 +147,15 @@ export class TopicNames {
           `an earlier restore expected ${name} from another backup; pipelines from it to the topics of that restore can repeat outputs`,
         )
       if (topic === undefined) missing.add(each)
-      else if (topic.creationToken === entry.creationToken)
+      else if (topic.creationToken.replace(WITH_GAPS, '') === entry.creationToken)
         this.ids.set(entry.topicId, topic.topicId)
       else taken.push(name)
+      if (topic?.creationToken.endsWith(WITH_GAPS)) this.incomplete.add(each)
       if (holder !== undefined && holder.token !== this.job.ref.token) holders.set(name, holder)
     })
     if (taken.length === 0) return { left: wanted.filter((each) => missing.has(each)), holders }
+    if (taken.length > NAMED_MAX)
+      for (const name of taken.sort()) this.job.warn(`the topic ${name} exists`)
     const message = `nothing was restored, because these topics exist: ${listOf(taken)}`
     const hint =
       'name the other topics with --topic, or restore one under another name with --as; if a client has just created them, stop it and delete them'

@@ -6,7 +6,7 @@ export interface ObjectStorageState {
   /** Of the ranges that this broker leads: the sealed bytes to upload, and the age of the oldest. */
   readonly pendingBytes: number
   readonly uploadLagMs: number
-  /** The store belongs to another cluster, or is not the one that this cluster has used. */
+  /** The broker's store is not the one that this cluster has used, or the broker has none. */
   readonly isRefused: boolean
   /** How long connecting, some topic's uploads, the scrub, or deleting unused objects have been failing. */
   readonly failingMs: number

@@ -19,10 +19,15 @@ export class ScrubPacer {
 
   /** Accounts for bytes that were read and resolves when the next read may start. */
   consume(bytes: number): Promise<void> {
+    return this.sleep(this.delayAfter(bytes))
+  }
+
+  /** Like `consume`, for a caller that waits by itself. */
+  delayAfter(bytes: number): number {
     const now = this.clock.monotonic()
     const costMs = (1000 * bytes) / this.bytesPerSecond
     this.nextReadMs = Math.max(this.nextReadMs, now - BURST_MS) + costMs
-    return this.sleep(Math.ceil(this.nextReadMs - now))
+    return Math.ceil(this.nextReadMs - now)
   }
 
   /** Always yields to the event loop. Resolves early when the broker stops. */

@@ -155,7 +155,9 @@ async function follow(
 }
 
 async function list({ out, client, call }: CommandContext, from: string): Promise<void> {
-  const found = await client.admin().listBackups({ ...call, from: checkedUrl(from) })
+  const damaged: string[] = []
+  const onDamaged = (id: string): void => void damaged.push(id)
+  const found = await client.admin().listBackups({ ...call, from: checkedUrl(from), onDamaged })
   if (out.json) {
     const backups = found.map(
       ({ id, clusterId, startedAtMs, finishedAtMs, isConsistent, ...rest }) => ({
@@ -167,8 +169,10 @@ async function list({ out, client, call }: CommandContext, from: string): Promis
         consistent: isConsistent,
       }),
     )
-    return await out.document({ backups })
+    return await out.document({ backups, ...(damaged.length > 0 && { damaged }) })
   }
+  for (const id of damaged)
+    out.warn(`the backup ${id} is left out, because its manifest is damaged`)
   if (found.length === 0) return out.note('there are no backups')
   await out.table(
     ['id', 'started', 'kind', 'topics', 'groups', 'users', 'size', 'state'],

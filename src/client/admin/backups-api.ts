@@ -43,7 +43,11 @@ export interface BackupAdmin {
   verifyBackup(options?: VerifyBackupOptions): Promise<BackupJobResult>
   /** Oldest first. `from` is another cluster's `object_store_url`. */
   listBackups(
-    options?: RequestOptions & { readonly from?: string },
+    options?: RequestOptions & {
+      readonly from?: string
+      /** Gets the id of each backup that is left out because its manifest cannot be read. */
+      readonly onDamaged?: (id: string) => void
+    },
   ): Promise<readonly BackupSummary[]>
   deleteBackup(id: string, options?: RequestOptions): Promise<void>
   describeRemoteStorage(topic: string, options?: RequestOptions): Promise<RemoteStorageStatus>

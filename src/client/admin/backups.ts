@@ -80,12 +80,18 @@ export abstract class ClusterBackups implements BackupAdmin {
   }
 
   async listBackups(options: object = {}): Promise<readonly BackupSummary[]> {
-    const input = this.cluster.callOptions.read('listBackups', options, [...CALL_OPTIONS, 'from'])
+    const input = this.cluster.callOptions.read('listBackups', options, [
+      ...CALL_OPTIONS,
+      'from',
+      'onDamaged',
+    ])
+    const onDamaged = callbackOption(input, 'onDamaged')
     const what = 'listing backups'
     const request = { from: textOption(input, 'from') }
     const described = await this.send(what, wire.describeBackups, request, input).catch(
       unlessTooOld,
     )
+    for (const id of described?.damaged ?? []) onDamaged(id)
     if (described !== undefined) return described.backups
     const { backups } = await this.send(what, wire.listBackups, request, input)
     return backups.map((backup) => ({ ...backup, isConsistent: false, gaps: 0 }))
@@ -116,9 +122,7 @@ export abstract class ClusterBackups implements BackupAdmin {
     input: Fields,
     start: (what: string, token: string) => Promise<BackupJobStatus>,
   ): Promise<BackupJobResult> {
-    const onProgress = input['onProgress'] ?? (() => undefined)
-    if (typeof onProgress !== 'function')
-      throw invalidArgument('onProgress', onProgress, 'a function is needed')
+    const onProgress = callbackOption(input, 'onProgress')
     const { clock, random } = this.cluster.ports
     const deadline = this.deadlineOf(input)
     await this.cluster.checkSeeds(what, deadline)
@@ -173,6 +177,12 @@ export abstract class ClusterBackups implements BackupAdmin {
       })
     }
   }
+}
+
+function callbackOption(input: Fields, name: string): (value: unknown) => void {
+  const callback = input[name] ?? (() => undefined)
+  if (typeof callback !== 'function') throw invalidArgument(name, callback, 'a function is needed')
+  return callback as (value: unknown) => void
 }
 
 function unlessTooOld(error: unknown): undefined {

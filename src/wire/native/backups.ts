@@ -110,6 +110,7 @@ export const describeBackups = {
   request: s.struct({ from: s.text }),
   response: s.struct({
     backups: s.list(s.struct({ ...SUMMARY, isConsistent: s.bool, gaps: s.u32 })),
+    damaged: s.list(s.text),
   }),
 }
 

@@ -98,6 +98,7 @@ test('a segment that no replica can read is a named gap, and the rest is backed 
       /^all was restored except offsets 1 to 1 of t\/0$/,
     )
     assert.deepEqual(await readAroundLosses(c, 't'), ['a', '-', 'c'])
+    await damagedJob(admin.restore(), /restored earlier with gaps, and still have them: t$/)
   }))
 
 test('a range without a leader is a gap of unknown length, whose offsets are not used again', () =>
@@ -237,7 +238,9 @@ test('a denied object is a gap, and a backup with a denied manifest can be delet
     await damagedJob(admin.restore({ topic: 't', newName: 'copy', allowGaps: true }), /1 to 1/)
     assert.deepEqual(await readAroundLosses(c, 'copy'), ['a', '-', 'c'])
     denied = `backups/${backupId}/manifest`
-    assert.deepEqual(await admin.listBackups(), [])
+    const damaged: string[] = []
+    assert.deepEqual(await admin.listBackups({ onDamaged: (id) => void damaged.push(id) }), [])
+    assert.deepEqual(damaged, [backupId])
     await admin.deleteBackup(backupId)
   }))
 

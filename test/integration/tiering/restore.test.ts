@@ -85,7 +85,6 @@ test('a cancelled restore frees the name and can be resumed, and no id is used t
     const { outcome } = await twoThirdsRestored(c, stop.signal)
     stop.abort()
     assert.equal(await outcome, 'ABORTED')
-    await c.pause(10_000)
     assert.equal(await outcomeOf(admin.deleteTopic('t')), 'UNKNOWN_TOPIC')
     assert.ok((await admin.restore()).bytesDone < (RECORD_BYTES * SEGMENTS) / 2)
     const { topicId } = await admin.describeTopic('t')
@@ -185,7 +184,10 @@ test('without a backup, a new cluster restores what the tiered topics had upload
       assert.equal(backupId, 'uploads')
       assert.match(warnings.join(), /^this is no backup/)
       assert.deepEqual(await valuesOf(c.admin, 't'), written)
-      assert.equal(await outcomeOf(admin.restore({ from: 'empty' })), 'UNKNOWN_BACKUP')
+      await assert.rejects(admin.restore({ from: 'empty' }), {
+        code: 'UNKNOWN_BACKUP',
+        message: /has no cluster.json/,
+      })
     },
   )
 })

@@ -17,14 +17,10 @@ export const BACKUP_HANDLERS: readonly HandlerEntry[] = [
     api.backups.restore(context, token, request),
   ),
   handler(wire.describeBackupOutcome, (api, context, job) => api.backups.status(context, job)),
-  handler(wire.describeBackups, async (api, context, { from }) => ({
-    backups: await api.backups.list(context, from),
-  })),
+  handler(wire.describeBackups, (api, context, { from }) => api.backups.list(context, from)),
   handler(wire.describeBackupJob, (api, context, job) => api.backups.status(context, job)),
   handler(wire.cancelBackupJob, (api, context, job) => api.backups.cancel(context, job)),
-  handler(wire.listBackups, async (api, context, { from }) => ({
-    backups: await api.backups.list(context, from),
-  })),
+  handler(wire.listBackups, (api, context, { from }) => api.backups.list(context, from)),
   handler(wire.deleteBackup, async (api, context, { backupId }) => {
     await api.backups.delete(context, backupId)
     return {}

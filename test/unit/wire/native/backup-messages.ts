@@ -87,6 +87,7 @@ export const BACKUP_MESSAGES: readonly MessageCase[] = [
       backups: fc.array(fc.record({ ...summary, isConsistent: fc.boolean(), gaps: count }), {
         maxLength: 2,
       }),
+      damaged: fc.array(text, { maxLength: 2 }),
     }),
   },
   {
