@@ -44,6 +44,13 @@ export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
     judge: { file: DRAIN_TESTS, test: 'crash has failed' },
   },
   {
+    name: 'a drain ignores the batches that a stopping broker has refused',
+    file: `${ORDERED}/drain-handler.js`,
+    find: 'isNew = true',
+    replace: 'isNew = false',
+    judge: { file: DRAIN_TESTS, test: 'sends kcat to the new leader' },
+  },
+  {
     name: 'a drain ignores the requests that are still being read',
     file: `${ORDERED}/drain-handler.js`,
     find: 'isRead(clock, writer, movedAtMs)',

@@ -56,6 +56,8 @@ export interface ClientInput {
    * their order, including those that it sent to other brokers. Otherwise returns false.
    */
   closeForResend(): boolean
+  /** Whether it will soon be closed, and an error must first make its client connect to another broker. */
+  needsRedirect(): boolean
   /** Answers its waiting fetch now, if it has one. */
   finishFetch(): void
 }

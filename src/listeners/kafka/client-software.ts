@@ -14,3 +14,11 @@ export function handlesLeaderChanges(name: string, version: string): boolean {
 export function resendsInOrder(name: string, version: string): boolean {
   return LIBRDKAFKA.test(name) || version.includes('rdkafka')
 }
+
+/**
+ * kcat exits when the last of its connections closes, and it does not reconnect to a restarted broker
+ * that it has no batches for. It has the name of librdkafka itself.
+ */
+export function exitsWithoutConnection(name: string): boolean {
+  return name === 'librdkafka'
+}

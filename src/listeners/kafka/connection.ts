@@ -57,6 +57,8 @@ interface ConnectionEvents {
 export class KafkaConnection extends ClientConnection {
   /** When it last sent a request that a former leader would serve. */
   forwardableRequestAt: number = Number.NEGATIVE_INFINITY
+  /** Until then, a stopping broker has the time to send the client elsewhere before it closes. */
+  redirectsUntil: number = Number.NEGATIVE_INFINITY
   private readonly events: ConnectionEvents
   private readonly session: KafkaClientSession
   private readonly frames = new FrameReader(FRAME_BYTES_BEFORE_LOGIN)
@@ -119,6 +121,7 @@ export class KafkaConnection extends ClientConnection {
       responseCharge: this.memory.charge('responses'),
       isPreparingBatches: false,
       resendsInOrder: false,
+      exitsWithoutConnection: false,
       delay: (request) => {
         this.delayed = request
         if (request.isFetch && context.hidesMoves === true) this.forwardableRequestAt = this.now()
@@ -328,6 +331,10 @@ export class KafkaConnection extends ClientConnection {
         if (this.resendsInOrder) this.reject('it must resend its batches to keep their order')
         return this.resendsInOrder
       },
+      needsRedirect: () =>
+        this.session.exitsWithoutConnection &&
+        this.resendsInOrder &&
+        this.now() < this.redirectsUntil,
       finishFetch: () => this.finishFetch(),
     })
   }

@@ -53,6 +53,8 @@ export interface KafkaClientSession extends Services {
   isPreparingBatches: boolean
   /** Whether the client restores the order of its batches when it retries them. */
   resendsInOrder: boolean
+  /** Whether the client may exit when its last connection is closed. */
+  exitsWithoutConnection: boolean
   /** Registers the current request as waiting. The registration ends with its response. */
   delay(request: DelayedRequest): void
   /** Tells the connection what kind of producer it has, which decides how it is closed. */

@@ -12,6 +12,8 @@ const LOG_EVERY_MS = 10_000
 const LOGGED_HOSTS_MAX = 100
 /** @platformatic/kafka refreshes its metadata after 5 s, but never because a connection fails. */
 const REFRESH_MS = 5500
+/** The time that a redirected client needs to connect to the new leader and resend. */
+const REDIRECT_MS = 1500
 const POLL_MS = 100
 
 type Ports = ListenerPorts & KafkaPorts
@@ -35,6 +37,7 @@ export class KafkaListener extends TcpListener<KafkaConnection, Ports, Services[
     const { clock } = this.ports
     const startMs = clock.monotonic()
     const untilMs = startMs + Math.min(REFRESH_MS, withinMs)
+    for (const each of this.connections) each.redirectsUntil = untilMs - REDIRECT_MS
     const isUnaware = (each: KafkaConnection): boolean =>
       each.forwardableRequestAt >= startMs - REFRESH_MS
     while (clock.monotonic() < untilMs && [...this.connections].some(isUnaware))

@@ -30,6 +30,7 @@ export class Connections {
       handovers: new WeakMap(),
       heldUp: undefined,
       hasProduced: false,
+      isRedirected: false,
       queueCount: 0,
       isClosed: false,
     }

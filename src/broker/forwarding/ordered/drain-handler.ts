@@ -40,7 +40,8 @@ export function serveDrains(
       return mayHaveBatches ? [{ ...asked, runtime }] : []
     })
     if (led.length === 0) return {}
-    const untilMs = clock.monotonic() + timeoutMs
+    const startMs = clock.monotonic()
+    const untilMs = startMs + timeoutMs
     await afterSocketReads(clock)
     const writers = mayStillWrite(connectionsOf(client), led, clock.monotonic())
     await waitForAll(
@@ -56,10 +57,37 @@ export function serveDrains(
       untilMs,
       dropped.map((writer) => () => writer.isClosed),
     )
-    if (dropped.length > 0)
-      throw new EastGuardError('CONNECTION_LOST', "the client's connection had unanswered batches")
+    const redirected = connectionsOf(client).filter(({ isRedirected }) => isRedirected)
+    // Responses leave in order, so a refusal may wait for the answer to a forwarded batch.
+    await waitForAll(
+      clock,
+      untilMs,
+      redirected.map((each) => () => each.queueCount === 0),
+    )
+    if (reportRedirects(redirected, led, startMs, clock.monotonic()) || dropped.length > 0)
+      throw new EastGuardError('CONNECTION_LOST', 'the client must resend earlier batches')
     return {}
   })
+}
+
+/** Whether a batch was refused that no drain had reported by `startMs`. The caller may hold later ones. */
+function reportRedirects(
+  connections: readonly ProducerConnection[],
+  partitions: readonly LedPartition[],
+  startMs: number,
+  nowMs: number,
+): boolean {
+  let isNew = false
+  for (const { topics } of connections) {
+    for (const { runtime, partition } of partitions) {
+      const reports = topics.get(runtime)?.redirectReportedMs
+      const reportedMs = reports?.get(partition) ?? -Infinity
+      if (reportedMs <= startMs) continue
+      isNew = true
+      reports?.set(partition, Math.min(reportedMs, nowMs))
+    }
+  }
+  return isNew
 }
 
 /** Returns true once its condition holds, and is not called again. */

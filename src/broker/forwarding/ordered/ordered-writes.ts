@@ -36,6 +36,14 @@ export class OrderedWrites {
     const writes = writesOf(connection, runtime)
     writes.lastWriteMs = this.deps.clock.monotonic()
     writes.hasWrittenWithoutTerm ||= runtime.terms.of(partition) === undefined
+    connection.isRedirected ||=
+      connection.input.needsRedirect() && runtime.leaderOf(partition) === undefined
+    if (connection.isRedirected) {
+      // Partitions that do not exist must not fill the map.
+      if (partition < runtime.topic.policy.partitions)
+        writes.redirectReportedMs.set(partition, Infinity)
+      return request.sink.refused(request.slot, 'NOT_LEADER', 'this broker is stopping')
+    }
     let queue = writes.queues.get(partition)
     if (queue === undefined) {
       queue = new PartitionQueue(
@@ -62,6 +70,7 @@ function writesOf({ topics }: Connection, runtime: TopicRuntime): TopicWrites<Pa
       queues: new Map(),
       drainedEpochs: new Map(),
       refused: new Set(),
+      redirectReportedMs: new Map(),
       lastWriteMs: 0,
       hasWrittenWithoutTerm: false,
     }

@@ -44,6 +44,8 @@ export interface TopicWrites<Queue = Unanswered> {
   readonly drainedEpochs: Map<number, number>
   /** The partitions whose batches are refused, because the client must resend earlier ones first. */
   readonly refused: Set<number>
+  /** For the partitions that a redirect has refused, when a drain first failed for that, or Infinity. */
+  readonly redirectReportedMs: Map<number, number>
   lastWriteMs: number
   /** Whether it has written to a partition that this broker has not led since it started. */
   hasWrittenWithoutTerm: boolean
@@ -58,6 +60,8 @@ export interface ProducerConnection<Queue = Unanswered> {
   heldUp: { readonly totalMs: number; readonly untilMs: number } | undefined
   /** Whether a batch has reached the broker, with a producer id or without. */
   hasProduced: boolean
+  /** Whether all its new batches are refused, because this broker is stopping. */
+  isRedirected: boolean
   queueCount: number
   isClosed: boolean
 }

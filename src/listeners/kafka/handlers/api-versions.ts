@@ -3,7 +3,7 @@ import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { encodeResponse, type RequestHeader } from '../../../wire/kafka/frame.ts'
 import { API_VERSIONS } from '../../../wire/kafka/messages/api-versions.ts'
 import type { ApiSchema, Item, ResponseOf } from '../../../wire/kafka/schema.ts'
-import { handlesLeaderChanges, resendsInOrder } from '../client-software.ts'
+import { exitsWithoutConnection, handlesLeaderChanges, resendsInOrder } from '../client-software.ts'
 import { type Handler, handler } from '../handler.ts'
 
 /** The cluster's feature level. Kafka's metadata.version does not apply. */
@@ -24,6 +24,7 @@ export function apiVersions(others: readonly Handler[]): Handler {
     const { broker, context } = session
     if (handlesLeaderChanges(clientSoftwareName, clientSoftwareVersion)) context.hidesMoves = false
     session.resendsInOrder ||= resendsInOrder(clientSoftwareName, clientSoftwareVersion)
+    session.exitsWithoutConnection ||= exitsWithoutConnection(clientSoftwareName)
     const { current, supported } = broker.cluster.featureLevels(context)
     const { name, version } = TRANSACTIONS
     return {

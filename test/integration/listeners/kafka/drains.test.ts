@@ -185,6 +185,55 @@ test("a former leader takes none of librdkafka's later batches after one that a 
     assert.equal(await nextOffset(await connect(former)), 2)
   }))
 
+/** Stops the leader of partition 0 while it has a producer, and resolves when the leader has moved. */
+async function whileStopping(cluster: KafkaCluster, software: string) {
+  const connect = async (to: Address) => (await cluster.connect(to)).identifyAs(software)
+  const { node, other } = await withTopic(cluster, { retentionMs: -1 })
+  const former = await connect(node)
+  await put(former, 0)
+  void cluster.brokers.find((each) => each.client.host === node.host)?.stop()
+  await cluster.sleep(500)
+  const { node: leader } = await locate(cluster, other)
+  assert.notEqual(leader.host, node.host)
+  return { former, toLeader: () => connect(leader) }
+}
+
+test('a stopping broker sends kcat to the new leader before it closes, and the order is kept', () =>
+  withKafkaCluster(
+    async (cluster) => {
+      const { former, toLeader } = await whileStopping(cluster, 'librdkafka')
+      assert.deepEqual(await pipelined(former), REFUSED)
+      // These may have been sent before the refusals arrived, by either of two producers.
+      const early = [await toLeader(), await toLeader()]
+      assert.deepEqual(await Promise.all(early.map(pipelined)), [REFUSED, REFUSED])
+      const leader = await toLeader()
+      assert.deepEqual(await pipelined(leader), [0, 0, 0])
+      assert.equal(former.isEnded, false)
+      await cluster.sleep(4000)
+      assert.deepEqual(await pipelined(former), REFUSED)
+      assert.equal(await nextOffset(leader), 4)
+    },
+    1,
+    { drainTimeoutMs: 10_000 },
+  ))
+
+for (const [which, software, delayMs] of [
+  ["librdkafka's bindings", 'confluent-kafka-python', 0],
+  ['kcat just before it closes', 'librdkafka', 4000],
+] as const) {
+  test(`a stopping broker forwards for ${which}`, () =>
+    withKafkaCluster(
+      async (cluster) => {
+        const { former, toLeader } = await whileStopping(cluster, software)
+        await cluster.sleep(delayMs)
+        assert.deepEqual(await pipelined(former), [0, 0, 0])
+        assert.equal(await nextOffset(await toLeader()), 4)
+      },
+      1,
+      { drainTimeoutMs: 10_000 },
+    ))
+}
+
 test('librdkafka must resend its later batches while a broker is behind, but not for ever', () =>
   withKafkaCluster(async (cluster) => {
     const [leader, former] = await afterRotation(cluster)
