@@ -48,7 +48,7 @@ if (mode === 'group' || mode === 'consumer-protocol') {
     }
   })
 } else if (mode === 'safe-transactions') {
-  const options = { ...common, idempotent: true, transactionalId: name, retries: 2 }
+  const options = { ...common, idempotent: true, transactionalId: name, retries: 2, timeout: 30_000 }
   let producer = new Producer(options)
   await produce(async (messages) => {
     try {
