@@ -1,6 +1,7 @@
 // Either major version of @platformatic/kafka. See protocol.ts.
 
 import cluster from 'node:cluster'
+import { once } from 'node:events'
 import type * as Platformatic from '@platformatic/kafka'
 import { consumeForever } from '../recipes/platformatic-consumer.ts'
 import { sendToOnePartition } from '../recipes/platformatic-producer.ts'
@@ -47,20 +48,52 @@ if (mode === 'group' || mode === 'consumer-protocol') {
       abort: () => transaction.abort(),
     }
   })
-} else if (mode === 'safe-transactions') {
-  const options = { ...common, idempotent: true, transactionalId: name, retries: 2, timeout: 30_000 }
-  let producer = new Producer(options)
+} else if (mode === 'safe-transactions' && cluster.isPrimary) {
+  // The supervisor that the recipe asks for. A worker's exit fails its transaction.
+  let settle: (failure: string) => void = () => {}
+  const started = () =>
+    once(cluster.fork(), 'message').then(() => Object.values(cluster.workers ?? {})[0])
+  let worker = started()
+  cluster.on('message', (_worker, { failure }) => failure !== undefined && settle(failure))
+  cluster.on('exit', () => {
+    worker = started()
+    settle('the worker has exited')
+  })
   await produce(async (messages) => {
+    const current = await worker
+    const failure = await new Promise<string>((resolve) => {
+      settle = resolve
+      current?.send(messages, () => {})
+    })
+    if (failure !== '') throw new Error(failure)
+  })
+} else if (mode === 'safe-transactions') {
+  const options = {
+    ...common,
+    idempotent: true,
+    transactionalId: name,
+    retries: 2,
+    timeout: 30_000,
+  }
+  let producer = new Producer(options)
+  const run = async (messages: readonly Message[]): Promise<string> => {
     try {
       const transaction = await producer.beginTransaction()
       for (const message of messages) await transaction.send(request([message]))
       await transaction.commit()
+      return ''
     } catch (error) {
+      console.error(error)
       await producer.close().catch(console.error)
       producer = new Producer(options)
-      throw error
+      return String(error)
     }
-  })
+  }
+  process.on(
+    'message',
+    (messages: Message[]) => void run(messages).then((failure) => process.send?.({ failure })),
+  )
+  process.send?.({})
 } else if (mode === 'safe-consumer' && cluster.isPrimary) {
   // The supervisor that the recipe asks for.
   cluster.on('exit', () => cluster.fork()).fork()
