@@ -143,7 +143,8 @@ const CLIENTS: readonly Client[] = [
       plain: { kill: ['repeated'] },
       idempotent: {},
       transactional: {},
-      'unflushed-abort': { restart: ['errors'], kill: ['errors', 'stalled'] },
+      // After the "skipped sequence numbers" that Kafka causes too, librdkafka sends nothing for a minute.
+      'unflushed-abort': { restart: ['errors', 'stalled'], kill: ['errors', 'stalled'] },
       group: {},
       'consumer-protocol': {},
     },
