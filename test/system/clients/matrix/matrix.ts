@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { mkdirSync, writeFileSync } from 'node:fs'
+import { availableParallelism } from 'node:os'
 import { test } from 'node:test'
 import { Harness } from '../harness.ts'
 import { startEastGuard, startKafka } from './clusters.ts'
@@ -11,6 +12,8 @@ import { type Fault, RECIPES, ROWS, type Row } from './table.ts'
 import { Workload } from './workload.ts'
 
 const CLUSTERS = { eastguard: startEastGuard, kafka: startKafka }
+/** With more, the brokers are starved of CPU, and the clients' time-outs of 5 s pass. */
+const ROWS_PER_PROCESSOR = 12
 const EVENTS = { ...PLANNED, ...FAULTS }
 
 type Event = keyof typeof EVENTS
@@ -37,8 +40,11 @@ export function testMatrix(selection: Selection): void {
     test(`matrix: no client is harmed by ${planned.join(', ')}`, async () => {
       // Such an abort fails at times on a Kafka cluster where nothing happens.
       const sound = rows.filter(({ mode }) => mode !== 'unflushed-abort')
-      const results = await run(clusters[0] ?? assert.fail(), sound, planned)
-      assertUnharmed(results, isNoticeOfDeletion)
+      const runs = Math.ceil(sound.length / (ROWS_PER_PROCESSOR * availableParallelism()))
+      for (let at = 0; at < runs; at++) {
+        const some = sound.filter((_, i) => i % runs === at)
+        assertUnharmed(await run(clusters[0] ?? assert.fail(), some, planned), isNoticeOfDeletion)
+      }
     })
   }
   for (const fault of matching(FAULTS, selection.events))
