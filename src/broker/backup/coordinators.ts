@@ -1,4 +1,4 @@
-// What backups and restores ask of the coordinators of groups and transactions, from feature level 3 on.
+// The calls of backups and restores to the coordinators of groups and transactions. They need feature level 3.
 
 import * as s from '../../base/schema.ts'
 import { isProducerGroup } from '../../model/group/name.ts'

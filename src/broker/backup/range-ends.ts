@@ -1,4 +1,4 @@
-// What a backup asks of range leaders: their offsets and pipeline positions, and a roll.
+// A backup's calls to range leaders: for their offsets and pipeline positions, and for a roll.
 
 import * as z from 'zod'
 import { EastGuardError, messageOf } from '../../base/errors.ts'

@@ -78,7 +78,7 @@ export class Restore {
   private readonly pin: JobPin
   private readonly names: TopicNames
   private readonly loaded = new Map<Wanted, Loaded>()
-  /** What was left out, and why. */
+  /** The topics and other parts that were left out, with the reasons. */
   private readonly failures = new Map<string, Error>()
   private readonly gaps: BackupGap[] = []
   private readonly restoredGroups = new Set<string>()

@@ -1,4 +1,4 @@
-// What a restore or a verification reads: a backup, or what a cluster has uploaded of its tiered topics.
+// The source of a restore or a verification: a backup, or the uploads of a cluster's tiered topics.
 
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -30,7 +30,7 @@ export const NAMED_MAX = 5
 export interface SavedEntry extends NamedTopic {
   /** Marks a topic that was restored from this entry. */
   readonly creationToken: string
-  /** What the backup could not store. */
+  /** The offsets that the backup could not store. */
   readonly gaps: readonly BackupGap[]
   /** Rejects with DAMAGED. */
   load(): Promise<{ readonly topic: Topic; readonly positions: readonly PipelinePosition[] }>

@@ -39,7 +39,7 @@ const POSITION = jsonObject('position', FIELDS)
 type Position = z.infer<typeof FIELDS>
 const START: Position = { phase: 'topics', after: '', endedAtMs: 0, damagedBackups: [] }
 
-/** What an upload, and a topic or a page, count against the rate at least, which bounds the requests. */
+/** The least bytes that an upload, and a topic or a page, count against the rate. They bound the requests. */
 const UPLOAD_BYTES_MIN = MIB
 const REQUEST_BYTES = 64 * 1024
 const PINNED_AT_ONCE = 10_000

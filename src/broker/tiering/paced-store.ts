@@ -1,4 +1,4 @@
-// Makes the writes to an object store back off, whoever repeats them.
+// Makes the writes to an object store back off after a failure, for all callers.
 //
 // After a failed put, the next ones wait. A segment that is uploaded again and again, because its
 // objects never turn out to be usable, is refused for ever longer.

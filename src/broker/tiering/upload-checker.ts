@@ -24,7 +24,7 @@ const RETRY_MS = 500
 const READINGS_MAX = 3
 
 interface CheckOptions {
-  /** What the metadata says of the upload. Undefined if only a backup has it. */
+  /** The metadata's record of the upload. Undefined if only a backup has it. */
   readonly upload: Upload | undefined
   /** An object that has failed before. It is read first. */
   readonly suspect?: string | undefined

@@ -39,7 +39,7 @@ const CALL_OPTIONS = ['timeoutMs', 'signal']
 const JOB_OPTIONS = [...CALL_OPTIONS, 'onProgress']
 const VERIFY_OPTIONS = [...JOB_OPTIONS, 'from', 'backupId', 'topics']
 const RESTORE_OPTIONS = [...VERIFY_OPTIONS, 'topic', 'newName', 'replicationFactor', 'allowGaps']
-/** What a broker of release 0.2.0 does not report. */
+/** Stands in for the outcome, which a broker of release 0.2.0 does not report. */
 const NO_OUTCOME: BackupOutcome = { isConsistent: false, gaps: [] }
 
 export abstract class ClusterBackups implements BackupAdmin {

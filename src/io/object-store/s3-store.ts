@@ -54,7 +54,7 @@ class S3Backend implements Backend {
   private readonly prefix: string
   private readonly options: ObjectStoreOptions
   private readonly secrets: readonly string[]
-  /** What the server has done with a condition. */
+  /** The server's handling of a condition. */
   private conditions: 'unknown' | 'enforced' | 'refused' = 'unknown'
   private removesSingly = false
 

@@ -1,4 +1,4 @@
-// What the real stores share: argument checks, the queue, the time-out, closing, and the form of errors.
+// The common part of the real stores: argument checks, the queue, the time-out, closing, and the form of errors.
 //
 // A call times out when it makes no progress, so a slow link only makes it take longer. A queued call
 // has no time-out of its own. It fails when the running ones all hang.

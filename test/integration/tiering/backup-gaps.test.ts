@@ -256,3 +256,27 @@ test('the backups in a store that refuses writes can be listed, verified and del
     assert.match((await admin.verifyBackup()).warnings.join(), /^the backup was not pinned/)
     await admin.deleteBackup(backupId)
   }))
+
+test('a backup that began on full disks is complete once retention has freed them', () =>
+  withStore(async (c) => {
+    const admin = c.admin.admin()
+    await admin.createTopic('t', { policy: { partitions: 1, segmentBytes: 1024 * 1024 } })
+    await admin.resetOffsets('g', 'earliest', { topic: 't' })
+    const producer = c.admin.producer({ codec: 'none', deliveryTimeoutMs: 5000 })
+    const send = () => outcomeOf(producer.send({ topic: 't', value: 'x'.repeat(500_000) }))
+    for (let i = 0; i < 11; i++) assert.equal(await send(), 'ok')
+    await c.pause(5000)
+    for (const disk of c.disks) disk.capacityBytes = disk.usedBytes() + 100_000
+    await c.pause(3000)
+    assert.equal(await send(), 'STORAGE_FULL')
+    const backup = admin.backup()
+    await c.pause(5000)
+    await admin.deleteRecords('t', 8)
+    assert.deepEqual((await backup).gaps, [])
+    await c.until('writes go on', async () => (await send()) === 'ok')
+    await admin.restore({ topic: 't', newName: 'copy' })
+    assert.match(
+      (await recordsOf(c.admin, 'copy')).map((each) => each.slice(0, 5)).join(),
+      /0@10 .*0@8 x,0@9 x$/,
+    )
+  }))
