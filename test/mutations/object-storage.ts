@@ -89,7 +89,7 @@ export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'backup: the positions of pipelines are not restored',
-    seed: 31,
+    seed: 20,
     file: 'src/broker/backup/pipelines.js',
     find: 'if (positions.length === 0)',
     replace: 'if (true)',
