@@ -1,6 +1,6 @@
 // npm run bench -- append|tiny|replicated|platform|overload|failover|elastic|range-load|groups|compaction|sharing|tail|catchup|metadata|creates|bystander|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
 // npm run bench -- failover --topics N [--client C] [--events E...] [--profile D]
-// npm run bench -- peers|control|tiering [--help]
+// npm run bench -- peers|control|tiering|events [--help]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
 
@@ -11,6 +11,7 @@ import { catchup } from './cases/catchup.ts'
 import { compaction } from './cases/compaction.ts'
 import { control } from './cases/control.ts'
 import { elastic } from './cases/elastic.ts'
+import { events } from './cases/events.ts'
 import { failover } from './cases/failover.ts'
 import { EVENTS, type FailoverOptions, failoverTopics } from './cases/failover-topics.ts'
 import { groups } from './cases/groups.ts'
@@ -93,10 +94,12 @@ const program = new Command('bench')
   .addHelpText('after', '\nTo compare with other systems, see: bench peers --help')
   .addHelpText('after', 'To count control traffic, see: bench control --help')
   .addHelpText('after', 'To measure object storage, see: bench tiering --help')
+  .addHelpText('after', 'To measure latency through faults and restarts, see: bench events --help')
 
 if (process.argv[2] === 'peers') await peers(process.argv.slice(3))
 else if (process.argv[2] === 'control') await control(process.argv.slice(3))
 else if (process.argv[2] === 'tiering') await tiering(process.argv.slice(3))
+else if (process.argv[2] === 'events') await events(process.argv.slice(3))
 else await runCases()
 
 async function runCases(): Promise<void> {

@@ -50,3 +50,9 @@ export function residentBytes(pid: number | undefined): number {
 export function writeCalls(pid: number | undefined): number {
   return Number(/syscw: (\d+)/.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1])
 }
+
+/** Bytes that the process has caused to be read from or written to a block device. */
+export function diskBytes(pid: number | undefined, kind: 'read' | 'write'): number {
+  const line = new RegExp(`^${kind}_bytes: (\\d+)`, 'm')
+  return Number(line.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1])
+}

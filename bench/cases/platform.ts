@@ -2,6 +2,7 @@
 // acks=all, at several fixed rates. A producer and a consumer group share one process. Latency counts
 // from the intended send time. No record may be lost, and each key must keep its order.
 
+import type { EastGuard } from '../../src/index.ts'
 import { pause } from '../../test/support/time.ts'
 import { latencyHistogram, openLoop, recordSince } from '../open-loop.ts'
 import { probeSyncLatency } from '../probes/sync-latency.ts'
@@ -17,7 +18,7 @@ const TOPICS = Number(process.env['BENCH_TOPICS'] ?? 40)
 const PARTITIONS = Number(process.env['BENCH_PARTITIONS'] ?? 420)
 /** A prime, so that every topic gets every key. */
 const KEYS = 10_007
-const VALUE_BYTES = 800
+export const PLATFORM_VALUE_BYTES = 800
 /** Records per second. Each rate is one window of the given length. */
 const RATES = (process.env['BENCH_RATES'] ?? '500,3500,10500').split(',').map(Number)
 const RANGE_PER_PARTITION = process.env['BENCH_RANGES'] === 'partition'
@@ -34,7 +35,7 @@ export function platform(dir: string, seconds: number): Promise<Result[]> {
 
 async function measure(measured: Measured, dir: string, seconds: number): Promise<Result[]> {
   const { client, brokers } = measured
-  const topics = await createTopics(measured)
+  const topics = await createPlatformTopics(client)
   const tally = new Tally()
   let toConsumer = latencyHistogram()
   const readers = new TallyReaders(
@@ -47,9 +48,9 @@ async function measure(measured: Measured, dir: string, seconds: number): Promis
   await readers.assigned(PARTITIONS)
   const producer = client.producer()
   const send = async (n: number, intendedMs: number): Promise<void> => {
-    const { number, value } = tally.value(VALUE_BYTES, intendedMs)
+    const { number, value } = tally.value(PLATFORM_VALUE_BYTES, intendedMs)
     const topic = topics[n % TOPICS] as string
-    await producer.send({ topic, key: `key-${(n * 7919) % KEYS}`, value })
+    await producer.send({ topic, key: platformKey(n), value })
     tally.acked(number)
   }
   const cold = await openLoop(WARMUP_PER_SECOND, pause(WARMUP_SECONDS * 1000), send)
@@ -129,7 +130,11 @@ async function atRest({ brokers }: Measured): Promise<Result> {
   }
 }
 
-async function createTopics({ client }: Measured): Promise<readonly string[]> {
+export function platformKey(n: number): string {
+  return `key-${(n * 7919) % KEYS}`
+}
+
+export async function createPlatformTopics(client: EastGuard): Promise<readonly string[]> {
   const admin = client.admin()
   const topics = Array.from({ length: TOPICS }, (_, i) => `platform-${i}`)
   const each = Math.floor(PARTITIONS / TOPICS)

@@ -24,11 +24,11 @@ import { type Measured, policyOn, withBrokers } from '../workload.ts'
 
 const MIB = 1024 ** 2
 const DEFAULT_SIZES = [1024 * MIB, 10_240 * MIB]
-const HISTORY = 'history'
+export const HISTORY = 'history'
 const LIVE = 'live'
 /** Both default sizes have enough of these for the most uploads that run at once. */
 const SEGMENT_BYTES = 128 * MIB
-const BATCH_RECORDS = 62
+export const BATCH_RECORDS = 62
 const PRODUCED_PER_SECOND = 1000
 const SAMPLE_MS = 50
 const PHASE_MS = 3_600_000
@@ -168,14 +168,14 @@ async function* measure(
 }
 
 /** Random, because a store may compress what it gets. */
-function randomBatch(): Uint8Array {
+export function randomBatch(): Uint8Array {
   const builder = new BatchBuilder()
   for (let i = 0; i < BATCH_RECORDS; i++) builder.append(null, randomBytes(1024), [], Date.now())
   return builder.finish(NOT_IDEMPOTENT)
 }
 
 /** Rolls the last segment, and waits for the digests, which would disturb the baseline. */
-async function seal(client: EastGuard, records: number): Promise<void> {
+export async function seal(client: EastGuard, records: number): Promise<void> {
   const admin = client.admin()
   await admin.alterTopic(HISTORY, { segmentMs: 1000 })
   await within(PHASE_MS, 'all records are in settled segments', async () => {
@@ -185,7 +185,7 @@ async function seal(client: EastGuard, records: number): Promise<void> {
 }
 
 /** Resolves with the milliseconds that it took. */
-async function upload(client: EastGuard): Promise<number> {
+export async function upload(client: EastGuard): Promise<number> {
   const admin = client.admin()
   const beganMs = performance.now()
   await admin.alterTopic(HISTORY, { remoteStorage: 'enabled' })
