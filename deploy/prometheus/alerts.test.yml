@@ -69,6 +69,20 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: eastguard_degraded{job="eastguard",instance="a"}
+        values: '0 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardBrokerDegraded, eval_time: 2m }
+      - alertname: EastGuardBrokerDegraded
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: A broker is much slower than the others, and writes go on without it.
+              runbook: docs/operate/alerts.md#brokerdegraded
+
+  - interval: 1m
+    input_series:
       - series: eastguard_drain_remaining{job="eastguard",instance="a",broker="4"}
         values: '20-1x6 14x6 0x9'
     alert_rule_test:

@@ -56,6 +56,13 @@ groups:
           summary: A broker cannot be scraped.
           runbook: docs/operate/alerts.md#brokerdown
 
+      - alert: EastGuardBrokerDegraded
+        expr: eastguard_degraded == 1
+        labels: { severity: warning }
+        annotations:
+          summary: A broker is much slower than the others, and writes go on without it.
+          runbook: docs/operate/alerts.md#brokerdegraded
+
       - alert: EastGuardDrainStalled
         expr: |
           max by (job, broker) (

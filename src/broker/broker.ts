@@ -67,6 +67,7 @@ export class Broker {
     (topic) => new TopicRuntime(this.context, topic, false),
   )
   readonly replicas: Replicas
+  readonly data: DataPlane
   /** Undefined without `parts.placement`. */
   readonly margins: Margins | undefined
   private readonly control: CoordinatorClient
@@ -78,7 +79,6 @@ export class Broker {
   private readonly stager: Stager
   private readonly collector: StorageGarbageCollector
   private readonly staleWatch: StaleReplicaMonitor
-  private readonly data: DataPlane
   private readonly repairs: SegmentRepairer
   private readonly compactor: Compactor
   private readonly objectStorage: ObjectStorage
@@ -292,6 +292,11 @@ export class Broker {
         err: error,
       })
     })
+  }
+
+  /** The total that this broker has appended as a leader. */
+  get ledBytes(): number {
+    return this.context.totals.bytes
   }
 
   /** Whether the metadata of a topic must stay here, even if no segment of it is assigned here. */

@@ -43,6 +43,11 @@ export class DataPlane {
     )
   }
 
+  /** The leaders and followers of this broker's open segments. */
+  replicationPeers(): ReadonlySet<NodeId> {
+    return new Set([...this.channels.followers, ...this.replicationReceiver.leaders])
+  }
+
   private dialled(node: NodeId, up: boolean, boot: number): void {
     this.channels.onLinkChanged(node, up, boot)
     this.snapshotSender.onLinkChanged(node, up)

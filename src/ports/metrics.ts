@@ -20,6 +20,8 @@ export interface Metrics {
   readGauge(name: string): number | undefined
   /** The resident size of the process. Absent in a simulation. */
   residentBytes?(): number
+  /** The CPU time that the process has used. Absent in a simulation. */
+  cpuMs?(): number
   /** All metrics in the Prometheus text format. */
   render(): Promise<string>
 }

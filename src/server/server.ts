@@ -20,6 +20,7 @@ import type { Address } from '../ports/streams.ts'
 import { type DataDir, openDataDir } from '../storage/datadir/data-dir.ts'
 import { JOURNAL_DIR, openJournal } from '../storage/journal/journal.ts'
 import { WAL_DIR } from '../storage/log-store.ts'
+import { LogSyncs } from '../storage/wal/log-syncs.ts'
 import { DecommissionWatcher } from './lifecycle/decommission-watcher.ts'
 import { FatalErrorHandler } from './lifecycle/fatal-error-handler.ts'
 import { ShutdownStack } from './lifecycle/shutdown-stack.ts'
@@ -151,8 +152,10 @@ async function loadJournal(
   startup.notReady = 'the broker is reading its metadata journal'
   const onFailed = (error: Error): void => fatal.onDiskFailed(error)
   const recovery = await RecoveryFile.open(ports.disk)
+  const journalSyncs = new LogSyncs()
   const journal = await openJournal({
     ...ports,
+    syncs: journalSyncs,
     fileBytes: settings.journalFileBytes,
     identity: dataDir.identity,
     mayBeEmpty: !cluster.founder,
@@ -167,6 +170,7 @@ async function loadJournal(
     discovery,
     recovery,
     journal,
+    journalSyncs,
     onFailed,
     onRefusedAsOld: (by) => fatal.onRejectedAsOutdated(dataDir, by),
   }

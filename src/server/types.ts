@@ -93,6 +93,8 @@ export interface ServerSettings
   readonly drainTimeoutMs: number
   /** Default: true. */
   readonly autoBalance?: boolean
+  /** 0: this broker never declares itself degraded. Default: 50. */
+  readonly degradedDelayMs?: number
   /** The size of one metadata journal file. Snapshots allow older files to be deleted. */
   readonly journalFileBytes: number
   /** A power of two. Used only when this broker founds the cluster. */

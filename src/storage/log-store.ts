@@ -54,6 +54,7 @@ import type {
 } from './types.ts'
 import { encodeSegmentEnd } from './wal/control.ts'
 import { beginDataWal, type DataWal, syncObserver } from './wal/data-wal.ts'
+import type { LogSyncs } from './wal/log-syncs.ts'
 import { recoverLog } from './wal/recover.ts'
 import type { LogIdentity } from './wal/types.ts'
 
@@ -72,6 +73,7 @@ export interface LogStoreEnv {
   readonly random: Random
   readonly log: Log
   readonly metrics?: Metrics
+  readonly walSyncs?: LogSyncs
   readonly identity: LogIdentity
   readonly catalog: Catalog
   readonly options: LogStoreOptions
@@ -194,6 +196,7 @@ class Store implements LogStore {
       identity: this.env.identity,
       onSpace: () => this.onCapacityFreed(),
       onSynced: syncObserver(this.env.metrics),
+      syncs: this.env.walSyncs,
       onRotated: () => {
         if (this.wal !== undefined) this.engine.onWalRotated()
       },

@@ -165,6 +165,7 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     defaultReplicationFactor: config.defaultReplicationFactor,
     metadataFeed: config.metadataFeed,
     autoBalance: config.autoBalance === 'on',
+    degradedDelayMs: config.degradedDelayMs,
     metricsNames: config.metricsNames === 'auto' ? undefined : config.metricsNames === 'on',
     clockGapHoldMs: config.clockGapHoldMs,
     metadataRecovery: config.metadataRecovery === 'on',

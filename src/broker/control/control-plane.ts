@@ -87,6 +87,10 @@ export class ControlPlane implements CoordinatorClient {
     return this.coordinator.brokers.isStopping(node)
   }
 
+  degradedBrokers(): ReadonlyMap<NodeId, string> {
+    return this.options.degraded.all()
+  }
+
   /** Whether the peer has restarted and is still replaying its WAL. */
   isRecovering(node: NodeId): boolean {
     return this.coordinator.brokers.recoveringBrokers().includes(node)
@@ -136,6 +140,8 @@ export class ControlPlane implements CoordinatorClient {
       case 'balance-result':
       case 'move-range':
         return this.coordinator.placer.receive(from, message)
+      case 'broker-delays':
+        return this.options.onDelays(from, message)
       case 'range-alerts':
         return this.alertBroadcaster.onAlerts(from, message.alerts)
       case 'ask-end':

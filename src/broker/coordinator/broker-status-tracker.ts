@@ -17,6 +17,7 @@ export interface BrokerStatusTrackerOptions {
   seen(): readonly SeenBroker[]
   /** Registered brokers, from shard 0. */
   nodes(): ReadonlyMap<NodeId, NodeRecord>
+  isDegraded(node: NodeId): boolean
   readonly nowMs: number
 }
 
@@ -152,6 +153,10 @@ export class BrokerStatusTracker {
 
   isFull(node: NodeId): boolean {
     return this.full.has(node)
+  }
+
+  isDegraded(node: NodeId): boolean {
+    return this.options.isDegraded(node)
   }
 
   boot(node: NodeId): number | undefined {

@@ -46,7 +46,7 @@ const TICKS_PER_LEASE_SYNC = 2
 const IDLE_TICKS = 4
 /** A delay of this many ticks means that this process was paused. */
 const PAUSE_TICKS = 9
-/** Shards scanned for unhealthy ranges per tick. */
+/** Shards with topics that are scanned for unhealthy ranges per tick. */
 const SCANS_MAX = 16
 /** A check starts no further shard once it has scanned this many topics. */
 const SCANNED_TOPICS_MAX = 200
@@ -87,7 +87,7 @@ export class Coordinator {
   private readonly unscanned = new Set<LedShard>()
   /** Brokers that report a stalled disk. */
   private readonly stuck = new Set<NodeId>()
-  private readonly unlisten: () => void
+  private readonly unlisten: readonly (() => void)[]
   private readonly ticker: AdaptiveTicker
   private checkedPeriod = -1
   private overloadEndMs = Number.NEGATIVE_INFINITY
@@ -109,6 +109,7 @@ export class Coordinator {
     this.brokers = new BrokerStatusTracker({
       seen: () => options.brokers(),
       nodes: () => metadata.state.nodes,
+      isDegraded: (node) => options.degraded.has(node),
       nowMs: this.now,
     })
     const effects = new EffectExecutor(options, send, {
@@ -167,7 +168,13 @@ export class Coordinator {
       this.resizer,
       (id) => this.ledOfTopic(id) !== undefined,
     )
-    this.unlisten = metadata.onChange((changed, shard) => this.onMetadataChanged(changed, shard))
+    this.unlisten = [
+      metadata.onChange((changed, shard) => this.onMetadataChanged(changed, shard)),
+      options.degraded.onChange(() => {
+        this.brokers.stableSinceMs = this.now
+        this.brokersChanged()
+      }),
+    ]
     const { metrics } = ports
     metrics.gauge('eastguard_ranges_under_care', 'Ranges being reconciled', () => {
       return this.ranges.size
@@ -218,7 +225,7 @@ export class Coordinator {
   stop(): void {
     this.resizer.stop()
     this.ticker.stop()
-    this.unlisten()
+    for (const unlisten of this.unlisten) unlisten()
     for (const led of Array.from(this.led.values())) this.dropShard(led)
   }
 
@@ -346,11 +353,12 @@ export class Coordinator {
     let left = SCANS_MAX
     let scanned = 0
     for (const led of this.unscanned) {
-      if (left-- === 0 || scanned >= SCANNED_TOPICS_MAX) return
+      if (left === 0 || scanned >= SCANNED_TOPICS_MAX) return
       this.unscanned.delete(led)
       const { topics } = this.options.shards.stateMachineOf(led.shard).state
       const status = this.statusOf(led)
       scanned += topics.size
+      if (topics.size > 0) left--
       for (const topic of topics.values()) this.scanTopic(led, topic, status)
     }
   }
@@ -374,6 +382,7 @@ export class Coordinator {
       leaving: (node) => brokers.isLeaving(node),
       stopping: (node) => brokers.isStopping(node),
       full: (node) => brokers.isFull(node),
+      degraded: (node) => brokers.isDegraded(node),
       leaseExpired: (node) => led.isLeaseExpired(node),
       lost: (node) => this.lostBrokers.has(node),
       written: (key) => this.isWritten(key),

@@ -358,7 +358,7 @@ export class RangeReconcileQueue {
 
   /** A draining or returning broker affects all its ranges, so those rolls queue again and are paced. */
   private mayAsk(task: RangeTask, { why, urgent, awaited }: RollReason): boolean {
-    if (urgent || awaited === true) return this.admits('leader')
+    if (urgent || awaited === true || why === 'degraded') return this.admits('leader')
     if (why === 'drained') {
       if (this.admits('drain')) this.drainRolls.add(task)
       else this.wait(task.led, task.key, 'drain')

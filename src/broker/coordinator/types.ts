@@ -6,8 +6,9 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { Random } from '../../ports/random.ts'
-import type { DiskUsage, SegmentMessage } from '../../wire/peer/segments.ts'
+import type { BrokerDelays, DiskUsage, SegmentMessage } from '../../wire/peer/segments.ts'
 import type { ShardLeader } from '../../wire/peer/shards.ts'
+import type { DegradedBrokers } from '../common/degraded-brokers.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import type { Shards } from '../metadata/shards/shards.ts'
 import type { MetadataLog } from '../metadata/types.ts'
@@ -58,6 +59,8 @@ export interface ControlOptions {
   diskUsage(): DiskUsage
   /** Whether this broker runs the balancer while it leads metadata shard 0. */
   readonly autoBalance: boolean
+  readonly degraded: DegradedBrokers
+  onDelays(from: NodeId, message: BrokerDelays): void
   /** Sends to a peer, in order but best effort. */
   send(to: NodeId, messages: readonly SegmentMessage[]): void
   /** This broker's local replicas. */

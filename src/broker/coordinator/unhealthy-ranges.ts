@@ -16,6 +16,8 @@ export interface ClusterStatus {
   stopping(node: NodeId): boolean
   /** The broker's disk is full. */
   full(node: NodeId): boolean
+  /** The broker is slower than the others. */
+  degraded(node: NodeId): boolean
   /** The leader's lease has expired. */
   leaseExpired(leader: NodeId): boolean
   /** The broker has been down for longer than the repair delay. */
@@ -53,6 +55,9 @@ export function findUnhealthyRanges(
       const role = leaderFails ? 'leader' : 'follower'
       const isWritten = status.written({ topicId: topic.topicId, range })
       unhealthy.push({ range, priority: isWritten ? 'written' : role })
+    } else if (replicas.some((node) => status.degraded(node))) {
+      const isWritten = status.written({ topicId: topic.topicId, range })
+      unhealthy.push({ range, priority: isWritten ? 'written' : 'follower' })
     } else if (replicas.some((node) => status.leaving(node)) || replicas.length < target) {
       unhealthy.push({ range, priority: 'routine' })
     }

@@ -24,6 +24,8 @@ export interface ClusterState extends DescribeClusterResponse {
   readonly needsDrainingVoters: boolean
   /** The numbers of replaced brokers, and of those that took their names. */
   readonly successors: ReadonlyMap<number, number>
+  /** The evidence against each degraded broker. */
+  readonly degraded: ReadonlyMap<NodeId, string>
 }
 
 interface Dependencies {
@@ -58,6 +60,7 @@ export function clusterStateOf(deps: Dependencies): () => ClusterState {
       ...cluster,
       drains,
       successors,
+      degraded: control.degradedBrokers(),
       brokersNeeded: totals.minInsyncMax,
       needsDrainingVoters: needsDrainingVoters(metadata.state),
     }

@@ -25,6 +25,7 @@ export type AlertName =
   | 'UnderReplicated'
   | 'MarginReduced'
   | 'BrokerDown'
+  | 'BrokerDegraded'
   | 'DrainStalled'
   | 'MetadataQueueRising'
   | 'DiskFilling'
@@ -76,6 +77,12 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     scope: 'broker',
     forMs: 0,
     hint: 'check its log and network, and start it; if it is gone for good and all shards are available, run remove-broker',
+  },
+  BrokerDegraded: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: 'check its disk, CPU or network; it returns by itself once it is quick again, and until then writes go on without it where min_insync_replicas allows',
   },
   DrainStalled: {
     severity: 'warning',
@@ -201,10 +208,17 @@ export function* clusterConditions(cluster: ClusterState): Generator<Condition> 
     if (count > 0) yield { name, subject: '', message: `${what}: ${count}` }
   }
   const obstacles: string[] = []
-  for (const { nodeNumber, role, state, diskFull } of cluster.brokers) {
+  for (const { nodeId, nodeNumber, role, state, diskFull } of cluster.brokers) {
     if (role === 'removed') continue
     if (role === 'member' && diskFull) obstacles.push(`the disk of broker ${nodeNumber} is full`)
-    if (state !== 'dead' && state !== 'left') continue
+    if (state !== 'dead' && state !== 'left') {
+      const evidence = cluster.degraded.get(nodeId)
+      if (evidence === undefined) continue
+      const message = `broker ${nodeNumber} is degraded: ${evidence}`
+      obstacles.push(message)
+      yield { name: 'BrokerDegraded', subject: String(nodeNumber), message }
+      continue
+    }
     const successor = cluster.successors.get(nodeNumber)
     const advice =
       successor === undefined

@@ -95,6 +95,8 @@ export interface CoordinatorClient {
   diskFull(node: NodeId): boolean
   /** True if `node` has announced its shutdown to this broker. */
   isStopping(node: NodeId): boolean
+  /** The brokers that are degraded, each with its evidence. */
+  degradedBrokers(): ReadonlyMap<NodeId, string>
   /** The number of open segments that `node` holds and leads. */
   loadOf(node: NodeId): NodeLoad
   usageOf(node: NodeId): BrokerUsage

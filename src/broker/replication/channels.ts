@@ -55,6 +55,10 @@ export class Channels implements ReplicatorFactory, StreamRegistry {
     return this.boots.get(node)
   }
 
+  get followers(): readonly NodeId[] {
+    return [...this.byNode].flatMap(([node, { size }]) => (size > 0 ? node : []))
+  }
+
   add(stream: FollowerStream): number {
     this.lastChannel = (this.lastChannel + 1) % 2 ** 32
     this.streams.set(this.lastChannel, stream)

@@ -34,6 +34,10 @@ export class ReplicationReceiver {
     this.links = links
   }
 
+  get leaders(): readonly NodeId[] {
+    return [...this.peers].flatMap(([node, peer]) => (peer.hasStreams ? node : []))
+  }
+
   onLinkChanged(node: NodeId, up: boolean): void {
     this.peers.get(node)?.close()
     if (up) this.peers.set(node, new IncomingPeer(node, this.context, this.links))
@@ -107,6 +111,10 @@ class IncomingPeer implements LeaderConnection {
     this.context = context
     this.links = links
     this.lastHeartbeatMs = context.clock.monotonic()
+  }
+
+  get hasStreams(): boolean {
+    return this.followers.size > 0
   }
 
   /** Sends or queues a response. The message is built at send time, so that it is current. */

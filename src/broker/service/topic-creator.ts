@@ -54,7 +54,10 @@ export interface TopicCreatorDeps {
   readonly storeConnection: Pick<StoreConnection, 'knownFault'>
 }
 
-type BrokerStatus = Pick<CoordinatorClient, 'isStopping' | 'diskFull' | 'loadOf'>
+type BrokerStatus = Pick<
+  CoordinatorClient,
+  'isStopping' | 'diskFull' | 'degradedBrokers' | 'loadOf'
+>
 
 interface CreatedTopic {
   readonly topic: Topic
@@ -240,7 +243,7 @@ export class TopicCreator {
   }
 
   /**
-   * Excludes stopping brokers and full disks if enough others remain; missing replicas are added
+   * Excludes stopping and degraded brokers and full disks if enough others remain; missing replicas are added
    * later. Otherwise new topics could delay a graceful shutdown indefinitely.
    */
   private healthyLocations(leastReplicas: number): readonly BrokerLocation[] {

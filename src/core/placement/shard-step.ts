@@ -29,6 +29,8 @@ export interface ShardFacts extends ShardRules {
   readonly self: NodeId
   /** The target members, preferred leader first. */
   readonly target: readonly NodeId[]
+  /** Such a broker keeps its votes, but leads only if no other can. */
+  readonly isDegraded?: (node: NodeId) => boolean
 }
 
 export type ShardStep =
@@ -101,10 +103,10 @@ function faultTolerance(facts: ShardFacts, voters: readonly NodeId[]): number {
   return alive - (Math.floor(voters.length / 2) + 1)
 }
 
-function leaderTransfers(facts: ShardFacts): readonly ShardStep[] {
+export function leaderTransfers(facts: ShardFacts): readonly ShardStep[] {
   const { members, target, self } = facts
   const leaders = target.filter((node) => members.voters.includes(node) && facts.alive(node))
-  const [best] = leaders
+  const best = leaders.find((node) => facts.isDegraded?.(node) !== true) ?? leaders[0]
   if (best === undefined || best === self) return []
   return [{ kind: 'hand-over', node: best }]
 }

@@ -58,8 +58,10 @@ export interface Candidates {
   diskFull(node: NodeId): boolean
   /** The live brokers whose disk is full. */
   fullBrokers?(): readonly NodeId[]
-  /** The draining brokers that could store a segment. They are used only to reach the minimum. */
-  draining?(): readonly NodeId[]
+  /** Whether the broker is slower than the others. Its open segments then move if possible. */
+  degraded?(node: NodeId): boolean
+  /** The draining and degraded brokers that could store a segment. They are used only to reach the minimum. */
+  substitutes?(): readonly NodeId[]
   /** The live brokers that have restarted and cannot store a segment yet. */
   recovering?(): readonly NodeId[]
   /** The broker's current boot count, if known. */

@@ -39,7 +39,7 @@ export type ResizePlan =
 interface PlanContext {
   readonly nextRange: number
   readonly policy: ReplicaPolicy
-  readonly candidates: Pick<Candidates, 'pick'>
+  readonly candidates: Pick<Candidates, 'pick' | 'substitutes'>
 }
 
 /** The left child keeps the parent's leader. The right child gets another one if possible. */
@@ -53,8 +53,8 @@ export function planSplit(parent: Parent, at: number, context: PlanContext): Res
     kind: 'split',
     parents: [parent],
     children: [
-      { ...left, replicas: sameReplicas(parent, context) },
-      { ...right, replicas: otherReplicas(parent, context) },
+      { ...left, replicas: withMinimum(sameReplicas(parent, context), context) },
+      { ...right, replicas: withMinimum(otherReplicas(parent, context), context) },
     ],
   }
 }
@@ -65,9 +65,17 @@ export function planMerge(left: Parent, right: Parent, context: PlanContext): Re
     segment: Math.max(left.segment, right.segment) + 1,
     firstPartition: left.firstPartition,
     endPartition: right.endPartition,
-    replicas: sameReplicas(left, context),
+    replicas: withMinimum(sameReplicas(left, context), context),
   }
   return { kind: 'merge', parents: [left, right], children: [child] }
+}
+
+function withMinimum(
+  replicas: readonly NodeId[],
+  { policy, candidates }: PlanContext,
+): readonly NodeId[] {
+  if (replicas.length >= policy.minInsyncReplicas) return replicas
+  return [...replicas, ...(candidates.substitutes?.() ?? [])].slice(0, policy.minInsyncReplicas)
 }
 
 function sameReplicas({ replicas, leader }: Parent, context: PlanContext): readonly NodeId[] {

@@ -1,7 +1,7 @@
 // Roll requests: decides when the coordinator asks a healthy leader to end its segment.
 //
 //   urgent    a follower is dead or unfit, or a replica's disk is full
-//   planned   an under-replicated segment can gain replicas, or a replica is draining
+//   planned   an under-replicated segment can gain replicas, or a replica is draining or degraded
 //
 // No roll is requested unless a successor can open, because the request freezes the leader.
 
@@ -50,7 +50,7 @@ export function findRollReason(input: RollInput): FoundReason {
   const failure = failureReason(input)
   const missing = Math.max(1, minInsyncReplicas) - next.length
   const isBlocked = failure !== undefined || replicas.length < minInsyncReplicas
-  const possible = missing <= 0 || missing <= drainingSubstitutes(input, isBlocked)
+  const possible = missing <= 0 || missing <= usableSubstitutes(input, isBlocked)
   const picked = possible ? Math.max(next.length, minInsyncReplicas) : next.length
   const reason = failure ?? placementReason(input, picked, possible)
   const underReplicated = replicas.length < replicationFactor
@@ -70,13 +70,13 @@ export function findRollReason(input: RollInput): FoundReason {
   }
 }
 
-/** None if a drain is the only reason to roll, because the successor would have to roll again. */
-function drainingSubstitutes({ view, candidates, without }: RollInput, isBlocked: boolean): number {
-  const draining = candidates.draining?.() ?? []
+/** None if a drain or a degraded broker is the only reason to roll, because the successor would have to roll again. */
+function usableSubstitutes({ view, candidates, without }: RollInput, isBlocked: boolean): number {
+  const substitutes = candidates.substitutes?.() ?? []
   const mustGo = (node: NodeId): boolean =>
-    !draining.includes(node) && (candidates.leaving(node) || candidates.diskFull(node))
+    !substitutes.includes(node) && (candidates.leaving(node) || candidates.diskFull(node))
   if (!isBlocked && !view.segment.replicas.some(mustGo)) return 0
-  return draining.filter((node) => !without.has(node)).length
+  return substitutes.filter((node) => !without.has(node)).length
 }
 
 function failureReason({ view, candidates, unfitReplicas }: RollInput): RollReason | undefined {
@@ -102,6 +102,8 @@ function placementReason(
   if (possible && replicas.some((node) => candidates.diskFull(node))) {
     return { why: 'disk-full', urgent: true }
   }
+  if (possible && replicas.some((node) => candidates.degraded?.(node)))
+    return { why: 'degraded', urgent: false }
   if (picked > replicas.length) return { why: 'under-replicated', urgent: false }
   return undefined
 }

@@ -7,7 +7,7 @@
 //   - A broker that restores the replica count leads instead if it leads fewer ranges, which saves
 //     the balancer a second roll.
 //   - Healthy replicas are kept; only vacancies are filled.
-//   - Draining brokers are used only to reach the minimum. So are recently failed brokers, after
+//   - Draining and degraded brokers are used only to reach the minimum. So are recently failed brokers, after
 //     them and oldest failure first.
 //   - Full brokers are the last resort. Retention frees only sealed segments, and system topics
 //     can still be written there.
@@ -64,21 +64,21 @@ export function planSuccessor(input: SuccessorInput): SuccessorPlan {
       first,
       out,
     )
-  const withDraining = (members: readonly NodeId[]): readonly NodeId[] =>
+  const withSubstitutes = (members: readonly NodeId[]): readonly NodeId[] =>
     members.length >= min
       ? members
-      : [...members, ...(candidates.draining?.() ?? []).filter((node) => !out.has(node))].slice(
+      : [...members, ...(candidates.substitutes?.() ?? []).filter((node) => !out.has(node))].slice(
           0,
           min,
         )
   let replicas = striped(input) ?? pick()
   for (const node of without) {
     // A drained broker may be switched off at any time, so a member should have a copy.
-    if (replicas.length > 0 && withDraining(replicas).length >= min) break
+    if (replicas.length > 0 && withSubstitutes(replicas).length >= min) break
     out.delete(node)
     replicas = pick()
   }
-  replicas = withDraining(replicas)
+  replicas = withSubstitutes(replicas)
   if (replicas.length < min) {
     // A broker that has crashed still counts as alive and full for some seconds.
     const usable = replicas.filter((node) => !without.has(node))
@@ -148,7 +148,7 @@ function chooseHolder(input: SuccessorInput): NodeId {
   const rank = (node: NodeId): number =>
     (input.failedHolder(node) ? 8 : 0) +
     (candidates.leaving(node) ? 4 : 0) +
-    (without.has(node) ? 2 : 0) +
+    (without.has(node) || candidates.degraded?.(node) === true ? 2 : 0) +
     (node === leader && why === 'leader-failed' ? 1 : 0)
   const [best] = holders.toSorted((a, b) => rank(a) - rank(b))
   return best as NodeId

@@ -37,6 +37,10 @@ export function promMetrics(processMetrics: boolean): Metrics {
     family: (family) => void families.push(family),
     readGauge: (name) => gauges.get(name)?.(),
     residentBytes: () => process.memoryUsage.rss(),
+    cpuMs() {
+      const { user, system } = process.cpuUsage()
+      return (user + system) / 1000
+    },
     render: async () => [await own.metrics(), ...families.map(renderFamily)].join('\n'),
   }
 }

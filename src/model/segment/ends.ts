@@ -17,6 +17,8 @@ export const END_REASONS = [
   'forced',
   'disk-full',
   'rebalance',
+  // From feature level 3.
+  'degraded',
 ] as const
 export type EndReason = (typeof END_REASONS)[number]
 

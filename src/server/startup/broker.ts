@@ -3,6 +3,7 @@
 import { type Deadline, deadlineIn, remainingMs } from '../../base/timing.ts'
 import { Broker } from '../../broker/broker.ts'
 import type { BrokerOptions } from '../../broker/common/options.ts'
+import type { DegradationMonitor } from '../../broker/degradation/degradation-monitor.ts'
 import { settleRecovered } from '../../broker/maintenance/recovery.ts'
 import { catalogOf } from '../../broker/metadata/catalog.ts'
 import { clusterLevel } from '../../broker/metadata/feature-level.ts'
@@ -12,12 +13,15 @@ import { DataTransport } from '../../broker/transport/data/data-transport.ts'
 import { DATA_SETTINGS } from '../../broker/transport/data/settings.ts'
 import type { DataReceiver } from '../../broker/transport/data/types.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
+import type { NodeId } from '../../model/ids.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
 import { openLogStore } from '../../storage/log-store.ts'
 import type { LogStore } from '../../storage/types.ts'
+import { LogSyncs } from '../../storage/wal/log-syncs.ts'
 import type { ListenerAddresses } from '../types.ts'
 import { advertisedAddress, advertisedKafkaAddress } from './advertised.ts'
 import { openControl } from './control.ts'
+import { monitorDegradation } from './degradation.ts'
 import { type MetadataOptions, memoryOf, type OpenedMetadata } from './metadata.ts'
 import type { Startup } from './state.ts'
 
@@ -49,7 +53,8 @@ export async function startBroker(
   const objectStore =
     settings.objectStore && (await ports.openObjectStore?.(settings.objectStore.url))
   shutdown.add(async () => objectStore?.close())
-  const store = await openStore(startup, dataDir, metadata, {
+  const walSyncs = new LogSyncs()
+  const store = await openStore(startup, dataDir, metadata, walSyncs, {
     onCapacityAvailable: () => broker?.onCapacityAvailable(),
     recovering,
     failed: (error) => fatal.onDiskFailed(error),
@@ -63,6 +68,7 @@ export async function startBroker(
   )
   if (links !== undefined) shutdown.add(() => links.stop())
   let control: ReturnType<typeof openControl> | undefined
+  let monitor: DegradationMonitor | undefined
   const parts: BrokerParts = {
     auth: startup.auth,
     memory: startup.memory,
@@ -80,7 +86,10 @@ export async function startBroker(
     objectStore,
     space: () => ports.disk.space(),
     ...(links !== undefined && { data: links }),
-    control: (replicas) => (control = openControl(member, opened, store, replicas)),
+    control: (replicas) =>
+      (control = openControl(member, opened, store, replicas, (from, message) =>
+        monitor?.receive(from, message),
+      )),
   }
   await settleRecovered(parts, (done, of) => recovering('applying segment ends', done, of))
   await fatal.unlessAborted(dataDir.confirm('wal'))
@@ -88,6 +97,9 @@ export async function startBroker(
   const running = new Broker(brokerOptions(startup, member, metadata, bound), parts)
   broker = running
   shutdown.add(() => running.stop())
+  const isStopping = (node: NodeId): boolean => control?.isStopping(node) === true
+  monitor = monitorDegradation(member, opened, running, walSyncs, isStopping)
+  shutdown.add(async () => monitor?.stop())
   return {
     broker,
     async listenForPeers() {
@@ -147,6 +159,7 @@ function openStore(
   { ports, settings, fatal, memory }: Startup,
   dataDir: DataDir,
   metadata: ShardedLog,
+  walSyncs: LogSyncs,
   listener: Parameters<typeof openLogStore>[0]['listener'],
 ): Promise<LogStore> {
   return openLogStore({
@@ -168,6 +181,7 @@ function openStore(
       },
     },
     listener,
+    walSyncs,
     featureLevel: () => clusterLevel(metadata),
     options: { ...settings, indexCacheBytes: memory.limits.indexCacheBytes },
   })

@@ -3,7 +3,7 @@
 import { ControlPlane } from '../../broker/control/control-plane.ts'
 import { seenBroker } from '../../broker/coordinator/placement/eligibility.ts'
 import { diskUsageOf } from '../../broker/coordinator/placement/load-reports.ts'
-import type { SeenBroker } from '../../broker/coordinator/types.ts'
+import type { ControlOptions, SeenBroker } from '../../broker/coordinator/types.ts'
 import type { Replicas } from '../../broker/range/types.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { MetadataOptions, OpenedMetadata } from './metadata.ts'
@@ -14,6 +14,7 @@ export function openControl(
   part: OpenedMetadata,
   store: LogStore,
   replicas: Replicas,
+  onDelays: ControlOptions['onDelays'],
 ): ControlPlane {
   const { nodeId, bootCount: boot } = dataDir
   const { hostLabel, membership } = settings
@@ -45,6 +46,8 @@ export function openControl(
     autoBalance: settings.autoBalance ?? true,
     send: (to, messages) => part.send(to, messages),
     replicas,
+    degraded: part.degraded,
+    onDelays,
   })
   part.attach(control)
   return control

@@ -5,6 +5,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { CAPABILITIES } from '../../broker/capabilities.ts'
+import { DegradedBrokers } from '../../broker/common/degraded-brokers.ts'
 import type { WallClocks } from '../../broker/common/wall-clocks.ts'
 import {
   checkFeatureLevel,
@@ -28,6 +29,7 @@ import type { Address } from '../../ports/streams.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
 import type { NodeCluster } from '../../storage/datadir/node-file.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
+import type { LogSyncs } from '../../storage/wal/log-syncs.ts'
 import { isFull } from '../lifecycle/disk-failure.ts'
 import type { ServerPorts, ServerSettings } from '../types.ts'
 import type { Discovery } from './discovery.ts'
@@ -47,6 +49,7 @@ export interface MetadataOptions {
   readonly cluster: NodeCluster
   readonly discovery: Discovery
   readonly journal: Journal
+  readonly journalSyncs: LogSyncs
   readonly recovery: RecoveryFile
   onFailed(error: Error): void
   /** Called when a peer has seen a boot of this node that the data directory does not record. */
@@ -66,6 +69,7 @@ export interface OpenedMetadata {
   readonly placement: VoterPlacement | undefined
   /** The cluster port. Undefined for a stand-alone broker. */
   readonly cluster: Address | undefined
+  readonly degraded: DegradedBrokers
   /** Whether a recovery has declared the broker lost. */
   readonly isBanned: (node: NodeId) => boolean
   /** Sends to a peer. Messages keep their order but may be lost. */
@@ -84,6 +88,7 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
   let log: ShardedLog | undefined
   let rebalancer: ShardRebalancer | undefined
   let control: Control | undefined
+  const degraded = new DegradedBrokers()
   const isBanned = (node: NodeId): boolean =>
     options.recovery.isBanned(node) || log?.state.cluster?.recovery?.banned.includes(node) === true
   const receive: Receive = (from, messages) => {
@@ -107,12 +112,18 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     log = opened
     discovery.onHint(({ shard, leader, term }) => opened.shards.onLeaderHint(shard, leader, term))
     const bound = address === undefined ? undefined : await peers?.listen(address)
-    rebalancer = createRebalancer(options, opened, (node) => control?.isRecovering(node) === true)
+    rebalancer = createRebalancer(
+      options,
+      opened,
+      degraded,
+      (node) => control?.isRecovering(node) === true,
+    )
     const voters = options.settings.membership?.metadataReplicationFactor ?? 0
     return {
       log,
       placement: rebalancer && voterPlacement(opened, rebalancer, dataDir.nodeId, voters),
       cluster: bound?.address,
+      degraded,
       isBanned,
       send: (to, messages) => {
         peers?.send(to, messages)
@@ -204,6 +215,7 @@ function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined)
 function createRebalancer(
   { ports, settings, dataDir, discovery }: MetadataOptions,
   log: ShardedLog,
+  degraded: DegradedBrokers,
   isRecovering: Control['isRecovering'],
 ): ShardRebalancer | undefined {
   const { membership } = settings
@@ -219,6 +231,7 @@ function createRebalancer(
     replaceMs: membership.replaceMs,
     liveBrokers: () => discovery.membershipView() ?? EMPTY_VIEW,
     hasTopics: (shard) => log.shards.stateMachineOf(shard).state.topics.size > 0,
+    degraded,
     isRecovering,
     registry: log.state,
     setVoters: (voters) => log.propose({ kind: 'SetVoters', voters }),

@@ -24,6 +24,7 @@ import { readChecked, writeChecked } from '../checked-file.ts'
 import { PackedDisk } from '../pack/packed-disk.ts'
 import { listTopics } from '../recovery/on-disk.ts'
 import { TOPICS_DIR } from '../segment/paths.ts'
+import type { LogSyncs } from '../wal/log-syncs.ts'
 import { beginRecordLog } from '../wal/record-log.ts'
 import { type RecoveredLog, recoverLog } from '../wal/recover.ts'
 import type { LogIdentity, LogRecovery, RecordLog } from '../wal/types.ts'
@@ -47,6 +48,7 @@ export interface JournalOptions {
   onFailed(error: Error): void
   /** Allows an empty journal alongside topic data: the broker may not be a member of any shard. */
   readonly mayBeEmpty?: boolean
+  readonly syncs?: LogSyncs
 }
 
 interface JournalRecord {

@@ -24,6 +24,7 @@ import {
   RECORDS_AT,
   writeHeader,
 } from './header.ts'
+import type { LogSyncs } from './log-syncs.ts'
 import { GROUP_BYTES } from './record.ts'
 import type { LogIdentity } from './types.ts'
 
@@ -54,6 +55,7 @@ export interface LogOptions {
   onSpace(): void
   /** A group commit took this long to write and sync. */
   onSynced?(ms: number): void
+  readonly syncs?: LogSyncs | undefined
   /** Another file has become the current one. */
   onRotated(): void
   /** A write or sync failed: nothing more is reported, the process must stop. Called once. */

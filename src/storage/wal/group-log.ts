@@ -64,6 +64,7 @@ export class GroupLog<Target, Item> {
   private marking: Promise<void> | undefined
   /** Monotonic start time of the write in flight. */
   private busySince: number | undefined
+  private markingSince: number | undefined
   private failure: Error | undefined
   /** No space for the next file. */
   private stalled = false
@@ -115,6 +116,10 @@ export class GroupLog<Target, Item> {
   }
   get syncAgeMs(): number {
     return this.busySince === undefined ? 0 : this.clock.monotonic() - this.busySince
+  }
+  get busyMs(): number {
+    const since = this.markingSince ?? this.busySince
+    return since === undefined ? 0 : this.clock.monotonic() - since
   }
   get blocked(): boolean {
     return this.files.blocked
@@ -208,8 +213,10 @@ export class GroupLog<Target, Item> {
     const at = this.files.position
     const { buffers, endLsn, bytes } = this.gather()
     this.files.position = at + bytes
+    const startMs = this.clock.monotonic()
     await this.files.durable.write(buffers, at)
     if (this.failure !== undefined) throw this.failure
+    this.options.syncs?.onSynced(this.clock.monotonic() - startMs, bytes)
     this.complete(endLsn, floor)
   }
 
@@ -322,18 +329,32 @@ export class GroupLog<Target, Item> {
     this.markTimer = true
     this.clock.after(ms, () => {
       this.markTimer = false
-      if (this.running !== undefined || this.closing || this.failure !== undefined) return
+      if (!this.isIdle) return
       const leftMs = this.idleSinceMs + MARK_AFTER_MS - this.clock.monotonic()
       if (leftMs > 0) this.markAfter(leftMs)
-      else this.marking = this.mark()
+      else this.probe()
     })
   }
 
+  private get isIdle(): boolean {
+    const isWriting = this.running !== undefined || this.markingSince !== undefined
+    return !isWriting && !this.closing && this.failure === undefined
+  }
+
+  /** Writes a sync mark, unless a write is running. */
+  probe(): void {
+    if (this.isIdle) this.marking = this.mark()
+  }
+
   private async mark(): Promise<void> {
+    this.markingSince = this.clock.monotonic()
     try {
       await this.files.durable.write([this.markBytes()], this.files.position)
+      this.options.syncs?.onSynced(this.busyMs, 0)
     } catch (error) {
       this.fail(error as Error)
+    } finally {
+      this.markingSince = undefined
     }
   }
 

@@ -38,6 +38,7 @@ export async function beginGroupLog<Target, Item>(
     await log.close()
     throw new EastGuardError('STORAGE_FULL', `there is no space for the first log file in ${dir}`)
   }
+  if (options.syncs !== undefined) options.syncs.log = log
   return log
 }
 

@@ -5,6 +5,7 @@
 import { Truncated } from '../../base/cursor.ts'
 import { ERRORS, errorCodeOf } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
+import type { DelayReport } from '../../model/cluster/delays.ts'
 import { NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
 import {
   END_REASONS,
@@ -131,6 +132,16 @@ const TOTALS = s.struct({
 })
 const BROKER_TOTALS = s.struct({ node: NODE_ID, totals: TOTALS })
 
+const DELAY = s.struct({ meanMs: VARINT, slowMs: VARINT, stalledMs: VARINT })
+const DELAY_REPORT: s.Schema<DelayReport> = s.struct({
+  disk: s.optional(DELAY),
+  eventLoop: DELAY,
+  links: s.list(s.struct({ node: NODE_ID, delay: DELAY })),
+  writtenBytesPerSecond: VARINT,
+  ledBytesPerSecond: VARINT,
+  cpuPercent: VARINT,
+})
+
 export const SEGMENT_MESSAGES = {
   /** Renews a broker's leases for all shards of one coordinator. */
   'lease-request': s.variant(9, {
@@ -224,6 +235,17 @@ export const SEGMENT_MESSAGES = {
     failed: VARINT,
     moves: s.list(s.struct({ key: KEY, from: NODE_IDS, to: NODE_IDS })),
   }),
+
+  // From version 5, at feature level 3.
+
+  /** Replaces the sender's previous report. */
+  'broker-delays': s.variant(35, {
+    /** Set while the sender is degraded. */
+    evidence: s.optional(s.text),
+    /** The sender wants the recipient's report. */
+    isAsking: s.bool,
+    report: DELAY_REPORT,
+  }),
 }
 
 export type SegmentMessage = s.Union<'kind', typeof SEGMENT_MESSAGES>
@@ -234,4 +256,5 @@ export type LoadReport = Extract<SegmentMessage, { kind: 'load-report' }>
 export type BrokerLoad = Extract<SegmentMessage, { kind: 'broker-load' }>
 export type BalanceTurn = Extract<SegmentMessage, { kind: 'balance-turn' }>
 export type BalanceResult = Extract<SegmentMessage, { kind: 'balance-result' }>
+export type BrokerDelays = Extract<SegmentMessage, { kind: 'broker-delays' }>
 export type MoveRange = Extract<SegmentMessage, { kind: 'move-range' }>

@@ -78,6 +78,7 @@ function cluster({ others, minInsync, unfit = [] }: Cluster) {
     loadOf: (node: NodeId) => load.of(node),
     isStopping: (node: NodeId) => unfit.includes(node),
     diskFull: () => false,
+    degradedBrokers: () => new Map(),
   }
   const service = () => topicsApi({ ...parts, creator: new TopicCreator(options, parts, brokers) })
   return { metadata, load, service, topics: service() }

@@ -6,6 +6,7 @@ import { configOf } from '../../../src/app/config/load.ts'
 import { WATCH_LIMITS } from '../../../src/broker/metadata/shards/views/watches.ts'
 import type { EastGuardClient } from '../../../src/client/client.ts'
 import { MIB } from '../../../src/model/topic/policy.ts'
+import type { Metrics } from '../../../src/ports/metrics.ts'
 import { startServer } from '../../../src/server/server.ts'
 import type { RunningBroker } from '../../../src/server/types.ts'
 import { brokerHost } from '../../../src/sim/cluster/step.ts'
@@ -56,6 +57,14 @@ export class TappedCluster extends Simulation {
     return found
   }
 
+  protected configOf(_broker: number): TappedCluster['config'] {
+    return {}
+  }
+
+  protected metricsOf(_broker: number): Partial<Metrics> {
+    return {}
+  }
+
   /** Starts a broker, on its previous disk if it has run before. */
   protected async start(broker: number): Promise<void> {
     const host = brokerHost(broker)
@@ -68,11 +77,13 @@ export class TappedCluster extends Simulation {
       display_name: host,
       join_seed_nodes: broker === 0 ? [] : [brokerHost(0)],
       ...this.config,
+      ...this.configOf(broker),
     })
     const running = await startServer({
       ports: {
         ...ports,
         disk: process.disk,
+        metrics: { ...ports.metrics, ...this.metricsOf(broker) },
         streams: this.tap.streams(ports.streams, config.dataPort),
         datagrams: this.tap.datagrams(ports.datagrams),
       },

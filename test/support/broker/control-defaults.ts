@@ -3,7 +3,15 @@ import type { CoordinatorClient } from '../../../src/broker/range/types.ts'
 /** Defaults for a fake control plane: all brokers are healthy and no end can be forced. */
 export const CONTROL_DEFAULTS: Pick<
   CoordinatorClient,
-  'forceEnd' | 'resize' | 'reportLoad' | 'alerts' | 'diskFull' | 'isStopping' | 'loadOf' | 'usageOf'
+  | 'forceEnd'
+  | 'resize'
+  | 'reportLoad'
+  | 'alerts'
+  | 'diskFull'
+  | 'isStopping'
+  | 'degradedBrokers'
+  | 'loadOf'
+  | 'usageOf'
 > = {
   forceEnd: () => ({ coordinator: undefined }),
   resize: () => ({ coordinator: undefined }),
@@ -19,4 +27,5 @@ export const CONTROL_DEFAULTS: Pick<
   alerts: () => [],
   diskFull: () => false,
   isStopping: () => false,
+  degradedBrokers: () => new Map(),
 }

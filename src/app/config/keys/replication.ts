@@ -11,6 +11,17 @@ export const REPLICATION_KEYS = {
     raising: 'tolerates slower disks and networks; writers wait longer when a broker fails',
     lowering: 'producers wait less when a broker fails; a brief disk stall can evict a replica',
   },
+  degraded_delay_ms: {
+    kind: 'duration',
+    default: '50',
+    least: 0,
+    most: 60_000,
+    section: 'Replication',
+    what: 'A broker whose disk syncs, event loop or round trips stay slower than this, and four times slower than on other brokers, is degraded: writes go on without it until it recovers. 0 turns this off for this broker.',
+    raising: 'keeps a slow broker in open segments, so that every write to them waits for it',
+    lowering:
+      'leaves a slow broker sooner; without a spare broker, new records then have a copy less',
+  },
   lease_sync_ms: {
     kind: 'duration',
     default: '100',

@@ -10,6 +10,7 @@ export interface BrokerStatus {
   roleOf(node: NodeId): NodeRole | undefined
   isStopping(node: NodeId): boolean
   isFull(node: NodeId): boolean
+  isDegraded(node: NodeId): boolean
 }
 
 export function seenBroker(peer: PeerInfo): SeenBroker {
@@ -20,7 +21,7 @@ export function seenBroker(peer: PeerInfo): SeenBroker {
 
 /**
  * Live members that are not stopping and have disk space. A suspect broker gets no new replica,
- * but stays eligible if it is one of the `current` replicas.
+ * but stays eligible if it is one of the `current` replicas. A degraded one gets only sealed segments.
  */
 export function eligibleBrokers(
   brokers: readonly SeenBroker[],
@@ -30,22 +31,23 @@ export function eligibleBrokers(
 ): readonly SeenBroker[] {
   return brokers.filter(({ node, alive, suspect }) => {
     if (!alive || status.roleOf(node) !== 'member' || status.isStopping(node)) return false
+    if (state === 'open' && status.isDegraded(node)) return false
     // A sealed segment does not grow, so an existing replica may stay on a full disk.
     if (current.includes(node)) return state === 'sealed' || !status.isFull(node)
     return suspect !== true && !status.isFull(node)
   })
 }
 
-/** The draining brokers that can take an open segment for which there are too few members. */
-export function drainingBrokers(
+/** The draining and then the degraded brokers that can take an open segment for which there are too few others. */
+export function substituteBrokers(
   brokers: readonly SeenBroker[],
   status: BrokerStatus,
 ): readonly SeenBroker[] {
-  return brokers.filter(
-    ({ node, alive }) =>
-      alive &&
-      status.roleOf(node) === 'draining' &&
-      !status.isStopping(node) &&
-      !status.isFull(node),
+  const usable = brokers.filter(
+    ({ node, alive }) => alive && !status.isStopping(node) && !status.isFull(node),
   )
+  return [
+    ...usable.filter(({ node }) => status.roleOf(node) === 'draining'),
+    ...usable.filter(({ node }) => status.roleOf(node) === 'member' && status.isDegraded(node)),
+  ]
 }

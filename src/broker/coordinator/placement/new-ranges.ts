@@ -9,7 +9,7 @@ import type { NodeRole } from '../../../model/topic/metadata.ts'
 import type { BrokerOptions } from '../../common/options.ts'
 import type { NodeLoad } from '../../metadata/segment-load.ts'
 import type { CoordinatorClient } from '../../range/types.ts'
-import { type BrokerStatus, drainingBrokers, eligibleBrokers, seenBroker } from './eligibility.ts'
+import { type BrokerStatus, eligibleBrokers, seenBroker, substituteBrokers } from './eligibility.ts'
 
 export interface BrokerLocation {
   readonly node: NodeId
@@ -18,13 +18,13 @@ export interface BrokerLocation {
 }
 
 /**
- * The eligible brokers, and draining ones up to a total of `least`. Without `status`, stopping
- * brokers and full disks are included.
+ * The eligible brokers, and substitutes up to a total of `least`. Without `status`, stopping and
+ * degraded brokers and full disks are included.
  */
 export function eligibleLocations(
   options: Pick<BrokerOptions, 'nodeId' | 'hostLabel' | 'rackLabel' | 'boot' | 'others'>,
   nodes: ReadonlyMap<NodeId, { readonly role: NodeRole }>,
-  status?: Pick<CoordinatorClient, 'isStopping' | 'diskFull'>,
+  status?: Pick<CoordinatorClient, 'isStopping' | 'diskFull' | 'degradedBrokers'>,
   least: number = 0,
 ): readonly BrokerLocation[] {
   const { nodeId, hostLabel, rackLabel, boot } = options
@@ -35,10 +35,11 @@ export function eligibleLocations(
     roleOf: (node) => nodes.get(node)?.role ?? 'member',
     isStopping: (node) => status?.isStopping(node) === true,
     isFull: (node) => status?.diskFull(node) === true,
+    isDegraded: (node) => status?.degradedBrokers().has(node) === true,
   }
   const eligible = eligibleBrokers(brokers, known)
   if (eligible.length >= least) return eligible
-  return [...eligible, ...drainingBrokers(brokers, known)].slice(0, least)
+  return [...eligible, ...substituteBrokers(brokers, known)].slice(0, least)
 }
 
 /**

@@ -15,7 +15,7 @@ import type { BrokerStatusTracker } from '../broker-status-tracker.ts'
 import type { ControlOptions } from '../types.ts'
 import { Balancer } from './balancer.ts'
 import { ClusterLoad } from './cluster-load.ts'
-import { drainingBrokers, eligibleBrokers } from './eligibility.ts'
+import { eligibleBrokers, substituteBrokers } from './eligibility.ts'
 import { LoadReports, reportIntervalMs } from './load-reports.ts'
 import { TurnTaker } from './turn-taker.ts'
 
@@ -113,10 +113,11 @@ export class Placer {
       alive: (node) => brokers.isAlive(node),
       leaving: (node) => brokers.isLeaving(node) || (state === 'open' && brokers.isStopping(node)),
       stopping: (node) => brokers.isStopping(node),
+      degraded: (node) => state === 'open' && brokers.isDegraded(node),
       diskFull: (node) => brokers.isFull(node),
       fullBrokers: () =>
         brokers.all().flatMap(({ node, alive }) => (alive && brokers.isFull(node) ? node : [])),
-      draining: () => drainingBrokers(brokers.all(), brokers).map(({ node }) => node),
+      substitutes: () => substituteBrokers(brokers.all(), brokers).map(({ node }) => node),
       members: () => brokers.members(),
       boot: (node) => brokers.boot(node),
       stableSince: () => brokers.stableSinceMs,

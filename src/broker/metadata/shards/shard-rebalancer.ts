@@ -2,7 +2,7 @@
 // stable membership view and takes one step per shard at a time.
 
 import { wantedVoters } from '../../../core/metadata/voters.ts'
-import { type ShardStep, shardSteps } from '../../../core/placement/shard-step.ts'
+import { leaderTransfers, type ShardStep, shardSteps } from '../../../core/placement/shard-step.ts'
 import { SMALL_CLUSTER_VOTERS } from '../../../model/cluster/quorums.ts'
 import type { Members } from '../../../model/cluster/raft.ts'
 import type { RingNode } from '../../../model/cluster/ring.ts'
@@ -11,6 +11,7 @@ import type { NodeId } from '../../../model/ids.ts'
 import type { Clock, Timer } from '../../../ports/clock.ts'
 import type { Log } from '../../../ports/log.ts'
 import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
+import type { DegradedBrokers } from '../../common/degraded-brokers.ts'
 import { type Plan, ShardPlanner, type ShardPlannerOptions } from './shard-planner.ts'
 import type { Shards } from './shards.ts'
 
@@ -46,6 +47,7 @@ export interface ShardRebalancerOptions extends ShardPlannerOptions {
   readonly replicationFactor: number
   /** How long the view must be stable before rebalancing. */
   readonly stableMs: number
+  readonly degraded: DegradedBrokers
   liveBrokers(): LiveBrokers
   hasTopics(shard: number): boolean
   /** Whether the broker is replaying its WAL. It would grant no leases until it has finished. */
@@ -81,6 +83,7 @@ export class ShardRebalancer {
     this.options = options
     this.planner = new ShardPlanner(options)
     this.startedAt = options.clock.monotonic()
+    options.degraded.onChange(() => this.handOverIfDegraded())
     this.arm()
   }
 
@@ -104,8 +107,23 @@ export class ShardRebalancer {
       if (this.stopped) return
       this.arm()
       this.budget = STEPS_MAX
+      this.handOverIfDegraded()
       this.rebalance()
     })
+  }
+
+  /** A slow coordinator delays every roll, so this does not wait for a stable view or a budget. */
+  private handOverIfDegraded(): void {
+    const { shards, degraded, nodeId: self } = this.options
+    if (this.stopped || !degraded.has(self)) return
+    const { targets, rules } = this.comingPlan()
+    const isDegraded = (node: NodeId): boolean => degraded.has(node)
+    for (const [shard, target] of targets.entries()) {
+      const view = shards.view(shard)
+      if (view?.role !== 'leader') continue
+      const [step] = leaderTransfers({ members: view.members, self, target, isDegraded, ...rules })
+      if (step !== undefined && !isDegraded(step.node)) shards.transferLeadership(shard, step.node)
+    }
   }
 
   private rebalance(): void {
@@ -211,7 +229,7 @@ export class ShardRebalancer {
   }
 
   private step(shard: number, { targets, rules }: Plan): ShardStep | undefined {
-    const { shards, nodeId } = this.options
+    const { shards, nodeId, degraded } = this.options
     const target = targets[shard] ?? []
     const view = shards.view(shard)
     if (view?.role !== 'leader' || !view.settled || target.length === 0) return undefined
@@ -221,7 +239,8 @@ export class ShardRebalancer {
     if (exact && target[0] === nodeId && target.every((node) => members.voters.includes(node))) {
       this.placed.set(members, target)
     }
-    const steps = shardSteps({ members, self: nodeId, target, ...rules })
+    const isDegraded = (node: NodeId): boolean => degraded.has(node)
+    const steps = shardSteps({ members, self: nodeId, target, isDegraded, ...rules })
     return steps.find((step) => this.begin(shard, step))
   }
 

@@ -106,6 +106,7 @@ class Cluster {
     const status = new BrokerStatusTracker({
       seen: () => this.seen(),
       nodes: () => nodes,
+      isDegraded: () => false,
       nowMs: 0,
     })
     const load = new SegmentLoad(options.metadata)

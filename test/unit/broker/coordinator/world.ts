@@ -3,6 +3,7 @@
 
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { prng } from '../../../../src/base/prng.ts'
+import { DegradedBrokers } from '../../../../src/broker/common/degraded-brokers.ts'
 import { ControlPlane } from '../../../../src/broker/control/control-plane.ts'
 import type { MetadataListener, MetadataLog } from '../../../../src/broker/metadata/types.ts'
 import type { Replicas } from '../../../../src/broker/range/types.ts'
@@ -271,6 +272,8 @@ export class World {
       diskFull: () => machine.diskFull,
       diskUsage: () => ({ freeBytes: 2 ** 30, storedBytes: 0 }),
       autoBalance: false,
+      degraded: new DegradedBrokers(),
+      onDelays: () => {},
       send: (to, messages) => this.send(machine, to, messages),
       replicas: machine.replicas(),
     })

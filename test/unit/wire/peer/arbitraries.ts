@@ -210,6 +210,7 @@ const key: fc.Arbitrary<SegmentKey> = fc.record({
   segment: whole,
 })
 const why = fc.constantFrom(...END_REASONS)
+const delay = fc.record({ meanMs: whole, slowMs: whole, stalledMs: whole })
 const few = { maxLength: 4 }
 const shardsAt = fc.array(fc.record({ shard, index: whole }), few)
 const failed = fc.array(fc.record({ node, why: text }), few)
@@ -307,6 +308,19 @@ const SEGMENT: {
   'range-rates': fc.record({
     kind: fc.constant('range-rates'),
     rates: fc.array(fc.record({ key, rate: whole }), few),
+  }),
+  'broker-delays': fc.record({
+    kind: fc.constant('broker-delays'),
+    evidence: fc.option(text, { nil: undefined }),
+    isAsking: bool,
+    report: fc.record({
+      disk: fc.option(delay, { nil: undefined }),
+      eventLoop: delay,
+      links: fc.array(fc.record({ node, delay }), few),
+      writtenBytesPerSecond: whole,
+      ledBytesPerSecond: whole,
+      cpuPercent: whole,
+    }),
   }),
   'ask-load': fc.record({ kind: fc.constant('ask-load') }),
   'balance-turn': fc.record({

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { DegradedBrokers } from '../../../../../src/broker/common/degraded-brokers.ts'
 import {
   ShardRebalancer,
   type ShardRebalancerOptions,
@@ -51,6 +52,7 @@ function rebalancerOf(
     liveBrokers: () => ({ stableSince: 0, brokers }),
     hasTopics: () => true,
     isRecovering: () => false,
+    degraded: new DegradedBrokers(),
     registry: { nodes: nodes(), cluster: undefined },
     setVoters: async () => {},
     ...overrides,

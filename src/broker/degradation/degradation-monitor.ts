@@ -1,0 +1,281 @@
+// Measures this broker's delays, compares them with its peers' and announces when it is degraded.
+//
+//   idle       one timer a second, and no messages
+//   writing    times its syncs and its event loop, and pings one peer after another
+//   asking     something was slow: sends its report to a few peers, which answer with theirs
+//   degraded   goes on asking, probes its disk, and tells every broker once a second
+
+import { Degradation } from '../../core/degradation/degradation.ts'
+import { DelayWindow } from '../../core/degradation/delay-window.ts'
+import { isSuspect, showSlowness } from '../../core/degradation/slowness.ts'
+import type { DelayReport } from '../../model/cluster/delays.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { LogSyncs } from '../../storage/wal/log-syncs.ts'
+import type { BrokerDelays } from '../../wire/peer/segments.ts'
+import { AdaptiveTicker } from '../common/adaptive-ticker.ts'
+import type { DegradedBrokers } from '../common/degraded-brokers.ts'
+import type { BrokerPorts } from '../common/options.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
+import { DiskMeter } from './disk-meter.ts'
+import { LinkMeter } from './link-meter.ts'
+import { WorkMeter } from './work-meter.ts'
+
+const TICK_MS = 25
+const IDLE_TICK_MS = 1000
+/** Of reports, of pings, and of a degraded broker's probes. */
+const ROUND_MS = 250
+/** Of the probes of a broker that has only been asked. */
+const ASKED_PROBE_MS = 1000
+/** How long a write or a question keeps the measurements going. */
+const WATCH_MS = 3000
+/** After a slow operation, a broker with little work measures without a break for this long. */
+const CONFIRM_MS = 2000
+const CONFIRM_INTERVAL_MS = 30_000
+const ANNOUNCE_MS = 1000
+const REPORT_TTL_MS = 2500
+/** Long enough for a degraded broker to miss announcements because of its stalls. */
+const DEGRADED_TTL_MS = 10_000
+/** How many peers a broker compares itself with. */
+const PANEL_MIN = 4
+const PANEL_MAX = 8
+
+export interface Peer {
+  readonly node: NodeId
+  readonly zone: string
+}
+
+export interface DegradationMonitorOptions {
+  readonly ports: Pick<BrokerPorts, 'clock' | 'log' | 'metrics'>
+  readonly nodeId: NodeId
+  /** `degraded_delay_ms`. With 0, this broker only follows the announcements of others. */
+  readonly floorMs: number
+  readonly degraded: DegradedBrokers
+  readonly logs: readonly LogSyncs[]
+  readonly calls: Pick<PeerCalls, 'call' | 'register'>
+  /** Whether every broker understands the messages. */
+  isSupported(): boolean
+  /** The other live brokers. */
+  peers(): readonly Peer[]
+  /** Whether the broker is neither draining nor stopping. */
+  isMember(node: NodeId): boolean
+  isRegistered(node: NodeId): boolean
+  /** The leaders and followers of this broker's open segments. */
+  replicationPeers(): ReadonlySet<NodeId>
+  /** The total appended as a leader. */
+  ledBytes(): number
+  send(to: NodeId, message: BrokerDelays): void
+}
+
+export class DegradationMonitor {
+  private readonly options: DegradationMonitorOptions
+  private readonly state: Degradation
+  private readonly disk: DiskMeter
+  private readonly links: LinkMeter
+  private readonly eventLoop: DelayWindow
+  private readonly work: WorkMeter
+  private readonly ticker: AdaptiveTicker
+  private readonly reports = new Map<NodeId, { report: DelayReport; atMs: number }>()
+  /** The peers that are pinged and asked. Empty while nothing is slow. */
+  private panel: readonly Peer[] = []
+  private isAsking = false
+  private rounds = 0
+  private roundAtMs = Number.NEGATIVE_INFINITY
+  private announcedAtMs = Number.NEGATIVE_INFINITY
+  private activeUntilMs = Number.NEGATIVE_INFINITY
+  private askedUntilMs = Number.NEGATIVE_INFINITY
+  private confirmingSinceMs = Number.NEGATIVE_INFINITY
+  private stopped = false
+
+  constructor(options: DegradationMonitorOptions) {
+    const { ports, floorMs } = options
+    const { clock, metrics } = ports
+    this.options = options
+    this.state = new Degradation(this.now)
+    this.disk = new DiskMeter(clock, floorMs, floorMs > 0 ? options.logs : [], (ms, nowMs) =>
+      this.onWrite(ms, nowMs),
+    )
+    this.links = new LinkMeter(clock, options.calls, floorMs)
+    this.eventLoop = new DelayWindow(floorMs)
+    this.work = new WorkMeter(() => ({
+      writtenBytes: this.disk.bytes,
+      ledBytes: options.ledBytes(),
+      cpuMs: metrics.cpuMs?.() ?? 0,
+    }))
+    this.ticker = new AdaptiveTicker({
+      clock,
+      busyMs: TICK_MS,
+      idleMs: IDLE_TICK_MS,
+      tick: (lateMs) => this.tick(Math.max(0, lateMs)),
+    })
+    metrics.gauge('eastguard_degraded', 'Whether this broker is degraded for being slow', () =>
+      Number(this.isDegraded),
+    )
+    this.ticker.wake()
+  }
+
+  stop(): void {
+    this.stopped = true
+    this.ticker.stop()
+  }
+
+  receive(from: NodeId, { evidence, isAsking, report }: BrokerDelays): void {
+    if (this.stopped || !this.options.isRegistered(from)) return
+    const { now } = this
+    this.reports.set(from, { report, atMs: now })
+    this.options.degraded.set(from, evidence)
+    if (!isAsking || this.options.floorMs === 0) return
+    this.askedUntilMs = now + WATCH_MS
+    this.ticker.wake()
+    // Otherwise this round's question has already carried the report.
+    if (!(this.isAsking && this.panel.some(({ node }) => node === from)))
+      this.send([from], this.report(now), false)
+  }
+
+  private get now(): number {
+    return this.options.ports.clock.monotonic()
+  }
+
+  private get isDegraded(): boolean {
+    return this.state.cause !== undefined
+  }
+
+  private onWrite(ms: number, nowMs: number): void {
+    if (nowMs >= this.activeUntilMs) this.ticker.wake()
+    this.activeUntilMs = nowMs + WATCH_MS
+    if (ms >= this.options.floorMs) this.confirm(nowMs)
+  }
+
+  private confirm(nowMs: number): void {
+    if (nowMs - this.confirmingSinceMs < CONFIRM_INTERVAL_MS) return
+    this.confirmingSinceMs = nowMs
+    this.activeUntilMs = nowMs + WATCH_MS
+  }
+
+  private tick(lateMs: number): boolean {
+    const { now, options } = this
+    if (options.floorMs === 0 || !options.isSupported()) {
+      this.expireReports(now)
+      return false
+    }
+    this.eventLoop.record(lateMs, now)
+    this.work.sample(now)
+    if (lateMs >= options.floorMs) this.confirm(now)
+    if (now - this.roundAtMs >= ROUND_MS - TICK_MS / 2) this.round(now)
+    if (this.isAsking) this.judge(now)
+    if (this.panel.length > 0) this.measure(now)
+    return this.isDegraded || now < Math.max(this.activeUntilMs, this.askedUntilMs)
+  }
+
+  private round(nowMs: number): void {
+    this.roundAtMs = nowMs
+    this.rounds++
+    this.expireReports(nowMs)
+    const isActive = nowMs < this.activeUntilMs
+    const isAsked = nowMs < this.askedUntilMs
+    this.isAsking = false
+    this.panel = []
+    if (!(isActive || isAsked || this.isDegraded)) return
+    const report = this.report(nowMs)
+    const { disk = report.eventLoop, eventLoop } = report
+    const suspected = this.suspectedLinks(report)
+    const isSlow = isSuspect(disk) || isSuspect(eventLoop) || suspected.size > 0
+    this.isAsking = this.isDegraded || (isActive && isSlow)
+    const peers = this.peersToCompare(suspected)
+    if (this.isAsking || isAsked) this.panel = peers.slice(0, PANEL_MAX)
+    else {
+      const next = peers[this.rounds % peers.length]
+      if (next !== undefined) this.links.ping(next.node, next.zone, 0, nowMs)
+    }
+    if (this.isAsking) this.send(nodesOf(this.panel), report, true)
+    if (this.isDegraded && nowMs - this.announcedAtMs >= ANNOUNCE_MS) this.announce(nowMs)
+  }
+
+  /** The peers whose link to this broker seems slow from either end. */
+  private suspectedLinks({ links }: DelayReport): ReadonlySet<NodeId> {
+    const { nodeId, degraded } = this.options
+    const nodes = links.flatMap(({ node, delay }) => (isSuspect(delay) ? node : []))
+    for (const [from, { report }] of this.reports)
+      if (report.links.some(({ node, delay }) => node === nodeId && isSuspect(delay)))
+        nodes.push(from)
+    return new Set(nodes.filter((node) => !degraded.has(node)))
+  }
+
+  /** The ends of slow links, then the replication peers, then others up to the minimum. */
+  private peersToCompare(suspected: ReadonlySet<NodeId>): readonly Peer[] {
+    const { nodeId } = this.options
+    const replicating = this.options.replicationPeers()
+    const rank = ({ node }: Peer): number =>
+      suspected.has(node) ? 0 : replicating.has(node) ? 1 : 2
+    // In ring order from this broker, so that brokers do not all ask the same ones.
+    const place = ({ node }: Peer): string => `${node > nodeId ? 0 : 1}${node}`
+    return this.options
+      .peers()
+      .toSorted((a, b) => rank(a) - rank(b) || (place(a) < place(b) ? -1 : 1))
+      .filter((peer, at) => at < PANEL_MIN || rank(peer) < 2)
+  }
+
+  private measure(nowMs: number): void {
+    for (const { node, zone } of this.panel) this.links.ping(node, zone, ROUND_MS, nowMs)
+    const isConfirming = nowMs - this.confirmingSinceMs < CONFIRM_MS
+    this.disk.probe(isConfirming ? 0 : this.isDegraded ? ROUND_MS : ASKED_PROBE_MS, nowMs)
+  }
+
+  private report(nowMs: number): DelayReport {
+    return {
+      disk: this.disk.read(nowMs),
+      eventLoop: this.eventLoop.read(nowMs) ?? { meanMs: 0, slowMs: 0, stalledMs: 0 },
+      links: this.links.read(nowMs),
+      ...this.work.read(nowMs),
+    }
+  }
+
+  private judge(nowMs: number): void {
+    const { nodeId, degraded, ports } = this.options
+    const members = nodesOf(this.options.peers()).filter((node) => this.options.isMember(node))
+    const peers = new Map<NodeId, DelayReport>()
+    for (const [node, { report }] of this.reports) if (!degraded.has(node)) peers.set(node, report)
+    const before = this.state.cause
+    this.state.update(
+      { self: nodeId, own: this.report(nowMs), peers },
+      { members: members.length + 1, degraded: members.filter((node) => degraded.has(node)) },
+      nowMs,
+    )
+    if (this.state.cause === before) return
+    const why = this.evidence
+    if (why === undefined)
+      ports.log.info('this broker is no longer degraded, and takes segments again')
+    else ports.log.warn('this broker is degraded, and leaves its open segments', { why })
+    // Peers must know before they are given this broker's shards, or they would give them back.
+    this.announce(nowMs)
+    degraded.set(nodeId, why)
+  }
+
+  private get evidence(): string | undefined {
+    return this.state.cause && showSlowness(this.state.cause)
+  }
+
+  private announce(nowMs: number): void {
+    this.announcedAtMs = nowMs
+    this.send(nodesOf(this.options.peers()), this.report(nowMs), false)
+  }
+
+  private send(nodes: readonly NodeId[], report: DelayReport, isAsking: boolean): void {
+    const { evidence } = this
+    for (const node of nodes)
+      this.options.send(node, { kind: 'broker-delays', evidence, isAsking, report })
+  }
+
+  private expireReports(nowMs: number): void {
+    const { degraded } = this.options
+    for (const [node, { atMs }] of this.reports) {
+      if (nowMs - atMs < (degraded.has(node) ? DEGRADED_TTL_MS : REPORT_TTL_MS)) continue
+      this.reports.delete(node)
+      degraded.set(node, undefined)
+    }
+    this.links.retain((node) => this.options.isRegistered(node))
+  }
+}
+
+function nodesOf(peers: readonly Peer[]): readonly NodeId[] {
+  return peers.map(({ node }) => node)
+}

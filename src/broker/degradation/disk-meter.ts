@@ -1,0 +1,49 @@
+// Times the syncs of the WAL and of the metadata journal, which may be on different devices.
+
+import { DelayWindow, worseOf } from '../../core/degradation/delay-window.ts'
+import type { Delay } from '../../model/cluster/delays.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { LogSyncs } from '../../storage/wal/log-syncs.ts'
+
+interface TimedLog {
+  readonly syncs: LogSyncs
+  readonly window: DelayWindow
+  syncedAtMs: number
+}
+
+export class DiskMeter {
+  /** The total written to the logs. */
+  bytes = 0
+  private readonly logs: readonly TimedLog[]
+
+  /** `onWrite` is called for every sync that is not a probe. */
+  constructor(
+    clock: Clock,
+    floorMs: number,
+    logs: readonly LogSyncs[],
+    onWrite: (ms: number, nowMs: number) => void,
+  ) {
+    this.logs = logs.map((syncs) => {
+      const log = { syncs, window: new DelayWindow(floorMs), syncedAtMs: Number.NEGATIVE_INFINITY }
+      syncs.onSynced = (ms, bytes) => {
+        log.syncedAtMs = clock.monotonic()
+        log.window.record(ms, log.syncedAtMs)
+        this.bytes += bytes
+        if (bytes > 0) onWrite(ms, log.syncedAtMs)
+      }
+      return log
+    })
+  }
+
+  read(nowMs: number): Delay | undefined {
+    return this.logs
+      .map(({ syncs, window }) => window.read(nowMs, syncs.log?.busyMs))
+      .reduce(worseOf, undefined)
+  }
+
+  /** Probes each log that has not been synced for `idleMs`. */
+  probe(idleMs: number, nowMs: number): void {
+    for (const { syncs, syncedAtMs } of this.logs)
+      if (nowMs - syncedAtMs >= idleMs) syncs.log?.probe()
+  }
+}

@@ -1,0 +1,52 @@
+// Turns this broker's running totals into rates over the window of its delays.
+
+import { WINDOW_MS } from '../../core/degradation/delay-window.ts'
+import type { DelayReport } from '../../model/cluster/delays.ts'
+
+const SAMPLE_MS = 250
+/** The rate of this last part counts if it is higher, so that a sudden overload shows before its delays do. */
+const RECENT_MS = 750
+
+export interface WorkTotals {
+  readonly writtenBytes: number
+  readonly ledBytes: number
+  readonly cpuMs: number
+}
+
+interface Sample extends WorkTotals {
+  readonly atMs: number
+}
+
+type Rates = Pick<DelayReport, 'writtenBytesPerSecond' | 'ledBytesPerSecond' | 'cpuPercent'>
+
+export class WorkMeter {
+  private readonly totals: () => WorkTotals
+  /** Oldest first. Only the first may be older than the window. */
+  private readonly samples: Sample[] = []
+
+  constructor(totals: () => WorkTotals) {
+    this.totals = totals
+  }
+
+  sample(nowMs: number): void {
+    const { samples } = this
+    if (nowMs - (samples.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY) < SAMPLE_MS) return
+    samples.push({ atMs: nowMs, ...this.totals() })
+    while (nowMs - (samples[1]?.atMs ?? nowMs) >= WINDOW_MS) samples.shift()
+  }
+
+  read(nowMs: number): Rates {
+    const now = { atMs: nowMs, ...this.totals() }
+    const [oldest = now] = this.samples
+    const recent = this.samples.findLast(({ atMs }) => nowMs - atMs >= RECENT_MS) ?? oldest
+    const since = (from: Sample, field: keyof WorkTotals): number =>
+      (1000 * (now[field] - from[field])) / Math.max(SAMPLE_MS, nowMs - from.atMs)
+    const perSecond = (field: keyof WorkTotals): number =>
+      Math.round(Math.max(since(oldest, field), since(recent, field)))
+    return {
+      writtenBytesPerSecond: perSecond('writtenBytes'),
+      ledBytesPerSecond: perSecond('ledBytes'),
+      cpuPercent: Math.round(perSecond('cpuMs') / 10),
+    }
+  }
+}

@@ -1,0 +1,96 @@
+// Decides when this broker is degraded. The decision affects placement only, never safety.
+//
+//   normal ──slower than its peers, and within the minority──> degraded
+//     ^                                                            │
+//     └── a quiet period has passed, or too many brokers are out ──┘
+//
+// The quiet period doubles with each relapse.
+
+import type { NodeId } from '../../model/ids.ts'
+import { STALL_WINDOW_MS, WINDOW_MS } from './delay-window.ts'
+import {
+  findSlowness,
+  isOverloaded,
+  type Pattern,
+  RESOURCES,
+  type Reports,
+  type Resource,
+  type Slowness,
+} from './slowness.ts'
+
+const QUIET_MS_MIN = 20_000
+const QUIET_MS_MAX = 640_000
+/** After this long in service, a broker's earlier degradations are forgotten. */
+const FORGET_MS = 1_800_000
+/** A slow moment adds this to the wait, so that rare ones cannot keep a broker out for ever. */
+const SETBACK_MS = 15_000
+/** A broker that has just started is compiling its code and opening connections. */
+const WARM_UP_MS = 10_000
+
+export interface ClusterFacts {
+  /** The live brokers that may hold segments, this one and degraded ones included. */
+  readonly members: number
+  /** Those of the others that are degraded. */
+  readonly degraded: readonly NodeId[]
+}
+
+export class Degradation {
+  /** Why this broker is degraded; undefined if it is not. */
+  cause: Slowness | undefined
+  private readonly startedMs: number
+  private quietMs = 0
+  private returnAtMs = Number.NEGATIVE_INFINITY
+  private setBackAtMs = Number.NEGATIVE_INFINITY
+  /** When work or a start last explained delays. Stalls count again once those have left the window. */
+  private readonly excusedAtMs = new Map<Resource, number>()
+
+  constructor(nowMs: number) {
+    this.startedMs = nowMs
+  }
+
+  update(reports: Reports, cluster: ClusterFacts, nowMs: number): void {
+    const places = Math.floor((cluster.members - 1) / 2)
+    if (this.cause === undefined) {
+      const found = this.find(reports, nowMs)
+      if (found !== undefined && cluster.degraded.length < places) this.degrade(found, nowMs)
+      return
+    }
+    // Brokers may decide at the same moment, so all use the same order.
+    const rank = cluster.degraded.filter((node) => node < reports.self).length
+    this.postponeIfSlow(reports, nowMs)
+    if (rank < places && nowMs < this.returnAtMs) return
+    this.cause = undefined
+    this.returnAtMs = nowMs
+  }
+
+  private find(reports: Reports, nowMs: number): Slowness | undefined {
+    let found: Slowness | undefined
+    for (const resource of RESOURCES) {
+      const isWarmingUp = resource === 'event loop' && nowMs - this.startedMs < WARM_UP_MS
+      if (isWarmingUp || (reports.peers.size > 0 && isOverloaded(reports, resource)))
+        this.excusedAtMs.set(resource, nowMs)
+      if (isWarmingUp) continue
+      const excusedMs = nowMs - (this.excusedAtMs.get(resource) ?? Number.NEGATIVE_INFINITY)
+      const patterns: Pattern[] =
+        excusedMs < STALL_WINDOW_MS ? ['steady'] : ['steady', 'intermittent']
+      for (const pattern of patterns) found ??= findSlowness(reports, resource, pattern)
+    }
+    return found
+  }
+
+  private degrade(cause: Slowness, nowMs: number): void {
+    const isRelapse = nowMs - this.returnAtMs < FORGET_MS
+    this.quietMs = isRelapse ? Math.min(QUIET_MS_MAX, 2 * this.quietMs) : QUIET_MS_MIN
+    this.returnAtMs = nowMs + this.quietMs
+    this.cause = cause
+  }
+
+  private postponeIfSlow(reports: Reports, nowMs: number): void {
+    // One slow operation stays in the reports for a whole window.
+    if (nowMs - this.setBackAtMs < WINDOW_MS) return
+    if (RESOURCES.every((resource) => findSlowness(reports, resource, 'lasting') === undefined))
+      return
+    this.setBackAtMs = nowMs
+    this.returnAtMs = Math.min(nowMs + this.quietMs, this.returnAtMs + SETBACK_MS)
+  }
+}

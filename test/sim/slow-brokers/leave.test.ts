@@ -1,0 +1,112 @@
+// Each kind of slow broker is left, and taken back once it has recovered. All times are virtual.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SOAK, seedCount } from '../../support/seed-count.ts'
+import { NORMAL_MS, type Recover, type Role, type SlowRun, slowRun } from './run.ts'
+
+const ROLES: readonly Role[] = ['follower', 'leader', 'coordinator']
+
+/** With the time after which sends are as quick as before. */
+const FAULTS: readonly (readonly [string, number, (run: SlowRun, broker: number) => Recover])[] = [
+  ['500 ms syncs', 3000, (run, broker) => run.slowDisk(broker, () => 500)],
+  ['100 ms syncs', 3000, (run, broker) => run.slowDisk(broker, () => 100)],
+  ['a disk stall of 400 ms every 2 s', 30_000, (run, broker) => run.stallDisk(broker, 400, 2000)],
+  ['200 ms more for each round trip', 3000, (run, broker) => run.slowLinks(broker, 200)],
+  ['a fifteenth of a core', 3000, (run, broker) => run.starve(broker, 140)],
+]
+
+async function leftAndTakenBack(
+  run: SlowRun,
+  slow: number,
+  recover: Recover,
+  withinMs: number,
+): Promise<void> {
+  const startMs = run.now
+  const { votes } = run.shardsOf(slow)
+  await run.waitFor('the broker is degraded', withinMs, () => run.degraded.length > 0)
+  await run.wait(3000)
+  const { rolls } = run
+  // Longer than the quiet period, which must not pass while the fault lasts.
+  await run.wait(25_000)
+  assert.deepEqual(run.degraded, [slow])
+  assert.ok(
+    run.lastSlowSendMs(NORMAL_MS) - startMs < withinMs,
+    `${run.lastSlowSendMs(NORMAL_MS) - startMs} ms`,
+  )
+  assert.equal(run.openSegmentsOn(slow), 0)
+  assert.deepEqual(run.shardsOf(slow), { led: 0, votes })
+  if (run.all.length === 3) assert.equal(run.rolls, rolls)
+
+  recover()
+  const recoveredMs = run.now
+  await run.waitFor(
+    'it returns',
+    40_000,
+    () => run.degraded.length === 0 && run.shardsOf(slow).led > 0,
+  )
+  await run.waitFor('all segments have three replicas', 10_000, () =>
+    run.topics.every((topic) => run.replicasOf(topic).length === 3),
+  )
+  assert.ok(run.slowestSince(recoveredMs) < NORMAL_MS)
+}
+
+for (const [index, [name, withinMs, strike]] of FAULTS.entries()) {
+  // The sample gives each fault one role, and the first fault all.
+  for (const role of ROLES.filter((_, at) => SOAK || index === 0 || at === index % 3)) {
+    test(`a ${role} with ${name} is left and taken back`, async () => {
+      for (let seed = 1; seed <= seedCount(4, 1); seed++) {
+        await slowRun(seed, async (run) => {
+          // A coordinator matters to producers only in rolls, and is noticed at its next one.
+          const rolls = role === 'coordinator'
+          await run.begin(rolls ? 4 : 3)
+          const slow = await run.topicWith(role, rolls ? { segmentEntries: 25 } : {})
+          await run.startLoad()
+          await leftAndTakenBack(run, slow, strike(run, slow), withinMs + (rolls ? 1000 : 0))
+        })
+      }
+    })
+  }
+}
+
+test('a broker that leads, follows and coordinates 40 topics is left within 3 s of 500 ms syncs', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(40)
+    await run.startLoad()
+    await leftAndTakenBack(
+      run,
+      1,
+      run.slowDisk(1, () => 500),
+      3000,
+    )
+  }))
+
+test('of two brokers with a slow link between them, one is left', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(6)
+    await run.startLoad()
+    run.slowLinks(0, 200, [1])
+    await run.wait(4000)
+    const { now, degraded } = run
+    await run.wait(30_000)
+    assert.ok(degraded.length === 1 && degraded[0] !== 2, degraded.join())
+    assert.deepEqual(run.degraded, degraded)
+    assert.ok(run.slowestSince(now) < NORMAL_MS)
+  }))
+
+test('the quiet period doubles with each relapse', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(1)
+    await run.startLoad()
+    for (const quietMs of [20_000, 40_000, 80_000]) {
+      const recover = run.slowDisk(1, () => 100)
+      await run.waitFor('the broker is degraded', 5000, () => run.degraded.length > 0)
+      recover()
+      const ms = await run.waitFor('it returns', quietMs + 3000, () => run.degraded.length === 0)
+      assert.ok(ms >= quietMs - 100, `${ms} ms`)
+      await run.wait(5000)
+    }
+  }))

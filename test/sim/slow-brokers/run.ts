@@ -1,0 +1,284 @@
+// A simulated cluster with the default timings under an open-loop load, in which brokers can be slowed.
+
+import assert from 'node:assert/strict'
+import type { EastGuardClient } from '../../../src/client/client.ts'
+import type { Segment, Topic } from '../../../src/core/metadata/types.ts'
+import { shardOfTopic } from '../../../src/model/cluster/shards.ts'
+import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
+import type { Metrics } from '../../../src/ports/metrics.ts'
+import { brokerHost } from '../../../src/sim/cluster/step.ts'
+import { newestTopics } from '../../../src/sim/newest-topics.ts'
+import { watched } from '../run.ts'
+import { TappedCluster } from '../traffic/cluster.ts'
+
+/** No send takes this long in an undisturbed simulation, even during a roll. */
+export const NORMAL_MS = 50
+
+export type Role = 'follower' | 'leader' | 'coordinator'
+
+/** Ends a fault. */
+export type Recover = () => void
+
+interface Send {
+  readonly topic: string
+  readonly id: number
+  readonly atMs: number
+  tookMs?: number
+}
+
+export function slowRun(seed: number, script: (run: SlowRun) => Promise<void>): Promise<void> {
+  return watched((loop) => {
+    const run = new SlowRun(seed, loop)
+    return run.finish(
+      script(run).then(() => run.checkRecords()),
+      3_600_000,
+    )
+  })
+}
+
+export class SlowRun extends TappedCluster {
+  topics: readonly string[] = []
+  sendEveryMs = 40
+  valueBytes = 16
+  /** The share of a core that each broker reports to use. */
+  readonly cpuShares: Map<number, number> = new Map()
+  zones: readonly string[] = []
+  private connected: EastGuardClient | undefined
+  private readonly sends: Send[] = []
+  private stopLoad = async (): Promise<void> => {}
+
+  get now(): number {
+    return this.world.clock.monotonic()
+  }
+
+  get client(): EastGuardClient {
+    return (this.connected ??= this.connect())
+  }
+
+  protected override configOf(broker: number): TappedCluster['config'] {
+    const zone = this.zones[broker]
+    return zone === undefined ? {} : { rack_label: zone }
+  }
+
+  protected override metricsOf(broker: number): Partial<Metrics> {
+    let [totalMs, atMs] = [0, this.now]
+    return {
+      cpuMs: () => {
+        totalMs += (this.now - atMs) * (this.cpuShares.get(broker) ?? 0)
+        atMs = this.now
+        return totalMs
+      },
+    }
+  }
+
+  async begin(brokers: number, config: TappedCluster['config'] = {}): Promise<void> {
+    this.config = { metadata_shards: 8, auto_balance: 'off', ...config }
+    await this.form(brokers)
+  }
+
+  async createTopics(count: number, policy: Partial<TopicPolicy> = {}): Promise<void> {
+    for (let i = 0; i < count; i++) {
+      const name = `topic-${this.topics.length}`
+      await this.client.admin().createTopic(name, { policy: { partitions: 2, ...policy } })
+      this.topics = [...this.topics, name]
+    }
+  }
+
+  /** Keeps one topic, and returns a broker that has only this role in it. */
+  async topicWith(role: Role, policy: Partial<TopicPolicy> = {}): Promise<number> {
+    for (;;) {
+      await this.createTopics(1, policy)
+      await this.pause(200)
+      const name = this.topics.at(-1) ?? assert.fail()
+      const { topicId } = this.topic(name)
+      const { shards } = this.broker(0).running
+      const coordinator = this.indexOf(shards.leaderOf(shardOfTopic(topicId, shards.count))?.node)
+      const [leader, ...followers] = this.replicasOf(name)
+      const found = {
+        follower: followers.find((broker) => broker !== coordinator),
+        leader: leader === coordinator ? undefined : leader,
+        coordinator: this.replicasOf(name).includes(coordinator) ? undefined : coordinator,
+      }[role]
+      if (found === undefined) continue
+      this.topics = [name]
+      return found
+    }
+  }
+
+  /** Sends to the topics in turn, whether or not earlier sends have been answered. */
+  async startLoad(warmUpMs: number = 8000): Promise<void> {
+    const producer = this.client.producer({ lingerMs: 0, deliveryTimeoutMs: 120_000 })
+    const send = (): void => {
+      const id = this.sends.length
+      const topic = this.topics[id % this.topics.length] ?? assert.fail()
+      const sent: Send = { topic, id, atMs: this.now }
+      this.sends.push(sent)
+      const value = String(id).padEnd(this.valueBytes)
+      producer.send({ topic, partition: 0, value }).then(
+        () => {
+          sent.tookMs = this.now - sent.atMs
+        },
+        (error: unknown) => this.violation(`a send failed: ${String(error)}`),
+      )
+      timer = this.world.clock.after(this.sendEveryMs, send)
+    }
+    let timer = this.world.clock.after(0, send)
+    this.stopLoad = () => {
+      timer.cancel()
+      return producer.flush()
+    }
+    await this.pause(warmUpMs)
+  }
+
+  /** Every send is stored once, in order. */
+  async checkRecords(): Promise<void> {
+    await this.stopLoad()
+    for (const topic of this.topics) {
+      const ids: number[] = []
+      const consumer = this.client.consumer({ topic, from: 'earliest', stopAtEnd: true })
+      for await (const { value } of consumer) ids.push(Number(Buffer.from(value ?? []).toString()))
+      const sent = this.sends.filter((send) => send.topic === topic).map(({ id }) => id)
+      assert.deepEqual(ids, sent)
+    }
+  }
+
+  wait(ms: number): Promise<void> {
+    return this.pause(ms)
+  }
+
+  /** Returns how long it took. */
+  async waitFor(what: string, withinMs: number, holds: () => boolean): Promise<number> {
+    const startMs = this.now
+    for (; !holds(); await this.pause(50))
+      assert.ok(this.now - startMs < withinMs, `not within ${withinMs} ms: ${what}`)
+    return this.now - startMs
+  }
+
+  /** The longest latency of the sends since `fromMs`, counting unanswered ones by their age. */
+  slowestSince(fromMs: number): number {
+    const sends = this.sends.filter(({ atMs }) => atMs >= fromMs)
+    assert.ok(sends.length > 0)
+    return Math.max(...sends.map(({ atMs, tookMs = this.now - atMs }) => tookMs))
+  }
+
+  /** When the last send that took more than `limitMs` was made. */
+  lastSlowSendMs(limitMs: number): number {
+    const isSlow = ({ atMs, tookMs = this.now - atMs }: Send): boolean => tookMs > limitMs
+    return this.sends.findLast(isSlow)?.atMs ?? 0
+  }
+
+  // Faults.
+
+  /** Each durable write and sync takes `delayMs()` longer. */
+  slowDisk(broker: number, delayMs: (bytes: number) => number): Recover {
+    const { disk } = this.broker(broker)
+    const { before } = disk
+    disk.before = ({ kind, path, bytes = 0 }) => {
+      const isLog = kind === 'write' && /^(wal|journal)\/\d/.test(path)
+      const ms = isLog || kind === 'sync' || kind === 'syncDir' ? delayMs(bytes) : 0
+      return ms > 0 ? this.pause(ms) : undefined
+    }
+    return () => {
+      disk.before = before
+    }
+  }
+
+  stallDisk(broker: number, forMs: number, everyMs: number): Recover {
+    return this.slowDisk(broker, () => forMs - (this.now % everyMs))
+  }
+
+  /** Adds `ms` to the round trips between the broker and `others`. */
+  slowLinks(broker: number, ms: number, others: readonly number[] = this.all): Recover {
+    const set = (latencyMs: readonly [number, number]): void => {
+      for (const other of others.filter((other) => other !== broker)) {
+        this.world.network.change(brokerHost(broker), brokerHost(other), { latencyMs })
+        this.world.network.change(brokerHost(other), brokerHost(broker), { latencyMs })
+      }
+    }
+    set([ms / 2, ms / 2 + 1])
+    return () => set([0.1, 1])
+  }
+
+  /** The process runs for 10 ms, and then not for `pausedMs`. */
+  starve(broker: number, pausedMs: number): Recover {
+    const { process } = this.broker(broker)
+    const { clock } = this.world
+    const pause = (): void => {
+      process.pause()
+      timer = clock.after(pausedMs, () => {
+        process.resume()
+        timer = clock.after(10, pause)
+      })
+    }
+    let timer = clock.after(0, pause)
+    return () => {
+      timer.cancel()
+      process.resume()
+    }
+  }
+
+  kill(broker: number): void {
+    this.broker(broker).process.kill()
+  }
+
+  async stop(broker: number): Promise<void> {
+    await this.broker(broker).running.stop()
+    this.kill(broker)
+  }
+
+  restart(broker: number): Promise<void> {
+    return this.start(broker)
+  }
+
+  // What the cluster has done.
+
+  get all(): readonly number[] {
+    return this.brokers.map((_, broker) => broker)
+  }
+
+  get degraded(): readonly number[] {
+    return this.all.filter((broker) => {
+      const { alive, ports } = this.broker(broker).process
+      return alive && ports.metrics.readGauge('eastguard_degraded') === 1
+    })
+  }
+
+  get rolls(): number {
+    return this.topics
+      .flatMap((name) => this.openSegments(name))
+      .reduce((sum, { segment }) => sum + segment - 1, 0)
+  }
+
+  /** Of the topic's first range, leader first. */
+  replicasOf(name: string): readonly number[] {
+    return this.openSegments(name)[0]?.replicas.map((node) => this.indexOf(node)) ?? []
+  }
+
+  openSegmentsOn(broker: number): number {
+    const { nodeId } = this.broker(broker).running
+    const open = this.topics.flatMap((name) => this.openSegments(name))
+    return open.filter(({ replicas }) => replicas.includes(nodeId)).length
+  }
+
+  shardsOf(broker: number): { readonly led: number; readonly votes: number } {
+    const { shards, nodeId } = this.broker(broker).running
+    const all = Array.from({ length: shards.count }, (_, shard) => shards.view(shard))
+    return {
+      led: all.filter((view) => view?.role === 'leader').length,
+      votes: all.filter((view) => view?.members.voters.includes(nodeId)).length,
+    }
+  }
+
+  private openSegments(name: string): readonly Segment[] {
+    return this.topic(name).active.flatMap(({ segments }) => segments.slice(-1))
+  }
+
+  private topic(name: string): Topic {
+    const topics = newestTopics(this.brokers.map(({ running }) => running))
+    return topics.find((topic) => topic.name === name) ?? assert.fail(`no topic ${name}`)
+  }
+
+  private indexOf(node: string | undefined): number {
+    return this.brokers.findIndex(({ running }) => running.nodeId === node)
+  }
+}

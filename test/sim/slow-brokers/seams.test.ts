@@ -1,0 +1,112 @@
+// What the cluster does while a broker is degraded.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { NORMAL_MS, type SlowRun, slowRun } from './run.ts'
+
+const SLOW = 1
+
+async function degrade(run: SlowRun, broker: number = SLOW): Promise<void> {
+  run.slowDisk(broker, () => 100)
+  await run.waitFor('the broker is degraded', 5000, () => run.degraded.includes(broker))
+  await run.wait(2000)
+}
+
+test('an alert names the broker and the evidence, and the margin is reduced', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(3)
+    await run.startLoad()
+    await degrade(run)
+    const admin = run.client.admin()
+    const alert = (await admin.listAlerts()).find(({ name }) => name === 'BrokerDegraded')
+    assert.equal(alert?.state, 'firing')
+    assert.match(
+      alert.message,
+      /^broker \d is degraded: its disk syncs take \d+ ms, against \d ms on other brokers$/,
+    )
+    assert.ok((await admin.describeCluster()).underReplicated >= 3)
+  }))
+
+test('a topic whose minimum needs the degraded broker keeps it without rolling, and can split', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(1, { minInsyncReplicas: 3 })
+    await run.startLoad()
+    await degrade(run)
+    await run.wait(10_000)
+    assert.deepEqual([run.rolls, run.openSegmentsOn(SLOW)], [0, 1])
+    await run.client.admin().splitRange('topic-0', 0)
+    await run.createTopics(1, { minInsyncReplicas: 3 })
+    await run.wait(1000)
+    assert.equal(run.openSegmentsOn(SLOW), 3)
+    assert.notEqual(run.replicasOf('topic-1')[0], SLOW)
+  }))
+
+test('new topics, splits and planned rolls leave the degraded broker out, and sealed segments still reach it', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(2, { segmentEntries: 25 })
+    await run.startLoad()
+    await degrade(run)
+    const { now } = run
+    await run.client.admin().splitRange('topic-0', 0)
+    await run.createTopics(3)
+    await run.wait(15_000)
+    assert.equal(run.openSegmentsOn(SLOW), 0)
+    assert.ok(run.slowestSince(now) < NORMAL_MS)
+    const [topic] = await run.client.admin().describeTopics(['topic-1'])
+    const copies = topic?.ranges[0]?.segments.map(({ replicas }) => replicas.length) ?? []
+    assert.ok(copies.length > 6)
+    assert.deepEqual(new Set(copies.slice(0, -2)), new Set([3]))
+  }))
+
+for (const how of ['stop', 'kill'] as const) {
+  test(`writes go on through the degraded broker after a ${how} of another`, () =>
+    slowRun(1, async (run) => {
+      await run.begin(3)
+      await run.createTopics(6)
+      await run.startLoad()
+      await degrade(run)
+      const { now } = run
+      await run[how](2)
+      await run.wait(15_000)
+      assert.equal(run.openSegmentsOn(SLOW), 6)
+      assert.ok(
+        run.slowestSince(now) < (how === 'stop' ? 2000 : 6000),
+        `${run.slowestSince(now)} ms`,
+      )
+      await run.restart(2)
+      await run.waitFor('it is left again', 20_000, () => run.openSegmentsOn(SLOW) === 0)
+    }))
+}
+
+test('a spare broker takes over, and at most a minority is degraded', () =>
+  slowRun(1, async (run) => {
+    await run.begin(5)
+    await run.createTopics(10)
+    await run.startLoad()
+    await degrade(run, 0)
+    await degrade(run, 1)
+    assert.deepEqual(
+      run.topics.map((topic) => run.replicasOf(topic).toSorted().join()),
+      run.topics.map(() => '2,3,4'),
+    )
+    run.slowDisk(2, () => 100)
+    await run.wait(10_000)
+    assert.deepEqual(run.degraded, [0, 1])
+  }))
+
+test('a degraded broker that restarts with a sound disk is taken back', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(3)
+    await run.startLoad()
+    const recover = run.slowDisk(SLOW, () => 100)
+    await run.wait(4000)
+    assert.equal(run.openSegmentsOn(SLOW), 0)
+    await run.stop(SLOW)
+    recover()
+    await run.restart(SLOW)
+    await run.waitFor('it is back', 20_000, () => run.openSegmentsOn(SLOW) === 3)
+  }))
