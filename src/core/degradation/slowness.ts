@@ -15,7 +15,7 @@ const EVENT_LOOP_FACTOR = 2
 const STEADY_SLOW_MS = 1000
 const INTERMITTENT_STALLED_MS = 3000
 /** Less than this in slow operations is noise. */
-export const SUSPECT_SLOW_MS = 100
+const SUSPECT_SLOW_MS = 100
 const MIB = 2 ** 20
 
 export type Resource = 'event loop' | 'disk' | 'link'
@@ -39,7 +39,7 @@ export interface Reports {
 }
 
 interface Workload {
-  of(report: DelayReport): number
+  readonly of: (report: DelayReport) => number
   /** Any peer could do this much. */
   readonly light: number
   /** From here on, delays may come from the work itself. */
