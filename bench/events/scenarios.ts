@@ -21,7 +21,7 @@ const BASELINE_MS = 8000
 const AFTER_MS = 8000
 const SEGMENT_BYTES = 128 * 1024 ** 2
 
-export type Figure = Omit<Result, 'name'>
+type Figure = Omit<Result, 'name'>
 type Scenario = (name: string, options: EventOptions) => Promise<Figure[]>
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {

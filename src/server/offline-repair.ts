@@ -17,9 +17,9 @@ import type { Disk } from '../ports/disk.ts'
 import type { Log } from '../ports/log.ts'
 import type { Random } from '../ports/random.ts'
 import { type DataDir, lockDataDir } from '../storage/datadir/data-dir.ts'
-import { readNodeFile } from '../storage/datadir/node-file.ts'
+import { IN_DATA_DIR, readNodeFile } from '../storage/datadir/node-file.ts'
 import { JOURNAL_DIR, openJournal, readJournal } from '../storage/journal/journal.ts'
-import { openLogStore, WAL_DIR } from '../storage/log-store.ts'
+import { openLogStore } from '../storage/log-store.ts'
 import { PackedDisk } from '../storage/pack/packed-disk.ts'
 import { forgetDamage, renewDamage, unreadableDamage } from '../storage/recovery/damage-file.ts'
 import { renameUnnamedTopics } from '../storage/recovery/provisional-catalog.ts'
@@ -27,10 +27,12 @@ import { acceptLosses } from '../storage/repair/accept-losses.ts'
 import { rebuildSegment } from '../storage/repair/rebuild.ts'
 import { type DataDirScan, scanDataDir } from '../storage/repair/scan-data-dir.ts'
 import type { Catalog, LogStoreOptions } from '../storage/types.ts'
+import { WAL_DIR } from '../storage/wal/types.ts'
 
 export interface RepairOptions {
   readonly ports: {
     readonly disk: Disk
+    readonly openDisk?: (dir: string) => Disk
     readonly clock: Clock
     readonly random: Random
     readonly log: Log
@@ -38,7 +40,10 @@ export interface RepairOptions {
   readonly settings: LogStoreOptions & {
     readonly displayName: string
     readonly journalFileBytes: number
+    readonly walDir?: string
   }
+  /** The WAL is lost: keep what the segment files hold. */
+  readonly withoutWal?: boolean
   /** Receives the findings before anything is changed. Resolves to true to proceed. */
   accept(found: DataDirScan): Promise<boolean>
 }
@@ -48,17 +53,16 @@ export interface RepairOptions {
  * metadata.
  */
 export async function repairDataDir(options: RepairOptions): Promise<boolean> {
-  const { disk, random } = options.ports
-  const locked = await lockDataDir({
-    disk,
-    random,
-    displayName: options.settings.displayName,
-    journalDir: JOURNAL_DIR,
-    walDir: WAL_DIR,
-  })
+  const { disk, openDisk, random, log } = options.ports
+  const { displayName, walDir: dir = IN_DATA_DIR } = options.settings
+  const walDir = openDisk && { dir, openDisk, log }
+  const locked = await lockDataDir(
+    { disk, random, displayName, journalDir: JOURNAL_DIR, walDir },
+    options.withoutWal,
+  )
   let dataDir: DataDir | undefined
   try {
-    if (!(await options.accept(await scan(disk)))) return false
+    if (!(await options.accept(await scan(locked.disk)))) return false
     dataDir = await locked.open()
     await repair(options, dataDir)
     return true
@@ -80,8 +84,9 @@ async function scan(plain: Disk): Promise<DataDirScan> {
 }
 
 async function repair(options: RepairOptions, dataDir: DataDir): Promise<void> {
-  const { ports, settings } = options
-  const { disk } = ports
+  const { settings } = options
+  const { disk } = dataDir
+  const ports = { ...options.ports, disk }
   let failure: Error | undefined
   const failed = (error: Error): void => {
     failure ??= error

@@ -18,10 +18,12 @@ import { CLUSTER_SHARD } from '../model/cluster/shards.ts'
 import { DEFAULT_MEMORY_BYTES, memoryLimits } from '../model/memory-limits.ts'
 import type { Address } from '../ports/streams.ts'
 import { type DataDir, openDataDir } from '../storage/datadir/data-dir.ts'
+import { IN_DATA_DIR } from '../storage/datadir/node-file.ts'
 import { JOURNAL_DIR, openJournal } from '../storage/journal/journal.ts'
-import { WAL_DIR } from '../storage/log-store.ts'
+
 import { LogSyncs } from '../storage/wal/log-syncs.ts'
 import { DecommissionWatcher } from './lifecycle/decommission-watcher.ts'
+
 import { FatalErrorHandler } from './lifecycle/fatal-error-handler.ts'
 import { ShutdownStack } from './lifecycle/shutdown-stack.ts'
 import { reportStalls } from './lifecycle/stall-watchdog.ts'
@@ -38,6 +40,7 @@ import {
   openMetadata,
 } from './startup/metadata.ts'
 import type { Startup } from './startup/state.ts'
+import { watchWalDevice } from './startup/wal-device.ts'
 import type { RunningBroker, ServerOptions } from './types.ts'
 
 /** The rest of `drain_timeout_ms` is for the requests in flight. */
@@ -113,15 +116,18 @@ async function startAdminListener(startup: Startup): Promise<Address> {
   return http.address
 }
 
-async function openDataDirectory({ ports, settings, shutdown }: Startup): Promise<DataDir> {
+async function openDataDirectory(startup: Startup): Promise<DataDir> {
+  const { ports, settings, shutdown } = startup
+  const { openDisk, log } = ports
   const dataDir = await openDataDir({
     disk: ports.disk,
     random: ports.random,
     displayName: settings.displayName,
     journalDir: JOURNAL_DIR,
-    walDir: WAL_DIR,
+    walDir: openDisk && { dir: settings.walDir ?? IN_DATA_DIR, openDisk, log },
   })
   shutdown.add(() => dataDir.close())
+  if (dataDir.walDisk !== undefined) await watchWalDevice(startup, dataDir.walDisk)
   return dataDir
 }
 

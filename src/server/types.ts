@@ -41,6 +41,8 @@ export interface ServerPorts {
   readonly secrets: Secrets
   /** The data directory. */
   readonly disk: Disk
+  /** Opens another directory, which need not exist. Needed for `walDir`. */
+  readonly openDisk?: (dir: string) => Disk
   readonly streams: Streams
   /** Replaces `streams` for the client listeners, to give them TLS. */
   readonly clientStreams?: Streams
@@ -70,6 +72,8 @@ export interface ServerSettings
       | 'compaction'
       | 'producerIdExpiryMs'
     > {
+  /** An absolute path. Absent or empty: the WAL is in the data directory. */
+  readonly walDir?: string
   readonly host: string
   /** Failure domain: brokers with the same label are assumed to fail together. */
   readonly hostLabel: string

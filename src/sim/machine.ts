@@ -12,6 +12,7 @@
 import type { EastGuardError } from '../base/errors.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { Clock } from '../ports/clock.ts'
+import type { Disk } from '../ports/disk.ts'
 import type { ObjectStore } from '../ports/object-store.ts'
 import { startServer } from '../server/server.ts'
 import type { RunningBroker, ServerOptions, ServerSettings } from '../server/types.ts'
@@ -19,6 +20,7 @@ import type { Crash, DiskImage, SimDisk } from './ports/disk.ts'
 import type { FaultPlan } from './ports/disk-faults.ts'
 import type { LogLine } from './ports/log.ts'
 import { type MachineClock, trueClock } from './ports/machine-clock.ts'
+import { subDisk } from './ports/sub-disk.ts'
 import type { SimProcess } from './process.ts'
 import type { DiskTiming, World } from './world.ts'
 
@@ -141,9 +143,10 @@ export class Machine {
     })
     const open = this.options.openObjectStore
     const openObjectStore = open && (async (url: string) => open(url, life.ports.clock))
+    const openDisk = (dir: string): Disk => subDisk(life.disk, dir)
     startServer({
       auth: this.options.auth,
-      ports: { ...life.ports, disk: life.disk, openObjectStore },
+      ports: { ...life.ports, disk: life.disk, openDisk, openObjectStore },
       // Simulations have few segments, so half of the seeds pack even a single one.
       settings: { packSegmentsMin: this.world.seed % 2 === 1 ? 1 : undefined, ...settings() },
       version: '0.0.0',

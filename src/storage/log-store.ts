@@ -56,9 +56,8 @@ import { encodeSegmentEnd } from './wal/control.ts'
 import { beginDataWal, type DataWal, syncObserver } from './wal/data-wal.ts'
 import type { LogSyncs } from './wal/log-syncs.ts'
 import { recoverLog } from './wal/recover.ts'
-import type { LogIdentity } from './wal/types.ts'
+import { type LogIdentity, WAL_DIR } from './wal/types.ts'
 
-export const WAL_DIR = 'wal'
 /** The segment number under which the removal of a range's directory is tracked. */
 const WHOLE_RANGE = -1
 /** System topics may exceed the unflushed limit, so that producers do not hold up consumer groups. */

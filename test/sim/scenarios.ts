@@ -23,7 +23,7 @@ import {
   replicationPlan,
 } from '../../src/sim/replication/plan.ts'
 import { runReplication } from '../../src/sim/replication/scenario.ts'
-import { type StoragePlan, storagePlan } from '../../src/sim/storage/plan.ts'
+import { type StoragePlan, storagePlan, walDirPlan } from '../../src/sim/storage/plan.ts'
 import { runStorage } from '../../src/sim/storage/scenario.ts'
 import { type ZonesPlan, zonesPlan } from '../../src/sim/zones/plan.ts'
 import { runZones } from '../../src/sim/zones/scenario.ts'
@@ -96,6 +96,7 @@ const replication: Scenario = {
 
 export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   storage,
+  'wal-dir': { ...storage, planOf: walDirPlan },
   cluster,
   membership,
   replication,

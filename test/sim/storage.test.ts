@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { storagePlan } from '../../src/sim/storage/plan.ts'
+import { storagePlan, walDirPlan } from '../../src/sim/storage/plan.ts'
 import { seedCount } from '../support/seed-count.ts'
 import { findNothing, testRegressions } from './checks.ts'
 import { crashWorkload } from './crash-points.ts'
@@ -50,6 +50,14 @@ test('storage simulation plans cover every kind of step and fault', async () => 
 test('disk faults lose no acknowledged records and create no spurious ones', async () => {
   const { acknowledged = 0 } = (await findNothing('storage', SEEDS)).counts
   assert.ok(acknowledged > SEEDS * 20, `${acknowledged} records were acknowledged`)
+})
+
+test('disk faults lose no acknowledged records while wal_dir changes between starts', async () => {
+  const seeds = seedCount(500, 20)
+  const { acknowledged = 0 } = (await findNothing('wal-dir', seeds)).counts
+  assert.ok(acknowledged > seeds * 20, `${acknowledged} records were acknowledged`)
+  const { story } = await run(walDirPlan(1))
+  assert.ok(story.some((line) => line.includes('moving the write-ahead log')))
 })
 
 test('a broker keeps its guarantees after a crash at any disk operation and again in recovery', async () => {

@@ -1,7 +1,7 @@
 // Starts a broker with real IO and maps the configuration to server settings.
 
 import { readFile } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, resolve } from 'node:path'
 import { parseAddress } from '../../base/address.ts'
 import { systemClock } from '../../io/clock/system-clock.ts'
 import { collectingCompute } from '../../io/compute/collecting-compute.ts'
@@ -45,7 +45,7 @@ export interface LocalServerOptions {
   readonly stopping?: Promise<unknown>
   /** How long membership must be unchanged before shards move. Test clusters shorten it. */
   readonly viewStableMs?: number
-  /** Wraps the disk, for fault injection in tests. */
+  /** Wraps each disk, for fault injection in tests. */
   readonly wrapDisk?: (disk: Disk) => Disk
 }
 
@@ -62,7 +62,12 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
   const { config, clusterKeys = [], log } = options
   const auth = authOptions(config)
   const clock = systemClock({ keepAlive: false })
-  const disk = fileDisk(config.dataDir, delayedOpenLogger(clock, log), directIoOf(config, log))
+  const onDelayedOpen = delayedOpenLogger(clock, log)
+  const openDisk = (dir: string): Disk => {
+    // Each file system accepts or refuses direct IO by itself.
+    const disk = fileDisk(dir, onDelayedOpen, directIoOf(config, log, dir))
+    return options.wrapDisk?.(disk) ?? disk
+  }
   const hosts = new HostCache(clock, log)
   const fileLimit = openFilesMax()
   return startServerWithTls(config, {
@@ -74,7 +79,8 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
         new ThreadWorker(join(packageRoot(), 'build/bin/compaction-worker.js')),
       openObjectStore: (url) => openObjectStore(url, objectStoreOptions(config)),
       secrets: nodeSecrets,
-      disk: options.wrapDisk?.(disk) ?? disk,
+      disk: openDisk(config.dataDir),
+      openDisk,
       streams: nodeStreamsWith(hosts.lookup),
       datagrams: nodeDatagrams(clock, log, hosts),
       http: nodeHttp,
@@ -98,10 +104,10 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
   })
 }
 
-function directIoOf(config: ResolvedConfig, log: Log): DirectIo | undefined {
+function directIoOf(config: ResolvedConfig, log: Log, dir: string): DirectIo | undefined {
   if (config.directIo === 'off') return undefined
   return new DirectIo((reason) =>
-    log.info('direct IO is not available; all files use the page cache', { reason }),
+    log.info('direct IO is not available; all files use the page cache', { reason, dir }),
   )
 }
 
@@ -197,6 +203,7 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     journalFileBytes: JOURNAL_FILE_BYTES,
     metadataShards: config.metadataShards,
     metadataTiming: METADATA_TIMING,
+    walDir: config.walDir === '' ? '' : resolve(config.walDir),
     walFileBytes: config.walFileBytes,
     walFilesMax: config.walFilesMax,
     memory: memoryLimits(config.memoryBytes),

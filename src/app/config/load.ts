@@ -5,6 +5,7 @@
 // All errors are collected and reported together.
 
 import { hostname } from 'node:os'
+import { resolve, sep } from 'node:path'
 import { ADDRESS_FORM, parseAddress } from '../../base/address.ts'
 import { utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -92,9 +93,9 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
       faults.push(badValue(key, given?.raw, source, 'the path of a file, not its content'))
     else if (!parsed.ok) faults.push(badValue(key, given?.raw, source, parsed.expected))
     else if (typeof parsed.value !== 'string') values[camelKey(key)] = parsed.value
-    else if (key === 'data_dir' || key.endsWith('_file')) {
+    else if (key.endsWith('_dir') || key.endsWith('_file')) {
       const found = expandPath(parsed.value, inputs)
-      const mayBeSecret = key !== 'data_dir' && !looksLikePath(parsed.value)
+      const mayBeSecret = key.endsWith('_file') && !looksLikePath(parsed.value)
       if (found.path === undefined) {
         faults.push(
           mayBeSecret
@@ -240,6 +241,7 @@ function derive(values: Record<string, ConfigValue>, machineName: string): Resol
     hostLabel: label('hostLabel', machineName.slice(0, NAME_BYTES_MAX)),
     advertiseKafkaHost: socketHost((values['advertiseKafkaHost'] as string | undefined) ?? ''),
     walrusHost: socketHost((values['walrusHost'] as string | undefined) ?? host),
+    walDir: values['walDir'] ?? '',
     walrusUser: values['walrusUser'] ?? '',
     walrusInitialTopic: values['walrusInitialTopic'] ?? '',
     rackLabel: label('rackLabel', ''),
@@ -263,6 +265,9 @@ export const CLUSTER_PORT_DEFAULT = 2922
 
 function relationFaults(config: ResolvedConfig): string[] {
   const faults: string[] = []
+  const { walDir, dataDir } = config
+  if (walDir !== '' && (resolve(walDir) + sep).startsWith(resolve(dataDir) + sep))
+    faults.push(`wal_dir is ${walDir}: it must lie outside data_dir, or be left out`)
   if (config.unflushedBytesMax >= config.cacheBytes) {
     faults.push(
       `unflushed_bytes_max is ${config.unflushedBytesMax}: it must be less than cache_bytes, ${config.cacheBytes}`,

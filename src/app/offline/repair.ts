@@ -52,15 +52,18 @@ const QUIET: Log = {
 export function repairLocal(
   config: ResolvedConfig,
   accept: (report: RepairReport) => Promise<boolean>,
+  withoutWal: boolean = false,
 ): Promise<boolean> {
   return repairDataDir({
     ports: {
       disk: fileDisk(config.dataDir),
+      openDisk: fileDisk,
       clock: systemClock({ keepAlive: true }),
       random: systemRandom(),
       log: QUIET,
     },
     settings: settingsOf(config),
+    withoutWal,
     accept: ({ losses, notices, findings }) => {
       const whole = findings
         .filter((finding) => finding.losses.length === 0)

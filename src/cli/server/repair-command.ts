@@ -9,6 +9,8 @@ import { configFromFlags } from './config-flags.ts'
 
 type Env = Readonly<Record<string, string | undefined>>
 
+type RepairFlags = Readonly<{ config?: string; acceptLoss?: boolean; withoutWal?: boolean }>
+
 /** Partitions named in the table; --json has all. */
 const PARTITIONS_SHOWN = 8
 
@@ -18,30 +20,31 @@ export function addRepairCommand(program: Command, output: () => Output, env: En
     .description('report damage in a data directory; with --accept-loss, repair it')
     .argument('[data_dir]', 'default: the configured data_dir')
     .option('-c, --config <path>', 'configuration file (eastguard.yaml in the working directory)')
+    .option('--wal-dir <path>', 'default: the configured wal_dir')
+    .option('--without-wal', 'for a lone broker whose write-ahead log is lost')
     .option('--accept-loss', 'discard the damaged data so that the broker can serve the rest')
-    .action(
-      async (
-        dataDir: string | undefined,
-        options: { readonly config?: string; readonly acceptLoss?: true },
-      ) => {
-        const flags = dataDir === undefined ? options : { ...options, dataDir }
-        const { config } = configFromFlags(flags, env)
-        await repair(output(), config, options.acceptLoss === true)
-      },
-    )
+    .action(async (dataDir: string | undefined, options: RepairFlags) => {
+      const flags = dataDir === undefined ? options : { ...options, dataDir }
+      const { config } = configFromFlags(flags, env)
+      await repair(output(), config, options)
+    })
 }
 
 async function repair(
   out: Output,
   config: Parameters<typeof repairLocal>[0],
-  acceptLoss: boolean,
+  { acceptLoss = false, withoutWal = false }: RepairFlags,
 ): Promise<void> {
   let report: RepairReport | undefined
-  const repaired = await repairLocal(config, async (found) => {
-    report = found
-    if (!out.json) await show(out, config.dataDir, found)
-    return acceptLoss && (found.losses.length > 0 || found.whole.length > 0)
-  })
+  const repaired = await repairLocal(
+    config,
+    async (found) => {
+      report = found
+      if (!out.json) await show(out, config.dataDir, found, withoutWal)
+      return acceptLoss && (withoutWal || found.losses.length > 0 || found.whole.length > 0)
+    },
+    withoutWal,
+  )
   if (report === undefined) return
   if (out.json) await out.document(documentOf(config.dataDir, report, repaired))
   if (repaired) {
@@ -50,9 +53,11 @@ async function repair(
   }
   const losses = report.losses.length
   const whole = report.whole.length
-  if (losses === 0 && whole === 0) return
-  const what =
-    losses === 0 ? `nothing is lost, but ${whole} segments need repair` : lossesOf(losses)
+  if (losses === 0 && whole === 0 && !withoutWal) return
+  const intact = withoutWal
+    ? 'the write-ahead log is lost'
+    : `nothing is lost, but ${whole} segments need repair`
+  const what = losses === 0 ? intact : lossesOf(losses)
   throw new EastGuardError('DAMAGED', `${what}, and nothing was changed`, {
     hint: 'back up the directory, then run again with --accept-loss to discard the damaged data',
     detail: { losses, whole },
@@ -63,10 +68,16 @@ function lossesOf(count: number): string {
   return count === 1 ? 'there is 1 loss to accept' : `there are ${count} losses to accept`
 }
 
-async function show(out: Output, dataDir: string, report: RepairReport): Promise<void> {
+async function show(
+  out: Output,
+  dataDir: string,
+  report: RepairReport,
+  withoutWal: boolean,
+): Promise<void> {
   const { losses, whole, derived } = report
   if (losses.length === 0) {
-    await out.line(`${dataDir}: nothing is lost`)
+    const lost = withoutWal ? 'any records that were only in the write-ahead log are' : 'nothing is'
+    await out.line(`${dataDir}: ${lost} lost`)
   } else {
     await out.line(`${dataDir}: the following data is lost`)
     await out.table(

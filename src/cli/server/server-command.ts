@@ -68,6 +68,7 @@ export async function serve(
       ...(broker.walrus && { walrus: `${broker.walrus.host}:${broker.walrus.port}` }),
       http: http === undefined ? 'off' : `${http.host}:${http.port}`,
       dataDir: config.dataDir,
+      ...(config.walDir !== '' && { walDir: config.walDir }),
       nodeId: broker.nodeId,
       clusterId: broker.clusterId,
     })

@@ -164,6 +164,7 @@ function openStore(
 ): Promise<LogStore> {
   return openLogStore({
     ...ports,
+    disk: dataDir.disk,
     identity: dataDir.identity,
     catalog: {
       ...catalogOf(metadata.localTopics(), dataDir.nodeId),

@@ -2,9 +2,9 @@
 // while scanning past a torn group, it would report a normal power cut as corruption. The per-file
 // salt prevents this, provided that salts are never reused.
 
-import { WAL_DIR } from '../../storage/log-store.ts'
 import { decodeHeader, HEADER_PAGE_BYTES, RECORDS_AT } from '../../storage/wal/header.ts'
 import { GROUP_BYTES, putGroup } from '../../storage/wal/record.ts'
+import { WAL_DIR } from '../../storage/wal/types.ts'
 import type { SimDisk } from '../ports/disk.ts'
 
 /** Two pages, so that a torn write can lose the real header and keep forged ones. */
@@ -26,7 +26,7 @@ export function forgery(salts: readonly number[]): Uint8Array | undefined {
 export function saltsOn(disk: SimDisk): readonly number[] {
   const salts: number[] = []
   for (const path of disk.paths()) {
-    if (!path.startsWith(`${WAL_DIR}/`)) continue
+    if (!`/${path}`.includes(`/${WAL_DIR}/`)) continue
     const header = decodeHeader(disk.bytesOf(path).subarray(0, RECORDS_AT))
     if (header !== undefined && header.salt !== 0) salts.push(header.salt)
   }

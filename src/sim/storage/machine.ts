@@ -72,5 +72,11 @@ export function storageMachine(
   onStart: () => void = () => {},
 ): Machine {
   const settings = brokerSettings(BROKER_HOST, plan.settings)
-  return new Machine(world, { host: BROKER_HOST, settings: () => settings, onStart }, watcher)
+  const { walDirs = [''] } = plan
+  let starts = 0
+  const next = (): ServerSettings => ({
+    ...settings,
+    walDir: walDirs[starts++ % walDirs.length] ?? '',
+  })
+  return new Machine(world, { host: BROKER_HOST, settings: next, onStart }, watcher)
 }

@@ -113,6 +113,8 @@ export interface StoragePlan {
   }[]
   readonly producers: readonly ProducerPlan[]
   readonly steps: readonly TimedStep[]
+  /** The `wal_dir` of each start, repeating. Absent: the WAL stays in the data directory. */
+  readonly walDirs?: readonly string[]
 }
 
 const KIB = 1024
@@ -182,6 +184,24 @@ export function storagePlan(seed: number): StoragePlan {
     topics,
     producers,
     steps: steps(rng, topics, producers.length),
+  }
+}
+
+/** The names begin with `wal`, so that faults aimed at the WAL reach them. */
+const WAL_DIRS = ['', 'wal-a', 'wal-b'] as const
+
+/** A storage plan with more restarts, at most of which `wal_dir` is set, changed or removed. */
+export function walDirPlan(seed: number): StoragePlan {
+  const plan = storagePlan(seed)
+  const rng = prng(prng(seed).u32())
+  const restarts = (['stop', 'kill', 'power-cut', 'crash-at-operation'] as const).map((kind) => ({
+    ...randomFault(rng, kind),
+    atMs: rng.below(RUN_MS),
+  }))
+  return {
+    ...plan,
+    steps: [...plan.steps, ...restarts].sort((a, b) => a.atMs - b.atMs),
+    walDirs: Array.from({ length: 7 }, () => WAL_DIRS[rng.below(WAL_DIRS.length)] ?? ''),
   }
 }
 

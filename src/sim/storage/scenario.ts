@@ -6,6 +6,7 @@
 
 import { assert } from '../../base/assert.ts'
 import type { Machine } from '../machine.ts'
+import { type DiskImage, simDisk } from '../ports/disk.ts'
 import { RecordChecker } from '../record-checker.ts'
 import { type Loop, Simulation } from '../simulation.ts'
 import { forgery, saltsOn } from './forgery.ts'
@@ -35,6 +36,14 @@ export async function runStorage(plan: StoragePlan, loop: Loop): Promise<Outcome
   return run.outcome()
 }
 
+async function imageWith(dirs: readonly string[]): Promise<DiskImage> {
+  const sim = simDisk()
+  const disk = sim.mount()
+  for (const dir of dirs) if (dir !== '') await disk.makeDir(dir)
+  await disk.syncDir('.')
+  return sim.snapshot()
+}
+
 class Run extends Simulation {
   protected override readonly eventsMax: number = 2_000_000
   private readonly plan: StoragePlan
@@ -62,6 +71,7 @@ class Run extends Simulation {
 
   async whole(): Promise<void> {
     const { machine, workload } = this
+    if (this.plan.walDirs !== undefined) machine.disk.restore(await imageWith(this.plan.walDirs))
     for (const step of this.plan.steps) if (step.atMs < 0) this.take(step)
     machine.start()
     for (const [i, { atOnce }] of this.plan.topics.entries()) if (atOnce) workload.create(i)

@@ -3,7 +3,7 @@
 //   lock        held while the process lives
 //   node.json   identity and boot counts
 //   journal/    metadata         } each file header carries node id and boot count
-//   wal/        entries          }
+//   wal/        entries          } (wal-location.ts: it may lie in `wal_dir` instead)
 //
 // A partly restored or wiped directory must not vote or serve: it may have lost acknowledged data.
 // So every boot writes its number to all three places before sending anything that depends on them,
@@ -29,7 +29,7 @@
 
 import type { Address } from '../../base/address.ts'
 import { assert } from '../../base/assert.ts'
-import { equalBytes, fromHex, toHex } from '../../base/bytes.ts'
+import { fromHex, toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import {
   newestStart,
@@ -43,7 +43,9 @@ import { type NodeId, nodeId } from '../../model/ids.ts'
 import { type Disk, DiskError, type DiskLock } from '../../ports/disk.ts'
 import type { Random } from '../../ports/random.ts'
 import { readLogIdentity } from '../wal/recover.ts'
-import type { LogIdentity } from '../wal/types.ts'
+import { type LogIdentity, WAL_DIR } from '../wal/types.ts'
+import { logFault } from './log-faults.ts'
+import { checkWalIsLost, forgetWal } from './lost-wal.ts'
 import {
   NODE_FILE,
   type NodeCluster,
@@ -52,8 +54,9 @@ import {
   writeNodeFile,
 } from './node-file.ts'
 import { NodeFileWriter } from './node-file-writer.ts'
+import { withWalOn } from './wal-files.ts'
+import { LOCK_FILE, partError, type WalDirOptions, WalLocation } from './wal-location.ts'
 
-const LOCK_FILE = 'lock'
 const ID_BYTES = 16
 /** Maximum peers whose latest boot is stored. The least recently seen is evicted. */
 const PEER_BOOTS_MAX = 4096
@@ -64,12 +67,15 @@ export interface DataDirOptions {
   readonly disk: Disk
   readonly random: Random
   readonly displayName: string
-  /** Directories of the metadata journal and the data WAL. */
   readonly journalDir: string
-  readonly walDir: string
+  readonly walDir?: WalDirOptions | undefined
 }
 
 export interface DataDir extends StartMemory {
+  /** The data directory, with `wal/` wherever it lies. */
+  readonly disk: Disk
+  /** Undefined if the WAL is in the data directory. */
+  readonly walDisk: Disk | undefined
   readonly nodeId: NodeId
   /** Undefined until the node has joined or founded a cluster. */
   readonly cluster: NodeCluster | undefined
@@ -113,31 +119,54 @@ export function staleDataDirError(node: NodeId, by: NodeId): EastGuardError {
 
 /**
  * Rejects with DATA_DIR_IN_USE, DATA_DIR_UNUSABLE, DATA_DIR_NEWER or DATA_DIR_MISMATCH, having changed nothing but the
- * lock file.
+ * lock files, unless a move of the WAL fails.
  */
 export async function openDataDir(options: DataDirOptions): Promise<DataDir> {
-  return openLocked(options, await takeLock(options.disk), () => newRecord(options))
+  const locks = await takeLocks(options)
+  return releasingOnError(locks, async () => {
+    const found = await readNodeFile(options.disk)
+    await checkJournal(options, found)
+    await locks.wal.find(found)
+    const record = await locks.wal.settle(found ?? newRecord(options))
+    return beginBoot(options, locks, record, found === undefined)
+  })
 }
 
 /** A data directory locked for inspection. */
 export interface LockedDataDir {
+  /** As in DataDir. */
+  readonly disk: Disk
   /** Continues with a normal boot. `DataDir.close` then releases the lock. */
   open(): Promise<DataDir>
   close(): Promise<void>
 }
 
-/** Changes only the lock. Rejects like openDataDir, and also if node.json is missing. */
-export async function lockDataDir(options: DataDirOptions): Promise<LockedDataDir> {
+/**
+ * Changes only the locks. Rejects like openDataDir, and also if node.json is missing. With
+ * `withoutWal` the WAL must be lost, and counts as empty.
+ */
+export async function lockDataDir(
+  options: DataDirOptions,
+  withoutWal: boolean = false,
+): Promise<LockedDataDir> {
   const { disk } = options
   await readExisting(disk)
-  const lock = await takeLock(disk)
-  try {
-    await checkRecord(options, await readExisting(disk), true)
-  } catch (error) {
-    await lock.release()
-    throw toDataDirError(error)
+  const locks = await takeLocks(options)
+  const record = await releasingOnError(locks, async () => {
+    const found = await readExisting(disk)
+    await checkJournal(options, found)
+    await (withoutWal ? checkWalIsLost(disk, locks.wal, found) : locks.wal.findAsGiven(found))
+    return found
+  })
+  const open = async (): Promise<DataDir> => {
+    const usable = withoutWal ? await forgetWal(disk, record) : locks.wal.recordedIn(record)
+    return beginBoot(options, locks, usable, false)
   }
-  return { open: () => openLocked(options, lock, missing), close: () => lock.release() }
+  return {
+    disk: withWalOn(disk, locks.wal.disk),
+    open: () => releasingOnError(locks, open),
+    close: () => locks.release(),
+  }
 }
 
 async function readExisting(disk: Disk): Promise<NodeRecord> {
@@ -152,30 +181,41 @@ function missing(): never {
   throw new EastGuardError('DATA_DIR_UNUSABLE', `there is no ${NODE_FILE}: is it a data directory?`)
 }
 
-async function openLocked(
-  options: DataDirOptions,
-  lock: DiskLock,
-  create: () => NodeRecord,
+async function beginBoot(
+  { disk, random, displayName, journalDir }: DataDirOptions,
+  locks: Locks,
+  record: NodeRecord,
+  fresh: boolean,
 ): Promise<DataDir> {
-  const { disk } = options
-  try {
-    const found = await readNodeFile(disk)
-    const record = found ?? create()
-    await checkRecord(options, record, found !== undefined)
-    const { displayName } = options
-    const bootCount = record.starting + 1
-    const starts = withStart(record.starts, {
-      bootCount,
-      id: toHex(options.random.bytes(START_ID_BYTES)),
-    })
-    const starting: NodeRecord = { ...record, displayName, starting: bootCount, starts }
-    await disk.makeDir(options.journalDir)
-    await disk.makeDir(options.walDir)
-    // Makes the two directories durable as well.
-    await writeNodeFile(disk, starting)
-    return opened(disk, lock, starting, starts, found === undefined)
-  } catch (error) {
+  const bootCount = record.starting + 1
+  const starts = withStart(record.starts, { bootCount, id: toHex(random.bytes(START_ID_BYTES)) })
+  const starting: NodeRecord = { ...record, displayName, starting: bootCount, starts }
+  await disk.makeDir(journalDir)
+  await locks.wal.disk.makeDir(WAL_DIR)
+  // Makes the new directories in the data directory durable as well.
+  await writeNodeFile(disk, starting)
+  return opened(disk, locks, starting, starts, fresh)
+}
+
+interface Locks extends DiskLock {
+  readonly wal: WalLocation
+}
+
+async function takeLocks({ disk, walDir }: DataDirOptions): Promise<Locks> {
+  const lock = await takeLock(disk)
+  const wal = new WalLocation(disk, walDir)
+  const release = async (): Promise<void> => {
+    await wal.close()
     await lock.release()
+  }
+  return { wal, release }
+}
+
+async function releasingOnError<T>(locks: Locks, work: () => Promise<T>): Promise<T> {
+  try {
+    return await work()
+  } catch (error) {
+    await locks.release()
     throw toDataDirError(error)
   }
 }
@@ -217,60 +257,22 @@ function newRecord({ random, displayName }: DataDirOptions): NodeRecord {
     met: new Map(),
     peers: [],
     refusedBy: undefined,
+    wal: undefined,
   }
 }
 
-async function checkRecord(
-  options: DataDirOptions,
-  record: NodeRecord,
-  exists: boolean,
+async function checkJournal(
+  { disk, journalDir }: DataDirOptions,
+  record: NodeRecord | undefined,
 ): Promise<void> {
-  if (record.refusedBy !== undefined) throw staleDataDirError(record.nodeId, record.refusedBy)
-  const parts = [
-    [options.journalDir, record.journalBoots],
-    [options.walDir, record.walBoots],
-  ] as const
-  for (const [dir, boots] of parts) {
-    const identity = await readLogIdentity(options.disk, dir)
-    const fault = exists ? partFault(identity, record, boots) : orphanLogFault(identity)
-    if (fault !== undefined) throw mismatch(dir, fault)
-  }
-}
-
-function partFault(
-  identity: LogIdentity | undefined,
-  record: NodeRecord,
-  boots: number,
-): string | undefined {
-  const { starting } = record
-  if (identity === undefined) {
-    return boots === 0 ? undefined : `is missing, but ${NODE_FILE} records ${boots} boots`
-  }
-  if (!equalBytes(identity.nodeIdBytes, fromHex(record.nodeId))) {
-    return `belongs to node ${toHex(identity.nodeIdBytes)}, ${NODE_FILE} to node ${record.nodeId}`
-  }
-  const { bootCount } = identity
-  if (bootCount < boots) {
-    return `is from boot ${bootCount}, older than ${NODE_FILE} (boot ${boots}): was it restored?`
-  }
-  if (bootCount > starting) {
-    return `is from boot ${bootCount}, newer than ${NODE_FILE} (boot ${starting}): was ${NODE_FILE} restored?`
-  }
-  return undefined
-}
-
-function orphanLogFault(identity: LogIdentity | undefined): string | undefined {
-  if (identity === undefined) return undefined
-  return `belongs to node ${toHex(identity.nodeIdBytes)}, but ${NODE_FILE} is missing`
-}
-
-function mismatch(dir: string, fault: string): EastGuardError {
-  return new EastGuardError('DATA_DIR_MISMATCH', `${dir}/ ${fault}`, { detail: { part: dir } })
+  if (record?.refusedBy !== undefined) throw staleDataDirError(record.nodeId, record.refusedBy)
+  const fault = logFault(await readLogIdentity(disk, journalDir), record, 'journalBoots')
+  if (fault !== undefined) throw partError(journalDir, fault)
 }
 
 function opened(
   disk: Disk,
-  lock: DiskLock,
+  locks: Locks,
   record: NodeRecord,
   starts: Starts,
   fresh: boolean,
@@ -281,6 +283,8 @@ function opened(
   let { cluster } = record
   let peers = addressesOf(record.peers)
   return {
+    disk: withWalOn(disk, locks.wal.disk),
+    walDisk: locks.wal.disk === disk ? undefined : locks.wal.disk,
     nodeId: record.nodeId,
     get cluster() {
       return cluster
@@ -315,7 +319,7 @@ function opened(
     refuse: (by) => writer.change({ refusedBy: by }),
     close: async () => {
       await writer.idle()
-      await lock.release()
+      await locks.release()
     },
   }
 }

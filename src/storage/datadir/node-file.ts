@@ -9,6 +9,10 @@
 // `starting` is the latest boot begun; `journalBoots` and `walBoots` are the latest confirmed in
 // each log (see data-dir.ts). `starts` lists this node's recent boots. `met` has each peer's latest
 // known boot, least recently seen first. `refusedBy` marks the directory as stale.
+//
+// With `wal_dir` the format is 6 and adds `"wal": { "dir": "...", "discard": "..." }` (see
+// wal-location.ts). Releases that know only format 5 refuse it, instead of looking for the log in
+// the data directory. Without the key the format stays 5, so that they can be rolled back to.
 
 import type { Address } from '../../base/address.ts'
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
@@ -21,9 +25,13 @@ import type { Disk } from '../../ports/disk.ts'
 import { readIfExists, replaceFile } from '../checked-file.ts'
 
 export const NODE_FILE = 'node.json'
-const FORMAT = 5
+const FORMAT = 6
+const FORMAT_WITHOUT_WAL_DIR = 5
 /** Format 4 has no `hasInventory`. */
 const OLDEST_FORMAT = 4
+
+/** Stands for the data directory among the directories that can hold the WAL. */
+export const IN_DATA_DIR = ''
 
 /** The cluster that a node permanently belongs to. */
 export interface NodeCluster extends ClusterIdentity {
@@ -48,6 +56,14 @@ export interface NodeRecord {
   readonly peers: readonly Address[]
   /** The broker that reported this directory as stale, if any. */
   readonly refusedBy: NodeId | undefined
+  /** Undefined if the WAL is in the data directory and is not being moved. */
+  readonly wal:
+    | {
+        readonly dir: string
+        /** Holds a whole or partial copy that an unfinished move must remove. */
+        readonly discard: string | undefined
+      }
+    | undefined
 }
 
 /** The JSON form of a NodeRecord. */
@@ -76,7 +92,8 @@ function encode(record: NodeRecord): Uint8Array {
     met: Array.from(record.met, ([node, start]) => `${node} ${startText(start)}`),
     peers: record.peers.map(addressText),
   }
-  const content = { format: FORMAT, ...written }
+  const format = record.wal === undefined ? FORMAT_WITHOUT_WAL_DIR : FORMAT
+  const content = { format, ...written }
   return utf8(`${JSON.stringify({ ...content, checksum: checksumOf(content) }, undefined, 2)}\n`)
 }
 
@@ -119,6 +136,7 @@ function decode(bytes: Uint8Array): NodeRecord {
     met: new Map(record.met.map(metOf)),
     peers: record.peers?.map(addressOf) ?? [],
     refusedBy: record.refusedBy === undefined ? undefined : nodeId(record.refusedBy),
+    wal: record.wal,
   }
 }
 

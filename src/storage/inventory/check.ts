@@ -3,10 +3,12 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { keyText } from '../../model/segment/key.ts'
 import type { Disk } from '../../ports/disk.ts'
+import type { LogFault } from '../datadir/log-faults.ts'
 import { readNodeFile } from '../datadir/node-file.ts'
 import { END_UNKNOWN, markDamaged, type RecoveryEnv } from '../recovery/recover-segments.ts'
 import type { StoredSegment } from '../segment/types.ts'
-import type { LogRecovery } from '../wal/types.ts'
+import { recoverLog } from '../wal/recover.ts'
+import { type LogRecovery, WAL_DIR } from '../wal/types.ts'
 import { type Inventory, readInventory } from './file.ts'
 
 export interface LoadedInventory {
@@ -37,6 +39,30 @@ function mismatch({ releasedLsn, syncedLsn }: Inventory, wal: LogRecovery): stri
   if (releasedLsn < wal.firstLsn) return 'the inventory is older than the write-ahead log'
   if (wal.endLsn >= syncedLsn) return undefined
   return `the write-ahead log ends at record ${wal.endLsn}, but was synced up to ${syncedLsn}`
+}
+
+/**
+ * Detects a WAL and a data directory from different moments of one boot. Damage to either is left to
+ * recovery, which marks the segments that it affects.
+ */
+export async function staleAgainstInventory(
+  data: Disk,
+  walDisk: Disk,
+): Promise<LogFault | undefined> {
+  const inventory = await readInventory(data).catch((error: unknown) => {
+    if (error instanceof EastGuardError && error.code === 'DAMAGED') return undefined
+    throw error
+  })
+  if (inventory === undefined) return undefined
+  const { firstLsn, endLsn, lost } = await recoverLog(walDisk, WAL_DIR)
+  const { releasedLsn, syncedLsn } = inventory
+  if (releasedLsn < firstLsn) {
+    const text = `is newer than the data directory: it begins at record ${firstLsn}, and the directory needs those from ${releasedLsn}`
+    return { kind: 'newer', text }
+  }
+  if (endLsn >= syncedLsn || lost.length > 0) return undefined
+  const text = `is an older copy: it ends at record ${endLsn}, but was synced up to ${syncedLsn}`
+  return { kind: 'older', text }
 }
 
 export function describeShortfall(flushedEnd: number, end: number): string {

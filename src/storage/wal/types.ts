@@ -9,6 +9,9 @@
 
 import type { Entry, SegmentRef } from '../../model/segment/entry.ts'
 
+/** The directory of the data WAL, in the data directory or in `wal_dir`. */
+export const WAL_DIR = 'wal'
+
 /** One segment, as the WAL needs it. */
 export interface WalTarget {
   readonly ref: SegmentRef

@@ -22,8 +22,9 @@ import { simCompute } from '../../../src/sim/ports/compute.ts'
 import { simMetrics } from '../../../src/sim/ports/metrics.ts'
 import { simCompactionWorker } from '../../../src/sim/ports/worker.ts'
 import { openDataDir } from '../../../src/storage/datadir/data-dir.ts'
+import type { WalDirOptions } from '../../../src/storage/datadir/wal-location.ts'
 import { JOURNAL_DIR, openJournal } from '../../../src/storage/journal/journal.ts'
-import { openLogStore, WAL_DIR } from '../../../src/storage/log-store.ts'
+import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore, LogStoreOptions } from '../../../src/storage/types.ts'
 import {
   keptLog,
@@ -57,11 +58,16 @@ export interface StoredBroker {
   close(): Promise<void>
 }
 
+interface StoredOptions extends Partial<LogStoreOptions> {
+  readonly featureLevel?: number
+  readonly walDir?: WalDirOptions
+}
+
 /** Rejects as a start does. `seed` differs from start to start. */
 export async function openStored(
   disk: Disk,
   seed: number,
-  { featureLevel = 1, ...options }: Partial<LogStoreOptions> & { featureLevel?: number } = {},
+  { featureLevel = 1, walDir, ...options }: StoredOptions = {},
   onFailed: (error: Error) => void = (error) => {
     throw error
   },
@@ -77,12 +83,12 @@ export async function openStored(
     compactionWorker: simCompactionWorker(clock),
     metrics: simMetrics(),
   }
-  const dirs = { journalDir: JOURNAL_DIR, walDir: WAL_DIR }
   const dataDir = await openDataDir({
     disk,
     random,
     displayName: 'test',
-    ...dirs,
+    journalDir: JOURNAL_DIR,
+    walDir,
   })
   try {
     const { identity } = dataDir
@@ -107,7 +113,7 @@ export async function openStored(
     await metadata.catchUpAll()
     let broker: Broker | undefined
     const store = await openLogStore({
-      disk,
+      disk: dataDir.disk,
       ...ports,
       identity,
       catalog: catalogOf(metadata.localTopics(), dataDir.nodeId),

@@ -1,6 +1,13 @@
 // Configuration keys for the write-ahead log.
 
 export const WAL_KEYS = {
+  wal_dir: {
+    kind: 'text',
+    default: '',
+    derived: 'none: the log is in data_dir',
+    section: 'Write-ahead log',
+    what: 'An existing directory for the write-ahead log, usually on a device of its own. The broker moves the log at its next start when this changes. It holds acknowledged records, so it must be as durable as data_dir.',
+  },
   wal_file_bytes: {
     kind: 'size',
     default: '64MiB',

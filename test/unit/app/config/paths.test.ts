@@ -88,3 +88,16 @@ test('a secret that is given in place of the name of its file is not repeated', 
     message: /^the file in admin_password_file cannot be used: the file does not exist$/,
   })
 })
+
+test('wal_dir is expanded like data_dir, and must lie outside it', () => {
+  const walDirOf = (path: string): string =>
+    loadConfig({
+      given: { data_dir: '/srv/data', wal_dir: path },
+      env: { FAST: '/mnt/fast' },
+      exists: () => false,
+    }).config.walDir
+  assert.equal(walDirOf('${FAST}/wal'), '/mnt/fast/wal')
+  assert.equal(walDirOf('/srv/data-wal'), '/srv/data-wal')
+  for (const path of ['/srv/data', '/srv/data/', '/srv/x/../data/wal'])
+    assert.throws(() => walDirOf(path), /must lie outside data_dir/)
+})

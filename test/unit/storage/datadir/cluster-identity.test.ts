@@ -16,7 +16,6 @@ function open(disk: Disk): Promise<DataDir> {
     random: seededRandom(1),
     displayName: 'east-1',
     journalDir: 'journal',
-    walDir: 'wal',
   })
 }
 

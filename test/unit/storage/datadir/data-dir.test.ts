@@ -29,7 +29,6 @@ function open(disk: Disk): Promise<DataDir> {
     random: seededRandom(seed++),
     displayName: 'east-1',
     journalDir: 'journal',
-    walDir: 'wal',
   })
 }
 
@@ -169,8 +168,8 @@ test('a node.json of a newer format is reported differently from a damaged one',
     await file.write([utf8(content)], 0)
     await file.close()
   }
-  await write(text.replace('"format": 5', '"format": 6'))
-  await refuses(open(disk), 'DATA_DIR_NEWER', /format 6/)
+  await write(text.replace('"format": 5', '"format": 7'))
+  await refuses(open(disk), 'DATA_DIR_NEWER', /format 7/)
   await write(text.replace('"format": 5', '"format": 3'))
   await refuses(open(disk), 'DATA_DIR_UNUSABLE', /format 3/)
   await write(text.replace('east-1', 'east-2'))
@@ -346,7 +345,6 @@ test('a data directory that a peer refused as an older copy stays refused, with 
     random: seededRandom(seed++),
     displayName: 'east-1',
     journalDir: 'journal',
-    walDir: 'wal',
   })
   await refuses(looked, 'DATA_DIR_MISMATCH', /older copy/)
   assert.equal(fromUtf8(await readWhole(disk, 'node.json')), before)

@@ -1,0 +1,43 @@
+// Reports the space on the device of `wal_dir`. The log preallocates its files, so a device without
+// room for the next one refuses writes until a flush frees a file.
+
+import type { Timer } from '../../ports/clock.ts'
+import type { Disk } from '../../ports/disk.ts'
+import { walBytes } from '../../storage/datadir/wal-files.ts'
+import type { Startup } from './state.ts'
+
+const POLL_MS = 10_000
+/** Beyond `wal_files_max`: the file that exceeds the limit, and a spare. */
+const EXTRA_FILES = 2
+
+/** Call it before the log opens, while its files keep their names. */
+export async function watchWalDevice(
+  { ports, settings, shutdown }: Startup,
+  disk: Disk,
+): Promise<void> {
+  const { clock, log, metrics } = ports
+  let space = await disk.space()
+  const availableBytes = space.freeBytes + (await walBytes(disk))
+  const neededBytes = (settings.walFilesMax + EXTRA_FILES) * settings.walFileBytes
+  if (availableBytes < neededBytes) {
+    log.warn('the device of wal_dir is too small: writes may be refused under load', {
+      availableBytes,
+      neededBytes,
+      hint: 'free space on it, or lower wal_files_max',
+    })
+  }
+  const of = 'of the device of wal_dir'
+  metrics.gauge('eastguard_wal_disk_free_bytes', `Free bytes ${of}`, () => space.freeBytes)
+  metrics.gauge('eastguard_wal_disk_total_bytes', `Size ${of}`, () => space.totalBytes)
+  let timer: Timer | undefined
+  const poll = async (): Promise<void> => {
+    timer = clock.after(POLL_MS, () => void poll())
+    try {
+      space = await disk.space()
+    } catch (error) {
+      log.warn('the free space of wal_dir cannot be read', { err: error })
+    }
+  }
+  timer = clock.after(POLL_MS, () => void poll())
+  shutdown.add(async () => timer?.cancel())
+}

@@ -1,0 +1,49 @@
+// Lets a lone broker whose WAL is lost go on with what it had flushed.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { Disk } from '../../ports/disk.ts'
+import { readInventory, writeInventory } from '../inventory/file.ts'
+import type { NodeRecord } from './node-file.ts'
+import { walFiles } from './wal-files.ts'
+import type { WalLocation } from './wal-location.ts'
+
+/** An empty log ends at 1. */
+const SYNCED_LSN_MIN = 2
+
+/** Rejects unless the log is really unavailable and no other broker can have its records. */
+export async function checkWalIsLost(
+  disk: Disk,
+  wal: WalLocation,
+  record: NodeRecord,
+): Promise<void> {
+  const refusal = (message: string, hint: string): EastGuardError =>
+    new EastGuardError('DATA_DIR_UNUSABLE', `--without-wal is refused: ${message}`, { hint })
+  if (await wal.isAvailable(record))
+    throw refusal('the write-ahead log is available', 'leave the option out')
+  if (record.met.size > 0 || record.peers.length > 0) {
+    throw refusal(
+      'this broker is part of a cluster',
+      'keep the directory, and replace the broker with an empty data_dir and wal_dir',
+    )
+  }
+  if ((await walFiles(disk)).length > 0)
+    throw refusal('wal/ in the data directory holds another log', 'move its files elsewhere')
+}
+
+/**
+ * Makes the inventory disagree with an empty log, so that every open segment counts as damaged.
+ * Returns the record to write next.
+ */
+export async function forgetWal(disk: Disk, record: NodeRecord): Promise<NodeRecord> {
+  const inventory = await readInventory(disk).catch((error: unknown) => {
+    if (error instanceof EastGuardError && error.code === 'DAMAGED') return undefined
+    throw error
+  })
+  const { releasedLsn = 1, syncedLsn = 0, segments = {} } = inventory ?? {}
+  await writeInventory(disk, {
+    releasedLsn,
+    syncedLsn: Math.max(syncedLsn, SYNCED_LSN_MIN),
+    segments,
+  })
+  return { ...record, wal: undefined, walBoots: 0 }
+}

@@ -1,0 +1,69 @@
+// The errors that refuse a WAL. No hint tells an operator to delete a log that may be needed.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { WAL_DIR } from '../wal/types.ts'
+import type { LogFault } from './log-faults.ts'
+import { IN_DATA_DIR } from './node-file.ts'
+
+const IF_LOST =
+  'If it is lost, replace the broker with an empty data_dir and wal_dir; a lone broker keeps its flushed records with'
+
+const HINTS: Readonly<Record<LogFault['kind'], string>> = {
+  missing: `mount its device, or set wal_dir to where the log is now. ${IF_LOST} 'eastguard repair --without-wal'`,
+  foreign: 'check the mounts, and give each broker a wal_dir of its own',
+  orphan:
+    "mount or name this log's data directory. A new broker needs an empty wal_dir as well as an empty data_dir",
+  older: `put the current log back, or set wal_dir to where it is. ${IF_LOST} 'eastguard repair --without-wal'`,
+  newer:
+    'the data directory is the older copy: put the current one back, or restore both from the same backup',
+}
+
+export function describeWal(dir: string): string {
+  return `the write-ahead log in ${dir === IN_DATA_DIR ? 'the data directory' : dir}`
+}
+
+function mismatch(dir: string, text: string, hint: string): EastGuardError {
+  const detail = { part: WAL_DIR, ...(dir !== IN_DATA_DIR && { dir }) }
+  return new EastGuardError('DATA_DIR_MISMATCH', `${describeWal(dir)} ${text}`, { detail, hint })
+}
+
+export function walFaultError(dir: string, { kind, text }: LogFault): EastGuardError {
+  return mismatch(dir, text, HINTS[kind])
+}
+
+/** `wanted` holds log files, although the broker's log is in `current`. */
+export function occupiedError(
+  wanted: string,
+  current: string,
+  fault: LogFault | undefined,
+): EastGuardError {
+  if (fault?.kind === 'foreign' || fault?.kind === 'newer') return walFaultError(wanted, fault)
+  const what = fault?.kind === 'older' ? 'is left from an earlier boot' : 'may be a copy'
+  return mismatch(
+    wanted,
+    `${what}: the broker last used ${describeWal(current)}`,
+    'restore the previous wal_dir setting, or choose a directory without a log: the broker moves the log itself',
+  )
+}
+
+/** For an offline tool, which opens only the directories that it is given. */
+export function elsewhereError(current: string): EastGuardError {
+  return mismatch(current, 'is needed too', 'name it, or its copy, with --wal-dir')
+}
+
+export function noDirectoryError(dir: string): EastGuardError {
+  return new EastGuardError('DATA_DIR_UNUSABLE', `wal_dir ${dir} does not exist`, {
+    hint: 'mount its device. For a new wal_dir, create the directory there, owned by the user that runs the broker',
+  })
+}
+
+export function inUseError(dir: string, cause: Error): EastGuardError {
+  return new EastGuardError('DATA_DIR_IN_USE', `${describeWal(dir)} is in use: ${cause.message}`, {
+    cause,
+    hint: 'give each broker a wal_dir of its own, apart from any data_dir',
+  })
+}
+
+export function unusableError(what: string, cause: Error): EastGuardError {
+  return new EastGuardError('DATA_DIR_UNUSABLE', `${what}: ${cause.message}`, { cause })
+}
