@@ -3,7 +3,7 @@
 // (through the page cache, like the broker) and loopback TCP. Producer p99 is measured before and
 // during the read.
 
-import { readdirSync } from 'node:fs'
+import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Histogram } from 'hdr-histogram-js'
 import { isSettling } from '../../src/cli/commands/describe-topic.ts'
@@ -16,7 +16,7 @@ import { probeLoopback } from '../probes/loopback.ts'
 import { readInProcess } from '../reader-process.ts'
 import { replicasOf } from '../replicas.ts'
 import { latencies, type Result } from '../report.ts'
-import { makeBatch, policyOn, withBrokers } from '../workload.ts'
+import { type Measured, makeBatch, policyOn, withBrokers } from '../workload.ts'
 
 const HISTORY_BYTES = Number(process.env['BENCH_HISTORY_BYTES'] ?? 4 * 1024 ** 3)
 const SETTLED_MS = 300_000
@@ -32,12 +32,14 @@ export async function catchup(dir: string, seconds: number, brokers: number): Pr
     const topic = await client.admin().createTopic(TOPIC, { policy })
     const [broker] = await replicasOf(measured, TOPIC)
     if (broker === undefined) throw new Error('the topic has no leader')
+    const readBefore = diskReadBytes(measured)
     await preload(broker.port, topic.topicId, 1, batch, batches)
-    // Computing the digests of sealed segments would disturb the producers' baseline.
+    // Settling would disturb the producers' baseline.
     await within(SETTLED_MS, 'the sealed segments are settled', async () => {
       const { ranges } = await client.admin().describeTopic(TOPIC)
       return !ranges.some(({ segments }) => segments.some(isSettling))
     })
+    const readShare = (diskReadBytes(measured) - readBefore) / (brokers * batches * batch.length)
     const fromFiles = await readAll(broker.dataDir)
     const limit = Math.min(fromFiles, await probeLoopback(batch.length, 2)) / 1e6
     const quiet = await produceUntil(client, pause(seconds * 1000))
@@ -60,10 +62,22 @@ export async function catchup(dir: string, seconds: number, brokers: number): Pr
         limit,
         ratio: value / limit,
       },
+      {
+        name: 'catchup',
+        case: 'read from disk to store the history',
+        unit: '%',
+        value: 100 * readShare,
+      },
       producer('producers alone', quiet),
       producer('producers beside it', busy),
     ]
   })
+}
+
+function diskReadBytes({ brokers }: Measured): number {
+  const ofProcess = (pid: number | undefined): number =>
+    Number(/read_bytes: (\d+)/.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1])
+  return brokers.reduce((sum, { child }) => sum + ofProcess(child.pid), 0)
 }
 
 function producer(what: string, histogram: Histogram): Result {

@@ -12,10 +12,6 @@ export class PrioritySemaphore {
     this.permits = permits
   }
 
-  get hasWaiting(): boolean {
-    return this.waiting.urgent.length + this.waiting.calm.length > 0
-  }
-
   /** Low-priority work starts only when no urgent work is waiting. Callers bound the queue. */
   async run<T>(work: () => Promise<T>, priority: Priority = 'urgent'): Promise<T> {
     if (this.running < this.permits) this.running++

@@ -5,6 +5,7 @@ import type { DataMessage } from '../wire/data/messages.ts'
 import type { ShardAt } from '../wire/peer/segments.ts'
 import type { BrokerApi } from './api.ts'
 import { AuditLog } from './auth/audit.ts'
+import { capsOf } from './common/background-budget.ts'
 import type { BrokerOptions } from './common/options.ts'
 import { Compactor } from './compaction/compactor.ts'
 import { makeContext } from './context.ts'
@@ -98,6 +99,7 @@ export class Broker {
     const { boot } = options
     const { data = NO_PEERS } = parts
     const { clock } = parts.ports
+    parts.budget.setCaps(capsOf(options))
     const channels = new Channels(data, clock, options.hwStaleMs, () => this.control.hasAllLeases())
     this.context = makeContext(options, parts, {
       control: () => this.control,
@@ -121,6 +123,7 @@ export class Broker {
     }
     this.replicas = new LocalReplicas({
       stopped: () => this.stopped,
+      others: () => options.others(),
       context,
       runtimes,
       stager,
@@ -338,6 +341,7 @@ export class Broker {
     this.systemMaintenance.stop()
     // The tasks awaited below may be waiting for a segment to be sealed.
     this.parts.store.stopWaitingForSpace()
+    this.parts.budget.stop()
     await Promise.all([
       this.maintenance.stop(),
       this.scrubber.stop(),

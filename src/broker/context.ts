@@ -30,13 +30,14 @@ export interface ContextHooks {
 
 export function makeContext(
   options: BrokerOptions,
-  { store, metadata, ports }: BrokerParts,
+  { store, metadata, ports, budget }: BrokerParts,
   { control, replicators, onSegmentClosed, stored, damaged }: ContextHooks,
 ): RangeContext {
   const { clock, log, metrics } = ports
   const detector = new FollowerFailureDetector(options.segmentTiming.replicaAckTimeoutMs)
   return {
     store,
+    budget,
     metadata,
     clock,
     log,

@@ -32,8 +32,8 @@ import { Uploader } from './tiering/uploader.ts'
 import { watchedStore } from './tiering/watched-store.ts'
 
 const STATE_AGE_MS = 500
-/** No upload starts without a store, so these have no effect. */
-const NO_STORE = { uploadBytesPerSecond: Infinity, abandonedMs: Infinity }
+/** No upload starts without a store, so this has no effect. */
+const NO_STORE = { abandonedMs: Infinity }
 
 /** What exists only after the readers have been wired. */
 interface Services extends Omit<CoordinatorsDeps, 'calls'> {
@@ -80,7 +80,7 @@ export class ObjectStorage {
       calls,
     })
     this.connection = connection
-    const checker = new UploadChecker(connection, ports.clock, settings.uploadBytesPerSecond)
+    const checker = new UploadChecker(connection, ports.clock, parts.budget)
     this.checker = checker
     this.damaged = new DamagedUploads({
       options,
@@ -103,7 +103,7 @@ export class ObjectStorage {
     const shared = { ...parts, options, context, calls, connection, checker, damaged, limits }
     this.uploader = new Uploader({ ...shared, settings })
     this.offloader = new Offloader(shared)
-    this.downloader = new Downloader({ ...shared, bytesPerSecond: settings.uploadBytesPerSecond })
+    this.downloader = new Downloader(shared)
     this.restored = new RestoredReplicas(shared)
   }
 

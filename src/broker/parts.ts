@@ -4,6 +4,7 @@ import type { DiskSpace } from '../ports/disk.ts'
 import { type ObjectStore } from '../ports/object-store.ts'
 import type { LogStore } from '../storage/types.ts'
 import type { AuthOptions } from './auth/options.ts'
+import type { BackgroundBudget } from './common/background-budget.ts'
 import type { BrokerPorts } from './common/options.ts'
 import type { WallClocks } from './common/wall-clocks.ts'
 import type { MemoryBudget } from './memory/budget.ts'
@@ -21,6 +22,8 @@ export interface BrokerParts {
   readonly control: (replicas: Replicas) => CoordinatorClient
   readonly ports: BrokerPorts
   readonly memory: MemoryBudget
+  /** The one that `store` was opened with. */
+  readonly budget: BackgroundBudget
   readonly wallClocks: WallClocks
   readonly metadata: MetadataLog
   /** Absent if the caller manages the members of the shards. */

@@ -68,6 +68,7 @@ export interface ServerSettings
       | 'transactions'
       | 'metricsNames'
       | 'scrub'
+      | 'repairBytesPerSecond'
       | 'objectStore'
       | 'compaction'
       | 'producerIdExpiryMs'

@@ -14,13 +14,14 @@
 
 import { EastGuardError } from '../base/errors.ts'
 import { RoundRobin } from '../base/round-robin.ts'
-import { nextTurn, sleep } from '../base/timing.ts'
+import { nextTurn } from '../base/timing.ts'
 import { TINY_SEGMENT_BYTES_MAX } from '../model/limits.ts'
 import type { SegmentKey } from '../model/segment/key.ts'
 import type { Timer } from '../ports/clock.ts'
 import { isDiskFullError } from '../ports/disk.ts'
 import { CacheBudget } from './cache/budget.ts'
 import { FlushDeadlines } from './flush-deadlines.ts'
+import { flushThrottle } from './flush-pace.ts'
 import { IndexCache } from './index/index-file.ts'
 import { Packer } from './pack/packer.ts'
 import type { FlushRequests, SegmentContext } from './segment/context.ts'
@@ -37,8 +38,6 @@ import type { SegmentListener } from './types.ts'
 const JOBS_MAX = 2
 /** Maximum full blocks written to one segment before its sync. */
 const BLOCKS_PER_SYNC = 4
-/** A flush that is not urgent pauses this long between steps, to leave the CPU to requests. */
-const PAUSE_MS = 5
 /**
  * A sealed segment is flushed at once, but only a burst of this many tiny ones, and then a few per
  * second. The others wait for a pack, or else for flushAgeMs.
@@ -378,24 +377,26 @@ class Flusher implements SegmentEngine, FlushRequests {
     const { blockBytes } = this.env.options
     // Entries that arrive during this job wait for the next, so that no segment starves.
     const limit = segment.flushLimit
+    const throttle = flushThrottle(this.env.budget, () => this.isUrgent(segment), this.context.turn)
     let blocks = 0
     while (!segment.retired) {
       if (level === 'blocks' && (writer.flushableBytes < blockBytes || blocks >= BLOCKS_PER_SYNC)) {
         break
       }
-      if (!(await writer.writeBlock(limit, () => this.yieldFrom(segment)))) break
+      if (!(await writer.writeBlock(limit, throttle))) break
       blocks++
     }
     // Unsynced blocks of many segments would be written back in one burst, which stalls the WAL.
     if (!segment.retired) await writer.sync()
   }
 
-  private yieldFrom(segment: Segment): Promise<void> {
-    const awaited = this.closed || this.waiters.size > 0 || segment.sealed || segment.retired
-    const behind =
-      this.ready.size > JOBS_MAX || segment.writer.flushableBytes > 2 * this.env.options.blockBytes
-    if (awaited || behind || this.isMemoryShort) return this.context.turn()
-    return sleep(this.env.clock, PAUSE_MS)
+  /** Whether a caller waits for the flush, or producers soon would. */
+  private isUrgent(segment: Segment): boolean {
+    const { blockBytes, walFilesMax } = this.env.options
+    if (this.closed || this.waiters.size > 0 || this.paused.has(segment) || segment.retired)
+      return true
+    const isBehind = this.ready.size > JOBS_MAX || segment.writer.flushableBytes > 2 * blockBytes
+    return isBehind || this.isMemoryShort || this.context.wal.filesInUse >= walFilesMax
   }
 
   private jobFailed(segments: readonly Segment[], error: unknown): void {

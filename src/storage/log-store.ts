@@ -21,6 +21,7 @@ import type { Log } from '../ports/log.ts'
 import type { Metrics } from '../ports/metrics.ts'
 import type { Random } from '../ports/random.ts'
 import { DurableDirs } from './durable-dirs.ts'
+import { observeSyncs } from './flush-pace.ts'
 import { openSegmentEngine } from './flusher.ts'
 import { FreeSpace } from './free-space.ts'
 import { checkAgainstInventory, loadInventory } from './inventory/check.ts'
@@ -35,6 +36,7 @@ import { recoverSegments } from './recovery/recover-segments.ts'
 import { dirsOfTopic, filesOfSegments, removeFromPacks } from './removal.ts'
 import { rangeDir, segmentBase, TOPICS_DIR, topicDir } from './segment/paths.ts'
 import type { SegmentEngine } from './segment/types.ts'
+import { isIntactUpTo } from './segment/verifier.ts'
 import { SegmentMap } from './segment-map.ts'
 import { listStaged } from './staged.ts'
 import { StagedFiles } from './staged-files.ts'
@@ -51,6 +53,7 @@ import type {
   SegmentListener,
   SegmentLog,
   StagedPackage,
+  StoreBudget,
 } from './types.ts'
 import { encodeSegmentEnd } from './wal/control.ts'
 import { beginDataWal, type DataWal, syncObserver } from './wal/data-wal.ts'
@@ -73,6 +76,7 @@ export interface LogStoreEnv {
   readonly log: Log
   readonly metrics?: Metrics
   readonly walSyncs?: LogSyncs
+  readonly budget?: StoreBudget
   readonly identity: LogIdentity
   readonly catalog: Catalog
   readonly options: LogStoreOptions
@@ -194,8 +198,8 @@ class Store implements LogStore {
       sparesMax: () => this.space.walSparesMax(this.env.options),
       identity: this.env.identity,
       onSpace: () => this.onCapacityFreed(),
-      onSynced: syncObserver(this.env.metrics),
       syncs: this.env.walSyncs,
+      onSynced: observeSyncs(syncObserver(this.env.metrics), this.env.budget),
       onRotated: () => {
         if (this.wal !== undefined) this.engine.onWalRotated()
       },
@@ -481,18 +485,4 @@ class Store implements LogStore {
       this.env.log.warn('the write-ahead log did not close cleanly', { err: error })
     })
   }
-}
-
-/** Whether all entries below `end` are present and valid. */
-async function isIntactUpTo(segment: SegmentLog, end: number): Promise<boolean> {
-  if (segment.durableEnd < end) return false
-  try {
-    for await (const entries of segment.salvage(0)) {
-      if ((entries.at(-1)?.entryNumber ?? 0) + 1 >= end) break
-    }
-  } catch (error) {
-    if (error instanceof EastGuardError && error.code === 'DAMAGED') return false
-    throw error
-  }
-  return true
 }

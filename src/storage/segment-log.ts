@@ -24,12 +24,13 @@ import type { SegmentContext } from './segment/context.ts'
 import { checkCopied } from './segment/copied-entries.ts'
 import { EntryDigest } from './segment/digest.ts'
 import { LogFile } from './segment/file.ts'
+import { FlushDigest } from './segment/flush-digest.ts'
 import { checksumSeed } from './segment/format.ts'
 import { SegmentReads } from './segment/reads.ts'
 import type { StoredSegment } from './segment/types.ts'
 import { FileVerifier } from './segment/verifier.ts'
 import { type PendingTruncation, SegmentWriter, truncateSegment } from './segment/writer.ts'
-import type { SegmentListener } from './types.ts'
+import type { SegmentListener, Throttle } from './types.ts'
 import { KIND_FENCE, KIND_SEAL } from './wal/types.ts'
 
 /** A segment is stalled if its pending entries stay uncommitted this long. That can last days. */
@@ -49,6 +50,7 @@ export class Segment implements StoredSegment {
   readonly context: SegmentContext
   readonly writer: SegmentWriter
   readonly verifier: FileVerifier = new FileVerifier(this)
+  readonly flushDigest: FlushDigest = new FlushDigest(this)
   walSlot = 0
   end = 0
   durableEnd = 0
@@ -133,7 +135,9 @@ export class Segment implements StoredSegment {
 
   append(entry: Entry): void {
     assert(!this.sealed, 'cannot append to a sealed segment')
+    if (this.end === 0) this.flushDigest.begin()
     this.queue(withEncoding(this.ref, entry))
+    this.context.env.budget?.onAppend(ENVELOPE_BYTES + entry.batch.length)
   }
 
   private queue(entry: Entry): void {
@@ -244,11 +248,13 @@ export class Segment implements StoredSegment {
     if (end < this.writer.writtenEnd) await truncateSegment(this, end)
     this.durableEnd = Math.max(this.durableEnd, kept)
     this.advance(kept)
+    this.flushDigest.finishIfComplete()
   }
 
   /** Drops unwritten entries at or above `end`. */
   forgetFrom(end: number): void {
     if (end >= this.end) return
+    this.flushDigest.onTruncated(end)
     this.writer.forget(end)
     this.bytes -= this.tail.dropFrom(end) + (this.end - end) * ENVELOPE_BYTES
     while (this.lsns.size > end - this.writer.syncedEnd) this.lsns.pop()
@@ -274,26 +280,38 @@ export class Segment implements StoredSegment {
     return this.tail.sliceBytes(fromEntry, maxBytes)
   }
 
-  async digest(moved?: () => void, turn: () => Promise<void> = this.context.turn): Promise<string> {
-    await this.sealing?.catch(() => undefined)
-    if (this.end !== this.endEntry) {
-      const what = `segment ${this.key.segment} is unsealed or incomplete`
-      throw new EastGuardError('NOT_READY', `${what}: it has no digest yet`)
-    }
+  async knownDigest(throttle: Throttle = this.context.turn): Promise<string | undefined> {
+    await this.checkComplete()
+    const hex = await this.flushDigest.hex(throttle)
+    this.checkServed()
+    return this.verifier.fault === undefined ? hex : undefined
+  }
+
+  async digest(moved?: () => void, throttle: Throttle = this.context.turn): Promise<string> {
+    await this.checkComplete()
     const digest = new EntryDigest(this.ref, this.bytes)
+    const { end } = this
     for (let next = 0; next < this.end; ) {
       this.checkServed()
       // Read flushed entries from the file, not the cache: the digest must verify the file.
       const inFile = next < this.writer.writtenEnd
       const entries = inFile
-        ? await this.reads.blockOf(next, turn, 'uncached')
+        ? await this.reads.blockOf(next, () => throttle(0), 'uncached')
         : this.tail.scanChunk(next, this.end)
-      await digest.addFrom(next, entries, turn)
+      await digest.addFrom(next, entries, throttle)
       next = (entries.at(-1) as Entry).entryNumber + 1
       moved?.()
-      await turn()
     }
-    return digest.hex()
+    const hex = digest.hex()
+    if (end === this.end) this.flushDigest.onRead(hex)
+    return hex
+  }
+
+  private async checkComplete(): Promise<void> {
+    await this.sealing?.catch(() => undefined)
+    if (this.end === this.endEntry) return
+    const what = `segment ${this.key.segment} is unsealed or incomplete`
+    throw new EastGuardError('NOT_READY', `${what}: it has no digest yet`)
   }
 
   readCached(partition: number, offset: number, maxBytes: number): readonly Entry[] | undefined {

@@ -27,6 +27,15 @@ export interface FileFault {
 /** Called with the bytes just read. The next read waits for it; a rejection ends the reading. */
 export type Throttle = (bytes: number) => Promise<void>
 
+/** The broker's budget for background work, as the store sees it. */
+export interface StoreBudget {
+  /** An entry came from a client, directly or through its leader. Copied entries do not count. */
+  onAppend(bytes: number): void
+  onWalSync(ms: number): void
+  /** Resolves when the flush may take its next step. Undefined if it need not wait. */
+  afterFlushStep(bytes: number, isUrgent: boolean): Promise<void> | undefined
+}
+
 /** Checks a segment's file on disk, bypassing the cache. */
 export interface SegmentVerifier {
   readonly fileBytes: number
@@ -96,9 +105,14 @@ export interface SegmentLog {
   /**
    * The digest that replicas of a sealed segment compare. Verifies the whole file and calls `moved`
    * after each block. Corruption marks the segment and rejects with DAMAGED. Rejects with NOT_READY
-   * if the segment is incomplete. `turn` is awaited between steps.
+   * if the segment is incomplete.
    */
-  digest(moved?: () => void, turn?: () => Promise<void>): Promise<string>
+  digest(moved?: () => void, throttle?: Throttle): Promise<string>
+  /**
+   * The same digest without a read, from this boot's flushes or its last `digest`. It does not show
+   * that the file is intact. Undefined if it is not known.
+   */
+  knownDigest(throttle?: Throttle): Promise<string | undefined>
 
   /**
    * Cached entries from `fromEntry`, durable or not, within `maxBytes` including envelopes. The

@@ -201,6 +201,23 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     find: 'this.fenced = fenced || context.store.find(this.key) !== undefined;',
     replace: 'this.fenced = false;',
   },
+  {
+    name: 'prove a copy from memory before another is dropped',
+    judge: {
+      file: 'test/integration/broker/repair/background-work.test.js',
+      test: 'a drain finds',
+    },
+    file: 'src/broker/control/local-replicas.js',
+    find: 'this.mayAnswerFromMemory(found)',
+    replace: 'true',
+  },
+  {
+    name: 'keep the digest of entries that a seal has dropped',
+    judge: { file: 'test/unit/storage/segment/flush-digest.test.js', test: 'a seal has dropped' },
+    file: 'src/storage/segment/flush-digest.js',
+    find: 'if (end < this.end)',
+    replace: 'if (false)',
+  },
   // Latency.
   {
     name: 'ignore backpressure on the replication connection',

@@ -186,6 +186,7 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
       bytesPerSecond: config.compactionBytesPerSecond,
     },
     scrub: { intervalMs: config.scrubIntervalMs, bytesPerSecond: config.scrubBytesPerSecond },
+    repairBytesPerSecond: config.repairBytesPerSecond,
     objectStore: objectStoreSettings(config),
     producerIdExpiryMs: config.producerIdExpiryMs,
     drainTimeoutMs: config.drainTimeoutMs,

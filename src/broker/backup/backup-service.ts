@@ -13,7 +13,6 @@ import type { ObjectStore } from '../../ports/object-store.ts'
 import { uploadOfDir, uploadOfKey } from '../../storage/remote/keys.ts'
 import { damagedKey, type ObjectReader } from '../../storage/remote/remote-segment.ts'
 import type { BackupsApi } from '../api/backups.ts'
-import { ScrubPacer } from '../repair/scrub-pacer.ts'
 import { JSON_NODE_ID, json } from '../rpc/json.ts'
 import type { SnapshotStoreDeps } from '../staging/stager.ts'
 import type { DamagedUploads } from '../tiering/damaged-uploads.ts'
@@ -64,10 +63,7 @@ const JOB_STATUS = {
 }
 
 type Kind = 'backup' | 'restore' | 'verification'
-type Dependencies = Omit<
-  BackupDeps & RestoreDeps,
-  'coordinators' | 'isRunning' | 'pacer' | 'reportDamage'
-> &
+type Dependencies = Omit<BackupDeps & RestoreDeps, 'coordinators' | 'isRunning' | 'reportDamage'> &
   CoordinatorsDeps & { readonly context: SnapshotStoreDeps; readonly damaged: DamagedUploads }
 
 export class BackupService {
@@ -81,11 +77,9 @@ export class BackupService {
   private readonly sources = new Set<ObjectStore>()
 
   constructor(given: Dependencies) {
-    const { ports, options } = given
     const deps = {
       ...given,
       coordinators: coordinators(given),
-      pacer: new ScrubPacer(ports.clock, options.objectStore?.restoreBytesPerSecond ?? Infinity),
       isRunning: (job: BackupJobRef) => this.isRunning(job),
       reportDamage: async (error: EastGuardError) => {
         const at = uploadOfKey(damagedKey(error)) ?? uploadOfDir(damagedKey(error))

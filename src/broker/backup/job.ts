@@ -12,7 +12,8 @@ import type { Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { ObjectStoreError } from '../../ports/object-store.ts'
 import { getAfterFailure, type ObjectReader } from '../../storage/remote/remote-segment.ts'
-import { ScrubPacer } from '../repair/scrub-pacer.ts'
+import type { BackgroundBudget } from '../common/background-budget.ts'
+import { Sleeper } from '../common/sleeper.ts'
 import { asBrokerError } from '../tiering/store-connection.ts'
 
 /** How long a step is retried. */
@@ -39,7 +40,7 @@ export class Job {
   error: EastGuardError | undefined
   readonly ref: BackupJobRef
   private readonly clock: Clock
-  private readonly sleeper: ScrubPacer
+  private readonly sleeper: Sleeper
   private readonly warnings: string[] = []
   private obstacle: { readonly why: string } | undefined
   private interruption: EastGuardError | undefined
@@ -47,7 +48,7 @@ export class Job {
   constructor(ref: BackupJobRef, clock: Clock) {
     this.ref = ref
     this.clock = clock
-    this.sleeper = new ScrubPacer(clock, Infinity)
+    this.sleeper = new Sleeper(clock)
   }
 
   get status(): BackupJobResult {
@@ -90,8 +91,9 @@ export class Job {
   }
 
   /** Accounts for bytes that were read from a store, and lets the event loop run. */
-  pace(pacer: ScrubPacer, bytes: number): Promise<void> {
-    return this.pause(pacer.delayAfter(bytes))
+  async pace(budget: BackgroundBudget, bytes: number): Promise<void> {
+    await this.sleeper.wait(budget.afterStep('restore', bytes))
+    this.throwIfInterrupted()
   }
 
   async pause(ms: number = 0): Promise<void> {

@@ -8,10 +8,9 @@ import type { NodeId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import type { LogStore, SegmentLog } from '../../storage/types.ts'
+import { type BackgroundBudget, PacedTask } from '../common/background-budget.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
-import { digestPacer } from '../control/digest-pacer.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import { ScrubPacer } from '../repair/scrub-pacer.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { isAlive, keyOf } from '../tiering/request-upload.ts'
@@ -46,6 +45,7 @@ export interface SpareUploadsDeps {
   readonly metadata: MetadataLog
   readonly calls: PeerCalls
   readonly store: LogStore
+  readonly budget: BackgroundBudget
 }
 
 /** The uploads that the topic itself does not need. */
@@ -66,20 +66,20 @@ export function spareUploadsOf(topic: Topic): readonly SpareUpload[] {
 
 export class SpareUploads {
   private readonly deps: SpareUploadsDeps
-  private readonly pacer: ScrubPacer
+  private readonly task: PacedTask
   /** Copies that differ from their settled segments, and need not be read again. */
   private readonly differing = new WeakSet<SegmentLog>()
 
   constructor(deps: SpareUploadsDeps) {
     this.deps = deps
-    this.pacer = new ScrubPacer(deps.ports.clock, deps.options.scrub?.bytesPerSecond ?? Infinity)
+    this.task = new PacedTask(deps.ports.clock, deps.budget, 'scrub')
     deps.calls.register(IS_SOUND, ({ key, endEntry, digest }) =>
       this.isSoundHere(key, endEntry, digest),
     )
   }
 
   stop(): void {
-    this.pacer.stop()
+    this.task.stop()
   }
 
   /** Takes them in the order of their ranges. Starts nothing after `endMs`, or once `mayGoOn` fails. */
@@ -89,7 +89,7 @@ export class SpareUploads {
     mayGoOn: () => Promise<boolean>,
   ): Promise<void> {
     const { metadata, ports } = this.deps
-    const hasTime = (): boolean => !this.pacer.stopped && ports.clock.monotonic() < endMs
+    const hasTime = (): boolean => !this.task.stopped && ports.clock.monotonic() < endMs
     for (const batch of batchesOf(spare)) {
       const sound: SpareUpload[] = []
       for (const each of batch) if (hasTime() && (await this.isSound(each))) sound.push(each)
@@ -118,19 +118,20 @@ export class SpareUploads {
   }
 
   private async isSoundHere(key: SegmentKey, endEntry: number, digest: string): Promise<boolean> {
-    const { calls, ports, store } = this.deps
+    const { calls, store } = this.deps
     const log = store.find(key)
     if (log === undefined || this.differing.has(log)) return false
     const seemsSound = (): boolean =>
       log.durableEnd === endEntry && log.damage === undefined && log.verifier.fault === undefined
     if (!seemsSound()) return false
     await log.verifier.verify(async (bytes) => {
-      await this.pacer.consume(bytes)
+      await this.task.afterStep(bytes)
       calls.throwIfStopped()
     })
     if (!seemsSound()) return false
-    const pause = digestPacer(ports.clock, () => false)
-    const found = await log.digest(undefined, () => pause().then(() => calls.throwIfStopped()))
+    const found = await log.digest(undefined, (bytes) =>
+      this.task.afterStep(bytes, 'digest').then(() => calls.throwIfStopped()),
+    )
     if (found !== digest) this.differing.add(log)
     return found === digest && seemsSound() && store.find(key) === log
   }

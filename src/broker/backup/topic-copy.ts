@@ -22,8 +22,8 @@ import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
 import { RemoteWriter } from '../../storage/remote/remote-writer.ts'
 import { verifyUpload } from '../../storage/remote/verify.ts'
 import { EntryDigest } from '../../storage/segment/digest.ts'
+import type { BackgroundBudget } from '../common/background-budget.ts'
 import type { BrokerPorts } from '../common/options.ts'
-import type { ScrubPacer } from '../repair/scrub-pacer.ts'
 import { UploadDeadline } from '../tiering/upload-deadline.ts'
 import type { Job } from './job.ts'
 import { encodeObject, findObjectAt, jsonObject } from './manifest.ts'
@@ -54,7 +54,7 @@ export interface TopicCopyDeps {
   readonly ports: BrokerPorts
   readonly abandonedMs: number
   readonly memory: { readonly limits: MemoryLimits }
-  readonly pacer: ScrubPacer
+  readonly budget: BackgroundBudget
   /** Raises the alert for a damaged object of this cluster's store, and starts its repair. */
   reportDamage(error: EastGuardError): Promise<void>
 }
@@ -92,7 +92,7 @@ export class TopicCopy {
       of.isResumable ? Infinity : deps.abandonedMs,
     )
     this.records = new SavedTopic(of.source, saved, {
-      onRead: (bytes) => of.job.pace(deps.pacer, bytes),
+      onRead: (bytes) => of.job.pace(deps.budget, bytes),
       warn: (text) => of.job.warn(text),
       onDamage: (gap, error) => {
         of.onDamage(error)

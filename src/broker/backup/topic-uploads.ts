@@ -27,8 +27,8 @@ import {
   type ObjectReader,
 } from '../../storage/remote/remote-segment.ts'
 import { verifyUpload } from '../../storage/remote/verify.ts'
+import type { BackgroundBudget } from '../common/background-budget.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import type { ScrubPacer } from '../repair/scrub-pacer.ts'
 import { knownDamagedUploads } from '../tiering/damaged-uploads.ts'
 import {
   keyOf,
@@ -54,7 +54,7 @@ export interface TopicUploadsDeps extends UploadCalls {
   readonly metadata: MetadataLog
   readonly rangeEnds: RangeEnds
   /** Limits what backups and restores read from the store. */
-  readonly pacer: ScrubPacer
+  readonly budget: BackgroundBudget
   reportDamage(error: EastGuardError): Promise<void>
 }
 
@@ -251,7 +251,7 @@ export class TopicUploads {
         }
         if (this.verifiedEarlier.get(of.dir) !== writtenMs)
           await verifyUpload(this.store, keyOf(topic, of), of.upload.id, (bytes) =>
-            job.pace(deps.pacer, bytes),
+            job.pace(deps.budget, bytes),
           )
         this.verified.set(of.dir, writtenMs)
       } catch (error) {

@@ -89,7 +89,7 @@ export class Verification {
     checkRestorable(topic, plan)
     for (const gap of entry.gaps) this.gaps.push(gap)
     const records = new SavedTopic(this.source, topic, {
-      onRead: (bytes) => job.pace(deps.pacer, bytes),
+      onRead: (bytes) => job.pace(deps.budget, bytes),
       warn: (text) => job.warn(text),
       onDamage: (gap, error) => {
         this.gaps.push(gap)

@@ -110,6 +110,8 @@ export interface BrokerOptions extends ReplicationOptions {
   readonly transactions?: { readonly timeoutMsMax: number; readonly idExpiryMs: number } | undefined
   /** Absent: no background scrub, and no rate limit for requested ones. */
   readonly scrub?: { readonly intervalMs: number; readonly bytesPerSecond: number } | undefined
+  /** Absent: no limit. */
+  readonly repairBytesPerSecond?: number | undefined
   /** Absent: a small key map and no rate limit. */
   readonly compaction?:
     | { readonly memoryBytes: number; readonly bytesPerSecond: number }

@@ -16,6 +16,7 @@ import { compactionLagLimit, isCompacted, MIB } from '../../model/topic/policy.t
 import { TRANSACTIONS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/metrics.ts'
+import { PacedTask } from '../common/background-budget.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
@@ -24,7 +25,6 @@ import { PAUSE_COMPACTION, TopicPauses } from '../maintenance/topic-pauses.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
-import { ScrubPacer } from '../repair/scrub-pacer.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { ChunkBuffer } from './chunk-buffer.ts'
 import { Job, type JobDeps } from './job.ts'
@@ -43,7 +43,7 @@ import {
 } from './plan.ts'
 import { CompactionReplica } from './replica.ts'
 
-const DEFAULTS = { memoryBytes: 4 * MIB, bytesPerSecond: Number.POSITIVE_INFINITY }
+const DEFAULTS = { memoryBytes: 4 * MIB }
 const RETRY_MS = 1000
 const RETRY_AFTER_ALERT_MS = 300_000
 /** Failures that need an operator. The others pass with a fail-over or a new plan. */
@@ -89,16 +89,16 @@ export class Compactor {
     runtimes: TopicRuntimes,
     calls: PeerCalls,
   ) {
-    const { memoryBytes, bytesPerSecond } = options.compaction ?? DEFAULTS
+    const { memoryBytes } = options.compaction ?? DEFAULTS
     const { clock, metrics } = parts.ports
-    const pacer = new ScrubPacer(clock, bytesPerSecond)
-    const replica = new CompactionReplica(context, calls, pacer)
+    const task = new PacedTask(clock, context.budget, 'compaction')
+    const replica = new CompactionReplica(context, calls, task)
     const worker = new OnDemandWorker(clock, parts.ports.compactionWorker)
     this.deps = {
       ...parts,
       runtimes,
       calls,
-      pacer,
+      task,
       replica,
       worker,
       buffer: new ChunkBuffer(),
@@ -145,7 +145,7 @@ export class Compactor {
   stop(): Promise<void> {
     this.timer?.cancel()
     for (const { lagTimer } of this.topics.values()) lagTimer?.cancel()
-    this.deps.pacer.stop()
+    this.deps.task.stop()
     return this.deps.worker.stop()
   }
 
@@ -177,7 +177,7 @@ export class Compactor {
    */
   private watchLag(topicId: TopicId): number {
     const [topic, tracked] = [this.topic(topicId), this.topics.get(topicId)]
-    if (topic === undefined || tracked === undefined || this.deps.pacer.stopped) return Infinity
+    if (topic === undefined || tracked === undefined || this.deps.task.stopped) return Infinity
     tracked.lagTimer?.cancel()
     tracked.missedAtMs = Infinity
     if (compactionLagLimit(topic.policy) === Infinity) return Infinity
@@ -207,10 +207,10 @@ export class Compactor {
   private async drain(): Promise<void> {
     if (this.draining) return
     this.draining = true
-    const { pacer, ports } = this.deps
+    const { task, ports } = this.deps
     for (const topicId of this.queue) {
-      await pacer.sleep(0)
-      if (pacer.stopped) return
+      await task.sleep(0)
+      if (task.stopped) return
       this.queue.delete(topicId)
       await this.check(topicId).catch((err: unknown) => {
         ports.log.info('a compaction check failed and will be repeated', { topicId, err })
@@ -247,7 +247,7 @@ export class Compactor {
       const isTaken = plan.topic.compaction?.jobs.some((job) => overlap(job, plan)) ?? false
       if (isTaken || this.deps.ports.clock.monotonic() < retryAtMs) continue
       await this.run(plan, tracked)
-      if (this.deps.pacer.stopped) return
+      if (this.deps.task.stopped) return
       await this.abortOrphans(topicId)
     }
   }
@@ -295,7 +295,7 @@ export class Compactor {
         bytesAfter: this.job.bytesWritten,
       })
     } catch (thrown) {
-      if (this.deps.pacer.stopped) return
+      if (this.deps.task.stopped) return
       const error = toEastGuardError(thrown)
       const isAlert = needsOperator(error)
       if (isAlert)

@@ -21,6 +21,7 @@ import { isLost, OFFSET_GAP } from '../../model/segment/lost.ts'
 import { type CleanerCheckpoint, partitionsOf } from '../../model/topic/compaction.ts'
 import { isCompacted } from '../../model/topic/policy.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
+import type { PacedTask } from '../common/background-budget.ts'
 import type { FilterRequest, FilterResponse, FilterState } from '../common/filter-messages.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
@@ -31,7 +32,6 @@ import type { MetadataLog } from '../metadata/types.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { committedEntries, endOf, hasTransactions } from '../read/committed.ts'
 import { type OffloadedReads } from '../read/offloaded.ts'
-import type { ScrubPacer } from '../repair/scrub-pacer.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import type { ChunkBuffer } from './chunk-buffer.ts'
 import { type FilterWorker, PartitionCleaner } from './cleaner.ts'
@@ -61,7 +61,7 @@ export interface JobDeps {
   readonly runtimes: TopicRuntimes
   readonly outcomes: TransactionOutcomes
   readonly offloaded: OffloadedReads
-  readonly pacer: ScrubPacer
+  readonly task: PacedTask
   readonly replica: CompactionReplica
   readonly worker: OnDemandWorker<FilterRequest, FilterResponse>
   readonly buffer: ChunkBuffer
@@ -322,16 +322,16 @@ export class Job {
   /** Applies the rate limit, and throws if the job can no longer commit. */
   private async pause(bytesRead: number): Promise<void> {
     this.addProgress(bytesRead)
-    await this.deps.pacer.consume(bytesRead)
+    await this.deps.task.afterStep(bytesRead)
     this.currentTopic()
   }
 
   /** Throws if the job can no longer commit. */
   private currentTopic(): Topic {
-    const { pacer, metadata } = this.deps
+    const { task, metadata } = this.deps
     const topic = ifPresent(metadata.topic(this.plan.topic.topicId))
     const isListed = topic?.compaction?.jobs.some((job) => job.generation === this.generation)
-    if (pacer.stopped || topic === undefined || isListed !== true || !isCompacted(topic.policy)) {
+    if (task.stopped || topic === undefined || isListed !== true || !isCompacted(topic.policy)) {
       throw new EastGuardError('METADATA_CONFLICT', 'the job was cancelled')
     }
     if (!this.members.every((node) => this.isMember(node))) throw replicaLeft()

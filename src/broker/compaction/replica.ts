@@ -6,10 +6,10 @@ import type { Entry } from '../../model/segment/entry.ts'
 import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
+import type { PacedTask } from '../common/background-budget.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 import { isPastForcedEnd } from '../range/segment-sealer.ts'
-import type { ScrubPacer } from '../repair/scrub-pacer.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import {
   CHUNK_BYTES,
@@ -26,14 +26,18 @@ const CAPACITY_POLL_MS = 20
 
 export class CompactionReplica {
   private readonly context: ReplicaDeps
-  private readonly pacer: ScrubPacer
+  private readonly task: PacedTask
   /** The outputs that were started in this boot. */
   private readonly outputs = new WeakSet<SegmentLog>()
 
-  constructor(context: ReplicaDeps, calls: PeerCalls, pacer: ScrubPacer) {
+  constructor(context: ReplicaDeps, calls: PeerCalls, task: PacedTask) {
     this.context = context
-    this.pacer = pacer
-    calls.register(READ_INPUT, async (at) => ({ key: at.key, entries: await this.read(at) }))
+    this.task = task
+    calls.register(READ_INPUT, async (at) => {
+      const entries = await this.read(at)
+      await this.afterStep(entriesBytes(entries))
+      return { key: at.key, entries }
+    })
     calls.register(WRITE_OUTPUT, (chunk) => this.write(chunk))
     calls.register(SEAL_OUTPUT, (key) => this.seal(key))
   }
@@ -68,9 +72,9 @@ export class CompactionReplica {
         await log.install(
           entries.map((entry) => ({ ...entry, batch: new Uint8Array(entry.batch) })),
         )
-        return
+        return await this.afterStep(entriesBytes(entries))
       }
-      await this.pacer.sleep(CAPACITY_POLL_MS)
+      await this.task.sleep(CAPACITY_POLL_MS)
     }
   }
 
@@ -81,7 +85,7 @@ export class CompactionReplica {
       topic === undefined ||
       isObsolete(topic, key) ||
       store.find(key) !== undefined ||
-      this.pacer.stopped
+      this.task.stopped
     )
       throw notStored(key)
     const log = store.create(key, { durable: () => {} })
@@ -95,12 +99,17 @@ export class CompactionReplica {
     await log.seal(log.end)
     // Recovery ignores the WAL entries of a segment that has neither metadata nor a file.
     await this.context.store.flush()
-    return await this.output(key).digest()
+    // The output replaces its inputs, so it is read back.
+    return await this.output(key).digest(undefined, (bytes) => this.afterStep(bytes))
+  }
+
+  private afterStep(bytes: number): Promise<void> {
+    return this.task.afterStep(bytes, 'compaction_replica')
   }
 
   private output(key: SegmentKey): SegmentLog {
     const log = this.context.store.find(key)
-    if (log === undefined || !this.outputs.has(log) || this.pacer.stopped) throw notStored(key)
+    if (log === undefined || !this.outputs.has(log) || this.task.stopped) throw notStored(key)
     return log
   }
 }

@@ -3,12 +3,15 @@
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
+import type { Segment, Topic } from '../../core/metadata/types.ts'
 import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
 import type { EndReason, FenceAnswer, InspectAnswer } from '../../model/segment/ends.ts'
 import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import { contentsOf } from '../../storage/segment/digest.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { RangeRate, ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
+import { PacedTask } from '../common/background-budget.ts'
+import type { PeerInfo } from '../common/options.ts'
 import type { RangeContext } from '../range/context.ts'
 import { RangeFollower } from '../range/follower.ts'
 import { RangeLeader } from '../range/leader.ts'
@@ -17,15 +20,23 @@ import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { Replicas } from '../range/types.ts'
 import type { SegmentRepairer } from '../repair/segment-repairer.ts'
 import type { Stager } from '../staging/stager.ts'
-import { digestPacer } from './digest-pacer.ts'
 
 /** Limit on concurrent digests. Each reads a whole segment and competes with log writes. */
 const DIGESTS_MAX = 2
+/** A coordinator that keeps asking has found a mismatch, which only the file can explain. */
+const ANSWERS_FROM_MEMORY_MAX = 3
 
 export interface LocalReplicasOptions {
   readonly context: Pick<
     RangeContext,
-    'blockedLeaders' | 'clock' | 'replicaIndex' | 'nodeId' | 'store' | 'ticker'
+    | 'blockedLeaders'
+    | 'budget'
+    | 'clock'
+    | 'metadata'
+    | 'replicaIndex'
+    | 'nodeId'
+    | 'store'
+    | 'ticker'
   >
   readonly runtimes: TopicRuntimes
   readonly stager: Stager
@@ -35,15 +46,19 @@ export interface LocalReplicasOptions {
   /** Returns the shard with its locally applied index. */
   shardAt(shard: number): ShardAt
   stopped(): boolean
+  readonly others: () => readonly PeerInfo[]
 }
 
 export class LocalReplicas implements Replicas {
   private readonly options: LocalReplicasOptions
   private readonly digesting = new PrioritySemaphore(DIGESTS_MAX)
+  private readonly task: PacedTask
   private blocksDigested = 0
+  private readonly answersFromMemory = new WeakMap<SegmentLog, number>()
 
   constructor(options: LocalReplicasOptions) {
     this.options = options
+    this.task = new PacedTask(options.context.clock, options.context.budget, 'digest')
   }
 
   /** The local replica whose open segment is `key`, if any. */
@@ -112,9 +127,41 @@ export class LocalReplicas implements Replicas {
   async inspect(key: SegmentKey): Promise<InspectAnswer> {
     const found = this.inspectWithoutReading(key)
     if ('kind' in found) return found
+    const digest = this.mayAnswerFromMemory(found) ? await this.knownDigest(found) : undefined
+    if (digest !== undefined) return { kind: 'whole', digest, bytes: found.bytes }
     // Coordinators limit their inspections, and a tiny segment takes one read at most.
     if (found.bytes <= TINY_SEGMENT_BYTES_MAX) return await this.computeDigest(key)
     return await this.digesting.run(() => this.computeDigest(key))
+  }
+
+  /**
+   * Whether the answer will only settle the segment. One that may let another copy be dropped must
+   * come from the disk. Requests do not say which it is, and older coordinators ask too.
+   */
+  private mayAnswerFromMemory(log: SegmentLog): boolean {
+    const { context, others } = this.options
+    const { topic, segment } = this.assigned(log.key)
+    const { replicas, digest } = segment
+    if (digest !== '' || replicas.length > topic.policy.replicationFactor) return false
+    if (replicas.some((node) => context.metadata.state.nodes.get(node)?.role !== 'member'))
+      return false
+    const answers = this.answersFromMemory.get(log) ?? 0
+    if (answers === 0) return true
+    // The coordinator asks again before it replaces a lost replica.
+    const isLost = others().some(
+      ({ nodeId, state }) => state !== 'alive' && replicas.includes(nodeId),
+    )
+    return !isLost && answers < ANSWERS_FROM_MEMORY_MAX
+  }
+
+  /** After a failure, the read that follows gives the answer. */
+  private async knownDigest(log: SegmentLog): Promise<string | undefined> {
+    const digest = await log.knownDigest().catch((error: unknown) => {
+      if (!(error instanceof EastGuardError)) throw error
+      return undefined
+    })
+    this.answersFromMemory.set(log, (this.answersFromMemory.get(log) ?? 0) + 1)
+    return digest
   }
 
   private async computeDigest(key: SegmentKey): Promise<InspectAnswer> {
@@ -123,8 +170,10 @@ export class LocalReplicas implements Replicas {
     const found = this.inspectWithoutReading(key)
     if ('kind' in found) return found
     try {
-      const turn = digestPacer(this.options.context.clock, () => this.digesting.hasWaiting)
-      const digest = await found.digest(() => this.blocksDigested++, turn)
+      const digest = await found.digest(
+        () => this.blocksDigested++,
+        (bytes) => this.task.afterStep(bytes),
+      )
       return { kind: 'whole', digest, bytes: found.bytes }
     } catch (error) {
       if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
@@ -133,16 +182,26 @@ export class LocalReplicas implements Replicas {
     }
   }
 
-  /** Returns the response if it needs no disk read; otherwise the log to digest. */
-  private inspectWithoutReading(key: SegmentKey): InspectAnswer | SegmentLog {
-    const { context, runtimes, repairs } = this.options
+  /** Throws unless the segment is sealed and has a replica here. */
+  private assigned(key: SegmentKey): { topic: Topic; segment: Segment; end: number } {
+    const { context, runtimes } = this.options
     const topic = runtimes.get(key.topicId)?.topic
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
-    const end = segment?.endEntry
     // Never vouch for a copy that local metadata does not assign here: it may be deleted soon.
-    const isAssigned = segment?.replicas.includes(context.nodeId) === true
-    if (end === undefined || !isAssigned) throw notReplicaError(key)
+    if (
+      topic === undefined ||
+      segment?.endEntry === undefined ||
+      !segment.replicas.includes(context.nodeId)
+    )
+      throw notReplicaError(key)
+    return { topic, segment, end: segment.endEntry }
+  }
+
+  /** Returns the response if it needs no disk read; otherwise the log to digest. */
+  private inspectWithoutReading(key: SegmentKey): InspectAnswer | SegmentLog {
+    const { context, repairs } = this.options
+    const { end } = this.assigned(key)
     const log = context.store.find(key)
     repairs.check(key)
     if (log === undefined) {

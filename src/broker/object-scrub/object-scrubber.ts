@@ -14,11 +14,11 @@ import type { Counter } from '../../ports/metrics.ts'
 import { SEGMENTS_DIR, topicDir, type UploadLocation } from '../../storage/remote/keys.ts'
 import { finishedIds, isUnreadable } from '../backup/catalog.ts'
 import { encodeObject, findObjectAt, jsonObject } from '../backup/manifest.ts'
+import { type BackgroundBudget, PacedTask } from '../common/background-budget.ts'
 import type { BrokerOptions, BrokerPorts, ObjectStoreSettings } from '../common/options.ts'
 import { isPlausibleTime, type WallClocks } from '../common/wall-clocks.ts'
 import type { TopicList } from '../listing/topic-list.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import { ScrubPacer } from '../repair/scrub-pacer.ts'
 import type { DamagedUploads } from '../tiering/damaged-uploads.ts'
 import { asBrokerError, type StoreConnection } from '../tiering/store-connection.ts'
 import type { UploadChecker } from '../tiering/upload-checker.ts'
@@ -55,6 +55,7 @@ interface Dependencies {
   readonly options: BrokerOptions
   readonly settings: NonNullable<ObjectStoreSettings['scrub']>
   readonly ports: BrokerPorts
+  readonly budget: BackgroundBudget
   readonly metadata: MetadataLog
   readonly wallClocks: WallClocks
   readonly topicList: Pick<TopicList, 'read'>
@@ -65,7 +66,7 @@ interface Dependencies {
 
 export class ObjectScrubber {
   private readonly deps: Dependencies
-  private readonly pacer: ScrubPacer
+  private readonly task: PacedTask
   private readonly bytes: Counter
   private readonly checkMs: number
   /** Known only while this broker leads. */
@@ -79,7 +80,7 @@ export class ObjectScrubber {
     const { clock, metrics } = deps.ports
     this.deps = deps
     this.checkMs = Math.min(deps.options.retentionCheckMs, deps.settings.intervalMs, CHECK_MS_MAX)
-    this.pacer = new ScrubPacer(clock, deps.settings.bytesPerSecond)
+    this.task = new PacedTask(clock, deps.budget, 'object_scrub')
     this.bytes = metrics.counter(
       'eastguard_object_store_scrubbed_bytes_total',
       'Bytes of uploads that the background scrub has verified',
@@ -106,18 +107,18 @@ export class ObjectScrubber {
   }
 
   stop(): void {
-    this.pacer.stop()
+    this.task.stop()
   }
 
   private get leads(): boolean {
     const { options } = this.deps
-    return !this.pacer.stopped && options.shards()[CLUSTER_SHARD]?.leader === options.nodeId
+    return !this.task.stopped && options.shards()[CLUSTER_SHARD]?.leader === options.nodeId
   }
 
   private async run(): Promise<void> {
     const { checkMs } = this
-    for (let failures = 0; !this.pacer.stopped; ) {
-      await this.pacer.sleep(backoffMs(failures + 1, checkMs, RETRY_FACTOR_MAX * checkMs))
+    for (let failures = 0; !this.task.stopped; ) {
+      await this.task.sleep(backoffMs(failures + 1, checkMs, RETRY_FACTOR_MAX * checkMs))
       try {
         if (this.leads) await this.scrubIfDue()
         else this.position = undefined
@@ -278,7 +279,7 @@ export class ObjectScrubber {
   }
 
   private async pace(bytes: number): Promise<void> {
-    await this.pacer.consume(bytes)
+    await this.task.afterStep(bytes)
     if (!this.leads) throw new EastGuardError('NOT_LEADER', 'another broker scrubs the store now')
   }
 }

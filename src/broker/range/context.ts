@@ -2,6 +2,7 @@
 // this folder declare what they need themselves, and those of later folders select it with `Pick`.
 
 import type { SegmentKey } from '../../model/segment/key.ts'
+import type { BackgroundBudget } from '../common/background-budget.ts'
 import type { TrafficMeter } from '../common/traffic.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { ReplicaIndex } from './replica-index.ts'
@@ -10,6 +11,7 @@ import type { RuntimeDeps } from './topic-runtime.ts'
 export interface RangeContext extends RuntimeDeps {
   readonly metadata: MetadataLog
   readonly replicaIndex: ReplicaIndex
+  readonly budget: BackgroundBudget
   readonly traffic: TrafficMeter
   /** Called when the local copy of a segment is found damaged. */
   damaged(key: SegmentKey): void

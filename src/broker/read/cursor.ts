@@ -30,6 +30,7 @@ import { RangeLeader } from '../range/leader.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
 import { isPastForcedEnd } from '../range/segment-sealer.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
+import { isCatchingUp, onCatchUpRead } from './catch-up.ts'
 import type { FileReads, ReadAccount } from './file-reads.ts'
 import { refreshMetadata } from './metadata-freshness.ts'
 import { type OffloadedReads, type OffloadedSegment } from './offloaded.ts'
@@ -39,7 +40,15 @@ import { isStale } from './staleness.ts'
 
 export type CursorDeps = Pick<
   RangeContext,
-  'clock' | 'damaged' | 'leased' | 'metadata' | 'nodeId' | 'reachable' | 'store' | 'traffic'
+  | 'budget'
+  | 'clock'
+  | 'damaged'
+  | 'leased'
+  | 'metadata'
+  | 'nodeId'
+  | 'reachable'
+  | 'store'
+  | 'traffic'
 > & { readonly offloaded: OffloadedReads }
 
 const NO_ENTRIES: readonly Entry[] = []
@@ -57,6 +66,7 @@ export class Cursor implements PartitionReader {
   private readonly account: ReadAccount
   private log: SegmentLog | undefined
   private watched: RangeReplica | undefined
+  private cancellations = 0
 
   constructor(
     context: CursorDeps,
@@ -244,8 +254,8 @@ export class Cursor implements PartitionReader {
   private async readFile(log: SegmentLog, maxBytes: number): Promise<readonly Entry[]> {
     let entries: readonly Entry[]
     try {
-      entries = await this.withReadBudget(maxBytes, () =>
-        log.read(this.partition, this.offset, maxBytes),
+      entries = await this.paced(() =>
+        this.withReadBudget(maxBytes, () => log.read(this.partition, this.offset, maxBytes)),
       )
     } catch (error) {
       return this.onReadFailed(log, error, maxBytes)
@@ -265,12 +275,24 @@ export class Cursor implements PartitionReader {
     this.log = undefined
     this.usesObjectStore = true
     try {
-      return detached(this.withoutHoles(await source.read(this.partition, this.offset, maxBytes)))
+      const entries = await this.paced(() => source.read(this.partition, this.offset, maxBytes))
+      return detached(this.withoutHoles(entries))
     } catch (error) {
       // As in onReadFailed.
       this.replica()
       throw this.offset < this.logStart ? this.outOfRange(this.committedEnd()) : error
     }
+  }
+
+  /** As with the read budget, the promise never settles if the read is cancelled while it waits. */
+  private async paced(read: () => Promise<readonly Entry[]>): Promise<readonly Entry[]> {
+    if (!isCatchingUp(this.offset, this.logEnd())) return await read()
+    const { account, cancellations } = this
+    if (account.turn !== undefined) await account.turn
+    if (cancellations !== this.cancellations) return await new Promise(() => {})
+    const entries = await read()
+    onCatchUpRead(this.context, account, this, entries)
+    return entries
   }
 
   prefetch(maxBytes: number): boolean {
@@ -288,6 +310,7 @@ export class Cursor implements PartitionReader {
   }
 
   cancelRead(): void {
+    this.cancellations++
     this.reads.cancel(this.account, this)
   }
 

@@ -25,13 +25,24 @@ export interface ReadAccount {
   paused: boolean
   /** The client has disconnected. Its queued reads fail instead of running. */
   closed: boolean
+  /** Set while the client's next catch-up read has to wait. See catch-up.ts. */
+  turn: Promise<void> | undefined
+  /** When that wait ends at the latest. */
+  dueMs: number
 }
 
 /** `paused`: the client is not reading its responses. */
 export type ReadState = 'open' | 'paused' | 'closed'
 
 export function newReadAccount(): ReadAccount {
-  return { waiting: new Map(), bytes: 0, paused: false, closed: false }
+  return {
+    waiting: new Map(),
+    bytes: 0,
+    paused: false,
+    closed: false,
+    turn: undefined,
+    dueMs: -Infinity,
+  }
 }
 
 export class FileReads {

@@ -8,7 +8,7 @@ import { type Entry, type SegmentRef, sameSegmentRef } from '../../model/segment
 import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
 import type { Timer } from '../../ports/clock.ts'
 import { dataFrame } from '../../wire/data/codec.ts'
-import { encodeEntries, entryBytes, NO_ENTRIES } from '../../wire/data/entries.ts'
+import { encodeEntries, entriesBytes, entryBytes, NO_ENTRIES } from '../../wire/data/entries.ts'
 import type { Fetch, Fetched } from '../../wire/data/messages.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
@@ -16,13 +16,15 @@ import type { Flow, Lane } from '../transport/data/types.ts'
 
 type ClientDeps = Pick<RangeContext, 'clock'>
 
-type ServerDeps = Pick<RangeContext, 'metadata' | 'store'>
+type ServerDeps = Pick<RangeContext, 'budget' | 'metadata' | 'store'>
 
 const PART_BYTES = 256 * 1024
 /** Maximum number of concurrent requests per peer. */
 const FETCHES_MAX = 16
 /** Idle time-out, long enough for one part to cross a slow link. */
 const FETCH_TIMEOUT_MS = 10_000
+/** A source delays its response for the budget by at most this, well within that time-out. */
+const BUDGET_WAIT_MS_MAX = 2000
 /** How long the first request to a broker waits for the connection. */
 const CONNECT_MS = 1000
 /** Shared, because a returning broker may ask for thousands of segments before it is connected. */
@@ -58,7 +60,7 @@ export class RepairServer {
   }
 
   private async read({ key, token, from, below, bytesMax }: Fetch): Promise<readonly Entry[]> {
-    const { store, metadata } = this.context
+    const { store, metadata, budget } = this.context
     const topic = ifPresent(metadata.topic(key.topicId))
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
@@ -86,6 +88,12 @@ export class RepairServer {
     if (log.damage !== undefined) throw new EastGuardError('DAMAGED', log.damage)
     // Not from the cache: the requester may discard its own copy because this one is readable.
     for await (const entries of log.verifier.scan(from)) if (!take(entries)) break
+    // Consumers may be waiting for the few entries that a replica lacks after a fail-over.
+    await budget.spend(
+      'repair_source',
+      entriesBytes(found),
+      bytes > PART_BYTES ? BUDGET_WAIT_MS_MAX : 0,
+    )
     return found
   }
 }

@@ -7,9 +7,9 @@ import { type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { SCRUB_OUTCOMES, type ScrubFinding, type ScrubStatus } from '../../model/segment/scrub.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { Throttle } from '../../storage/types.ts'
+import type { PacedTask } from '../common/background-budget.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { DamageTracker } from './damage-tracker.ts'
-import type { ScrubPacer } from './scrub-pacer.ts'
 
 type ScrubDeps = Pick<RangeContext, 'clock' | 'log' | 'metadata' | 'nodeId' | 'store'>
 
@@ -38,7 +38,7 @@ export type UploadsOf = (topic: Topic) => readonly UploadToScrub[]
 export interface ScrubEnv {
   readonly context: ScrubDeps
   readonly tracker: DamageTracker
-  readonly pacer: ScrubPacer
+  readonly task: PacedTask
   readonly counters: Readonly<Record<'bytes' | 'segments' | 'unchecked', Counter>>
   /** Grows while any repair on this broker advances. */
   repairProgress(): number
@@ -47,12 +47,30 @@ export interface ScrubEnv {
 interface Target {
   readonly topic: string
   readonly key: SegmentKey
+  readonly endedAtMs: number
   readonly upload?: UploadToScrub
 }
 
 interface Finding extends Target {
   readonly problem: string
   outcome: ScrubFinding['outcome']
+}
+
+export interface ScrubOrder {
+  /** Segments that were written after this wall time come first. Nothing may have read them yet. */
+  readonly newSinceMs: number
+  /** The others start at this fraction of their number, and wrap around. */
+  readonly startAt: number
+}
+
+function inScrubOrder(
+  targets: readonly Target[],
+  { newSinceMs, startAt }: ScrubOrder,
+): readonly Target[] {
+  const old = targets.filter(({ endedAtMs }) => endedAtMs <= newSinceMs)
+  const first = Math.floor(startAt * old.length)
+  const fresh = targets.filter(({ endedAtMs }) => endedAtMs > newSinceMs)
+  return [...fresh, ...old.slice(first), ...old.slice(0, first)]
 }
 
 export class ScrubPass {
@@ -71,14 +89,12 @@ export class ScrubPass {
   }
 
   get cancelled(): boolean {
-    return this.env.pacer.stopped || this.env.context.clock.monotonic() >= this.expiresAtMs
+    return this.env.task.stopped || this.env.context.clock.monotonic() >= this.expiresAtMs
   }
 
-  /** Starts at the fraction `startAt` of the segments and wraps around. Rejects if cancelled. */
-  async run(topics: readonly Topic[], startAt: number): Promise<void> {
-    const targets = await this.plan(topics)
-    const first = Math.floor(startAt * targets.length)
-    for (const target of [...targets.slice(first), ...targets.slice(0, first)]) {
+  /** Rejects if cancelled. */
+  async run(topics: readonly Topic[], order: ScrubOrder): Promise<void> {
+    for (const target of inScrubOrder(await this.plan(topics), order)) {
       await (target.upload ? this.verifyUpload(target, target.upload) : this.verify(target))
       this.counts.segmentsDone++
       await this.sleep(SEGMENT_PAUSE_MS)
@@ -94,18 +110,21 @@ export class ScrubPass {
     const targets: Target[] = []
     for (const [i, topic] of topics.entries()) {
       const { name, topicId, ranges } = topic
-      const keys = ranges.flatMap(({ range, segments }) =>
-        segments
-          .filter(({ replicas }) => replicas.includes(nodeId))
-          .map((segment) => ({ topicId, range, segment: storageNumber(segment) })),
-      )
-      for (const key of keys) {
-        targets.push({ topic: name, key })
-        this.counts.segmentsTotal++
-        this.counts.bytesTotal += store.find(key)?.verifier.fileBytes ?? 0
+      for (const { range, segments } of ranges) {
+        for (const [at, segment] of segments.entries()) {
+          if (!segment.replicas.includes(nodeId)) continue
+          const key = { topicId, range, segment: storageNumber(segment) }
+          // The last segment of a range has no successor that would record its end.
+          const endedAtMs =
+            segments[at + 1]?.openedAtMs ??
+            (segment.endEntry === undefined ? Infinity : segment.openedAtMs)
+          targets.push({ topic: name, key, endedAtMs })
+          this.counts.segmentsTotal++
+          this.counts.bytesTotal += store.find(key)?.verifier.fileBytes ?? 0
+        }
       }
       for (const upload of this.uploadsOf(topic)) {
-        targets.push({ topic: name, key: upload.key, upload })
+        targets.push({ topic: name, key: upload.key, upload, endedAtMs: -Infinity })
         this.counts.segmentsTotal++
         this.counts.bytesTotal += upload.bytes
       }
@@ -157,7 +176,7 @@ export class ScrubPass {
   private async throttle(bytes: number): Promise<void> {
     this.counts.bytesRead += bytes
     this.env.counters.bytes.add(bytes)
-    await this.env.pacer.consume(bytes)
+    await this.env.task.afterStep(bytes)
     this.throwIfCancelled()
   }
 
@@ -187,7 +206,7 @@ export class ScrubPass {
   }
 
   private async sleep(ms: number): Promise<void> {
-    await this.env.pacer.sleep(ms)
+    await this.env.task.sleep(ms)
     this.throwIfCancelled()
   }
 

@@ -7,16 +7,16 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { ScrubStatus } from '../../model/segment/scrub.ts'
 import type { Random } from '../../ports/random.ts'
+import { PacedTask } from '../common/background-budget.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { RangeContext } from '../range/context.ts'
 import { DamageTracker } from './damage-tracker.ts'
 import { FileChecker } from './file-checker.ts'
-import { ScrubPacer } from './scrub-pacer.ts'
-import { type ScrubEnv, ScrubPass, type UploadsOf } from './scrub-pass.ts'
+import { type ScrubEnv, type ScrubOrder, ScrubPass, type UploadsOf } from './scrub-pass.ts'
 
 type ScrubberDeps = Pick<
   RangeContext,
-  'clock' | 'damaged' | 'log' | 'metadata' | 'nodeId' | 'store'
+  'budget' | 'clock' | 'damaged' | 'log' | 'metadata' | 'nodeId' | 'store'
 >
 
 /** Keeps a broker that restarts more often than the interval from never scrubbing. */
@@ -41,7 +41,7 @@ export class Scrubber {
     uploadsOf: UploadsOf,
   ) {
     const tracker = new DamageTracker(context, metrics)
-    const pacer = new ScrubPacer(context.clock, scrub?.bytesPerSecond ?? Number.POSITIVE_INFINITY)
+    const task = new PacedTask(context.clock, context.budget, 'scrub')
     const counters = {
       bytes: metrics.counter('eastguard_scrub_bytes_total', 'Bytes verified by the scrub'),
       segments: metrics.counter('eastguard_scrub_segments_total', 'Segment copies checked'),
@@ -55,7 +55,7 @@ export class Scrubber {
       'When the last scrub of all topics ended; 0 if none has since the broker started',
       () => Math.floor(this.lastCompletedMs / 1000),
     )
-    this.env = { context, tracker, pacer, counters, repairProgress }
+    this.env = { context, tracker, task, counters, repairProgress }
     this.uploadsOf = uploadsOf
     this.files = new FileChecker(context, tracker)
     if (scrub !== undefined && scrub.intervalMs > 0) {
@@ -64,14 +64,16 @@ export class Scrubber {
   }
 
   private async runPeriodically(intervalMs: number, random: Random): Promise<void> {
-    const { pacer } = this.env
+    const { task, context } = this.env
     const fraction = (): number => getU32(random.bytes(4), 0) / 2 ** 32
-    await pacer.sleep((Math.min(intervalMs, FIRST_PASS_MS_MAX) * (1 + fraction())) / 2)
+    await task.sleep((Math.min(intervalMs, FIRST_PASS_MS_MAX) * (1 + fraction())) / 2)
     // The position is not stored. A random start keeps restarts from starving the same segments.
     const startAt = fraction()
-    while (!pacer.stopped) {
-      await this.run(new ScrubPass(this.env), undefined, startAt)
-      await pacer.sleep(intervalMs)
+    for (let newSinceMs = context.clock.wall() - intervalMs; !task.stopped; ) {
+      const order = { newSinceMs, startAt }
+      newSinceMs = context.clock.wall()
+      await this.run(new ScrubPass(this.env), undefined, order)
+      await task.sleep(intervalMs)
     }
   }
 
@@ -83,7 +85,7 @@ export class Scrubber {
 
   /** Starts a pass over one topic or all, unless one with this id exists. */
   start(scrubId: string, topic: Topic | undefined): ScrubStatus {
-    if (this.env.pacer.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+    if (this.env.task.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
     const existing = this.poll(scrubId)
     if (existing !== undefined) return existing
     for (const [id, { cancelled, phase }] of this.requested) {
@@ -96,7 +98,7 @@ export class Scrubber {
     }
     const pass = this.renew(new ScrubPass(this.env, this.uploadsOf))
     this.requested.set(scrubId, pass)
-    this.track(this.run(pass, topic, 0))
+    this.track(this.run(pass, topic, { newSinceMs: Infinity, startAt: 0 }))
     return pass.status()
   }
 
@@ -105,10 +107,10 @@ export class Scrubber {
     return pass
   }
 
-  private async run(pass: ScrubPass, topic: Topic | undefined, startAt: number): Promise<void> {
+  private async run(pass: ScrubPass, topic: Topic | undefined, order: ScrubOrder): Promise<void> {
     const { metadata, log, clock } = this.env.context
     try {
-      await pass.run(topic === undefined ? [...metadata.localTopics().values()] : [topic], startAt)
+      await pass.run(topic === undefined ? [...metadata.localTopics().values()] : [topic], order)
     } catch (error) {
       if (!pass.cancelled) log.error('a scrub failed', { topic: topic?.name, err: error })
       pass.expiresAtMs = Number.NEGATIVE_INFINITY
@@ -126,7 +128,7 @@ export class Scrubber {
   }
 
   async stop(): Promise<void> {
-    this.env.pacer.stop()
+    this.env.task.stop()
     this.env.tracker.stop()
     await Promise.all([this.files.stop(), ...this.running])
   }

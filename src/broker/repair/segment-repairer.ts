@@ -6,7 +6,6 @@
 //                                                    └── back-off ───┘ no source available
 
 import { EastGuardError } from '../../base/errors.ts'
-import { sleep } from '../../base/timing.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -17,7 +16,9 @@ import { keyText, type SegmentKey, storageNumber } from '../../model/segment/key
 import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { LogFields } from '../../ports/log.ts'
-import type { SegmentLog } from '../../storage/types.ts'
+import type { SegmentLog, Throttle } from '../../storage/types.ts'
+import { entriesBytes } from '../../wire/data/entries.ts'
+import { PacedTask } from '../common/background-budget.ts'
 import { changedSegments } from '../metadata/changed-segments.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
@@ -26,7 +27,7 @@ import type { RepairClient } from './repair-transfer.ts'
 
 type RepairerDeps = Pick<
   RangeContext,
-  'clock' | 'log' | 'metadata' | 'nodeId' | 'rangeLog' | 'seals' | 'store'
+  'budget' | 'clock' | 'log' | 'metadata' | 'nodeId' | 'rangeLog' | 'seals' | 'store'
 >
 
 const COPIES_MAX = 2
@@ -35,6 +36,8 @@ const TINY_COPIES_MAX = 12
 const CHUNK_BYTES = 4 * 1024 * 1024
 /** Bounds the memory of copies that turn out to have large entries. */
 const TINY_CHUNK_BYTES = 4 * TINY_SEGMENT_BYTES_MAX
+/** The entries of one WAL sync while the budget yields. Clients' entries share that sync. */
+const YIELDING_INSTALL_BYTES = 512 * 1024
 const RETRY_MS_MIN = 500
 const RETRY_MS_MAX = 30_000
 
@@ -73,11 +76,12 @@ export class SegmentRepairer {
   /** Entries received from other replicas, whether to verify or to copy them. */
   fetched = 0
   private progressMs = 0
-  private stopped = false
+  private readonly task: PacedTask
 
   constructor(context: RepairerDeps, repairClient: RepairClient) {
     this.context = context
     this.repairClient = repairClient
+    this.task = new PacedTask(context.clock, context.budget, 'repair')
   }
 
   get pendingCount(): number {
@@ -172,7 +176,7 @@ export class SegmentRepairer {
 
   private pump(queue: CopyQueue): void {
     for (const job of queue.ready) {
-      if (queue.freeSlots === 0 || this.stopped) return
+      if (queue.freeSlots === 0 || this.task.stopped) return
       queue.ready.delete(job)
       queue.freeSlots--
       void this.run(job)
@@ -192,7 +196,7 @@ export class SegmentRepairer {
       })
     }
     job.queue.freeSlots++
-    if (done || this.stopped) this.jobs.delete(keyText(key))
+    if (done || this.task.stopped) this.jobs.delete(keyText(key))
     else {
       job.timer = this.context.clock.after(job.retryMs, () => this.enqueue(job))
       job.retryMs = Math.min(RETRY_MS_MAX, 2 * job.retryMs)
@@ -206,7 +210,7 @@ export class SegmentRepairer {
     const { key } = job
     for (;;) {
       const segment = this.segmentOf(key)
-      if (this.stopped || segment?.endEntry === undefined) return true
+      if (this.task.stopped || segment?.endEntry === undefined) return true
       if (!segment.replicas.includes(this.context.nodeId)) return true
       const { endEntry } = segment
       const found = store.find(key)
@@ -217,7 +221,7 @@ export class SegmentRepairer {
       ) {
         // An operator may have forced the end to a point before the damage.
         if (
-          !(await mayBeWhole(found, endEntry)) ||
+          !(await mayBeWhole(found, endEntry, (bytes) => this.task.afterStep(bytes))) ||
           !(await store.clearDamageIfIntact(key, endEntry))
         )
           return false
@@ -233,14 +237,29 @@ export class SegmentRepairer {
       }
       const fetched = await this.fetch(key, segment, log.end)
       if (fetched === undefined) return false
-      const { source, entries } = fetched
-      if (store.find(key) !== log) continue
-      await this.waitForCapacity(entries)
-      await log.install(entries)
-      this.progressMs = this.context.clock.monotonic()
-      this.copied += entries.length
-      job.copied += entries.length
+      await this.install(job, log, fetched)
+    }
+  }
+
+  private async install(
+    job: RepairJob,
+    log: SegmentLog,
+    { source, entries }: Fetched,
+  ): Promise<void> {
+    const { store, budget, clock } = this.context
+    for (let at = 0; at < entries.length && store.find(job.key) === log && !this.task.stopped; ) {
+      const step = firstEntries(
+        entries.slice(at),
+        budget.isYielding ? YIELDING_INSTALL_BYTES : Infinity,
+      )
+      at += step.length
+      await this.waitForCapacity(step)
+      await log.install(step)
+      this.progressMs = clock.monotonic()
+      this.copied += step.length
+      job.copied += step.length
       job.sources.add(source)
+      await budget.spend('repair', entriesBytes(step))
     }
   }
 
@@ -273,9 +292,10 @@ export class SegmentRepairer {
 
   private async servesAll(node: NodeId, key: SegmentKey, below: number): Promise<boolean> {
     for (let from = 0; from < below; ) {
-      const { length } = await this.ask(node, key, undefined, from, below)
-      if (length === 0 || this.stopped) return false
-      from += length
+      const entries = await this.ask(node, key, undefined, from, below)
+      if (entries.length === 0 || this.task.stopped) return false
+      from += entries.length
+      await this.task.afterStep(entriesBytes(entries))
     }
     return true
   }
@@ -375,15 +395,22 @@ export class SegmentRepairer {
     let bytes = 0
     for (const { batch } of entries) bytes += batch.length
     for (;;) {
-      if (this.stopped || this.context.store.capacity(bytes) === 'ok') return
-      await sleep(this.context.clock, RETRY_MS_MIN)
+      if (this.task.stopped || this.context.store.capacity(bytes) === 'ok') return
+      await this.task.sleep(RETRY_MS_MIN)
     }
   }
 
   stop(): void {
-    this.stopped = true
+    this.task.stop()
     for (const { timer } of this.jobs.values()) timer?.cancel()
   }
+}
+
+/** At least one. */
+function firstEntries(entries: readonly Entry[], bytesMax: number): readonly Entry[] {
+  let bytes = 0
+  const end = entries.findIndex(({ batch }, i) => (bytes += batch.length) > bytesMax && i > 0)
+  return end < 0 ? entries : entries.slice(0, end)
 }
 
 function isTinyCopy(
@@ -403,9 +430,9 @@ function isLost(log: SegmentLog, end: number): boolean {
 }
 
 /** A fault in the file counts even while the cache or an open handle can still serve the entries. */
-async function mayBeWhole(log: SegmentLog, end: number): Promise<boolean> {
+async function mayBeWhole(log: SegmentLog, end: number, throttle: Throttle): Promise<boolean> {
   if (isPastForcedEnd(log, end) || log.durableEnd < end) return false
-  if (log.verifier.fault === undefined) await log.verifier.verify(async () => {})
+  if (log.verifier.fault === undefined) await log.verifier.verify(throttle)
   return (log.verifier.fault?.validEntries ?? end) >= end
 }
 

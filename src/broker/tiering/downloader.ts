@@ -20,11 +20,10 @@ import { type UploadLocation, uploadLocation } from '../../storage/remote/keys.t
 import { damagedKey, isDamage } from '../../storage/remote/remote-segment.ts'
 import { readUpload } from '../../storage/remote/verify.ts'
 import type { SegmentLog } from '../../storage/types.ts'
+import { PacedTask } from '../common/background-budget.ts'
 import type { BrokerPorts } from '../common/options.ts'
-import { digestPacer } from '../control/digest-pacer.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
-import { ScrubPacer } from '../repair/scrub-pacer.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import type { DamagedUploads } from './damaged-uploads.ts'
@@ -61,19 +60,18 @@ export const DOWNLOAD_SEGMENTS = {
 }
 
 interface Dependencies {
-  readonly context: Pick<RangeContext, 'metadata' | 'store'>
+  readonly context: Pick<RangeContext, 'budget' | 'metadata' | 'store'>
   readonly ports: BrokerPorts
   readonly calls: PeerCalls
   readonly limits: MemoryLimits
   readonly checker: UploadChecker
   readonly damaged: DamagedUploads
-  readonly bytesPerSecond: number
   space(): Promise<DiskSpace>
 }
 
 export class Downloader {
   private readonly deps: Dependencies
-  private readonly pacer: ScrubPacer
+  private readonly task: PacedTask
   private readonly jobs = new Map<string, Promise<readonly number[]>>()
   /** Two leaders may ask for the same segment, and then share its download. */
   private readonly running = new Map<string, Promise<SegmentLog | undefined>>()
@@ -84,14 +82,14 @@ export class Downloader {
 
   constructor(deps: Dependencies) {
     this.deps = deps
-    this.pacer = new ScrubPacer(deps.ports.clock, deps.bytesPerSecond)
+    this.task = new PacedTask(deps.ports.clock, deps.context.budget, 'download')
     this.large = new PrioritySemaphore(transfersAtOnce(deps.limits, LARGE_BYTES))
     deps.calls.register(DOWNLOAD_SEGMENTS, (request) => this.poll(request))
   }
 
   /** Close the object store first, which ends the requests in progress. */
   async stop(): Promise<void> {
-    this.pacer.stop()
+    this.task.stop()
     await Promise.allSettled(this.jobs.values())
   }
 
@@ -156,7 +154,7 @@ export class Downloader {
   }
 
   private async download(at: UploadLocation): Promise<SegmentLog | undefined> {
-    const { context, checker, damaged, ports } = this.deps
+    const { context, checker, damaged } = this.deps
     const { store } = context
     const { key } = at
     const found = store.find(key)
@@ -181,9 +179,9 @@ export class Downloader {
         await this.install(log, entries, endEntry)
       }
     }
-    const pause = digestPacer(ports.clock, () => false)
-    const turn = (): Promise<void> => pause().then(() => this.checkRunning())
-    if (log.end !== endEntry || (await log.digest(undefined, turn)) !== segment.digest) {
+    const throttle = (read: number): Promise<void> =>
+      this.task.afterStep(read, 'digest').then(() => this.checkRunning())
+    if (log.end !== endEntry || (await log.digest(undefined, throttle)) !== segment.digest) {
       if (this.awaiting(key) !== undefined) await store.dropSegments([key])
       throw differs()
     }
@@ -203,7 +201,7 @@ export class Downloader {
       for (const entry of entries.filter(({ entryNumber }) => entryNumber >= from))
         chunk.push({ ...entry, highWatermark: 0, batch: new Uint8Array(entry.batch) })
       chunkBytes += bytes
-      await this.pacer.consume(bytes)
+      await this.task.afterStep(bytes)
       this.checkRunning()
       if (chunkBytes < INSTALL_BYTES || chunk.length === 0) continue
       yield chunk
@@ -225,7 +223,7 @@ export class Downloader {
       if (capacity === 'full')
         throw new EastGuardError('STORAGE_FULL', 'the disk of a broker is full')
       if (capacity === 'ok') return await log.install(entries)
-      await this.pacer.sleep(CAPACITY_POLL_MS)
+      await this.task.sleep(CAPACITY_POLL_MS)
     }
   }
 
@@ -242,7 +240,7 @@ export class Downloader {
   }
 
   private checkRunning(): void {
-    if (this.pacer.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+    if (this.task.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
   }
 }
 

@@ -19,8 +19,8 @@ import {
   withExclusivePuts,
 } from './exclusive-put.ts'
 import { meteredStore } from './metered-store.ts'
-import { pacedStore } from './paced-store.ts'
 import { PeerStore } from './peer-store.ts'
+import { withPutBackoff } from './put-backoff.ts'
 import { type PeerDependencies, SharingProof } from './sharing-proof.ts'
 
 export { putUnlessPresent }
@@ -50,7 +50,10 @@ export class StoreConnection {
     const { objectStore, ports } = deps
     this.store =
       objectStore &&
-      pacedStore(meteredStore(withExclusivePuts(objectStore, ports), ports.metrics), ports.clock)
+      withPutBackoff(
+        meteredStore(withExclusivePuts(objectStore, ports), ports.metrics),
+        ports.clock,
+      )
     this.sharing = new SharingProof(deps, {
       store: this.store,
       readStoreId: async (store) => (await readOwner(store))?.storeId,

@@ -16,7 +16,7 @@ import {
   type ObjectReader,
 } from '../../storage/remote/remote-segment.ts'
 import { verifyUpload } from '../../storage/remote/verify.ts'
-import { ScrubPacer } from '../repair/scrub-pacer.ts'
+import { type BackgroundBudget, PacedTask } from '../common/background-budget.ts'
 import type { StoreConnection } from './store-connection.ts'
 
 const ATTEMPTS = 4
@@ -34,15 +34,15 @@ interface CheckOptions {
 
 export class UploadChecker {
   private readonly connection: StoreConnection
-  private readonly pacer: ScrubPacer
+  private readonly task: PacedTask
 
-  constructor(connection: StoreConnection, clock: Clock, bytesPerSecond: number) {
+  constructor(connection: StoreConnection, clock: Clock, budget: BackgroundBudget) {
     this.connection = connection
-    this.pacer = new ScrubPacer(clock, bytesPerSecond)
+    this.task = new PacedTask(clock, budget, 'upload_check')
   }
 
   stop(): void {
-    this.pacer.stop()
+    this.task.stop()
   }
 
   /** Returns the damage, if any. Rejects if the store does not answer. */
@@ -81,7 +81,7 @@ export class UploadChecker {
         const store = await this.connection.verify()
         const why = `requests for it fail, though the store answers others: ${error.message}`
         if (attempt === ATTEMPTS) throw damagedObject(store, key, why)
-        await this.pacer.sleep(backoffMs(attempt, RETRY_MS, Infinity))
+        await this.task.sleep(backoffMs(attempt, RETRY_MS, Infinity))
       }
     }
   }
@@ -98,7 +98,7 @@ export class UploadChecker {
   }
 
   private async pace(bytes: number): Promise<void> {
-    await this.pacer.consume(bytes)
-    if (this.pacer.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+    await this.task.afterStep(bytes)
+    if (this.task.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
   }
 }

@@ -22,12 +22,11 @@ import { RemoteIndex } from '../../storage/remote/remote-index.ts'
 import { damagedKey, isDamage, isNotFound } from '../../storage/remote/remote-segment.ts'
 import { RemoteWriter } from '../../storage/remote/remote-writer.ts'
 import type { SegmentLog } from '../../storage/types.ts'
+import { PacedTask } from '../common/background-budget.ts'
 import type { BrokerPorts, ObjectStoreSettings } from '../common/options.ts'
-import { digestPacer } from '../control/digest-pacer.ts'
 import type { RangeContext } from '../range/context.ts'
 import { isPastForcedEnd } from '../range/segment-sealer.ts'
 import { endOf } from '../read/committed.ts'
-import { ScrubPacer } from '../repair/scrub-pacer.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { asBrokerError, type StoreConnection } from './store-connection.ts'
@@ -62,13 +61,13 @@ export const UPLOAD_SEGMENT = {
 }
 
 interface Dependencies {
-  readonly context: Pick<RangeContext, 'damaged' | 'metadata' | 'nodeId' | 'store'>
+  readonly context: Pick<RangeContext, 'budget' | 'damaged' | 'metadata' | 'nodeId' | 'store'>
   readonly ports: BrokerPorts
   readonly calls: PeerCalls
   readonly limits: MemoryLimits
   readonly connection: StoreConnection
   readonly checker: UploadChecker
-  readonly settings: Pick<ObjectStoreSettings, 'uploadBytesPerSecond' | 'abandonedMs'>
+  readonly settings: Pick<ObjectStoreSettings, 'abandonedMs'>
 }
 
 interface Progress {
@@ -85,7 +84,7 @@ interface LocalCopy {
 
 export class Uploader {
   private readonly deps: Dependencies
-  private readonly pacer: ScrubPacer
+  private readonly task: PacedTask
   private readonly jobs = new Map<string, { progress: Progress; done: Promise<void> }>()
   /** Copies that differ from their settled segments. Another replica has to upload those. */
   private readonly differing = new WeakSet<SegmentLog>()
@@ -95,14 +94,14 @@ export class Uploader {
 
   constructor(deps: Dependencies) {
     this.deps = deps
-    this.pacer = new ScrubPacer(deps.ports.clock, deps.settings.uploadBytesPerSecond)
+    this.task = new PacedTask(deps.ports.clock, deps.context.budget, 'upload')
     this.large = new PrioritySemaphore(transfersAtOnce(deps.limits, LARGE_BYTES))
     deps.calls.register(UPLOAD_SEGMENT, (request) => this.poll(request))
   }
 
   /** Close the store first, which ends the requests in progress. */
   async stop(): Promise<void> {
-    this.pacer.stop()
+    this.task.stop()
     await Promise.allSettled(Array.from(this.jobs.values(), ({ done }) => done))
   }
 
@@ -130,7 +129,7 @@ export class Uploader {
         const log = store.find(key)
         const waitMs =
           ((log && this.attempts.get(log))?.retryAtMs ?? -Infinity) - ports.clock.monotonic()
-        if (waitMs > 0) await this.pacer.sleep(waitMs)
+        if (waitMs > 0) await this.task.sleep(waitMs)
         const slots = (log?.bytes ?? 0) <= SMALL_BYTES_MAX ? this.small : this.large
         progress.isDone = await slots.run(() => this.attempt(request, progress))
       }
@@ -283,9 +282,11 @@ export class Uploader {
 
   /** Returns the copy's digest. Rejects if the copy must not be uploaded. */
   private async checkDigest({ log, segment }: LocalCopy, hasHoles: boolean): Promise<string> {
-    const { context, ports } = this.deps
-    const pause = digestPacer(ports.clock, () => false)
-    const digest = await log.digest(undefined, () => pause().then(() => this.checkRunning()))
+    const { context } = this.deps
+    const throttle = (bytes: number): Promise<void> =>
+      this.task.afterStep(bytes, 'digest').then(() => this.checkRunning())
+    // The upload has just verified the checksum of every entry that it read.
+    const digest = (await log.knownDigest(throttle)) ?? (await log.digest(undefined, throttle))
     // An operator has accepted that loss, and there is no better copy. An upload may be one, even
     // while it cannot be read.
     const isRepaired = hasHoles && segment.replicas.length === 1 && segment.upload === undefined
@@ -323,7 +324,7 @@ export class Uploader {
         const bytes = entries.reduce((sum, { batch }) => sum + batch.length, 0)
         sent += bytes
         progress.bytes = Math.max(progress.bytes, sent)
-        await this.pacer.consume(bytes)
+        await this.task.afterStep(bytes)
         this.checkRunning()
       }
     }
@@ -336,14 +337,14 @@ export class Uploader {
       try {
         return await put()
       } catch (error) {
-        if (attempt === PUT_ATTEMPTS || this.pacer.stopped) throw error
-        await this.pacer.sleep(attempt * PUT_RETRY_MS)
+        if (attempt === PUT_ATTEMPTS || this.task.stopped) throw error
+        await this.task.sleep(attempt * PUT_RETRY_MS)
       }
     }
   }
 
   private checkRunning(): void {
-    if (this.pacer.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+    if (this.task.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { type Deadline, deadlineIn, remainingMs } from '../../base/timing.ts'
 import { Broker } from '../../broker/broker.ts'
+import { BackgroundBudget } from '../../broker/common/background-budget.ts'
 import type { BrokerOptions } from '../../broker/common/options.ts'
 import type { DegradationMonitor } from '../../broker/degradation/degradation-monitor.ts'
 import { settleRecovered } from '../../broker/maintenance/recovery.ts'
@@ -54,11 +55,18 @@ export async function startBroker(
     settings.objectStore && (await ports.openObjectStore?.(settings.objectStore.url))
   shutdown.add(async () => objectStore?.close())
   const walSyncs = new LogSyncs()
-  const store = await openStore(startup, dataDir, metadata, walSyncs, {
-    onCapacityAvailable: () => broker?.onCapacityAvailable(),
-    recovering,
-    failed: (error) => fatal.onDiskFailed(error),
-  })
+  const budget = new BackgroundBudget(ports)
+  const store = await openStore(
+    startup,
+    dataDir,
+    metadata,
+    { walSyncs, budget },
+    {
+      onCapacityAvailable: () => broker?.onCapacityAvailable(),
+      recovering,
+      failed: (error) => fatal.onDiskFailed(error),
+    },
+  )
   let flushDeadline: Deadline | undefined
   shutdown.add(() =>
     store.close(flushDeadline && Math.max(FLUSH_MS_MIN, remainingMs(ports.clock, flushDeadline))),
@@ -72,6 +80,7 @@ export async function startBroker(
   const parts: BrokerParts = {
     auth: startup.auth,
     memory: startup.memory,
+    budget,
     ports,
     wallClocks,
     metadata,
@@ -144,6 +153,7 @@ function brokerOptions(
     retentionCheckMs: settings.retentionCheckMs,
     compaction: settings.compaction,
     scrub: settings.scrub,
+    repairBytesPerSecond: settings.repairBytesPerSecond,
     objectStore: settings.objectStore,
     producerIdExpiryMs: settings.producerIdExpiryMs,
     queuedProduceBytesMax: Math.min(settings.unflushedBytesMax, memory.limits.queuedProduceBytes),
@@ -159,12 +169,13 @@ function openStore(
   { ports, settings, fatal, memory }: Startup,
   dataDir: DataDir,
   metadata: ShardedLog,
-  walSyncs: LogSyncs,
+  observers: { readonly walSyncs: LogSyncs; readonly budget: BackgroundBudget },
   listener: Parameters<typeof openLogStore>[0]['listener'],
 ): Promise<LogStore> {
   return openLogStore({
     ...ports,
     disk: dataDir.disk,
+    ...observers,
     identity: dataDir.identity,
     catalog: {
       ...catalogOf(metadata.localTopics(), dataDir.nodeId),
@@ -182,7 +193,6 @@ function openStore(
       },
     },
     listener,
-    walSyncs,
     featureLevel: () => clusterLevel(metadata),
     options: { ...settings, indexCacheBytes: memory.limits.indexCacheBytes },
   })

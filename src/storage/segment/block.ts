@@ -23,6 +23,8 @@ export interface BuiltBlock {
   /** The encoded header, for the index file. `buffers` also starts with it. */
   readonly headerBytes: Uint8Array
   readonly buffers: readonly Uint8Array[]
+  /** The entry with this number, as a view of `buffers`. */
+  readonly entry: (n: number) => Entry
 }
 
 /** Entries by number, so that the cache can supply them without an object for each. */
@@ -77,7 +79,7 @@ export async function buildBlockFrom(
 ): Promise<BuiltBlock> {
   const groups = groupIntoPieces(source, from, end)
   const headerBytes = new Uint8Array(BLOCK_FIXED_BYTES + groups.length * PIECE_LINE_BYTES)
-  const body = new BlockBody(source, options.slab)
+  const body = new BlockBody(source, options.slab, from, end)
   const pieces: Piece[] = []
   let at = headerBytes.length
   let sinceTurn = 0
@@ -101,7 +103,12 @@ export async function buildBlockFrom(
     pieces,
   }
   putBlockHeader(headerBytes, header, checksumSeed(source.ref))
-  return { header, headerBytes, buffers: [headerBytes, ...body.finish()] }
+  return {
+    header,
+    headerBytes,
+    buffers: [headerBytes, ...body.finish()],
+    entry: (n) => body.entry(n),
+  }
 }
 
 export function slabBytes(source: BlockSource, from: number, end: number): number {
@@ -136,8 +143,15 @@ class BlockBody {
   /** Slab bytes [from, at) are not in `buffers` yet. */
   private from = 0
   private at = 0
+  private readonly firstEntry: number
+  /** The position of each entry's envelope in the slab, in entry order. */
+  private readonly positions: Uint32Array
+  /** The batches that are not in the slab, by entry number. */
+  private readonly large = new Map<number, Uint8Array>()
 
-  constructor(source: BlockSource, slab: Uint8Array) {
+  constructor(source: BlockSource, slab: Uint8Array, firstEntry: number, end: number) {
+    this.firstEntry = firstEntry
+    this.positions = new Uint32Array(end - firstEntry)
     this.source = source
     this.slab = slab
   }
@@ -160,12 +174,22 @@ class BlockBody {
   private add(n: number): Entry {
     const { source, slab, at } = this
     const large = source.put(n, slab, at)
+    this.positions[n - this.firstEntry] = at
     this.at += source.inlineBytes(n)
     if (large !== undefined) {
+      this.large.set(n, large)
       this.buffers.push(slab.subarray(this.from, this.at), large)
       this.from = this.at
     }
     return getEntry(slab, at, large ?? slab.subarray(at + ENVELOPE_BYTES, this.at))
+  }
+
+  entry(n: number): Entry {
+    const { slab, source } = this
+    const at = this.positions[n - this.firstEntry] as number
+    const batch =
+      this.large.get(n) ?? slab.subarray(at + ENVELOPE_BYTES, at + source.inlineBytes(n))
+    return getEntry(slab, at, batch)
   }
 
   finish(): readonly Uint8Array[] {

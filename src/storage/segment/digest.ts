@@ -3,7 +3,8 @@
 //
 // Input is buffered, because a native call costs more than hashing a small batch.
 
-import { createHash } from 'node:crypto'
+import { createHash, type Hash } from 'node:crypto'
+import { EMPTY } from '../../base/bytes.ts'
 import { allocBytes } from '../../base/slab.ts'
 import type { SegmentContents } from '../../model/segment/ends.ts'
 import {
@@ -12,59 +13,71 @@ import {
   putEnvelope,
   type SegmentRef,
 } from '../../model/segment/entry.ts'
+import type { Throttle } from '../types.ts'
 
 const GATHER_BYTES = 64 * 1024
 /** A request needs several turns, and would wait for a whole block's hash in each. */
-const TURN_BYTES = 128 * 1024
+export const STEP_BYTES: number = 128 * 1024
 
 export class EntryDigest {
   private readonly ref: SegmentRef
-  private readonly hash = createHash('sha256')
-  private readonly gathered: Uint8Array
+  private readonly gatherBytes: number
+  /** These two are made on first use, because every open segment has a digest. */
+  private hash: Hash | undefined
+  private gathered: Uint8Array = EMPTY
   private length = 0
 
   /** `bytes` is the size of the entries with their envelopes, if it is known. */
   constructor(ref: SegmentRef, bytes: number = GATHER_BYTES) {
-    this.gathered = allocBytes(Math.max(ENVELOPE_BYTES, Math.min(GATHER_BYTES, bytes)))
+    this.gatherBytes = Math.max(ENVELOPE_BYTES, Math.min(GATHER_BYTES, bytes))
     this.ref = ref
   }
 
-  add(entry: Entry): void {
+  /** Returns the size of the entry with its envelope. */
+  add(entry: Entry): number {
     const { batch } = entry
+    if (this.gathered === EMPTY) this.gathered = allocBytes(this.gatherBytes)
     if (this.length + ENVELOPE_BYTES + batch.length > this.gathered.length) this.flush()
     putEnvelope(this.gathered, this.length, this.ref, { ...entry, highWatermark: 0 })
     this.length += ENVELOPE_BYTES
-    if (this.length + batch.length > this.gathered.length) {
-      this.flush()
-      this.hash.update(batch)
-      return
+    if (this.length + batch.length > this.gathered.length) this.flush().update(batch)
+    else {
+      this.gathered.set(batch, this.length)
+      this.length += batch.length
     }
-    this.gathered.set(batch, this.length)
-    this.length += batch.length
+    return ENVELOPE_BYTES + batch.length
   }
 
-  /** Adds the entries numbered `from` or higher, yielding to the event loop between steps. */
-  async addFrom(from: number, entries: readonly Entry[], turn: () => Promise<void>): Promise<void> {
+  /** Adds the entries numbered `from` or higher, in steps. */
+  async addFrom(from: number, entries: readonly Entry[], throttle: Throttle): Promise<void> {
     let bytes = 0
     for (const entry of entries) {
       if (entry.entryNumber < from) continue
-      this.add(entry)
-      bytes += entry.batch.length
-      if (bytes < TURN_BYTES) continue
-      bytes = 0
-      await turn()
+      if (bytes >= STEP_BYTES) {
+        await throttle(bytes)
+        bytes = 0
+      }
+      bytes += this.add(entry)
     }
+    await throttle(bytes)
   }
 
-  private flush(): void {
+  /** Call it before a long pause. */
+  releaseBuffer(): void {
+    this.flush()
+    this.gathered = EMPTY
+  }
+
+  private flush(): Hash {
+    this.hash ??= createHash('sha256')
     this.hash.update(this.gathered.subarray(0, this.length))
     this.length = 0
+    return this.hash
   }
 
   /** Finalises the digest. Call only once. */
   hex(): string {
-    this.flush()
-    return this.hash.digest('hex')
+    return this.flush().digest('hex')
   }
 }
 

@@ -5,7 +5,7 @@ import { recordCount } from '../../model/batch/header.ts'
 import { isHole } from '../../model/batch/hole.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentRef } from '../../model/segment/entry.ts'
 import type { Disk } from '../../ports/disk.ts'
-import { isBad, readBlock } from './check.ts'
+import { isBad, readBlockYielding } from './check.ts'
 import { EntryDigest } from './digest.ts'
 import { LogFile, OpenFiles } from './file.ts'
 import {
@@ -108,6 +108,7 @@ export async function readWholeBlock(
   ref: SegmentRef,
   position: number,
   entryEnd: number,
+  turn: () => Promise<void> = async () => {},
 ): Promise<{ block: BlockHeader; entries: readonly Entry[] } | string> {
   const block = await file.readBlockHeader(position, checksumSeed(ref))
   if (block === undefined) return 'no valid block header'
@@ -115,7 +116,7 @@ export async function readWholeBlock(
     return `the block begins with entry ${block.firstEntry} instead of ${entryEnd}`
   }
   const bytes = await file.read(position, block.headerBytes + block.bodyBytes, 'uncached')
-  const read = readBlock(ref, block, bytes)
+  const read = await readBlockYielding(ref, block, bytes, turn)
   if (isBad(read)) return `${read.reason} (${read.at} bytes into the block)`
   return { block, entries: read }
 }

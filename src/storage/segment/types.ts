@@ -11,7 +11,13 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { DurableDirs } from '../durable-dirs.ts'
 import type { PackedDisk } from '../pack/packed-disk.ts'
-import type { Catalog, LogStoreOptions, SegmentListener, SegmentLog } from '../types.ts'
+import type {
+  Catalog,
+  LogStoreOptions,
+  SegmentListener,
+  SegmentLog,
+  StoreBudget,
+} from '../types.ts'
 import type { Wal, WalTarget } from '../wal/types.ts'
 
 export interface SegmentEnv {
@@ -21,6 +27,8 @@ export interface SegmentEnv {
   readonly catalog: Catalog
   readonly options: LogStoreOptions
   readonly durableDirs: DurableDirs
+  /** Absent: flushes do not wait. */
+  readonly budget?: StoreBudget | undefined
   /**
    * Treats a read error while opening a segment as damage. Otherwise the open rejects, because the
    * error may be transient and a damage mark persists.

@@ -5,7 +5,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { type Entry, sameSegmentRef } from '../../model/segment/entry.ts'
 import { DiskError } from '../../ports/disk.ts'
 import type { Segment } from '../segment-log.ts'
-import type { FileFault, SegmentVerifier, Throttle } from '../types.ts'
+import type { FileFault, SegmentLog, SegmentVerifier, Throttle } from '../types.ts'
 import { LogFile, OpenFiles } from './file.ts'
 import { blockEnd, decodeHeaderPage, HEADER_PAGE_BYTES } from './format.ts'
 import { readWholeBlock } from './inspect.ts'
@@ -54,7 +54,7 @@ export class FileVerifier implements SegmentVerifier {
     fileBytes: number,
     throttle: Throttle,
   ): Promise<FileFault | undefined> {
-    const { ref, truncations } = this.segment
+    const { ref, truncations, context } = this.segment
     let position = 0
     let validEntries = 0
     const fault = (reason: string): FileFault => {
@@ -66,7 +66,9 @@ export class FileVerifier implements SegmentVerifier {
     position = HEADER_PAGE_BYTES
     await throttle(position)
     while (position < fileBytes && !this.changedSince(truncations)) {
-      const read = await retryRead(() => readWholeBlock(file, ref, position, validEntries))
+      const read = await retryRead(() =>
+        readWholeBlock(file, ref, position, validEntries, context.turn),
+      )
       if (typeof read === 'string') return fault(read)
       await throttle(blockEnd(read.block) - position)
       position = blockEnd(read.block)
@@ -115,4 +117,18 @@ async function retryRead<T>(read: () => Promise<T>): Promise<T | string> {
     if (error instanceof DiskError && error.fault === 'io') return error.message
     throw error
   }
+}
+
+/** Whether all entries below `end` are present and valid. */
+export async function isIntactUpTo(segment: SegmentLog, end: number): Promise<boolean> {
+  if (segment.durableEnd < end) return false
+  try {
+    for await (const entries of segment.salvage(0)) {
+      if ((entries.at(-1)?.entryNumber ?? 0) + 1 >= end) break
+    }
+  } catch (error) {
+    if (error instanceof EastGuardError && error.code === 'DAMAGED') return false
+    throw error
+  }
+  return true
 }

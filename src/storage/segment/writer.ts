@@ -13,6 +13,7 @@ import { ENTRY_OVERHEAD_BYTES } from '../cache/budget.ts'
 import { TailCache } from '../cache/tail.ts'
 import { directoryOf } from '../checked-file.ts'
 import type { Segment, SegmentFiles } from '../segment-log.ts'
+import type { Throttle } from '../types.ts'
 import { type BuiltBlock, buildBlock, buildBlockFrom, slabBytes } from './block.ts'
 import {
   BLOCK_ENTRIES_MAX,
@@ -111,7 +112,7 @@ export class SegmentWriter {
   /** Writes one block of entries below `limit`; false when there are none. */
   async writeBlock(
     limit: number,
-    turn: () => Promise<void> = this.segment.context.turn,
+    throttle: Throttle = this.segment.context.turn,
   ): Promise<boolean> {
     const { segment } = this
     const from = this.writtenEnd
@@ -123,15 +124,14 @@ export class SegmentWriter {
     const { entries } = segment.tail
     const { slabs, laggingReads } = segment.context
     const block = await slabs.withSlab(slabBytes(entries, from, end), async (slab) => {
-      const { buffers, ...headers } = await buildBlockFrom(entries, from, end, {
-        position,
-        turn,
-        slab,
-      })
+      const turn = (): Promise<void> => throttle(0)
+      const built = await buildBlockFrom(entries, from, end, { position, turn, slab })
+      await segment.flushDigest.addBlock(built, throttle)
+      const { buffers, header, headerBytes } = built
       const access = laggingReads.writeAccess(segment.key)
       if (isNew) await files.log.write([encodeHeaderPage(segment.ref), ...buffers], 0, access)
       else await files.log.write(buffers, position, access)
-      return headers
+      return { header, headerBytes }
     })
     this.onBlockWritten(end, blockEnd(block.header))
     files.index.add(block.header)
@@ -250,6 +250,7 @@ export interface PendingTruncation extends Truncation {
  * resumes. If the file was already modified, reads of it fail until that call succeeds.
  */
 export async function truncateSegment(segment: Segment, end: number): Promise<void> {
+  segment.flushDigest.onTruncated(end)
   segment.pendingTruncation ??= await beginTruncation(segment, end)
   segment.truncations++
   segment.truncating = endTruncation(segment, end, segment.pendingTruncation)

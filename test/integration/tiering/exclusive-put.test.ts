@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { prng } from '../../../src/base/prng.ts'
 import { sleep } from '../../../src/base/timing.ts'
 import { putUnlessPresent, withExclusivePuts } from '../../../src/broker/tiering/exclusive-put.ts'
-import { pacedStore } from '../../../src/broker/tiering/paced-store.ts'
+import { withPutBackoff } from '../../../src/broker/tiering/put-backoff.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 import { SimObjectStore } from '../../../src/sim/ports/object-store.ts'
 import { seedCount } from '../../support/seed-count.ts'
@@ -54,7 +54,7 @@ test('writers that race, fail and die give a key one value, with or without cond
 test('puts that keep failing are sent ever more rarely, until one succeeds', () => {
   const clock = new SimClock()
   const bucket = new SimObjectStore(clock, prng(1), { outage: 'refuse' })
-  const store = pacedStore(bucket.connect(), clock)
+  const store = withPutBackoff(bucket.connect(), clock)
   const put = (): Promise<void> => store.put('k', Uint8Array.of(1))
   return driven(clock, async () => {
     while (clock.monotonic() < 60_000) await put().catch(() => {})

@@ -2,6 +2,7 @@
 // `restart` keeps only the entries and the metadata.
 
 import { Broker } from '../../../src/broker/broker.ts'
+import { BackgroundBudget } from '../../../src/broker/common/background-budget.ts'
 import { REPLICATION_DEFAULTS } from '../../../src/broker/common/options.ts'
 import { WallClocks } from '../../../src/broker/common/wall-clocks.ts'
 import { settleRecovered } from '../../../src/broker/maintenance/recovery.ts'
@@ -92,6 +93,7 @@ export async function runBroker(
   let spaceCalls = 0
   const parts = {
     memory: defaultBudget(ownPorts.clock),
+    budget: new BackgroundBudget(ownPorts),
     store,
     metadata,
     space: async () => {

@@ -119,6 +119,10 @@ export class MemoryLog implements SegmentLog {
     scan: (fromEntry) => this.scan(fromEntry),
   }
 
+  async knownDigest(): Promise<string | undefined> {
+    return undefined
+  }
+
   async digest(): Promise<string> {
     return crc32c(concatBytes(this.entries.map(({ batch }) => batch))).toString(16)
   }

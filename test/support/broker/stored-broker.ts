@@ -6,6 +6,7 @@ import { EastGuardError } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
 import { requestContext } from '../../../src/broker/api.ts'
 import { Broker } from '../../../src/broker/broker.ts'
+import { BackgroundBudget } from '../../../src/broker/common/background-budget.ts'
 import { REPLICATION_DEFAULTS } from '../../../src/broker/common/options.ts'
 import { WallClocks } from '../../../src/broker/common/wall-clocks.ts'
 import { finishDeletions, settleRecovered } from '../../../src/broker/maintenance/recovery.ts'
@@ -112,8 +113,10 @@ export async function openStored(
     })
     await metadata.catchUpAll()
     let broker: Broker | undefined
+    const budget = new BackgroundBudget(ports)
     const store = await openLogStore({
       disk: dataDir.disk,
+      budget,
       ...ports,
       identity,
       catalog: catalogOf(metadata.localTopics(), dataDir.nodeId),
@@ -125,7 +128,16 @@ export async function openStored(
     const control = controlAlone({ ...ports, nodeId, metadata })
     const wallClocks = new WallClocks(ports)
     const memory = defaultBudget(ports.clock)
-    const parts = { ports, memory, wallClocks, metadata, store, space: () => disk.space(), control }
+    const parts = {
+      ports,
+      memory,
+      budget,
+      wallClocks,
+      metadata,
+      store,
+      space: () => disk.space(),
+      control,
+    }
     await settleRecovered(parts)
     await dataDir.confirm('journal')
     await dataDir.confirm('wal')

@@ -85,6 +85,16 @@ export const MAINTENANCE_KEYS = {
     raising: 'finishes a scrub sooner; leaves less disk bandwidth for clients',
     lowering: 'leaves more disk bandwidth for clients; a scrub takes longer',
   },
+  repair_bytes_per_second: {
+    kind: 'size',
+    default: '256MiB',
+    least: 1_048_576,
+    most: 1_099_511_627_776,
+    section: 'Maintenance',
+    what: 'The highest rate at which this broker copies sealed segments from others, after damage, a lost broker or a drain.',
+    raising: 'restores the replication factor sooner; leaves less network bandwidth for clients',
+    lowering: 'leaves more for clients; segments lack a copy for longer',
+  },
   compaction_memory_bytes: {
     kind: 'size',
     default: '',

@@ -118,7 +118,7 @@ export async function metric({ metrics }: Member, name: string): Promise<number>
 }
 
 export async function withCluster(
-  { replicationFactor = 3, scrub }: Pick<ServerSettings, 'scrub'> & { replicationFactor?: number },
+  { replicationFactor = 3, ...settings }: Partial<ServerSettings> & { replicationFactor?: number },
   body: (cluster: ScrubCluster) => Promise<void>,
 ): Promise<void> {
   const world = simWorld(1)
@@ -128,7 +128,11 @@ export async function withCluster(
     const process = world.process(host, disk)
     const broker = await startServer({
       ports: { ...process.ports, disk: process.disk },
-      settings: { ...brokerSettings(host, SIZES), membership: membershipOf([0], 60_000), scrub },
+      settings: {
+        ...brokerSettings(host, SIZES),
+        membership: membershipOf([0], 60_000),
+        ...settings,
+      },
       version: '0.0.0',
       hooks: { onFatal: assert.fail },
     })

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
+import { BackgroundBudget } from '../../../../src/broker/common/background-budget.ts'
 import { RangeLog } from '../../../../src/broker/common/range-log.ts'
 import type { RangeContext } from '../../../../src/broker/range/context.ts'
 import type { RepairClient } from '../../../../src/broker/repair/repair-transfer.ts'
@@ -13,6 +14,7 @@ import type { Entry } from '../../../../src/model/segment/entry.ts'
 import type { SegmentKey } from '../../../../src/model/segment/key.ts'
 import { POLICY_DEFAULTS } from '../../../../src/model/topic/policy.ts'
 import { type SimLog, simLog } from '../../../../src/sim/ports/log.ts'
+import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
 import { MemoryStore } from '../../../support/broker/memory-store.ts'
 import { LISTENER, Model, plain, until } from '../../../unit/storage/segment/harness.ts'
@@ -64,6 +66,7 @@ function world(tailFrom?: number): World {
     store,
     clock,
     log,
+    budget: new BackgroundBudget({ clock, metrics: simMetrics() }),
     rangeLog: new RangeLog({ log, clock }),
     nodeId: OWN,
     metadata: new CompleteMetadata({

@@ -4,6 +4,7 @@
 
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { Broker } from '../../../../src/broker/broker.ts'
+import { BackgroundBudget } from '../../../../src/broker/common/background-budget.ts'
 import { type PeerInfo, REPLICATION_DEFAULTS } from '../../../../src/broker/common/options.ts'
 import { ACKS_ALL, type ProduceSink } from '../../../../src/broker/common/sinks.ts'
 import { WallClocks } from '../../../../src/broker/common/wall-clocks.ts'
@@ -143,6 +144,7 @@ export class Rig {
       {
         ports,
         memory: defaultBudget(ports.clock),
+        budget: new BackgroundBudget(ports),
         wallClocks: new WallClocks(ports),
         metadata,
         store,

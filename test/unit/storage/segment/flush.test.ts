@@ -3,6 +3,8 @@ import { test } from 'node:test'
 import { topicId } from '../../../../src/model/ids.ts'
 import { simDisk } from '../../../../src/sim/ports/disk.ts'
 import { CacheBudget, type Evictable } from '../../../../src/storage/cache/budget.ts'
+import type { Segment } from '../../../../src/storage/segment-log.ts'
+import type { StoreBudget } from '../../../../src/storage/types.ts'
 import { settle } from '../support/ports.ts'
 import {
   appendAll,
@@ -12,6 +14,7 @@ import {
   LISTENER,
   Model,
   plain,
+  type Rig,
   rig,
   scanAll,
   until,
@@ -304,23 +307,46 @@ for (const [cause, options] of [
   })
 }
 
-test('a background segment flush is paced, and finishes quickly once a caller waits for it', async () => {
-  const options = { blockBytes: 1 << 19, cacheBytes: 1 << 24, unflushedBytesMax: 1 << 23 }
-  const r = rig(simDisk().mount(), options)
-  const segment = r.engine.create(KEY, LISTENER)
-  const model = new Model()
-  appendAll(
-    r,
-    segment,
-    Array.from({ length: 3000 }, (_, i) => model.make(i % 3, 100)),
-  )
-  for (let turn = 0; turn < 400; turn++) await settle()
-  assert.equal(segment.flushedEnd, 0)
-  const flushed = r.engine.flush()
-  r.clock.advance(5)
-  await flushed
-  assert.equal(segment.flushedEnd, 3000)
-  await r.engine.close()
+test('a flush waits for the budget, unless a caller waits for it or producers soon would', async () => {
+  const causes: Record<string, (r: Rig, appendMore: (entries: number) => void) => unknown> = {
+    'a caller': (r) => r.engine.flush(),
+    'a backlog': (_, appendMore) => appendMore(3000),
+    'short memory': (r) => {
+      const other = r.engine.create(OTHER, LISTENER)
+      other.append(new Model().make(0, 5_000_000))
+    },
+    'a long WAL': (r) => Object.assign(r.wal, { filesInUse: 4 }),
+  }
+  for (const [name, cause] of Object.entries(causes)) {
+    const waits: (() => void)[] = []
+    const budget: StoreBudget = {
+      onAppend: () => {},
+      onWalSync: () => {},
+      afterFlushStep: (_, isUrgent) =>
+        isUrgent ? undefined : new Promise((resolve) => waits.push(resolve)),
+    }
+    const options = { blockBytes: 1 << 19, cacheBytes: 1 << 24, unflushedBytesMax: 1 << 23 }
+    const r = rig(simDisk().mount(), options, undefined, budget)
+    const segment = r.engine.create(KEY, LISTENER) as Segment
+    const model = new Model()
+    const append = (length: number): void =>
+      appendAll(
+        r,
+        segment,
+        Array.from({ length }, (_, i) => model.make(i % 3, 100)),
+      )
+    append(3000)
+    for (let turn = 0; turn < 400; turn++) await settle()
+    assert.deepEqual([segment.flushedEnd, waits.length], [0, 1], name)
+    const caused = cause(r, append)
+    waits[0]?.()
+    await caused
+    await until(() => segment.writer.writtenEnd > 0)
+    if (name === 'a caller') assert.equal(segment.flushedEnd, 3000)
+    const closed = r.engine.close()
+    for (const resume of waits) resume()
+    await closed
+  }
 })
 
 test('a quiet segment is flushed before it makes the WAL grow, unless many segments are dirty', async () => {

@@ -87,6 +87,7 @@ export function rig(
   disk: Disk,
   options: Partial<LogStoreOptions> = {},
   recordEnd: SegmentEnv['recordEnd'] = async () => {},
+  budget?: SegmentEnv['budget'],
 ): Rig {
   const clock = manualClock()
   const wal = fakeWal()
@@ -94,6 +95,7 @@ export function rig(
   const engine = openSegmentEngine({
     disk: new PackedDisk(disk),
     mayPack: () => false,
+    budget,
     clock,
     log: keptLog(),
     catalog: { topicName: () => 't', segments: () => [] },

@@ -8,7 +8,7 @@ import { keyText } from '../../model/segment/key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { type ObjectStore, ObjectStoreError } from '../../ports/object-store.ts'
 import { indexKey, uploadOfKey } from '../../storage/remote/keys.ts'
-import { ScrubPacer } from '../repair/scrub-pacer.ts'
+import { Sleeper } from '../common/sleeper.ts'
 
 const RETRY_MS_MIN = 50
 const RETRY_MS_MAX = 5000
@@ -26,8 +26,8 @@ interface Uploads {
   readonly atMs: number
 }
 
-export function pacedStore(store: ObjectStore, clock: Clock): ObjectStore {
-  const sleeper = new ScrubPacer(clock, Infinity)
+export function withPutBackoff(store: ObjectStore, clock: Clock): ObjectStore {
+  const sleeper = new Sleeper(clock)
   const history = new UploadHistory(clock)
   let failures = 0
   let resumeMs = -Infinity

@@ -1,0 +1,218 @@
+// Runs the budget for background work (core/budget) on a clock: it samples the event loop's delay
+// while clients write, and wakes the steps that wait. An idle broker has no timer here.
+
+import { WORK_KINDS, type WorkCaps, type WorkKind } from '../../core/budget/kinds.ts'
+import { WINDOW_MS, WorkBudget } from '../../core/budget/work-budget.ts'
+import type { Clock, Timer } from '../../ports/clock.ts'
+import type { Metrics } from '../../ports/metrics.ts'
+import type { StoreBudget } from '../../storage/types.ts'
+import type { BrokerOptions } from './options.ts'
+import { Sleeper, type Wait } from './sleeper.ts'
+
+const SAMPLE_MS = 25
+/** A flush checks between its steps whether it has become urgent. */
+const FLUSH_WAIT_MS_MAX = 20
+
+interface WaitingStep {
+  readonly bytes: number
+  resume(): void
+}
+
+export class BackgroundBudget implements StoreBudget {
+  private readonly clock: Clock
+  private readonly core = new WorkBudget<WaitingStep>()
+  private sampler: Timer | undefined
+  private windowEndMs = 0
+  private waker: Timer | undefined
+  private wakeMs = Infinity
+  private stopped = false
+
+  constructor({ clock, metrics }: { readonly clock: Clock; readonly metrics: Metrics }) {
+    this.clock = clock
+    exportBudget(metrics, this.core)
+  }
+
+  /** Bytes per second that clients append on this broker. */
+  get appendRate(): number {
+    return this.core.appendRate
+  }
+
+  /** Whether clients were delayed recently, so that work should take small steps. */
+  get isYielding(): boolean {
+    return this.core.isYielding(this.clock.monotonic())
+  }
+
+  /** Replaces all caps. It may be called at any time. */
+  setCaps(caps: WorkCaps): void {
+    this.core.setCaps(caps, this.clock.monotonic())
+    this.scheduleWake()
+  }
+
+  /** Reports a step that was done. The wait ends when the next may start, in a later turn. */
+  afterStep(kind: WorkKind, bytes: number): Wait {
+    return (resume) => {
+      const abandon = this.enqueue(kind, { bytes, resume })
+      if (abandon === undefined) this.clock.nextTurn(resume)
+      return abandon ?? (() => {})
+    }
+  }
+
+  /** Like `afterStep`, but undefined if there is no wait, and a wait ends after `withinMs`. */
+  spend(kind: WorkKind, bytes: number, withinMs: number = Infinity): Promise<void> | undefined {
+    const step = { bytes, resume: () => {} }
+    const abandon = this.enqueue(kind, step)
+    if (abandon === undefined || withinMs <= 0) {
+      abandon?.()
+      return undefined
+    }
+    return new Promise((resolve) => {
+      const giveUp = (): void => {
+        abandon()
+        resolve()
+      }
+      const timer = withinMs === Infinity ? undefined : this.clock.after(withinMs, giveUp)
+      step.resume = () => {
+        timer?.cancel()
+        resolve()
+      }
+    })
+  }
+
+  afterFlushStep(bytes: number, isUrgent: boolean): Promise<void> | undefined {
+    return this.spend('flush', bytes, isUrgent ? 0 : FLUSH_WAIT_MS_MAX)
+  }
+
+  onAppend(bytes: number): void {
+    this.core.onAppend(bytes)
+    if (this.sampler !== undefined || this.stopped) return
+    const nowMs = this.clock.monotonic()
+    this.core.beginWindow(nowMs)
+    this.windowEndMs = nowMs + WINDOW_MS
+    this.scheduleSample(nowMs)
+  }
+
+  onWalSync(ms: number): void {
+    this.core.onWalSync(ms)
+  }
+
+  /** Lets all work go on, now and later. */
+  stop(): void {
+    this.stopped = true
+    this.sampler?.cancel()
+    this.waker?.cancel()
+    for (const { waiting } of Object.values(this.core.queues)) {
+      for (const step of waiting) step.resume()
+      waiting.clear()
+    }
+  }
+
+  /** Returns the function that abandons the wait, or undefined if there is no wait. */
+  private enqueue(kind: WorkKind, step: WaitingStep): (() => void) | undefined {
+    if (this.stopped || this.core.add(kind, step, this.clock.monotonic())) return undefined
+    this.scheduleWake()
+    return () => {
+      if (this.core.queues[kind].remove(step, this.clock.monotonic())) this.scheduleWake()
+    }
+  }
+
+  private scheduleWake(): void {
+    const { dueMs } = this.core
+    if (this.stopped || (dueMs >= this.wakeMs && dueMs < Infinity)) return
+    this.waker?.cancel()
+    this.wakeMs = dueMs
+    if (dueMs === Infinity) return
+    this.waker = this.clock.after(Math.max(1, Math.ceil(dueMs - this.clock.monotonic())), () => {
+      this.wakeMs = Infinity
+      for (const step of this.core.takeDue(this.clock.monotonic())) step.resume()
+      this.scheduleWake()
+    })
+  }
+
+  private scheduleSample(fromMs: number): void {
+    this.sampler = this.clock.after(SAMPLE_MS, () => {
+      const nowMs = this.clock.monotonic()
+      this.sampler = undefined
+      this.core.onLoopDelay(Math.max(0, nowMs - fromMs - SAMPLE_MS))
+      if (nowMs < this.windowEndMs) return this.scheduleSample(nowMs)
+      this.windowEndMs = nowMs + WINDOW_MS
+      if (this.core.endWindow(nowMs)) this.scheduleSample(nowMs)
+      this.scheduleWake()
+    })
+  }
+}
+
+/** A background task of one kind. Stopping it ends its waits. */
+export class PacedTask extends Sleeper {
+  private readonly budget: BackgroundBudget
+  private readonly kind: WorkKind
+
+  constructor(clock: Clock, budget: BackgroundBudget, kind: WorkKind) {
+    super(clock)
+    this.budget = budget
+    this.kind = kind
+  }
+
+  /** Reports a step that was done, and resolves when the next may start. */
+  afterStep(bytes: number, kind: WorkKind = this.kind): Promise<void> {
+    return this.wait(this.budget.afterStep(kind, bytes))
+  }
+}
+
+/** The rate keys of the configuration, by the kinds that they cap. */
+export function capsOf({
+  compaction,
+  objectStore,
+  repairBytesPerSecond,
+  scrub,
+}: BrokerOptions): WorkCaps {
+  return {
+    repair: repairBytesPerSecond,
+    scrub: scrub?.bytesPerSecond,
+    compaction: compaction?.bytesPerSecond,
+    upload: objectStore?.uploadBytesPerSecond,
+    upload_check: objectStore?.uploadBytesPerSecond,
+    download: objectStore?.uploadBytesPerSecond,
+    restore: objectStore?.restoreBytesPerSecond,
+    // 0 turns that scrub off.
+    object_scrub: objectStore?.scrub?.bytesPerSecond || undefined,
+  }
+}
+
+function exportBudget(metrics: Metrics, core: WorkBudget<WaitingStep>): void {
+  const { queues, yields } = core
+  metrics.family({
+    name: 'eastguard_background_bytes_total',
+    help: 'Bytes of background work',
+    type: 'counter',
+    read: () => WORK_KINDS.map((kind) => ({ labels: { kind }, value: queues[kind].totalBytes })),
+  })
+  metrics.family({
+    name: 'eastguard_background_waiting',
+    help: 'Background tasks and consumers that wait for their rate',
+    type: 'gauge',
+    read: () => WORK_KINDS.map((kind) => ({ labels: { kind }, value: queues[kind].waiting.size })),
+  })
+  metrics.family({
+    name: 'eastguard_background_wait_seconds_total',
+    help: 'Time in which work of a kind waited for its configured cap or for the budget',
+    type: 'counter',
+    read: () =>
+      WORK_KINDS.flatMap((kind) =>
+        Object.entries(queues[kind].waitedMs).map(([reason, ms]) => ({
+          labels: { kind, reason },
+          value: ms / 1000,
+        })),
+      ),
+  })
+  metrics.family({
+    name: 'eastguard_background_yields_total',
+    help: 'Times that the budget was lowered because clients were delayed',
+    type: 'counter',
+    read: () => Object.entries(yields).map(([cause, value]) => ({ labels: { cause }, value })),
+  })
+  metrics.gauge(
+    'eastguard_background_limit_bytes_per_second',
+    'The budget of all background work together; 0 if there is no limit',
+    () => (core.limit === Infinity ? 0 : Math.round(core.limit)),
+  )
+}
