@@ -6,7 +6,6 @@
 //   degraded   goes on asking, probes its disk, and tells every broker once a second
 
 import { Degradation } from '../../core/degradation/degradation.ts'
-import { DelayWindow } from '../../core/degradation/delay-window.ts'
 import { isSuspect, showSlowness } from '../../core/degradation/slowness.ts'
 import type { DelayReport } from '../../model/cluster/delays.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -17,6 +16,7 @@ import type { DegradedBrokers } from '../common/degraded-brokers.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { DiskMeter } from './disk-meter.ts'
+import { EventLoopMeter } from './event-loop-meter.ts'
 import { LinkMeter } from './link-meter.ts'
 import { WorkMeter } from './work-meter.ts'
 
@@ -71,7 +71,7 @@ export class DegradationMonitor {
   private readonly state: Degradation
   private readonly disk: DiskMeter
   private readonly links: LinkMeter
-  private readonly eventLoop: DelayWindow
+  private readonly eventLoop: EventLoopMeter
   private readonly work: WorkMeter
   private readonly ticker: AdaptiveTicker
   private readonly reports = new Map<NodeId, { report: DelayReport; atMs: number }>()
@@ -91,11 +91,17 @@ export class DegradationMonitor {
     const { clock, metrics } = ports
     this.options = options
     this.state = new Degradation(this.now)
-    this.disk = new DiskMeter(clock, floorMs, floorMs > 0 ? options.logs : [], (ms, nowMs) =>
-      this.onWrite(ms, nowMs),
+    this.eventLoop = new EventLoopMeter(floorMs)
+    this.disk = new DiskMeter(
+      clock,
+      floorMs,
+      floorMs > 0 ? options.logs : [],
+      this.eventLoop,
+      (ms, nowMs) => this.onWrite(ms, nowMs),
     )
-    this.links = new LinkMeter(clock, options.calls, floorMs)
-    this.eventLoop = new DelayWindow(floorMs)
+    this.links = new LinkMeter(clock, options.calls, floorMs, () =>
+      this.state.isWarmingUp(this.now) ? undefined : this.eventLoop.turnMs(this.now),
+    )
     this.work = new WorkMeter(() => ({
       writtenBytes: this.disk.bytes,
       ledBytes: options.ledBytes(),
@@ -157,13 +163,16 @@ export class DegradationMonitor {
       this.expireReports(now)
       return false
     }
-    this.eventLoop.record(lateMs, now)
+    this.eventLoop.onTick(lateMs, now)
     this.work.sample(now)
     if (lateMs >= options.floorMs) this.confirm(now)
     if (now - this.roundAtMs >= ROUND_MS - TICK_MS / 2) this.round(now)
     if (this.isAsking) this.judge(now)
     if (this.panel.length > 0) this.measure(now)
-    return this.isDegraded || now < Math.max(this.activeUntilMs, this.askedUntilMs)
+    const isBusy = this.isDegraded || now < Math.max(this.activeUntilMs, this.askedUntilMs)
+    // An aligned tick comes up to half an interval later than a whole one.
+    this.eventLoop.expectTickBy(now + TICK_MS / 2 + (isBusy ? TICK_MS : IDLE_TICK_MS))
+    return isBusy
   }
 
   private round(nowMs: number): void {
@@ -223,7 +232,7 @@ export class DegradationMonitor {
   private report(nowMs: number): DelayReport {
     return {
       disk: this.disk.read(nowMs),
-      eventLoop: this.eventLoop.read(nowMs) ?? { meanMs: 0, slowMs: 0, stalledMs: 0 },
+      eventLoop: this.eventLoop.read(nowMs),
       links: this.links.read(nowMs),
       ...this.work.read(nowMs),
     }

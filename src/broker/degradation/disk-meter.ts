@@ -4,6 +4,10 @@ import { DelayWindow, worseOf } from '../../core/degradation/delay-window.ts'
 import type { Delay } from '../../model/cluster/delays.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LogSyncs } from '../../storage/wal/log-syncs.ts'
+import type { EventLoopMeter } from './event-loop-meter.ts'
+
+/** A sync is slow only if it takes longer than this many turns of the event loop. */
+const TURNS = 3
 
 interface TimedLog {
   readonly syncs: LogSyncs
@@ -15,19 +19,23 @@ export class DiskMeter {
   /** The total written to the logs. */
   bytes = 0
   private readonly logs: readonly TimedLog[]
+  private readonly eventLoop: EventLoopMeter
 
   /** `onWrite` is called for every sync that is not a probe. */
   constructor(
     clock: Clock,
     floorMs: number,
     logs: readonly LogSyncs[],
+    eventLoop: EventLoopMeter,
     onWrite: (ms: number, nowMs: number) => void,
   ) {
+    this.eventLoop = eventLoop
     this.logs = logs.map((syncs) => {
       const log = { syncs, window: new DelayWindow(floorMs), syncedAtMs: Number.NEGATIVE_INFINITY }
       syncs.onSynced = (ms, bytes) => {
         log.syncedAtMs = clock.monotonic()
-        log.window.record(ms, log.syncedAtMs)
+        const explainedMs = ms < floorMs ? 0 : TURNS * eventLoop.turnMs(log.syncedAtMs)
+        log.window.record(ms, log.syncedAtMs, explainedMs)
         this.bytes += bytes
         if (bytes > 0) onWrite(ms, log.syncedAtMs)
       }
@@ -36,8 +44,9 @@ export class DiskMeter {
   }
 
   read(nowMs: number): Delay | undefined {
+    const explainedMs = TURNS * this.eventLoop.turnMs(nowMs)
     return this.logs
-      .map(({ syncs, window }) => window.read(nowMs, syncs.log?.busyMs))
+      .map(({ syncs, window }) => window.read(nowMs, syncs.log?.busyMs, explainedMs))
       .reduce(worseOf, undefined)
   }
 

@@ -9,7 +9,10 @@ import type { NodeId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 
-const PING = { name: 'delay.ping', request: s.struct({}), response: s.struct({}) }
+/** The response is how long a turn of the peer's event loop takes; nothing while it warms up. */
+const PING = { name: 'delay.ping', request: s.struct({}), response: s.optional(s.u53) }
+/** A round trip is slow only if it takes longer than this many turns of the slower event loop. */
+const TURNS = 8
 const PING_TIMEOUT_MS = 10_000
 
 interface Link {
@@ -17,7 +20,7 @@ interface Link {
   readonly zone: string
   readonly window: DelayWindow
   fastestMs: number
-  sentAtMs: number | undefined
+  isPinging: boolean
   answeredAtMs: number
   wasSlow: boolean
 }
@@ -26,25 +29,32 @@ export class LinkMeter {
   private readonly clock: Clock
   private readonly calls: Pick<PeerCalls, 'call'>
   private readonly floorMs: number
+  private readonly turnMs: () => number | undefined
   private readonly links = new Map<NodeId, Link>()
 
-  constructor(clock: Clock, calls: Pick<PeerCalls, 'call' | 'register'>, floorMs: number) {
+  constructor(
+    clock: Clock,
+    calls: Pick<PeerCalls, 'call' | 'register'>,
+    floorMs: number,
+    turnMs: () => number | undefined,
+  ) {
+    this.turnMs = turnMs
     this.clock = clock
     this.calls = calls
     this.floorMs = floorMs
-    calls.register(PING, () => ({}))
+    calls.register(PING, turnMs)
   }
 
   /** Pings the peer if the last answer is `intervalMs` old, or at once if that answer was late. */
   ping(node: NodeId, zone: string, intervalMs: number, nowMs: number): void {
     const link = this.linkTo(node, zone)
-    if (link.sentAtMs !== undefined) return
+    if (link.isPinging) return
     if (link.wasSlow || nowMs - link.answeredAtMs >= intervalMs) void this.time(node, link, nowMs)
   }
 
   read(nowMs: number): readonly LinkDelay[] {
-    return [...this.links].flatMap(([node, { window, sentAtMs = nowMs, fastestMs }]) => {
-      const delay = window.read(nowMs, nowMs - sentAtMs - fastestMs)
+    return [...this.links].flatMap(([node, { window }]) => {
+      const delay = window.read(nowMs)
       return delay === undefined ? [] : { node, delay }
     })
   }
@@ -61,7 +71,7 @@ export class LinkMeter {
       zone,
       window: new DelayWindow(this.floorMs),
       fastestMs: Number.POSITIVE_INFINITY,
-      sentAtMs: undefined,
+      isPinging: false,
       answeredAtMs: Number.NEGATIVE_INFINITY,
       wasSlow: false,
     }
@@ -70,20 +80,21 @@ export class LinkMeter {
   }
 
   private async time(node: NodeId, link: Link, sentAtMs: number): Promise<void> {
-    link.sentAtMs = sentAtMs
+    link.isPinging = true
     link.wasSlow = false
     try {
-      await this.calls.call(node, PING, {}, PING_TIMEOUT_MS)
+      const peerTurnMs = await this.calls.call(node, PING, {}, PING_TIMEOUT_MS)
       const nowMs = this.clock.monotonic()
       link.fastestMs = Math.min(link.fastestMs, nowMs - sentAtMs)
       const ms = nowMs - sentAtMs - link.fastestMs
-      link.window.record(ms, nowMs)
-      link.wasSlow = ms >= this.floorMs
+      const explainedMs = TURNS * Math.max(peerTurnMs ?? ms, this.turnMs() ?? ms)
+      link.window.record(ms, nowMs, explainedMs)
+      link.wasSlow = ms >= this.floorMs && ms > explainedMs
     } catch (error) {
       // A peer that does not answer is a matter for failure detection.
       if (!(error instanceof EastGuardError)) throw error
     } finally {
-      link.sentAtMs = undefined
+      link.isPinging = false
       link.answeredAtMs = this.clock.monotonic()
     }
   }

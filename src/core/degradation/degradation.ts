@@ -48,6 +48,10 @@ export class Degradation {
     this.startedMs = nowMs
   }
 
+  isWarmingUp(nowMs: number): boolean {
+    return nowMs - this.startedMs < WARM_UP_MS
+  }
+
   update(reports: Reports, cluster: ClusterFacts, nowMs: number): void {
     const places = Math.floor((cluster.members - 1) / 2)
     if (this.cause === undefined) {
@@ -66,7 +70,7 @@ export class Degradation {
   private find(reports: Reports, nowMs: number): Slowness | undefined {
     let found: Slowness | undefined
     for (const resource of RESOURCES) {
-      const isWarmingUp = resource === 'event loop' && nowMs - this.startedMs < WARM_UP_MS
+      const isWarmingUp = resource === 'event loop' && this.isWarmingUp(nowMs)
       if (isWarmingUp || (reports.peers.size > 0 && isOverloaded(reports, resource)))
         this.excusedAtMs.set(resource, nowMs)
       if (isWarmingUp) continue

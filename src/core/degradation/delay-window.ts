@@ -28,8 +28,8 @@ export class DelayWindow {
     this.floorMs = floorMs
   }
 
-  /** Adds an operation that has just ended. */
-  record(ms: number, nowMs: number): void {
+  /** Adds an operation that has just ended. It is not slow if it took at most `explainedMs`. */
+  record(ms: number, nowMs: number, explainedMs: number = 0): void {
     const number = Math.floor(nowMs / BUCKET_MS)
     let bucket = this.buckets.at(-1)
     if (bucket?.number !== number) {
@@ -37,16 +37,16 @@ export class DelayWindow {
       bucket = { number, sumMs: 0, squares: 0, slowMs: 0 }
       this.buckets.push(bucket)
     }
-    this.add(bucket, ms)
-    if (ms >= STALL_FACTOR * this.floorMs)
+    this.add(bucket, ms, explainedMs)
+    if (ms >= STALL_FACTOR * this.floorMs && ms > explainedMs)
       this.stalls.push({ atMs: nowMs, ms: Math.min(ms, STALLED_MS_MAX) })
   }
 
   /** `runningMs` is the age of an unfinished operation. Undefined if none was timed recently. */
-  read(nowMs: number, runningMs: number = 0): Delay | undefined {
+  read(nowMs: number, runningMs: number = 0, explainedMs: number = 0): Delay | undefined {
     this.expire(nowMs)
     const total = { number: 0, sumMs: 0, squares: 0, slowMs: 0 }
-    if (runningMs >= this.floorMs) this.add(total, runningMs)
+    if (runningMs >= this.floorMs) this.add(total, runningMs, explainedMs)
     else if (this.buckets.length === 0) return undefined
     for (const { sumMs, squares, slowMs } of this.buckets) {
       total.sumMs += sumMs
@@ -60,10 +60,10 @@ export class DelayWindow {
     }
   }
 
-  private add(bucket: Bucket, ms: number): void {
+  private add(bucket: Bucket, ms: number, explainedMs: number): void {
     bucket.sumMs += ms
     bucket.squares += ms * ms
-    if (ms >= this.floorMs) bucket.slowMs += Math.min(ms, SLOW_MS_MAX)
+    if (ms >= this.floorMs && ms > explainedMs) bucket.slowMs += Math.min(ms, SLOW_MS_MAX)
   }
 
   private expire(nowMs: number): void {

@@ -66,10 +66,13 @@ export function findSlowness(
   const ms = figure(delay, pattern)
   if (resource !== 'event loop' && isExplainedBy(own.eventLoop, delay, pattern)) return undefined
   const others = peers.flatMap((peer) =>
-    resource === 'link' ? otherLinks(reports, peer) : (delayOf(peer, resource) ?? []),
+    (resource === 'link' ? otherLinks(reports, peer) : [delayOf(peer, resource) ?? []].flat()).map(
+      // A peer with a late event loop would be no quicker.
+      (other) => Math.max(figure(other, pattern), figure(peer.eventLoop, pattern)),
+    ),
   )
   if (others.length === 0 && pattern !== 'lasting') return undefined
-  const peersMs = upperMedian(others.map((other) => figure(other, pattern)))
+  const peersMs = upperMedian(others)
   return ms >= PEER_FACTOR * peersMs ? { resource, pattern, ms, peersMs } : undefined
 }
 

@@ -89,7 +89,12 @@ test('a spare broker takes over, and at most a minority is degraded', () =>
     await degrade(run, 0)
     await degrade(run, 1)
     assert.deepEqual(
-      run.topics.map((topic) => run.replicasOf(topic).toSorted((a, b) => a - b).join()),
+      run.topics.map((topic) =>
+        run
+          .replicasOf(topic)
+          .toSorted((a, b) => a - b)
+          .join(),
+      ),
       run.topics.map(() => '2,3,4'),
     )
     run.slowDisk(2, () => 100)
