@@ -140,6 +140,7 @@ export class Coordinator {
         this.placer.candidates(range, state)
     this.ranges = new RangeReconcileQueue({
       ...common,
+      drainTimeoutMs: options.drainTimeoutMs,
       candidatesOf: forAny('open'),
       isWritten: (key) => this.isWritten(key),
       // A snapshot counts once when it is built and once for each copy that is sent.

@@ -16,6 +16,7 @@ import type {
   ReconcilerView,
 } from '../../core/segment/reconciler-types.ts'
 import { RollLimiter } from '../../core/segment/roll-limiter.ts'
+import { HandOverPacer, RestorePacer } from '../../core/segment/roll-pacers.ts'
 import type { RollReason } from '../../core/segment/roll-requester.ts'
 import { StagingLimiter } from '../../core/segment/staging-limiter.ts'
 import type { SegmentTiming } from '../../core/segment/types.ts'
@@ -41,11 +42,6 @@ const LIMIT_SHARES: Readonly<Record<Exclude<Priority, 'drain'>, number>> = {
 const DRAIN_ROLLS_MAX = 3
 /** Other work is admitted while fewer rolls are in progress. Stuck rolls do not count. */
 const ROLLS_MIN = 16
-/** Rolls that only add a replica are paced. They start in groups, which share frames and syncs. */
-const RESTORE_INTERVAL_MS = 250
-const RESTORES_PER_INTERVAL = 12
-/** The interval is this many times longer while the broker is overloaded. */
-const OVERLOAD_SLOWDOWN = 8
 /** Reconcilers stepped per tick for their time-outs, with a roll in progress and without. */
 const ROLL_CHECKS_MAX = 32
 const CHECKS_MAX = 8
@@ -87,6 +83,7 @@ export interface RangeReconcileQueueOptions {
   readonly clock: Clock
   readonly random: Random
   readonly timing: SegmentTiming
+  readonly drainTimeoutMs: number
   topic(topicId: TopicId): Topic | undefined
   /** Placement candidates for the range. */
   candidatesOf(range: string): Candidates
@@ -121,8 +118,8 @@ export class RangeReconcileQueue {
   private readonly awaitingStage = new Set<RangeTask>()
   /** The range whose turn it is to regain a replica, while it is stepped. */
   private restoring: RangeTask | undefined
-  private restoreIntervalEndMs = Number.NEGATIVE_INFINITY
-  private restoresLeft = 0
+  private readonly restorePacer = new RestorePacer()
+  private readonly handOverPacer: HandOverPacer
   /** Whether the staging limit held back the reconciler that is being stepped. */
   private isStageDenied = false
   private filling = false
@@ -133,6 +130,7 @@ export class RangeReconcileQueue {
   constructor(options: RangeReconcileQueueOptions) {
     this.options = options
     this.stagingLimiter = new StagingLimiter(options.timing)
+    this.handOverPacer = new HandOverPacer(options.drainTimeoutMs)
     this.rollLimiter = new RollLimiter(options.timing)
   }
 
@@ -310,7 +308,7 @@ export class RangeReconcileQueue {
   private admits(priority: Priority): boolean {
     if (priority === 'drain')
       return this.drainRolls.size < DRAIN_ROLLS_MAX && this.admits('routine')
-    if (isRestore(priority) && this.restoresLeft === 0 && this.now < this.restoreIntervalEndMs)
+    if (isRestore(priority) && !this.restorePacer.admits(priority === 'restore-written', this.now))
       return false
     return this.rolling.size < Math.max(ROLLS_MIN, this.rollLimiter.count * LIMIT_SHARES[priority])
   }
@@ -358,26 +356,24 @@ export class RangeReconcileQueue {
 
   /** A draining or returning broker affects all its ranges, so those rolls queue again and are paced. */
   private mayAsk(task: RangeTask, { why, urgent, awaited }: RollReason): boolean {
-    if (urgent || awaited === true || why === 'degraded') return this.admits('leader')
+    const isWritten = this.options.isWritten(task.key)
+    if (urgent || why === 'degraded') return this.admits('leader')
+    if (awaited === true) {
+      if (!this.admits('leader')) return false
+      return (
+        !isWritten || this.handOverPacer.tryStart(this.waiting.size + this.watching.size, this.now)
+      )
+    }
     if (why === 'drained') {
       if (this.admits('drain')) this.drainRolls.add(task)
       else this.wait(task.led, task.key, 'drain')
       return this.drainRolls.has(task)
     }
     if (this.restoring !== task) {
-      this.wait(
-        task.led,
-        task.key,
-        this.options.isWritten(task.key) ? 'restore-written' : 'restore',
-      )
+      this.wait(task.led, task.key, isWritten ? 'restore-written' : 'restore')
       return false
     }
-    if (this.now >= this.restoreIntervalEndMs) {
-      const slowdown = this.options.isOverloaded() ? OVERLOAD_SLOWDOWN : 1
-      this.restoreIntervalEndMs = this.now + slowdown * RESTORE_INTERVAL_MS
-      this.restoresLeft = RESTORES_PER_INTERVAL
-    }
-    this.restoresLeft--
+    this.restorePacer.onStarted(isWritten, this.options.isOverloaded(), this.now)
     return true
   }
 

@@ -50,6 +50,8 @@ export interface ControlOptions {
   readonly timing: SegmentTiming
   /** Lease renewal interval. */
   readonly leaseSyncMs: number
+  /** How long a broker that stops waits for its segments to move. */
+  readonly drainTimeoutMs: number
   /** All known brokers, including this one. */
   brokers(): readonly SeenBroker[]
   /** Age of the log store's oldest pending write or sync; 0 if there is none. */

@@ -234,7 +234,7 @@ export class DegradationMonitor {
       disk: this.disk.read(nowMs),
       eventLoop: this.eventLoop.read(nowMs),
       links: this.links.read(nowMs),
-      ...this.work.read(nowMs),
+      ...this.work.read(),
     }
   }
 

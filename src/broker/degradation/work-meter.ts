@@ -5,7 +5,7 @@ import type { DelayReport } from '../../model/cluster/delays.ts'
 
 const SAMPLE_MS = 250
 /** The rate of this last part counts if it is higher, so that a sudden overload shows before its delays do. */
-const RECENT_MS = 750
+const RECENT_MS = 500
 
 export interface WorkTotals {
   readonly writtenBytes: number
@@ -35,8 +35,10 @@ export class WorkMeter {
     while (nowMs - (samples[1]?.atMs ?? nowMs) >= WINDOW_MS) samples.shift()
   }
 
-  read(nowMs: number): Rates {
-    const now = { atMs: nowMs, ...this.totals() }
+  /** As of the last sample, because reading the CPU time takes a system call. */
+  read(): Rates {
+    const now = this.samples.at(-1) ?? { atMs: 0, ...this.totals() }
+    const nowMs = now.atMs
     const [oldest = now] = this.samples
     const recent = this.samples.findLast(({ atMs }) => nowMs - atMs >= RECENT_MS) ?? oldest
     const since = (from: Sample, field: keyof WorkTotals): number =>

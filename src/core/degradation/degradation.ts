@@ -25,7 +25,7 @@ const FORGET_MS = 1_800_000
 /** A slow moment adds this to the wait, so that rare ones cannot keep a broker out for ever. */
 const SETBACK_MS = 15_000
 /** A broker that has just started is compiling its code and opening connections. */
-const WARM_UP_MS = 10_000
+const WARM_UP_MS = 8000
 
 export interface ClusterFacts {
   /** The live brokers that may hold segments, this one and degraded ones included. */
@@ -41,7 +41,7 @@ export class Degradation {
   private quietMs = 0
   private returnAtMs = Number.NEGATIVE_INFINITY
   private setBackAtMs = Number.NEGATIVE_INFINITY
-  /** When work or a start last explained delays. Stalls count again once those have left the window. */
+  /** When work or a start last explained delays. Delays count again once those have left their window. */
   private readonly excusedAtMs = new Map<Resource, number>()
 
   constructor(nowMs: number) {
@@ -73,8 +73,8 @@ export class Degradation {
       const isWarmingUp = resource === 'event loop' && this.isWarmingUp(nowMs)
       if (isWarmingUp || (reports.peers.size > 0 && isOverloaded(reports, resource)))
         this.excusedAtMs.set(resource, nowMs)
-      if (isWarmingUp) continue
       const excusedMs = nowMs - (this.excusedAtMs.get(resource) ?? Number.NEGATIVE_INFINITY)
+      if (excusedMs < WINDOW_MS) continue
       const patterns: Pattern[] =
         excusedMs < STALL_WINDOW_MS ? ['steady'] : ['steady', 'intermittent']
       for (const pattern of patterns) found ??= findSlowness(reports, resource, pattern)

@@ -39,6 +39,7 @@ export function openControl(
     },
     timing: settings.segmentTiming,
     leaseSyncMs: settings.leaseSyncMs,
+    drainTimeoutMs: settings.drainTimeoutMs,
     brokers: () => [own, ...discovery.known().map(seenBroker)],
     oldestSyncMs: () => store.oldestSyncAgeMs(),
     diskFull: () => store.isFull,

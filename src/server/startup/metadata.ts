@@ -231,6 +231,7 @@ function createRebalancer(
     replaceMs: membership.replaceMs,
     liveBrokers: () => discovery.membershipView() ?? EMPTY_VIEW,
     hasTopics: (shard) => log.shards.stateMachineOf(shard).state.topics.size > 0,
+    hasLocalTopics: () => log.localTopics().size > 0,
     degraded,
     isRecovering,
     registry: log.state,

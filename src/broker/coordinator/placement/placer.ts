@@ -80,7 +80,10 @@ export class Placer {
     this.reports.tick(this.now)
     this.recent.fade(this.now, reportIntervalMs(metadata.state))
     this.turnTaker.tick(this.now)
-    const brokers = autoBalance && shards.leads(0) !== undefined ? this.eligible([]) : []
+    // A recovering broker is about to change the loads.
+    const isBalancer = autoBalance && shards.leads(0) !== undefined
+    const brokers =
+      isBalancer && this.brokers.recoveringBrokers().length === 0 ? this.eligible([]) : []
     this.balancer.tick(
       brokers.filter(({ node }) => this.cluster.reportOf(node) !== undefined),
       this.now,

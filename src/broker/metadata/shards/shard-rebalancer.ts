@@ -22,6 +22,8 @@ const FOLLOW_UP_MS = 50
 const STEPS_MAX = 32
 /** A shard without topics has little to copy and no leases to interrupt. */
 const EMPTY_STEP_COST = 1 / 32
+/** Leadership transfers per pass, if there are topics. Elections share an event loop with writes. */
+const TRANSFERS_MAX = 2
 /** The share of `stableMs` that applies to a new cluster. */
 const NEW_CLUSTER_STABLE_SHARE = 1 / 8
 /**
@@ -50,6 +52,7 @@ export interface ShardRebalancerOptions extends ShardPlannerOptions {
   readonly degraded: DegradedBrokers
   liveBrokers(): LiveBrokers
   hasTopics(shard: number): boolean
+  hasLocalTopics(): boolean
   /** Whether the broker is replaying its WAL. It would grant no leases until it has finished. */
   isRecovering(node: NodeId): boolean
   /** Stores the number of voters in shard 0. */
@@ -73,6 +76,7 @@ export class ShardRebalancer {
   private isSettingVoters = false
   /** Steps left until the next tick. */
   private budget = 0
+  private transfersLeft = 0
   private followUp: Timer | undefined
   private steppedAt = Number.NEGATIVE_INFINITY
   /** `stableSince` of the last view in which this broker was the cluster's only voter. */
@@ -137,6 +141,7 @@ export class ShardRebalancer {
     if (this.registryLoaded !== 'yes' || this.isAwaitingBrokers(now)) return this.loadRegistry()
     this.updateVoters()
     const plan = this.currentPlan()
+    this.transfersLeft = this.options.hasLocalTopics() ? TRANSFERS_MAX : Number.POSITIVE_INFINITY
     for (let shard = 0; shard < shards.count && this.budget > 0; shard++) {
       const step = this.step(shard, plan)
       if (step === undefined) continue
@@ -247,7 +252,7 @@ export class ShardRebalancer {
   private begin(shard: number, step: ShardStep): boolean {
     const { shards } = this.options
     const { kind, node } = step
-    if (kind === 'hand-over' && this.isBackingOff(shard)) return false
+    if (kind === 'hand-over' && (this.transfersLeft === 0 || this.isBackingOff(shard))) return false
     if (kind === 'hand-over' && this.options.isRecovering(node)) return false
     const refusal =
       kind === 'hand-over'
@@ -265,6 +270,7 @@ export class ShardRebalancer {
   }
 
   private recordTransfer(shard: number): void {
+    this.transfersLeft--
     const at = this.options.clock.monotonic()
     const last = this.transfers.get(shard)
     const isRepeat = last !== undefined && at - last.at < 2 * TRANSFER_PAUSE_MAX_MS

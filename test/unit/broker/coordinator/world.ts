@@ -272,6 +272,7 @@ export class World {
       diskFull: () => machine.diskFull,
       diskUsage: () => ({ freeBytes: 2 ** 30, storedBytes: 0 }),
       autoBalance: false,
+      drainTimeoutMs: 10_000,
       degraded: new DegradedBrokers(),
       onDelays: () => {},
       send: (to, messages) => this.send(machine, to, messages),

@@ -51,6 +51,7 @@ function rebalancerOf(
     replaceMs: 10_000,
     liveBrokers: () => ({ stableSince: 0, brokers }),
     hasTopics: () => true,
+    hasLocalTopics: () => false,
     isRecovering: () => false,
     degraded: new DegradedBrokers(),
     registry: { nodes: nodes(), cluster: undefined },
