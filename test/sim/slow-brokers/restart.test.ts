@@ -1,0 +1,44 @@
+// A planned restart moves load gradually, and is not taken for slowness.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { slowRun } from './run.ts'
+
+const RANGES = 30
+
+test('written ranges leave a stopping broker and return to it a few at a time', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(RANGES)
+    await run.startLoad()
+    const { now } = run
+    const stopped = run.stop(2)
+    await run.waitFor('the first range moves', 1000, () => run.openSegmentsOn(2) < RANGES)
+    await run.wait(200)
+    assert.ok(run.openSegmentsOn(2) >= RANGES / 2, `${run.openSegmentsOn(2)} are left`)
+    await stopped
+    assert.equal(run.openSegmentsOn(2), 0)
+
+    await run.restart(2)
+    await run.waitFor('the first range returns', 10_000, () => run.openSegmentsOn(2) > 0)
+    await run.wait(1000)
+    assert.ok(run.openSegmentsOn(2) <= RANGES / 2, `${run.openSegmentsOn(2)} have returned`)
+    await run.waitFor('all have returned', 4000, () => run.openSegmentsOn(2) === RANGES)
+    assert.ok(run.slowestSince(now) < 200)
+  }))
+
+test('a broker that is slow only while it warms up is not degraded, nor are its peers', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(6)
+    await run.startLoad()
+    await run.stop(2)
+    await run.restart(2)
+    const recover = run.starve(2, 200)
+    for (let ms = 0; ms < 15_000; ms += 500) {
+      if (ms === 7000) recover()
+      await run.wait(500)
+      assert.deepEqual(run.degraded, [])
+    }
+    assert.equal(run.openSegmentsOn(2), 6)
+  }))
