@@ -30,6 +30,8 @@ interface LedShardOptions {
 export class LedShard {
   readonly shard: number
   readonly term: number
+  /** When this broker began to coordinate the shard. */
+  readonly sinceMs: number
   readonly metadataLag: MetadataLagDetector = new MetadataLagDetector()
   private readonly grantor: LeaseGrantor
   private readonly leading = new Map<NodeId, LeaderLease>()
@@ -39,6 +41,7 @@ export class LedShard {
   constructor({ shard, term, topics, grantor, nowMs }: LedShardOptions) {
     this.shard = shard
     this.term = term
+    this.sinceMs = nowMs
     this.grantor = grantor
     grantor.onElected(shard, nowMs)
     for (const topic of topics) this.onTopicChanged(topic.topicId, topic, nowMs)

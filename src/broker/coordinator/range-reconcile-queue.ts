@@ -42,6 +42,8 @@ const LIMIT_SHARES: Readonly<Record<Exclude<Priority, 'drain'>, number>> = {
 const DRAIN_ROLLS_MAX = 3
 /** Other work is admitted while fewer rolls are in progress. Stuck rolls do not count. */
 const ROLLS_MIN = 16
+/** A new coordinator learns which ranges are written from the next load reports. */
+const RATES_UNKNOWN_MS = 2000
 /** Reconcilers stepped per tick for their time-outs, with a roll in progress and without. */
 const ROLL_CHECKS_MAX = 32
 const CHECKS_MAX = 8
@@ -369,11 +371,12 @@ export class RangeReconcileQueue {
       else this.wait(task.led, task.key, 'drain')
       return this.drainRolls.has(task)
     }
+    const mayBeWritten = isWritten || this.now - task.led.sinceMs < RATES_UNKNOWN_MS
     if (this.restoring !== task) {
-      this.wait(task.led, task.key, isWritten ? 'restore-written' : 'restore')
+      this.wait(task.led, task.key, mayBeWritten ? 'restore-written' : 'restore')
       return false
     }
-    this.restorePacer.onStarted(isWritten, this.options.isOverloaded(), this.now)
+    this.restorePacer.onStarted(mayBeWritten, this.options.isOverloaded(), this.now)
     return true
   }
 
