@@ -41,6 +41,7 @@ export interface RepairOptions {
     readonly displayName: string
     readonly journalFileBytes: number
     readonly walDir?: string
+    readonly dataDir?: string
   }
   /** The WAL is lost: keep what the segment files hold. */
   readonly withoutWal?: boolean
@@ -54,8 +55,8 @@ export interface RepairOptions {
  */
 export async function repairDataDir(options: RepairOptions): Promise<boolean> {
   const { disk, openDisk, random, log } = options.ports
-  const { displayName, walDir: dir = IN_DATA_DIR } = options.settings
-  const walDir = openDisk && { dir, openDisk, log }
+  const { displayName, walDir: dir = IN_DATA_DIR, dataDir: path = '' } = options.settings
+  const walDir = openDisk && { dir, dataDir: path, openDisk, log }
   const locked = await lockDataDir(
     { disk, random, displayName, journalDir: JOURNAL_DIR, walDir },
     options.withoutWal,

@@ -119,12 +119,13 @@ async function startAdminListener(startup: Startup): Promise<Address> {
 async function openDataDirectory(startup: Startup): Promise<DataDir> {
   const { ports, settings, shutdown } = startup
   const { openDisk, log } = ports
+  const { walDir: dir = IN_DATA_DIR, dataDir: path = '' } = settings
   const dataDir = await openDataDir({
     disk: ports.disk,
     random: ports.random,
     displayName: settings.displayName,
     journalDir: JOURNAL_DIR,
-    walDir: openDisk && { dir: settings.walDir ?? IN_DATA_DIR, openDisk, log },
+    walDir: openDisk && { dir, dataDir: path, openDisk, log },
   })
   shutdown.add(() => dataDir.close())
   if (dataDir.walDisk !== undefined) await watchWalDevice(startup, dataDir.walDisk)

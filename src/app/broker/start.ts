@@ -204,6 +204,7 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     journalFileBytes: JOURNAL_FILE_BYTES,
     metadataShards: config.metadataShards,
     metadataTiming: METADATA_TIMING,
+    dataDir: resolve(config.dataDir),
     walDir: config.walDir === '' ? '' : resolve(config.walDir),
     walFileBytes: config.walFileBytes,
     walFilesMax: config.walFilesMax,

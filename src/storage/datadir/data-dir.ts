@@ -112,7 +112,7 @@ export function staleDataDirError(node: NodeId, by: NodeId): EastGuardError {
       'Acknowledged writes or votes may be missing, so it cannot be used with this node id',
     {
       detail: { node, by },
-      hint: 'give the broker an empty data directory: it joins the cluster as a new node',
+      hint: 'give the broker an empty data directory, and an empty wal_dir if it has one: it joins the cluster as a new node',
     },
   )
 }

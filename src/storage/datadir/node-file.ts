@@ -10,7 +10,7 @@
 // each log (see data-dir.ts). `starts` lists this node's recent boots. `met` has each peer's latest
 // known boot, least recently seen first. `refusedBy` marks the directory as stale.
 //
-// With `wal_dir` the format is 6 and adds `"wal": { "dir": "...", "discard": "..." }` (see
+// With `wal_dir` the format is 6 and adds `"wal": { "dir", "discard", "dataDir" }` (see
 // wal-location.ts). Releases that know only format 5 refuse it, instead of looking for the log in
 // the data directory. Without the key the format stays 5, so that they can be rolled back to.
 
@@ -62,6 +62,8 @@ export interface NodeRecord {
         readonly dir: string
         /** Holds a whole or partial copy that an unfinished move must remove. */
         readonly discard: string | undefined
+        /** Where this data directory was when the record was written. */
+        readonly dataDir: string
       }
     | undefined
 }

@@ -46,6 +46,15 @@ export function occupiedError(
   )
 }
 
+/** The data directory is no longer at `before`, where it used the log in `current`. */
+export function relocatedError(current: string, before: string): EastGuardError {
+  return mismatch(
+    current,
+    `was last used by the data directory ${before}, and is left as it is`,
+    `if this data directory is a copy, copy ${current} too and set wal_dir to that copy. If you moved it, start the broker once with wal_dir=${current}`,
+  )
+}
+
 /** For an offline tool, which opens only the directories that it is given. */
 export function elsewhereError(current: string): EastGuardError {
   return mismatch(current, 'is needed too', 'name it, or its copy, with --wal-dir')

@@ -16,6 +16,9 @@
 //
 // If the recorded directory has no valid log and the configured one has, the operator has moved,
 // remounted or restored it, and it is used where it is.
+//
+// A data directory at a new path may be a copy, whose node.json names the original's log. It
+// therefore opens no directory but the configured one.
 
 import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -32,6 +35,7 @@ import {
   inUseError,
   noDirectoryError,
   occupiedError,
+  relocatedError,
   unusableError,
   walFaultError,
 } from './wal-errors.ts'
@@ -42,6 +46,8 @@ export const LOCK_FILE = 'lock'
 export interface WalDirOptions {
   /** An absolute path, or IN_DATA_DIR. */
   readonly dir: string
+  /** The absolute path of the data directory. */
+  readonly dataDir: string
   /** Does no IO. */
   readonly openDisk: (dir: string) => Disk
   readonly log: Log
@@ -54,6 +60,7 @@ export class WalLocation {
   private readonly locked = new Map<string, { readonly disk: Disk; readonly lock: DiskLock }>()
   /** The directory of the broker's log, once it is found. */
   private dir: string = IN_DATA_DIR
+  private isRelocated = false
 
   /** The caller holds the lock of `data`. */
   constructor(data: Disk, options: WalDirOptions | undefined) {
@@ -73,6 +80,8 @@ export class WalLocation {
     const recorded = record === undefined ? wanted : (record.wal?.dir ?? IN_DATA_DIR)
     if (!(await this.lock(wanted)) && (record === undefined || recorded !== wanted))
       throw noDirectoryError(wanted)
+    this.isRelocated = record?.wal !== undefined && record.wal.dataDir !== this.dataDir
+    if (record !== undefined && this.isOfAnother(recorded)) return await this.findCopy(record)
     const refusal = await this.refusalOf(recorded, record)
     this.dir = recorded
     const isOccupied = recorded !== wanted && (await this.isOccupied(wanted, record))
@@ -114,7 +123,7 @@ export class WalLocation {
 
   /** `record` with the directory that was found. */
   recordedIn(record: NodeRecord): NodeRecord {
-    return located(record, this.dir, record.wal?.discard)
+    return this.located(record, this.dir, record.wal?.discard)
   }
 
   /** Moves the log that was found to the configured directory. Returns the record to write next. */
@@ -127,9 +136,9 @@ export class WalLocation {
         from: nameOf(from),
         to: nameOf(wanted),
       })
-      await writeNodeFile(this.data, located(record, from, wanted))
+      await writeNodeFile(this.data, this.located(record, from, wanted))
       await this.copyTo(wanted)
-      record = located(record, wanted, from)
+      record = this.located(record, wanted, from)
       await writeNodeFile(this.data, record)
       this.dir = wanted
       record = await this.finishMove(record)
@@ -141,6 +150,30 @@ export class WalLocation {
 
   close(): Promise<void> {
     return this.release(() => true)
+  }
+
+  private get dataDir(): string {
+    return this.options?.dataDir ?? ''
+  }
+
+  /** Whether the directory may be in use by the original of this data directory. */
+  private isOfAnother(dir: string): boolean {
+    return this.isRelocated && dir !== IN_DATA_DIR && dir !== this.wanted
+  }
+
+  private async findCopy(record: NodeRecord): Promise<void> {
+    const { wal } = record
+    assert(wal !== undefined, 'the recorded log is outside the data directory')
+    if (wal.discard !== undefined || (await walFiles(this.diskOf(this.wanted))).length === 0)
+      throw relocatedError(wal.dir, wal.dataDir)
+    const refusal = await this.refusalOf(this.wanted, record)
+    if (refusal !== undefined) throw refusal
+    this.dir = this.wanted
+  }
+
+  private located(record: NodeRecord, dir: string, discard: string | undefined): NodeRecord {
+    const isDefault = dir === IN_DATA_DIR && discard === undefined
+    return { ...record, wal: isDefault ? undefined : { dir, discard, dataDir: this.dataDir } }
   }
 
   private async copyTo(dir: string): Promise<void> {
@@ -167,11 +200,12 @@ export class WalLocation {
       const fields = { dir: nameOf(dir) }
       this.options?.log.warn('files left by a move of the write-ahead log were not removed', fields)
     }
-    return located(record, this.dir, undefined)
+    return this.located(record, this.dir, undefined)
   }
 
   /** False if the directory is unavailable, or holds anything but a copy of the broker's log. */
   private async mayDiscard(dir: string, record: NodeRecord): Promise<boolean> {
+    if (this.isOfAnother(dir)) return false
     const isLocked = await this.lock(dir).catch((error: unknown) => {
       if (error instanceof EastGuardError && dir !== this.wanted) return false
       throw error
@@ -252,11 +286,6 @@ const MISSING: LogFault = { kind: 'missing', text: 'is missing: the directory do
 /** For a log in the data directory. */
 export function partError(dir: string, { text }: LogFault): EastGuardError {
   return new EastGuardError('DATA_DIR_MISMATCH', `${dir}/ ${text}`, { detail: { part: dir } })
-}
-
-function located(record: NodeRecord, dir: string, discard: string | undefined): NodeRecord {
-  const isDefault = dir === IN_DATA_DIR && discard === undefined
-  return { ...record, wal: isDefault ? undefined : { dir, discard } }
 }
 
 function nameOf(dir: string): string {

@@ -52,7 +52,7 @@ class Host {
     this.mounts.get(dir)?.() ?? subDisk(this.sim.mount(), dir)
 
   start(dir: string, dataDir: string = 'data'): Promise<StoredBroker> {
-    const walDir = { dir, openDisk: this.openDisk, log: keptLog() }
+    const walDir = { dir, dataDir, openDisk: this.openDisk, log: keptLog() }
     return openStored(this.openDisk(dataDir), seed++, { walDir })
   }
 
@@ -60,7 +60,13 @@ class Host {
     const ports = { clock: manualClock(), random: seededRandom(seed++), log: keptLog() }
     return repairDataDir({
       ports: { ...ports, disk: this.openDisk('data'), openDisk: this.openDisk },
-      settings: { ...SMALL, displayName: 'test', journalFileBytes: 16 * 1024, walDir },
+      settings: {
+        ...SMALL,
+        displayName: 'test',
+        journalFileBytes: 16 * 1024,
+        walDir,
+        dataDir: 'data',
+      },
       withoutWal,
       accept: async () => accepts,
     })
@@ -106,8 +112,13 @@ class Host {
     return this.refuses(() => this.start(dir, dataDir), 'DATA_DIR_MISMATCH', words)
   }
 
-  async serves(dir: string, expected: Expected, note: string = ''): Promise<void> {
-    const running = await this.start(dir)
+  async serves(
+    dir: string,
+    expected: Expected,
+    note: string = '',
+    dataDir?: string,
+  ): Promise<void> {
+    const running = await this.start(dir, dataDir)
     const { batches, error } = await readAll(running, expected.topicId, 0)
     assert.equal(error, undefined, note)
     assert.deepEqual(batches, expected.batches[0], note)
@@ -260,6 +271,27 @@ test('a WAL that was remounted or moved by hand is used where it is, unless the 
   await host.sim.mount().remove('b')
   await host.serves(NONE, expected)
   assert.equal(host.format, 5)
+})
+
+test("a copy of a data directory never moves the original's WAL, and starts with a copy of it", async () => {
+  const { host, expected } = await killed('a')
+  await host.put('other/', host.files('data/'))
+  for (const dir of [NONE, 'b'])
+    await host.mismatches(dir, /in a was last used by the data directory data.*copy a too/, 'other')
+  const original = host.files('a/')
+  await host.put('b/', original)
+  await host.serves('b', expected, '', 'other')
+  await host.serves(NONE, expected, '', 'other')
+  assert.deepEqual(host.files('a/'), original)
+  await host.serves('a', expected)
+})
+
+test('a moved data directory keeps its wal_dir, and can change it at the next start', async () => {
+  const { host, expected } = await killed('a')
+  await host.put('other/', host.files('data/'))
+  await host.sim.mount().remove('data')
+  for (const dir of ['a', 'b']) await host.serves(dir, expected, '', 'other')
+  assert.deepEqual(host.logDirs, ['b'])
 })
 
 /** Kills the broker before its first such operation. */
