@@ -91,9 +91,9 @@ export class ControlPlane implements CoordinatorClient {
     return this.options.degraded.all()
   }
 
-  /** Whether the peer has restarted and is still replaying its WAL. */
-  isRecovering(node: NodeId): boolean {
-    return this.coordinator.brokers.recoveringBrokers().includes(node)
+  /** False if the peer is stopping, or has restarted and is still replaying its WAL. */
+  isServing(node: NodeId): boolean {
+    return !(this.isStopping(node) || this.coordinator.brokers.recoveringBrokers().includes(node))
   }
 
   forceEnd(key: SegmentKey, end: number | undefined): Forceable | CoordinatorRedirect {

@@ -56,7 +56,7 @@ export interface DegradationMonitorOptions {
   isSupported(): boolean
   /** The other live brokers. */
   peers(): readonly Peer[]
-  /** Whether the broker is neither draining nor stopping. */
+  /** Whether the broker is neither draining, stopping nor replaying its WAL. */
   isMember(node: NodeId): boolean
   isRegistered(node: NodeId): boolean
   /** The leaders and followers of this broker's open segments. */

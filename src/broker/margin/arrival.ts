@@ -159,7 +159,15 @@ export class Arrival {
       ANSWER_MS,
     )
     for (const node of live) this.contemporaries.add(node)
-    return obstacle
+    return obstacle === undefined ? undefined : [obstacle, ...this.degradations()].join('; ')
+  }
+
+  /** Open segments have no copy on a degraded broker, which may be what this one waits for. */
+  private degradations(): readonly string[] {
+    const { degraded, brokers } = this.deps.cluster()
+    return brokers.flatMap(({ nodeId, nodeNumber }) =>
+      degraded.has(nodeId) ? `broker ${nodeNumber} is degraded: ${degraded.get(nodeId)}` : [],
+    )
   }
 
   private async judgeByTotals(): Promise<string | undefined> {

@@ -5,6 +5,7 @@ import { type ShardFacts, shardSteps } from '../../core/placement/shard-step.ts'
 import { applyMembersChange } from '../../core/raft/members.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
 import type { NodeId } from '../../model/ids.ts'
+import type { DegradedBrokers } from '../common/degraded-brokers.ts'
 import { deferredShard, type ShardedLog } from './sharded-log.ts'
 import type { ShardRebalancer } from './shards/shard-rebalancer.ts'
 import type { VoterPlacement } from './types.ts'
@@ -12,12 +13,14 @@ import type { VoterPlacement } from './types.ts'
 export function voterPlacement(
   log: ShardedLog,
   rebalancer: ShardRebalancer,
+  degraded: DegradedBrokers,
   self: NodeId,
   configuredVoters: number,
 ): VoterPlacement {
   const { shards } = log
   const coordinates = (shard: number): boolean =>
     shards.leads(shard) !== undefined && shards.holdsLease(shard) && !log.deferred.has(shard)
+  const isDegraded = (node: NodeId): boolean => degraded.has(node)
   return {
     configuredVoters,
     registryLeader: () => shards.leaderOf(CLUSTER_SHARD)?.node,
@@ -35,7 +38,7 @@ export function voterPlacement(
         const view = coordinates(shard) ? shards.view(shard) : undefined
         if (view === undefined) return []
         const { members, settled } = view
-        const facts = { members, self, target, ...rules }
+        const facts = { members, self, target, isDegraded, ...rules }
         const committed = shards.stateMachineOf(shard).members ?? members
         const hasSteps = target.length > 0 && shardSteps(facts).length > 0
         const stages = [

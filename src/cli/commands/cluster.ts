@@ -169,7 +169,7 @@ async function describeCluster(context: CommandContext, waitS: number = 0): Prom
   }
 }
 
-/** Adds the plan of the shards and the progress of drains, which ClusterInfo does not show. */
+/** Adds the plan of the shards, the progress of drains and degraded brokers, which ClusterInfo does not show. */
 async function statusOf(context: CommandContext, info: ClusterInfo): Promise<Status> {
   const { client, call } = context
   const margin = await ifAvailable(marginIfSupported(context))
@@ -179,13 +179,17 @@ async function statusOf(context: CommandContext, info: ClusterInfo): Promise<Sta
         role !== 'member' && state === 'alive' && (shards === 0 || margin?.movingShards === 0),
     )
     .map(({ nodeNumber }) => String(nodeNumber))
-  const alerts = leaving.length === 0 ? [] : await ifSupported(client.admin().listAlerts(call))
-  const drains = alerts.filter(
-    ({ name, subject }) => name === 'DrainStalled' && leaving.includes(subject),
+  const lacksReplicas = info.underReplicated > 0
+  const alerts =
+    leaving.length > 0 || lacksReplicas ? await ifSupported(client.admin().listAlerts(call)) : []
+  const causes = alerts.filter(({ name, subject }) =>
+    name === 'BrokerDegraded'
+      ? lacksReplicas
+      : name === 'DrainStalled' && leaving.includes(subject),
   )
   const reasons = [
     ...unsettled(info, margin),
-    ...drains.flatMap(({ message }) => message.split('; ')),
+    ...causes.flatMap(({ message }) => message.split('; ')),
   ]
   return { info, margin, reasons: [...new Set(reasons)] }
 }

@@ -22,8 +22,8 @@ const QUIET_MS_MIN = 20_000
 const QUIET_MS_MAX = 640_000
 /** After this long in service, a broker's earlier degradations are forgotten. */
 const FORGET_MS = 1_800_000
-/** A slow moment adds this to the wait, so that rare ones cannot keep a broker out for ever. */
-const SETBACK_MS = 15_000
+/** A slow operation adds this multiple of its time to the wait, so rare ones only delay a return. */
+const SETBACK_FACTOR = 30
 /** A broker that has just started is compiling its code and opening connections. */
 const WARM_UP_MS = 8000
 
@@ -40,7 +40,10 @@ export class Degradation {
   private readonly startedMs: number
   private quietMs = 0
   private returnAtMs = Number.NEGATIVE_INFINITY
-  private setBackAtMs = Number.NEGATIVE_INFINITY
+  private updatedAtMs = Number.NEGATIVE_INFINITY
+  private slowAtMs = Number.NEGATIVE_INFINITY
+  /** Until then, the reports still contain the stalls of a fault that has ended. */
+  private ignoresStallsUntilMs = Number.NEGATIVE_INFINITY
   /** When work or a start last explained delays. Delays count again once those have left their window. */
   private readonly excusedAtMs = new Map<Resource, number>()
 
@@ -62,7 +65,9 @@ export class Degradation {
     // Brokers may decide at the same moment, so all use the same order.
     const rank = cluster.degraded.filter((node) => node < reports.self).length
     this.postponeIfSlow(reports, nowMs)
-    if (rank < places && nowMs < this.returnAtMs) return
+    const hasRecovered = nowMs >= this.returnAtMs
+    if (rank < places && !hasRecovered) return
+    if (hasRecovered) this.ignoresStallsUntilMs = this.slowAtMs + STALL_WINDOW_MS
     this.cause = undefined
     this.returnAtMs = nowMs
   }
@@ -75,8 +80,8 @@ export class Degradation {
         this.excusedAtMs.set(resource, nowMs)
       const excusedMs = nowMs - (this.excusedAtMs.get(resource) ?? Number.NEGATIVE_INFINITY)
       if (excusedMs < WINDOW_MS) continue
-      const patterns: Pattern[] =
-        excusedMs < STALL_WINDOW_MS ? ['steady'] : ['steady', 'intermittent']
+      const ignoresStalls = excusedMs < STALL_WINDOW_MS || nowMs < this.ignoresStallsUntilMs
+      const patterns: Pattern[] = ignoresStalls ? ['steady'] : ['steady', 'intermittent']
       for (const pattern of patterns) found ??= findSlowness(reports, resource, pattern)
     }
     return found
@@ -86,15 +91,21 @@ export class Degradation {
     const isRelapse = nowMs - this.returnAtMs < FORGET_MS
     this.quietMs = isRelapse ? Math.min(QUIET_MS_MAX, 2 * this.quietMs) : QUIET_MS_MIN
     this.returnAtMs = nowMs + this.quietMs
+    this.updatedAtMs = nowMs
+    this.slowAtMs = nowMs
     this.cause = cause
   }
 
   private postponeIfSlow(reports: Reports, nowMs: number): void {
-    // One slow operation stays in the reports for a whole window.
-    if (nowMs - this.setBackAtMs < WINDOW_MS) return
-    if (RESOURCES.every((resource) => findSlowness(reports, resource, 'lasting') === undefined))
-      return
-    this.setBackAtMs = nowMs
-    this.returnAtMs = Math.min(nowMs + this.quietMs, this.returnAtMs + SETBACK_MS)
+    // An operation stays in the reports for a whole window, so each update counts a part of it.
+    const share = (nowMs - this.updatedAtMs) / WINDOW_MS
+    this.updatedAtMs = nowMs
+    const slowMs = Math.max(
+      ...RESOURCES.map((resource) => findSlowness(reports, resource, 'lasting')?.slowMs ?? 0),
+    )
+    if (slowMs === 0) return
+    const setbackMs = SETBACK_FACTOR * slowMs * share
+    this.returnAtMs = Math.min(nowMs + this.quietMs, this.returnAtMs + setbackMs)
+    if (this.returnAtMs === nowMs + this.quietMs) this.slowAtMs = nowMs
   }
 }

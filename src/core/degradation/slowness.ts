@@ -29,6 +29,8 @@ export interface Slowness {
   /** The figure of this broker and of its peers: `stalledMs` if intermittent, otherwise `meanMs`. */
   readonly ms: number
   readonly peersMs: number
+  /** The time in slow operations within the window. */
+  readonly slowMs: number
 }
 
 export interface Reports {
@@ -73,7 +75,8 @@ export function findSlowness(
   )
   if (others.length === 0 && pattern !== 'lasting') return undefined
   const peersMs = upperMedian(others)
-  return ms >= PEER_FACTOR * peersMs ? { resource, pattern, ms, peersMs } : undefined
+  const { slowMs } = delay
+  return ms >= PEER_FACTOR * peersMs ? { resource, pattern, ms, peersMs, slowMs } : undefined
 }
 
 /** Whether the broker's own work may be the cause of delays in the resource. */

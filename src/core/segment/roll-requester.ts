@@ -70,13 +70,19 @@ export function findRollReason(input: RollInput): FoundReason {
   }
 }
 
-/** None if a drain or a degraded broker is the only reason to roll, because the successor would have to roll again. */
+/**
+ * A planned roll must improve on the segment: it may replace a draining broker with a degraded one,
+ * but no substitute with one of its own kind.
+ */
 function usableSubstitutes({ view, candidates, without }: RollInput, isBlocked: boolean): number {
   const substitutes = candidates.substitutes?.() ?? []
+  const { replicas } = view.segment
+  const usable = substitutes.filter((node) => !without.has(node))
   const mustGo = (node: NodeId): boolean =>
     !substitutes.includes(node) && (candidates.leaving(node) || candidates.diskFull(node))
-  if (!isBlocked && !view.segment.replicas.some(mustGo)) return 0
-  return substitutes.filter((node) => !without.has(node)).length
+  if (isBlocked || replicas.some(mustGo)) return usable.length
+  const isDrain = replicas.some((node) => candidates.leaving(node))
+  return isDrain ? usable.filter((node) => !candidates.leaving(node)).length : 0
 }
 
 function failureReason({ view, candidates, unfitReplicas }: RollInput): RollReason | undefined {

@@ -106,8 +106,8 @@ export async function startBroker(
   const running = new Broker(brokerOptions(startup, member, metadata, bound), parts)
   broker = running
   shutdown.add(() => running.stop())
-  const isStopping = (node: NodeId): boolean => control?.isStopping(node) === true
-  monitor = monitorDegradation(member, opened, running, walSyncs, isStopping)
+  const isServing = (node: NodeId): boolean => control?.isServing(node) !== false
+  monitor = monitorDegradation(member, opened, running, walSyncs, isServing)
   shutdown.add(async () => monitor?.stop())
   return {
     broker,

@@ -15,7 +15,7 @@ export function monitorDegradation(
   opened: OpenedMetadata,
   broker: Broker,
   walSyncs: LogSyncs,
-  isStopping: (node: NodeId) => boolean,
+  isServing: (node: NodeId) => boolean,
 ): DegradationMonitor {
   const { log: metadata, degraded } = opened
   const roleOf = (node: NodeId): string => metadata.state.nodes.get(node)?.role ?? 'removed'
@@ -32,7 +32,7 @@ export function monitorDegradation(
         .known()
         .filter(({ state }) => state === 'alive' || state === 'suspect')
         .map(({ nodeId, rackLabel }) => ({ node: nodeId, zone: rackLabel })),
-    isMember: (node) => roleOf(node) === 'member' && !isStopping(node),
+    isMember: (node) => roleOf(node) === 'member' && isServing(node),
     isRegistered: (node) => roleOf(node) !== 'removed',
     replicationPeers: () => broker.data.replicationPeers(),
     ledBytes: () => broker.ledBytes,

@@ -60,7 +60,7 @@ type Receive = ControlTransportOptions['receive']
 
 interface Control {
   readonly receive: Receive
-  isRecovering(node: NodeId): boolean
+  isServing(node: NodeId): boolean
 }
 
 export interface OpenedMetadata {
@@ -116,12 +116,12 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
       options,
       opened,
       degraded,
-      (node) => control?.isRecovering(node) === true,
+      (node) => control?.isServing(node) !== false,
     )
     const voters = options.settings.membership?.metadataReplicationFactor ?? 0
     return {
       log,
-      placement: rebalancer && voterPlacement(opened, rebalancer, dataDir.nodeId, voters),
+      placement: rebalancer && voterPlacement(opened, rebalancer, degraded, dataDir.nodeId, voters),
       cluster: bound?.address,
       degraded,
       isBanned,
@@ -216,7 +216,7 @@ function createRebalancer(
   { ports, settings, dataDir, discovery }: MetadataOptions,
   log: ShardedLog,
   degraded: DegradedBrokers,
-  isRecovering: Control['isRecovering'],
+  mayLead: Control['isServing'],
 ): ShardRebalancer | undefined {
   const { membership } = settings
   if (membership === undefined) return undefined
@@ -233,7 +233,7 @@ function createRebalancer(
     hasTopics: (shard) => log.shards.stateMachineOf(shard).state.topics.size > 0,
     hasLocalTopics: () => log.localTopics().size > 0,
     degraded,
-    isRecovering,
+    mayLead,
     registry: log.state,
     setVoters: (voters) => log.propose({ kind: 'SetVoters', voters }),
   })

@@ -110,3 +110,36 @@ test('the quiet period doubles with each relapse', () =>
       await run.wait(5000)
     }
   }))
+
+test('one slow sync after a return is no relapse', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(3)
+    await run.startLoad()
+    const recover = run.slowDisk(1, () => 500)
+    await run.wait(7000)
+    assert.deepEqual(run.degraded, [1])
+    recover()
+    await run.waitFor('it returns', 25_000, () => run.degraded.length === 0)
+    await run.wait(8000)
+    const delays = [60]
+    run.slowDisk(1, () => delays.pop() ?? 0)
+    await run.wait(3000)
+    assert.deepEqual([run.degraded, delays], [[], []])
+  }))
+
+test('short pauses that every broker has do not keep one degraded', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(3)
+    run.sendEveryMs = 100
+    for (const broker of run.all) {
+      run.starve(broker, 130, 10_000)
+      await run.wait(3300)
+    }
+    await run.startLoad()
+    const recover = run.slowDisk(1, () => 100)
+    await run.waitFor('the broker is degraded', 8000, () => run.degraded.length > 0)
+    recover()
+    await run.waitFor('it returns', 45_000, () => run.degraded.length === 0)
+  }))

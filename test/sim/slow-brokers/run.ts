@@ -199,15 +199,15 @@ export class SlowRun extends TappedCluster {
     return () => set([0.1, 1])
   }
 
-  /** The process runs for 10 ms, and then not for `pausedMs`. */
-  starve(broker: number, pausedMs: number): Recover {
+  /** The process runs for `runsMs`, and then not for `pausedMs`. */
+  starve(broker: number, pausedMs: number, runsMs: number = 10): Recover {
     const { process } = this.broker(broker)
     const { clock } = this.world
     const pause = (): void => {
       process.pause()
       timer = clock.after(pausedMs, () => {
         process.resume()
-        timer = clock.after(10, pause)
+        timer = clock.after(runsMs, pause)
       })
     }
     let timer = clock.after(0, pause)
@@ -215,6 +215,19 @@ export class SlowRun extends TappedCluster {
       timer.cancel()
       process.resume()
     }
+  }
+
+  /** For this long from now, a start does not get past the recovery of the log. */
+  slowStart(broker: number, forMs: number): void {
+    const untilMs = this.now + forMs
+    this.broker(broker).disk.before = ({ kind, path }) =>
+      kind === 'read' && path.startsWith('inventory') && this.now < untilMs
+        ? this.pause(untilMs - this.now)
+        : undefined
+  }
+
+  async drain(broker: number): Promise<void> {
+    await this.client.admin().setBrokerRole(this.broker(broker).running.nodeId, 'draining')
   }
 
   kill(broker: number): void {
@@ -241,6 +254,10 @@ export class SlowRun extends TappedCluster {
       const { alive, ports } = this.broker(broker).process
       return alive && ports.metrics.readGauge('eastguard_degraded') === 1
     })
+  }
+
+  whyNotCaughtUp(broker: number): string | undefined {
+    return this.broker(broker).running.notCaughtUp()
   }
 
   get rolls(): number {

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { unsettled } from '../../../src/cli/commands/settled.ts'
 import { NORMAL_MS, type SlowRun, slowRun } from './run.ts'
 
 const SLOW = 1
@@ -114,4 +115,58 @@ test('a degraded broker that restarts with a sound disk is taken back', () =>
     recover()
     await run.restart(SLOW)
     await run.waitFor('it is back', 20_000, () => run.openSegmentsOn(SLOW) === 3)
+  }))
+
+test('a broker that is replaying its log gets no shards from a degraded one', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(8)
+    await run.startLoad()
+    await degrade(run)
+    run.kill(2)
+    await run.wait(15_000)
+    const { now } = run
+    run.slowStart(2, 20_000)
+    await run.restart(2)
+    await run.waitFor('it is left again', 20_000, () => run.openSegmentsOn(SLOW) === 0)
+    assert.ok(run.slowestSince(now) < 2000, `${run.slowestSince(now)} ms`)
+  }))
+
+test('with a spare broker, the cluster settles', () =>
+  slowRun(1, async (run) => {
+    await run.begin(4)
+    await run.createTopics(3)
+    await run.startLoad()
+    await degrade(run)
+    await run.wait(15_000)
+    const admin = run.client.admin()
+    assert.deepEqual(unsettled(await admin.describeCluster(), await admin.describeMargin([])), [])
+  }))
+
+test('a restarted broker that is still slow says why it has not caught up', () =>
+  slowRun(1, async (run) => {
+    await run.begin(3)
+    await run.createTopics(3)
+    await run.startLoad()
+    await degrade(run)
+    await run.stop(SLOW)
+    await run.restart(SLOW)
+    await run.wait(15_000)
+    assert.match(
+      run.whyNotCaughtUp(SLOW) ?? '',
+      /lack a copy: \d+; broker \d is degraded: its disk/,
+    )
+  }))
+
+test('a drain that needs the degraded broker finishes', () =>
+  slowRun(1, async (run) => {
+    await run.begin(4)
+    await run.createTopics(4, { minInsyncReplicas: 3 })
+    await run.startLoad()
+    await degrade(run)
+    await run.drain(2)
+    await run.waitFor('the broker is drained', 15_000, () => run.openSegmentsOn(2) === 0)
+    const { rolls } = run
+    await run.wait(10_000)
+    assert.deepEqual([run.rolls, run.degraded], [rolls, [SLOW]])
   }))

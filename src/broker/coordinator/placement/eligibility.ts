@@ -38,7 +38,7 @@ export function eligibleBrokers(
   })
 }
 
-/** The draining and then the degraded brokers that can take an open segment for which there are too few others. */
+/** The degraded and then the draining brokers that can take an open segment for which there are too few others. */
 export function substituteBrokers(
   brokers: readonly SeenBroker[],
   status: BrokerStatus,
@@ -47,7 +47,7 @@ export function substituteBrokers(
     ({ node, alive }) => alive && !status.isStopping(node) && !status.isFull(node),
   )
   return [
-    ...usable.filter(({ node }) => status.roleOf(node) === 'draining'),
     ...usable.filter(({ node }) => status.roleOf(node) === 'member' && status.isDegraded(node)),
+    ...usable.filter(({ node }) => status.roleOf(node) === 'draining'),
   ]
 }

@@ -53,8 +53,8 @@ export interface ShardRebalancerOptions extends ShardPlannerOptions {
   liveBrokers(): LiveBrokers
   hasTopics(shard: number): boolean
   hasLocalTopics(): boolean
-  /** Whether the broker is replaying its WAL. It would grant no leases until it has finished. */
-  isRecovering(node: NodeId): boolean
+  /** False while the broker is stopping, or replaying its WAL and thus granting no leases. */
+  mayLead(node: NodeId): boolean
   /** Stores the number of voters in shard 0. */
   setVoters(voters: number): Promise<unknown>
 }
@@ -121,12 +121,13 @@ export class ShardRebalancer {
     const { shards, degraded, nodeId: self } = this.options
     if (this.stopped || !degraded.has(self)) return
     const { targets, rules } = this.comingPlan()
-    const isDegraded = (node: NodeId): boolean => degraded.has(node)
+    const isDegraded = (node: NodeId): boolean => degraded.has(node) || !this.options.mayLead(node)
     for (const [shard, target] of targets.entries()) {
       const view = shards.view(shard)
-      if (view?.role !== 'leader') continue
+      if (view?.role !== 'leader' || this.isBackingOff(shard)) continue
       const [step] = leaderTransfers({ members: view.members, self, target, isDegraded, ...rules })
-      if (step !== undefined && !isDegraded(step.node)) shards.transferLeadership(shard, step.node)
+      if (step === undefined || isDegraded(step.node)) continue
+      if (shards.transferLeadership(shard, step.node) === undefined) this.recordTransfer(shard)
     }
   }
 
@@ -253,13 +254,16 @@ export class ShardRebalancer {
     const { shards } = this.options
     const { kind, node } = step
     if (kind === 'hand-over' && (this.transfersLeft === 0 || this.isBackingOff(shard))) return false
-    if (kind === 'hand-over' && this.options.isRecovering(node)) return false
+    if (kind === 'hand-over' && !this.options.mayLead(node)) return false
     const refusal =
       kind === 'hand-over'
         ? shards.transferLeadership(shard, node)
         : shards.change(shard, { kind, node })
     if (refusal !== undefined) return false
-    if (kind === 'hand-over') this.recordTransfer(shard)
+    if (kind === 'hand-over') {
+      this.transfersLeft--
+      this.recordTransfer(shard)
+    }
     this.options.log.debug('rebalancing a metadata shard', { shard, step: kind, node })
     return true
   }
@@ -270,7 +274,6 @@ export class ShardRebalancer {
   }
 
   private recordTransfer(shard: number): void {
-    this.transfersLeft--
     const at = this.options.clock.monotonic()
     const last = this.transfers.get(shard)
     const isRepeat = last !== undefined && at - last.at < 2 * TRANSFER_PAUSE_MAX_MS
