@@ -1,8 +1,10 @@
 // Judges a delay against what it is without background work. A fixed threshold would suit only one
-// disk, and would hold back the work on a slow one for no gain.
+// disk, and would hold back the work on a slow one for no gain. So would one based on the median:
+// on a shared volume, a fifth of all windows can be several times slower than that.
 
-/** Windows that are remembered. A lasting change becomes usual after half as many. */
 const SAMPLES_MAX = 128
+/** The usual delay is this quantile of the samples. */
+const QUANTILE = 0.9
 /** A delay is high above this multiple of the usual one, plus the margin. */
 const HIGH_FACTOR = 1.5
 
@@ -10,8 +12,9 @@ export class UsualDelay {
   private readonly marginMs: number
   private readonly samples: number[] = []
   private next = 0
-  /** The median of the samples, or 0 without any. */
+  /** Both are 0 without samples. */
   private usualMs = 0
+  private medianMs = 0
 
   constructor(marginMs: number) {
     this.marginMs = marginMs
@@ -24,13 +27,15 @@ export class UsualDelay {
   judge(delayMs: number, isQuiet: boolean): boolean {
     const isHigh = delayMs > HIGH_FACTOR * this.usualMs + this.marginMs
     // Without the second case, work that never pauses would keep an outdated value.
-    if (isQuiet || 2 * delayMs < this.usualMs) this.add(delayMs)
+    if (isQuiet || 2 * delayMs < this.medianMs) this.add(delayMs)
     return isHigh
   }
 
   private add(delayMs: number): void {
     this.samples[this.next] = delayMs
     this.next = (this.next + 1) % SAMPLES_MAX
-    this.usualMs = this.samples.toSorted((a, b) => a - b)[this.samples.length >> 1] as number
+    const sorted = this.samples.toSorted((a, b) => a - b)
+    this.usualMs = sorted[Math.floor(QUANTILE * sorted.length)] as number
+    this.medianMs = sorted[sorted.length >> 1] as number
   }
 }

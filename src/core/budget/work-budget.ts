@@ -21,7 +21,8 @@ export const WINDOW_MS = 100
 /** Clients, and each kind of work, count as active for this long. */
 const ACTIVE_MS = 1000
 const DECREASE = 0.7
-const INCREASE = 1.03
+/** These two balance when a tenth of the windows are delayed. */
+const INCREASE = 1.04
 /** The weight of the latest window in the average rates. */
 const SMOOTHING = 0.2
 const SYNC_MARGIN_MS = 1

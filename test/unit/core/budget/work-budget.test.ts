@@ -150,6 +150,21 @@ test('a disk that is slow with or without background work does not hold it back'
   }
 })
 
+test('stalls that also occur without background work do not hold it back', () => {
+  for (const seed of SEEDS) {
+    const random = prng(seed)
+    let ticks = 0
+    let delayMs = 0
+    const syncMs = (): number => {
+      if (ticks++ % (WINDOW_MS / TICK_MS) === 0) delayMs = random.below(5) === 0 ? 5 + random.below(10) : 2
+      return delayMs
+    }
+    const model = new Model(seed)
+    model.run(15, { kinds: [], syncMs })
+    assertBetween(model.run(20, { kinds: ['upload'], syncMs }).upload, 0.5 * FULL_RATE, 1.001 * FULL_RATE, `seed ${seed}`)
+  }
+})
+
 test('without appends by clients, slow syncs are no reason to yield and an earlier limit is lifted', () => {
   const model = new Model(1)
   const conditions = { kinds: ['repair'], syncMs: congestedAbove(30 * MIB, 2) } as const
