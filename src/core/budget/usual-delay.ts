@@ -5,6 +5,8 @@
 const SAMPLES_MAX = 128
 /** The usual delay is this quantile of the samples. */
 const QUANTILE = 0.9
+/** After this many windows below half the median, the samples are discarded. */
+const FASTER_IN_A_ROW_MAX = 20
 /** A delay is high above this multiple of the usual one, plus the margin. */
 const HIGH_FACTOR = 1.5
 
@@ -15,6 +17,7 @@ export class UsualDelay {
   /** Both are 0 without samples. */
   private usualMs = 0
   private medianMs = 0
+  private fasterInARow = 0
 
   constructor(marginMs: number) {
     this.marginMs = marginMs
@@ -26,8 +29,11 @@ export class UsualDelay {
    */
   judge(delayMs: number, isQuiet: boolean): boolean {
     const isHigh = delayMs > HIGH_FACTOR * this.usualMs + this.marginMs
-    // Without the second case, work that never pauses would keep an outdated value.
-    if (isQuiet || 2 * delayMs < this.medianMs) this.add(delayMs)
+    // Work that never pauses would otherwise keep outdated samples.
+    this.fasterInARow = 2 * delayMs < this.medianMs ? this.fasterInARow + 1 : 0
+    const isOutdated = this.fasterInARow === FASTER_IN_A_ROW_MAX
+    if (isOutdated) [this.samples.length, this.next] = [0, 0]
+    if (isQuiet || isOutdated) this.add(delayMs)
     return isHigh
   }
 
