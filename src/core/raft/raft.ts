@@ -61,7 +61,7 @@ export class Raft implements RaftLeaderHost {
   private applied: number
   private electionDue = 0
   /** Time of the last leader contact or of start-up. Votes are refused for a time-out after it. */
-  private leaderContactAt: number
+  leaderContactAt: number
   /** The last term that was seen to have a leader, or the term at start-up. */
   private lastLedTerm: number
   private yieldedTerm = -1

@@ -42,3 +42,19 @@ test('a broker that is slow only while it warms up is not degraded, nor are its 
     }
     assert.equal(run.openSegmentsOn(2), 6)
   }))
+
+test('the shards of a killed broker all have new leaders within 1.2 s', async () => {
+  for (let seed = 1; seed <= 3; seed++) {
+    await slowRun(seed, async (run) => {
+      await run.begin(3, { metadata_shards: 32 })
+      await run.createTopics(1)
+      await run.startLoad(2000 + 70 * seed)
+      run.kill(2)
+      await run.waitFor(
+        'the elections',
+        1200,
+        () => run.shardsOf(0).led + run.shardsOf(1).led === 32,
+      )
+    })
+  }
+})

@@ -49,7 +49,7 @@ test('a kill, a return and a graceful stop each cost one cheap roll per range', 
       raftEntries: 1.1,
       rollMessages: 8,
       raftMessages: 3.5,
-      syncs: 1.2,
+      syncs: 0.9,
       renames: 0.1,
       segmentFiles: 0.25,
       inspections: 0.5,
@@ -77,7 +77,7 @@ test('a kill, a return and a graceful stop each cost one cheap roll per range', 
   })
 })
 
-// How elections group the rolls varies with the seed: 0.6 to 1.1 syncs per roll. Without the shared
+// How elections group the rolls varies with the seed: 0.6 to 0.75 syncs per roll. Without the shared
 // staging log it is about 4.
 test('the rolls of a kill share their syncs and files on each of five seeds', async () => {
   for (let seed = 1; seed <= 5; seed++) {
@@ -87,7 +87,7 @@ test('the rolls of a kill share their syncs and files on each of five seeds', as
         run.kill()
         await run.write(run.topics)
       })
-      assertCosts(kill, { syncs: 1.2, segmentFiles: 0.25 })
+      assertCosts(kill, { syncs: 0.9, segmentFiles: 0.25 })
     }, seed)
   }
 })

@@ -1,6 +1,7 @@
 // Extra time before a broker with a slow event loop starts elections or steps down as leader. A
 // heartbeat round takes several turns, and electing all shards again would add to the overload.
-// Raft leases are not extended, so safety is unaffected.
+// If the leader's connection has closed, elections start early instead. Raft leases are neither
+// extended nor shortened, so safety is unaffected.
 
 import { RecentPeak } from '../../../base/recent-peak.ts'
 import { hasQuorum } from '../../../core/raft/members.ts'
@@ -12,6 +13,9 @@ const WINDOW_MS = 2000
 const LATE_MS_MIN = 25
 const LATE_FACTOR = 8
 const ELECTION_TIMEOUTS_MAX = 2
+/** As shares of the election time-out. The other voters may have heard the leader a little later. */
+const LEASE_SKEW = 0.03
+const TURN_SHARE = 0.2
 
 export class ElectionGrace {
   private readonly lateMs = new RecentPeak(WINDOW_MS)
@@ -38,4 +42,26 @@ export function graceOf(raft: Raft, ownMs: number, options: ShardsOptions): numb
   // Connected followers may only be slow, and stepping down would abandon every roll in progress.
   const isReachable = hasQuorum(members, (voter) => voter === id || isConnected(voter))
   return ownMs + (isReachable ? ELECTION_TIMEOUTS_MAX * electionTimeoutMs : 0)
+}
+
+/**
+ * How long before its random time-out a follower campaigns. If the leader's connection has closed,
+ * the voters take turns from the end of its lease, so all its shards are elected together.
+ */
+export function headStartOf(
+  raft: Raft,
+  shard: number,
+  now: number,
+  options: ShardsOptions,
+): number {
+  const { leader, role, leaderContactAt } = raft
+  const { isConnected, electionTimeoutMs } = options
+  if (role !== 'follower' || leader === undefined) return 0
+  if (now - leaderContactAt < electionTimeoutMs / 2 || isConnected?.(leader) !== false) return 0
+  const others = raft.members.voters.filter((voter) => voter !== leader)
+  if (!others.includes(raft.id)) return 0
+  const turn = (others.indexOf(raft.id) + shard) % others.length
+  const dueMs = leaderContactAt + electionTimeoutMs * (1 + LEASE_SKEW + turn * TURN_SHARE)
+  // A negative result keeps a voter from campaigning before its turn.
+  return raft.nextTick - dueMs
 }

@@ -13,7 +13,7 @@ import { type NodeId, nodeId } from '../../../model/ids.ts'
 import type { FeedRequest, Propose } from '../../../wire/peer/shards.ts'
 import { Checkpoints } from './checkpoints.ts'
 import { CoalescedHeartbeats } from './coalesced-heartbeats.ts'
-import { ElectionGrace, graceOf } from './election-grace.ts'
+import { ElectionGrace, graceOf, headStartOf } from './election-grace.ts'
 import { FeedSource } from './feed-source.ts'
 import {
   commandFault,
@@ -215,14 +215,17 @@ export class RaftGroups {
     const horizon = now + 2 * this.options.heartbeatMs
     this.isElecting = false
     for (const replica of this.replicas.values()) {
-      const { leader, role, nextTick } = replica.raft
+      const { raft, shard } = replica
+      const { leader, role } = raft
+      const headStartMs = headStartOf(raft, shard, now, this.options)
+      const nextTick = raft.nextTick - headStartMs
       if (leader === undefined || (role !== 'leader' && nextTick < horizon)) {
         this.isElecting ||= replica.isMember
       }
       if (replica.isWaitingForSpace || nextTick > now) continue
       if (!leadersToo && role === 'leader') continue
-      this.heartbeats.tick(replica, now, graceOf(replica.raft, graceMs, this.options))
-      if (replica.raft.hasWork) this.scheduler.mark(replica)
+      this.heartbeats.tick(replica, now, graceOf(raft, graceMs, this.options) - headStartMs)
+      if (raft.hasWork) this.scheduler.mark(replica)
     }
     this.heartbeats.flush()
     this.checkpoints.tick()
