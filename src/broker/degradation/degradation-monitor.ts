@@ -22,10 +22,8 @@ import { WorkMeter } from './work-meter.ts'
 
 const TICK_MS = 25
 const IDLE_TICK_MS = 1000
-/** Of reports, of pings, and of a degraded broker's probes. */
+/** Of reports, pings and probes. */
 const ROUND_MS = 250
-/** Of the probes of a broker that has only been asked. */
-const ASKED_PROBE_MS = 1000
 /** How long a write or a question keeps the measurements going. */
 const WATCH_MS = 3000
 /** After a slow operation, a broker with little work measures without a break for this long. */
@@ -226,7 +224,7 @@ export class DegradationMonitor {
   private measure(nowMs: number): void {
     for (const { node, zone } of this.panel) this.links.ping(node, zone, ROUND_MS, nowMs)
     const isConfirming = nowMs - this.confirmingSinceMs < CONFIRM_MS
-    this.disk.probe(isConfirming ? 0 : this.isDegraded ? ROUND_MS : ASKED_PROBE_MS, nowMs)
+    this.disk.probe(isConfirming ? 0 : ROUND_MS, nowMs)
   }
 
   private report(nowMs: number): DelayReport {

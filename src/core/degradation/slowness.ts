@@ -67,13 +67,20 @@ export function findSlowness(
   if (delay === undefined || !isSlow(delay, pattern)) return undefined
   const ms = figure(delay, pattern)
   if (resource !== 'event loop' && isExplainedBy(own.eventLoop, delay, pattern)) return undefined
-  const others = peers.flatMap((peer) =>
-    (resource === 'link' ? otherLinks(reports, peer) : [delayOf(peer, resource) ?? []].flat()).map(
-      // A peer with a late event loop would be no quicker.
-      (other) => Math.max(figure(other, pattern), figure(peer.eventLoop, pattern)),
-    ),
-  )
+  const figuresOfPeers = (by: Pattern): readonly number[] =>
+    peers.flatMap((peer) =>
+      (resource === 'link'
+        ? otherLinks(reports, peer)
+        : [delayOf(peer, resource) ?? []].flat()
+      ).map(
+        // A peer with a late event loop would be no quicker.
+        (other) => Math.max(figure(other, by), figure(peer.eventLoop, by)),
+      ),
+    )
+  const others = figuresOfPeers(pattern)
   if (others.length === 0 && pattern !== 'lasting') return undefined
+  // Long stalls count less than their length, so peers that are as slow now may have a low total.
+  if (delay.meanMs < PEER_FACTOR * upperMedian(figuresOfPeers('steady'))) return undefined
   const peersMs = upperMedian(others)
   const { slowMs } = delay
   return ms >= PEER_FACTOR * peersMs ? { resource, pattern, ms, peersMs, slowMs } : undefined

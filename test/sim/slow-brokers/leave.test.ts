@@ -58,9 +58,10 @@ for (const [index, [name, withinMs, strike]] of FAULTS.entries()) {
       for (let seed = 1; seed <= seedCount(4, 1); seed++) {
         await slowRun(seed, async (run) => {
           // A coordinator matters to producers only in rolls, and is noticed at its next one.
+          // Their period does not divide that of the stalls, or they could miss every stall.
           const rolls = role === 'coordinator'
           await run.begin(rolls ? 4 : 3)
-          const slow = await run.topicWith(role, rolls ? { segmentEntries: 25 } : {})
+          const slow = await run.topicWith(role, rolls ? { segmentEntries: 23 } : {})
           await run.startLoad()
           await leftAndTakenBack(run, slow, strike(run, slow), withinMs + (rolls ? 1000 : 0))
         })

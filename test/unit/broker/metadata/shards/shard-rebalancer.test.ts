@@ -52,7 +52,7 @@ function rebalancerOf(
     liveBrokers: () => ({ stableSince: 0, brokers }),
     hasTopics: () => true,
     hasLocalTopics: () => false,
-    isRecovering: () => false,
+    mayLead: () => true,
     degraded: new DegradedBrokers(),
     registry: { nodes: nodes(), cluster: undefined },
     setVoters: async () => {},
