@@ -44,9 +44,9 @@ export const VIEW_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'offset expiry removes the offsets of an unknown topic',
     judge: scripted('a coordinator removes'),
-    file: 'src/broker/groups/offset-expiry.js',
-    find: 'await coordinator.topicsOf(all)',
-    replace: 'coordinator.deps.metadata.localTopics()',
+    file: 'src/broker/groups/offset-coordinator.js',
+    find: "!topics.has(topicId) &&\n            metadata.topic(topicId) === 'absent' &&",
+    replace: '!metadata.localTopics().has(topicId) &&',
   },
   {
     name: 'authorisation allows an unknown topic, like one that does not exist yet',

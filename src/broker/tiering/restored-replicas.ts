@@ -6,7 +6,7 @@
 // were made so far. If the cluster has too few brokers, the coordinator adds replicas later.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { awaitsReplicas } from '../../core/metadata/restored-segments.ts'
+import { awaitsReplicas, isRestored } from '../../core/metadata/restored-segments.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { placeSegment } from '../../core/placement/segment-placement.ts'
 import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
@@ -43,6 +43,8 @@ interface Dependencies {
 export class RestoredReplicas {
   private readonly deps: Dependencies
   private readonly turns: TopicTurns
+  /** Topics without restored segments. They never get one, so their changes need no scan. */
+  private readonly ordinary = new Set<TopicId>()
 
   constructor(deps: Dependencies) {
     this.deps = deps
@@ -69,7 +71,9 @@ export class RestoredReplicas {
   private topicOf(topicId: TopicId): Topic | undefined {
     const { metadata, options } = this.deps
     const topic = ifPresent(metadata.topic(topicId))
-    if (topic === undefined) return undefined
+    if (topic === undefined) this.ordinary.delete(topicId)
+    if (topic === undefined || this.ordinary.has(topicId)) return undefined
+    if (!topic.ranges.some(({ segments }) => segments.some(isRestored))) this.ordinary.add(topicId)
     const awaits = rangesLedBy(topic, options.nodeId).some(({ segments }) =>
       segments.some((segment) => awaitsReplicas(topic, segment)),
     )

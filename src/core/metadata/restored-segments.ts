@@ -12,13 +12,13 @@ import type { Step } from './machine.ts'
 import { refuse, withRange } from './topic.ts'
 import type { Segment, Topic } from './types.ts'
 
+export function isRestored({ upload }: Segment): boolean {
+  return upload?.id.startsWith(RESTORED_ID_PREFIX) === true
+}
+
 /** Only a restore's upload has all of a segment's entries in the order of their numbers. */
 export function awaitsReplicas({ policy }: Topic, segment: Segment): boolean {
-  return (
-    isOffloaded(segment) &&
-    segment.upload?.id.startsWith(RESTORED_ID_PREFIX) === true &&
-    downloadsRestoredSegments(policy)
-  )
+  return isRestored(segment) && isOffloaded(segment) && downloadsRestoredSegments(policy)
 }
 
 export function replicateSegments(

@@ -54,10 +54,13 @@ async function readsWithoutStore(c: DamageCluster, records: readonly string[]): 
   c.store.faults.outage = 'none'
 }
 
-/** Restores `t`, and lets no broker read the new objects until the result is called. */
+/** Restores `t`, and lets no broker download the new objects until the result is called. */
 async function restoreBlocked(c: DamageCluster): Promise<() => void> {
+  // The first read is the restore's own check.
+  const isDownload = (key: string): boolean =>
+    isRestored(key) && c.requests.get.filter((each) => each === key).length > 1
   c.faultOf = (operation, key) =>
-    operation === 'get' && isRestored(key) ? 'unavailable' : undefined
+    operation === 'get' && isDownload(key) ? 'unavailable' : undefined
   await c.admin.admin().restore()
   return () => {
     c.faultOf = () => undefined

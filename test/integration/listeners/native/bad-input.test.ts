@@ -100,7 +100,7 @@ test('after the hello, an invalid request gets an error and the connection stays
   const wrongAcks = Buffer.from(body)
   wrongAcks[0] = 7
   const cases: [string, number, number, Uint8Array, ErrorCode][] = [
-    ['an unknown operation', 99, 1, Buffer.alloc(3), 'UNKNOWN_OPERATION'],
+    ['an unknown operation', 250, 1, Buffer.alloc(3), 'UNKNOWN_OPERATION'],
     ['a push from a client', 15, 1, Buffer.alloc(3), 'UNKNOWN_OPERATION'],
     ['a second hello', 1, 1, Buffer.alloc(3), 'MALFORMED_REQUEST'],
     ['another version', 7, 2, Buffer.alloc(0), 'UNSUPPORTED_VERSION'],
