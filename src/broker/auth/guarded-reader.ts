@@ -98,6 +98,10 @@ export class GuardedReader implements PartitionReader {
     this.reader.cancelRead()
   }
 
+  get isPaced(): boolean {
+    return this.reader.isPaced === true
+  }
+
   get usesObjectStore(): boolean {
     return this.reader.usesObjectStore === true
   }

@@ -4,6 +4,7 @@ import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
+import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import { TINY_SEGMENT_BYTES_MAX } from '../../model/limits.ts'
 import type { EndReason, FenceAnswer, InspectAnswer } from '../../model/segment/ends.ts'
 import { type SegmentKey, segmentRefOf } from '../../model/segment/key.ts'
@@ -12,6 +13,7 @@ import type { SegmentLog } from '../../storage/types.ts'
 import type { RangeRate, ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
 import { PacedTask } from '../common/background-budget.ts'
 import type { PeerInfo } from '../common/options.ts'
+import { clusterLevel } from '../metadata/feature-level.ts'
 import type { RangeContext } from '../range/context.ts'
 import { RangeFollower } from '../range/follower.ts'
 import { RangeLeader } from '../range/leader.ts'
@@ -136,10 +138,11 @@ export class LocalReplicas implements Replicas {
 
   /**
    * Whether the answer will only settle the segment. One that may let another copy be dropped must
-   * come from the disk. Requests do not say which it is, and older coordinators ask too.
+   * come from the disk. Coordinators ask again before a drop, but not those of earlier releases.
    */
   private mayAnswerFromMemory(log: SegmentLog): boolean {
     const { context, others } = this.options
+    if (clusterLevel(context.metadata) < FEATURE_LEVEL_3) return false
     const { topic, segment } = this.assigned(log.key)
     const { replicas, digest } = segment
     if (digest !== '' || replicas.length > topic.policy.replicationFactor) return false
@@ -172,7 +175,8 @@ export class LocalReplicas implements Replicas {
     try {
       const digest = await found.digest(
         () => this.blocksDigested++,
-        (bytes) => this.task.afterStep(bytes),
+        (bytes) =>
+          found.bytes <= TINY_SEGMENT_BYTES_MAX ? Promise.resolve() : this.task.afterStep(bytes),
       )
       return { kind: 'whole', digest, bytes: found.bytes }
     } catch (error) {

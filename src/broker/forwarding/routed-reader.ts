@@ -82,6 +82,10 @@ export class RoutedReader implements PartitionReader {
     return this.cursor.isTopicDeleted
   }
 
+  get isPaced(): boolean {
+    return this.cursor.isPaced
+  }
+
   get usesObjectStore(): boolean {
     return this.cursor.usesObjectStore
   }

@@ -284,6 +284,10 @@ export class Cursor implements PartitionReader {
     }
   }
 
+  get isPaced(): boolean {
+    return this.account.turn !== undefined && isCatchingUp(this.offset, this.logEnd())
+  }
+
   /** As with the read budget, the promise never settles if the read is cancelled while it waits. */
   private async paced(read: () => Promise<readonly Entry[]>): Promise<readonly Entry[]> {
     if (!isCatchingUp(this.offset, this.logEnd())) return await read()
@@ -471,9 +475,8 @@ export class Cursor implements PartitionReader {
     }
     // The open segment has moved to other brokers; sealed segments may still be local.
     if (replica.fault?.code === 'NOT_LEADER') return undefined
-    if (replica.fault !== undefined && replica.status === 'gone') {
+    if (replica.fault !== undefined && replica.status === 'gone')
       throw new EastGuardError(replica.fault.code, replica.fault.message)
-    }
     return replica
   }
 

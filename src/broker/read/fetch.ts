@@ -224,7 +224,7 @@ export class Fetch implements Watcher {
     for (const { cursor, maxBytes } of this.parts) {
       if (this.completed) break
       const max = this.missingBytes > 0 ? 0 : Math.min(maxBytes, totalMax - bytes)
-      let fetched = await this.readPartition(cursor, max)
+      let fetched = await this.readPartition(cursor, max, bytes >= Math.max(1, minBytes))
       if (!(cursor instanceof EastGuardError) && this.wantsMore(fetched, bytes, cursor.offset)) {
         const more = await this.readMore(cursor, fetched, bytes, max)
         fetched = more.partition
@@ -301,15 +301,17 @@ export class Fetch implements Watcher {
     return { partition, blocked }
   }
 
+  /** With `hasEnough`, it does not wait for the background budget, which would hold the memory. */
   private async readPartition(
     cursor: PartitionReader | EastGuardError,
     maxBytes: number,
+    hasEnough: boolean = false,
   ): Promise<FetchedPartition> {
     if (cursor instanceof EastGuardError) return failure(cursor, -1, -1)
     let highWatermark = -1
     try {
       highWatermark = await cursor.highWatermark()
-      if (maxBytes <= 0) {
+      if (maxBytes <= 0 || (hasEnough && cursor.isPaced === true)) {
         const outOfRange = cursor.offsetError()
         if (outOfRange !== undefined) throw outOfRange
         return { error: undefined, highWatermark, logStart: cursor.logStart, entries: NO_ENTRIES }

@@ -26,6 +26,8 @@ export interface PartitionReader {
   next(maxBytes: number): readonly Entry[] | Promise<readonly Entry[]>
   /** Whether `next` has turned to the object store. */
   readonly usesObjectStore?: boolean
+  /** Whether `next` may wait for the background budget. Valid when `committedEnd` is. */
+  readonly isPaced?: boolean
   /** If only the object store has `offset`, starts to load it for `next` and returns true. */
   prefetch?(maxBytes: number): boolean
   seek(offset: number): void

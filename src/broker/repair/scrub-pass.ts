@@ -2,7 +2,8 @@
 // requested pass also verifies uploads, each of which counts as one more copy.
 
 import { EastGuardError, messageOf } from '../../base/errors.ts'
-import type { Topic } from '../../core/metadata/types.ts'
+import { rangeByNumber } from '../../core/metadata/lookup.ts'
+import type { Range, Topic } from '../../core/metadata/types.ts'
 import { type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { SCRUB_OUTCOMES, type ScrubFinding, type ScrubStatus } from '../../model/segment/scrub.ts'
 import type { Counter } from '../../ports/metrics.ts'
@@ -59,7 +60,7 @@ interface Finding extends Target {
 export interface ScrubOrder {
   /** Segments that were written after this wall time come first. Nothing may have read them yet. */
   readonly newSinceMs: number
-  /** The others start at this fraction of their number, and wrap around. */
+  /** The new ones and the others each start at this fraction of their number, and wrap around. */
   readonly startAt: number
 }
 
@@ -67,10 +68,22 @@ function inScrubOrder(
   targets: readonly Target[],
   { newSinceMs, startAt }: ScrubOrder,
 ): readonly Target[] {
-  const old = targets.filter(({ endedAtMs }) => endedAtMs <= newSinceMs)
-  const first = Math.floor(startAt * old.length)
-  const fresh = targets.filter(({ endedAtMs }) => endedAtMs > newSinceMs)
-  return [...fresh, ...old.slice(first), ...old.slice(0, first)]
+  const rotated = (some: readonly Target[]): readonly Target[] => {
+    const first = Math.floor(startAt * some.length)
+    return [...some.slice(first), ...some.slice(0, first)]
+  }
+  return [
+    ...rotated(targets.filter(({ endedAtMs }) => endedAtMs > newSinceMs)),
+    ...rotated(targets.filter(({ endedAtMs }) => endedAtMs <= newSinceMs)),
+  ]
+}
+
+/** When the segment's successor was opened, which for the last of a range is in a child range. */
+function endedAtMsOf(topic: Topic, { segments, children }: Range, at: number): number {
+  const [child] = children
+  const next =
+    segments[at + 1] ?? (child === undefined ? undefined : rangeByNumber(topic, child)?.segments[0])
+  return next?.openedAtMs ?? Infinity
 }
 
 export class ScrubPass {
@@ -110,15 +123,12 @@ export class ScrubPass {
     const targets: Target[] = []
     for (const [i, topic] of topics.entries()) {
       const { name, topicId, ranges } = topic
-      for (const { range, segments } of ranges) {
+      for (const each of ranges) {
+        const { range, segments } = each
         for (const [at, segment] of segments.entries()) {
           if (!segment.replicas.includes(nodeId)) continue
           const key = { topicId, range, segment: storageNumber(segment) }
-          // The last segment of a range has no successor that would record its end.
-          const endedAtMs =
-            segments[at + 1]?.openedAtMs ??
-            (segment.endEntry === undefined ? Infinity : segment.openedAtMs)
-          targets.push({ topic: name, key, endedAtMs })
+          targets.push({ topic: name, key, endedAtMs: endedAtMsOf(topic, each, at) })
           this.counts.segmentsTotal++
           this.counts.bytesTotal += store.find(key)?.verifier.fileBytes ?? 0
         }

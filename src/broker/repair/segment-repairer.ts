@@ -259,7 +259,10 @@ export class SegmentRepairer {
       this.copied += step.length
       job.copied += step.length
       job.sources.add(source)
-      await budget.spend('repair', entriesBytes(step))
+      // Consumers may be waiting for the few entries that a replica lacks after a fail-over.
+      const bytes = entriesBytes(step)
+      const isSmall = job.queue === this.tiny && bytes <= TINY_SEGMENT_BYTES_MAX
+      await budget.spend('repair', bytes, isSmall ? 0 : Infinity)
     }
   }
 
@@ -295,6 +298,7 @@ export class SegmentRepairer {
       const entries = await this.ask(node, key, undefined, from, below)
       if (entries.length === 0 || this.task.stopped) return false
       from += entries.length
+      this.progressMs = this.context.clock.monotonic()
       await this.task.afterStep(entriesBytes(entries))
     }
     return true

@@ -71,6 +71,8 @@ export class SealedSegmentReconciler {
   private pausedUntilMs = 0
   private readonly report: ReconcilerLog
   private quiet = false
+  /** Before the settling, replicas may answer from memory. A drop needs a read of their files. */
+  private hasUnreadProofs = false
 
   constructor(view: SealedView, timing: SegmentTiming) {
     this.view = view
@@ -102,6 +104,7 @@ export class SealedSegmentReconciler {
     const { digest, replicas } = view.segment
     const changed = digest !== before.digest || replicas.join() !== before.replicas.join()
     if (changed) this.proposal = undefined
+    if (before.digest === '' && digest !== '') this.hasUnreadProofs = true
     this.inspections.keepOnly(replicas)
   }
 
@@ -159,7 +162,12 @@ export class SealedSegmentReconciler {
     const out: SealedEffect[] = []
     if (this.proposal !== undefined) this.repeat(this.proposal, nowMs, out)
     else if (nowMs >= this.pausedUntilMs) {
-      const next = this.next(candidates, nowMs)
+      let next = this.next(candidates, nowMs)
+      if (this.hasUnreadProofs && next?.kind === 'reassign' && next.change === 'drop') {
+        this.hasUnreadProofs = false
+        this.inspections.keepOnly([])
+        next = undefined
+      }
       this.inspections.need(this.replicasToVerify(next, candidates, nowMs), nowMs)
       if (next !== undefined && this.inspections.hasFreshProofs(nowMs))
         this.propose(next, candidates, nowMs, out)

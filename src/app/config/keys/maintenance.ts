@@ -91,7 +91,7 @@ export const MAINTENANCE_KEYS = {
     least: 1_048_576,
     most: 1_099_511_627_776,
     section: 'Maintenance',
-    what: 'The highest rate at which this broker copies sealed segments from others, after damage, a lost broker or a drain.',
+    what: 'The highest rate at which this broker copies sealed segments from others, after damage, a lost broker or a drain. Copies of at most 64 KiB are not limited.',
     raising: 'restores the replication factor sooner; leaves less network bandwidth for clients',
     lowering: 'leaves more for clients; segments lack a copy for longer',
   },

@@ -92,3 +92,27 @@ test('a fetch that stops waiting returns the entries that it has only counted so
   await turn()
   assert.deepEqual(seen.results, [entries])
 })
+
+test('a fetch that has records does not wait for the budget of a lagging partition', async () => {
+  const entry = new Model().make(0, 1000)
+  const parts = [true, true, false].map((isPaced) => {
+    const cursor = {
+      offset: 0,
+      logStart: 0,
+      isPaced,
+      highWatermark: () => 1,
+      offsetError: () => undefined,
+      next: () => [entry],
+      advance: () => {},
+      unwatch: () => {},
+    }
+    return { cursor: cursor as unknown as PartitionReader, maxBytes: 1 << 20 }
+  })
+  const limits = { minBytes: 1, maxBytes: 1 << 20, maxWaitMs: 0 }
+  const counts = await new Promise((done) =>
+    new Fetch(new SimClock(), parts, limits, (fetched) =>
+      done(fetched.map(({ entries }) => entries.length)),
+    ).start(),
+  )
+  assert.deepEqual(counts, [1, 0, 1])
+})

@@ -156,12 +156,18 @@ test('stalls that also occur without background work do not hold it back', () =>
     let ticks = 0
     let delayMs = 0
     const syncMs = (): number => {
-      if (ticks++ % (WINDOW_MS / TICK_MS) === 0) delayMs = random.below(5) === 0 ? 5 + random.below(10) : 2
+      if (ticks++ % (WINDOW_MS / TICK_MS) === 0)
+        delayMs = random.below(5) === 0 ? 5 + random.below(10) : 2
       return delayMs
     }
     const model = new Model(seed)
     model.run(15, { kinds: [], syncMs })
-    assertBetween(model.run(20, { kinds: ['upload'], syncMs }).upload, 0.5 * FULL_RATE, 1.001 * FULL_RATE, `seed ${seed}`)
+    assertBetween(
+      model.run(20, { kinds: ['upload'], syncMs }).upload,
+      0.5 * FULL_RATE,
+      1.001 * FULL_RATE,
+      `seed ${seed}`,
+    )
   }
 })
 

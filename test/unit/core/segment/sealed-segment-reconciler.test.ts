@@ -256,3 +256,17 @@ test('under broker churn, no drop leaves too few complete replicas, and the segm
     { numRuns: seedCount(150, 40) },
   )
 })
+
+test('a drop does not rely on the answers that settled the segment', () => {
+  const world = new World('ABC', 'ABC', '', 2)
+  // The files of A and B are damaged, which the digests in their memory did not show.
+  world.onChange = () => {
+    for (const name of 'AB') world.holds.set(idOf(name), { kind: 'damaged', why: 'a flipped bit' })
+  }
+  world.passes(30_000)
+  assert.deepEqual(world.told, ['settle d'])
+  for (const name of 'AB') world.holds.set(idOf(name), WHOLE)
+  world.onChange = () => {}
+  world.passes(30_000)
+  assert.equal(world.view.segment.replicas.length, 2)
+})
