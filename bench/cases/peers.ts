@@ -14,10 +14,13 @@ const SYSTEMS = [
   'eastguard:ranges',
   'eastguard:kafka',
   'eastguard:java',
+  'eastguard:tools',
   'kafka',
   'kafka:sync',
   'kafka:java',
   'kafka:java-sync',
+  'kafka:tools',
+  'kafka:tools-sync',
   'nats',
   'nats:sync',
   'valkey:sync',
@@ -53,7 +56,8 @@ export async function peers(args: readonly string[]): Promise<void> {
   for (let round = 1; round <= options.rounds; round++) {
     for (const [column, system] of systems.entries()) {
       process.stderr.write(`round ${round} of ${options.rounds}: ${labelOf(system)}\n`)
-      await runInChild({ ...options, nodes, system }, ({ workload, figures }) => {
+      const workloads = workloadsOf(system, options.workloads)
+      await runInChild({ ...options, nodes, system, workloads }, ({ workload, figures }) => {
         const line = { system: labelOf(system), nodes, round, workload, ...figures }
         if (options.json) process.stdout.write(`${JSON.stringify(line)}\n`)
         for (const [unit, value] of Object.entries(figures)) {
@@ -72,7 +76,7 @@ export async function peers(args: readonly string[]): Promise<void> {
 }
 
 async function runInChild(run: Run, onReport: (report: Report) => void): Promise<void> {
-  const timeout = Math.ceil(1000 * (600 + 300 * run.warmup + 20 * run.seconds))
+  const timeout = Math.ceil(1000 * (1500 + 300 * run.warmup + 20 * run.seconds))
   const child = fork(new URL('../peers/main.js', import.meta.url), [JSON.stringify(run)], {
     timeout,
   })
@@ -83,12 +87,18 @@ async function runInChild(run: Run, onReport: (report: Report) => void): Promise
   process.exitCode = 1
 }
 
+/** Kafka's tools have workloads of their own. */
+function workloadsOf(system: string, wanted: Run['workloads']): Run['workloads'] {
+  return wanted.filter((name) => name.startsWith('tools-') === system.includes(':tools'))
+}
+
 function isAvailable(system: string, nodes: number): boolean {
   const [name = ''] = system.split(':')
   try {
     if (name === 'valkey' && nodes > 1) throw new Error('it needs --brokers 1')
     if (isPeer(name)) install(name)
     else if (system.endsWith(':java')) install('kafka')
+    if (system.includes(':tools')) install('kafka-tools')
     return true
   } catch (error) {
     const reason = messageOf(error).replace(/^spawnSync (\S+) ENOENT$/, '$1 is not installed')

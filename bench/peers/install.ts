@@ -6,7 +6,12 @@ import { createRequire } from 'node:module'
 import { tmpdir, userInfo } from 'node:os'
 import { join, resolve } from 'node:path'
 
-export const VERSIONS = { kafka: '4.4.0', nats: '2.15.3', valkey: '9.1.0' } as const
+export const VERSIONS = {
+  kafka: '4.4.0',
+  'kafka-tools': '4.4.0',
+  nats: '2.15.3',
+  valkey: '9.1.0',
+} as const
 type Peer = keyof typeof VERSIONS
 
 const ROOT = resolve(
@@ -20,12 +25,12 @@ const NPM = [
   '--no-fund',
   '--loglevel=error',
 ]
-const POM = `<project>
+const pomOf = (artifact: string, version: string): string => `<project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>bench</groupId><artifactId>peers</artifactId><version>0</version>
   <dependencies><dependency>
-    <groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId>
-    <version>${VERSIONS.kafka}</version>
+    <groupId>org.apache.kafka</groupId><artifactId>${artifact}</artifactId>
+    <version>${version}</version>
   </dependency></dependencies>
 </project>`
 
@@ -56,8 +61,9 @@ export function install(peer: Peer): void {
       stdio: ['ignore', 2, 2],
     })
   }
-  if (peer === 'kafka') {
-    writeFileSync(join(cwd, 'pom.xml'), POM)
+  if (peer === 'kafka' || peer === 'kafka-tools') {
+    const artifact = peer === 'kafka' ? 'kafka_2.13' : peer
+    writeFileSync(join(cwd, 'pom.xml'), pomOf(artifact, VERSIONS[peer]))
     run('mvn', '-q', '-B', 'dependency:copy-dependencies', '-DoutputDirectory=lib')
   } else if (peer === 'nats') {
     run('go', 'install', `github.com/nats-io/nats-server/v2@v${VERSIONS.nats}`)

@@ -4,6 +4,7 @@ import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { pause } from '../../test/support/time.ts'
 import { probeSyncLatency } from '../probes/sync-latency.ts'
+import type { KafkaTools } from './kafka-tools.ts'
 import { metered } from './metered.ts'
 import { nodeGenerator, sender } from './node-generator.ts'
 import { Servers } from './servers.ts'
@@ -24,6 +25,7 @@ const STARTS = {
 const WARMUP_SECONDS = { tiny: 45, tinyAgain: 10, bulk: 30, transactions: 60, platform: 120 }
 /** The start of `platform` is reported too, because it follows every restart. */
 const START_SECONDS = 15
+const TOOLS_CONSUMED_MAX = 1_000_000
 
 const run = JSON.parse(process.argv[2] as string) as Run
 const { seconds } = run
@@ -50,10 +52,18 @@ await system.settle?.()
 await report({ workload: 'start', figures: { ...first, 's to settle': elapsed() } })
 
 const generator = system.generator ?? nodeGenerator(system)
-const measure = (load: () => Promise<Load>): Promise<Figures> => metered(servers, generator, load)
-/** The records in each topic of `bulk`. */
+/** The records in each topic that may be consumed. */
 const written = new Map<string, number>()
 let hasRunTiny = false
+
+async function measure(load: () => Promise<Load>): Promise<Figures> {
+  const before = await system.walSyncs?.()
+  const figures = await metered(servers, generator, load)
+  const after = await system.walSyncs?.()
+  if (before === undefined || after === undefined || after.count === before.count) return figures
+  const meanSeconds = (after.seconds - before.seconds) / (after.count - before.count)
+  return { ...figures, 'ms mean WAL sync': 1000 * meanSeconds }
+}
 
 async function createTopic(
   prefix: string,
@@ -131,7 +141,41 @@ async function platform(): Promise<Figures> {
   }
 }
 
+/** `workloadsOf` in cases/peers.ts gives these workloads only to systems that have the tools. */
+function tools(): KafkaTools {
+  if (system.tools === undefined) throw new Error(`${run.system} does not use Kafka's tools`)
+  return system.tools
+}
+
+async function toolsProduce(partitions: number, valueBytes: number): Promise<Figures> {
+  const [topic = ''] = (await createTopic(`tools-${valueBytes}`, partitions, valueBytes)).topics
+  const { records, ...figures } = await tools().produce(topic, valueBytes)
+  written.set(topic, records)
+  return figures
+}
+
+/** The first pass warms the brokers up. */
+async function toolsConsume(): Promise<Figures> {
+  const topic = 'tools-1024-12'
+  if (!written.has(topic)) await toolsProduce(12, 1024)
+  // The last records that the producer reported may not have been stored.
+  const count = Math.min(TOOLS_CONSUMED_MAX, Math.floor(0.8 * (written.get(topic) as number)))
+  const first = await tools().consume(topic, count)
+  const second = await tools().consume(topic, count)
+  return { ...second, 'records/s, first pass': first['records/s'] as number }
+}
+
+async function toolsLatency(): Promise<Figures> {
+  const [topic = ''] = (await createTopic('tools-latency', 12, 800)).topics
+  return tools().latency(topic, 800, 3500, seconds)
+}
+
 const workloads: Record<Workload, () => Promise<Figures>> = {
+  'tools-tiny': () => toolsProduce(1, 100),
+  'tools-bulk': () => toolsProduce(1, 1024),
+  'tools-bulk-12': () => toolsProduce(12, 1024),
+  'tools-consume-12': toolsConsume,
+  'tools-latency': toolsLatency,
   tiny: () => tiny(1),
   bulk: () => bulk(1),
   consume: () => consume(1),

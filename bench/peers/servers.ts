@@ -13,6 +13,7 @@ const RETRY_FOR_MS = 120_000
 export class Servers {
   readonly dir: string
   private readonly children: ChildProcess[] = []
+  private readonly extraDirs: string[] = []
   private readonly pool = new PortPool()
 
   constructor(parent: string) {
@@ -20,10 +21,18 @@ export class Servers {
     process.on('exit', (code) => {
       for (const child of this.children) child.kill('SIGKILL')
       if (code === 1) for (const log of this.logs()) process.stderr.write(`${log.slice(-1500)}\n`)
-      rmSync(this.dir, { recursive: true, force: true, maxRetries: 10 })
+      for (const dir of [this.dir, ...this.extraDirs])
+        rmSync(dir, { recursive: true, force: true, maxRetries: 10 })
     })
     for (const event of ['SIGINT', 'SIGTERM', 'disconnect'])
       process.on(event, () => process.exit(130))
+  }
+
+  /** A new directory, which is removed with the data. */
+  extraDir(parent: string): string {
+    const dir = mkdtempSync(resolve(parent, 'eastguard-bench-'))
+    this.extraDirs.push(dir)
+    return dir
   }
 
   /** One free port for each name on each node. */

@@ -1,8 +1,14 @@
 // What the peer comparison needs from each system.
 
+import type { KafkaTools } from './kafka-tools.ts'
 import type { Servers } from './servers.ts'
 
 export const WORKLOADS = [
+  'tools-tiny',
+  'tools-bulk',
+  'tools-bulk-12',
+  'tools-consume-12',
+  'tools-latency',
   'tiny',
   'bulk',
   'consume',
@@ -69,6 +75,8 @@ export type Send = (topic: string, key: string | undefined, value: Buffer) => Pr
 export interface System {
   /** Generates the load instead of `send` and `consume`. */
   readonly generator?: LoadGenerator
+  /** Set if the system is driven with Kafka's tools. */
+  readonly tools?: KafkaTools
   create(topic: string, partitions: number): Promise<unknown>
   readonly send: Send
   /** Runs `work` in a transaction of the producer with this number. */
@@ -79,6 +87,8 @@ export interface System {
   settle?(): Promise<unknown>
   /** Cumulative counts, reported after each workload. */
   counts?(): Figures
+  /** The group commits of all brokers so far. */
+  walSyncs?(): Promise<{ readonly count: number; readonly seconds: number }>
 }
 
 export type StartSystem = (

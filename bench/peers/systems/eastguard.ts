@@ -1,5 +1,6 @@
-// EastGuard with default settings. Variant `ranges` has a range per partition. Variants `kafka` and
-// `java` use the Kafka listener, with the same client code as Apache Kafka.
+// EastGuard with default settings. Variant `ranges` has a range per partition. Variants `kafka`,
+// `java` and `tools` use the Kafka listener, with the same client code as Apache Kafka.
+// BENCH_WAL_DIR names a directory below which each broker gets a `wal_dir`.
 
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
@@ -10,10 +11,11 @@ import type { StartSystem, System } from '../types.ts'
 import { kafkaClient } from './kafka-client.ts'
 
 const BIN = fileURLToPath(new URL('../../../bin/', import.meta.url))
+const WAL_PARENT = process.env['BENCH_WAL_DIR']
 
 export const startEastGuard: StartSystem = async (servers, nodes, variant) => {
   const ports = await servers.ports(nodes, 'client', 'cluster', 'data', 'http', 'kafka')
-  const usesKafka = variant === 'kafka' || variant === 'java'
+  const usesKafka = variant === 'kafka' || variant === 'java' || variant === 'tools'
   const launch = async ({ kafka, ...own }: (typeof ports)[number]): Promise<void> => {
     const founder = ports[0]?.cluster
     servers.launch(`${BIN}eastguard.js`, [
@@ -22,6 +24,7 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant) => {
       `--host=${HOST}`,
       `--host-label=broker-${own.client}`,
       ...Object.entries(own).map(([kind, port]) => `--${kind}-port=${port}`),
+      ...(WAL_PARENT === undefined ? [] : [`--wal-dir=${servers.extraDir(WAL_PARENT)}`]),
       ...(usesKafka ? [`--kafka-port=${kafka}`] : []),
       ...(own.cluster === founder ? [] : [`--join-seed-nodes=${HOST}:${founder}`]),
     ])
@@ -38,10 +41,20 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant) => {
       ? kafkaClient(
           servers,
           ports.map(({ kafka }) => kafka),
-          variant === 'java',
+          variant,
         )
       : sdkClient(seeds, variant === 'ranges')),
     settle: () => promisify(execFile)(process.execPath, wait),
+    async walSyncs() {
+      const pages = await Promise.all(
+        ports.map(async ({ http }) => (await fetch(`http://${HOST}:${http}/metrics`)).text()),
+      )
+      const total = (part: string): number => {
+        const line = new RegExp(`^eastguard_wal_sync_seconds_${part} (.*)`, 'm')
+        return pages.reduce((sum, page) => sum + Number(line.exec(page)?.[1]), 0)
+      }
+      return { count: total('count'), seconds: total('sum') }
+    },
     // No broker fails here, so each of these rolls replaced a follower that was only late.
     counts: () => ({
       'follower-failed log lines':

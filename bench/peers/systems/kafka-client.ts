@@ -2,6 +2,7 @@
 
 import { Admin, Consumer, type MessageToProduce, Producer } from '@platformatic/kafka'
 import { javaGenerator } from '../java-generator.ts'
+import { KafkaTools } from '../kafka-tools.ts'
 import { HOST, type Servers } from '../servers.ts'
 import type { System } from '../types.ts'
 
@@ -15,7 +16,11 @@ interface Waiting {
   readonly reject: (error: Error) => void
 }
 
-export function kafkaClient(servers: Servers, ports: readonly number[], usesJava: boolean): System {
+export function kafkaClient(
+  servers: Servers,
+  ports: readonly number[],
+  variant: string | undefined,
+): System {
   const bootstrapBrokers = ports.map((port) => `${HOST}:${port}`)
   const common = {
     clientId: 'bench',
@@ -28,7 +33,8 @@ export function kafkaClient(servers: Servers, ports: readonly number[], usesJava
   const admin = new Admin(common)
   const send = batching(new Producer({ ...common, acks: -1 }))
   return {
-    ...(usesJava && { generator: javaGenerator(ports) }),
+    ...(variant?.startsWith('java') && { generator: javaGenerator(ports) }),
+    ...(variant?.startsWith('tools') && { tools: new KafkaTools(bootstrapBrokers.join()) }),
     async create(topic, partitions) {
       await admin.createTopics({ topics: [topic], partitions, replicas: ports.length })
       await servers.retry(() => send(topic, undefined, Buffer.alloc(1)))

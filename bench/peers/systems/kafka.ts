@@ -1,5 +1,6 @@
 // Apache Kafka in KRaft mode, each node a broker and a controller, with the JVM options of Kafka's
-// start script. Variant `sync` flushes every append, and `java` uses Kafka's own clients.
+// start script. Variant `sync` flushes every append, `java` uses Kafka's own clients, and `tools`
+// its own tools.
 
 import { prepareKafkaNode } from '../kafka-node.ts'
 import type { StartSystem } from '../types.ts'
@@ -27,5 +28,5 @@ export const startKafka: StartSystem = async (servers, nodes, variant) => {
   })
   await Promise.all(launches)
   const clientPorts = ports.map(({ client }) => client)
-  return kafkaClient(servers, clientPorts, variant?.startsWith('java') === true)
+  return kafkaClient(servers, clientPorts, variant)
 }
