@@ -76,7 +76,7 @@ export async function peers(args: readonly string[]): Promise<void> {
 }
 
 async function runInChild(run: Run, onReport: (report: Report) => void): Promise<void> {
-  const timeout = Math.ceil(1000 * (1500 + 300 * run.warmup + 20 * run.seconds))
+  const timeout = Math.ceil(1000 * (2400 + 300 * run.warmup + 20 * run.seconds))
   const child = fork(new URL('../peers/main.js', import.meta.url), [JSON.stringify(run)], {
     timeout,
   })

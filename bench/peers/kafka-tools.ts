@@ -11,10 +11,10 @@ import type { Figures } from './types.ts'
 /** As in kafka-run-class.sh and the tools' scripts. */
 const JVM = ['-Xmx512M', '-XX:+UseG1GC', '-XX:MaxGCPauseMillis=20', '-XX:MaxInlineLevel=15']
 const WINDOW_SECONDS = 5
-/** The rate is level once the mean of this many windows is at most 5 % above that of those before. */
-const LEVEL_WINDOWS = 3
+const COLD_WINDOWS = 3
+/** The rate is level once its mean over a span is at most this multiple of that over the span before. */
 const LEVEL_GROWTH = 1.05
-const WINDOWS_MAX = 60
+const WINDOWS_MAX = 120
 const REPORT = /^(\d+) (?:steady state )?records sent, ([\d.]+) records\/sec/
 const PERCENTILES = /(\d+) ms 50th, \d+ ms 95th, (\d+) ms 99th/
 
@@ -22,10 +22,10 @@ function mean(values: readonly number[]): number {
   return values.reduce((sum, value) => sum + value, 0) / values.length
 }
 
-function isLevel(rates: readonly number[]): boolean {
-  if (rates.length < 2 * LEVEL_WINDOWS) return false
-  const before = rates.slice(-2 * LEVEL_WINDOWS, -LEVEL_WINDOWS)
-  return mean(rates.slice(-LEVEL_WINDOWS)) <= LEVEL_GROWTH * mean(before)
+function isLevel(rates: readonly number[], span: number): boolean {
+  if (rates.length < 2 * span) return false
+  const before = rates.slice(-2 * span, -span)
+  return mean(rates.slice(-span)) <= LEVEL_GROWTH * mean(before)
 }
 
 export class KafkaTools {
@@ -36,7 +36,12 @@ export class KafkaTools {
   }
 
   /** Writes as fast as possible until the rate is level. `records` is a lower bound. */
-  async produce(topic: string, valueBytes: number): Promise<Figures & { records: number }> {
+  async produce(
+    topic: string,
+    valueBytes: number,
+    spanSeconds: number,
+  ): Promise<Figures & { records: number }> {
+    const span = Math.ceil(spanSeconds / WINDOW_SECONDS)
     const rates: number[] = []
     let records = 0
     const stolenBefore = stolenSeconds()
@@ -45,14 +50,14 @@ export class KafkaTools {
       if (rate === undefined) continue
       records += Number(sent)
       rates.push(Number(rate))
-      if (isLevel(rates) || rates.length === WINDOWS_MAX) break
+      process.stderr.write(`${topic}, ${rates.length * WINDOW_SECONDS} s: ${rate} records/s\n`)
+      if (isLevel(rates, span) || rates.length === WINDOWS_MAX) break
     }
-    process.stderr.write(`${topic}, records/s per window: ${rates.map(Math.round).join(' ')}\n`)
-    if (!isLevel(rates)) throw new Error('the rate did not become level')
+    if (!isLevel(rates, span)) throw new Error('the rate did not become level')
     const seconds = rates.length * WINDOW_SECONDS
     return {
-      'records/s': mean(rates.slice(-LEVEL_WINDOWS)),
-      [`records/s, first ${LEVEL_WINDOWS * WINDOW_SECONDS} s`]: mean(rates.slice(0, LEVEL_WINDOWS)),
+      'records/s': mean(rates.slice(-span)),
+      [`records/s, first ${COLD_WINDOWS * WINDOW_SECONDS} s`]: mean(rates.slice(0, COLD_WINDOWS)),
       's until level': seconds,
       'cores stolen': (stolenSeconds() - stolenBefore) / seconds,
       records,

@@ -25,6 +25,8 @@ const STARTS = {
 const WARMUP_SECONDS = { tiny: 45, tinyAgain: 10, bulk: 30, transactions: 60, platform: 120 }
 /** The start of `platform` is reported too, because it follows every restart. */
 const START_SECONDS = 15
+/** A JVM that is short of CPU can hold a rate for 15 s while it compiles, and then triple it. */
+const LEVEL_SECONDS = 30
 const TOOLS_CONSUMED_MAX = 1_000_000
 
 const run = JSON.parse(process.argv[2] as string) as Run
@@ -149,7 +151,11 @@ function tools(): KafkaTools {
 
 async function toolsProduce(partitions: number, valueBytes: number): Promise<Figures> {
   const [topic = ''] = (await createTopic(`tools-${valueBytes}`, partitions, valueBytes)).topics
-  const { records, ...figures } = await tools().produce(topic, valueBytes)
+  const { records, ...figures } = await tools().produce(
+    topic,
+    valueBytes,
+    LEVEL_SECONDS * run.warmup,
+  )
   written.set(topic, records)
   return figures
 }
