@@ -378,6 +378,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     // Entries that arrive during this job wait for the next, so that no segment starves.
     const limit = segment.flushLimit
     const throttle = flushThrottle(this.env.budget, () => this.isUrgent(segment), this.context.turn)
+    if (this.isLastFlush) segment.flushDigest.abandon()
     let blocks = 0
     while (!segment.retired) {
       if (level === 'blocks' && (writer.flushableBytes < blockBytes || blocks >= BLOCKS_PER_SYNC)) {
@@ -395,7 +396,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     const { blockBytes, walFilesMax } = this.env.options
     if (this.closed || this.waiters.size > 0 || this.paused.has(segment) || segment.retired)
       return true
-    const isBehind = this.ready.size > JOBS_MAX || segment.writer.flushableBytes > 2 * blockBytes
+    const isBehind = segment.writer.flushableBytes > 2 * blockBytes
     return isBehind || this.isMemoryShort || this.context.wal.filesInUse >= walFilesMax
   }
 

@@ -54,6 +54,8 @@ export interface LocalReplicasOptions {
 export class LocalReplicas implements Replicas {
   private readonly options: LocalReplicasOptions
   private readonly digesting = new PrioritySemaphore(DIGESTS_MAX)
+  /** For entries that no flush has hashed yet. A restart seals many such segments at once. */
+  private readonly hashing = new PrioritySemaphore(1)
   private readonly task: PacedTask
   private blocksDigested = 0
   private readonly answersFromMemory = new WeakMap<SegmentLog, number>()
@@ -159,7 +161,10 @@ export class LocalReplicas implements Replicas {
 
   /** After a failure, the read that follows gives the answer. */
   private async knownDigest(log: SegmentLog): Promise<string | undefined> {
-    const digest = await log.knownDigest().catch((error: unknown) => {
+    const paced = (): Promise<string | undefined> =>
+      log.knownDigest((bytes) => this.task.afterStep(bytes, 'flush'))
+    const known = log.bytes <= TINY_SEGMENT_BYTES_MAX ? log.knownDigest() : this.hashing.run(paced)
+    const digest = await known.catch((error: unknown) => {
       if (!(error instanceof EastGuardError)) throw error
       return undefined
     })

@@ -30,6 +30,11 @@ export class FlushDigest {
     if (end < this.end) this.state = undefined
   }
 
+  /** The broker is stopping, so nothing will ask for the digest. */
+  abandon(): void {
+    this.state = undefined
+  }
+
   /** The whole sealed segment was read. */
   onRead(hex: string): void {
     this.end = this.segment.end
