@@ -16,7 +16,7 @@ import type {
   ReconcilerView,
 } from '../../core/segment/reconciler-types.ts'
 import { RollLimiter } from '../../core/segment/roll-limiter.ts'
-import { HandOverPacer, RestorePacer } from '../../core/segment/roll-pacers.ts'
+import { RestorePacer, SerialRolls } from '../../core/segment/roll-pacers.ts'
 import type { RollReason } from '../../core/segment/roll-requester.ts'
 import { StagingLimiter } from '../../core/segment/staging-limiter.ts'
 import type { SegmentTiming } from '../../core/segment/types.ts'
@@ -121,7 +121,8 @@ export class RangeReconcileQueue {
   /** The range whose turn it is to regain a replica, while it is stepped. */
   private restoring: RangeTask | undefined
   private readonly restorePacer = new RestorePacer()
-  private readonly handOverPacer: HandOverPacer
+  private readonly serialRolls: SerialRolls
+  private lastSerialRoll: RangeTask | undefined
   /** Whether the staging limit held back the reconciler that is being stepped. */
   private isStageDenied = false
   private filling = false
@@ -132,7 +133,7 @@ export class RangeReconcileQueue {
   constructor(options: RangeReconcileQueueOptions) {
     this.options = options
     this.stagingLimiter = new StagingLimiter(options.timing)
-    this.handOverPacer = new HandOverPacer(options.drainTimeoutMs)
+    this.serialRolls = new SerialRolls(options.drainTimeoutMs)
     this.rollLimiter = new RollLimiter(options.timing)
   }
 
@@ -310,6 +311,7 @@ export class RangeReconcileQueue {
   private admits(priority: Priority): boolean {
     if (priority === 'drain')
       return this.drainRolls.size < DRAIN_ROLLS_MAX && this.admits('routine')
+    if (priority === 'restore-written' && !this.admitsSerialRoll()) return false
     if (isRestore(priority) && !this.restorePacer.admits(priority === 'restore-written', this.now))
       return false
     return this.rolling.size < Math.max(ROLLS_MIN, this.rollLimiter.count * LIMIT_SHARES[priority])
@@ -361,10 +363,9 @@ export class RangeReconcileQueue {
     const isWritten = this.options.isWritten(task.key)
     if (urgent || why === 'degraded') return this.admits('leader')
     if (awaited === true) {
-      if (!this.admits('leader')) return false
-      return (
-        !isWritten || this.handOverPacer.tryStart(this.waiting.size + this.watching.size, this.now)
-      )
+      if (!this.admits('leader') || (isWritten && !this.admitsSerialRoll())) return false
+      if (isWritten) this.onSerialRoll(task)
+      return true
     }
     if (why === 'drained') {
       if (this.admits('drain')) this.drainRolls.add(task)
@@ -377,7 +378,17 @@ export class RangeReconcileQueue {
       return false
     }
     this.restorePacer.onStarted(mayBeWritten, this.options.isOverloaded(), this.now)
+    if (mayBeWritten) this.onSerialRoll(task)
     return true
+  }
+
+  private admitsSerialRoll(): boolean {
+    return this.serialRolls.admits(Math.max(this.waiting.size, this.watching.size), this.now)
+  }
+
+  private onSerialRoll(task: RangeTask): void {
+    this.lastSerialRoll = task
+    this.serialRolls.onStarted(this.now)
   }
 
   private onStagingEnd(ms: number, bytes: number): void {
@@ -432,6 +443,10 @@ export class RangeReconcileQueue {
     this.watching.delete(task)
     if (isRolling) this.rolling.add(task)
     else this.drainRolls.delete(task)
+    if (!isRolling && task === this.lastSerialRoll) {
+      this.lastSerialRoll = undefined
+      this.serialRolls.onEnded(this.now)
+    }
     if (idle || isRolling) return
     // A queued range is stepped when its turn comes.
     if (isEnding || this.waiting.get(textOf(task.key)) === undefined) this.watching.add(task)

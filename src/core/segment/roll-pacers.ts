@@ -11,10 +11,12 @@ const RAMP_STEP_MS = 1500
 /** Rolls that are this far apart belong to different restarts. */
 const RESET_MS = 5000
 /** More ranges than this roll together, which shares their syncs and keeps the shutdown short. */
-const PACED_HAND_OVERS_MAX = 20
-/** The share of the shutdown time-out that those take. */
-const HAND_OVER_SHARE = 0.2
-const HAND_OVER_INTERVAL_MS_MAX = 100
+const SERIAL_ROLLS_MAX = 32
+/** Fewer take at most this share of the shutdown time-out. */
+const SERIAL_SHARE = 0.6
+/** The pause after such a roll, as a multiple of its duration. Replicas and clients catch up in it. */
+const REST_FACTOR = 4
+const REST_MS_MIN = 75
 
 /** Gives a returning broker its replicas, and its write load gradually, while its code warms up. */
 export class RestorePacer {
@@ -43,24 +45,37 @@ export class RestorePacer {
   }
 }
 
-/** Takes written ranges from a stopping broker one at a time. */
-export class HandOverPacer {
-  private readonly intervalMs: number
-  private nextMs = Number.NEGATIVE_INFINITY
-  private crowdedAtMs = Number.NEGATIVE_INFINITY
+/**
+ * Runs the planned rolls of written ranges one at a time. A produce request waits for all its ranges,
+ * so overlapping rolls would delay every write, and the backlog would slow the rolls in turn.
+ */
+export class SerialRolls {
+  private readonly withinMs: number
+  private startedAtMs = Number.NEGATIVE_INFINITY
+  private restedAtMs = Number.NEGATIVE_INFINITY
+  private mostWaiting = 0
+  private waitingAtMs = Number.NEGATIVE_INFINITY
 
   constructor(drainTimeoutMs: number) {
-    const affordableMs = (drainTimeoutMs * HAND_OVER_SHARE) / PACED_HAND_OVERS_MAX
-    this.intervalMs = Math.min(HAND_OVER_INTERVAL_MS_MAX, affordableMs)
+    this.withinMs = drainTimeoutMs * SERIAL_SHARE
   }
 
   /** `waiting` counts all ranges that wait for a roll. */
-  tryStart(waiting: number, nowMs: number): boolean {
-    if (waiting > PACED_HAND_OVERS_MAX) this.crowdedAtMs = nowMs
-    if (nowMs - this.crowdedAtMs < RESET_MS) return true
-    if (nowMs < this.nextMs) return false
-    // Timers are not exact, so a late start does not delay the next one.
-    this.nextMs = Math.max(this.nextMs, nowMs - this.intervalMs / 2) + this.intervalMs
-    return true
+  admits(waiting: number, nowMs: number): boolean {
+    const before = nowMs - this.waitingAtMs < RESET_MS ? this.mostWaiting : 0
+    this.mostWaiting = Math.max(before, waiting, 1)
+    this.waitingAtMs = nowMs
+    if (this.mostWaiting > SERIAL_ROLLS_MAX) return true
+    return nowMs >= Math.min(this.restedAtMs, this.startedAtMs + this.withinMs / this.mostWaiting)
+  }
+
+  onStarted(nowMs: number): void {
+    this.startedAtMs = nowMs
+    this.restedAtMs = Number.POSITIVE_INFINITY
+  }
+
+  /** The roll that was started last has ended. */
+  onEnded(nowMs: number): void {
+    this.restedAtMs = nowMs + Math.max(REST_MS_MIN, REST_FACTOR * (nowMs - this.startedAtMs))
   }
 }
