@@ -23,6 +23,8 @@ const ACTIVE_MS = 1000
 const DECREASE = 0.7
 /** These two balance when a tenth of the windows are delayed. */
 const INCREASE = 1.04
+/** New work begins at its guaranteed rate, and gains this much per window until the first delay. */
+const START_INCREASE = 1.15
 /** The weight of the latest window in the average rates. */
 const SMOOTHING = 0.2
 const SYNC_MARGIN_MS = 1
@@ -63,6 +65,7 @@ export class WorkBudget<T extends Step> {
   appendRate = 0
   private caps: WorkCaps = {}
   private workRate = 0
+  private isStarting = false
   private readonly syncs = new Delays()
   private readonly loopDelays = new Delays()
   private readonly usualSync = new UsualDelay(SYNC_MARGIN_MS)
@@ -89,7 +92,12 @@ export class WorkBudget<T extends Step> {
   add(kind: WorkKind, step: T, nowMs: number): boolean {
     const queue = this.queues[kind]
     if (!this.isActive(kind, nowMs)) {
+      const isFirst = WORK_KINDS.every((each) => each === 'flush' || !this.isActive(each, nowMs))
       queue.activeMs = nowMs
+      if (isFirst && nowMs - this.appendedMs < ACTIVE_MS) {
+        this.limit = weightOf(WORK_KINDS.filter((each) => this.isActive(each, nowMs)))
+        this.isStarting = true
+      }
       this.divide(nowMs)
     }
     return queue.add(step, nowMs)
@@ -165,10 +173,11 @@ export class WorkBudget<T extends Step> {
     if (cause !== undefined) {
       const used = Math.min(this.limit, Math.max(rate, this.workRate))
       this.limit = Math.max(least, DECREASE * used)
+      this.isStarting = false
       this.yields[cause]++
       this.yieldedMs = nowMs
     } else if (now.waitedMs > before.waitedMs || active.some((kind) => this.awaitsShare(kind))) {
-      this.limit = INCREASE * Math.max(least, this.limit)
+      this.limit = (this.isStarting ? START_INCREASE : INCREASE) * Math.max(least, this.limit)
     }
   }
 

@@ -137,6 +137,7 @@ test('a disk that is slow with or without background work does not hold it back'
     const syncMs = (): number => 500
     const learned = new Model(seed)
     learned.run(2, { kinds: [], syncMs })
+    learned.run(3, { kinds: ['repair'], syncMs })
     assert.equal(learned.run(4, { kinds: ['repair'], syncMs }).repair, FULL_RATE)
     // The usual delay is unknown if the work was there first.
     const unknown = new Model(seed)
@@ -216,4 +217,12 @@ test('a cap holds without clients and below the guarantee, and a new one applies
   assert.equal(model.run(5, conditions).repair, 0)
   model.setCap('repair', 20 * MIB)
   assertBetween(model.run(5, conditions).repair, 19 * MIB, 21 * MIB, 'the new cap')
+})
+
+test('work that begins beside clients starts at its guarantee, and soon has its full rate', () => {
+  const model = new Model(1)
+  model.run(5, { kinds: [] })
+  assertBetween(model.run(0.3, { kinds: ['repair'] }).repair, 14 * MIB, 24 * MIB, 'at first')
+  model.run(3, { kinds: ['repair'] })
+  assert.ok(model.run(1, { kinds: ['repair'] }).repair > 0.9 * FULL_RATE)
 })
