@@ -123,7 +123,6 @@ export class Broker {
     }
     this.replicas = new LocalReplicas({
       stopped: () => this.stopped,
-      others: () => options.others(),
       context,
       runtimes,
       stager,

@@ -40,7 +40,7 @@ const TAIL = `
 | 3 | the data directory or \`wal_dir\` is in use, missing, damaged, from a newer version, a stale copy, or another broker's; a restart will not help |
 | 4 | a listener could not bind its address |
 | 5 | the disk failed; no write was acknowledged after the failure |
-| 6 | the broker was permanently removed and has no replicas left; empty its data directory to join as a new broker |
+| 6 | the broker was permanently removed and has no replicas left; empty its data directory, and its \`wal_dir\` if it has one, to join as a new broker |
 `
 
 export function configReference(): string {

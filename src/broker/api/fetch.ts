@@ -42,6 +42,7 @@ export function startFetch(
     minBytes: Math.min(query.minBytes, maxBytes),
     maxBytes,
     skipsGaps: query.skipsGaps ?? false,
+    isRotated: query.isRotated ?? false,
     memory: query.memory,
   }
   let fetch: Fetch

@@ -12,7 +12,6 @@ import { contentsOf } from '../../storage/segment/digest.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { RangeRate, ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
 import { PacedTask } from '../common/background-budget.ts'
-import type { PeerInfo } from '../common/options.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
 import type { RangeContext } from '../range/context.ts'
 import { RangeFollower } from '../range/follower.ts'
@@ -25,8 +24,6 @@ import type { Stager } from '../staging/stager.ts'
 
 /** Limit on concurrent digests. Each reads a whole segment and competes with log writes. */
 const DIGESTS_MAX = 2
-/** A coordinator that keeps asking has found a mismatch, which only the file can explain. */
-const ANSWERS_FROM_MEMORY_MAX = 3
 
 export interface LocalReplicasOptions {
   readonly context: Pick<
@@ -48,7 +45,6 @@ export interface LocalReplicasOptions {
   /** Returns the shard with its locally applied index. */
   shardAt(shard: number): ShardAt
   stopped(): boolean
-  readonly others: () => readonly PeerInfo[]
 }
 
 export class LocalReplicas implements Replicas {
@@ -58,7 +54,7 @@ export class LocalReplicas implements Replicas {
   private readonly hashing = new PrioritySemaphore(1)
   private readonly task: PacedTask
   private blocksDigested = 0
-  private readonly answersFromMemory = new WeakMap<SegmentLog, number>()
+  private readonly answered = new WeakSet<SegmentLog>()
 
   constructor(options: LocalReplicasOptions) {
     this.options = options
@@ -143,20 +139,13 @@ export class LocalReplicas implements Replicas {
    * come from the disk. Coordinators ask again before a drop, but not those of earlier releases.
    */
   private mayAnswerFromMemory(log: SegmentLog): boolean {
-    const { context, others } = this.options
-    if (clusterLevel(context.metadata) < FEATURE_LEVEL_3) return false
+    const { context } = this.options
+    // The local metadata may lag, so a repeated request always reads the file.
+    if (this.answered.has(log) || clusterLevel(context.metadata) < FEATURE_LEVEL_3) return false
     const { topic, segment } = this.assigned(log.key)
     const { replicas, digest } = segment
     if (digest !== '' || replicas.length > topic.policy.replicationFactor) return false
-    if (replicas.some((node) => context.metadata.state.nodes.get(node)?.role !== 'member'))
-      return false
-    const answers = this.answersFromMemory.get(log) ?? 0
-    if (answers === 0) return true
-    // The coordinator asks again before it replaces a lost replica.
-    const isLost = others().some(
-      ({ nodeId, state }) => state !== 'alive' && replicas.includes(nodeId),
-    )
-    return !isLost && answers < ANSWERS_FROM_MEMORY_MAX
+    return replicas.every((node) => context.metadata.state.nodes.get(node)?.role === 'member')
   }
 
   /** After a failure, the read that follows gives the answer. */
@@ -168,7 +157,7 @@ export class LocalReplicas implements Replicas {
       if (!(error instanceof EastGuardError)) throw error
       return undefined
     })
-    this.answersFromMemory.set(log, (this.answersFromMemory.get(log) ?? 0) + 1)
+    this.answered.add(log)
     return digest
   }
 

@@ -263,7 +263,14 @@ export class RangeReconcileQueue {
     const { rolling, watching, idle, fenced, faulty, alerting, staging, awaitingStage } = this
     for (const set of [rolling, watching, idle, fenced, faulty, alerting, staging, awaitingStage])
       set.delete(task)
+    this.onRollEnded(task)
+  }
+
+  private onRollEnded(task: RangeTask): void {
     this.drainRolls.delete(task)
+    if (task !== this.lastSerialRoll) return
+    this.lastSerialRoll = undefined
+    this.serialRolls.onEnded(this.now)
   }
 
   private get now(): number {
@@ -442,11 +449,7 @@ export class RangeReconcileQueue {
     this.rolling.delete(task)
     this.watching.delete(task)
     if (isRolling) this.rolling.add(task)
-    else this.drainRolls.delete(task)
-    if (!isRolling && task === this.lastSerialRoll) {
-      this.lastSerialRoll = undefined
-      this.serialRolls.onEnded(this.now)
-    }
+    else this.onRollEnded(task)
     if (idle || isRolling) return
     // A queued range is stepped when its turn comes.
     if (isEnding || this.waiting.get(textOf(task.key)) === undefined) this.watching.add(task)

@@ -40,6 +40,8 @@ export interface FetchLimits {
    * instead of returning them.
    */
   readonly skipsGaps?: boolean
+  /** Each partition comes first in some fetches, so the later ones may be skipped in this one. */
+  readonly isRotated?: boolean
   /** Grows to cover the result. The caller releases it once the response is queued. */
   readonly memory?: Charge | undefined
 }
@@ -224,7 +226,8 @@ export class Fetch implements Watcher {
     for (const { cursor, maxBytes } of this.parts) {
       if (this.completed) break
       const max = this.missingBytes > 0 ? 0 : Math.min(maxBytes, totalMax - bytes)
-      let fetched = await this.readPartition(cursor, max, bytes >= Math.max(1, minBytes))
+      const hasEnough = this.limits.isRotated === true && bytes >= Math.max(1, minBytes)
+      let fetched = await this.readPartition(cursor, max, hasEnough)
       if (!(cursor instanceof EastGuardError) && this.wantsMore(fetched, bytes, cursor.offset)) {
         const more = await this.readMore(cursor, fetched, bytes, max)
         fetched = more.partition

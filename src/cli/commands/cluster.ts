@@ -5,6 +5,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { BrokerInfo, ClusterInfo } from '../../client/api.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
 import type { Margin } from '../../model/cluster/margin.ts'
+import type { Alert } from '../../model/cluster/monitoring.ts'
 import type { BrokerView, NodeRole } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
 import { sleepUnlessInterrupted, UsageError } from '../failure.ts'
@@ -180,8 +181,9 @@ async function statusOf(context: CommandContext, info: ClusterInfo): Promise<Sta
     )
     .map(({ nodeNumber }) => String(nodeNumber))
   const lacksReplicas = info.underReplicated > 0
-  const alerts =
-    leaving.length > 0 || lacksReplicas ? await ifSupported(client.admin().listAlerts(call)) : []
+  let alerts: readonly Alert[] = []
+  if (leaving.length > 0) alerts = await ifSupported(client.admin().listAlerts(call))
+  else if (lacksReplicas) alerts = (await ifAvailable(client.admin().listAlerts(call))) ?? []
   const causes = alerts.filter(({ name, subject }) =>
     name === 'BrokerDegraded'
       ? lacksReplicas

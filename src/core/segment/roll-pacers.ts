@@ -14,6 +14,8 @@ const RESET_MS = 5000
 const SERIAL_ROLLS_MAX = 32
 /** Fewer take at most this share of the shutdown time-out. */
 const SERIAL_SHARE = 0.6
+/** Each may start a coordinator's tick late, so with less time for each they roll together too. */
+const SLOT_MS_MIN = 150
 /** The pause after such a roll, as a multiple of its duration. Replicas and clients catch up in it. */
 const REST_FACTOR = 4
 const REST_MS_MIN = 75
@@ -65,8 +67,9 @@ export class SerialRolls {
     const before = nowMs - this.waitingAtMs < RESET_MS ? this.mostWaiting : 0
     this.mostWaiting = Math.max(before, waiting, 1)
     this.waitingAtMs = nowMs
-    if (this.mostWaiting > SERIAL_ROLLS_MAX) return true
-    return nowMs >= Math.min(this.restedAtMs, this.startedAtMs + this.withinMs / this.mostWaiting)
+    const slotMs = this.withinMs / this.mostWaiting
+    if (this.mostWaiting > SERIAL_ROLLS_MAX || slotMs < SLOT_MS_MIN) return true
+    return nowMs >= Math.min(this.restedAtMs, this.startedAtMs + slotMs)
   }
 
   onStarted(nowMs: number): void {

@@ -69,8 +69,10 @@ async function readAll(
 ): Promise<void> {
   const readable = all.filter(({ response }) => response === undefined)
   if (readable.length === 0) return
-  // Each fetch starts at another partition, so that a busy one cannot starve the rest.
-  const start = rotationOf(session).fetches++ % readable.length
+  // Each fetch starts at another partition, so that a busy one cannot starve the rest. The extra
+  // step after each round keeps a client's own rotation from cancelling this one.
+  const fetches = rotationOf(session).fetches++
+  const start = (fetches + Math.floor(fetches / readable.length)) % readable.length
   const partitions = [...readable.slice(start), ...readable.slice(0, start)]
   const mayWait = all.every(
     (read) => read.response === undefined && read.preferredReadReplica === undefined,
@@ -127,6 +129,7 @@ async function poll(
     maxWaitMs: holdsSome ? Math.min(maxWaitMs, HELD_WAIT_MS) : maxWaitMs,
     // Kafka has no error for lost records.
     skipsGaps: true,
+    isRotated: true,
     memory: session.responseCharge,
   })
   return await new Promise((resolve, reject) => {

@@ -108,7 +108,7 @@ test('a fetch that has records does not wait for the budget of a lagging partiti
     }
     return { cursor: cursor as unknown as PartitionReader, maxBytes: 1 << 20 }
   })
-  const limits = { minBytes: 1, maxBytes: 1 << 20, maxWaitMs: 0 }
+  const limits = { minBytes: 1, maxBytes: 1 << 20, maxWaitMs: 0, isRotated: true }
   const counts = await new Promise((done) =>
     new Fetch(new SimClock(), parts, limits, (fetched) =>
       done(fetched.map(({ entries }) => entries.length)),

@@ -2,9 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SerialRolls } from '../../../../src/core/segment/roll-pacers.ts'
 
-/** When each roll starts, with a shutdown time-out of 10 s. */
-function startsOf(ranges: number, rollMs: number): number[] {
-  const rolls = new SerialRolls(10_000)
+function startsOf(ranges: number, rollMs: number, drainTimeoutMs: number = 10_000): number[] {
+  const rolls = new SerialRolls(drainTimeoutMs)
   const starts: number[] = []
   for (let nowMs = 0; starts.length < ranges; nowMs++) {
     if (nowMs - rollMs === starts.at(-1)) rolls.onEnded(nowMs)
@@ -25,6 +24,7 @@ test('slow or stuck rolls still all start within the shutdown time-out', () => {
     for (const ranges of [2, 10, 32]) assert.ok(Math.max(...startsOf(ranges, rollMs)) <= 6000)
 })
 
-test('many ranges roll together', () => {
+test('many ranges roll together, and so do fewer under a short time-out', () => {
+  assert.equal(startsOf(20, 400, 1000).at(-1), 19)
   assert.equal(startsOf(100, 400).at(-1), 99)
 })
