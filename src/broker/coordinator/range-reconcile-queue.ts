@@ -123,6 +123,8 @@ export class RangeReconcileQueue {
   private readonly restorePacer = new RestorePacer()
   private readonly serialRolls: SerialRolls
   private lastSerialRoll: RangeTask | undefined
+  /** The written ranges of a stopping broker that wait for that roll, oldest first. */
+  private readonly awaitingTurn = new Set<RangeTask>()
   /** Whether the staging limit held back the reconciler that is being stepped. */
   private isStageDenied = false
   private filling = false
@@ -305,6 +307,11 @@ export class RangeReconcileQueue {
         if (!this.hasStagingSlot) break
         this.step(task)
       }
+      for (const task of Array.from(this.awaitingTurn)) {
+        if (!this.admitsSerialRoll()) break
+        this.awaitingTurn.delete(task)
+        this.step(task)
+      }
       for (;;) {
         const next = this.waiting.take((priority) => this.admits(priority))
         if (next === undefined) break
@@ -370,9 +377,11 @@ export class RangeReconcileQueue {
     const isWritten = this.options.isWritten(task.key)
     if (urgent || why === 'degraded') return this.admits('leader')
     if (awaited === true) {
-      if (!this.admits('leader') || (isWritten && !this.admitsSerialRoll())) return false
-      if (isWritten) this.onSerialRoll(task)
-      return true
+      if (!this.admits('leader')) return false
+      const isHeld = isWritten && !this.admitsSerialRoll()
+      include(this.awaitingTurn, task, isHeld)
+      if (isWritten && !isHeld) this.onSerialRoll(task)
+      return !isHeld
     }
     if (why === 'drained') {
       if (this.admits('drain')) this.drainRolls.add(task)
