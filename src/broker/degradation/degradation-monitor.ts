@@ -249,21 +249,29 @@ export class DegradationMonitor {
     )
     if (this.state.cause === before) return
     const why = this.evidence
-    if (why === undefined)
+    if (why !== undefined)
+      ports.log.warn('this broker is degraded, and leaves its open segments', { why })
+    else if (this.state.isQuick(nowMs))
       ports.log.info('this broker is no longer degraded, and takes segments again')
-    else ports.log.warn('this broker is degraded, and leaves its open segments', { why })
-    // Peers must know before they are given this broker's shards, or they would give them back.
+    else
+      ports.log.warn('this broker still has delays, but takes segments again; writes may be slow')
     this.announce(nowMs)
-    degraded.set(nodeId, why)
   }
 
   private get evidence(): string | undefined {
-    return this.state.cause && showSlowness(this.state.cause)
+    const { cause } = this.state
+    if (cause === undefined) return undefined
+    const text = showSlowness(cause)
+    return this.state.isQuick(this.now)
+      ? `it is quick now, and returns if that lasts; earlier report: ${text}`
+      : text
   }
 
+  /** Peers must know before they are given this broker's shards, or they would give them back. */
   private announce(nowMs: number): void {
     this.announcedAtMs = nowMs
     this.send(nodesOf(this.options.peers()), this.report(nowMs), false)
+    this.options.degraded.set(this.options.nodeId, this.evidence)
   }
 
   private send(nodes: readonly NodeId[], report: DelayReport, isAsking: boolean): void {

@@ -64,7 +64,7 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     severity: 'warning',
     scope: 'cluster',
     forMs: 120_000,
-    hint: 'start the missing brokers, or add a broker',
+    hint: 'start the missing brokers, attend to a degraded one, or add a broker',
   },
   MarginReduced: {
     severity: 'warning',

@@ -9,7 +9,7 @@ import { sleepUnlessInterrupted } from '../failure.ts'
 import { plural } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
 import { brokerNamed } from './broker-names.ts'
-import { isLive } from './broker-survey.ts'
+import { ifAvailable, isLive } from './broker-survey.ts'
 
 const POLL_MS = 1000
 
@@ -65,6 +65,10 @@ async function canStop(
     await out.document({ safe, brokers: numbers, risks: risks.map((risk) => ({ ...risk })) })
   else if (safe) await out.line(`${subject} can be stopped`)
   if (!safe) throw new Error(`do not stop ${subject}: ${showRisks(risks)}`)
+  for (const alert of (await ifAvailable(client.admin().listAlerts(call))) ?? []) {
+    if (alert.name !== 'BrokerDegraded' || numbers.includes(Number(alert.subject))) continue
+    out.note(`broker ${alert.subject} is degraded; writes will be slow if they then need it`)
+  }
 }
 
 export function showRisks(risks: readonly Risk[]): string {

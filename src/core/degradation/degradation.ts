@@ -41,6 +41,7 @@ export class Degradation {
   private quietMs = 0
   private returnAtMs = Number.NEGATIVE_INFINITY
   private updatedAtMs = Number.NEGATIVE_INFINITY
+  private lastDelayAtMs = Number.NEGATIVE_INFINITY
   private slowAtMs = Number.NEGATIVE_INFINITY
   /** Until then, the reports still contain the stalls of a fault that has ended. */
   private ignoresStallsUntilMs = Number.NEGATIVE_INFINITY
@@ -53,6 +54,11 @@ export class Degradation {
 
   isWarmingUp(nowMs: number): boolean {
     return nowMs - this.startedMs < WARM_UP_MS
+  }
+
+  /** Whether the latest window had no delay. */
+  isQuick(nowMs: number): boolean {
+    return nowMs - this.lastDelayAtMs >= WINDOW_MS
   }
 
   update(reports: Reports, cluster: ClusterFacts, nowMs: number): void {
@@ -93,6 +99,7 @@ export class Degradation {
     this.returnAtMs = nowMs + this.quietMs
     this.updatedAtMs = nowMs
     this.slowAtMs = nowMs
+    this.lastDelayAtMs = nowMs
     this.cause = cause
   }
 
@@ -104,6 +111,7 @@ export class Degradation {
       ...RESOURCES.map((resource) => findSlowness(reports, resource, 'lasting')?.slowMs ?? 0),
     )
     if (slowMs === 0) return
+    this.lastDelayAtMs = nowMs
     const setbackMs = SETBACK_FACTOR * slowMs * share
     this.returnAtMs = Math.min(nowMs + this.quietMs, this.returnAtMs + setbackMs)
     if (this.returnAtMs === nowMs + this.quietMs) this.slowAtMs = nowMs

@@ -9,13 +9,13 @@ const IF_LOST =
   'If it is lost, replace the broker with an empty data_dir and wal_dir; a lone broker keeps its flushed records with'
 
 const HINTS: Readonly<Record<LogFault['kind'], string>> = {
-  missing: `mount its device, or set wal_dir to where the log is now. ${IF_LOST} 'eastguard repair --without-wal'`,
+  missing: `mount its device, or set wal_dir to where the log is now. ${IF_LOST} 'eastguard repair <data_dir> --without-wal'`,
   foreign: 'check the mounts, and give each broker a wal_dir of its own',
   orphan:
     "mount or name this log's data directory. A new broker needs an empty wal_dir as well as an empty data_dir",
-  older: `put the current log back, or set wal_dir to where it is. ${IF_LOST} 'eastguard repair --without-wal'`,
+  older: `put the current log back, or set wal_dir to where it is. ${IF_LOST} 'eastguard repair <data_dir> --without-wal'`,
   newer:
-    'the data directory is the older copy: put the current one back, or restore both from the same backup',
+    'the data directory is the older copy: put the current one back, or restore both from the same backup. If a copy of it was started with this wal_dir, that copy is now the current one',
 }
 
 export function describeWal(dir: string): string {
@@ -61,9 +61,13 @@ export function elsewhereError(current: string): EastGuardError {
 }
 
 export function noDirectoryError(dir: string): EastGuardError {
-  return new EastGuardError('DATA_DIR_UNUSABLE', `wal_dir ${dir} does not exist`, {
-    hint: 'mount its device. For a new wal_dir, create the directory there, owned by the user that runs the broker',
-  })
+  return new EastGuardError(
+    'DATA_DIR_UNUSABLE',
+    `wal_dir ${dir} does not exist, or is no directory`,
+    {
+      hint: 'mount its device. For a new wal_dir, create the directory there, owned by the user that runs the broker',
+    },
+  )
 }
 
 export function inUseError(dir: string, cause: Error): EastGuardError {

@@ -129,6 +129,10 @@ export class WalLocation {
   /** Moves the log that was found to the configured directory. Returns the record to write next. */
   async settle(found: NodeRecord): Promise<NodeRecord> {
     const { wanted } = this
+    if (this.isRelocated && this.dir !== IN_DATA_DIR && this.dir === found.wal?.dir) {
+      const text = 'the data directory has a new path, and takes over the write-ahead log'
+      this.options?.log.warn(text, { walDir: this.dir, previousDataDir: found.wal.dataDir })
+    }
     let record = await this.finishMove(this.recordedIn(found))
     if (this.dir !== wanted) {
       const from = this.dir

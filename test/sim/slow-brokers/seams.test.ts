@@ -3,14 +3,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { unsettled } from '../../../src/cli/commands/settled.ts'
-import { NORMAL_MS, type SlowRun, slowRun } from './run.ts'
+import { NORMAL_MS, type Recover, type SlowRun, slowRun } from './run.ts'
 
 const SLOW = 1
 
-async function degrade(run: SlowRun, broker: number = SLOW): Promise<void> {
-  run.slowDisk(broker, () => 100)
+async function degrade(run: SlowRun, broker: number = SLOW): Promise<Recover> {
+  const recover = run.slowDisk(broker, () => 100)
   await run.waitFor('the broker is degraded', 5000, () => run.degraded.includes(broker))
   await run.wait(2000)
+  return recover
 }
 
 test('an alert names the broker and the evidence, and the margin is reduced', () =>
@@ -18,7 +19,7 @@ test('an alert names the broker and the evidence, and the margin is reduced', ()
     await run.begin(3)
     await run.createTopics(3)
     await run.startLoad()
-    await degrade(run)
+    const recover = await degrade(run)
     const admin = run.client.admin()
     const alert = (await admin.listAlerts()).find(({ name }) => name === 'BrokerDegraded')
     assert.equal(alert?.state, 'firing')
@@ -27,6 +28,10 @@ test('an alert names the broker and the evidence, and the margin is reduced', ()
       /^broker \d is degraded: its disk syncs take \d+ ms, against \d ms on other brokers$/,
     )
     assert.ok((await admin.describeCluster()).underReplicated >= 3)
+    recover()
+    await run.wait(10_000)
+    const later = (await admin.listAlerts()).find(({ name }) => name === 'BrokerDegraded')
+    assert.match(later?.message ?? '', /it is quick now/)
   }))
 
 test('a topic whose minimum needs the degraded broker keeps it without rolling, and can split', () =>
