@@ -68,15 +68,11 @@ export function findSlowness(
   const ms = figure(delay, pattern)
   if (resource !== 'event loop' && isExplainedBy(own.eventLoop, delay, pattern)) return undefined
   const figuresOfPeers = (by: Pattern): readonly number[] =>
-    peers.flatMap((peer) =>
-      (resource === 'link'
-        ? otherLinks(reports, peer)
-        : [delayOf(peer, resource) ?? []].flat()
-      ).map(
-        // A peer with a late event loop would be no quicker.
-        (other) => Math.max(figure(other, by), figure(peer.eventLoop, by)),
-      ),
-    )
+    peers.flatMap((peer) => {
+      const other = resource === 'link' ? worstOtherLink(reports, peer) : delayOf(peer, resource)
+      // A peer with a late event loop would be no quicker.
+      return other === undefined ? [] : Math.max(figure(other, by), figure(peer.eventLoop, by))
+    })
   const others = figuresOfPeers(pattern)
   if (others.length === 0 && pattern !== 'lasting') return undefined
   // Long stalls count less than their length, so peers that are as slow now may have a low total.
@@ -169,9 +165,14 @@ function isMoreLikelyAtFault(reports: Reports, peer: NodeId, pattern: Pattern): 
   return lead === 0 ? self > peer : lead > 0
 }
 
-/** The peer's links to further brokers that are not degraded. */
-function otherLinks({ peers }: Reports, peer: DelayReport): readonly Delay[] {
-  return peer.links.flatMap(({ node, delay }) => (peers.has(node) ? delay : []))
+/**
+ * Of the peer's links to further brokers that are not degraded. This broker's figure is its worst link
+ * too, and on a network that loses packets everywhere, that is far above the median link.
+ */
+function worstOtherLink({ peers }: Reports, peer: DelayReport): Delay | undefined {
+  return peer.links
+    .flatMap(({ node, delay }): readonly Delay[] => (peers.has(node) ? [delay] : []))
+    .reduce<Delay | undefined>(worseOf, undefined)
 }
 
 /** Whether the delay is worth comparing with those of other brokers. */

@@ -1,0 +1,35 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { findSlowness, type Reports } from '../../../../src/core/degradation/slowness.ts'
+import type { Delay, DelayReport } from '../../../../src/model/cluster/delays.ts'
+import { node } from '../metadata/support.ts'
+
+const BROKERS = [1, 2, 3, 4, 5]
+
+function delayOf(ms: number): Delay {
+  return { meanMs: ms, slowMs: ms, stalledMs: 0 }
+}
+
+/** As broker 1 sees five brokers. `slowLinks` has the delay of pairs such as `1-2`. */
+function reportsOf(slowLinks: Readonly<Record<string, number>>): Reports {
+  const reportOf = (from: number): DelayReport => ({
+    disk: undefined,
+    eventLoop: delayOf(0),
+    links: BROKERS.filter((to) => to !== from).map((to) => ({
+      node: node(to),
+      delay: delayOf(slowLinks[`${from}-${to}`] ?? slowLinks[`${to}-${from}`] ?? 0),
+    })),
+    cpuPercent: 0,
+    writtenBytesPerSecond: 0,
+    ledBytesPerSecond: 0,
+  })
+  const peers = new Map(BROKERS.slice(1).map((broker) => [node(broker), reportOf(broker)]))
+  return { self: node(1), own: reportOf(1), peers }
+}
+
+test('slow links are no evidence if most other brokers have one too, as when packets are lost', () => {
+  const own = { '1-2': 1000, '1-3': 200, '1-4': 200 }
+  assert.equal(findSlowness(reportsOf(own), 'link', 'steady')?.ms, 1000)
+  const lossy = reportsOf({ ...own, '2-3': 600, '4-5': 400 })
+  assert.equal(findSlowness(lossy, 'link', 'steady'), undefined)
+})
