@@ -75,7 +75,7 @@ export interface ServerSettings
     > {
   /** An absolute path. Absent or empty: the WAL is in the data directory. */
   readonly walDir?: string
-  /** The absolute path of `ports.disk`, by which a copy is told from the owner of a `walDir`. */
+  /** The absolute path of the data directory. With `walDir`, node.json records it to detect a copy. */
   readonly dataDir?: string
   readonly host: string
   /** Failure domain: brokers with the same label are assumed to fail together. */
