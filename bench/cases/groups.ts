@@ -2,8 +2,8 @@
 // idle members, and the time from a restart until committed offsets can be read.
 
 import { EastGuard, type GroupConsumer } from '../../src/index.ts'
-import { numbers } from '../../test/integration/groups/records.ts'
-import { until, WorkerProcess } from '../../test/integration/groups/worker/process.ts'
+import { numbers } from '../../test/support/groups/records.ts'
+import { until, WorkerProcess } from '../../test/support/groups/worker/process.ts'
 import { LocalCluster } from '../../test/support/local-cluster.ts'
 import { pause } from '../../test/support/time.ts'
 import { corePercentSince, processorUse } from '../process.ts'

@@ -2,7 +2,7 @@
 
 import type { Address } from '../base/address.ts'
 import { equalBytes, utf8 } from '../base/bytes.ts'
-import { Deque } from '../base/deque.ts'
+import { Deque } from '../base/collections/deque.ts'
 import { EastGuardError } from '../base/errors.ts'
 import { TLS_REQUIRED_ALERT } from '../base/tls-records.ts'
 import { encodeFrames, WalrusFrameReader } from '../model/walrus-frame.ts'

@@ -2,10 +2,6 @@
 // `retriable` means that the same request may succeed later. docs/reference/errors.md is generated
 // from this file.
 
-import { OBJECT_STORE_ERRORS } from './object-store-errors.ts'
-import { STARTUP_ERRORS } from './startup-errors.ts'
-import { TRANSACTION_ERRORS } from './transaction-errors.ts'
-
 export interface ErrorKind {
   readonly number: number
   readonly retriable: boolean
@@ -14,7 +10,7 @@ export interface ErrorKind {
   readonly hint: string
 }
 
-const REQUEST_ERRORS = {
+export const ERRORS = {
   // The connection and its frames.
   FRAME_TOO_LARGE: {
     number: 1,
@@ -437,17 +433,124 @@ const REQUEST_ERRORS = {
     meaning: 'a newer consumer joined the group with the same instance id',
     hint: 'give each running consumer its own instanceId',
   },
-} as const
 
-export const ERRORS: typeof REQUEST_ERRORS &
-  typeof TRANSACTION_ERRORS &
-  typeof OBJECT_STORE_ERRORS &
-  typeof STARTUP_ERRORS = {
-  ...REQUEST_ERRORS,
-  ...TRANSACTION_ERRORS,
-  ...OBJECT_STORE_ERRORS,
-  ...STARTUP_ERRORS,
-}
+  // Transactions.
+  CONCURRENT_TRANSACTIONS: {
+    number: 90,
+    retriable: true,
+    meaning:
+      "the producer's previous transaction is still being ended, or its state is unavailable",
+    hint: 'try again; the SDK does so automatically',
+  },
+  INVALID_TRANSACTION_STATE: {
+    number: 91,
+    retriable: false,
+    meaning: 'the request does not belong to an open transaction',
+    hint: 'abort the transaction and start another',
+  },
+  UNKNOWN_TRANSACTIONAL_ID: {
+    number: 92,
+    retriable: false,
+    meaning: 'the transactional id has expired, was never used, or has another producer id',
+    hint: 'list-transactions --all shows the ids; a producer must initialise its id again',
+  },
+  INVALID_TRANSACTION_TIMEOUT: {
+    number: 93,
+    retriable: false,
+    meaning: 'the transaction time-out is not between 1 ms and transaction_max_timeout_ms',
+    hint: 'lower the time-out, or raise transaction_max_timeout_ms on all brokers',
+  },
+  TRANSACTION_ABORTED: {
+    number: 94,
+    retriable: false,
+    meaning:
+      'the transaction was aborted by its time-out, by abort-transaction, or because its consumer lost a partition',
+    hint: 'run it again; if it needs more time, raise transactionTimeoutMs',
+  },
+  TRANSACTION_LIMIT: {
+    number: 95,
+    retriable: false,
+    meaning:
+      'there are too many transactional ids, open transactions or partitions in a transaction',
+    hint: 'reuse transactional ids, lower transactional_id_expiry_ms, or use smaller transactions',
+  },
+  TRANSACTIONS_DISABLED: {
+    number: 96,
+    retriable: false,
+    meaning: "the topic's policy refuses transactional writes",
+    hint: "write without a transaction, or set the topic's policy key transactions to enabled",
+  },
+
+  // The object store and backups.
+  OBJECT_STORE_UNAVAILABLE: {
+    number: 130,
+    retriable: true,
+    meaning: 'the object store cannot be reached or has refused a request',
+    hint: 'check the store and its credentials: see docs/operate/object-storage.md',
+  },
+  OBJECT_STORE_MISCONFIGURED: {
+    number: 131,
+    retriable: false,
+    meaning: "the broker has no object store, or one that is not this cluster's",
+    hint: 'give every broker the same object_store_url, which no other cluster uses',
+  },
+  UNKNOWN_BACKUP: {
+    number: 132,
+    retriable: false,
+    meaning: 'there is no such backup, or no such running backup or restore',
+    hint: 'list the backups with eg-cli list-backups, and --from for those of another cluster',
+  },
+  BACKUP_IN_USE: {
+    number: 135,
+    retriable: false,
+    meaning: 'a restore is reading the backup',
+    hint: 'wait for the restore to end, or stop it',
+  },
+
+  // A program that cannot start or continue.
+  INVALID_CONFIG: {
+    number: 120,
+    retriable: false,
+    meaning: 'the configuration is not valid',
+    hint: 'see docs/reference/config.md',
+  },
+  DATA_DIR_IN_USE: {
+    number: 121,
+    retriable: false,
+    meaning: 'another process uses this data directory',
+    hint: 'stop it, or use another data_dir',
+  },
+  DATA_DIR_UNUSABLE: {
+    number: 122,
+    retriable: false,
+    meaning: 'the data directory cannot be used',
+    hint: 'check path, owner and mount',
+  },
+  DATA_DIR_NEWER: {
+    number: 123,
+    retriable: false,
+    meaning: 'the data directory was written by a newer version',
+    hint: 'start that version, or use another data_dir',
+  },
+  DATA_DIR_MISMATCH: {
+    number: 124,
+    retriable: false,
+    meaning: 'the data directory is inconsistent, or is an outdated copy',
+    hint: 'restore the whole data directory, or start a new broker on an empty one',
+  },
+  DISK_FAILED: {
+    number: 125,
+    retriable: false,
+    meaning: 'the disk failed',
+    hint: 'check the disk; the broker stops to protect its data',
+  },
+  ADDON_MISSING: {
+    number: 126,
+    retriable: false,
+    meaning: 'a native addon is not installed, or was built for another platform',
+    hint: 'install the package that the message names, with optional dependencies, and restart; see docs/develop/bundling.md',
+  },
+} as const
 
 export type ErrorCode = keyof typeof ERRORS
 

@@ -3,8 +3,8 @@
 
 import { assert } from '../base/assert.ts'
 import { sleep } from '../base/timing.ts'
-import { checkLinearizable } from './linear/check.ts'
-import type { Attempt } from './linear/types.ts'
+import { checkLinearizable } from './checkers/linear/check.ts'
+import type { Attempt } from './checkers/linear/types.ts'
 import type { Watcher } from './machine.ts'
 import { type NetworkConditions, simWorld, type World } from './world.ts'
 

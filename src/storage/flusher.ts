@@ -12,8 +12,8 @@
 // disk or after a read error the flush is retried later; the entries are safe in the WAL. Any other
 // failure is fatal, because the file's content is unknown after a failed write or sync.
 
+import { RoundRobin } from '../base/collections/round-robin.ts'
 import { EastGuardError } from '../base/errors.ts'
-import { RoundRobin } from '../base/round-robin.ts'
 import { nextTurn } from '../base/timing.ts'
 import { TINY_SEGMENT_BYTES_MAX } from '../model/limits.ts'
 import type { SegmentKey } from '../model/segment/key.ts'

@@ -3,7 +3,7 @@
 // `quarantine/` and raises an alert. Only an operator deletes files there.
 
 import { EastGuardError } from '../base/errors.ts'
-import { PrioritySemaphore } from '../base/priority-semaphore.ts'
+import { PrioritySemaphore } from '../base/limits/priority-semaphore.ts'
 import { type Disk, DiskError, type DiskFile, isDiskFullError } from '../ports/disk.ts'
 import type { Log } from '../ports/log.ts'
 import type { Metrics } from '../ports/metrics.ts'

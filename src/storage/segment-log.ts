@@ -12,7 +12,7 @@
 // flusher writes the file through segment/writer.ts.
 
 import { assert } from '../base/assert.ts'
-import { Deque } from '../base/deque.ts'
+import { Deque } from '../base/collections/deque.ts'
 import { EastGuardError } from '../base/errors.ts'
 import { withEncoding } from '../model/segment/encoded-entry.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentRef } from '../model/segment/entry.ts'

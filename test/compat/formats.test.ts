@@ -23,8 +23,8 @@ import {
   policyKeyName,
   policyRequirement,
 } from '../../src/model/topic/policy-keys.ts'
+import { createTopic, policy, randomCommand, topic } from '../support/metadata.ts'
 import { seedCount } from '../support/seed-count.ts'
-import { createTopic, policy, randomCommand, topic } from '../unit/core/metadata/support.ts'
 import { load } from './checkout.ts'
 import { releases, unpack } from './fixtures.ts'
 

@@ -14,9 +14,9 @@ import {
 } from '../../src/wire/native/header.ts'
 import { readMessage, writeMessage } from '../../src/wire/peer/codec.ts'
 import { type PeerMessage, SHARD_TOTALS, VIEW_CHANGE } from '../../src/wire/peer/shards.ts'
-import { written } from '../unit/wire/data/arbitraries.ts'
-import { MESSAGES } from '../unit/wire/native/messages.ts'
-import { FROM, TO } from '../unit/wire/peer/arbitraries.ts'
+import { written } from '../support/wire/data-arbitraries.ts'
+import { MESSAGES } from '../support/wire/native/messages.ts'
+import { FROM, TO } from '../support/wire/peer-arbitraries.ts'
 
 const FOLDER = 'test/compat/golden'
 const LENGTH_BYTES = 4

@@ -4,14 +4,9 @@ import assert from 'node:assert/strict'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import type { EastGuard } from '../../src/index.ts'
-import { ConfigClient } from '../integration/listeners/kafka/config-client.ts'
-import {
-  commitAs,
-  describeGroup,
-  RawConsumer,
-  settle,
-} from '../integration/listeners/kafka/raw-consumer.ts'
-import { RawTransaction } from '../integration/listeners/kafka/raw-transaction.ts'
+import { ConfigClient } from '../support/kafka/config-client.ts'
+import { commitAs, describeGroup, RawConsumer, settle } from '../support/kafka/raw-consumer.ts'
+import { RawTransaction } from '../support/kafka/raw-transaction.ts'
 import { within } from '../support/time.ts'
 import { run } from './checkout.ts'
 import { fileWith, pathsIn, releases } from './fixtures.ts'

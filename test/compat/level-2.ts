@@ -8,14 +8,14 @@ import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { EastGuard } from '../../src/index.ts'
 import { FIND_COORDINATOR } from '../../src/wire/kafka/messages/find-coordinator.ts'
-import { ConfigClient } from '../integration/listeners/kafka/config-client.ts'
-import { commitAs, RawConsumer, settle } from '../integration/listeners/kafka/raw-consumer.ts'
+import { type BrokerProcess, freePort } from '../support/broker-process.ts'
+import { ConfigClient } from '../support/kafka/config-client.ts'
+import { commitAs, RawConsumer, settle } from '../support/kafka/raw-consumer.ts'
 import {
   type ProducerIdentity,
   RawTransaction,
   type Connections as Via,
-} from '../integration/listeners/kafka/raw-transaction.ts'
-import { type BrokerProcess, freePort } from '../support/broker-process.ts'
+} from '../support/kafka/raw-transaction.ts'
 import { pause, within } from '../support/time.ts'
 import { Connections } from '../system/clients/differential/connection.ts'
 import { load, type Sdk, withBroker } from './checkout.ts'

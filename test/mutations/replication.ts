@@ -21,7 +21,7 @@ function dialogue(test: string): Judge {
 }
 
 function stagingLog(test: string): Judge {
-  return { file: 'test/unit/storage/staged-log.test.js', test }
+  return { file: 'test/unit/storage/staging/log.test.js', test }
 }
 
 export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
@@ -55,28 +55,28 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'acknowledge a staged record without a sync',
     judge: stagingLog('survives a crash'),
-    file: 'src/storage/staged-log.js',
+    file: 'src/storage/staging/log.js',
     find: 'await file.sync();',
     replace: '',
   },
   {
     name: 'append to the staging log without syncing its directory',
     judge: stagingLog('survives a crash'),
-    file: 'src/storage/staged-log.js',
+    file: 'src/storage/staging/log.js',
     find: 'disk.syncDir(STAGED_DIR), ',
     replace: '',
   },
   {
     name: 'append to the staging log after a failed sync',
     judge: stagingLog('after a failed sync'),
-    file: 'src/storage/staged-log.js',
+    file: 'src/storage/staging/log.js',
     find: 'throw this.failure;',
     replace: ';',
   },
   {
     name: 'accept a staged record with a wrong checksum',
     judge: stagingLog('a flipped bit'),
-    file: 'src/storage/staged-log-format.js',
+    file: 'src/storage/staging/log-format.js',
     find: 'crc32cOf(file, at + 8, at + length, salt) === getU32(file, at + 4)',
     replace: 'true',
   },

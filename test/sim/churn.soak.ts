@@ -8,7 +8,7 @@ import { queryObjects } from 'node:v8'
 import { RangeReplica } from '../../src/broker/range/range-replica.ts'
 import type { Admin, Producer } from '../../src/client/api.ts'
 import type { EastGuardClient } from '../../src/client/client.ts'
-import { driven } from '../unit/ports/support.ts'
+import { driven } from '../support/virtual-time.ts'
 import { testApart } from './isolated-test.ts'
 import { heapBytes, Living } from './soak-broker.ts'
 

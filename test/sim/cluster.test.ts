@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { clusterPlan } from '../../src/sim/cluster/plan.ts'
+import { clusterPlan } from '../../src/sim/scenarios/cluster/plan.ts'
 import { SOAK, seedCount } from '../support/seed-count.ts'
 import { findNothing, sameHere, testRegressions } from './checks.ts'
 

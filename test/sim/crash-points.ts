@@ -2,7 +2,7 @@
 // flushes, journal snapshots, log file recycling, deletion, creation and restarts.
 
 import { readFileSync } from 'node:fs'
-import type { StoragePlan, TimedStep } from '../../src/sim/storage/plan.ts'
+import type { StoragePlan, TimedStep } from '../../src/sim/scenarios/storage/plan.ts'
 
 export function crashWorkload(): StoragePlan {
   return JSON.parse(readFileSync('test/sim/crash-workload.json', 'utf8')) as StoragePlan

@@ -1,14 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { DatagramSocket } from '../../src/ports/datagrams.ts'
-import { FaultInjector } from '../../src/sim/cluster/faults.ts'
-import { Machines } from '../../src/sim/cluster/machines.ts'
-import { Membership } from '../../src/sim/cluster/membership.ts'
-import { clusterPlan } from '../../src/sim/cluster/plan.ts'
-import type { Step } from '../../src/sim/cluster/step.ts'
 import type { Machine } from '../../src/sim/machine.ts'
+import { FaultInjector } from '../../src/sim/scenarios/cluster/faults.ts'
+import { Machines } from '../../src/sim/scenarios/cluster/machines.ts'
+import { Membership } from '../../src/sim/scenarios/cluster/membership.ts'
+import { clusterPlan } from '../../src/sim/scenarios/cluster/plan.ts'
+import type { Step } from '../../src/sim/scenarios/cluster/step.ts'
 import { simWorld, type World } from '../../src/sim/world.ts'
-import { settle } from '../unit/ports/support.ts'
+import { settle } from '../support/virtual-time.ts'
 
 const HOSTS = ['b1', 'b2', 'b3'] as const
 

@@ -4,14 +4,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromUtf8 } from '../../src/base/bytes.ts'
+import { FILE_LOSSES, loseFiles } from '../../src/sim/faults/lost-files.ts'
 import type { Machine } from '../../src/sim/machine.ts'
-import { Brokers } from '../../src/sim/replication/brokers.ts'
-import { connect } from '../../src/sim/replication/client.ts'
-import { FILE_LOSSES, loseFiles } from '../../src/sim/replication/lost-files.ts'
-import { replicationPlan } from '../../src/sim/replication/plan.ts'
+import { Brokers } from '../../src/sim/scenarios/replication/brokers.ts'
+import { replicationPlan } from '../../src/sim/scenarios/replication/plan.ts'
+import { connect } from '../../src/sim/workloads/client-settings.ts'
 import { simWorld } from '../../src/sim/world.ts'
 import { readInventory, writeInventory } from '../../src/storage/inventory/file.ts'
-import { settle } from '../unit/ports/support.ts'
+import { settle } from '../support/virtual-time.ts'
 
 const KILL = { keepUnsynced: true } as const
 const STAYS_DOWN_MS = 3_600_000

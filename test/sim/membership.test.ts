@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { membershipPlan } from '../../src/sim/membership/plan.ts'
+import { membershipPlan } from '../../src/sim/scenarios/membership/plan.ts'
 import { SOAK, seedCount } from '../support/seed-count.ts'
 import { findNothing, sameHere } from './checks.ts'
 

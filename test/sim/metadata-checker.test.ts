@@ -4,7 +4,7 @@ import { ShardStateMachine } from '../../src/broker/metadata/shards/shard-state-
 import type { ShardView } from '../../src/broker/metadata/shards/types.ts'
 import type { Entry } from '../../src/model/cluster/raft.ts'
 import { type NodeId, nodeId } from '../../src/model/ids.ts'
-import { type CheckedMachine, MetadataChecker } from '../../src/sim/cluster/metadata-checker.ts'
+import { type CheckedMachine, MetadataChecker } from '../../src/sim/checkers/metadata.ts'
 
 const NODES = ['a', 'b'].map((digit) => nodeId(digit.repeat(32)))
 

@@ -3,9 +3,9 @@ import { test } from 'node:test'
 import type { Connection } from '../../src/ports/streams.ts'
 import type { SimProcess } from '../../src/sim/process.ts'
 import { simWorld, type World } from '../../src/sim/world.ts'
-import { clockSuite } from '../unit/ports/clock.suite.ts'
-import { End } from '../unit/ports/sim-pair.ts'
-import { driven, settle } from '../unit/ports/support.ts'
+import { clockSuite } from '../support/ports/clock.suite.ts'
+import { End } from '../support/ports/sim-pair.ts'
+import { driven, settle } from '../support/virtual-time.ts'
 
 for (const rate of [0.95, 1.05]) {
   clockSuite(`simulated machine (rate ${rate})`, (body) => {

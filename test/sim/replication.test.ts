@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { replicationPlan } from '../../src/sim/replication/plan.ts'
+import { replicationPlan } from '../../src/sim/scenarios/replication/plan.ts'
 import { SOAK, seedCount } from '../support/seed-count.ts'
 import { findNothing, sameHere, testRegressions } from './checks.ts'
 

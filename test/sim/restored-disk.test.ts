@@ -4,14 +4,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardClient } from '../../src/client/client.ts'
-import { CLIENT_PORT, Machines } from '../../src/sim/cluster/machines.ts'
-import { Membership } from '../../src/sim/cluster/membership.ts'
-import { clusterPlan } from '../../src/sim/cluster/plan.ts'
-import { SHARDS } from '../../src/sim/cluster/step.ts'
 import type { Machine } from '../../src/sim/machine.ts'
 import type { DiskImage } from '../../src/sim/ports/disk.ts'
+import { Machines } from '../../src/sim/scenarios/cluster/machines.ts'
+import { Membership } from '../../src/sim/scenarios/cluster/membership.ts'
+import { clusterPlan } from '../../src/sim/scenarios/cluster/plan.ts'
+import { SHARDS } from '../../src/sim/scenarios/cluster/step.ts'
+import { CLIENT_PORT } from '../../src/sim/settings.ts'
 import { simWorld, type World } from '../../src/sim/world.ts'
-import { settle } from '../unit/ports/support.ts'
+import { settle } from '../support/virtual-time.ts'
 
 const KILLED = { keepUnsynced: true } as const
 const WITHIN_MS = 60_000

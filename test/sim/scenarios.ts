@@ -2,31 +2,31 @@
 // Seed runs, minimisation and replay use only this interface.
 
 import { createHash } from 'node:crypto'
-import { type ClusterPlan, clusterPlan } from '../../src/sim/cluster/plan.ts'
-import { runCluster } from '../../src/sim/cluster/scenario.ts'
-import { type CombinedPlan, combinedPlan, widePlan } from '../../src/sim/combined/plan.ts'
-import { runCombined } from '../../src/sim/combined/scenario.ts'
+import { type ClusterPlan, clusterPlan } from '../../src/sim/scenarios/cluster/plan.ts'
+import { runCluster } from '../../src/sim/scenarios/cluster/scenario.ts'
+import { type CombinedPlan, combinedPlan, widePlan } from '../../src/sim/scenarios/combined/plan.ts'
+import { runCombined } from '../../src/sim/scenarios/combined/scenario.ts'
 import {
   type CompactionPlan,
   compactionPlan,
   runCompaction,
-} from '../../src/sim/compaction/scenario.ts'
-import { type GroupPlan, groupPlan } from '../../src/sim/groups/plan.ts'
-import { runGroups } from '../../src/sim/groups/scenario.ts'
-import { type MembershipPlan, membershipPlan } from '../../src/sim/membership/plan.ts'
-import { runMembership } from '../../src/sim/membership/scenario.ts'
-import { type RecoveryPlan, recoveryPlan } from '../../src/sim/recovery/plan.ts'
-import { runRecovery } from '../../src/sim/recovery/scenario.ts'
+} from '../../src/sim/scenarios/compaction/scenario.ts'
+import { type GroupPlan, groupPlan } from '../../src/sim/scenarios/groups/plan.ts'
+import { runGroups } from '../../src/sim/scenarios/groups/scenario.ts'
+import { type MembershipPlan, membershipPlan } from '../../src/sim/scenarios/membership/plan.ts'
+import { runMembership } from '../../src/sim/scenarios/membership/scenario.ts'
+import { type RecoveryPlan, recoveryPlan } from '../../src/sim/scenarios/recovery/plan.ts'
+import { runRecovery } from '../../src/sim/scenarios/recovery/scenario.ts'
 import {
   elasticPlan,
   type ReplicationPlan,
   replicationPlan,
-} from '../../src/sim/replication/plan.ts'
-import { runReplication } from '../../src/sim/replication/scenario.ts'
-import { type StoragePlan, storagePlan, walDirPlan } from '../../src/sim/storage/plan.ts'
-import { runStorage } from '../../src/sim/storage/scenario.ts'
-import { type ZonesPlan, zonesPlan } from '../../src/sim/zones/plan.ts'
-import { runZones } from '../../src/sim/zones/scenario.ts'
+} from '../../src/sim/scenarios/replication/plan.ts'
+import { runReplication } from '../../src/sim/scenarios/replication/scenario.ts'
+import { type StoragePlan, storagePlan, walDirPlan } from '../../src/sim/scenarios/storage/plan.ts'
+import { runStorage } from '../../src/sim/scenarios/storage/scenario.ts'
+import { type ZonesPlan, zonesPlan } from '../../src/sim/scenarios/zones/plan.ts'
+import { runZones } from '../../src/sim/scenarios/zones/scenario.ts'
 import { hashes } from '../integration/auth/support.ts'
 import { watched } from './run.ts'
 

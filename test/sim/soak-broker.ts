@@ -11,7 +11,7 @@ import { startServer } from '../../src/server/server.ts'
 import type { RunningBroker, ServerSettings } from '../../src/server/types.ts'
 import type { SimDisk } from '../../src/sim/ports/disk.ts'
 import type { SimProcess } from '../../src/sim/process.ts'
-import { LISTENER_SETTINGS } from '../../src/sim/storage/machine.ts'
+import { LISTENER_SETTINGS } from '../../src/sim/settings.ts'
 import { simWorld, type World } from '../../src/sim/world.ts'
 
 const HOST = 'broker'

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { storagePlan, walDirPlan } from '../../src/sim/storage/plan.ts'
+import { storagePlan, walDirPlan } from '../../src/sim/scenarios/storage/plan.ts'
 import { seedCount } from '../support/seed-count.ts'
 import { findNothing, testRegressions } from './checks.ts'
 import { crashWorkload } from './crash-points.ts'

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import * as openTelemetry from '@opentelemetry/api'
 import { CAPABILITIES } from '../../src/broker/capabilities.ts'
 import { login, PASSWORD } from '../integration/auth/support.ts'
-import { numbers } from '../integration/groups/records.ts'
+import { numbers } from '../support/groups/records.ts'
 import { CollectedTelemetry } from '../support/telemetry.ts'
 import { slowRun } from './slow-brokers/run.ts'
 

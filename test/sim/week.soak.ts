@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import type { Admin, Producer } from '../../src/client/api.ts'
-import { driven } from '../unit/ports/support.ts'
+import { driven } from '../support/virtual-time.ts'
 import { testApart } from './isolated-test.ts'
 import { heapBytes, Living } from './soak-broker.ts'
 

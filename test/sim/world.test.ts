@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { simWorld } from '../../src/sim/world.ts'
-import { settle } from '../unit/ports/support.ts'
+import { settle } from '../support/virtual-time.ts'
 
 /** A small life: a server that stores what it is sent and answers when it is durable, and a client with jitter. */
 async function transcript(seed: number): Promise<string[]> {

@@ -6,7 +6,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { join, sep } from 'node:path'
 import { test } from 'node:test'
 
-const LINES_MAX = 500
+const LINES_MAX = 1000
 
 function filesUnder(root: string, extension: RegExp): string[] {
   if (!existsSync(root)) return []

@@ -1,7 +1,7 @@
 // The file descriptor budget. Client connections are capped so that descriptors remain for storage,
 // other brokers and the HTTP listener.
 
-import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 

@@ -11,7 +11,11 @@ import { Pack } from '../../storage/pack/pack.ts'
 import { PackedDisk } from '../../storage/pack/packed-disk.ts'
 import { type InspectedSegment, inspectSegment } from '../../storage/segment/inspect.ts'
 import { TOPICS_DIR } from '../../storage/segment/paths.ts'
-import { decodeStagedLog, type StagedLogContents, saltOf } from '../../storage/staged-log-format.ts'
+import {
+  decodeStagedLog,
+  type StagedLogContents,
+  saltOf,
+} from '../../storage/staging/log-format.ts'
 import { decodeHeader, sequenceOf } from '../../storage/wal/header.ts'
 import { scanFile } from '../../storage/wal/scan.ts'
 

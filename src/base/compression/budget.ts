@@ -2,7 +2,7 @@
 // not known in advance, so a batch is first tried under a small limit, a few at a time. A batch
 // that exceeds it is retried under the full limit, one at a time, and does not delay small ones.
 
-import { PrioritySemaphore } from '../priority-semaphore.ts'
+import { PrioritySemaphore } from '../limits/priority-semaphore.ts'
 import { exceedsLimit } from './refusal.ts'
 
 export const DECOMPRESSED_BYTES_MAX: number = 256 * 1024 * 1024

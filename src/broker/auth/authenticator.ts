@@ -3,7 +3,7 @@
 
 import { toHex, utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import {
   deriveCredential,
   ITERATIONS,

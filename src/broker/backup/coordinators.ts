@@ -9,8 +9,8 @@ import {
   OFFSETS_TOPIC,
   TRANSACTIONS_TOPIC,
 } from '../../model/topic/system-topics.ts'
-import { type LeaderCallDeps, leaderCall } from '../groups/leader-call.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
+import { type LeaderCallDeps, leaderCall } from '../system/leader-call.ts'
 import type { CommitHolds } from '../transactions/commit-holds.ts'
 
 const HOLD = s.struct({ token: s.text, partition: s.u32 })

@@ -9,7 +9,7 @@
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
-import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import type { Placement, Segment, Topic } from '../../core/metadata/types.ts'
 import { type BackupGap, type RestoreJobRequest, UPLOADS } from '../../model/cluster/backup.ts'

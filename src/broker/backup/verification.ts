@@ -3,7 +3,7 @@
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
-import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import type { BackupGap, RestoreJobRequest } from '../../model/cluster/backup.ts'
 import { transfersAtOnce } from '../../model/memory-limits.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'

@@ -1,7 +1,7 @@
 // The log for events that a fail-over causes in every range. It keeps the first few hundred lines
 // of each kind, and adds the number that it left out to the next one.
 
-import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Log, LogFields } from '../../ports/log.ts'
 

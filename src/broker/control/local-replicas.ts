@@ -1,7 +1,7 @@
 // Implements coordinator operations (fence, roll, stage, inspect) on this broker's replicas.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
-import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'

@@ -1,7 +1,7 @@
 // Executes reconciler effects: messages to replicas, metadata proposals, log lines and metrics.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
 import type { CommandOf } from '../../core/metadata/commands.ts'
 import type {
   CancelEffect,

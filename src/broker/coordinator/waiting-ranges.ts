@@ -1,7 +1,7 @@
 // Ranges that wait for a reconciler, with one queue per priority. Every operation takes constant
 // time, except for dropping a shard.
 
-import { Deque } from '../../base/deque.ts'
+import { Deque } from '../../base/collections/deque.ts'
 
 /** Why a range needs attention, most urgent first. */
 const PRIORITIES = [

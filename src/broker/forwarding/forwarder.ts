@@ -4,7 +4,7 @@
 //
 // A borrowed id does not cover a retry by the client, so it does not satisfy `idempotence: required`.
 
-import { Deque } from '../../base/deque.ts'
+import { Deque } from '../../base/collections/deque.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { NO_PRODUCER, producerId } from '../../model/batch/header.ts'
 import { validateProducedBatch } from '../../model/batch/validate.ts'

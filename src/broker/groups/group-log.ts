@@ -25,7 +25,7 @@ import type { GroupsApi } from '../api/groups.ts'
 import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import { timeoutCounter } from '../common/timeouts.ts'
-import type { SystemTopics } from './system-topics.ts'
+import type { SystemTopics } from '../system/system-topics.ts'
 
 /** Idle watches end at multiples of this, so that one wake-up answers many. */
 const EXPIRY_STEP_MS = 100

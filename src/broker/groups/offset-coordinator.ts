@@ -45,9 +45,9 @@ import { groupPartition, OFFSETS_TOPIC } from '../../model/topic/system-topics.t
 import type { WallClocks } from '../common/wall-clocks.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+import type { SystemTopics, TransactionalAppend } from '../system/system-topics.ts'
 import { topicsInUse } from './kafka/record.ts'
 import { forNative, fromKafka } from './negative-offsets.ts'
-import type { SystemTopics, TransactionalAppend } from './system-topics.ts'
 
 interface Dependencies {
   readonly systemTopics: SystemTopics

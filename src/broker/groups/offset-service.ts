@@ -13,7 +13,12 @@ import type { Clock } from '../../ports/clock.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import type { PeerMethod } from '../rpc/method.ts'
-import { findLeader, type LeaderCallDeps, leaderCall, withHiddenRetries } from './leader-call.ts'
+import {
+  findLeader,
+  type LeaderCallDeps,
+  leaderCall,
+  withHiddenRetries,
+} from '../system/leader-call.ts'
 import {
   ADVANCE,
   CLAIM,

@@ -1,7 +1,7 @@
 // The memory of one client connection: an account in each pool, and its unsent responses.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import { POOL_NAMES, type PoolName } from '../../model/memory-limits.ts'
 import { Charge, MemoryAccount, type MemoryPool } from './pool.ts'
 import type { TurnScheduler, Weight } from './turn-scheduler.ts'

@@ -4,7 +4,7 @@
 // A heavy piece cannot be interrupted, and an ordinary request needs dozens of turns. So after a slow
 // turn, heavy work pauses for as long as that turn took.
 
-import { Deque } from '../../base/deque.ts'
+import { Deque } from '../../base/collections/deque.ts'
 import type { Clock } from '../../ports/clock.ts'
 
 const TURN_BUDGET_MS = 10

@@ -2,7 +2,7 @@
 // only while a leader waits. A late tick means that this process stalled and has unread input, so
 // the delay does not count against followers. Each tick also reports local delays to the detector.
 
-import { RoundRobin } from '../../base/round-robin.ts'
+import { RoundRobin } from '../../base/collections/round-robin.ts'
 import type { FollowerFailureDetector } from '../../core/segment/follower-failure-detector.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import { type SegmentKey } from '../../model/segment/key.ts'

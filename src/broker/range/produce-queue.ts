@@ -3,8 +3,8 @@
 // so that a stalled disk cannot exhaust memory. Batches that are ordered by arrival may exceed the
 // budget; their connections slow down instead.
 
-import { Deque } from '../../base/deque.ts'
-import { RoundRobin } from '../../base/round-robin.ts'
+import { Deque } from '../../base/collections/deque.ts'
+import { RoundRobin } from '../../base/collections/round-robin.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
 
 const EXPIRY_CHECKS_MAX = 128

@@ -1,7 +1,7 @@
 // Index of the replicas that this broker leads, by shard, and of those that are fenced or damaged.
 // It is updated incrementally so that lease renewals need not scan idle ranges.
 
-import { RoundRobin } from '../../base/round-robin.ts'
+import { RoundRobin } from '../../base/collections/round-robin.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { RangeReplica } from './range-replica.ts'
 import { WriteMeter } from './write-meter.ts'

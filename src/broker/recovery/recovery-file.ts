@@ -1,6 +1,6 @@
 // A survivor's bans, suspension and orphans. The file exists only after a recovery.
 
-import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import * as s from '../../base/schema.ts'
 import { NODE_ID } from '../../model/id-bytes.ts'
 import type { NodeId } from '../../model/ids.ts'

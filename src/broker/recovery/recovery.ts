@@ -5,7 +5,7 @@
 import { toHex } from '../../base/bytes.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import { sleep } from '../../base/timing.ts'
 import type { Command } from '../../core/metadata/commands.ts'
 import { declareLost } from '../../core/metadata/recovery/commands.ts'

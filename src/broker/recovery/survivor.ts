@@ -2,7 +2,7 @@
 
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import { emptyState, putTopic } from '../../core/metadata/machine.ts'
 import type { CopyStatus } from '../../core/metadata/recovery/shard-plan.ts'

@@ -1,6 +1,6 @@
 // Looks for deleted and truncated segment files before a topic is described. No file is read.
 
-import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import { waitAtMost } from '../../base/timing.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'

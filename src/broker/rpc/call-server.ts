@@ -1,7 +1,7 @@
 // The serving side of calls between brokers: runs handlers and queues their replies.
 
 import { assert } from '../../base/assert.ts'
-import { Deque } from '../../base/deque.ts'
+import { Deque } from '../../base/collections/deque.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'

@@ -2,7 +2,7 @@
 // snapshot and releases it when all replicas have stored it. Reservations are granted in order.
 // Small snapshots have their own queue and reserve, so that large ones cannot starve them.
 
-import { Deque } from '../../base/deque.ts'
+import { Deque } from '../../base/collections/deque.ts'
 import { MIB } from '../../model/topic/policy.ts'
 
 /** A snapshot larger than this is sent in several parts. */

@@ -10,7 +10,7 @@
 import { utf8 } from '../../base/bytes.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
 import { backoffMs } from '../../base/timing.ts'
 import { isOffloaded } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'

@@ -6,7 +6,7 @@
 import * as z from 'zod'
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import { waitAtMost } from '../../base/timing.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import { awaitsReplicas } from '../../core/metadata/restored-segments.ts'

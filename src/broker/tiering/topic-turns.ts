@@ -2,7 +2,7 @@
 // at the next periodic pass, or after a back-off if its turn failed.
 
 import type { EastGuardError } from '../../base/errors.ts'
-import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
 import { backoffMs } from '../../base/timing.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'

@@ -8,7 +8,7 @@
 import * as z from 'zod'
 import { EMPTY, equalBytes } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import { backoffMs, waitAtMost } from '../../base/timing.ts'
 import { endOffsetsOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'

@@ -36,7 +36,7 @@ import {
 import type { Log } from '../../ports/log.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
-import type { SystemTopics } from '../groups/system-topics.ts'
+import type { SystemTopics } from '../system/system-topics.ts'
 import { CommitHolds } from './commit-holds.ts'
 import { type MarkerSenderDeps, sendMarkers } from './marker-sender.ts'
 

@@ -10,7 +10,7 @@ import type { Timer } from '../../ports/clock.ts'
 import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
-import type { SystemTopics } from '../groups/system-topics.ts'
+import type { SystemTopics } from '../system/system-topics.ts'
 import type { TransactionCoordinator } from './coordinator.ts'
 
 const CHECK_MS = 1000

@@ -1,6 +1,6 @@
 // Reports how long open transactions have held back the readers of the partitions led here.
 
-import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
 import { PARTITION_TRANSACTIONS_SECTION } from '../../core/producers/partition-transactions.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import type { RangeLeader } from '../range/leader.ts'

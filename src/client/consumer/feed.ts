@@ -13,7 +13,7 @@
 // the queue holds at most `prefetchBytes` plus one batch per broker.
 
 import { type Abortable, unwatchAbort, watchAbort } from '../../base/aborts.ts'
-import { Deque } from '../../base/deque.ts'
+import { Deque } from '../../base/collections/deque.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import { aborted } from '../../base/timing.ts'
 import { batchEndOffset, batchesIn } from '../../model/batch/decode.ts'

@@ -10,7 +10,7 @@
 
 import { type Abortable, unwatchAbort, watchAbort } from '../../base/aborts.ts'
 import { putU32 } from '../../base/bytes.ts'
-import { Deque } from '../../base/deque.ts'
+import { Deque } from '../../base/collections/deque.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { aborted, Backoff } from '../../base/timing.ts'
 import { FrameReader } from '../../model/frame-reader.ts'

@@ -8,7 +8,7 @@
 // buffer space, and the in-flight window of each partition.
 
 import { xxh32 } from '../../base/checksum.ts'
-import { Deque } from '../../base/deque.ts'
+import { Deque } from '../../base/collections/deque.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { allocTransient } from '../../base/slab.ts'
 import { aborted, deadlineIn } from '../../base/timing.ts'

@@ -1,7 +1,7 @@
 // Metadata lookups: a partition's active range and the segment that holds an offset. An offset
 // before a range's first segment is looked up in its parent range [I11].
 
-import { countWhere } from '../../base/binary-search.ts'
+import { countWhere } from '../../base/collections/binary-search.ts'
 import { GENERATION_BASE, type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { isLost } from '../../model/segment/lost.ts'
 import type { Range, Segment, Topic } from './types.ts'

@@ -6,7 +6,7 @@
 //
 //   i64 floor, span of the latest markers, list of open transactions, list of recent aborts, list of pages
 
-import { countWhere } from '../../base/binary-search.ts'
+import { countWhere } from '../../base/collections/binary-search.ts'
 import type { ByteWriter } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
 import type { Steps } from '../../base/steps.ts'

@@ -2,7 +2,7 @@
 
 import { createSocket, type Socket } from 'node:dgram'
 import { isIP, isIPv4, isIPv6 } from 'node:net'
-import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { DatagramSocket, Datagrams } from '../../ports/datagrams.ts'
 import type { Log } from '../../ports/log.ts'

@@ -3,7 +3,7 @@
 //
 //   listen ──> port bound ── open ──> clients served ── stop ──> closed
 
-import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
 import { type BrokerApi, msUntilAlignedTick, type NamedListener } from '../../broker/api.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'

@@ -7,8 +7,8 @@
 
 import { AssertionFailed } from '../../base/assert.ts'
 import { getI16 } from '../../base/bytes.ts'
+import { Deque } from '../../base/collections/deque.ts'
 import { Truncated } from '../../base/cursor.ts'
-import { Deque } from '../../base/deque.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import {
   type Charge,

@@ -1,6 +1,6 @@
 // The Kafka protocol listener. It rejects clients until the broker is ready.
 
-import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
 import { sleep } from '../../base/timing.ts'
 import type { BrokerApi } from '../../broker/api.ts'
 import type { Address, Connection } from '../../ports/streams.ts'

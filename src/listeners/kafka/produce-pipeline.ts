@@ -2,7 +2,7 @@
 // topics are submitted synchronously. Others are prepared first, and later requests wait for them.
 
 import { fromHex } from '../../base/bytes.ts'
-import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import { nextTurn } from '../../base/timing.ts'
 import {
   type Charge,

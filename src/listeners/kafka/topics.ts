@@ -1,6 +1,6 @@
 // Topic and leader lookups for handlers.
 
-import { countWhere } from '../../base/binary-search.ts'
+import { countWhere } from '../../base/collections/binary-search.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { TopicsApi } from '../../broker/api.ts'
 import type { RangeView, SegmentView, TopicView } from '../../model/topic/metadata.ts'

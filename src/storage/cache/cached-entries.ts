@@ -3,7 +3,7 @@
 // Receive buffers then die young, which spares the full collections that retaining them would cause.
 // A huge batch stays in its own buffer, because copying it would block the event loop.
 
-import { Deque } from '../../base/deque.ts'
+import { Deque } from '../../base/collections/deque.ts'
 import { allocTransient } from '../../base/slab.ts'
 import { EncodedEntry, putEntry } from '../../model/segment/encoded-entry.ts'
 import {

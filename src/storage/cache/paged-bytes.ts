@@ -1,7 +1,7 @@
 // A byte queue in pooled pages. Positions count from the first byte ever appended.
 
 import { assert } from '../../base/assert.ts'
-import { Deque } from '../../base/deque.ts'
+import { Deque } from '../../base/collections/deque.ts'
 import { PAGE_BYTES, type PagePool } from './page-pool.ts'
 
 export class PagedBytes {

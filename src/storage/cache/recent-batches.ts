@@ -2,7 +2,7 @@
 // their copies in the pages, so that consumers at the end of the log are served without a copy. The
 // limit is small enough that the buffers still die in the young generation.
 
-import { Deque } from '../../base/deque.ts'
+import { Deque } from '../../base/collections/deque.ts'
 
 const BYTES_MAX = 2 * 1024 * 1024
 

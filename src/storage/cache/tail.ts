@@ -7,7 +7,7 @@
 // records" from a cache miss.
 
 import { assert } from '../../base/assert.ts'
-import { Deque } from '../../base/deque.ts'
+import { Deque } from '../../base/collections/deque.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentRef } from '../../model/segment/entry.ts'
 import { type CacheBudget, ENTRY_OVERHEAD_BYTES } from './budget.ts'
 import { CachedEntries } from './cached-entries.ts'

@@ -2,7 +2,7 @@
 // that their records leave the disk. Reads and removals take turns, because positions change.
 
 import { getU32 } from '../../base/bytes.ts'
-import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import { type Disk, DiskError, type DiskFile, isDiskFullError } from '../../ports/disk.ts'
 import { prepareReplacement, readWhole, replaceFile } from '../checked-file.ts'
 import { segmentBase } from '../segment/paths.ts'

@@ -15,9 +15,9 @@
 //   32 u64 segment                       24 u64 next offset
 //   40 u32 pieces                        32 i64 the partition's greatest timestamp so far
 
-import { countWhere } from '../../base/binary-search.ts'
 import { getI64, getU32, putU32 } from '../../base/bytes.ts'
 import { crc32c } from '../../base/checksum.ts'
+import { countWhere } from '../../base/collections/binary-search.ts'
 import { ByteWriter } from '../../base/cursor.ts'
 import { type SegmentRef, sameSegmentRef } from '../../model/segment/entry.ts'
 

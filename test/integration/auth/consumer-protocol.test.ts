@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BatchVerifier } from '../../../src/broker/transactions/batch-verifier.ts'
-import { PASSWORD, type Setup } from '../../../src/sim/zones/brokers.ts'
+import { PASSWORD, type Setup } from '../../../src/sim/scenarios/zones/brokers.ts'
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { OFFSET_FETCH } from '../../../src/wire/kafka/messages/offset-fetch.ts'
 import { TXN_OFFSET_COMMIT } from '../../../src/wire/kafka/messages/txn-offset-commit.ts'
+import { describeGroup, groupId, RawConsumer, settle } from '../../support/kafka/raw-consumer.ts'
+import { errorName, RawTransaction } from '../../support/kafka/raw-transaction.ts'
 import { RawClient } from '../listeners/kafka/client.ts'
-import { describeGroup, groupId, RawConsumer, settle } from '../listeners/kafka/raw-consumer.ts'
-import { errorName, RawTransaction } from '../listeners/kafka/raw-transaction.ts'
 import { ZonedCluster } from '../server/zoned-cluster.ts'
 import {
   connectKafka,

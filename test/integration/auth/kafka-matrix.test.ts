@@ -54,14 +54,14 @@ import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
 import { SYNC_GROUP } from '../../../src/wire/kafka/messages/sync-group.ts'
 import { TXN_OFFSET_COMMIT } from '../../../src/wire/kafka/messages/txn-offset-commit.ts'
 import type { ApiSchema, Encodable } from '../../../src/wire/kafka/schema.ts'
-import type { RawClient } from '../listeners/kafka/client.ts'
-import { batchAt } from '../listeners/kafka/partition.ts'
+import { batchAt } from '../../support/kafka/partition.ts'
 import {
   errorName,
   type ProducerIdentity,
   RawTransaction,
   transactionalBatch,
-} from '../listeners/kafka/raw-transaction.ts'
+} from '../../support/kafka/raw-transaction.ts'
+import type { RawClient } from '../listeners/kafka/client.ts'
 import {
   ACL,
   ANY_ACL,

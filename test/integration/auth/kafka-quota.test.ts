@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { requestFrame } from '../../../src/sim/combined/kafka-client.ts'
+import { requestFrame } from '../../../src/sim/workloads/kafka-client.ts'
 import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
 import {
   batchAt,
@@ -9,7 +9,7 @@ import {
   produceRequest,
   send,
   timestampsIn,
-} from '../listeners/kafka/partition.ts'
+} from '../../support/kafka/partition.ts'
 import { loggedIn, securedKafka } from './kafka-support.ts'
 import { topicGrant } from './support.ts'
 

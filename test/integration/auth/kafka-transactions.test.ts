@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { GrantSpec } from '../../../src/client/admin/access-api.ts'
-import { RawTransaction } from '../listeners/kafka/raw-transaction.ts'
+import { RawTransaction } from '../../support/kafka/raw-transaction.ts'
 import { loggedIn, securedKafka, singleBroker } from './kafka-support.ts'
 import { type SecuredCluster, topicGrant } from './support.ts'
 

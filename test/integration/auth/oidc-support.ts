@@ -8,7 +8,7 @@ import { EastGuardClient } from '../../../src/client/client.ts'
 import type { ClientPorts } from '../../../src/client/ports.ts'
 import type { KeySet, KeySource } from '../../../src/ports/oidc.ts'
 import type { ServerSettings } from '../../../src/server/types.ts'
-import { brokerHost } from '../../../src/sim/cluster/step.ts'
+import { brokerHost } from '../../../src/sim/settings.ts'
 import { HttpClient, WITH_HTTP } from '../listeners/http/client.ts'
 import {
   groupGrant,

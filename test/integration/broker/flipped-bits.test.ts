@@ -23,7 +23,7 @@ import {
   type StoredBroker,
 } from '../../support/broker/stored-broker.ts'
 import { SOAK } from '../../support/seed-count.ts'
-import { settle } from '../../unit/storage/support/ports.ts'
+import { settle } from '../../support/storage/ports.ts'
 
 const ALL: boolean = process.env['EASTGUARD_FLIP_ALL'] === '1'
 /** A byte among zeros counts 1, others 8; a position is taken whenever so much has come together. */

@@ -6,8 +6,8 @@ import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { gunzipSync } from 'node:zlib'
 import { repairDataDir } from '../../../src/server/offline-repair.ts'
+import { FILE_LOSSES, loseFiles } from '../../../src/sim/faults/lost-files.ts'
 import { type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
-import { FILE_LOSSES, loseFiles } from '../../../src/sim/replication/lost-files.ts'
 import { directoryOf } from '../../../src/storage/checked-file.ts'
 import {
   fill,
@@ -18,7 +18,7 @@ import {
   readAll,
   SMALL,
 } from '../../support/broker/stored-broker.ts'
-import { keptLog, manualClock, seededRandom } from '../../unit/storage/support/ports.ts'
+import { keptLog, manualClock, seededRandom } from '../../support/storage/ports.ts'
 
 /** A stopped broker with 12 records, and a backup from the same run when it had 6. */
 async function written() {

@@ -25,8 +25,8 @@ import {
   type StoredBroker,
 } from '../../support/broker/stored-broker.ts'
 import { SOAK, seedCount } from '../../support/seed-count.ts'
-import { keptLog, manualClock, seededRandom, settle } from '../../unit/storage/support/ports.ts'
-import { untilCrash } from '../../unit/storage/support/until-crash.ts'
+import { keptLog, manualClock, seededRandom, settle } from '../../support/storage/ports.ts'
+import { untilCrash } from '../../support/storage/until-crash.ts'
 
 const ALL: boolean = process.env['EASTGUARD_FLIP_ALL'] === '1'
 const STRIDE = SOAK ? 1500 : 6000

@@ -12,7 +12,7 @@ import {
   produce,
   readAll,
 } from '../../support/broker/stored-broker.ts'
-import { settle } from '../../unit/storage/support/ports.ts'
+import { settle } from '../../support/storage/ports.ts'
 
 const ENTRIES = 3
 

@@ -12,8 +12,8 @@ import {
   readAll,
   type StoredBroker,
 } from '../../support/broker/stored-broker.ts'
-import { LISTENER } from '../../unit/storage/segment/harness.ts'
-import { settle } from '../../unit/storage/support/ports.ts'
+import { settle } from '../../support/storage/ports.ts'
+import { LISTENER } from '../../support/storage/segments.ts'
 
 const TOKEN = 'ab'
 

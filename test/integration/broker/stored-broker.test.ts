@@ -13,7 +13,7 @@ import {
   produce,
   readAll,
 } from '../../support/broker/stored-broker.ts'
-import { settle } from '../../unit/storage/support/ports.ts'
+import { settle } from '../../support/storage/ports.ts'
 
 const BATCH: Uint8Array = plainBatch(600, 1, 0, 1)
 

@@ -22,8 +22,8 @@ import {
   type StoredBroker,
 } from '../../support/broker/stored-broker.ts'
 import { SOAK } from '../../support/seed-count.ts'
-import { keptLog, manualClock, seededRandom, settle } from '../../unit/storage/support/ports.ts'
-import { CUT, KILL, untilCrash } from '../../unit/storage/support/until-crash.ts'
+import { keptLog, manualClock, seededRandom, settle } from '../../support/storage/ports.ts'
+import { CUT, KILL, untilCrash } from '../../support/storage/until-crash.ts'
 
 const NONE = ''
 const SETTINGS = [NONE, 'a', 'b'] as const

@@ -9,9 +9,9 @@ import { test } from 'node:test'
 import { mayHoldSecret } from '../../../src/cli/credentials.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
+import { Rig } from '../../support/cli/rig.ts'
 import { framed, orderJson, orderWriter } from '../../support/schema-records.ts'
 import { startSchemaRegistry } from '../../support/schema-registry.ts'
-import { Rig } from '../../unit/cli/rig.ts'
 
 test('consume with a schema registry', async (t) => {
   const registry = await startSchemaRegistry({ login: 'ann:hunter2/@' })

@@ -8,7 +8,7 @@ import { test } from 'node:test'
 import kafkajs from 'kafkajs'
 import { type ClientOptions, EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
-import { Rig } from '../../unit/cli/rig.ts'
+import { Rig } from '../../support/cli/rig.ts'
 
 const { Kafka, Partitioners, logLevel } = kafkajs
 

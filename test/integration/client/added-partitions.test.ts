@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { CompactionCluster, TOPIC } from '../../../src/sim/compaction/cluster.ts'
 import type { Machine } from '../../../src/sim/machine.ts'
-import { connect } from '../../../src/sim/replication/client.ts'
+import { CompactionCluster, TOPIC } from '../../../src/sim/scenarios/compaction/cluster.ts'
+import { connect } from '../../../src/sim/workloads/client-settings.ts'
 import { watched } from '../../sim/run.ts'
-import { FakePartition } from '../../unit/client/support/fake-log.ts'
-import { type World, world } from '../../unit/client/support/world.ts'
+import { FakePartition } from '../../support/client/fake-log.ts'
+import { type World, world } from '../../support/client/world.ts'
 
 async function sendDuringOutage(outageMs: number): Promise<{ w: World; sent: Promise<unknown> }> {
   const w = await world(1, { requestTimeoutMs: 1000 })

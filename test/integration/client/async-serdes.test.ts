@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { numbers, readText } from '../groups/records.ts'
+import { numbers, readText } from '../../support/groups/records.ts'
 import { type GroupRig, withGroups } from '../groups/support.ts'
 
 /** Earlier values take longer. The value 'bad' fails. */

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
 import { EastGuardClient } from '../../../src/client/client.ts'
-import { numbers, readText } from '../groups/records.ts'
+import { numbers, readText } from '../../support/groups/records.ts'
 import { withGroups } from '../groups/support.ts'
 
 const RECORD = { topic: 't', value: 'v' }

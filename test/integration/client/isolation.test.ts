@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ListOffsetsOptions } from '../../../src/client/api.ts'
-import { readText } from '../groups/records.ts'
+import { readText } from '../../support/groups/records.ts'
 import { withGroups } from '../groups/support.ts'
 import { openTransaction } from './open-transactions.ts'
 

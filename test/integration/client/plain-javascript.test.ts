@@ -6,7 +6,7 @@ import { inspect } from 'node:util'
 import { runInNewContext } from 'node:vm'
 import { EastGuard, xxh32 } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
-import { warningLog } from '../../unit/client/support/warnings.ts'
+import { warningLog } from '../../support/client/warnings.ts'
 
 const broker = await startBroker()
 const { log, warnings } = warningLog()

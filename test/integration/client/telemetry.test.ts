@@ -8,8 +8,8 @@ import type { Client, ConsumerRecord } from '../../../src/client/api.ts'
 import { EastGuardClient } from '../../../src/client/client.ts'
 import { headerValue } from '../../../src/client/headers.ts'
 import { jsonSerde, stringSerde } from '../../../src/client/serialization.ts'
+import { readText } from '../../support/groups/records.ts'
 import { CollectedTelemetry } from '../../support/telemetry.ts'
-import { readText } from '../groups/records.ts'
 import { type GroupRig, withGroups } from '../groups/support.ts'
 
 const collected = new CollectedTelemetry()

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Producer } from '../../../src/client/api.ts'
-import { readText } from '../groups/records.ts'
+import { readText } from '../../support/groups/records.ts'
 import { type GroupRig, withGroups } from '../groups/support.ts'
 
 const ID = { transactionalId: 'id' }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Transaction } from '../../../src/client/transaction/api.ts'
-import { numbers, readText } from '../groups/records.ts'
+import { numbers, readText } from '../../support/groups/records.ts'
 import { type GroupRig, withGroups } from '../groups/support.ts'
 
 const ID = { transactionalId: 'id' }

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client } from '../../../src/client/api.ts'
 import type { Pipeline } from '../../../src/client/pipeline/api.ts'
-import { numbers, readText } from './records.ts'
+import { numbers, readText } from '../../support/groups/records.ts'
 import { type GroupRig, withGroups } from './support.ts'
 
 /** Gives 0 to 2 outputs per input, and commits only when it closes. */

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import type { ConsumerRecord } from '../../../src/client/api.ts'
 import type { PipelineOptions } from '../../../src/client/pipeline/api.ts'
 import { jsonSerde } from '../../../src/client/serialization.ts'
-import { numbers, readText } from './records.ts'
+import { numbers, readText } from '../../support/groups/records.ts'
 import { type GroupRig, withGroups } from './support.ts'
 
 const GROUP = { group: 'g', topic: 't', stopAtEnd: true }

@@ -5,8 +5,8 @@ import { Writable } from 'node:stream'
 import { test } from 'node:test'
 import { promisify } from 'node:util'
 import type { ProducerOptions } from '../../../src/client/api.ts'
+import { numbers } from '../../support/groups/records.ts'
 import { openTransaction } from '../client/open-transactions.ts'
-import { numbers } from './records.ts'
 import { type GroupRig, withGroups } from './support.ts'
 
 const GROUP = { group: 'g', topic: 't' }

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client } from '../../../src/client/api.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
-import { numbers } from './records.ts'
+import { numbers } from '../../support/groups/records.ts'
 import { type GroupRig, withGroups } from './support.ts'
 
 const KIB = 1024

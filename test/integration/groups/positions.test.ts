@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { numbers } from './records.ts'
+import { numbers } from '../../support/groups/records.ts'
 import { type App, type GroupRig, withGroups } from './support.ts'
 
 const P0 = { topic: 't', partition: 0 }

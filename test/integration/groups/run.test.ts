@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import * as z from 'zod'
 import { EastGuardClient } from '../../../src/client/client.ts'
 import { jsonSerde, stringSerde } from '../../../src/client/serialization.ts'
-import { numbers, readText } from './records.ts'
+import { numbers, readText } from '../../support/groups/records.ts'
 import { withGroups } from './support.ts'
 
 const GROUP = { group: 'g', topic: 't', stopAtEnd: true }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { GroupConsumerOptions } from '../../../src/client/group/api.ts'
-import { numbers, readText } from './records.ts'
+import { numbers, readText } from '../../support/groups/records.ts'
 import { type GroupRig, withGroups } from './support.ts'
 
 const LATEST = { from: 'latest' } as const

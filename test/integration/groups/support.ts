@@ -10,10 +10,9 @@ import { startServer } from '../../../src/server/server.ts'
 import type { ServerSettings } from '../../../src/server/types.ts'
 import { type MachineClock, trueClock } from '../../../src/sim/ports/machine-clock.ts'
 import type { SimProcess } from '../../../src/sim/process.ts'
-import { brokerSettings } from '../../../src/sim/storage/machine.ts'
+import { brokerSettings, SIZES } from '../../../src/sim/settings.ts'
 import { simWorld, type World } from '../../../src/sim/world.ts'
-import { driven } from '../../unit/ports/support.ts'
-import { SIZES } from '../server/brokers.ts'
+import { driven } from '../../support/virtual-time.ts'
 
 export interface App {
   readonly process: SimProcess

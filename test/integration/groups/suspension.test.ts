@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { GroupConsumerOptions } from '../../../src/client/group/api.ts'
-import { numbers } from './records.ts'
+import { numbers } from '../../support/groups/records.ts'
 import { type GroupRig, withGroups } from './support.ts'
 
 const PARTITIONS = 4

@@ -7,7 +7,7 @@ import { EastGuardClient } from '../../../src/client/client.ts'
 import type { GroupConsumer } from '../../../src/client/group/api.ts'
 import { withLateAnswers } from '../../../src/sim/ports/late-answers.ts'
 import { OPERATION } from '../../../src/wire/native/operations.ts'
-import { readText } from './records.ts'
+import { readText } from '../../support/groups/records.ts'
 import { type GroupRig, withGroups } from './support.ts'
 
 const INPUT = { group: 'g', topic: 't', autoCommit: false }

@@ -8,8 +8,8 @@ import { sleep } from '../../../src/base/timing.ts'
 import type { Client, ConsumerRecord, Producer } from '../../../src/client/api.ts'
 import type { GroupConsumer } from '../../../src/client/group/api.ts'
 import type { SimProcess } from '../../../src/sim/process.ts'
+import { numbers, readText } from '../../support/groups/records.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { numbers, readText } from './records.ts'
 import { type GroupRig, withGroups } from './support.ts'
 
 const INPUT = { group: 'g', topic: 't', autoCommit: false }

@@ -10,16 +10,16 @@ import type {
   ApiTopicSummary,
   WithUsage,
 } from '../../../src/model/http-api.ts'
-import { brokerHost } from '../../../src/sim/cluster/step.ts'
-import { requestFrame } from '../../../src/sim/combined/kafka-client.ts'
+import { brokerHost } from '../../../src/sim/settings.ts'
+import { requestFrame } from '../../../src/sim/workloads/kafka-client.ts'
 import { ELECT_LEADERS } from '../../../src/wire/kafka/messages/elect-leaders.ts'
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
+import { groupId, RawConsumer } from '../../support/kafka/raw-consumer.ts'
+import { errorName } from '../../support/kafka/raw-transaction.ts'
 import { type SecuredCluster, secured } from '../auth/support.ts'
 import { HttpClient, WITH_HTTP } from './http/client.ts'
 import { RawClient } from './kafka/client.ts'
-import { groupId, RawConsumer } from './kafka/raw-consumer.ts'
-import { errorName } from './kafka/raw-transaction.ts'
 
 const BROKERS = [0, 1, 2, 3, 4, 5, 6]
 const SHARDS = 16

@@ -13,11 +13,11 @@ import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { ALTER_CONFIGS } from '../../../src/wire/kafka/messages/alter-configs.ts'
 import { CREATE_TOPICS } from '../../../src/wire/kafka/messages/create-topics.ts'
 import { DESCRIBE_CONFIGS } from '../../../src/wire/kafka/messages/describe-configs.ts'
-import { Rig } from '../../unit/cli/rig.ts'
-import { allowedValues, refusedValues, type Value } from '../../unit/model/topic/policy-samples.ts'
+import { Rig } from '../../support/cli/rig.ts'
+import { first } from '../../support/kafka/partition.ts'
+import { allowedValues, refusedValues, type Value } from '../../support/policy-samples.ts'
 import { OBJECT_STORE } from '../tiering/read-support.ts'
 import { withKafkaCluster } from './kafka/client.ts'
-import { first } from './kafka/partition.ts'
 
 /** A value that a small cluster accepts. It is not the default, unless that is the minimum. */
 function sampleOf(row: PolicyKey): Value {

@@ -6,11 +6,11 @@ import { gzipSync } from 'node:zlib'
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../../src/model/batch/encode.ts'
 import { setLogAppendTime } from '../../../src/model/batch/validate.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
+import { ConfigClient } from '../../support/kafka/config-client.ts'
+import { locate, send, withTopic } from '../../support/kafka/partition.ts'
 import { outcomeOf } from '../auth/support.ts'
 import { HttpClient, withHttp } from './http/client.ts'
 import { withKafkaCluster } from './kafka/client.ts'
-import { ConfigClient } from './kafka/config-client.ts'
-import { locate, send, withTopic } from './kafka/partition.ts'
 
 const HOUR = 3_600_000
 const BOUNDS = { partitions: 1, timestampBeforeMaxMs: 2 * HOUR, timestampAfterMaxMs: HOUR }

@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
-import { brokerHost } from '../../../src/sim/cluster/step.ts'
+import { brokerHost } from '../../../src/sim/settings.ts'
 import { fetch } from '../../../src/wire/native/fetch.ts'
-import { driven } from '../../unit/ports/support.ts'
+import { poll, timestampsIn } from '../../support/kafka/partition.ts'
+import { driven } from '../../support/virtual-time.ts'
 import { SecuredCluster } from '../auth/support.ts'
 import { RawClient } from '../listeners/kafka/client.ts'
-import { poll, timestampsIn } from '../listeners/kafka/partition.ts'
 
 const KAFKA = { port: 9092, advertisePort: 0, requestBytesMax: 2 ** 20, autoCreateTopics: false }
 /** Covers the simulated network and disk. */

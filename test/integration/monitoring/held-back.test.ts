@@ -7,7 +7,7 @@ import type {
   ApiPartition,
   ApiTrimmed,
 } from '../../../src/model/http-api.ts'
-import { driven } from '../../unit/ports/support.ts'
+import { driven } from '../../support/virtual-time.ts'
 import { SecuredCluster } from '../auth/support.ts'
 import { HttpClient, WITH_HTTP, withHttp } from '../listeners/http/client.ts'
 

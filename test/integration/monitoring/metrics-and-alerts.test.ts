@@ -5,11 +5,11 @@ import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import type { EastGuardClient } from '../../../src/client/client.ts'
 import type { Metrics } from '../../../src/ports/metrics.ts'
-import { brokerHost } from '../../../src/sim/cluster/step.ts'
 import type { SimDisk } from '../../../src/sim/ports/disk.ts'
+import { brokerHost } from '../../../src/sim/settings.ts'
 import { fetch } from '../../../src/wire/native/fetch.ts'
+import { driven } from '../../support/virtual-time.ts'
 import { projectFile } from '../../system/monitoring/prometheus.ts'
-import { driven } from '../../unit/ports/support.ts'
 import { REQUIRED, SecuredCluster, topicGrant } from '../auth/support.ts'
 
 interface Machine {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ApiGroup, ApiGroupStatus } from '../../../src/model/http-api.ts'
-import { driven } from '../../unit/ports/support.ts'
+import { driven } from '../../support/virtual-time.ts'
 import { SecuredCluster } from '../auth/support.ts'
 import { HttpClient, WITH_HTTP } from '../listeners/http/client.ts'
 

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import type { Client, ConsumerBatch, ConsumerRecord } from '../../../src/client/api.ts'
 import type { TableOptions } from '../../../src/client/table/api.ts'
 import type { ApiRecordPage } from '../../../src/model/http-api.ts'
-import { Rig } from '../../unit/cli/rig.ts'
+import { Rig } from '../../support/cli/rig.ts'
 import type { HttpClient } from '../listeners/http/client.ts'
 import { linesOf, type Row } from './history.ts'
 

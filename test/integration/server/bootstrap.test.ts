@@ -7,14 +7,11 @@ import { unsettled } from '../../../src/cli/commands/settled.ts'
 import type { Admin } from '../../../src/client/api.ts'
 import { EastGuardClient } from '../../../src/client/client.ts'
 import type { ServerSettings } from '../../../src/server/types.ts'
-import { brokerHost } from '../../../src/sim/cluster/step.ts'
 import { Machine } from '../../../src/sim/machine.ts'
-import { membershipOf } from '../../../src/sim/membership/brokers.ts'
-import { brokerSettings } from '../../../src/sim/storage/machine.ts'
+import { brokerHost, brokerSettings, membershipOf, SIZES } from '../../../src/sim/settings.ts'
 import { simWorld, type World } from '../../../src/sim/world.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { driven } from '../../unit/ports/support.ts'
-import { SIZES } from './brokers.ts'
+import { driven } from '../../support/virtual-time.ts'
 
 const ALL = [0, 1, 2]
 const NEVER_MS = 1e9

@@ -6,7 +6,7 @@ import { EMPTY, fromUtf8 } from '../../../src/base/bytes.ts'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { CLUSTER_SHARD } from '../../../src/model/cluster/shards.ts'
 import type { ServerSettings } from '../../../src/server/types.ts'
-import { driven } from '../../unit/ports/support.ts'
+import { driven } from '../../support/virtual-time.ts'
 import { outcomeOf, REQUIRED, SecuredCluster, secured } from '../auth/support.ts'
 import { WITH_RESERVE } from '../listeners/kafka/client.ts'
 

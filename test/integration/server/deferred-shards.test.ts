@@ -3,12 +3,10 @@ import { test } from 'node:test'
 import { EastGuardClient } from '../../../src/client/client.ts'
 import { shardOfName } from '../../../src/model/cluster/shards.ts'
 import { startServer } from '../../../src/server/server.ts'
-import { brokerHost } from '../../../src/sim/cluster/step.ts'
-import { membershipOf } from '../../../src/sim/membership/brokers.ts'
 import { newestTopics } from '../../../src/sim/newest-topics.ts'
-import { brokerSettings } from '../../../src/sim/storage/machine.ts'
+import { brokerHost, brokerSettings, membershipOf } from '../../../src/sim/settings.ts'
 import { simWorld } from '../../../src/sim/world.ts'
-import { driven } from '../../unit/ports/support.ts'
+import { driven } from '../../support/virtual-time.ts'
 
 const MIB = 1024 * 1024
 const SHARDS = 8

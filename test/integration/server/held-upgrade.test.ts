@@ -6,8 +6,8 @@ import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { featureLevel } from '../../../src/core/metadata/features.ts'
 import { CLUSTER_SHARD } from '../../../src/model/cluster/shards.ts'
 import type { ServerSettings } from '../../../src/server/types.ts'
-import { membershipOf } from '../../../src/sim/membership/brokers.ts'
-import { driven } from '../../unit/ports/support.ts'
+import { membershipOf } from '../../../src/sim/settings.ts'
+import { driven } from '../../support/virtual-time.ts'
 import { REQUIRED, SecuredCluster } from '../auth/support.ts'
 
 const NEWEST = CAPABILITIES.featureLevel

@@ -8,9 +8,9 @@ import type { Address } from '../../../src/ports/streams.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
+import { first } from '../../support/kafka/partition.ts'
+import { RawTransaction } from '../../support/kafka/raw-transaction.ts'
 import type { RawClient } from '../listeners/kafka/client.ts'
-import { first } from '../listeners/kafka/partition.ts'
-import { RawTransaction } from '../listeners/kafka/raw-transaction.ts'
 import { at, type Cluster, KAFKA_PORT, named, outside, withCluster } from './listener-cluster.ts'
 
 const FIVE = [0, 1, 2, 3, 4]

@@ -5,8 +5,7 @@ import { test } from 'node:test'
 import { FORCE_END_DRY_RUN } from '../../../src/model/cluster/admin.ts'
 import { redirectIn } from '../../../src/model/topic/redirect.ts'
 import type { Address } from '../../../src/ports/streams.ts'
-import { brokerHost } from '../../../src/sim/cluster/step.ts'
-import { brokerSettings } from '../../../src/sim/storage/machine.ts'
+import { brokerHost, brokerSettings, SIZES } from '../../../src/sim/settings.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { DESCRIBE_CLUSTER } from '../../../src/wire/kafka/messages/describe-cluster.ts'
 import { DESCRIBE_CONFIGS } from '../../../src/wire/kafka/messages/describe-configs.ts'
@@ -21,7 +20,6 @@ import { readError, requestFrame, statusOf } from '../../../src/wire/native/head
 import { ACKS_ALL, produceFrame, readProduced } from '../../../src/wire/native/produce.ts'
 import { AT_LATEST, listOffsets } from '../../../src/wire/native/records.ts'
 import { batchOf, slotOf } from '../../support/broker/raw-client.ts'
-import { SIZES } from './brokers.ts'
 import {
   ALL,
   at,

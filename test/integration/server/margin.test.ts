@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
-import type { Setup } from '../../../src/sim/zones/brokers.ts'
+import type { Setup } from '../../../src/sim/scenarios/zones/brokers.ts'
 import { ZonedCluster } from './zoned-cluster.ts'
 
 async function replaceAll(cluster: ZonedCluster): Promise<void> {

@@ -8,13 +8,10 @@ import type { SegmentView } from '../../../src/model/topic/metadata.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
 import { startServer } from '../../../src/server/server.ts'
 import type { RunningBroker, ServerSettings } from '../../../src/server/types.ts'
-import { brokerHost } from '../../../src/sim/cluster/step.ts'
-import { membershipOf } from '../../../src/sim/membership/brokers.ts'
 import type { SimProcess } from '../../../src/sim/process.ts'
-import { brokerSettings } from '../../../src/sim/storage/machine.ts'
+import { brokerHost, brokerSettings, membershipOf, SIZES } from '../../../src/sim/settings.ts'
 import { simWorld } from '../../../src/sim/world.ts'
-import { driven } from '../../unit/ports/support.ts'
-import { SIZES } from './brokers.ts'
+import { driven } from '../../support/virtual-time.ts'
 
 const GROUPS = ['a', 'b', 'c', 'd', 'e', 'f']
 

@@ -3,11 +3,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ApiList, ApiListedGroup } from '../../../src/model/http-api.ts'
-import { brokerHost } from '../../../src/sim/cluster/step.ts'
+import { brokerHost } from '../../../src/sim/settings.ts'
 import { DESCRIBE_TRANSACTIONS } from '../../../src/wire/kafka/messages/describe-transactions.ts'
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import { listTopics } from '../../../src/wire/native/topics.ts'
+import { groupId, RawConsumer, settle } from '../../support/kafka/raw-consumer.ts'
+import { RawTransaction } from '../../support/kafka/raw-transaction.ts'
 import { scram, singleBroker } from '../auth/kafka-support.ts'
 import {
   groupGrant,
@@ -21,8 +23,6 @@ import {
 import { idGrant } from '../auth/transaction-support.ts'
 import { HttpClient, WITH_HTTP } from '../listeners/http/client.ts'
 import { RawClient } from '../listeners/kafka/client.ts'
-import { groupId, RawConsumer, settle } from '../listeners/kafka/raw-consumer.ts'
-import { RawTransaction } from '../listeners/kafka/raw-transaction.ts'
 import { BROKERS, form, SETTINGS, SETTLE_MS, TOPICS, topicsKept } from './partial-views.ts'
 
 const KAFKA_PORT = 9092

@@ -17,9 +17,9 @@ import { DATA_MAGIC } from '../../../src/wire/data/frame.ts'
 import { messageFrames } from '../../../src/wire/peer/frame.ts'
 import { helloFrame, PEER_MAGIC } from '../../../src/wire/peer/hello.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { driven } from '../../unit/ports/support.ts'
-import { dataMessage, written } from '../../unit/wire/data/arbitraries.ts'
-import { peerMessage, raft } from '../../unit/wire/peer/arbitraries.ts'
+import { driven } from '../../support/virtual-time.ts'
+import { dataMessage, written } from '../../support/wire/data-arbitraries.ts'
+import { peerMessage, raft } from '../../support/wire/peer-arbitraries.ts'
 import { threeBrokers } from './brokers.ts'
 
 const SEEDS = seedCount(4, 1)

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { EastGuardClient } from '../../../src/client/client.ts'
 import type { RunningBroker } from '../../../src/server/types.ts'
 import { simWorld } from '../../../src/sim/world.ts'
-import { driven } from '../../unit/ports/support.ts'
+import { driven } from '../../support/virtual-time.ts'
 import { threeBrokers } from './brokers.ts'
 
 const RANGES = 12

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { reportStalls } from '../../../src/server/lifecycle/stall-watchdog.ts'
-import { driven } from '../../unit/ports/support.ts'
+import { driven } from '../../support/virtual-time.ts'
 import { SecuredCluster } from '../auth/support.ts'
 
 test('the stall watchdog reports a recovery only while it makes no progress', async () => {

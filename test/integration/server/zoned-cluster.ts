@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { sleep } from '../../../src/base/timing.ts'
 import type { Admin, Client } from '../../../src/client/api.ts'
 import type { NodeId } from '../../../src/model/ids.ts'
+import { Brokers, type Setup } from '../../../src/sim/scenarios/zones/brokers.ts'
 import { simWorld, type World } from '../../../src/sim/world.ts'
-import { Brokers, type Setup } from '../../../src/sim/zones/brokers.ts'
-import { driven } from '../../unit/ports/support.ts'
+import { driven } from '../../support/virtual-time.ts'
 import { hashes } from '../auth/support.ts'
 
 export class ZonedCluster {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { driven } from '../../unit/ports/support.ts'
+import { driven } from '../../support/virtual-time.ts'
 import {
   acrossClusters,
   allowTransactions,

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { driven } from '../../unit/ports/support.ts'
+import { driven } from '../../support/virtual-time.ts'
 import { LEVEL_1, login, outcomeOf } from '../auth/support.ts'
 import { consume } from './backup-support.ts'
 import { withListeners } from './read-support.ts'

@@ -9,7 +9,7 @@ import { withPutBackoff } from '../../../src/broker/tiering/put-backoff.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 import { SimObjectStore } from '../../../src/sim/ports/object-store.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { driven } from '../../unit/ports/support.ts'
+import { driven } from '../../support/virtual-time.ts'
 
 const WRITERS = [0, 1, 2, 3]
 

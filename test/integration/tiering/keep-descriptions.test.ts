@@ -8,7 +8,7 @@ import { endOf } from '../../../src/broker/read/committed.ts'
 import { activeOf } from '../../../src/core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../../src/core/metadata/types.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
-import { driven } from '../../unit/ports/support.ts'
+import { driven } from '../../support/virtual-time.ts'
 import { LEVEL_2, restartAll, segmentKeys } from './keep-support.ts'
 import { recordsOf, StoreCluster, TIERED, withStore } from './support.ts'
 

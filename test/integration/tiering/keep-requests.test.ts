@@ -6,7 +6,7 @@ import { pinnedAfter, pinnedAmong } from '../../../src/broker/object-scrub/pinne
 import type { TopicId } from '../../../src/model/ids.ts'
 import { uploadDir } from '../../../src/storage/remote/keys.ts'
 import type { ObjectReader } from '../../../src/storage/remote/remote-segment.ts'
-import { driven } from '../../unit/ports/support.ts'
+import { driven } from '../../support/virtual-time.ts'
 import { plantBackup, segmentKeys } from './keep-support.ts'
 import { StoreCluster, withStore } from './support.ts'
 

@@ -8,7 +8,7 @@ import { findBackup } from '../../../src/broker/backup/catalog.ts'
 import type { Manifest } from '../../../src/broker/backup/manifest.ts'
 import { Schedule, type ScheduleDeps } from '../../../src/broker/backup/schedule.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
-import { driven } from '../../unit/ports/support.ts'
+import { driven } from '../../support/virtual-time.ts'
 import {
   backupIds,
   LEVEL_2,

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { SimDisk } from '../../../src/sim/ports/disk.ts'
-import { driven } from '../../unit/ports/support.ts'
+import { driven } from '../../support/virtual-time.ts'
 import { LEVEL_2, pinOf, restartAll, segmentKeys } from './keep-support.ts'
 import { StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
 

@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ApiRecordPage } from '../../../src/model/http-api.ts'
+import { first } from '../../support/kafka/partition.ts'
+import { errorName } from '../../support/kafka/raw-transaction.ts'
 import { outcomeOf } from '../auth/support.ts'
 import { HttpClient } from '../listeners/http/client.ts'
-import { first } from '../listeners/kafka/partition.ts'
-import { errorName } from '../listeners/kafka/raw-transaction.ts'
 import { byPartition, type ReadCluster, type Stored, withListeners } from './read-support.ts'
 import {
   assertReadable,

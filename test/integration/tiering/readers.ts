@@ -13,15 +13,15 @@ import {
 import { batchCodec, isTransactional, producerId } from '../../../src/model/batch/header.ts'
 import type { ApiRecordPage } from '../../../src/model/http-api.ts'
 import { isMarker } from '../../../src/model/transaction/marker.ts'
-import { brokerHost } from '../../../src/sim/cluster/step.ts'
+import { brokerHost } from '../../../src/sim/settings.ts'
 import { FETCH } from '../../../src/wire/kafka/messages/fetch.ts'
 import { LIST_OFFSETS } from '../../../src/wire/kafka/messages/list-offsets.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import type { Decoded, Item } from '../../../src/wire/kafka/schema.ts'
+import { first } from '../../support/kafka/partition.ts'
+import { errorName } from '../../support/kafka/raw-transaction.ts'
 import { HttpClient } from '../listeners/http/client.ts'
 import type { RawClient } from '../listeners/kafka/client.ts'
-import { first } from '../listeners/kafka/partition.ts'
-import { errorName } from '../listeners/kafka/raw-transaction.ts'
 import { byPartition, type ReadCluster, type Stored } from './read-support.ts'
 
 type Fetched = Item<Item<Decoded<typeof FETCH.response>['responses']>['partitions']>

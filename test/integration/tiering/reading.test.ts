@@ -6,11 +6,11 @@ import { isDeepStrictEqual } from 'node:util'
 import { CODECS } from '../../../src/base/compression/codecs.ts'
 import type { ApiDescribedTopic } from '../../../src/model/http-api.ts'
 import { memoryLimits } from '../../../src/model/memory-limits.ts'
+import { first } from '../../support/kafka/partition.ts'
+import { errorName } from '../../support/kafka/raw-transaction.ts'
 import { loggedIn } from '../auth/kafka-support.ts'
 import { outcomeOf, REQUIRED, topicGrant } from '../auth/support.ts'
 import { HttpClient } from '../listeners/http/client.ts'
-import { first } from '../listeners/kafka/partition.ts'
-import { errorName } from '../listeners/kafka/raw-transaction.ts'
 import { type ReadCluster, type Stored, withListeners } from './read-support.ts'
 import {
   assertReadable,

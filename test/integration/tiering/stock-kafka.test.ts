@@ -11,7 +11,7 @@ import kafkajs from 'kafkajs'
 import { EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
 import { pause } from '../../support/time.ts'
-import { inTempDir } from '../../unit/ports/support.ts'
+import { inTempDir } from '../../support/virtual-time.ts'
 
 async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
   for (const endMs = Date.now() + 30_000; !(await holds()); await pause(25))

@@ -6,7 +6,7 @@ import type { ObjectStoreSettings } from '../../../src/broker/common/options.ts'
 import type { Client } from '../../../src/client/api.ts'
 import type { ServerSettings } from '../../../src/server/types.ts'
 import { SimObjectStore } from '../../../src/sim/ports/object-store.ts'
-import { driven } from '../../unit/ports/support.ts'
+import { driven } from '../../support/virtual-time.ts'
 import { REQUIRED, SecuredCluster } from '../auth/support.ts'
 
 export const DELETE_DELAY_MS = 2000

@@ -1,8 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { checkLinearizable } from '../../../src/sim/linear/check.ts'
-import type { Attempt, History, Operation, Outcome } from '../../../src/sim/linear/types.ts'
+import { checkLinearizable } from '../../../src/sim/checkers/linear/check.ts'
+import type {
+  Attempt,
+  History,
+  Operation,
+  Outcome,
+} from '../../../src/sim/checkers/linear/types.ts'
 import {
   answerIn,
   anyIntent,

@@ -2,14 +2,19 @@
 // provides a brute-force search that validates the linearizability checker.
 
 import fc from 'fast-check'
-import { answered, INITIAL_STATE, type State, unanswered } from '../../../src/sim/linear/model.ts'
+import {
+  answered,
+  INITIAL_STATE,
+  type State,
+  unanswered,
+} from '../../../src/sim/checkers/linear/model.ts'
 import type {
   Attempt,
   History,
   Operation,
   Outcome,
   PolicyValues,
-} from '../../../src/sim/linear/types.ts'
+} from '../../../src/sim/checkers/linear/types.ts'
 
 export const NAME = 'orders'
 

@@ -6,8 +6,8 @@ import { apply, emptyState } from '../../../src/core/metadata/machine.ts'
 import type { MetadataState, Topic } from '../../../src/core/metadata/types.ts'
 import type { NodeId, TopicId } from '../../../src/model/ids.ts'
 import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../../src/model/topic/policy.ts'
-import { answered, INITIAL_STATE } from '../../../src/sim/linear/model.ts'
-import type { Operation, Outcome, PolicyValues } from '../../../src/sim/linear/types.ts'
+import { answered, INITIAL_STATE } from '../../../src/sim/checkers/linear/model.ts'
+import type { Operation, Outcome, PolicyValues } from '../../../src/sim/checkers/linear/types.ts'
 import { anyIntent, NAME } from './histories.ts'
 
 // The model and the metadata state machine are independent implementations that must agree.

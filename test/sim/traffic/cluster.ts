@@ -9,11 +9,11 @@ import { MIB } from '../../../src/model/topic/policy.ts'
 import type { Metrics } from '../../../src/ports/metrics.ts'
 import { startServer } from '../../../src/server/server.ts'
 import type { RunningBroker, ServerOptions, ServerSettings } from '../../../src/server/types.ts'
-import { brokerHost } from '../../../src/sim/cluster/step.ts'
 import type { SimDisk } from '../../../src/sim/ports/disk.ts'
 import type { SimProcess } from '../../../src/sim/process.ts'
-import { connect } from '../../../src/sim/replication/client.ts'
+import { brokerHost } from '../../../src/sim/settings.ts'
 import { Simulation } from '../../../src/sim/simulation.ts'
+import { connect } from '../../../src/sim/workloads/client-settings.ts'
 import { TrafficTap } from './tap.ts'
 
 /** Longer than any pause between rebalancing steps. */

@@ -3,9 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardClient } from '../../../src/client/client.ts'
-import { CLIENT_PORT } from '../../../src/sim/cluster/machines.ts'
-import { brokerHost } from '../../../src/sim/cluster/step.ts'
 import { newestTopics } from '../../../src/sim/newest-topics.ts'
+import { brokerHost, CLIENT_PORT } from '../../../src/sim/settings.ts'
 import { watched } from '../run.ts'
 import { TappedCluster } from './cluster.ts'
 

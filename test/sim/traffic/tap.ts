@@ -5,14 +5,14 @@ import { concatBytes } from '../../../src/base/bytes.ts'
 import { ByteReader } from '../../../src/base/cursor.ts'
 import type { Datagrams } from '../../../src/ports/datagrams.ts'
 import type { Connection, Streams } from '../../../src/ports/streams.ts'
-import { CLUSTER_PORT } from '../../../src/sim/cluster/machines.ts'
 import type { SimDisk } from '../../../src/sim/ports/disk.ts'
 import type { OperationKind } from '../../../src/sim/ports/disk-faults.ts'
+import { CLUSTER_PORT } from '../../../src/sim/settings.ts'
 import { openFrame as openDataFrame } from '../../../src/wire/data/frame.ts'
 import { DATA_HEADERS } from '../../../src/wire/data/messages.ts'
 import { readMessage } from '../../../src/wire/peer/codec.ts'
 import { FRAME, openFrame } from '../../../src/wire/peer/frame.ts'
-import { node } from '../../unit/core/metadata/support.ts'
+import { node } from '../../support/metadata.ts'
 
 export interface Count {
   messages: number

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import type { SimProcess } from '../../../src/sim/process.ts'
 import { simWorld, type World } from '../../../src/sim/world.ts'
-import { settle } from '../../unit/ports/support.ts'
+import { settle } from '../virtual-time.ts'
 
 export class SimNet {
   readonly world: World

@@ -28,12 +28,7 @@ import type { WalDirOptions } from '../../../src/storage/datadir/wal-location.ts
 import { JOURNAL_DIR, openJournal } from '../../../src/storage/journal/journal.ts'
 import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore, LogStoreOptions } from '../../../src/storage/types.ts'
-import {
-  keptLog,
-  type ManualClock,
-  manualClock,
-  seededRandom,
-} from '../../unit/storage/support/ports.ts'
+import { keptLog, type ManualClock, manualClock, seededRandom } from '../storage/ports.ts'
 import { defaultBudget } from './memory.ts'
 import { produceRequest } from './produce-request.ts'
 import { controlAlone } from './single-broker-coordinator.ts'

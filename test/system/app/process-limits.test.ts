@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuard } from '../../../src/index.ts'
 import { type BrokerProcess, HERE, spawnBroker } from '../../support/broker-process.ts'
-import { inTempDir } from '../../unit/ports/support.ts'
+import { inTempDir } from '../../support/virtual-time.ts'
 
 const flags = ['--metadata-shards', '8', '--wal-file-bytes', '4MiB', '--default-partitions', '1']
 

@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { spawnBroker } from '../../support/broker-process.ts'
 import { within } from '../../support/time.ts'
-import { inTempDir } from '../../unit/ports/support.ts'
+import { inTempDir } from '../../support/virtual-time.ts'
 
 const EG_CLI = fileURLToPath(new URL('../../../bin/eg-cli.js', import.meta.url))
 const FIXED = 'metadata_shards: 8\nwal_file_bytes: 4MiB\ndisplay_name: east\n'

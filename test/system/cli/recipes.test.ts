@@ -12,8 +12,8 @@ import { compileFormat } from '../../../src/cli/commands/record-format.ts'
 import { withProfile } from '../../../src/cli/profiles.ts'
 import { type ConsumerOptions, EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
+import { Rig } from '../../support/cli/rig.ts'
 import { pause } from '../../support/time.ts'
-import { Rig } from '../../unit/cli/rig.ts'
 
 const broker = await startBroker()
 const directory = mkdtempSync(join(tmpdir(), 'eg-recipes-'))

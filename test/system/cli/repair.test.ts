@@ -12,9 +12,9 @@ import { segmentRefOf } from '../../../src/model/segment/key.ts'
 import { encodePack, packPath } from '../../../src/storage/pack/format.ts'
 import { buildBlock } from '../../../src/storage/segment/block.ts'
 import { segmentBase } from '../../../src/storage/segment/paths.ts'
-import { encodeStaged } from '../../../src/storage/staged-log-format.ts'
+import { encodeStaged } from '../../../src/storage/staging/log-format.ts'
 import { spawnBroker } from '../../support/broker-process.ts'
-import { entryOf, keyOf } from '../../unit/storage/pack/store.ts'
+import { entryOf, keyOf } from '../../support/storage/packs.ts'
 
 const RECORDS = 3000
 

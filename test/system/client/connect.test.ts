@@ -8,7 +8,7 @@ import { EastGuard } from '../../../src/index.ts'
 import { systemClock } from '../../../src/io/clock/system-clock.ts'
 import { nodeStreams } from '../../../src/io/tcp/node-streams.ts'
 import { freePort } from '../../support/broker-process.ts'
-import { FakeBroker } from '../../unit/client/support/fake-broker.ts'
+import { FakeBroker } from '../../support/client/fake-broker.ts'
 
 test('20,000 compressed records with keys and headers round-trip over TCP', async () => {
   const address = { host: '127.0.0.1', port: await freePort() }

@@ -10,7 +10,7 @@ import { WalrusClient } from '../../../src/app/walrus-client.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { nodeStreams } from '../../../src/io/tcp/node-streams.ts'
 import { pipeline } from '../../integration/listeners/walrus/cluster.ts'
-import { inTempDir } from '../../unit/ports/support.ts'
+import { inTempDir } from '../../support/virtual-time.ts'
 
 export const IDS: readonly number[] = [1, 2, 3]
 const WAIT_MS = 120_000

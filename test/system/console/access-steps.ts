@@ -8,7 +8,7 @@ import { EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
 import { groupGrant, topicGrant } from '../../integration/auth/support.ts'
 import { issue, writeCertificate } from '../../support/certificates.ts'
-import { inTempDir } from '../../unit/ports/support.ts'
+import { inTempDir } from '../../support/virtual-time.ts'
 import type { Operator } from './browser.ts'
 import { HTML, produce } from './scene.ts'
 

@@ -6,7 +6,7 @@ import { buffer } from 'node:stream/consumers'
 import type { TestContext } from 'node:test'
 import { EastGuard } from '../../../src/index.ts'
 import type { ApiRecordPage } from '../../../src/model/http-api.ts'
-import { Rig } from '../../unit/cli/rig.ts'
+import { Rig } from '../../support/cli/rig.ts'
 import { HTML, produce, type Scene } from './scene.ts'
 
 const DOCUMENT = '{"id":12345678901234567890,"note":"a, {b}","tags":[]}'

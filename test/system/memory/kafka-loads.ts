@@ -4,7 +4,7 @@
 import { costOf } from '../../../src/listeners/kafka/costs.ts'
 import { HANDLERS } from '../../../src/listeners/kafka/requests.ts'
 import { memoryLimits } from '../../../src/model/memory-limits.ts'
-import { requestFrame } from '../../../src/sim/combined/kafka-client.ts'
+import { requestFrame } from '../../../src/sim/workloads/kafka-client.ts'
 import { decodeHeader, measureRequest } from '../../../src/wire/kafka/frame.ts'
 import { FETCH } from '../../../src/wire/kafka/messages/fetch.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'

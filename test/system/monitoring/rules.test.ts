@@ -12,7 +12,7 @@ import { brokerConditions, RULES } from '../../../src/broker/monitoring/rules.ts
 import { Trend } from '../../../src/broker/monitoring/trend.ts'
 import { promMetrics } from '../../../src/io/metrics/prom-metrics.ts'
 import type { Alert } from '../../../src/model/cluster/monitoring.ts'
-import { Rig } from '../../unit/cli/rig.ts'
+import { Rig } from '../../support/cli/rig.ts'
 import { missing, projectFile } from './prometheus.ts'
 
 const RULE_TESTS = ['alerts.test.yml', 'upgrade.test.yml']

@@ -7,7 +7,7 @@ import type { Risk } from '../../../src/model/cluster/margin.ts'
 import { nodeId } from '../../../src/model/ids.ts'
 import { BATCH_BYTES_MAX } from '../../../src/model/limits.ts'
 import type { RangeView } from '../../../src/model/topic/metadata.ts'
-import { Rig } from './rig.ts'
+import { Rig } from '../../support/cli/rig.ts'
 
 function broker(nodeNumber: number, state: BrokerInfo['state'] = 'alive'): BrokerInfo {
   return {

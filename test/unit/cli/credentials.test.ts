@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { readCredentials } from '../../../src/cli/credentials.ts'
-import { inTempDir } from '../ports/support.ts'
+import { inTempDir } from '../../support/virtual-time.ts'
 
 test('a JWT is read once from a pipe, and again from a regular file', () =>
   inTempDir(async (dir) => {

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { SegmentCopies } from '../../../src/cli/commands/segment-copies.ts'
-import { Rig } from './rig.ts'
+import { Rig } from '../../support/cli/rig.ts'
 
 test('describe-cluster --wait waits for brokers that do not accept clients yet', async (t) => {
   const rig = new Rig()

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import type { MemberState } from '../../../src/model/cluster/swim.ts'
 import { nodeId } from '../../../src/model/ids.ts'
 import type { RangeView, SegmentView } from '../../../src/model/topic/metadata.ts'
-import { Rig } from './rig.ts'
+import { Rig } from '../../support/cli/rig.ts'
 
 const [ONE, TWO, THREE] = [node(1), node(2), node(3)]
 

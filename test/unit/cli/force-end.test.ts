@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { nodeId } from '../../../src/model/ids.ts'
-import { Rig } from './rig.ts'
+import { Rig } from '../../support/cli/rig.ts'
 
 const [ONE, TWO, THREE] = ['11', '22', '33'].map((byte) => nodeId(byte.repeat(16)))
 

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { FLAGS, MODES, NOUNS } from '../../../src/cli/shell/habit-tables.ts'
 import { translateHabits } from '../../../src/cli/shell/habits.ts'
 import { buildProgram } from '../../../src/cli/shell/program.ts'
-import { Rig } from './rig.ts'
+import { Rig } from '../../support/cli/rig.ts'
 
 const program = buildProgram('0', () => assert.fail(), assert.fail)
 const translated = (line: string): string => translateHabits(program, line.split(' ')).join(' ')

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { stripVTControlCharacters } from 'node:util'
 import { EastGuardError } from '../../../src/base/errors.ts'
-import { Rig } from './rig.ts'
+import { Rig } from '../../support/cli/rig.ts'
 
 async function rowsOf(rig: Rig, command: string): Promise<string[]> {
   rig.terminal = true

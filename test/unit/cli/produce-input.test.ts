@@ -5,7 +5,7 @@ import { getEventListeners } from 'node:events'
 import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { Rig } from './rig.ts'
+import { Rig } from '../../support/cli/rig.ts'
 
 type Stored = (string | null)[]
 

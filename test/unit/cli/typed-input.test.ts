@@ -8,7 +8,7 @@ import { policyOf, showPolicyValue } from '../../../src/cli/commands/policy.ts'
 import { parseTimestamp } from '../../../src/cli/commands/timestamp.ts'
 import { quoteWord, splitPromptWords } from '../../../src/cli/shell/words.ts'
 import { POLICY_ROWS } from '../../../src/model/topic/policy.ts'
-import { Rig } from './rig.ts'
+import { Rig } from '../../support/cli/rig.ts'
 
 const NOW = Date.UTC(2026, 5, 1)
 

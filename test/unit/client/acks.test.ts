@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ACKS } from '../../../src/model/topic/policy.ts'
-import { world } from './support/world.ts'
+import { world } from '../../support/client/world.ts'
 
 const ON_THE_WIRE = { '0': 0, '1': 1, all: 255 }
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
-import { code } from './support/error-code.ts'
-import type { Fate } from './support/fake-broker.ts'
-import { ADDRESS, world } from './support/world.ts'
+import { code } from '../../support/client/error-code.ts'
+import type { Fate } from '../../support/client/fake-broker.ts'
+import { ADDRESS, world } from '../../support/client/world.ts'
 
 test('a client connects on first use and shares one connection among all requests', async () => {
   const w = await world()

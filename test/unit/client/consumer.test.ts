@@ -4,10 +4,10 @@ import fc from 'fast-check'
 import { xxh32 } from '../../../src/base/checksum.ts'
 import { prng } from '../../../src/base/prng.ts'
 import type { Consumer, ConsumerOptions, ConsumerRecord } from '../../../src/client/api.ts'
+import { code } from '../../support/client/error-code.ts'
+import type { FakePartition } from '../../support/client/fake-log.ts'
+import { ADDRESS, type World, world } from '../../support/client/world.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { code } from './support/error-code.ts'
-import type { FakePartition } from './support/fake-log.ts'
-import { ADDRESS, type World, world } from './support/world.ts'
 
 type Batches = readonly (readonly string[])[]
 

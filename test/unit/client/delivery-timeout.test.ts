@@ -4,7 +4,7 @@ import { EastGuardError } from '../../../src/base/errors.ts'
 import type { Cluster } from '../../../src/client/network/cluster.ts'
 import { deliveryTimeout } from '../../../src/client/producer/errors.ts'
 import type { Lane } from '../../../src/client/producer/sender.ts'
-import { clusterWorld } from './support/world.ts'
+import { clusterWorld } from '../../support/client/world.ts'
 
 test('a delivery timeout names the silent leader even if the route lookup also timed out', async () => {
   const w = await clusterWorld({ brokers: 3, partitions: 1, replicationFactor: 3 })

@@ -4,8 +4,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
-import { code } from './support/error-code.ts'
-import { type ClusterWorld, clusterWorld } from './support/world.ts'
+import { code } from '../../support/client/error-code.ts'
+import { type ClusterWorld, clusterWorld } from '../../support/client/world.ts'
 
 const SEEDS = ['b1:2921', 'b2:2921', 'b0:2921']
 

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import type { ConsumerOptions } from '../../../src/client/api.ts'
-import { type ClusterWorld, clusterWorld } from './support/world.ts'
+import { type ClusterWorld, clusterWorld } from '../../support/client/world.ts'
 
 const IDLE_MS = 10_000
 /** Partition 1 is kept by broker 1 alone. */

@@ -6,8 +6,8 @@ import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
 import type { Producer } from '../../../src/client/api.ts'
 import { baseSequence } from '../../../src/model/batch/header.ts'
-import { code } from './support/error-code.ts'
-import { clusterWorld } from './support/world.ts'
+import { code } from '../../support/client/error-code.ts'
+import { clusterWorld } from '../../support/client/world.ts'
 
 const SHAPE = { brokers: 3, partitions: 1, replicationFactor: 2 }
 

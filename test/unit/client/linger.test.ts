@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Producer } from '../../../src/client/api.ts'
-import { type World, world } from './support/world.ts'
+import { type World, world } from '../../support/client/world.ts'
 
 /** A connected producer with the default linger and the given round trip time. */
 async function connected(roundTripMs: number): Promise<{ w: World; producer: Producer }> {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { world } from './support/world.ts'
+import { world } from '../../support/client/world.ts'
 
 const PARTITIONS = 2500
 

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { PartitionQueue } from '../../../src/client/producer/partition-queue.ts'
-import { type World, world } from './support/world.ts'
+import { type World, world } from '../../support/client/world.ts'
 
 function createTopics({ broker }: World, count: number): string[] {
   return Array.from({ length: count }, (_, i) => broker.create(`t${i}`, 1).name)

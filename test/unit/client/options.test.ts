@@ -7,8 +7,8 @@ import type {
   ConsumerOptions,
   ProducerOptions,
 } from '../../../src/client/api.ts'
-import { code } from './support/error-code.ts'
-import { world } from './support/world.ts'
+import { code } from '../../support/client/error-code.ts'
+import { world } from '../../support/client/world.ts'
 
 function refusal(message: string): (error: EastGuardError) => boolean {
   return (error) => {

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
-import { code } from './support/error-code.ts'
-import { world } from './support/world.ts'
+import { code } from '../../support/client/error-code.ts'
+import { world } from '../../support/client/world.ts'
 
 test('a full buffer makes send wait and bounds the data in flight', async () => {
   const w = await world()

@@ -8,11 +8,11 @@ import type { ConsumerRecord, RecordPlace } from '../../../src/client/api.ts'
 import { readRecords } from '../../../src/model/batch/decode.ts'
 import { producerEpoch, recordCount } from '../../../src/model/batch/header.ts'
 import { partitionOf } from '../../../src/model/topic/partitioner.ts'
+import { code } from '../../support/client/error-code.ts'
+import type { Fate } from '../../support/client/fake-broker.ts'
+import { FakePartition, type FakeTopic } from '../../support/client/fake-log.ts'
+import { type World, world } from '../../support/client/world.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { code } from './support/error-code.ts'
-import type { Fate } from './support/fake-broker.ts'
-import { FakePartition, type FakeTopic } from './support/fake-log.ts'
-import { type World, world } from './support/world.ts'
 
 test('send resolves to the position of the record, which is stored with all its fields', async () => {
   const w = await world()

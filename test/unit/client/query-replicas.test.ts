@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { clusterWorld } from './support/world.ts'
+import { clusterWorld } from '../../support/client/world.ts'
 
 test('each broker describes its own replicas; brokers that are down, unresponsive or hold none are omitted', async () => {
   const w = await clusterWorld({ brokers: 5, partitions: 1, replicationFactor: 4 })

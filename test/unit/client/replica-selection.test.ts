@@ -4,9 +4,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { prng } from '../../../src/base/prng.ts'
+import { code } from '../../support/client/error-code.ts'
+import { type ClusterWorld, clusterWorld } from '../../support/client/world.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { code } from './support/error-code.ts'
-import { type ClusterWorld, clusterWorld } from './support/world.ts'
 
 const SHAPE = { brokers: 3, partitions: 1, replicationFactor: 3 }
 

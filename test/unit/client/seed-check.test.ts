@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { nodeId } from '../../../src/model/ids.ts'
-import { code } from './support/error-code.ts'
-import { FakeBroker } from './support/fake-broker.ts'
-import { warningLog } from './support/warnings.ts'
-import { type ClusterWorld, clusterWorld, world } from './support/world.ts'
+import { code } from '../../support/client/error-code.ts'
+import { FakeBroker } from '../../support/client/fake-broker.ts'
+import { warningLog } from '../../support/client/warnings.ts'
+import { type ClusterWorld, clusterWorld, world } from '../../support/client/world.ts'
 
 const SHAPE = { brokers: 3, partitions: 1, replicationFactor: 3 }
 const RECORD = { topic: 't', value: 'v' }

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardError, SendResult } from '../../../src/index.ts'
-import { FakePartition } from './support/fake-log.ts'
-import { warningLog } from './support/warnings.ts'
-import { world } from './support/world.ts'
+import { FakePartition } from '../../support/client/fake-log.ts'
+import { warningLog } from '../../support/client/warnings.ts'
+import { world } from '../../support/client/world.ts'
 
 for (const path of ['a known topic', 'a topic lookup', 'a full buffer', 'a new partition']) {
   test(`send and sendBatch capture key, value and headers with ${path}`, async () => {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { type ClusterWorld, clusterWorld } from './support/world.ts'
+import { type ClusterWorld, clusterWorld } from '../../support/client/world.ts'
 
 /** The record at offset n is of the time n, in a segment of its own; the first is on brokers 0 and 1. */
 async function scattered(successors: readonly (readonly number[])[]): Promise<ClusterWorld> {

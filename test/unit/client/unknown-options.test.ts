@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
 import type { CreateTopicOptions, PolicyChanges } from '../../../src/client/api.ts'
-import { code } from './support/error-code.ts'
-import { world } from './support/world.ts'
+import { code } from '../../support/client/error-code.ts'
+import { world } from '../../support/client/world.ts'
 
 test('an unknown policy key or createTopic option is refused with a suggestion before any request', async () => {
   const w = await world()

@@ -8,7 +8,7 @@ import { DirectIo } from '../../../src/io/disk/direct-io.ts'
 import { fileDisk } from '../../../src/io/disk/file-disk.ts'
 import type { DiskFile } from '../../../src/ports/disk.ts'
 import { simRandom } from '../../../src/sim/ports/random.ts'
-import { inTempDir } from '../ports/support.ts'
+import { inTempDir } from '../../support/virtual-time.ts'
 
 const KIB = 1024
 const MIB = 1024 * KIB

@@ -4,7 +4,7 @@ import promises from 'node:fs/promises'
 import { test } from 'node:test'
 import { diskError } from '../../../src/io/disk/faults.ts'
 import { fileDisk } from '../../../src/io/disk/file-disk.ts'
-import { inTempDir } from '../ports/support.ts'
+import { inTempDir } from '../../support/virtual-time.ts'
 
 test('ENOSPC and EDQUOT count as a full disk in a write, but as an IO failure in a sync', async (t) => {
   await inTempDir(async (dir) => {

@@ -3,8 +3,8 @@ import { test } from 'node:test'
 import { faultyDisk } from '../../../src/io/faults/faulty-disk.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 import { simDisk } from '../../../src/sim/ports/disk.ts'
-import { diskSuite, refused } from '../ports/disk.suite.ts'
-import { settle } from '../ports/support.ts'
+import { diskSuite, refused } from '../../support/ports/disk.suite.ts'
+import { settle } from '../../support/virtual-time.ts'
 
 diskSuite('fault-injecting (no faults set)', (body) =>
   body(faultyDisk(simDisk().mount(), new SimClock()).disk),

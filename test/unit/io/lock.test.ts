@@ -4,7 +4,7 @@ import net from 'node:net'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { takeLock } from '../../../src/io/disk/lock.ts'
-import { inTempDir } from '../ports/support.ts'
+import { inTempDir } from '../../support/virtual-time.ts'
 
 const UNSUPPORTED = { message: /cannot hold the lock, a Unix socket .* Use a local file system/ }
 

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import promises from 'node:fs/promises'
 import { test } from 'node:test'
 import { fileDisk } from '../../../src/io/disk/file-disk.ts'
-import { inTempDir } from '../ports/support.ts'
+import { inTempDir } from '../../support/virtual-time.ts'
 
 for (const platform of ['linux', 'darwin']) {
   test(`a durable write uses the sync that flushes the drive on ${platform}`, (t) =>

@@ -11,8 +11,8 @@ import { nodeStreams, tlsServerStreams } from '../../../src/io/tcp/node-streams.
 import { pskClient } from '../../../src/io/tls/psk.ts'
 import type { Connection, Streams } from '../../../src/ports/streams.ts'
 import { issue } from '../../support/certificates.ts'
+import { streamsSuite } from '../../support/ports/streams.suite.ts'
 import { within } from '../../support/time.ts'
-import { streamsSuite } from '../ports/streams.suite.ts'
 
 const ANY = { host: '127.0.0.1', port: 0 }
 const WAIT = { timeoutMs: 20_000 }

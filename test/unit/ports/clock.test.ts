@@ -3,8 +3,8 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { systemClock } from '../../../src/io/clock/system-clock.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
-import { clockSuite } from './clock.suite.ts'
-import { driven, settle } from './support.ts'
+import { clockSuite } from '../../support/ports/clock.suite.ts'
+import { driven, settle } from '../../support/virtual-time.ts'
 
 clockSuite('system', (body) => heldAlive(() => body(systemClock())))
 clockSuite('simulated', (body) => {

@@ -9,7 +9,7 @@ import { prng } from '../../../src/base/prng.ts'
 import { nodeCompute } from '../../../src/io/compute/node-compute.ts'
 import type { Compute } from '../../../src/ports/compute.ts'
 import { simCompute } from '../../../src/sim/ports/compute.ts'
-import { computeSuite, refused } from './compute.suite.ts'
+import { computeSuite, refused } from '../../support/ports/compute.suite.ts'
 
 const SIDES: readonly (readonly [string, Compute])[] = [
   ['native', nodeCompute],

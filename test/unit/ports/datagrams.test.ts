@@ -6,7 +6,7 @@ import type { Address } from '../../../src/ports/streams.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
 import { simNetwork } from '../../../src/sim/ports/network.ts'
-import { driven } from './support.ts'
+import { driven } from '../../support/virtual-time.ts'
 
 function datagramsSuite(
   name: string,

@@ -7,8 +7,8 @@ import { test } from 'node:test'
 import { fileDisk } from '../../../src/io/disk/file-disk.ts'
 import { DiskError } from '../../../src/ports/disk.ts'
 import { simDisk } from '../../../src/sim/ports/disk.ts'
-import { diskSuite, refused } from './disk.suite.ts'
-import { inTempDir } from './support.ts'
+import { diskSuite, refused } from '../../support/ports/disk.suite.ts'
+import { inTempDir } from '../../support/virtual-time.ts'
 
 diskSuite('file', (body) => inTempDir((dir) => body(fileDisk(dir))))
 diskSuite('simulated', (body) => body(simDisk().mount()))

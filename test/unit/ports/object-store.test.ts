@@ -6,8 +6,8 @@ import { parseObjectStoreUrl } from '../../../src/io/object-store/location.ts'
 import { openObjectStore } from '../../../src/io/object-store/open.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 import { SimObjectStore } from '../../../src/sim/ports/object-store.ts'
-import { fails, objectStoreSuite } from './object-store.suite.ts'
-import { driven, inTempDir, settle } from './support.ts'
+import { fails, objectStoreSuite } from '../../support/ports/object-store.suite.ts'
+import { driven, inTempDir, settle } from '../../support/virtual-time.ts'
 
 const ONE = Uint8Array.of(1)
 

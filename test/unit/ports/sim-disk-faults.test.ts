@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 import { type Crash, simDisk } from '../../../src/sim/ports/disk.ts'
-import { bytes, filled, refused } from './disk.suite.ts'
-import { driven } from './support.ts'
+import { bytes, filled, refused } from '../../support/ports/disk.suite.ts'
+import { driven } from '../../support/virtual-time.ts'
 
 const PAGE = 4096
 const POWER_CUT: Crash = { keepUnsynced: false }

@@ -6,8 +6,8 @@ import fc from 'fast-check'
 import type { Disk } from '../../../src/ports/disk.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 import { type Crash, type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
-import { bytes, filled, readAll, refused } from './disk.suite.ts'
-import { driven, settle } from './support.ts'
+import { bytes, filled, readAll, refused } from '../../support/ports/disk.suite.ts'
+import { driven, settle } from '../../support/virtual-time.ts'
 
 const PAGE = 4096
 const SECTOR = 512

@@ -6,8 +6,8 @@ import { nodeStreams } from '../../../src/io/tcp/node-streams.ts'
 import type { Connection } from '../../../src/ports/streams.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 import { simNetwork } from '../../../src/sim/ports/network.ts'
-import { streamsSuite } from './streams.suite.ts'
-import { driven } from './support.ts'
+import { streamsSuite } from '../../support/ports/streams.suite.ts'
+import { driven } from '../../support/virtual-time.ts'
 
 streamsSuite('TCP', async (body) => {
   await body({

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import type { Address } from '../../../src/base/address.ts'
 import { DiskError, type DiskFault } from '../../../src/ports/disk.ts'
 import { PeerAddressStore } from '../../../src/server/startup/peer-address-store.ts'
-import { keptLog, manualClock, settle } from '../storage/support/ports.ts'
+import { keptLog, manualClock, settle } from '../../support/storage/ports.ts'
 
 const [A, B, C] = ['a', 'b', 'c'].map((host) => ({ host, port: 2922 })) as [
   Address,

@@ -5,7 +5,7 @@ import { faultyDisk } from '../../../src/io/faults/faulty-disk.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
 import { SimClock } from '../../../src/sim/ports/clock.ts'
 import { LogFile, OpenFiles } from '../../../src/storage/segment/file.ts'
-import { inTempDir } from '../ports/support.ts'
+import { inTempDir } from '../../support/virtual-time.ts'
 
 test('concurrent unsynced writes and reads stay within the open file limit', () =>
   inTempDir(async (dir) => {

@@ -7,8 +7,8 @@ import type { SegmentKey } from '../../../src/model/segment/key.ts'
 import { type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
 import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore } from '../../../src/storage/types.ts'
-import { batchOf, LISTENER } from './segment/harness.ts'
-import { keptLog, manualClock, seededRandom } from './support/ports.ts'
+import { keptLog, manualClock, seededRandom } from '../../support/storage/ports.ts'
+import { batchOf, LISTENER } from '../../support/storage/segments.ts'
 
 const RANGES = 5
 const KEYS: readonly SegmentKey[] = Array.from({ length: RANGES }, (_, range) => ({

@@ -7,8 +7,8 @@ import { topicId } from '../../../src/model/ids.ts'
 import { type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
 import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore } from '../../../src/storage/types.ts'
-import { batchOf, LISTENER } from './segment/harness.ts'
-import { keptLog, manualClock, seededRandom } from './support/ports.ts'
+import { keptLog, manualClock, seededRandom } from '../../support/storage/ports.ts'
+import { batchOf, LISTENER } from '../../support/storage/segments.ts'
 
 const KEY = { topicId: topicId('66'.repeat(16)), range: 0, segment: 1 }
 

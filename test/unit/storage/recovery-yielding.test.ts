@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { openLogStore } from '../../../src/storage/log-store.ts'
-import { beginOptions, KIND, openLog, world } from './support/logs.ts'
-import { keptLog, manualClock, seededRandom } from './support/ports.ts'
+import { beginOptions, KIND, openLog, world } from '../../support/storage/logs.ts'
+import { keptLog, manualClock, seededRandom } from '../../support/storage/ports.ts'
 
 const MIB = 1024 * 1024
 const FILE_BYTES = 4 * MIB

@@ -12,10 +12,15 @@ import { type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
 import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore, SegmentLog } from '../../../src/storage/types.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { batchOf, plain, scanAll } from './segment/harness.ts'
-import { keptLog, type ManualClock, manualClock, seededRandom } from './support/ports.ts'
-import { shuffled } from './support/shuffled.ts'
-import { CUT, KILL, settleWhileAlive, untilCrash } from './support/until-crash.ts'
+import {
+  keptLog,
+  type ManualClock,
+  manualClock,
+  seededRandom,
+} from '../../support/storage/ports.ts'
+import { batchOf, plain, scanAll } from '../../support/storage/segments.ts'
+import { shuffled } from '../../support/storage/shuffled.ts'
+import { CUT, KILL, settleWhileAlive, untilCrash } from '../../support/storage/until-crash.ts'
 
 const TOPIC = topicId('44'.repeat(16))
 const SEGMENTS = 6

@@ -12,9 +12,9 @@ import type { Clock } from '../../../src/ports/clock.ts'
 import { type DiskImage, type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
 import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore, SegmentLog } from '../../../src/storage/types.ts'
-import { batchOf, LISTENER, plain, scanAll } from './segment/harness.ts'
-import { keptLog, manualClock, seededRandom, settle } from './support/ports.ts'
-import { CUT, KILL, untilCrash } from './support/until-crash.ts'
+import { keptLog, manualClock, seededRandom, settle } from '../../support/storage/ports.ts'
+import { batchOf, LISTENER, plain, scanAll } from '../../support/storage/segments.ts'
+import { CUT, KILL, untilCrash } from '../../support/storage/until-crash.ts'
 
 const KEY: SegmentKey = { topicId: topicId('55'.repeat(16)), range: 0, segment: 1 }
 const NEXT: SegmentKey = { ...KEY, segment: 2 }

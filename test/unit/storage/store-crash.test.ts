@@ -14,10 +14,15 @@ import { type Crash, type SimDisk, simDisk } from '../../../src/sim/ports/disk.t
 import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore, SegmentLog } from '../../../src/storage/types.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { batchOf, plain, scanAll } from './segment/harness.ts'
-import { keptLog, type ManualClock, manualClock, seededRandom } from './support/ports.ts'
-import { shuffled } from './support/shuffled.ts'
-import { CUT, KILL, settleWhileAlive, untilCrash } from './support/until-crash.ts'
+import {
+  keptLog,
+  type ManualClock,
+  manualClock,
+  seededRandom,
+} from '../../support/storage/ports.ts'
+import { batchOf, plain, scanAll } from '../../support/storage/segments.ts'
+import { shuffled } from '../../support/storage/shuffled.ts'
+import { CUT, KILL, settleWhileAlive, untilCrash } from '../../support/storage/until-crash.ts'
 
 const KEPT = topicId('11'.repeat(16))
 const OTHER = topicId('22'.repeat(16))

@@ -1,7 +1,7 @@
 // Turns a JWT into a user name and the time for which it holds.
 
 import { EastGuardError } from '../../../base/errors.ts'
-import { PrioritySemaphore } from '../../../base/priority-semaphore.ts'
+import { PrioritySemaphore } from '../../../base/limits/priority-semaphore.ts'
 import { deadlineIn, TIMER_MS_MAX, within } from '../../../base/timing.ts'
 import {
   CLAIM_FORM,

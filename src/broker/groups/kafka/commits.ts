@@ -3,8 +3,8 @@
 import { EastGuardError } from '../../../base/errors.ts'
 import type { GroupStatus, MemberCommit } from '../../../model/group/kafka-group.ts'
 import type { StoredGroup } from '../../../model/group/offsets.ts'
+import type { TransactionalAppend } from '../../system/system-topics.ts'
 import type { OffsetCoordinator } from '../offset-coordinator.ts'
-import type { TransactionalAppend } from '../system-topics.ts'
 import type { LoadedGroup } from './loaded-group.ts'
 
 /** A consumer group's epoch changes without affecting most members, so the store must not compare it. */

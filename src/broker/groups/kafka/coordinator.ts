@@ -3,7 +3,7 @@
 
 import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
-import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
+import { LogRateLimiter } from '../../../base/limits/log-rate-limiter.ts'
 import { checkFetch } from '../../../core/kafka-group/consumer/offset-checks.ts'
 import {
   type AnyGroupSnapshot,
@@ -25,8 +25,8 @@ import type { Timer } from '../../../ports/clock.ts'
 import type { KafkaGroupListing, KafkaGroupsApi, ViewedHeartbeat } from '../../api/kafka-groups.ts'
 import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
 import type { BrokerPorts } from '../../common/options.ts'
+import type { SystemTopics, TransactionalAppend } from '../../system/system-topics.ts'
 import type { OffsetCoordinator } from '../offset-coordinator.ts'
-import type { SystemTopics, TransactionalAppend } from '../system-topics.ts'
 import { type CommitDeps, commitOffsets } from './commits.ts'
 import { onLeaderChange } from './leader-changes.ts'
 import { LoadedGroup, type Operation } from './loaded-group.ts'

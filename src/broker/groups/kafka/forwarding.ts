@@ -9,7 +9,7 @@ import type { Clock } from '../../../ports/clock.ts'
 import type { KafkaGroupsApi, ViewedHeartbeat } from '../../api/kafka-groups.ts'
 import { type RequestContext, requestContext } from '../../api/request-context.ts'
 import { encodeBody, type PeerMethod } from '../../rpc/method.ts'
-import { type LeaderCallDeps, leaderCall, withHiddenRetries } from '../leader-call.ts'
+import { type LeaderCallDeps, leaderCall, withHiddenRetries } from '../../system/leader-call.ts'
 import type { KafkaGroupCoordinator } from './coordinator.ts'
 import { CHECK_FETCH, COMMIT, CONSUMER_HEARTBEAT, HEARTBEAT, JOIN, LEAVE, SYNC } from './methods.ts'
 

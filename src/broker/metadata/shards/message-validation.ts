@@ -3,7 +3,7 @@
 // and logged with a rate limit.
 
 import { Truncated } from '../../../base/cursor.ts'
-import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
+import { LogRateLimiter } from '../../../base/limits/log-rate-limiter.ts'
 import { decodeCommand } from '../../../core/metadata/command-codec.ts'
 import { decodeSnapshot } from '../../../core/metadata/snapshot.ts'
 import type { Raft } from '../../../core/raft/raft.ts'

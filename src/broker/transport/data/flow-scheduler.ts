@@ -10,7 +10,7 @@
 // never starve.
 
 import { assert } from '../../../base/assert.ts'
-import { Deque } from '../../../base/deque.ts'
+import { Deque } from '../../../base/collections/deque.ts'
 
 const QUANTUM_BYTES: number = 64 * 1024
 /** Plain bytes for each bulk byte, while both are ready. */

@@ -8,7 +8,7 @@
 // does not affect others. Queueing and dropping are left to each FrameWriter.
 
 import { assert } from '../../../base/assert.ts'
-import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
+import { LogRateLimiter } from '../../../base/limits/log-rate-limiter.ts'
 import { isInBootHistory, newestStart, type Starts } from '../../../model/cluster/boot-history.ts'
 import { highestCommonVersion, showVersions } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'

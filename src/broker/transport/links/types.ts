@@ -1,6 +1,6 @@
 // Options, interfaces and metrics of links between brokers.
 
-import type { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
+import type { LogRateLimiter } from '../../../base/limits/log-rate-limiter.ts'
 import type { Start, StartMemory, Starts } from '../../../model/cluster/boot-history.ts'
 import type { VersionRange } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import type { Range } from '../../../../src/core/metadata/types.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
-import { TOPIC } from '../../../../src/sim/compaction/cluster.ts'
+import { TOPIC } from '../../../../src/sim/scenarios/compaction/cluster.ts'
 import { onCluster, type Rig } from './rig.ts'
 
 const POLICY = { cleanupPolicy: 'compact,delete', retentionBytes: MIB, segmentEntries: 1 } as const

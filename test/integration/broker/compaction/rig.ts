@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
-import { CompactionCluster, TOPIC } from '../../../../src/sim/compaction/cluster.ts'
 import type { Machine } from '../../../../src/sim/machine.ts'
+import { CompactionCluster, TOPIC } from '../../../../src/sim/scenarios/compaction/cluster.ts'
 import { watched } from '../../../sim/run.ts'
 
 export class Rig extends CompactionCluster {

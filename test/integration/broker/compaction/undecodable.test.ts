@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardClient } from '../../../../src/client/client.ts'
+import { poll, withTopic } from '../../../support/kafka/partition.ts'
 import { withKafkaCluster } from '../../listeners/kafka/client.ts'
-import { poll, withTopic } from '../../listeners/kafka/partition.ts'
 
 test('an undecodable batch stops only its own compaction job, with an alert, until it is deleted', () =>
   withKafkaCluster(async (cluster) => {

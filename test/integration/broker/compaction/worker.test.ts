@@ -12,7 +12,7 @@ import type { Worker } from '../../../../src/ports/worker.ts'
 import { simWorker } from '../../../../src/sim/ports/worker.ts'
 import { simWorld } from '../../../../src/sim/world.ts'
 import { startBroker } from '../../../../src/testing.ts'
-import { driven } from '../../../unit/ports/support.ts'
+import { driven } from '../../../support/virtual-time.ts'
 
 test('the compaction worker starts on demand, is reused, and ends when idle or stopped', () => {
   const { clock } = simWorld(1)

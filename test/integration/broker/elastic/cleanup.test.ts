@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { Resize } from '../../../../src/core/segment/resize.ts'
 import type { Disk } from '../../../../src/ports/disk.ts'
 import { segmentFiles } from '../../../../src/storage/recovery/on-disk.ts'
-import { readStagedLog } from '../../../../src/storage/staged-log-format.ts'
+import { readStagedLog } from '../../../../src/storage/staging/log-format.ts'
 import { withTopic } from './rig.ts'
 
 async function rangesWithState(disk: Disk): Promise<number[]> {

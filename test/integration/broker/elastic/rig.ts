@@ -10,7 +10,7 @@ import type { Disk } from '../../../../src/ports/disk.ts'
 import type { RunningBroker } from '../../../../src/server/types.ts'
 import type { LogLine } from '../../../../src/sim/ports/log.ts'
 import { simWorld, type World } from '../../../../src/sim/world.ts'
-import { driven } from '../../../unit/ports/support.ts'
+import { driven } from '../../../support/virtual-time.ts'
 import { threeBrokers } from '../../server/brokers.ts'
 
 const DEADLINE_MS = 300_000

@@ -21,13 +21,10 @@ import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import { startServer } from '../../../../src/server/server.ts'
-import { brokerHost } from '../../../../src/sim/cluster/step.ts'
-import { membershipOf } from '../../../../src/sim/membership/brokers.ts'
 import type { SimProcess } from '../../../../src/sim/process.ts'
-import { brokerSettings } from '../../../../src/sim/storage/machine.ts'
+import { brokerHost, brokerSettings, membershipOf, SIZES } from '../../../../src/sim/settings.ts'
 import { simWorld, type World } from '../../../../src/sim/world.ts'
-import { driven } from '../../../unit/ports/support.ts'
-import { SIZES } from '../../server/brokers.ts'
+import { driven } from '../../../support/virtual-time.ts'
 
 interface Node {
   readonly host: string

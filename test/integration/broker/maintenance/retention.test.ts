@@ -6,7 +6,7 @@ import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import type { MetadataState, Segment, Topic } from '../../../../src/core/metadata/types.ts'
 import { nodeId, topicId } from '../../../../src/model/ids.ts'
 import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
-import { randomRun } from '../../../unit/core/metadata/support.ts'
+import { randomRun } from '../../../support/metadata.ts'
 import { A, B, C, Rig } from '../replication/rig.ts'
 
 const ID = topicId('11'.repeat(16))

@@ -5,15 +5,8 @@ import { test } from 'node:test'
 import { SegmentSealer } from '../../../../src/broker/range/segment-sealer.ts'
 import { type SimDisk, simDisk } from '../../../../src/sim/ports/disk.ts'
 import type { StoredSegment } from '../../../../src/storage/segment/types.ts'
-import {
-  KEY,
-  LISTENER,
-  Model,
-  type Rig,
-  rig,
-  until,
-} from '../../../unit/storage/segment/harness.ts'
-import { keptLog, settle } from '../../../unit/storage/support/ports.ts'
+import { keptLog, settle } from '../../../support/storage/ports.ts'
+import { KEY, LISTENER, Model, type Rig, rig, until } from '../../../support/storage/segments.ts'
 
 interface Stage {
   readonly disk: SimDisk

@@ -11,12 +11,10 @@ import { EastGuardClient } from '../../../../src/client/client.ts'
 import type { Metrics } from '../../../../src/ports/metrics.ts'
 import { startServer } from '../../../../src/server/server.ts'
 import type { RunningBroker, ServerSettings } from '../../../../src/server/types.ts'
-import { brokerHost } from '../../../../src/sim/cluster/step.ts'
-import { membershipOf } from '../../../../src/sim/membership/brokers.ts'
 import type { SimDisk } from '../../../../src/sim/ports/disk.ts'
-import { brokerSettings } from '../../../../src/sim/storage/machine.ts'
+import { brokerHost, brokerSettings, membershipOf } from '../../../../src/sim/settings.ts'
 import { simWorld, type World } from '../../../../src/sim/world.ts'
-import { driven } from '../../../unit/ports/support.ts'
+import { driven } from '../../../support/virtual-time.ts'
 
 const MIB = 1024 * 1024
 const SIZES = {

@@ -10,8 +10,8 @@ import { nodeId } from '../../../../src/model/ids.ts'
 import type { Entry } from '../../../../src/model/segment/entry.ts'
 import { segmentRefOf } from '../../../../src/model/segment/key.ts'
 import type { Fetched } from '../../../../src/wire/data/messages.ts'
-import { KEY, Model, plain } from '../../../unit/storage/segment/harness.ts'
-import { manualClock } from '../../../unit/storage/support/ports.ts'
+import { manualClock } from '../../../support/storage/ports.ts'
+import { KEY, Model, plain } from '../../../support/storage/segments.ts'
 
 const OTHER = nodeId('bb'.repeat(16))
 const PATIENCE_MS = 10_000

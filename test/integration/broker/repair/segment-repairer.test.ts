@@ -17,8 +17,8 @@ import { type SimLog, simLog } from '../../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
 import { MemoryStore } from '../../../support/broker/memory-store.ts'
-import { LISTENER, Model, plain, until } from '../../../unit/storage/segment/harness.ts'
-import { manualClock } from '../../../unit/storage/support/ports.ts'
+import { manualClock } from '../../../support/storage/ports.ts'
+import { LISTENER, Model, plain, until } from '../../../support/storage/segments.ts'
 
 const [OWN, OTHER, THIRD] = ['a', 'b', 'c'].map((digit) => nodeId(digit.repeat(32))) as [
   NodeId,

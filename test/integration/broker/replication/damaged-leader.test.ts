@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { OFFSETS_TOPIC } from '../../../../src/model/topic/system-topics.ts'
-import { CompactionCluster, TOPIC } from '../../../../src/sim/compaction/cluster.ts'
 import type { Machine } from '../../../../src/sim/machine.ts'
+import { CompactionCluster, TOPIC } from '../../../../src/sim/scenarios/compaction/cluster.ts'
 import { watched } from '../../../sim/run.ts'
 
 const CRASH = { keepUnsynced: false } as const

@@ -30,7 +30,7 @@ import { defaultBudget } from '../../../support/broker/memory.ts'
 import { MemoryStore } from '../../../support/broker/memory-store.ts'
 import { produceRequest } from '../../../support/broker/produce-request.ts'
 import { batchOf } from '../../../support/broker/raw-client.ts'
-import { type ManualClock, manualClock, seededRandom } from '../../../unit/storage/support/ports.ts'
+import { type ManualClock, manualClock, seededRandom } from '../../../support/storage/ports.ts'
 import { MemoryNet } from './net.ts'
 
 export const A: NodeId = nodeId('aa'.repeat(16))

@@ -1,7 +1,7 @@
 // A producer sends the batches for one leader in one request.
 
 import assert from 'node:assert/strict'
-import { brokerHost } from '../../../../src/sim/cluster/step.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
 import { onCluster, TOPIC } from '../maintenance/cluster.ts'
 
 const LATENCY_MS = 330

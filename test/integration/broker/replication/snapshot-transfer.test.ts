@@ -16,8 +16,8 @@ import { nodeId, topicId } from '../../../../src/model/ids.ts'
 import { segmentRefOf } from '../../../../src/model/segment/key.ts'
 import type { DataControlMessage, Stage } from '../../../../src/wire/data/messages.ts'
 import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
-import { Model } from '../../../unit/storage/segment/harness.ts'
-import { type ManualClock, manualClock } from '../../../unit/storage/support/ports.ts'
+import { type ManualClock, manualClock } from '../../../support/storage/ports.ts'
+import { Model } from '../../../support/storage/segments.ts'
 
 const HOLDER = nodeId('aa'.repeat(16))
 const ANOTHER = nodeId('cc'.repeat(16))

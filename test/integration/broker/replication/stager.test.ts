@@ -18,8 +18,8 @@ import { SegmentLeader } from '../../../../src/core/segment/leader.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import { nodeId, topicId } from '../../../../src/model/ids.ts'
 import type { StageReport } from '../../../../src/model/segment/ends.ts'
-import { entryOf } from '../../../unit/core/producers/support.ts'
-import { manualClock } from '../../../unit/storage/support/ports.ts'
+import { entryOf } from '../../../support/producers.ts'
+import { manualClock } from '../../../support/storage/ports.ts'
 import { A, B, C, Rig } from './rig.ts'
 
 const MIB = 1024 * 1024

@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardClient } from '../../../../src/client/client.ts'
-import { CLIENT_PORT } from '../../../../src/sim/cluster/machines.ts'
 import type { Machine } from '../../../../src/sim/machine.ts'
-import { Brokers } from '../../../../src/sim/replication/brokers.ts'
-import { replicationPlan } from '../../../../src/sim/replication/plan.ts'
+import { Brokers } from '../../../../src/sim/scenarios/replication/brokers.ts'
+import { replicationPlan } from '../../../../src/sim/scenarios/replication/plan.ts'
+import { CLIENT_PORT } from '../../../../src/sim/settings.ts'
 import { Simulation } from '../../../../src/sim/simulation.ts'
 import { watched } from '../../../sim/run.ts'
-import { quantile } from '../../../unit/broker/transport/data/support.ts'
+import { quantile } from '../../../support/broker/data-transport.ts'
 
 const TOPIC = 'tail'
 /** Of a plan with three brokers; none of its faults strike. */

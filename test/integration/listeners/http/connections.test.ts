@@ -10,7 +10,7 @@ import { startBroker } from '../../../../src/testing.ts'
 import { issue, writeCertificate } from '../../../support/certificates.ts'
 import { damaged, pick } from '../../../support/damage.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { inTempDir } from '../../../unit/ports/support.ts'
+import { inTempDir } from '../../../support/virtual-time.ts'
 
 const HOST = '127.0.0.1'
 const LAST = 'connection: close\r\n'

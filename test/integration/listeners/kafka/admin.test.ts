@@ -10,9 +10,9 @@ import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-c
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/incremental-alter-configs.ts'
 import { LIST_CONFIG_RESOURCES } from '../../../../src/wire/kafka/messages/list-config-resources.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
+import { ConfigClient, documentedBrokerConfigs } from '../../../support/kafka/config-client.ts'
+import { batchOfSize, first, poll, send, withTopic } from '../../../support/kafka/partition.ts'
 import { withKafkaCluster } from './client.ts'
-import { ConfigClient, documentedBrokerConfigs } from './config-client.ts'
-import { batchOfSize, first, poll, send, withTopic } from './partition.ts'
 
 test('CreateTopics explains each invalid setting, and validateOnly creates nothing', () =>
   withKafkaCluster(async ({ connect, native }) => {

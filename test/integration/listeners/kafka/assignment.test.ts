@@ -2,15 +2,23 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { brokerHost } from '../../../../src/sim/cluster/step.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { ALTER_PARTITION_REASSIGNMENTS } from '../../../../src/wire/kafka/messages/alter-partition-reassignments.ts'
 import { CREATE_PARTITIONS } from '../../../../src/wire/kafka/messages/create-partitions.ts'
 import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
 import { ELECT_LEADERS } from '../../../../src/wire/kafka/messages/elect-leaders.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
+import {
+  batchAt,
+  first,
+  locate,
+  poll,
+  send,
+  timestampsIn,
+  withTopic,
+} from '../../../support/kafka/partition.ts'
 import { type RawClient, WITH_RESERVE, withKafkaCluster } from './client.ts'
-import { batchAt, first, locate, poll, send, timestampsIn, withTopic } from './partition.ts'
 
 type Lists = readonly (readonly number[] | null)[]
 

@@ -4,10 +4,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MIB } from '../../../../src/model/topic/policy.ts'
-import { brokerHost } from '../../../../src/sim/cluster/step.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
+import { batchAt, first, withTopic } from '../../../support/kafka/partition.ts'
 import { type KafkaCluster, withKafkaCluster } from './client.ts'
-import { batchAt, first, withTopic } from './partition.ts'
 import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
 
 const HOSTS = [0, 1, 2].map(brokerHost)

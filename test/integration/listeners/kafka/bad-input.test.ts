@@ -3,13 +3,13 @@ import { test } from 'node:test'
 import { EMPTY, fromHex, toHex, utf8 } from '../../../../src/base/bytes.ts'
 import { prng } from '../../../../src/base/prng.ts'
 import { HANDLERS } from '../../../../src/listeners/kafka/requests.ts'
-import { requestFrame } from '../../../../src/sim/combined/kafka-client.ts'
+import { requestFrame } from '../../../../src/sim/workloads/kafka-client.ts'
 import { API_VERSIONS } from '../../../../src/wire/kafka/messages/api-versions.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
+import { withTopic } from '../../../support/kafka/partition.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { randomMessage, versionsOf } from '../../../unit/wire/kafka/random-message.ts'
+import { randomMessage, versionsOf } from '../../../support/wire/kafka-message.ts'
 import { withKafkaCluster } from './client.ts'
-import { withTopic } from './partition.ts'
 
 test('a bad Kafka request closes only its own connection', () =>
   withKafkaCluster(async ({ connect }) => {

@@ -17,9 +17,9 @@ import {
 import { emptyBatch } from '../../../../src/model/batch/sparse.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
-import { createTopic } from '../../../unit/core/metadata/support.ts'
+import { first, locate, poll, withTopic } from '../../../support/kafka/partition.ts'
+import { createTopic } from '../../../support/metadata.ts'
 import { type KafkaCluster, withKafkaCluster } from './client.ts'
-import { first, locate, poll, withTopic } from './partition.ts'
 
 const SEGMENT_BYTES = 64 * 1024
 

@@ -2,17 +2,24 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
 import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
-import { brokerHost } from '../../../../src/sim/cluster/step.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { CREATE_PARTITIONS } from '../../../../src/wire/kafka/messages/create-partitions.ts'
 import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/incremental-alter-configs.ts'
+import { DEFAULTS, EDITS, LONG_MAX, VALUES } from '../../../support/kafka/config-answers.ts'
+import {
+  APPEND,
+  ConfigClient,
+  DELETE,
+  type Edit,
+  explicitIn,
+  SET,
+} from '../../../support/kafka/config-client.ts'
+import { batchAt, first, locate, poll, send } from '../../../support/kafka/partition.ts'
 import { connectKafka, scram, securedKafka } from '../../auth/kafka-support.ts'
 import { topicGrant } from '../../auth/support.ts'
 import { type KafkaCluster, withKafkaCluster } from './client.ts'
-import { DEFAULTS, EDITS, LONG_MAX, VALUES } from './config-answers.ts'
-import { APPEND, ConfigClient, DELETE, type Edit, explicitIn, SET } from './config-client.ts'
-import { batchAt, first, locate, poll, send } from './partition.ts'
 
 const { NONE, INVALID_CONFIG, INVALID_REQUEST } = KAFKA_ERROR
 const DAY = 86_400_000

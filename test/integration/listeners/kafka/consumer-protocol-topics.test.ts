@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { coordinatorFor, RawConsumer, settle } from '../../../support/kafka/raw-consumer.ts'
 import { withKafkaCluster } from './client.ts'
-import { coordinatorFor, RawConsumer, settle } from './raw-consumer.ts'
 
 test('added partitions, and created, deleted and recreated topics are picked up', () =>
   withKafkaCluster(async (cluster) => {

@@ -7,8 +7,7 @@ import { LIST_GROUPS } from '../../../../src/wire/kafka/messages/list-groups.ts'
 import { OFFSET_COMMIT } from '../../../../src/wire/kafka/messages/offset-commit.ts'
 import { OFFSET_DELETE } from '../../../../src/wire/kafka/messages/offset-delete.ts'
 import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
-import { numbers } from '../../groups/records.ts'
-import { WITH_RESERVE, withKafkaCluster } from './client.ts'
+import { numbers } from '../../../support/groups/records.ts'
 import {
   commitAs,
   coordinatorFor,
@@ -17,8 +16,9 @@ import {
   type Heartbeat,
   RawConsumer,
   settle,
-} from './raw-consumer.ts'
-import { errorName } from './raw-transaction.ts'
+} from '../../../support/kafka/raw-consumer.ts'
+import { errorName } from '../../../support/kafka/raw-transaction.ts'
+import { WITH_RESERVE, withKafkaCluster } from './client.ts'
 
 test('a partition is granted only after its owner has released it', () =>
   withKafkaCluster(async (cluster) => {

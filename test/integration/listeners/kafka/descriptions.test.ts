@@ -16,8 +16,8 @@ import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { OFFSET_COMMIT } from '../../../../src/wire/kafka/messages/offset-commit.ts'
 import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
+import { batchAt, first, locate, send, withTopic } from '../../../support/kafka/partition.ts'
 import { type KafkaCluster, type RawClient, withKafkaCluster } from './client.ts'
-import { batchAt, first, locate, send, withTopic } from './partition.ts'
 
 const groupId = 'g'
 

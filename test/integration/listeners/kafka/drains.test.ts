@@ -3,13 +3,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Address } from '../../../../src/ports/streams.ts'
-import { decodeResponse, requestFrame } from '../../../../src/sim/combined/kafka-client.ts'
+import { decodeResponse, requestFrame } from '../../../../src/sim/workloads/kafka-client.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
+import { batchAt, first, locate, withTopic } from '../../../support/kafka/partition.ts'
 import { type KafkaCluster, type RawClient, withKafkaCluster } from './client.ts'
-import { batchAt, first, locate, withTopic } from './partition.ts'
 
 const TOPIC = { topics: [{ name: 't' }] }
 

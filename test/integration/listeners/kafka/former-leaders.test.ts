@@ -7,9 +7,6 @@ import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
-import { seedCount } from '../../../support/seed-count.ts'
-import { type KafkaCluster, withKafkaCluster } from './client.ts'
-import { NaiveConsumer, NaiveProducer, PRODUCER_MODES, Routes } from './naive-clients.ts'
 import {
   batchAt,
   first,
@@ -20,8 +17,11 @@ import {
   splitOrMerge,
   timestampsIn,
   withTopic,
-} from './partition.ts'
-import { errorName, RawTransaction } from './raw-transaction.ts'
+} from '../../../support/kafka/partition.ts'
+import { errorName, RawTransaction } from '../../../support/kafka/raw-transaction.ts'
+import { seedCount } from '../../../support/seed-count.ts'
+import { type KafkaCluster, withKafkaCluster } from './client.ts'
+import { NaiveConsumer, NaiveProducer, PRODUCER_MODES, Routes } from './naive-clients.ts'
 
 const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
 const PARTITIONS = 4

@@ -2,11 +2,19 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { brokerHost } from '../../../../src/sim/cluster/step.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
+import {
+  batchAt,
+  first,
+  locate,
+  poll,
+  send,
+  timestampsIn,
+  withTopic,
+} from '../../../support/kafka/partition.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { WITH_RESERVE, withKafkaCluster } from './client.ts'
-import { batchAt, first, locate, poll, send, timestampsIn, withTopic } from './partition.ts'
 import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
 
 const HOSTS = [0, 1, 2].map(brokerHost)

@@ -9,7 +9,6 @@ import { HEARTBEAT } from '../../../../src/wire/kafka/messages/heartbeat.ts'
 import { JOIN_GROUP } from '../../../../src/wire/kafka/messages/join-group.ts'
 import { SYNC_GROUP } from '../../../../src/wire/kafka/messages/sync-group.ts'
 import { KafkaWriter } from '../../../../src/wire/kafka/primitives.ts'
-import { type RawClient, withKafkaCluster } from './client.ts'
 import {
   commitAs,
   coordinatorFor,
@@ -17,8 +16,9 @@ import {
   groupId,
   RawConsumer,
   settle,
-} from './raw-consumer.ts'
-import { errorName } from './raw-transaction.ts'
+} from '../../../support/kafka/raw-consumer.ts'
+import { errorName } from '../../../support/kafka/raw-transaction.ts'
+import { type RawClient, withKafkaCluster } from './client.ts'
 
 const ALL = [0, 1, 2, 3]
 const SUBSCRIPTION = {

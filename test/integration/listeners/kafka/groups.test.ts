@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { brokerHost } from '../../../../src/sim/cluster/step.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
 import { encodeAssignment } from '../../../../src/wire/kafka/consumer-protocol.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { DELETE_GROUPS } from '../../../../src/wire/kafka/messages/delete-groups.ts'
@@ -15,8 +15,8 @@ import { OFFSET_DELETE } from '../../../../src/wire/kafka/messages/offset-delete
 import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
 import { SYNC_GROUP } from '../../../../src/wire/kafka/messages/sync-group.ts'
 import type { ApiSchema } from '../../../../src/wire/kafka/schema.ts'
+import { RawTransaction } from '../../../support/kafka/raw-transaction.ts'
 import { type KafkaCluster, type RawClient, withKafkaCluster } from './client.ts'
-import { RawTransaction } from './raw-transaction.ts'
 
 const groupId = 'g'
 const JOIN = {

@@ -7,10 +7,10 @@ import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { gzipBatch } from '../../../support/batches.ts'
 import { batchOf } from '../../../support/broker/raw-client.ts'
+import { first } from '../../../support/kafka/partition.ts'
 import { connectKafka } from '../../auth/kafka-support.ts'
 import { createTopic, withListeners } from '../memory/broker.ts'
 import { type RawClient, withKafkaCluster } from './client.ts'
-import { first } from './partition.ts'
 
 async function produce(client: RawClient, count: number, batch: Uint8Array) {
   const partitionData = Array.from({ length: count }, () => ({ records: [batch] }))

@@ -8,14 +8,14 @@ import { batchEndOffset, batchesIn } from '../../../../src/model/batch/decode.ts
 import { baseOffset, placeBatch, recordCount } from '../../../../src/model/batch/header.ts'
 import { emptyBatch } from '../../../../src/model/batch/sparse.ts'
 import type { Entry } from '../../../../src/model/segment/entry.ts'
-import { requestFrame } from '../../../../src/sim/combined/kafka-client.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
+import { requestFrame } from '../../../../src/sim/workloads/kafka-client.ts'
 import { decode } from '../../../../src/wire/kafka/codec.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { decodeHeader } from '../../../../src/wire/kafka/frame.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { KafkaReader } from '../../../../src/wire/kafka/primitives.ts'
-import { batchAt, first } from './partition.ts'
+import { batchAt, first } from '../../../support/kafka/partition.ts'
 
 /** Fetches offset 10 of a log in which `after` follows the lost offsets below 15. */
 async function fetchLost(...after: Uint8Array[]): Promise<number[][]> {

@@ -10,8 +10,8 @@ import { DESCRIBE_TOPIC_PARTITIONS } from '../../../../src/wire/kafka/messages/d
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import type { RequestOf } from '../../../../src/wire/kafka/schema.ts'
+import { first } from '../../../support/kafka/partition.ts'
 import { withKafkaCluster } from './client.ts'
-import { first } from './partition.ts'
 
 const { NONE, OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST } = KAFKA_ERROR
 

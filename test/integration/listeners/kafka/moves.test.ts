@@ -5,12 +5,10 @@ import { test } from 'node:test'
 import { prng } from '../../../../src/base/prng.ts'
 import { ControlPlane } from '../../../../src/broker/control/control-plane.ts'
 import type { Address } from '../../../../src/ports/streams.ts'
-import { brokerHost } from '../../../../src/sim/cluster/step.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
-import { seedCount } from '../../../support/seed-count.ts'
-import { type KafkaCluster, withKafkaCluster } from './client.ts'
 import {
   batchAt,
   first,
@@ -21,7 +19,9 @@ import {
   splitOrMerge,
   timestampsIn,
   withTopic,
-} from './partition.ts'
+} from '../../../support/kafka/partition.ts'
+import { seedCount } from '../../../support/seed-count.ts'
+import { type KafkaCluster, withKafkaCluster } from './client.ts'
 import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
 
 const HOSTS = [0, 1, 2].map(brokerHost)

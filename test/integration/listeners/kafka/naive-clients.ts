@@ -13,9 +13,9 @@ import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { INIT_PRODUCER_ID } from '../../../../src/wire/kafka/messages/init-producer-id.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
+import { first } from '../../../support/kafka/partition.ts'
+import { errorName } from '../../../support/kafka/raw-transaction.ts'
 import type { KafkaCluster, RawClient } from './client.ts'
-import { first } from './partition.ts'
-import { errorName } from './raw-transaction.ts'
 
 export class Routes {
   /** By broker id. */

@@ -19,9 +19,9 @@ import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.t
 import { OFFSET_COMMIT } from '../../../../src/wire/kafka/messages/offset-commit.ts'
 import { OFFSET_DELETE } from '../../../../src/wire/kafka/messages/offset-delete.ts'
 import { SYNC_GROUP } from '../../../../src/wire/kafka/messages/sync-group.ts'
+import { batchAt, first, send, withTopic } from '../../../support/kafka/partition.ts'
 import { errorIn } from '../../auth/kafka-support.ts'
 import { withKafkaCluster } from './client.ts'
-import { batchAt, first, send, withTopic } from './partition.ts'
 
 const { INVALID_REQUEST } = KAFKA_ERROR
 

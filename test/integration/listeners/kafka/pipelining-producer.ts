@@ -7,11 +7,11 @@ import { concatBytes, putU16, putU32, utf8 } from '../../../../src/base/bytes.ts
 import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
 import { BATCH_HEADER_BYTES, setBatchCrc } from '../../../../src/model/batch/header.ts'
 import type { Address } from '../../../../src/ports/streams.ts'
-import { decodeResponse, requestFrame } from '../../../../src/sim/combined/kafka-client.ts'
+import { decodeResponse, requestFrame } from '../../../../src/sim/workloads/kafka-client.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
+import { first } from '../../../support/kafka/partition.ts'
 import type { KafkaCluster, RawClient } from './client.ts'
-import { first } from './partition.ts'
 
 const VERSION = 10
 

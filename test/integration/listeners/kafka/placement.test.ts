@@ -3,12 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { OFFSETS_TOPIC } from '../../../../src/model/topic/system-topics.ts'
-import { brokerHost } from '../../../../src/sim/cluster/step.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
+import { batchAt, first, poll, send, withTopic } from '../../../support/kafka/partition.ts'
 import { type RawClient, withKafkaCluster } from './client.ts'
-import { batchAt, first, poll, send, withTopic } from './partition.ts'
 
 async function replicasOf(client: RawClient, name: string): Promise<number[][]> {
   const { topics } = await client.call(METADATA, { topics: [{ name }] })

@@ -5,14 +5,13 @@ import { concatBytes, EMPTY, toHex } from '../../../../src/base/bytes.ts'
 import { type SequencedBatch, SequenceGaps } from '../../../../src/listeners/kafka/sequence-gaps.ts'
 import { batchesIn } from '../../../../src/model/batch/decode.ts'
 import { batchCrcMatches } from '../../../../src/model/batch/header.ts'
-import { requestFrame } from '../../../../src/sim/combined/kafka-client.ts'
+import { requestFrame } from '../../../../src/sim/workloads/kafka-client.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { gzipBatch } from '../../../support/batches.ts'
-import { withKafkaCluster } from './client.ts'
 import {
   batchAt,
   first,
@@ -22,8 +21,9 @@ import {
   send,
   timestampsIn,
   withTopic,
-} from './partition.ts'
-import { transactionalBatch } from './raw-transaction.ts'
+} from '../../../support/kafka/partition.ts'
+import { transactionalBatch } from '../../../support/kafka/raw-transaction.ts'
+import { withKafkaCluster } from './client.ts'
 
 test('pipelined batches keep their order across acks levels and compression', () =>
   withKafkaCluster(async (cluster) => {

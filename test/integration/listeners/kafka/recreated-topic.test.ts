@@ -11,8 +11,8 @@ import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
+import { batchAt, first, locate, poll, send, withTopic } from '../../../support/kafka/partition.ts'
 import { type KafkaCluster, withKafkaCluster } from './client.ts'
-import { batchAt, first, locate, poll, send, withTopic } from './partition.ts'
 
 /** Resolves with the last epoch of the deleted topic. */
 async function rollAndDelete(cluster: KafkaCluster): Promise<number> {

@@ -2,8 +2,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
+import {
+  batchAt,
+  first,
+  locate,
+  poll,
+  send,
+  timestampsIn,
+  withTopic,
+} from '../../../support/kafka/partition.ts'
 import { type RawClient, withKafkaCluster } from './client.ts'
-import { batchAt, first, locate, poll, send, timestampsIn, withTopic } from './partition.ts'
 
 async function endOfEpoch(client: RawClient, leaderEpoch: number): Promise<number> {
   const { topics } = await client.call(OFFSET_FOR_LEADER_EPOCH, {

@@ -14,8 +14,8 @@ import kafkajs from 'kafkajs'
 import { EMPTY, fromUtf8 } from '../../../../src/base/bytes.ts'
 import { EastGuard } from '../../../../src/index.ts'
 import { startBroker, startCluster, type TestCluster } from '../../../../src/testing.ts'
+import { first } from '../../../support/kafka/partition.ts'
 import { retry } from '../../../system/clients/matrix/recipes/kafkajs.ts'
-import { first } from './partition.ts'
 
 const { Kafka, CompressionTypes, ConfigResourceTypes, Partitioners, logLevel } = kafkajs
 const PRODUCER = { createPartitioner: Partitioners.DefaultPartitioner }

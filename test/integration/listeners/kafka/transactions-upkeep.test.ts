@@ -3,14 +3,25 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { MarkerWriter } from '../../../../src/broker/transactions/marker-writer.ts'
-import { brokerHost } from '../../../../src/sim/cluster/step.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
 import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
+import {
+  batchAt,
+  first,
+  poll,
+  produceRequest,
+  send,
+  withTopic,
+} from '../../../support/kafka/partition.ts'
+import {
+  type Connections,
+  errorName,
+  RawTransaction,
+} from '../../../support/kafka/raw-transaction.ts'
 import { connectKafka, loggedIn, securedKafka, singleBroker } from '../../auth/kafka-support.ts'
 import { type SecuredCluster, topicGrant } from '../../auth/support.ts'
 import { type RawClient, WITH_RESERVE, withKafkaCluster } from './client.ts'
-import { batchAt, first, poll, produceRequest, send, withTopic } from './partition.ts'
-import { type Connections, errorName, RawTransaction } from './raw-transaction.ts'
 
 const FRESH = { producerId: -1, producerEpoch: -1 }
 const TIMEOUT_MS = 30_000

@@ -6,8 +6,7 @@ import { EMPTY } from '../../../../src/base/bytes.ts'
 import { batchesIn } from '../../../../src/model/batch/decode.ts'
 import { baseOffset } from '../../../../src/model/batch/header.ts'
 import { type ServerSettings } from '../../../../src/server/types.ts'
-import { brokerHost } from '../../../../src/sim/cluster/step.ts'
-import { membershipOf } from '../../../../src/sim/membership/brokers.ts'
+import { brokerHost, membershipOf } from '../../../../src/sim/settings.ts'
 import { ADD_PARTITIONS_TO_TXN } from '../../../../src/wire/kafka/messages/add-partitions-to-txn.ts'
 import { DESCRIBE_PRODUCERS } from '../../../../src/wire/kafka/messages/describe-producers.ts'
 import { DESCRIBE_TRANSACTIONS } from '../../../../src/wire/kafka/messages/describe-transactions.ts'
@@ -17,10 +16,14 @@ import { LIST_TRANSACTIONS } from '../../../../src/wire/kafka/messages/list-tran
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
 import type { Encodable } from '../../../../src/wire/kafka/schema.ts'
+import { batchAt, first, poll, send, withTopic } from '../../../support/kafka/partition.ts'
+import {
+  type Connections,
+  errorName,
+  RawTransaction,
+} from '../../../support/kafka/raw-transaction.ts'
 import { LEVEL_1 } from '../../auth/support.ts'
 import { type KafkaCluster, type RawClient, withKafkaCluster } from './client.ts'
-import { batchAt, first, poll, send, withTopic } from './partition.ts'
-import { type Connections, errorName, RawTransaction } from './raw-transaction.ts'
 
 const ID = 'billing'
 const GROUP = 'readers'

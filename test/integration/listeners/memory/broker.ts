@@ -8,7 +8,7 @@ import { FrameReader } from '../../../../src/model/frame-reader.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import type { MemoryLimits } from '../../../../src/model/memory-limits.ts'
 import type { Connection } from '../../../../src/ports/streams.ts'
-import { brokerHost } from '../../../../src/sim/cluster/step.ts'
+import { brokerHost } from '../../../../src/sim/settings.ts'
 import { requestFrame } from '../../../../src/wire/native/header.ts'
 import { hello } from '../../../../src/wire/native/hello.ts'
 import {

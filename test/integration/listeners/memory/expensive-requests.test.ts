@@ -7,10 +7,10 @@ import { simCompute } from '../../../../src/sim/ports/compute.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
 import { gzipBatch, manyHeadersBatch } from '../../../support/batches.ts'
+import { first, send } from '../../../support/kafka/partition.ts'
 import { connectKafka, loggedIn } from '../../auth/kafka-support.ts'
 import { outcomeOf, PASSWORD, REQUIRED, topicGrant } from '../../auth/support.ts'
 import { HttpClient } from '../http/client.ts'
-import { first, send } from '../kafka/partition.ts'
 import { connectWalrus, createTopic, produceNative, withListeners } from './broker.ts'
 
 test('a denied Kafka produce decompresses nothing, and a denied HTTP produce reads no body', (t) =>

@@ -7,13 +7,14 @@ import { EastGuardClient } from '../../../../src/client/client.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import type { Connection } from '../../../../src/ports/streams.ts'
 import type { SimProcess } from '../../../../src/sim/process.ts'
-import { BROKER_HOST, BROKER_PORT, storageMachine } from '../../../../src/sim/storage/machine.ts'
-import { storagePlan } from '../../../../src/sim/storage/plan.ts'
+import { storageMachine } from '../../../../src/sim/scenarios/storage/machine.ts'
+import { storagePlan } from '../../../../src/sim/scenarios/storage/plan.ts'
+import { BROKER_HOST, CLIENT_PORT } from '../../../../src/sim/settings.ts'
 import { simWorld, type World } from '../../../../src/sim/world.ts'
 import { fetch } from '../../../../src/wire/native/fetch.ts'
 import { requestFrame } from '../../../../src/wire/native/header.ts'
 import { hello } from '../../../../src/wire/native/hello.ts'
-import { settle } from '../../../unit/ports/support.ts'
+import { settle } from '../../../support/virtual-time.ts'
 
 const SENDS = 400
 const EACH_MS = 10
@@ -27,7 +28,7 @@ const HELLO = requestFrame(hello, 1, 1, {
 type Bad = (client: SimProcess, topicId: TopicId) => Promise<void>
 
 async function connect({ ports }: SimProcess): Promise<Connection> {
-  const to = { host: BROKER_HOST, port: BROKER_PORT }
+  const to = { host: BROKER_HOST, port: CLIENT_PORT }
   const connection = await ports.streams.connect(to, { timeoutMs: 1000 })
   connection.handle({ onData: () => {}, onClose: () => {} })
   return connection
@@ -83,7 +84,7 @@ async function sendTimes(bad: readonly Bad[]): Promise<readonly number[]> {
   const machine = storageMachine(world, storagePlan(1), watcher)
   machine.start()
   const good = world.process('good')
-  const client = new EastGuardClient({ seeds: [`${BROKER_HOST}:${BROKER_PORT}`] }, good.ports)
+  const client = new EastGuardClient({ seeds: [`${BROKER_HOST}:${CLIENT_PORT}`] }, good.ports)
   const times: number[] = []
   const work = async (): Promise<void> => {
     const topic = await client.admin().createTopic('t', { policy: { partitions: 1 } })

@@ -6,9 +6,9 @@ import { DELETE_TOPICS } from '../../../../src/wire/kafka/messages/delete-topics
 import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/incremental-alter-configs.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
-import { DEFAULTS, VALUES } from '../../../integration/listeners/kafka/config-answers.ts'
-import { documentedBrokerConfigs } from '../../../integration/listeners/kafka/config-client.ts'
-import { batchOfSize } from '../../../integration/listeners/kafka/partition.ts'
+import { DEFAULTS, VALUES } from '../../../support/kafka/config-answers.ts'
+import { documentedBrokerConfigs } from '../../../support/kafka/config-client.ts'
+import { batchOfSize } from '../../../support/kafka/partition.ts'
 import { BROKER, type Sequence, TOPIC_RESOURCE } from './sequence.ts'
 
 const NAMES = DEFAULTS.map(([name]) => name)

@@ -2,7 +2,7 @@
 
 import { connect, type Socket } from 'node:net'
 import { FrameReader } from '../../../../src/model/frame-reader.ts'
-import { decodeResponse, requestFrame } from '../../../../src/sim/combined/kafka-client.ts'
+import { decodeResponse, requestFrame } from '../../../../src/sim/workloads/kafka-client.ts'
 import type { ApiSchema, Decoded, Encodable } from '../../../../src/wire/kafka/schema.ts'
 
 const FRAME_BYTES_MAX = 2 ** 26

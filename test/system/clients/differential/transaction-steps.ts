@@ -18,7 +18,7 @@ import type { ApiSchema, Encodable } from '../../../../src/wire/kafka/schema.ts'
 import {
   type ProducerIdentity,
   transactionalBatch,
-} from '../../../integration/listeners/kafka/raw-transaction.ts'
+} from '../../../support/kafka/raw-transaction.ts'
 import type { Sequence } from './sequence.ts'
 
 const STEPS = 40

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto'
 import { after, before, describe, test } from 'node:test'
 import { openObjectStore } from '../../../../src/io/object-store/open.ts'
-import { objectStoreSuite } from '../../../unit/ports/object-store.suite.ts'
+import { objectStoreSuite } from '../../../support/ports/object-store.suite.ts'
 import { Harness } from '../harness.ts'
 import { kcat } from '../install.ts'
 import { backupAndRestore } from './backup.ts'

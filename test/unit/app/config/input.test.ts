@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { readTextFile } from '../../../../src/app/config/file.ts'
 import { configOf, type LoadedConfig, loadConfig } from '../../../../src/app/config/load.ts'
-import { inTempDir } from '../../ports/support.ts'
+import { inTempDir } from '../../../support/virtual-time.ts'
 
 function fromFiles(files: Readonly<Record<string, string>>): LoadedConfig {
   return loadConfig({ readFile: (path) => files[path] })

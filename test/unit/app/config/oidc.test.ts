@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { test } from 'node:test'
 import { authOptions } from '../../../../src/app/config/auth.ts'
 import { configOf } from '../../../../src/app/config/load.ts'
-import { inTempDir } from '../../ports/support.ts'
+import { inTempDir } from '../../../support/virtual-time.ts'
 
 const OIDC = { auth: 'required', oidc_issuer: 'https://issuer.test', oidc_audience: 'a,b' }
 

@@ -6,7 +6,7 @@ import { topicFault } from '../../../../src/core/metadata/invariants.ts'
 import { activeOf, needsUpload, segmentsOf } from '../../../../src/core/metadata/lookup.ts'
 import { emptyState } from '../../../../src/core/metadata/machine.ts'
 import type { Segment, Topic } from '../../../../src/core/metadata/types.ts'
-import { randomRun } from '../../core/metadata/support.ts'
+import { randomRun } from '../../../support/metadata.ts'
 
 const UPLOAD = { id: '0'.repeat(16), parts: 1, bytes: 9, maxTimestamp: 0, hasTransactions: false }
 

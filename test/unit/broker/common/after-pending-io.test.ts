@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { afterPendingIo } from '../../../../src/broker/common/after-pending-io.ts'
-import { manualClock } from '../../storage/support/ports.ts'
+import { manualClock } from '../../../support/storage/ports.ts'
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 

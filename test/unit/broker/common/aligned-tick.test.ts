@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { msUntilAlignedTick } from '../../../../src/broker/common/aligned-tick.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
-import { settling } from '../../ports/support.ts'
+import { settling } from '../../../support/virtual-time.ts'
 
 test('periodic tasks started at different times run on the same ticks', async () => {
   const clock = new SimClock()

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BackgroundBudget, PacedTask } from '../../../../src/broker/common/background-budget.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
-import { manualClock, settle } from '../../storage/support/ports.ts'
+import { manualClock, settle } from '../../../support/storage/ports.ts'
 
 function rig() {
   const clock = manualClock()

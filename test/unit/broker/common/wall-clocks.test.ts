@@ -4,8 +4,8 @@ import fc from 'fast-check'
 import { WallClocks } from '../../../../src/broker/common/wall-clocks.ts'
 import { simLog } from '../../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
-import { node } from '../../core/metadata/support.ts'
-import { manualClock } from '../../storage/support/ports.ts'
+import { node } from '../../../support/metadata.ts'
+import { manualClock } from '../../../support/storage/ports.ts'
 
 const MINUTE_MS = 60_000
 const DAY_MS = 86_400_000

@@ -13,7 +13,7 @@ import { rangeByNumber } from '../../../../src/core/metadata/lookup.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import type { Range, Topic } from '../../../../src/core/metadata/types.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
-import { createTopic, given, placement, policy } from '../../core/metadata/support.ts'
+import { createTopic, given, placement, policy } from '../../../support/metadata.ts'
 
 const NOW = { earliestMs: 2000, latestMs: 2000, uptimeMs: 2000 }
 /** An output holds a quarter of this. */

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import type { SegmentKey } from '../../../../src/model/segment/key.ts'
-import { node } from '../../core/metadata/support.ts'
+import { node } from '../../../support/metadata.ts'
 import { World } from './world.ts'
 
 const { leaseGraceMs, leaseTtlMs, fenceWaitMs } = SEGMENT_TIMING

@@ -7,7 +7,7 @@ import { forceEnd } from '../../../../src/broker/service/cluster-service.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import { redirectIn } from '../../../../src/model/topic/redirect.ts'
-import { node } from '../../core/metadata/support.ts'
+import { node } from '../../../support/metadata.ts'
 import { World } from './world.ts'
 
 const DOUBT = 'part of its log is lost'

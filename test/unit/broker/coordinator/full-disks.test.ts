@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { keyText, type SegmentKey } from '../../../../src/model/segment/key.ts'
-import { node } from '../../core/metadata/support.ts'
+import { node } from '../../../support/metadata.ts'
 import { World } from './world.ts'
 
 const END = 5

@@ -8,8 +8,8 @@ import type { ControlOptions } from '../../../../src/broker/coordinator/types.ts
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
 import { simRandom } from '../../../../src/sim/ports/random.ts'
-import { node } from '../../core/metadata/support.ts'
-import { settle } from '../../ports/support.ts'
+import { node } from '../../../support/metadata.ts'
+import { settle } from '../../../support/virtual-time.ts'
 
 class ActiveLeader {
   coordinators = 32

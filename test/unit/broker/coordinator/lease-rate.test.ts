@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
-import { node } from '../../core/metadata/support.ts'
+import { node } from '../../../support/metadata.ts'
 import { World } from './world.ts'
 
 async function requestsIn(world: World, ms: number): Promise<number> {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import { keyText } from '../../../../src/model/segment/key.ts'
-import { node } from '../../core/metadata/support.ts'
+import { node } from '../../../support/metadata.ts'
 import { World } from './world.ts'
 
 const TOPICS = 200

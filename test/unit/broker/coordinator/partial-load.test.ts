@@ -17,8 +17,8 @@ import { newTopicId, shardOfTopic } from '../../../../src/model/cluster/shards.t
 import type { NodeId, TopicId } from '../../../../src/model/ids.ts'
 import { writeMessage } from '../../../../src/wire/peer/codec.ts'
 import type { SegmentMessage } from '../../../../src/wire/peer/segments.ts'
-import { node, policy } from '../../core/metadata/support.ts'
-import { keptLog } from '../../storage/support/ports.ts'
+import { node, policy } from '../../../support/metadata.ts'
+import { keptLog } from '../../../support/storage/ports.ts'
 
 const SHARDS = 64
 const RATE = 100_000

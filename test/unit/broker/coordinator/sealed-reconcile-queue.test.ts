@@ -4,9 +4,9 @@ import type { LedShard } from '../../../../src/broker/coordinator/led-shard.ts'
 import { SealedReconcileQueue } from '../../../../src/broker/coordinator/sealed-reconcile-queue.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
+import { manualClock } from '../../../support/storage/ports.ts'
 import { idOf } from '../../core/segment/reconciler-script.ts'
 import { World } from '../../core/segment/sealed-harness.ts'
-import { manualClock } from '../../storage/support/ports.ts'
 
 test('a sealed segment gives up its reconcile slot when it stalls, but not while it progresses', () => {
   const world = new World('ABC', 'ABC')

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { node } from '../../core/metadata/support.ts'
+import { node } from '../../../support/metadata.ts'
 import { World } from './world.ts'
 
 describe('brokers that shut down', () => {

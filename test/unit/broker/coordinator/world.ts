@@ -21,9 +21,9 @@ import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import { simRandom } from '../../../../src/sim/ports/random.ts'
 import type { SegmentMessage, UnfitSegment } from '../../../../src/wire/peer/segments.ts'
 import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
-import { createTopic, node, policy } from '../../core/metadata/support.ts'
-import { settle } from '../../ports/support.ts'
-import { keptLog } from '../../storage/support/ports.ts'
+import { createTopic, node, policy } from '../../../support/metadata.ts'
+import { keptLog } from '../../../support/storage/ports.ts'
+import { settle } from '../../../support/virtual-time.ts'
 
 const SHARDS = 4
 const LINK_MS = 2

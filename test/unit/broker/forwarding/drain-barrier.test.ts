@@ -8,7 +8,7 @@ import type {
 } from '../../../../src/broker/forwarding/ordered/types.ts'
 import { topicId } from '../../../../src/model/ids.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
-import { driven } from '../../ports/support.ts'
+import { driven } from '../../../support/virtual-time.ts'
 
 test('the pauses between the drains of a busy connection do not count towards their limit', async () => {
   const clock = new SimClock()

@@ -14,8 +14,8 @@ import { newTopicId, shardOfName, shardOfTopic } from '../../../../src/model/clu
 import type { MemberState } from '../../../../src/model/cluster/swim.ts'
 import { clusterId, type TopicId } from '../../../../src/model/ids.ts'
 import { simWorld } from '../../../../src/sim/world.ts'
-import { createTopic, node, placement, policy } from '../../core/metadata/support.ts'
-import { driven } from '../../ports/support.ts'
+import { createTopic, node, placement, policy } from '../../../support/metadata.ts'
+import { driven } from '../../../support/virtual-time.ts'
 
 const SHARDS = 4
 const TEMPLATE = emptyState()

@@ -4,7 +4,7 @@ import { sleep } from '../../../../src/base/timing.ts'
 import { clusterUsage } from '../../../../src/broker/listing/usage.ts'
 import { heldBy } from '../../../../src/model/topic/summary.ts'
 import { UNKNOWN_USAGE } from '../../../../src/model/topic/usage.ts'
-import { node, policy } from '../../core/metadata/support.ts'
+import { node, policy } from '../../../support/metadata.ts'
 import { nameIn, withBrokers } from './brokers.ts'
 
 const UNAVAILABLE = { code: 'METADATA_UNAVAILABLE', retriable: true }

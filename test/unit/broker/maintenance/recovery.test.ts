@@ -11,7 +11,7 @@ import { type NodeId, nodeId, topicId } from '../../../../src/model/ids.ts'
 import { POLICY_DEFAULTS } from '../../../../src/model/topic/policy.ts'
 import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
 import { type MemoryLog, MemoryStore } from '../../../support/broker/memory-store.ts'
-import { LISTENER } from '../../storage/segment/harness.ts'
+import { LISTENER } from '../../../support/storage/segments.ts'
 
 const NODES: readonly NodeId[] = ['a', 'b', 'c'].map((digit) => nodeId(digit.repeat(32)))
 const TOPIC = topicId('1'.repeat(32))

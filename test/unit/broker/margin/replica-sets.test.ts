@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ReplicaSets } from '../../../../src/broker/margin/replica-sets.ts'
 import type { Segment, Topic } from '../../../../src/core/metadata/types.ts'
 import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
-import { node, policy, topic } from '../../core/metadata/support.ts'
+import { node, policy, topic } from '../../../support/metadata.ts'
 
 test('a survey reads only the segments that have changed, and agrees with a full count', () => {
   let reads = 0

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { settle } from '../../ports/support.ts'
+import { settle } from '../../../support/virtual-time.ts'
 import { agreed, type Broker, idOf, Net } from './support.ts'
 
 const FIVE = ['a', 'b', 'c', 'd', 'e']

@@ -10,7 +10,7 @@ import {
   limitsWith,
   poolsInUse,
 } from '../../../support/broker/memory.ts'
-import { settle } from '../../ports/support.ts'
+import { settle } from '../../../support/virtual-time.ts'
 
 /** Pools whose main part has 12 MiB. */
 class Rig {

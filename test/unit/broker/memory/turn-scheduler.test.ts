@@ -4,7 +4,7 @@ import { prng } from '../../../../src/base/prng.ts'
 import { TurnScheduler, type Weight } from '../../../../src/broker/memory/turn-scheduler.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { driven } from '../../ports/support.ts'
+import { driven } from '../../../support/virtual-time.ts'
 
 /** Time also passes while work runs. */
 class BusyClock extends SimClock {

@@ -4,7 +4,7 @@ import { prng } from '../../../../src/base/prng.ts'
 import { changedSegments, rangeChanges } from '../../../../src/broker/metadata/changed-segments.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
-import { randomCommand } from '../../core/metadata/support.ts'
+import { randomCommand } from '../../../support/metadata.ts'
 
 function without<T>(items: readonly T[] = [], others: readonly T[] = []): T[] {
   return items.filter((item) => !others.includes(item))

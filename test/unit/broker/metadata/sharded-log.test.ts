@@ -11,9 +11,9 @@ import type { Disk } from '../../../../src/ports/disk.ts'
 import { simDisk } from '../../../../src/sim/ports/disk.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import { type Journal, openJournal } from '../../../../src/storage/journal/journal.ts'
-import { createTopic, given, placement } from '../../core/metadata/support.ts'
-import { keptLog, manualClock, seededRandom } from '../../storage/support/ports.ts'
-import { untilCrash } from '../../storage/support/until-crash.ts'
+import { createTopic, given, placement } from '../../../support/metadata.ts'
+import { keptLog, manualClock, seededRandom } from '../../../support/storage/ports.ts'
+import { untilCrash } from '../../../support/storage/until-crash.ts'
 
 const SHARDS = 4
 

@@ -8,7 +8,7 @@ import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import type { MetadataState } from '../../../../src/core/metadata/types.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
 import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
-import { createTopic, given, node, placement, policy, topic } from '../../core/metadata/support.ts'
+import { createTopic, given, node, placement, policy, topic } from '../../../support/metadata.ts'
 
 const [ONE, TWO, THREE] = [node(1), node(2), node(3)]
 

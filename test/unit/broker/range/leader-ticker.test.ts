@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { LeaderTicker } from '../../../../src/broker/range/leader-ticker.ts'
 import { FollowerFailureDetector } from '../../../../src/core/segment/follower-failure-detector.ts'
-import { manualClock } from '../../storage/support/ports.ts'
+import { manualClock } from '../../../support/storage/ports.ts'
 
 test('a late tick reports how long the broker stalled, and a slightly late tick reports no stall', () => {
   const clock = manualClock()

@@ -8,7 +8,7 @@ import type { Entry } from '../../../../src/model/segment/entry.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
-import { driven } from '../../ports/support.ts'
+import { driven } from '../../../support/virtual-time.ts'
 
 const READ = [{ batch: new Uint8Array(MIB) } as Entry]
 const WARM_UP_MS = 3000

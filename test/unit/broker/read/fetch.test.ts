@@ -6,7 +6,7 @@ import type { PartitionReader } from '../../../../src/broker/read/partition-read
 import type { Entry } from '../../../../src/model/segment/entry.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
 import { clientMemory } from '../../../support/broker/memory.ts'
-import { Model } from '../../storage/segment/harness.ts'
+import { Model } from '../../../support/storage/segments.ts'
 
 test('of fetches that run together, each is charged for its cached records before the next reads', async () => {
   const entry = new Model().make(0, 100_000)

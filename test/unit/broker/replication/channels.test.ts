@@ -4,7 +4,7 @@ import { Channels } from '../../../../src/broker/replication/channels.ts'
 import type { FollowerStream } from '../../../../src/broker/replication/replication-sender.ts'
 import type { DataLinks } from '../../../../src/broker/transport/data/types.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
-import { node } from '../../core/metadata/support.ts'
+import { node } from '../../../support/metadata.ts'
 
 const STALE_MS = 1000
 

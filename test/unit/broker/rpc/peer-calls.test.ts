@@ -10,7 +10,7 @@ import { NO_PEERS } from '../../../../src/broker/transport/data/types.ts'
 import { nodeId } from '../../../../src/model/ids.ts'
 import { simWorld } from '../../../../src/sim/world.ts'
 import { readDataMessage } from '../../../../src/wire/data/codec.ts'
-import { driven } from '../../ports/support.ts'
+import { driven } from '../../../support/virtual-time.ts'
 
 const PEER = nodeId('b'.repeat(32))
 const ECHO = { name: 'test.echo', request: json(z.number()), response: json(z.number()) }

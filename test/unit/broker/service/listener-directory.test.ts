@@ -10,7 +10,7 @@ import {
 import { nodeId } from '../../../../src/model/ids.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
 import { simLog } from '../../../../src/sim/ports/log.ts'
-import { driven } from '../../ports/support.ts'
+import { driven } from '../../../support/virtual-time.ts'
 
 const BROKERS = 200
 

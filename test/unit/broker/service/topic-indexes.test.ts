@@ -12,7 +12,7 @@ import type { MetadataState } from '../../../../src/core/metadata/types.ts'
 import { segmentsHeld } from '../../../../src/model/cluster/segments-held.ts'
 import { simWorld } from '../../../../src/sim/world.ts'
 import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
-import { createTopic, given, node, placement, policy, topic } from '../../core/metadata/support.ts'
+import { createTopic, given, node, placement, policy, topic } from '../../../support/metadata.ts'
 
 const CLOCK = Object.assign(simWorld(1).clock, { nextTurn: queueMicrotask })
 

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { sleep } from '../../../../src/base/timing.ts'
 import { CommitHolds, HOLD_MS } from '../../../../src/broker/transactions/commit-holds.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
-import { driven } from '../../ports/support.ts'
+import { driven } from '../../../support/virtual-time.ts'
 
 function withHolds(
   run: (

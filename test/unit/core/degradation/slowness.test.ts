@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { findSlowness, type Reports } from '../../../../src/core/degradation/slowness.ts'
 import type { Delay, DelayReport } from '../../../../src/model/cluster/delays.ts'
-import { node } from '../metadata/support.ts'
+import { node } from '../../../support/metadata.ts'
 
 const BROKERS = [1, 2, 3, 4, 5]
 

@@ -5,7 +5,7 @@ import { catchUpObstacle } from '../../../../src/core/margin/catch-up.ts'
 import { marginOf } from '../../../../src/core/margin/margin.ts'
 import type { Survey } from '../../../../src/core/margin/survey.ts'
 import { zoneLimit } from '../../../../src/model/cluster/quorums.ts'
-import { node } from '../metadata/support.ts'
+import { node } from '../../../support/metadata.ts'
 
 interface Given {
   readonly zones?: string

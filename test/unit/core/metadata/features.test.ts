@@ -12,7 +12,7 @@ import type { PolicyChanges } from '../../../../src/core/metadata/policy-codec.t
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
 import { clusterId, nodeId } from '../../../../src/model/ids.ts'
 import type { StoredPolicy } from '../../../../src/model/topic/stored-policy.ts'
-import { createTopic, placement, topic } from './support.ts'
+import { createTopic, placement, topic } from '../../../support/metadata.ts'
 
 test('the feature level follows the oldest broker, never falls, and survives snapshots', () => {
   const id = (digit: string): ReturnType<typeof nodeId> => nodeId(digit.repeat(32))

@@ -5,7 +5,7 @@ import { withRange } from '../../../../src/core/metadata/topic.ts'
 import type { Range, Segment, Topic } from '../../../../src/core/metadata/types.ts'
 import { forgetUploads } from '../../../../src/core/metadata/uploads.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
-import { randomRun } from './support.ts'
+import { randomRun } from '../../../support/metadata.ts'
 
 const [A, B, C] = ['a', 'b', 'c'].map((digit) => digit.repeat(32)) as [NodeId, NodeId, NodeId]
 const UPLOAD = { id: '0'.repeat(16), parts: 1, bytes: 9, maxTimestamp: 0, hasTransactions: false }

@@ -13,7 +13,7 @@ import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
 import type { MetadataState, Range, Topic } from '../../../../src/core/metadata/types.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
-import { createTopic, given, node, placement, policy, topic } from './support.ts'
+import { createTopic, given, node, placement, policy, topic } from '../../../support/metadata.ts'
 
 function run<C extends Command>(state: MetadataState, command: C): ResultOf<C['kind']> {
   return apply(state, command, state.appliedIndex + 1).result as ResultOf<C['kind']>

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ByteReader, ByteWriter, Truncated } from '../../../../src/base/cursor.ts'
 import { POLICY } from '../../../../src/core/metadata/policy-codec.ts'
-import { policy } from './support.ts'
+import { policy } from '../../../support/metadata.ts'
 
 function encoded(partitions: number): Uint8Array {
   const w = new ByteWriter()

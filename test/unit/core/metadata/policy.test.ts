@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { decodeCommand, encodeCommand } from '../../../../src/core/metadata/command-codec.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
-import { createTopic, policy, topic } from './support.ts'
+import { createTopic, policy, topic } from '../../../support/metadata.ts'
 
 const bytes = (lines: readonly string[]) => Buffer.from(lines.join(''), 'hex')
 

@@ -5,7 +5,7 @@ import { replicateSegments } from '../../../../src/core/metadata/restored-segmen
 import { withRange } from '../../../../src/core/metadata/topic.ts'
 import type { Range, Segment, Topic } from '../../../../src/core/metadata/types.ts'
 import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
-import { createTopic, node, topic } from './support.ts'
+import { createTopic, node, topic } from '../../../support/metadata.ts'
 
 const REPLICAS = [node(1), node(2)]
 const UPLOAD = {

@@ -9,7 +9,7 @@ import { openOf } from '../../../../src/core/metadata/lookup.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
 import type { MetadataState, Range, Segment } from '../../../../src/core/metadata/types.ts'
-import { createTopic, given, node, placement, policy, topic } from './support.ts'
+import { createTopic, given, node, placement, policy, topic } from '../../../support/metadata.ts'
 
 function run<C extends Command>(state: MetadataState, command: C): ResultOf<C['kind']> {
   return apply(state, command, state.appliedIndex + 1).result as ResultOf<C['kind']>

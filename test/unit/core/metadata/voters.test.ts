@@ -9,7 +9,7 @@ import type { MetadataState } from '../../../../src/core/metadata/types.ts'
 import { votersPerZone, wantedVoters } from '../../../../src/core/metadata/voters.ts'
 import { shardPlan } from '../../../../src/model/cluster/ring.ts'
 import { clusterId, type NodeId } from '../../../../src/model/ids.ts'
-import { node } from './support.ts'
+import { node } from '../../../support/metadata.ts'
 
 const PROFILE = { name: 'broker', zone: '', voters: 0, hasCaughtUp: true }
 const allAlive = (): boolean => true

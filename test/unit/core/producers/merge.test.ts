@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { prng } from '../../../../src/base/prng.ts'
 import { runStepsSync } from '../../../../src/base/steps.ts'
 import { RangeState } from '../../../../src/core/producers/range-state.ts'
-import { batchOf, entryOf, type Made } from './support.ts'
+import { batchOf, entryOf, type Made } from '../../../support/producers.ts'
 
 const EXPIRY_MS = 1000
 

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { ProducerTable } from '../../../../src/core/producers/producer-table.ts'
 import { RangeState } from '../../../../src/core/producers/range-state.ts'
 import type { Verdict } from '../../../../src/core/producers/types.ts'
-import { batchOf, entryOf, type Made } from './support.ts'
+import { batchOf, entryOf, type Made } from '../../../support/producers.ts'
 
 const EXPIRY_MS = 1000
 const MOST = 0x7fffffff

@@ -6,8 +6,8 @@ import { type Prng, prng } from '../../../../src/base/prng.ts'
 import { runStepsSync } from '../../../../src/base/steps.ts'
 import { RangeState } from '../../../../src/core/producers/range-state.ts'
 import type { Verdict } from '../../../../src/core/producers/types.ts'
+import { batchOf, entryOf, type Made } from '../../../support/producers.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { batchOf, entryOf, type Made } from './support.ts'
 
 const EXPIRY_MS = 50
 const PARTITIONS = 3

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { prng } from '../../../../src/base/prng.ts'
 import { Raft } from '../../../../src/core/raft/raft.ts'
 import type { Message } from '../../../../src/model/cluster/raft.ts'
-import { node } from '../metadata/support.ts'
+import { node } from '../../../support/metadata.ts'
 
 const STEP_MS = 20
 const PATIENCE_MS = 60_000

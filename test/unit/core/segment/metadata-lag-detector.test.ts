@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MetadataLagDetector } from '../../../../src/core/segment/metadata-lag-detector.ts'
-import { node } from '../metadata/support.ts'
+import { node } from '../../../support/metadata.ts'
 
 /** The changes of verdict for a log that grows by one index per millisecond. */
 function verdicts(lagAt: (nowMs: number) => number): readonly string[] {

@@ -8,8 +8,8 @@ import { test } from 'node:test'
 import { promisify } from 'node:util'
 import { PIECE_BYTES } from '../../../../src/io/object-store/file-messages.ts'
 import { openObjectStore } from '../../../../src/io/object-store/open.ts'
-import { fails } from '../../ports/object-store.suite.ts'
-import { inTempDir } from '../../ports/support.ts'
+import { fails } from '../../../support/ports/object-store.suite.ts'
+import { inTempDir } from '../../../support/virtual-time.ts'
 
 const run = promisify(execFile)
 const OPEN = new URL('../../../../src/io/object-store/open.js', import.meta.url).href

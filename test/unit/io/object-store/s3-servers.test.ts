@@ -6,8 +6,8 @@ import { writeFile } from 'node:fs/promises'
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { test } from 'node:test'
 import { openObjectStore } from '../../../../src/io/object-store/open.ts'
-import { fails } from '../../ports/object-store.suite.ts'
-import { inTempDir } from '../../ports/support.ts'
+import { fails } from '../../../support/ports/object-store.suite.ts'
+import { inTempDir } from '../../../support/virtual-time.ts'
 import { type Answer, body, error, KEYS, mock, ONE, page } from './s3-mock.ts'
 
 const MIB = 1024 * 1024

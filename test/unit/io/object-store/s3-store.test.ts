@@ -6,8 +6,8 @@ import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { openObjectStore } from '../../../../src/io/object-store/open.ts'
 import type { ObjectStore } from '../../../../src/ports/object-store.ts'
+import { fails } from '../../../support/ports/object-store.suite.ts'
 import { within } from '../../../support/time.ts'
-import { fails } from '../../ports/object-store.suite.ts'
 import { type Answer, body, error, KEYS, mock, ONE, page } from './s3-mock.ts'
 
 function everyCall(store: ObjectStore): Promise<unknown>[] {

@@ -8,7 +8,7 @@ import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
 import { type KeySourceOptions, keySource } from '../../../../src/io/oidc/key-source.ts'
 import { issue } from '../../../support/certificates.ts'
-import { inTempDir } from '../../ports/support.ts'
+import { inTempDir } from '../../../support/virtual-time.ts'
 
 const KEYS = '{"keys":[]}'
 const UNSET = { issuer: '', jwksUrl: '', jwksFile: '', caFile: '', tokenFile: '' }

@@ -9,7 +9,7 @@ import { encodeFrames, WalrusFrameReader } from '../../../../src/model/walrus-fr
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
 import { IDLE_CLIENT, limitsWith, poolsInUse } from '../../../support/broker/memory.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { settling } from '../../ports/support.ts'
+import { settling } from '../../../support/virtual-time.ts'
 
 const FRAME_BYTES_MAX = 20_000
 const POOL_BYTES = 16 * 1024

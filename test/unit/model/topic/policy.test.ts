@@ -17,7 +17,7 @@ import {
   policyTexts,
 } from '../../../../src/model/topic/policy-keys.ts'
 import type { PolicyRow } from '../../../../src/model/topic/policy-row.ts'
-import { allowedValues, policyWith, refusedValues } from './policy-samples.ts'
+import { allowedValues, policyWith, refusedValues } from '../../../support/policy-samples.ts'
 
 const GOOD: TopicPolicy = {
   ...POLICY_DEFAULTS,

@@ -5,7 +5,7 @@ import { TailCache } from '../../../../src/storage/cache/tail.ts'
 
 const PLACE = { topicIdBytes: new Uint8Array(16), range: 0, segment: 0 }
 
-import { batchOf } from '../segment/harness.ts'
+import { batchOf } from '../../../support/storage/segments.ts'
 
 function entry(entryNumber: number): Parameters<TailCache['push']>[0] {
   const spot = { entryNumber, partition: 0, baseOffset: entryNumber, recordCount: 1, logTimeMs: 0 }

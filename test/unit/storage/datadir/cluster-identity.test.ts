@@ -5,8 +5,8 @@ import { clusterId } from '../../../../src/model/ids.ts'
 import type { Disk } from '../../../../src/ports/disk.ts'
 import { simDisk } from '../../../../src/sim/ports/disk.ts'
 import { type DataDir, openDataDir } from '../../../../src/storage/datadir/data-dir.ts'
-import { seededRandom } from '../support/ports.ts'
-import { CUT, untilCrash } from '../support/until-crash.ts'
+import { seededRandom } from '../../../support/storage/ports.ts'
+import { CUT, untilCrash } from '../../../support/storage/until-crash.ts'
 
 const CLUSTER: ClusterIdentity = { id: clusterId('c'.repeat(32)), foundedMs: 1234, shards: 64 }
 

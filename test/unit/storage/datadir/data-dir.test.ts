@@ -17,8 +17,8 @@ import { readWhole } from '../../../../src/storage/checked-file.ts'
 import { type DataDir, lockDataDir, openDataDir } from '../../../../src/storage/datadir/data-dir.ts'
 import { beginRecordLog } from '../../../../src/storage/wal/record-log.ts'
 import { recoverLog } from '../../../../src/storage/wal/recover.ts'
-import { keptLog, manualClock, seededRandom } from '../support/ports.ts'
-import { untilCrash } from '../support/until-crash.ts'
+import { keptLog, manualClock, seededRandom } from '../../../support/storage/ports.ts'
+import { untilCrash } from '../../../support/storage/until-crash.ts'
 
 let seed = 1
 const CLUSTER = { id: clusterId('c1'.repeat(16)), foundedMs: 5, shards: 8, founder: true }

@@ -8,8 +8,8 @@ import { type Crash, simDisk } from '../../../../src/sim/ports/disk.ts'
 import { readWhole } from '../../../../src/storage/checked-file.ts'
 import { type Journal, openJournal } from '../../../../src/storage/journal/journal.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { keptLog, manualClock, seededRandom } from '../support/ports.ts'
-import { untilCrash } from '../support/until-crash.ts'
+import { keptLog, manualClock, seededRandom } from '../../../support/storage/ports.ts'
+import { untilCrash } from '../../../support/storage/until-crash.ts'
 
 const FILE_BYTES = 32 * 1024
 const SHARDS = 3

@@ -9,9 +9,6 @@ import { logPathOf, Pack } from '../../../../src/storage/pack/pack.ts'
 import { PackedDisk } from '../../../../src/storage/pack/packed-disk.ts'
 import type { LogStore, SegmentLog } from '../../../../src/storage/types.ts'
 import { SOAK } from '../../../support/seed-count.ts'
-import { until } from '../segment/harness.ts'
-import { shuffled } from '../support/shuffled.ts'
-import { CUT, KILL, untilCrash } from '../support/until-crash.ts'
 import {
   entryOf,
   filesOf,
@@ -22,7 +19,10 @@ import {
   upTo,
   write,
   writePacked,
-} from './store.ts'
+} from '../../../support/storage/packs.ts'
+import { until } from '../../../support/storage/segments.ts'
+import { shuffled } from '../../../support/storage/shuffled.ts'
+import { CUT, KILL, untilCrash } from '../../../support/storage/until-crash.ts'
 
 const POWER_CUT = { keepUnsynced: false }
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { segmentRefOf } from '../../../../src/model/segment/key.ts'
 import { buildBlock } from '../../../../src/storage/segment/block.ts'
-import { KEY, Model } from './harness.ts'
+import { KEY, Model } from '../../../support/storage/segments.ts'
 
 const MIB = 1024 * 1024
 

@@ -6,8 +6,16 @@ import { ENVELOPE_BYTES, type Entry, putEnvelope } from '../../../../src/model/s
 import { segmentRefOf } from '../../../../src/model/segment/key.ts'
 import { simDisk } from '../../../../src/sim/ports/disk.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { settle } from '../support/ports.ts'
-import { appendAll, BASE, counted, KEY, LISTENER, Model, rig } from './harness.ts'
+import { settle } from '../../../support/storage/ports.ts'
+import {
+  appendAll,
+  BASE,
+  counted,
+  KEY,
+  LISTENER,
+  Model,
+  rig,
+} from '../../../support/storage/segments.ts'
 
 /** The definition that all released versions use. */
 function digestOf(entries: readonly Entry[]): string {

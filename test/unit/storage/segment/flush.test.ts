@@ -5,7 +5,7 @@ import { simDisk } from '../../../../src/sim/ports/disk.ts'
 import { CacheBudget, type Evictable } from '../../../../src/storage/cache/budget.ts'
 import type { Segment } from '../../../../src/storage/segment-log.ts'
 import type { StoreBudget } from '../../../../src/storage/types.ts'
-import { settle } from '../support/ports.ts'
+import { settle } from '../../../support/storage/ports.ts'
 import {
   appendAll,
   BASE,
@@ -18,7 +18,7 @@ import {
   rig,
   scanAll,
   until,
-} from './harness.ts'
+} from '../../../support/storage/segments.ts'
 
 const OTHER = { ...KEY, range: 1 }
 

@@ -5,7 +5,15 @@ import { test } from 'node:test'
 import type { Disk } from '../../../../src/ports/disk.ts'
 import { simDisk } from '../../../../src/sim/ports/disk.ts'
 import type { StoredSegment } from '../../../../src/storage/segment/types.ts'
-import { appendAll, counted, KEY, LISTENER, Model, type Rig, rig } from './harness.ts'
+import {
+  appendAll,
+  counted,
+  KEY,
+  LISTENER,
+  Model,
+  type Rig,
+  rig,
+} from '../../../support/storage/segments.ts'
 
 /** Records `read` or `write` and the access of each call on a log file. */
 function recording(calls: string[]): Disk {

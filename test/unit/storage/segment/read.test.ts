@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { simDisk } from '../../../../src/sim/ports/disk.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { settle } from '../support/ports.ts'
+import { settle } from '../../../support/storage/ports.ts'
 import {
   appendAll,
   BASE,
@@ -15,7 +15,7 @@ import {
   rig,
   scanAll,
   until,
-} from './harness.ts'
+} from '../../../support/storage/segments.ts'
 
 type Step =
   | { do: 'append'; partition: number; bytes: number; records: number; timestamp: number }

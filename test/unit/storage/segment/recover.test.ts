@@ -11,8 +11,18 @@ import { simDisk } from '../../../../src/sim/ports/disk.ts'
 import { inspectSegment } from '../../../../src/storage/segment/inspect.ts'
 import type { StoredSegment } from '../../../../src/storage/segment/types.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { CUT, KILL, settleWhileAlive, untilCrash } from '../support/until-crash.ts'
-import { appendAll, BASE, KEY, LISTENER, Model, plain, type Rig, rig, scanAll } from './harness.ts'
+import {
+  appendAll,
+  BASE,
+  KEY,
+  LISTENER,
+  Model,
+  plain,
+  type Rig,
+  rig,
+  scanAll,
+} from '../../../support/storage/segments.ts'
+import { CUT, KILL, settleWhileAlive, untilCrash } from '../../../support/storage/until-crash.ts'
 
 const LOG = `${BASE}.log`
 

@@ -9,8 +9,7 @@ import { inspectSegment } from '../../../../src/storage/segment/inspect.ts'
 import type { StoredSegment } from '../../../../src/storage/segment/types.ts'
 import type { Segment } from '../../../../src/storage/segment-log.ts'
 import { KIND_FENCE, KIND_SEAL } from '../../../../src/storage/wal/types.ts'
-import { settle } from '../support/ports.ts'
-import { shuffled } from '../support/shuffled.ts'
+import { settle } from '../../../support/storage/ports.ts'
 import {
   appendAll,
   BASE,
@@ -22,7 +21,8 @@ import {
   rig,
   scanAll,
   until,
-} from './harness.ts'
+} from '../../../support/storage/segments.ts'
+import { shuffled } from '../../../support/storage/shuffled.ts'
 
 const LOG = `${BASE}.log`
 

@@ -12,8 +12,8 @@ import {
   recover,
   type World,
   world,
-} from '../support/logs.ts'
-import { CUT, KILL, untilCrash } from '../support/until-crash.ts'
+} from '../../../support/storage/logs.ts'
+import { CUT, KILL, untilCrash } from '../../../support/storage/until-crash.ts'
 
 // The model that the log must match after every crash.
 interface Expected {

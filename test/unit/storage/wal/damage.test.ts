@@ -14,8 +14,8 @@ import {
   recover,
   type World,
   world,
-} from '../support/logs.ts'
-import { settle } from '../support/ports.ts'
+} from '../../../support/storage/logs.ts'
+import { settle } from '../../../support/storage/ports.ts'
 
 /** A closed log of three files, with a mark after its last group. */
 async function written(): Promise<{ w: World; end: number }> {

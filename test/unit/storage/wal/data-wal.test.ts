@@ -7,8 +7,8 @@ import { type Entry, getEnvelope } from '../../../../src/model/segment/entry.ts'
 import { decodeSegmentEnd, encodeSegmentEnd } from '../../../../src/storage/wal/control.ts'
 import { beginDataWal, type DataWal } from '../../../../src/storage/wal/data-wal.ts'
 import { KIND_ENTRY, KIND_SEAL, type WalTarget } from '../../../../src/storage/wal/types.ts'
-import { beginOptions, recover, type World, world } from '../support/logs.ts'
-import { settle } from '../support/ports.ts'
+import { beginOptions, recover, type World, world } from '../../../support/storage/logs.ts'
+import { settle } from '../../../support/storage/ports.ts'
 
 const TOPIC = topicId('0123456789abcdef0123456789abcdef')
 

@@ -13,9 +13,9 @@ import {
   recordsOf,
   recover,
   world,
-} from '../support/logs.ts'
-import { settle } from '../support/ports.ts'
-import { KILL } from '../support/until-crash.ts'
+} from '../../../support/storage/logs.ts'
+import { settle } from '../../../support/storage/ports.ts'
+import { KILL } from '../../../support/storage/until-crash.ts'
 
 async function fill(log: RecordLog, files: number): Promise<void> {
   while (log.filesInUse < files) {

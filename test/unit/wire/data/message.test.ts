@@ -8,8 +8,15 @@ import { appendFrame, readDataMessage } from '../../../../src/wire/data/codec.ts
 import { encodeEntries } from '../../../../src/wire/data/entries.ts'
 import { frameOf } from '../../../../src/wire/data/frame.ts'
 import { DATA_HEADERS } from '../../../../src/wire/data/messages.ts'
-import { plain } from '../native/messages.ts'
-import { batchOf, dataMessage, entryOf, key, load, written } from './arbitraries.ts'
+import {
+  batchOf,
+  dataMessage,
+  entryOf,
+  key,
+  load,
+  written,
+} from '../../../support/wire/data-arbitraries.ts'
+import { plain } from '../../../support/wire/native/messages.ts'
 
 const LENGTH_BYTES = 4
 

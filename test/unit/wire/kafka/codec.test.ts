@@ -23,7 +23,7 @@ import {
 } from '../../../../src/wire/kafka/primitives.ts'
 import type { Encodable, StructSchema } from '../../../../src/wire/kafka/schema.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { randomMessage, versionsOf } from './random-message.ts'
+import { randomMessage, versionsOf } from '../../../support/wire/kafka-message.ts'
 
 function encoded(
   schema: StructSchema,

@@ -3,11 +3,11 @@ import { test } from 'node:test'
 import { Truncated } from '../../../../src/base/cursor.ts'
 import { prng } from '../../../../src/base/prng.ts'
 import { HANDLERS } from '../../../../src/listeners/kafka/requests.ts'
-import { requestFrame } from '../../../../src/sim/combined/kafka-client.ts'
+import { requestFrame } from '../../../../src/sim/workloads/kafka-client.ts'
 import { decodeHeader, decodeRequest, measureRequest } from '../../../../src/wire/kafka/frame.ts'
 import { damaged } from '../../../support/damage.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { randomMessage, versionsOf } from './random-message.ts'
+import { randomMessage, versionsOf } from '../../../support/wire/kafka-message.ts'
 
 function unlessMalformed<T>(read: () => T): T | undefined {
   try {

@@ -12,7 +12,7 @@ import {
 } from '../../../../src/wire/native/consume-data.ts'
 import { operationOf } from '../../../../src/wire/native/header.ts'
 import { OPERATION } from '../../../../src/wire/native/operations.ts'
-import { plain, redirecting } from './messages.ts'
+import { plain, redirecting } from '../../../support/wire/native/messages.ts'
 
 const push = fc.record({
   requestId: fc.nat(0xffff_ffff),

@@ -20,7 +20,7 @@ import {
   TOPIC_VIEW,
   topicViewBytesMax,
 } from '../../../../src/wire/native/topic-view.ts'
-import { plain, topicArbitrary } from './messages.ts'
+import { plain, topicArbitrary } from '../../../support/wire/native/messages.ts'
 
 function answer(response: Parameters<typeof describeTopics.response.write>[1]): {
   readonly bytes: number

@@ -14,7 +14,7 @@ import {
   versionOf,
 } from '../../../../src/wire/native/header.ts'
 import { OPERATION } from '../../../../src/wire/native/operations.ts'
-import { MESSAGES, plain } from './messages.ts'
+import { MESSAGES, plain } from '../../../support/wire/native/messages.ts'
 
 const REQUEST_ID = 0x8123_4567
 const RUNS = { numRuns: 60 }

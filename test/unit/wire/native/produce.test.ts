@@ -30,7 +30,7 @@ import {
   slotLeastKeyHash,
   slotPartition,
 } from '../../../../src/wire/native/produce.ts'
-import { plain, redirecting } from './messages.ts'
+import { plain, redirecting } from '../../../support/wire/native/messages.ts'
 
 const u32 = fc.nat(0xffff_ffff)
 const slot = fc.record({

@@ -44,7 +44,7 @@ import {
   slotPartition,
 } from '../../../../src/wire/native/produce.ts'
 import { LIST_TOPICS_MAX } from '../../../../src/wire/native/topics.ts'
-import { MESSAGES } from './messages.ts'
+import { MESSAGES } from '../../../support/wire/native/messages.ts'
 
 type Direction = 'request' | 'response' | 'push' | 'error'
 

@@ -28,8 +28,8 @@ import {
   welcomeFrame,
 } from '../../../../src/wire/peer/hello.ts'
 import type { PeerMessage } from '../../../../src/wire/peer/shards.ts'
-import { plain } from '../native/messages.ts'
-import { FROM, peerMessage, TO } from './arbitraries.ts'
+import { plain } from '../../../support/wire/native/messages.ts'
+import { FROM, peerMessage, TO } from '../../../support/wire/peer-arbitraries.ts'
 
 const LENGTH_BYTES = 4
 

@@ -8,8 +8,16 @@ import { ENTRIES, ENTRY, MEMBERS } from '../../../../src/wire/peer/entry.ts'
 import { readNumber, writeNumber } from '../../../../src/wire/peer/fields.ts'
 import { readRaft, writeRaft } from '../../../../src/wire/peer/raft.ts'
 import type { PeerMessage } from '../../../../src/wire/peer/shards.ts'
-import { plain } from '../native/messages.ts'
-import { entry, FROM, members, peerMessage, raft, TO, whole } from './arbitraries.ts'
+import { plain } from '../../../support/wire/native/messages.ts'
+import {
+  entry,
+  FROM,
+  members,
+  peerMessage,
+  raft,
+  TO,
+  whole,
+} from '../../../support/wire/peer-arbitraries.ts'
 
 function written<T>(write: (w: ByteWriter, value: T) => void, value: T): Uint8Array {
   const w = new ByteWriter(1)

@@ -17,8 +17,8 @@ import {
   encodeAssignment,
   encodeSubscription,
 } from '../../../../../src/wire/kafka/consumer-protocol.ts'
+import { driven } from '../../../../support/virtual-time.ts'
 import { joinRequest } from '../../../core/kafka-group/requests.ts'
-import { driven } from '../../../ports/support.ts'
 import { subscriptionOf } from './mixed/classic-member.ts'
 import { CONTEXT } from './mixed/member.ts'
 import { Run } from './mixed/run.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seedCount } from '../../../../support/seed-count.ts'
-import { driven } from '../../../ports/support.ts'
+import { driven } from '../../../../support/virtual-time.ts'
 import { SimulatedCluster } from './cluster.ts'
 import { History, PARTITIONS, SimulatedConsumer } from './consumer.ts'
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { AwaitedCommits } from '../../../../../src/broker/metadata/shards/awaited-commits.ts'
 import type { Append, Entry } from '../../../../../src/model/cluster/raft.ts'
-import { node } from '../../../core/metadata/support.ts'
+import { node } from '../../../../support/metadata.ts'
 
 const MEMBERS = { voters: [node(1), node(2), node(3)], learners: [] }
 

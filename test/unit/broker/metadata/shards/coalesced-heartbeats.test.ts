@@ -4,7 +4,7 @@ import { CoalescedHeartbeats } from '../../../../../src/broker/metadata/shards/c
 import { Raft } from '../../../../../src/core/raft/raft.ts'
 import type { Message } from '../../../../../src/model/cluster/raft.ts'
 import type { HeartbeatMessage } from '../../../../../src/wire/peer/shards.ts'
-import { node } from '../../../core/metadata/support.ts'
+import { node } from '../../../../support/metadata.ts'
 
 const VOTERS = [1, 2, 3].map(node)
 

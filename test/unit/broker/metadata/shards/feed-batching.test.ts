@@ -6,8 +6,8 @@ import { RaftScheduler } from '../../../../../src/broker/metadata/shards/raft-sc
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../../../../src/model/cluster/shards.ts'
 import { SimClock } from '../../../../../src/sim/ports/clock.ts'
 import type { Journal } from '../../../../../src/storage/journal/journal.ts'
-import { createTopic, node, placement } from '../../../core/metadata/support.ts'
-import { settling } from '../../../ports/support.ts'
+import { createTopic, node, placement } from '../../../../support/metadata.ts'
+import { settling } from '../../../../support/virtual-time.ts'
 import { SHARDS, World } from './world.ts'
 
 test('the metadata feed delays only topic creations, and not to their proposer or replicas', async (t) => {

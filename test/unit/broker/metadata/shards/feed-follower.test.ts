@@ -11,13 +11,13 @@ import type { NodeId } from '../../../../../src/model/ids.ts'
 import { simDisk } from '../../../../../src/sim/ports/disk.ts'
 import { openJournal } from '../../../../../src/storage/journal/journal.ts'
 import type { PeerMessage } from '../../../../../src/wire/peer/shards.ts'
-import { createTopic, node, topic } from '../../../core/metadata/support.ts'
+import { createTopic, node, topic } from '../../../../support/metadata.ts'
 import {
   keptLog,
   type ManualClock,
   manualClock,
   seededRandom,
-} from '../../../storage/support/ports.ts'
+} from '../../../../support/storage/ports.ts'
 
 const SHARD = 0
 const TOPICS = 4000

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { type Command } from '../../../../../src/core/metadata/commands.ts'
 import type { Topic } from '../../../../../src/core/metadata/types.ts'
 import { OFFSETS_TOPIC } from '../../../../../src/model/topic/system-topics.ts'
-import { given, placement } from '../../../core/metadata/support.ts'
+import { given, placement } from '../../../../support/metadata.ts'
 import { LIMITS, SHARD, ViewCluster } from './view-cluster.ts'
 
 async function commandsApplied(cluster: ViewCluster, broker: number): Promise<number> {

@@ -5,8 +5,8 @@ import { type Offer, Proposals } from '../../../../../src/broker/metadata/shards
 import { ShardStateMachine } from '../../../../../src/broker/metadata/shards/shard-state-machine.ts'
 import type { Refusal } from '../../../../../src/model/cluster/raft.ts'
 import type { NodeId } from '../../../../../src/model/ids.ts'
-import { node } from '../../../core/metadata/support.ts'
-import { type ManualClock, manualClock } from '../../../storage/support/ports.ts'
+import { node } from '../../../../support/metadata.ts'
+import { type ManualClock, manualClock } from '../../../../support/storage/ports.ts'
 
 const TERM = 3
 const COMMAND = Uint8Array.of(1, 2, 3)

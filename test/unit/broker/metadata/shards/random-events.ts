@@ -11,7 +11,7 @@ import {
   TOPIC_ID_RANDOM_BYTES,
 } from '../../../../../src/model/cluster/shards.ts'
 import { type NodeId, type TopicId, topicId } from '../../../../../src/model/ids.ts'
-import { createTopic } from '../../../core/metadata/support.ts'
+import { createTopic } from '../../../../support/metadata.ts'
 import { type ExpectedTopic, type InvariantChecker, isNever } from './invariant-checker.ts'
 import { type Broker, SHARDS, World } from './world.ts'
 

@@ -8,8 +8,8 @@ import {
 import type { ShardView } from '../../../../../src/broker/metadata/shards/types.ts'
 import { shardPlan } from '../../../../../src/model/cluster/ring.ts'
 import type { NodeId } from '../../../../../src/model/ids.ts'
-import { node } from '../../../core/metadata/support.ts'
-import { keptLog, type ManualClock, manualClock } from '../../../storage/support/ports.ts'
+import { node } from '../../../../support/metadata.ts'
+import { keptLog, type ManualClock, manualClock } from '../../../../support/storage/ports.ts'
 
 const VNODES = 8
 

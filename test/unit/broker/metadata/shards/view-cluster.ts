@@ -6,7 +6,7 @@ import type { Topic } from '../../../../../src/core/metadata/types.ts'
 import type { MembersChange } from '../../../../../src/core/raft/types.ts'
 import { newTopicId, shardOfName } from '../../../../../src/model/cluster/shards.ts'
 import { clusterId } from '../../../../../src/model/ids.ts'
-import { createTopic, placement } from '../../../core/metadata/support.ts'
+import { createTopic, placement } from '../../../../support/metadata.ts'
 import { type Broker, SHARDS, World } from './world.ts'
 
 export const SHARD = 1

@@ -17,8 +17,8 @@ import { simMetrics } from '../../../../../src/sim/ports/metrics.ts'
 import { simRandom } from '../../../../../src/sim/ports/random.ts'
 import { type Journal, openJournal } from '../../../../../src/storage/journal/journal.ts'
 import type { PeerMessage } from '../../../../../src/wire/peer/shards.ts'
-import { settling } from '../../../ports/support.ts'
-import { keptLog } from '../../../storage/support/ports.ts'
+import { keptLog } from '../../../../support/storage/ports.ts'
+import { settling } from '../../../../support/virtual-time.ts'
 import { InvariantChecker } from './invariant-checker.ts'
 
 export const SHARDS = 2

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Streams } from '../../../../../src/ports/streams.ts'
-import { DataNet } from './support.ts'
+import { DataNet } from '../../../../support/broker/data-transport.ts'
 
 const KIB = 1024
 

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
+import { DataNet, type DataNode, type Sender } from '../../../../support/broker/data-transport.ts'
 import { seedCount } from '../../../../support/seed-count.ts'
-import { DataNet, type DataNode, type Sender } from './support.ts'
 
 async function allArrive(net: DataNet, withinMs: number = 20_000): Promise<void> {
   for (const node of net.nodes) {

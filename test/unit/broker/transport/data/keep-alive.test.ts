@@ -6,7 +6,7 @@ import type { Streams } from '../../../../../src/ports/streams.ts'
 import { DATA_MAGIC } from '../../../../../src/wire/data/frame.ts'
 import { FRAME, openFrame, peekKind } from '../../../../../src/wire/peer/frame.ts'
 import { readWelcome, welcomeFrame } from '../../../../../src/wire/peer/hello.ts'
-import { DataNet, type DataNode } from './support.ts'
+import { DataNet, type DataNode } from '../../../../support/broker/data-transport.ts'
 
 type Options = Parameters<DataNet['start']>[1]
 

@@ -5,8 +5,14 @@ import { describe, it } from 'node:test'
 import { segmentRefOf } from '../../../../../src/model/segment/key.ts'
 import { dataFrame } from '../../../../../src/wire/data/codec.ts'
 import { encodeEntries } from '../../../../../src/wire/data/entries.ts'
-import { entryOf } from '../../../wire/data/arbitraries.ts'
-import { DataNet, type DataNode, keyOf, quantile, type Sender } from './support.ts'
+import {
+  DataNet,
+  type DataNode,
+  keyOf,
+  quantile,
+  type Sender,
+} from '../../../../support/broker/data-transport.ts'
+import { entryOf } from '../../../../support/wire/data-arbitraries.ts'
 
 const KIB = 1024
 const GIGABIT = 125_000

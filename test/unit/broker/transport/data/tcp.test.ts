@@ -15,8 +15,14 @@ import { simLog } from '../../../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../../../src/sim/ports/metrics.ts'
 import { appendFrame } from '../../../../../src/wire/data/codec.ts'
 import { encodeEntries } from '../../../../../src/wire/data/entries.ts'
-import { entryOf } from '../../../wire/data/arbitraries.ts'
-import { CLUSTER, idOf, keyOf, Memory, startsTo } from './support.ts'
+import {
+  CLUSTER,
+  idOf,
+  keyOf,
+  Memory,
+  startsTo,
+} from '../../../../support/broker/data-transport.ts'
+import { entryOf } from '../../../../support/wire/data-arbitraries.ts'
 
 function peersOf(
   name: string,

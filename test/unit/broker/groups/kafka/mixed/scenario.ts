@@ -1,6 +1,6 @@
 // The three kinds of run. Each ends by checking that the group settles, and that fail-overs then move nothing.
 
-import { driven } from '../../../../ports/support.ts'
+import { driven } from '../../../../../support/virtual-time.ts'
 import { ClassicMember } from './classic-member.ts'
 import { ConsumerMember } from './consumer-member.ts'
 import { type Member, SESSION_MS, type Subscription } from './member.ts'

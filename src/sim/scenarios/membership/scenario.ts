@@ -1,0 +1,288 @@
+// Membership scenario: brokers join, leave, drain and fail under a metadata workload. Checks
+// linearizability, Raft membership changes, node numbers and convergence. Runs are deterministic.
+
+import { brokerHost } from '../../settings.ts'
+import { type Loop, Simulation } from '../../simulation.ts'
+import { MetadataClient } from '../../workloads/metadata-client.ts'
+import { FaultInjector } from '../cluster/faults.ts'
+import { type Step } from '../cluster/step.ts'
+import { Brokers } from './brokers.ts'
+import { MembershipChanges } from './changes.ts'
+import { type Goal, missingOfShards, missingOfView } from './goal.ts'
+import { Operator } from './operator.ts'
+import { FAULTS_END_MS, type MembershipPlan, RUN_MS } from './plan.ts'
+import { ShardMonitor } from './shard-monitor.ts'
+import type { ChangeStep, MembershipStep } from './step.ts'
+
+export interface MembershipOutcome {
+  readonly violations: readonly string[]
+  readonly story: readonly string[]
+  readonly operations: number
+  readonly answered: number
+  readonly virtualMs: number
+  /** Changes of the voters of shards. */
+  readonly moves: number
+  readonly hits: Readonly<Record<string, number>>
+}
+
+const START_MS_MAX = 60_000
+/** Time allowed for convergence after the last fault. */
+const CONVERGE_MS = 100_000
+/** Time allowed for leadership to move off an isolated broker. */
+const HOLE_MS = 5000
+/** Maximum response time of the other brokers while one is isolated. */
+const ANSWER_MS_MAX = 1000
+/** Time allowed for a graceful stop. */
+const STOP_MS = 6000
+/** How long to watch for shard moves after a full restart. */
+const STILL_MS = 8000
+const CHANGE_KINDS: ReadonlySet<string> = new Set<ChangeStep['kind']>([
+  'join',
+  'retire',
+  'replace',
+  'mistake',
+  'drain',
+  'undrain',
+  'remove',
+  'mass-restart',
+])
+
+export async function runMembership(plan: MembershipPlan, loop: Loop): Promise<MembershipOutcome> {
+  const run = new Run(plan, loop)
+  await run.whole()
+  return run.outcome()
+}
+
+class Run extends Simulation {
+  private readonly plan: MembershipPlan
+  private readonly brokers: Brokers
+  private readonly faults: FaultInjector
+  private readonly watch: ShardMonitor
+  private readonly operator: Operator
+  private readonly changes: MembershipChanges
+  private readonly clients: readonly MetadataClient[]
+  private readonly hosts: readonly string[]
+
+  constructor(plan: MembershipPlan, loop: Loop) {
+    const { packetLoss, packetDoubling, shards, tidy } = plan
+    super(plan.seed, loop, { packetLoss, packetDoubling })
+    const { world } = this
+    this.plan = plan
+    this.brokers = new Brokers(world, plan, this)
+    const machines = this.brokers.all
+    this.hosts = [...machines.map(({ host }) => host), ...plan.clients, 'operator']
+    const { hosts } = this
+    this.faults = new FaultInjector({ world, machines, hosts, watcher: this, onDiskLost: () => {} })
+    this.watch = new ShardMonitor({
+      world,
+      machines: () => this.brokers.members.map((broker) => this.brokers.machine(broker)),
+      shards,
+      watcher: this,
+      linksAreBad: () => this.faults.linksAreBad,
+    })
+    const { ports } = world.process('operator')
+    this.operator = new Operator({ ports, brokers: machines.length, watcher: this })
+    this.clients = plan.clients.map((host, i) => this.client(host, i))
+    this.changes = new MembershipChanges({
+      world,
+      brokers: this.brokers,
+      watch: this.watch,
+      operator: this.operator,
+      watcher: this,
+      tidy,
+      clientsKnow: () => this.clients.every(({ done }) => done > 0),
+    })
+  }
+
+  private client(host: string, index: number): MetadataClient {
+    const { world, plan } = this
+    return new MetadataClient({
+      host,
+      realm: { name: 'topic', brokers: plan.brokers.map((_, broker) => broker), generation: 1 },
+      ports: world.process(host).ports,
+      seed: plan.seed * 31 + index,
+      nowMs: () => world.clock.monotonic(),
+      thinkMsMax: plan.thinkMsMax,
+      watcher: this,
+    })
+  }
+
+  async whole(): Promise<void> {
+    const { plan, brokers, watch, operator } = this
+    const { clock } = this.world
+    for (const [broker, { startsAtMs }] of plan.brokers.entries()) {
+      if (startsAtMs !== undefined) clock.after(startsAtMs, () => brokers.join(broker))
+    }
+    watch.start()
+    const first = plan.brokers.filter(({ startsAtMs }) => startsAtMs !== undefined).length
+    const up = (): boolean => brokers.members.filter((one) => this.isReady(one)).length === first
+    await this.until('the first brokers have found one another', up, START_MS_MAX)
+    await this.untilAll('the operator sees the cluster', [this.untilAnswered(0)], START_MS_MAX)
+    operator.start()
+    const begin = clock.monotonic()
+    for (const step of plan.steps) clock.after(step.atMs, () => this.take(step))
+    clock.after(FAULTS_END_MS, () => this.calm())
+    const work = this.clients.map((client) => client.work(begin + RUN_MS))
+    await this.untilAll('all clients have ended', work, RUN_MS + START_MS_MAX)
+    await this.verifyConvergence()
+    if (plan.ending === 'black hole' && this.canIsolateBroker()) await this.isolateBroker()
+    else await this.restart()
+    this.checkHistories(this.clients.flatMap(({ attempts }) => attempts))
+  }
+
+  private take(step: MembershipStep): void {
+    if (!CHANGE_KINDS.has(step.kind)) {
+      this.faults.take(step as Step)
+      return
+    }
+    if (this.changes.take(step as ChangeStep)) this.faults.hit(step.kind)
+  }
+
+  private calm(): void {
+    this.trace('the faults end')
+    const { brokers, faults } = this
+    brokers.all.forEach((_, broker) => {
+      if (brokers.isSpare(broker)) brokers.join(broker)
+    })
+    faults.clearFaults()
+  }
+
+  private isReady(broker: number): boolean {
+    return this.brokers.machine(broker).ready
+  }
+
+  /** Retries, because a connection can fail even without injected faults. */
+  private async untilAnswered(broker: number): Promise<void> {
+    while ((await this.operator.describe(broker)) === undefined) await this.pause(200)
+  }
+
+  // Convergence checks.
+
+  private goal(): Goal {
+    const { brokers, changes } = this
+    const live = brokers.members.flatMap((broker) => {
+      const node = brokers.nodeOf(broker)
+      return node === undefined ? [] : [[node, brokerHost(broker)] as const]
+    })
+    const { replicas, vnodes } = brokers
+    return { live: new Map(live), roleOf: (node) => changes.roleOf(node), replicas, vnodes }
+  }
+
+  /** Describes the first unmet convergence condition, if any. */
+  private missing(): string | undefined {
+    const { brokers, changes, watch } = this
+    if (!changes.done) return 'operator requests are still pending'
+    const down = brokers.members.find((broker) => !this.isReady(broker))
+    if (down !== undefined) return `${brokerHost(down)} is not up`
+    const kept = watch.settled
+    return kept === undefined ? 'a shard is not settled' : missingOfShards(this.goal(), kept)
+  }
+
+  private async verifyConvergence(): Promise<void> {
+    const untilMs = this.world.clock.monotonic() + CONVERGE_MS
+    await this.untilConverged(() => this.missing(), CONVERGE_MS)
+    const views = this.brokers.members.map((broker) => this.untilSeen(broker, untilMs))
+    await this.untilAll('every broker sees the cluster as it is', views, 2 * CONVERGE_MS)
+    const proofs = this.brokers.members.map((broker, i) => {
+      const client = this.clients[i % this.clients.length] as MetadataClient
+      return client.prove(broker, untilMs)
+    })
+    await this.untilAll('everything works everywhere', proofs, 2 * CONVERGE_MS)
+  }
+
+  private async untilSeen(broker: number, untilMs: number): Promise<string | undefined> {
+    const { clock } = this.world
+    for (;;) {
+      const missing = missingOfView(this.goal(), await this.operator.describe(broker))
+      if (missing === undefined) return undefined
+      if (clock.monotonic() > untilMs) return `${brokerHost(broker)}: ${missing}`
+      await this.pause(200)
+    }
+  }
+
+  // Final phases.
+
+  private get hidden(): number {
+    const { members } = this.brokers
+    return members[this.plan.seed % members.length] as number
+  }
+
+  /** Whether all shards keep a quorum without the broker. Retired nodes may still be voters. */
+  private canIsolateBroker(): boolean {
+    const { brokers, watch } = this
+    const present = new Set(brokers.members.map((broker) => brokers.nodeOf(broker)))
+    const hidden = brokers.nodeOf(this.hidden)
+    return (
+      watch.settled?.every(({ view }) => view.members.voters.length >= 3) === true &&
+      hidden !== undefined &&
+      watch.canLose(hidden, (node) => !present.has(node))
+    )
+  }
+
+  /** Silently drops all traffic of one broker and checks that the others respond promptly. */
+  private async isolateBroker(): Promise<void> {
+    const { brokers, faults, hidden } = this
+    const { members } = brokers
+    const asked = this.clients.slice(0, 1)
+    const proofs = (untilMs: number): readonly Promise<string | undefined>[] =>
+      members.flatMap((broker) =>
+        broker === hidden ? [] : asked.map((client) => client.prove(broker, untilMs)),
+      )
+    // Flush out half-open connections left by earlier faults.
+    const now = this.world.clock.monotonic()
+    await this.untilAll('the other brokers respond', proofs(now + CONVERGE_MS), 2 * CONVERGE_MS)
+    for (const host of this.hosts) {
+      if (host !== brokerHost(hidden)) faults.cutForEver(brokerHost(hidden), host)
+    }
+    await this.untilAll('time passes', [this.pause(HOLE_MS)], 2 * HOLE_MS)
+    const startMs = this.world.clock.monotonic()
+    const what = `${brokerHost(hidden)} cannot be reached, and the others work`
+    await this.untilAll(what, proofs(0), CONVERGE_MS)
+    for (const { attempts } of asked) {
+      const slow = attempts.find(
+        ({ callMs, returnMs }) => callMs >= startMs && (returnMs ?? 0) - callMs > ANSWER_MS_MAX,
+      )
+      if (slow !== undefined) this.violation(`${what}, but ${slow.operation.kind} waits for it`)
+    }
+  }
+
+  /** Restarts all brokers within `replaceMs` and checks that no shard moves. */
+  private async restart(): Promise<void> {
+    const { brokers, changes, plan, watch } = this
+    const before = watch.moves
+    const graceful = plan.seed % 2 === 0
+    this.trace('restarting all brokers')
+    const { seed, replaceMs } = plan
+    const last = brokers.members.at(-1)
+    // In half the runs, the last broker returns long after the others have settled.
+    const downMs = (broker: number): number =>
+      seed % 4 < 2
+        ? 1 + ((seed * 7 + broker * 1009) % (replaceMs / 2))
+        : broker === last
+          ? replaceMs / 2
+          : 1
+    changes.restartAll(
+      brokers.all.map((_, broker) => downMs(broker)),
+      graceful,
+    )
+    await this.untilAll('all brokers stop', [this.pause(STOP_MS)], 2 * STOP_MS)
+    const up = (): boolean => brokers.members.every((one) => this.isReady(one))
+    await this.until('all are up again', up, START_MS_MAX)
+    await this.untilAll('time passes', [this.pause(STILL_MS)], 2 * STILL_MS)
+    const moves = watch.moves - before
+    if (moves > 0) this.violation(`all came back, and the voters of shards changed ${moves} times`)
+    await this.verifyConvergence()
+  }
+
+  outcome(): MembershipOutcome {
+    return {
+      violations: this.violations,
+      story: this.story,
+      operations: this.clients.reduce((sum, { attempts }) => sum + attempts.length, 0),
+      answered: this.clients.reduce((sum, { done }) => sum + done, 0),
+      virtualMs: this.world.clock.monotonic(),
+      moves: this.watch.moves,
+      hits: { ...Object.fromEntries(this.faults.hits), ...this.world.network.counts },
+    }
+  }
+}

@@ -1,0 +1,51 @@
+// The loss and the faults of a run, drawn from its seed.
+
+import { prng } from '../../../base/prng.ts'
+import { oneOf } from '../combined/episodes.ts'
+
+/** An attempt at the recovery that is disturbed. */
+export interface Step {
+  readonly kind: 'crash' | 'crash-at-write' | 'second-operator'
+  readonly survivor: number
+  readonly afterMs: number
+  readonly operations: number
+}
+
+export interface RecoveryPlan {
+  readonly seed: number
+  readonly brokers: number
+  readonly voters: number
+  readonly survivors: number
+  /** How many survivors are cut off for a while before the loss. */
+  readonly lagging: number
+  /** Whether the survivors restart after the loss, and so forget their views. */
+  readonly restarts: boolean
+  /** Whether empty brokers wait at the lost addresses. Otherwise the lost ones return first. */
+  readonly replacesEarly: boolean
+  readonly steps: readonly Step[]
+}
+
+const LAYOUTS = [
+  { brokers: 5, voters: 5, survivors: 2, lagging: 0 },
+  { brokers: 5, voters: 3, survivors: 2, lagging: 1 },
+  { brokers: 5, voters: 5, survivors: 2, lagging: 1 },
+  { brokers: 3, voters: 3, survivors: 1, lagging: 1 },
+  { brokers: 3, voters: 3, survivors: 1, lagging: 0 },
+  { brokers: 6, voters: 3, survivors: 3, lagging: 1 },
+  { brokers: 5, voters: 3, survivors: 2, lagging: 0 },
+]
+
+export function recoveryPlan(seed: number): RecoveryPlan {
+  const rng = prng(seed)
+  const layout = LAYOUTS[seed % LAYOUTS.length] as (typeof LAYOUTS)[number]
+  const steps = Array.from(
+    { length: rng.below(4) },
+    (): Step => ({
+      kind: oneOf(rng, ['crash', 'crash-at-write', 'crash-at-write', 'second-operator']),
+      survivor: rng.below(layout.survivors),
+      afterMs: rng.below(5000),
+      operations: 1 + rng.below(50),
+    }),
+  )
+  return { seed, ...layout, restarts: seed % 2 === 1, replacesEarly: seed % 3 === 0, steps }
+}

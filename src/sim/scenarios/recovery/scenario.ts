@@ -1,0 +1,242 @@
+// Recovery scenario: most brokers are lost for good, and an operator follows the runbook.
+
+import type { Hashes } from '../../../base/hashes.ts'
+import type { EastGuardClient } from '../../../client/client.ts'
+import type { RecoveryReport } from '../../../model/cluster/recovery.ts'
+import { CLUSTER_SHARD } from '../../../model/cluster/shards.ts'
+import type { NodeId } from '../../../model/ids.ts'
+import type { Machine } from '../../machine.ts'
+import { type Loop, Simulation } from '../../simulation.ts'
+import { expected } from '../combined/context.ts'
+import { Brokers } from '../zones/brokers.ts'
+import { Clients } from '../zones/clients.ts'
+import { History } from './history.ts'
+import type { RecoveryPlan, Step } from './plan.ts'
+
+interface Outcome {
+  readonly violations: readonly string[]
+  readonly story: readonly string[]
+  readonly counts: Readonly<Record<string, number>>
+}
+
+const POLL_MS = 500
+const WAIT_MS = 120_000
+/** Long enough for fail-overs, and for the others to declare a broker dead. */
+const DETECTION_MS = 15_000
+const RUN_MS_MAX = 900_000
+
+export function runRecovery(plan: RecoveryPlan, loop: Loop, hashes: Hashes): Promise<Outcome> {
+  return new RecoveryRun(plan, loop, hashes).run()
+}
+
+class RecoveryRun extends Simulation {
+  private readonly plan: RecoveryPlan
+  private readonly brokers: Brokers
+  private readonly history: History
+  private readonly counts = { 'interrupted recoveries': 0, 'refused returns': 0 }
+  private survivors: readonly Machine[] = []
+  private lost: readonly number[] = []
+  private isRecovering = false
+
+  constructor(plan: RecoveryPlan, loop: Loop, hashes: Hashes) {
+    super(plan.seed, loop)
+    this.plan = plan
+    this.history = new History(this.world.clock, plan)
+    this.brokers = new Brokers(
+      this.world,
+      {
+        zones: ' '.repeat(plan.brokers),
+        repairDelayMs: RUN_MS_MAX,
+        hashes,
+        adjust: (settings) => ({
+          ...settings,
+          metadataRecovery: this.isRecovering,
+          ...(settings.membership && {
+            membership: { ...settings.membership, metadataReplicationFactor: plan.voters },
+          }),
+        }),
+      },
+      this,
+    )
+  }
+
+  async run(): Promise<Outcome> {
+    for (const machine of this.brokers.machines) machine.start()
+    await this.untilAll('the operator', [this.operate()], RUN_MS_MAX)
+    return {
+      violations: this.violations,
+      story: this.story,
+      counts: { ...this.counts, ...this.history.counts },
+    }
+  }
+
+  private async operate(): Promise<void> {
+    const { brokers, history, plan } = this
+    await this.caughtUp()
+    await this.withClient((client) => history.use(client, 'early'))
+    await this.caughtUp()
+    await this.pause(2000)
+    this.chooseSurvivors()
+    const nodes = this.lost.map((broker) => brokers.machine(broker).nodeId as NodeId)
+    await this.lagAndLose()
+    const report = await this.recover(nodes)
+    this.trace(`operator: ${JSON.stringify(report)}`)
+    if (plan.restarts) await this.restartSurvivors()
+    if (!plan.replacesEarly) await this.returnAndReplace(report)
+    await this.caughtUp()
+    await this.withClient(async (client) => {
+      if (!report.isNeeded)
+        for (const node of nodes) await client.admin().setBrokerRole(node, 'removed')
+      await history.export(client)
+      await history.takeProducerIds(client)
+      await history.check(client, report)
+      await client.admin().resumeCollection()
+      await this.waitFor(
+        'the cluster is healthy',
+        async () => (await client.admin().listAlerts())[0]?.message,
+      )
+      await history.check(client, report)
+    })
+    await this.waitFor('the files of missing topics are deleted', async () =>
+      this.survivors
+        .flatMap(({ disk }) => disk.paths())
+        .find((path) => history.missingTopics.some((topic) => path.includes(`/${topic}-`))),
+    )
+    const clients = new Clients(this.world.clock, brokers)
+    await clients.start()
+    await clients.check((error) => this.trace(`clients: ${error}`))
+  }
+
+  /** The first one votes in shard 0, without which there is no recovery. */
+  private chooseSurvivors(): void {
+    const { machines } = this.brokers
+    const voters = machines[0]?.shards?.stateMachineOf(CLUSTER_SHARD).members?.voters ?? []
+    const first = machines.findIndex(
+      ({ nodeId }) => nodeId === voters[this.plan.seed % voters.length],
+    )
+    const order = machines.map((_, i) => (first + i) % machines.length)
+    this.survivors = order
+      .slice(0, this.plan.survivors)
+      .map((broker) => this.brokers.machine(broker))
+    this.lost = order.slice(this.plan.survivors)
+  }
+
+  private async lagAndLose(): Promise<void> {
+    const { brokers, history, plan } = this
+    const lagging = this.survivors.slice(0, plan.lagging)
+    const clients = Array.from({ length: 9 }, (_, i) => `client-${i}`)
+    for (const { host } of lagging) {
+      for (const other of [...brokers.machines.map((machine) => machine.host), ...clients]) {
+        if (other === host) continue
+        this.world.network.cut(host, other)
+        this.world.network.cut(other, host)
+      }
+    }
+    if (lagging.length > 0) await this.pause(DETECTION_MS)
+    history.isUnwitnessed = plan.lagging === plan.survivors
+    await this.withClient((client) => history.use(client, 'late'))
+    const writing = history.writeAll(brokers.connect().producer({ deliveryTimeoutMs: 8000 }), 100)
+    await this.pause(plan.seed % 100)
+    for (const broker of this.lost) brokers.powerOff(broker)
+    await Promise.allSettled([writing, this.pause(DETECTION_MS)])
+    history.isUnwitnessed = false
+    this.isRecovering = true
+    this.world.network.calm()
+    if (plan.restarts) await this.restartSurvivors()
+    if (plan.replacesEarly) for (const broker of this.lost) brokers.bringBack(broker, 'empty')
+  }
+
+  private async recover(nodes: readonly NodeId[]): Promise<RecoveryReport> {
+    const call = (dryRun: boolean): Promise<RecoveryReport> =>
+      this.withClient((client) => client.admin().recoverMetadata(nodes, { dryRun }))
+    const persist = async (dryRun: boolean): Promise<RecoveryReport> => {
+      let report: RecoveryReport | undefined
+      await this.waitFor('the recovery answers', async () => {
+        report = await call(dryRun)
+        return undefined
+      })
+      return report as RecoveryReport
+    }
+    const { isNeeded } = await persist(true)
+    for (const step of this.plan.steps) {
+      const attempt = (): Promise<unknown> =>
+        call(false).catch((error: unknown) => {
+          this.trace(`operator: ${expected(error, 'RECOVERY_REFUSED').message}`)
+          this.counts['interrupted recoveries']++
+        })
+      await Promise.all([attempt(), this.disturb(step, attempt)])
+      for (const machine of this.survivors) machine.clearFaults()
+      await this.survivorsReady()
+    }
+    const report = await persist(false)
+    this.isRecovering = false
+    return { ...report, isNeeded }
+  }
+
+  private async disturb(
+    { kind, survivor, afterMs, operations }: Step,
+    attempt: () => Promise<unknown>,
+  ): Promise<void> {
+    const machine = this.survivors[survivor] as Machine
+    const crash = (): void => machine.kill({ keepUnsynced: false }, POLL_MS, 'crashes')
+    if (kind === 'crash-at-write') return machine.crashAfter(operations, crash)
+    await this.pause(afterMs)
+    if (kind === 'crash') crash()
+    else await attempt()
+  }
+
+  /** Together, the lost brokers are a majority of the old cluster. */
+  private async returnAndReplace({ isNeeded }: RecoveryReport): Promise<void> {
+    const { brokers, lost } = this
+    for (const broker of isNeeded ? lost : []) {
+      const machine = brokers.machine(broker)
+      machine.restore(machine.disk.snapshot(), 0, 'at its loss')
+      brokers.bringBack(broker, 'intact')
+      this.counts['refused returns']++
+    }
+    await this.waitFor(
+      'the lost brokers refuse to run',
+      async () =>
+        lost.map((broker) => brokers.machine(broker)).find(({ refuses }) => isNeeded && !refuses)
+          ?.host,
+    )
+    for (const broker of lost) brokers.bringBack(broker, 'empty')
+  }
+
+  private restartSurvivors(): Promise<void> {
+    for (const machine of this.survivors) machine.kill({ keepUnsynced: false }, POLL_MS, 'crashes')
+    return this.survivorsReady()
+  }
+
+  private survivorsReady(): Promise<void> {
+    return this.waitFor(
+      'the survivors are ready',
+      async () => this.survivors.find(({ ready }) => !ready)?.host,
+    )
+  }
+
+  private caughtUp(): Promise<void> {
+    return this.waitFor('all brokers have caught up', async () => this.brokers.notCaughtUp)
+  }
+
+  private async withClient<T>(work: (client: EastGuardClient) => Promise<T>): Promise<T> {
+    const client = this.brokers.connect()
+    try {
+      return await work(client)
+    } finally {
+      await client.close()
+    }
+  }
+
+  private async waitFor(what: string, obstacle: () => Promise<string | undefined>): Promise<void> {
+    const deadline = this.world.clock.monotonic() + WAIT_MS
+    for (; ; await this.pause(POLL_MS)) {
+      const found = await obstacle().catch(
+        (error: unknown) => expected(error, 'RECOVERY_REFUSED').message,
+      )
+      if (found === undefined) return this.trace(`operator: ${what}`)
+      if (this.world.clock.monotonic() > deadline)
+        throw new Error(`timed out waiting until ${what}: ${found}`)
+    }
+  }
+}

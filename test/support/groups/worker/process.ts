@@ -1,0 +1,45 @@
+// Starts main.ts and reports the records that it processes.
+
+import { type ChildProcess, spawn } from 'node:child_process'
+import { createInterface } from 'node:readline'
+import { fileURLToPath } from 'node:url'
+import { pause } from '../../time.ts'
+
+const MAIN = fileURLToPath(new URL('main.js', import.meta.url))
+const WAIT_MS = 120_000
+
+export class WorkerProcess {
+  readonly child: ChildProcess
+  records = 0
+
+  constructor(
+    args: readonly string[],
+    onRecord?: (partition: number, offset: number, epoch: number) => void,
+  ) {
+    const child = spawn(process.execPath, [MAIN, ...args], { stdio: ['pipe', 'pipe', 'inherit'] })
+    this.child = child
+    createInterface({ input: child.stdout }).on('line', (line) => {
+      const [partition, offset, epoch] = line.split(' ')
+      this.records++
+      onRecord?.(Number(partition), Number(offset), Number(epoch))
+    })
+  }
+
+  /** Resolves when the worker has processed another record. */
+  progress(): Promise<void> {
+    const before = this.records
+    return until(() => {
+      if (this.child.exitCode !== null) throw new Error('the worker has failed')
+      return this.records > before
+    })
+  }
+
+  kill(): void {
+    this.child.kill('SIGKILL')
+  }
+}
+
+export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
+  for (const endMs = performance.now() + WAIT_MS; !(await condition()); await pause(5))
+    if (performance.now() > endMs) throw new Error(`timed out waiting for ${String(condition)}`)
+}
