@@ -9,13 +9,15 @@
 // A failed start is retried, and is a violation unless a fault was injected during it. A broker
 // that is refused because its disk is a stale copy stays down.
 
+import { assert } from '../base/assert.ts'
 import type { EastGuardError } from '../base/errors.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Disk } from '../ports/disk.ts'
+import type { Metrics } from '../ports/metrics.ts'
 import type { ObjectStore } from '../ports/object-store.ts'
 import { startServer } from '../server/server.ts'
-import type { RunningBroker, ServerOptions, ServerSettings } from '../server/types.ts'
+import type { RunningBroker, ServerOptions, ServerPorts, ServerSettings } from '../server/types.ts'
 import type { Crash, DiskImage, SimDisk } from './ports/disk.ts'
 import type { FaultPlan } from './ports/disk-faults.ts'
 import type { LogLine } from './ports/log.ts'
@@ -24,12 +26,13 @@ import { subDisk } from './ports/sub-disk.ts'
 import type { SimProcess } from './process.ts'
 import type { DiskTiming, World } from './world.ts'
 
-/** Maximum latency of a healthy disk. */
 const CALM_LATENCY_MS = 1
 /** Delay before restarting a broker that exited. */
 const RESTART_MS = 50
 const START_MS_MAX = 20_000
 const STOP_MS_MAX = 20_000
+const FOREVER_MS = Number.POSITIVE_INFINITY
+const KEEP_UNSYNCED: Crash = { keepUnsynced: true }
 
 /** Acceptable start-up errors when files are corrupt. */
 const DAMAGE: ReadonlySet<string> = new Set([
@@ -52,6 +55,10 @@ export interface MachineOptions {
   readonly auth?: ServerOptions['auth']
   /** Connects a process, whose clock it gets, to an object store. */
   readonly openObjectStore?: ((url: string, clock: Clock) => ObjectStore) | undefined
+  /** Replaces some ports of each new process. */
+  readonly ports?: (ports: ServerPorts) => Partial<ServerPorts>
+  /** Maximum latency of the disk while it is healthy. Default: 1. */
+  readonly diskLatencyMs?: number
   /** Defaults to a clock without skew. */
   readonly clock?: MachineClock
   /** A start that takes longer is reported as a violation. */
@@ -62,10 +69,14 @@ export interface MachineOptions {
   readonly mayStart?: () => boolean
   /** Called on a fatal broker error, before the restart. */
   readonly onFatal?: (error: Error) => void
+  readonly onLog?: (line: LogLine) => void
 }
 
 export class Machine {
   readonly host: string
+  readonly clock: MachineClock
+  /** A change applies from the next start. */
+  options: MachineOptions
   disk: SimDisk
   /** Undefined until the broker reports its id, and again after a wipe. */
   nodeId: NodeId | undefined
@@ -73,10 +84,9 @@ export class Machine {
   private readonly timing: DiskTiming
   private readonly world: World
   private readonly watcher: Watcher
-  private readonly options: MachineOptions
-  private readonly clock: MachineClock
   private process: SimProcess | undefined
   private running: RunningBroker | undefined
+  private readonly latest: { process?: SimProcess; broker?: RunningBroker } = {}
   private metadata:
     | { readonly life: SimProcess; readonly shards: RunningBroker['shards'] }
     | undefined
@@ -97,7 +107,7 @@ export class Machine {
     this.options = options
     this.clock = options.clock ?? trueClock()
     this.watcher = watcher
-    this.timing = { latencyMs: CALM_LATENCY_MS, onOperation: () => this.onDiskOperation() }
+    this.timing = { latencyMs: this.calmLatencyMs, onOperation: () => this.onDiskOperation() }
     this.disk = world.disk(this.timing)
   }
 
@@ -105,6 +115,22 @@ export class Machine {
   get shards(): RunningBroker['shards'] | undefined {
     const part = this.metadata
     return part?.life.alive === true && !part.life.paused ? part.shards : undefined
+  }
+
+  /** The broker that became ready last. It may have ended since. */
+  get broker(): RunningBroker {
+    assert(this.latest.broker !== undefined, `a broker has started on ${this.host}`)
+    return this.latest.broker
+  }
+
+  /** The process that started last. It may have ended since. */
+  get lastProcess(): SimProcess {
+    assert(this.latest.process !== undefined, `a process has started on ${this.host}`)
+    return this.latest.process
+  }
+
+  get metrics(): Metrics {
+    return this.lastProcess.ports.metrics
   }
 
   get memory(): RunningBroker['memory'] | undefined {
@@ -124,8 +150,34 @@ export class Machine {
     return this.running === undefined ? 'the broker is not ready' : this.running.notCaughtUp()
   }
 
+  /** Starts the broker unless it runs, and again after each start that fails. */
   start(): void {
     if (this.process !== undefined || this.options.mayStart?.() === false) return
+    const faultsBefore = this.disk.failures
+    void this.launch((life, { code, message }) => {
+      const isCopy = this.restored && code === 'DATA_DIR_MISMATCH'
+      if (isCopy || (this.flipped && DAMAGE.has(code))) {
+        this.refused = true
+        this.trace(`refuses to start: ${code} ${message}`)
+        return
+      }
+      if (this.disk.failures === faultsBefore) {
+        this.watcher.violation(`${this.host} failed to start: ${code ?? ''} ${message}`)
+      }
+      this.onExit(life, `the start failed: ${code ?? ''} ${message}`)
+    })
+  }
+
+  /** Resolves when the broker is ready. If the start fails, it rejects and the broker stays down. */
+  startOnce(): Promise<void> {
+    assert(this.process === undefined, `the broker on ${this.host} is down`)
+    return this.launch((_, error) => {
+      this.kill(KEEP_UNSYNCED, FOREVER_MS, `exits, the start failed: ${error.message}`)
+      throw error
+    })
+  }
+
+  private launch(onFailed: (life: SimProcess, error: EastGuardError) => void): Promise<void> {
     const start = ++this.starts
     this.refused = false
     const { settings, onStart, startMsMax = START_MS_MAX } = this.options
@@ -137,7 +189,7 @@ export class Machine {
       this.clock,
     )
     this.process = life
-    const faultsBefore = this.disk.failures
+    this.latest.process = life
     const startMs = this.world.clock.monotonic()
     this.trace('starts')
     const late = this.world.clock.after(startMsMax, () => {
@@ -148,9 +200,10 @@ export class Machine {
     const open = this.options.openObjectStore
     const openObjectStore = open && (async (url: string) => open(url, life.ports.clock))
     const openDisk = (dir: string): Disk => subDisk(life.disk, dir)
-    startServer({
+    const ports = { ...life.ports, disk: life.disk, openDisk, openObjectStore }
+    return startServer({
       auth: this.options.auth,
-      ports: { ...life.ports, disk: life.disk, openDisk, openObjectStore },
+      ports: { ...ports, ...this.options.ports?.(ports) },
       // Simulations have few segments, so half of the seeds pack even a single one.
       settings: { packSegmentsMin: this.world.seed % 2 === 1 ? 1 : undefined, ...settings() },
       version: '0.0.0',
@@ -169,35 +222,25 @@ export class Machine {
         late.cancel()
         if (!life.alive) return
         this.running = running
+        this.latest.broker = running
         this.clusterId = running.clusterId
         const elapsedMs = Math.round(this.world.clock.monotonic() - startMs)
         this.trace(`ready after ${elapsedMs} ms`)
       },
       (error: unknown) => {
         late.cancel()
-        if (!life.alive) return
-        const { code, message } = error as EastGuardError
-        const isCopy = this.restored && code === 'DATA_DIR_MISMATCH'
-        if (isCopy || (this.flipped && DAMAGE.has(code))) {
-          this.refused = true
-          this.trace(`refuses to start: ${code} ${message}`)
-          return
-        }
-        if (this.disk.failures === faultsBefore) {
-          this.watcher.violation(`${this.host} failed to start: ${code ?? ''} ${message}`)
-        }
-        this.onExit(life, `the start failed: ${code ?? ''} ${message}`)
+        if (life.alive) onFailed(life, error as EastGuardError)
       },
     )
   }
 
   /** Kills the process. `crash` determines which unsynced bytes survive. */
-  kill(crash: Crash, downMs: number, how: string): void {
+  kill(crash: Crash = KEEP_UNSYNCED, downMs: number = FOREVER_MS, how: string = 'is killed'): void {
     this.end(crash, downMs, how, (life) => life.kill(crash))
   }
 
   /** Cuts the power. Peers receive no resets or responses until the restart. */
-  powerOff(crash: Crash, downMs: number, how: string): void {
+  powerOff(crash: Crash, downMs: number = FOREVER_MS, how: string = 'loses power'): void {
     this.end(crash, downMs, how, (life) => life.powerOff(crash))
     this.world.network.powerOff(this.host)
   }
@@ -209,6 +252,7 @@ export class Machine {
     else kill(this.process)
     this.process = undefined
     this.running = undefined
+    if (downMs === FOREVER_MS) return
     const starts = this.starts
     this.world.clock.after(downMs, () => {
       if (this.starts === starts) this.start()
@@ -230,7 +274,7 @@ export class Machine {
   }
 
   /** Kills the broker and replaces its disk with an empty one. */
-  wipe(downMs: number): void {
+  wipe(downMs: number = FOREVER_MS): void {
     this.kill({ keepUnsynced: false }, downMs, 'loses its disk and gets an empty one')
     this.disk = this.world.disk(this.timing)
     this.nodeId = undefined
@@ -278,7 +322,7 @@ export class Machine {
   }
 
   /** Ends the broker as SIGTERM does, runs `down`, then lets it start again. */
-  stop(downMs: number, down: () => void = () => {}): Promise<void> {
+  stop(downMs: number = FOREVER_MS, down: () => void = () => {}): Promise<void> {
     const { process: life, running } = this
     if (life === undefined || running === undefined) return Promise.resolve()
     this.trace('is asked to stop')
@@ -294,7 +338,7 @@ export class Machine {
       () => {
         late.cancel()
         if (!life.alive) return
-        this.kill({ keepUnsynced: true }, downMs, 'has stopped')
+        this.kill(KEEP_UNSYNCED, downMs, 'has stopped')
         down()
       },
       (error: unknown) => {
@@ -302,7 +346,7 @@ export class Machine {
         if (!life.alive) return
         if (this.disk.failures === faultsBefore)
           this.watcher.violation(`a stop failed: ${String(error)}`)
-        this.kill({ keepUnsynced: true }, downMs, `stopped with ${String(error)}`)
+        this.kill(KEEP_UNSYNCED, downMs, `stopped with ${String(error)}`)
       },
     )
   }
@@ -315,7 +359,7 @@ export class Machine {
   slowDown(latencyMs: number, forMs: number): void {
     this.timing.latencyMs = latencyMs
     this.world.clock.after(forMs, () => {
-      this.timing.latencyMs = CALM_LATENCY_MS
+      this.timing.latencyMs = this.calmLatencyMs
     })
   }
 
@@ -350,12 +394,16 @@ export class Machine {
   /** Ends all faults, and resumes or starts the broker. */
   clearFaults(): void {
     this.plannedCrash = undefined
-    this.timing.latencyMs = CALM_LATENCY_MS
+    this.timing.latencyMs = this.calmLatencyMs
     this.disk.capacityBytes = Number.POSITIVE_INFINITY
     for (const takeBack of this.planned) takeBack()
     if (this.process?.paused === true) this.trace('resumes')
     this.process?.resume()
     this.start()
+  }
+
+  private get calmLatencyMs(): number {
+    return this.options.diskLatencyMs ?? CALM_LATENCY_MS
   }
 
   private trace(what: string): void {
@@ -366,7 +414,9 @@ export class Machine {
     this.watcher.trace(`disk of ${this.host}: ${what}`)
   }
 
-  private onLogLine({ level, message, fields }: LogLine): void {
+  private onLogLine(line: LogLine): void {
+    this.options.onLog?.(line)
+    const { level, message, fields } = line
     if (level === 'debug') return
     // Its client sees only a closed connection, and retries.
     if (level === 'error' && message.startsWith('a Kafka request failed'))
@@ -380,7 +430,7 @@ export class Machine {
     if (this.process !== life) return
     // The callbacks of this turn still run, as in a process that is about to exit.
     this.world.clock.nextTurn(() => {
-      if (this.process === life) this.kill({ keepUnsynced: true }, RESTART_MS, `exits, ${reason}`)
+      if (this.process === life) this.kill(KEEP_UNSYNCED, RESTART_MS, `exits, ${reason}`)
     })
   }
 

@@ -7,6 +7,7 @@ import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { DELETE_GROUPS } from '../../../src/wire/kafka/messages/delete-groups.ts'
 import { DELETE_RECORDS } from '../../../src/wire/kafka/messages/delete-records.ts'
 import { LEAVE_GROUP } from '../../../src/wire/kafka/messages/leave-group.ts'
+import { outcomeOf, topicGrant } from '../../support/access.ts'
 import {
   connectKafka,
   joinGroup,
@@ -15,7 +16,7 @@ import {
   scram,
   securedKafka,
 } from './kafka-support.ts'
-import { outcomeOf, type SecuredCluster, secured, topicGrant } from './support.ts'
+import { type SecuredCluster, secured } from './support.ts'
 
 function records(c: SecuredCluster, audit: string): LogFields[] {
   return c.logs.map(({ fields }) => fields).filter((fields) => fields['audit'] === audit)

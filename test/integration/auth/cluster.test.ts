@@ -11,7 +11,8 @@ import { whoami } from '../../../src/wire/native/access.ts'
 import { fetch } from '../../../src/wire/native/fetch.ts'
 import { requestFrame } from '../../../src/wire/native/header.ts'
 import { hello } from '../../../src/wire/native/hello.ts'
-import { login, outcomeOf, PASSWORD, REQUIRED, secured, topicGrant } from './support.ts'
+import { login, outcomeOf, PASSWORD, REQUIRED, topicGrant } from '../../support/access.ts'
+import { secured } from './support.ts'
 
 const DENIED = { code: 'NOT_AUTHORIZED' }
 const FAILED = { code: 'AUTHENTICATION_FAILED' }

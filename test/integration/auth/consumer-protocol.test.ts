@@ -7,6 +7,7 @@ import { PASSWORD, type Setup } from '../../../src/sim/scenarios/zones/brokers.t
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { OFFSET_FETCH } from '../../../src/wire/kafka/messages/offset-fetch.ts'
 import { TXN_OFFSET_COMMIT } from '../../../src/wire/kafka/messages/txn-offset-commit.ts'
+import { groupGrant, LEVEL_1, topicGrant } from '../../support/access.ts'
 import { describeGroup, groupId, RawConsumer, settle } from '../../support/kafka/raw-consumer.ts'
 import { errorName, RawTransaction } from '../../support/kafka/raw-transaction.ts'
 import { RawClient } from '../listeners/kafka/client.ts'
@@ -19,7 +20,6 @@ import {
   securedKafka,
   singleBroker,
 } from './kafka-support.ts'
-import { groupGrant, LEVEL_1, topicGrant } from './support.ts'
 
 test("a pattern selects the topics that each member's user may describe, and follows its grants", () =>
   securedKafka(async (cluster) => {

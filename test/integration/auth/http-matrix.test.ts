@@ -5,10 +5,11 @@ import { test } from 'node:test'
 import type { Credentials } from '../../../src/client/admin/access-api.ts'
 import { ROUTES } from '../../../src/listeners/http/routes.ts'
 import type { HttpRequest } from '../../../src/ports/http.ts'
+import { login, outcomeOf, PASSWORD, REQUIRED, topicGrant } from '../../support/access.ts'
 import { HttpClient, nextEvent, WITH_HTTP, withHttp } from '../listeners/http/client.ts'
 import { securedKafka } from './kafka-support.ts'
 import { checkOperation, type MatrixCase, NAME } from './matrix.ts'
-import { login, outcomeOf, PASSWORD, REQUIRED, type SecuredCluster, topicGrant } from './support.ts'
+import { type SecuredCluster } from './support.ts'
 import { beginTransaction } from './transaction-support.ts'
 
 const RESET = { topic: NAME, to: 'earliest' }

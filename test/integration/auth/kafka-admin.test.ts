@@ -11,16 +11,10 @@ import { DESCRIBE_CLIENT_QUOTAS } from '../../../src/wire/kafka/messages/describ
 import { DESCRIBE_CLUSTER } from '../../../src/wire/kafka/messages/describe-cluster.ts'
 import { DESCRIBE_GROUPS } from '../../../src/wire/kafka/messages/describe-groups.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
+import { groupGrant, hashes, LEVEL_1, PASSWORD, topicGrant } from '../../support/access.ts'
 import type { RawClient } from '../listeners/kafka/client.ts'
 import { ACL, connectKafka, errorIn, loggedIn, scram, securedKafka } from './kafka-support.ts'
-import {
-  groupGrant,
-  hashes,
-  LEVEL_1,
-  PASSWORD,
-  type SecuredCluster,
-  topicGrant,
-} from './support.ts'
+import { type SecuredCluster } from './support.ts'
 
 const NOT_ASKED = -(2 ** 31)
 const salt = new Uint8Array(16)

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { brokerHost } from '../../../src/sim/settings.ts'
+import { groupGrant, REQUIRED, topicGrant } from '../../support/access.ts'
 import { batchAt, poll, send, timestampsIn } from '../../support/kafka/partition.ts'
 import { errorName, RawTransaction } from '../../support/kafka/raw-transaction.ts'
 import { RawClient } from '../listeners/kafka/client.ts'
 import { joinGroup, scram, singleBroker } from './kafka-support.ts'
-import { groupGrant, REQUIRED, secured, topicGrant } from './support.ts'
+import { secured } from './support.ts'
 import { idGrant } from './transaction-support.ts'
 
 const KAFKA = { port: 9092, advertisePort: 0, requestBytesMax: 2 ** 20, autoCreateTopics: false }

@@ -54,6 +54,7 @@ import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
 import { SYNC_GROUP } from '../../../src/wire/kafka/messages/sync-group.ts'
 import { TXN_OFFSET_COMMIT } from '../../../src/wire/kafka/messages/txn-offset-commit.ts'
 import type { ApiSchema, Encodable } from '../../../src/wire/kafka/schema.ts'
+import { topicGrant } from '../../support/access.ts'
 import { batchAt } from '../../support/kafka/partition.ts'
 import {
   errorName,
@@ -73,7 +74,7 @@ import {
   singleBroker,
 } from './kafka-support.ts'
 import { checkOperation, type MatrixCase, NAME, type Target } from './matrix.ts'
-import { type SecuredCluster, topicGrant } from './support.ts'
+import { type SecuredCluster } from './support.ts'
 
 /** The protocol has no response for a caller without a login, so a disconnect stands for it. */
 type Connection = Promise<{ readonly client: RawClient; readonly ifClosed: string }>

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { requestFrame } from '../../../src/sim/workloads/kafka-client.ts'
 import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
+import { topicGrant } from '../../support/access.ts'
 import {
   batchAt,
   first,
@@ -11,7 +12,6 @@ import {
   timestampsIn,
 } from '../../support/kafka/partition.ts'
 import { loggedIn, securedKafka } from './kafka-support.ts'
-import { topicGrant } from './support.ts'
 
 const BATCHES = 200
 const RATE = 1024

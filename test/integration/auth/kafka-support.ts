@@ -10,9 +10,10 @@ import { JOIN_GROUP } from '../../../src/wire/kafka/messages/join-group.ts'
 import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts'
 import { SASL_AUTHENTICATE } from '../../../src/wire/kafka/messages/sasl-authenticate.ts'
 import { SASL_HANDSHAKE } from '../../../src/wire/kafka/messages/sasl-handshake.ts'
+import { hashes, PASSWORD, REQUIRED } from '../../support/access.ts'
 import type { Connections } from '../../support/kafka/raw-transaction.ts'
 import { RawClient } from '../listeners/kafka/client.ts'
-import { hashes, PASSWORD, REQUIRED, type SecuredCluster, secured } from './support.ts'
+import { type SecuredCluster, secured } from './support.ts'
 
 export const MECHANISM = 'SCRAM-SHA-512'
 const ADDRESS = { host: brokerHost(0), port: 9092 }

@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { GrantSpec } from '../../../src/client/admin/access-api.ts'
+import { topicGrant } from '../../support/access.ts'
 import { RawTransaction } from '../../support/kafka/raw-transaction.ts'
 import { loggedIn, securedKafka, singleBroker } from './kafka-support.ts'
-import { type SecuredCluster, topicGrant } from './support.ts'
+import { type SecuredCluster } from './support.ts'
 
 const FRESH = { producerId: -1, producerEpoch: -1 }
 

@@ -18,6 +18,7 @@ import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts
 import { SASL_AUTHENTICATE } from '../../../src/wire/kafka/messages/sasl-authenticate.ts'
 import { SASL_HANDSHAKE } from '../../../src/wire/kafka/messages/sasl-handshake.ts'
 import { KafkaWriter } from '../../../src/wire/kafka/primitives.ts'
+import { hashes, PASSWORD, topicGrant } from '../../support/access.ts'
 import {
   ACL,
   ANY_ACL,
@@ -28,7 +29,6 @@ import {
   scram,
   securedKafka,
 } from './kafka-support.ts'
-import { hashes, PASSWORD, topicGrant } from './support.ts'
 
 test('a failed or misordered SASL exchange gets its error code and a disconnect', () =>
   securedKafka(async (cluster) => {

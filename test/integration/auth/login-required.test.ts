@@ -10,8 +10,8 @@ import { type Services, secureApi } from '../../../src/broker/secure-api.ts'
 import { NO_QUOTA } from '../../../src/model/access/types.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import { simWorld } from '../../../src/sim/world.ts'
+import { outcomeOf, REQUIRED } from '../../support/access.ts'
 import { MemoryMetadata } from '../../support/broker/harness.ts'
-import { outcomeOf, REQUIRED } from './support.ts'
 
 type Call = (context: RequestContext, ...args: unknown[]) => unknown
 

@@ -11,8 +11,8 @@ import { newCredentials, newToken } from '../../../src/model/access/credentials.
 import { NO_QUOTA } from '../../../src/model/access/types.ts'
 import type { LogLine } from '../../../src/sim/ports/log.ts'
 import { simWorld } from '../../../src/sim/world.ts'
+import { hashes, outcomeOf, PASSWORD, REQUIRED } from '../../support/access.ts'
 import { MemoryMetadata } from '../../support/broker/harness.ts'
-import { hashes, outcomeOf, PASSWORD, REQUIRED } from './support.ts'
 
 const FAILED = { code: 'AUTHENTICATION_FAILED' }
 

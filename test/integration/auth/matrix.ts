@@ -10,7 +10,8 @@ import {
   type ResourceType,
 } from '../../../src/model/access/types.ts'
 import type { NodeId, TopicId } from '../../../src/model/ids.ts'
-import { login, type SecuredCluster } from './support.ts'
+import { login } from '../../support/access.ts'
+import { type SecuredCluster } from './support.ts'
 
 /** The name of a critical topic, of a group and of a user. */
 export const NAME = 'payments'

@@ -72,10 +72,11 @@ import {
   initTransactions,
   listTransactions,
 } from '../../../src/wire/native/transactions.ts'
+import { login, outcomeOf } from '../../support/access.ts'
 import { gzipBatch } from '../../support/batches.ts'
 import { securedKafka } from './kafka-support.ts'
 import { checkOperation, type MatrixCase, NAME, type Target } from './matrix.ts'
-import { login, outcomeOf, type SecuredCluster, secured } from './support.ts'
+import { type SecuredCluster, secured } from './support.ts'
 import { beginTransaction } from './transaction-support.ts'
 
 interface Case extends MatrixCase<BrokerConnection> {

@@ -5,8 +5,8 @@ import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { EMPTY, fromUtf8 } from '../../../src/base/bytes.ts'
 import { JWT_BYTES_MAX } from '../../../src/model/access/oidc.ts'
+import { outcomeOf, REQUIRED, topicGrant } from '../../support/access.ts'
 import { APP, LIFETIME_MS, REFRESH_MS, TOLERANCE_MS, withOidc } from './oidc-support.ts'
-import { outcomeOf, REQUIRED, topicGrant } from './support.ts'
 
 const SESSION_MS = LIFETIME_MS + TOLERANCE_MS
 

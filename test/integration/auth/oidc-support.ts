@@ -9,16 +9,9 @@ import type { ClientPorts } from '../../../src/client/ports.ts'
 import type { KeySet, KeySource } from '../../../src/ports/oidc.ts'
 import type { ServerSettings } from '../../../src/server/types.ts'
 import { brokerHost } from '../../../src/sim/settings.ts'
+import { groupGrant, hashes, outcomeOf, REQUIRED, topicGrant } from '../../support/access.ts'
 import { HttpClient, WITH_HTTP } from '../listeners/http/client.ts'
-import {
-  groupGrant,
-  hashes,
-  outcomeOf,
-  REQUIRED,
-  type SecuredCluster,
-  secured,
-  topicGrant,
-} from './support.ts'
+import { type SecuredCluster, secured } from './support.ts'
 
 export const LIFETIME_MS = 10_000
 export const TOLERANCE_MS = 2000

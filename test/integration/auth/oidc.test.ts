@@ -8,6 +8,7 @@ import { loginApi } from '../../../src/broker/auth/login.ts'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { NO_QUOTA } from '../../../src/model/access/types.ts'
 import { simWorld } from '../../../src/sim/world.ts'
+import { outcomeOf, PASSWORD, REQUIRED } from '../../support/access.ts'
 import { MemoryMetadata } from '../../support/broker/harness.ts'
 import { HttpClient } from '../listeners/http/client.ts'
 import {
@@ -18,7 +19,7 @@ import {
   TOLERANCE_MS,
   withOidc,
 } from './oidc-support.ts'
-import { outcomeOf, PASSWORD, REQUIRED, type SecuredCluster, secured } from './support.ts'
+import { type SecuredCluster, secured } from './support.ts'
 
 const FAILING = 'eastguard_oidc_refresh_failing'
 

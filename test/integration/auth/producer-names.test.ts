@@ -7,8 +7,6 @@ import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { DELETE_GROUPS } from '../../../src/wire/kafka/messages/delete-groups.ts'
 import { OFFSET_DELETE } from '../../../src/wire/kafka/messages/offset-delete.ts'
 import { commitOffsets } from '../../../src/wire/native/groups.ts'
-import { HttpClient } from '../listeners/http/client.ts'
-import { errorIn, joinGroup, loggedIn, resetOffset, securedKafka } from './kafka-support.ts'
 import {
   groupGrant,
   LEVEL_1,
@@ -16,10 +14,11 @@ import {
   outcomeOf,
   PASSWORD,
   REQUIRED,
-  type SecuredCluster,
-  secured,
   topicGrant,
-} from './support.ts'
+} from '../../support/access.ts'
+import { HttpClient } from '../listeners/http/client.ts'
+import { errorIn, joinGroup, loggedIn, resetOffset, securedKafka } from './kafka-support.ts'
+import { type SecuredCluster, secured } from './support.ts'
 
 const GROUP = 'producer:ledger'
 const DENIED = { code: 'NOT_AUTHORIZED' }

@@ -12,7 +12,8 @@ import {
 } from '../../../src/model/access/scram.ts'
 import { authenticate } from '../../../src/wire/native/access.ts'
 import { readRequest, responseFrame } from '../../../src/wire/native/header.ts'
-import { login, SecuredCluster } from './support.ts'
+import { login } from '../../support/access.ts'
+import { SecuredCluster } from './support.ts'
 
 // RFC 7677, section 3.
 const SERVER_NONCE = '%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0'

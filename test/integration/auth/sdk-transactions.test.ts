@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LEVEL_1, secured, topicGrant } from './support.ts'
+import { LEVEL_1, topicGrant } from '../../support/access.ts'
+import { secured } from './support.ts'
 import { idGrant } from './transaction-support.ts'
 
 const RECORD = { topic: 't', value: 'v' }

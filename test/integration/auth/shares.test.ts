@@ -7,17 +7,16 @@ import type { TopicId } from '../../../src/model/ids.ts'
 import { groupPartition } from '../../../src/model/topic/system-topics.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { groupPublish, resetOffsets } from '../../../src/wire/native/groups.ts'
-import { joinGroup, loggedIn, securedKafka } from './kafka-support.ts'
 import {
   groupGrant,
   LEVEL_1,
   login,
   outcomeOf,
   REQUIRED,
-  type SecuredCluster,
-  secured,
   topicGrant,
-} from './support.ts'
+} from '../../support/access.ts'
+import { joinGroup, loggedIn, securedKafka } from './kafka-support.ts'
+import { type SecuredCluster, secured } from './support.ts'
 
 const PARTITIONS = 64
 /** Group names that share one partition of the system topics. */

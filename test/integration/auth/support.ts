@@ -1,16 +1,12 @@
 // A secured cluster in virtual time.
 
 import assert from 'node:assert/strict'
-import { EastGuardError } from '../../../src/base/errors.ts'
-import type { Hashes } from '../../../src/base/hashes.ts'
 import type { AuthOptions } from '../../../src/broker/auth/options.ts'
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import type { Access, Credentials, GrantSpec } from '../../../src/client/admin/access-api.ts'
 import { EastGuardClient } from '../../../src/client/client.ts'
 import { BrokerConnection } from '../../../src/client/network/connection.ts'
 import { loginOf } from '../../../src/client/network/login.ts'
 import type { ClientPorts } from '../../../src/client/ports.ts'
-import { nodeHashes } from '../../../src/io/secrets/node-hashes.ts'
 import { startServer } from '../../../src/server/server.ts'
 import type { RunningBroker, ServerPorts, ServerSettings } from '../../../src/server/types.ts'
 import type { SimDisk } from '../../../src/sim/ports/disk.ts'
@@ -18,42 +14,8 @@ import type { LogLine } from '../../../src/sim/ports/log.ts'
 import { type MachineClock, trueClock } from '../../../src/sim/ports/machine-clock.ts'
 import { brokerHost, brokerSettings, membershipOf, SIZES } from '../../../src/sim/settings.ts'
 import { simWorld, type World } from '../../../src/sim/world.ts'
+import { hashes, login, PASSWORD, REQUIRED } from '../../support/access.ts'
 import { driven } from '../../support/virtual-time.ts'
-
-export const PASSWORD = 'correct horse'
-
-/** One HMAC instead of PBKDF2, which would complete in real time. */
-export const hashes: Hashes = {
-  ...nodeHashes,
-  deriveKey: async (name, password, salt) => nodeHashes.hmac(name, Buffer.from(password), salt),
-}
-export const REQUIRED: AuthOptions = { mode: 'required', hashes, adminPassword: PASSWORD }
-
-export const login = (user: string): Credentials => ({ user, password: PASSWORD })
-
-export function topicGrant(operation: GrantSpec['operation'], name: string): GrantSpec {
-  return { operation, resource: 'topic', name: name.replace('*', ''), prefix: name.endsWith('*') }
-}
-
-export function groupGrant(operation: GrantSpec['operation'], name: string): GrantSpec {
-  return { ...topicGrant(operation, name), resource: 'group' }
-}
-
-/** The settings of a broker that keeps its cluster at feature level 1. */
-export const LEVEL_1: Partial<ServerSettings> = {
-  capabilities: { ...CAPABILITIES, featureLevel: 1 },
-}
-
-/** 'ok' or the error code. */
-export async function outcomeOf(work: Promise<unknown>): Promise<string> {
-  try {
-    await work
-    return 'ok'
-  } catch (error) {
-    if (error instanceof EastGuardError) return error.code
-    throw error
-  }
-}
 
 export class SecuredCluster {
   readonly world: World = simWorld(1)
@@ -170,3 +132,5 @@ export async function secured(
     await run(cluster)
   })
 }
+
+export { hashes, login, outcomeOf, PASSWORD, REQUIRED, topicGrant } from '../../support/access.ts'

@@ -5,9 +5,9 @@ import { test } from 'node:test'
 import type { ApiList } from '../../../src/model/http-api.ts'
 import { groupPartition } from '../../../src/model/topic/system-topics.ts'
 import { listTransactions } from '../../../src/wire/native/transactions.ts'
+import { login, outcomeOf } from '../../support/access.ts'
 import { HttpClient, WITH_HTTP } from '../listeners/http/client.ts'
 import { securedKafka } from './kafka-support.ts'
-import { login, outcomeOf } from './support.ts'
 import { beginTransaction, idGrant } from './transaction-support.ts'
 
 test('the SDK lists the ids of all log partitions that the caller may describe, sorted', () =>

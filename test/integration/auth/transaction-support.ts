@@ -4,8 +4,9 @@ import assert from 'node:assert/strict'
 import type { GrantSpec } from '../../../src/client/admin/access-api.ts'
 import { ADD_PARTITIONS_TO_TXN } from '../../../src/wire/kafka/messages/add-partitions-to-txn.ts'
 import { INIT_PRODUCER_ID } from '../../../src/wire/kafka/messages/init-producer-id.ts'
+import { topicGrant } from '../../support/access.ts'
 import { errorIn, loggedIn } from './kafka-support.ts'
-import { type SecuredCluster, topicGrant } from './support.ts'
+import { type SecuredCluster } from './support.ts'
 
 export function idGrant(operation: GrantSpec['operation'], name: string): GrantSpec {
   return { ...topicGrant(operation, name), resource: 'transactional-id' }

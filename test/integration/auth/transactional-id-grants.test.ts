@@ -7,8 +7,9 @@ import { showGrant } from '../../../src/model/access/grants.ts'
 import type { ApiPermissions, ApiUser } from '../../../src/model/http-api.ts'
 import { listUsers } from '../../../src/wire/native/access.ts'
 import { OPERATION } from '../../../src/wire/native/operations.ts'
+import { LEVEL_1, login, PASSWORD, REQUIRED, topicGrant } from '../../support/access.ts'
 import { HttpClient, withHttp } from '../listeners/http/client.ts'
-import { LEVEL_1, login, PASSWORD, REQUIRED, secured, topicGrant } from './support.ts'
+import { secured } from './support.ts'
 import { idGrant } from './transaction-support.ts'
 
 const GRANTS = [topicGrant('produce', 't'), idGrant('produce', 'pay-*')]

@@ -6,7 +6,8 @@ import { test } from 'node:test'
 import type { GrantSpec } from '../../../src/client/admin/access-api.ts'
 import { OPERATIONS_OF } from '../../../src/model/access/types.ts'
 import type { WalrusRequest } from '../../../src/wire/walrus/request.ts'
-import { secured, topicGrant } from './support.ts'
+import { topicGrant } from '../../support/access.ts'
+import { secured } from './support.ts'
 import { connectAs } from './walrus-support.ts'
 
 const CURSOR: GrantSpec = {

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { WalrusClient } from '../../../src/app/walrus-client.ts'
-import { REQUIRED, type SecuredCluster } from './support.ts'
+import { REQUIRED } from '../../support/access.ts'
+import { type SecuredCluster } from './support.ts'
 
 /** Restarts the first broker with this walrus_user and connects to its Walrus listener. */
 export async function connectAs(cluster: SecuredCluster, user: string): Promise<WalrusClient> {

@@ -10,7 +10,8 @@ import { Output } from '../../../src/cli/output.ts'
 import { buildProgram } from '../../../src/cli/shell/program.ts'
 import { EastGuardClient } from '../../../src/client/client.ts'
 import { MIB } from '../../../src/model/topic/policy.ts'
-import { groupGrant, login, secured, topicGrant } from '../auth/support.ts'
+import { groupGrant, login, topicGrant } from '../../support/access.ts'
+import { secured } from '../auth/support.ts'
 import { type Cluster, onCluster, TOPIC } from '../broker/maintenance/cluster.ts'
 
 /** A session on a terminal. */

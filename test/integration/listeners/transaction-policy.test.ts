@@ -3,7 +3,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { POLICY_DEFAULTS, POLICY_ROWS } from '../../../src/model/topic/policy.ts'
-import { LEVEL_1, outcomeOf, secured } from '../auth/support.ts'
+import { LEVEL_1, outcomeOf } from '../../support/access.ts'
+import { secured } from '../auth/support.ts'
 import { HttpClient, withHttp } from './http/client.ts'
 
 const DISABLED_BY_DEFAULT = {

@@ -8,9 +8,10 @@ import type { Metrics } from '../../../src/ports/metrics.ts'
 import type { SimDisk } from '../../../src/sim/ports/disk.ts'
 import { brokerHost } from '../../../src/sim/settings.ts'
 import { fetch } from '../../../src/wire/native/fetch.ts'
+import { REQUIRED, topicGrant } from '../../support/access.ts'
 import { driven } from '../../support/virtual-time.ts'
 import { projectFile } from '../../system/monitoring/prometheus.ts'
-import { REQUIRED, SecuredCluster, topicGrant } from '../auth/support.ts'
+import { SecuredCluster } from '../auth/support.ts'
 
 interface Machine {
   readonly metrics: Metrics

@@ -6,8 +6,9 @@ import { EMPTY, fromUtf8 } from '../../../src/base/bytes.ts'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { CLUSTER_SHARD } from '../../../src/model/cluster/shards.ts'
 import type { ServerSettings } from '../../../src/server/types.ts'
+import { outcomeOf, REQUIRED } from '../../support/access.ts'
 import { driven } from '../../support/virtual-time.ts'
-import { outcomeOf, REQUIRED, SecuredCluster, secured } from '../auth/support.ts'
+import { SecuredCluster, secured } from '../auth/support.ts'
 import { WITH_RESERVE } from '../listeners/kafka/client.ts'
 
 const NEWEST = CAPABILITIES.featureLevel

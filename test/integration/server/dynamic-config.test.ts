@@ -9,8 +9,9 @@ import { ALTER_CLIENT_QUOTAS } from '../../../src/wire/kafka/messages/alter-clie
 import { DESCRIBE_CLIENT_QUOTAS } from '../../../src/wire/kafka/messages/describe-client-quotas.ts'
 import { whoami } from '../../../src/wire/native/access.ts'
 import { alterConfig } from '../../../src/wire/native/config.ts'
+import { login, outcomeOf, REQUIRED, topicGrant } from '../../support/access.ts'
 import { loggedIn, securedKafka } from '../auth/kafka-support.ts'
-import { login, outcomeOf, REQUIRED, secured, topicGrant } from '../auth/support.ts'
+import { secured } from '../auth/support.ts'
 
 async function valuesOf(admin: Admin, key: string): Promise<string[]> {
   const { entries } = await admin.describeConfig()

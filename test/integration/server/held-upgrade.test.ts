@@ -7,8 +7,9 @@ import { featureLevel } from '../../../src/core/metadata/features.ts'
 import { CLUSTER_SHARD } from '../../../src/model/cluster/shards.ts'
 import type { ServerSettings } from '../../../src/server/types.ts'
 import { membershipOf } from '../../../src/sim/settings.ts'
+import { REQUIRED } from '../../support/access.ts'
 import { driven } from '../../support/virtual-time.ts'
-import { REQUIRED, SecuredCluster } from '../auth/support.ts'
+import { SecuredCluster } from '../auth/support.ts'
 
 const NEWEST = CAPABILITIES.featureLevel
 const HELD = { holdsFeatureLevel: true }

@@ -8,18 +8,11 @@ import { DESCRIBE_TRANSACTIONS } from '../../../src/wire/kafka/messages/describe
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import { listTopics } from '../../../src/wire/native/topics.ts'
+import { groupGrant, login, PASSWORD, REQUIRED, topicGrant } from '../../support/access.ts'
 import { groupId, RawConsumer, settle } from '../../support/kafka/raw-consumer.ts'
 import { RawTransaction } from '../../support/kafka/raw-transaction.ts'
 import { scram, singleBroker } from '../auth/kafka-support.ts'
-import {
-  groupGrant,
-  login,
-  PASSWORD,
-  REQUIRED,
-  type SecuredCluster,
-  secured,
-  topicGrant,
-} from '../auth/support.ts'
+import { type SecuredCluster, secured } from '../auth/support.ts'
 import { idGrant } from '../auth/transaction-support.ts'
 import { HttpClient, WITH_HTTP } from '../listeners/http/client.ts'
 import { RawClient } from '../listeners/kafka/client.ts'

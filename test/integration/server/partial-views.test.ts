@@ -5,7 +5,8 @@ import { test } from 'node:test'
 import type { Client } from '../../../src/client/api.ts'
 import { shardOfName } from '../../../src/model/cluster/shards.ts'
 import { compactTopic } from '../../../src/wire/native/records.ts'
-import { LEVEL_1, login, outcomeOf, REQUIRED, secured, topicGrant } from '../auth/support.ts'
+import { LEVEL_1, login, outcomeOf, REQUIRED, topicGrant } from '../../support/access.ts'
+import { secured } from '../auth/support.ts'
 import {
   BROKERS,
   form,

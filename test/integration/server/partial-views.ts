@@ -3,7 +3,8 @@
 import type { AuthOptions } from '../../../src/broker/auth/options.ts'
 import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
 import type { ServerSettings } from '../../../src/server/types.ts'
-import { REQUIRED, type SecuredCluster } from '../auth/support.ts'
+import { REQUIRED } from '../../support/access.ts'
+import { type SecuredCluster } from '../auth/support.ts'
 
 export const BROKERS: readonly number[] = [0, 1, 2, 3, 4]
 export const TOPICS: readonly string[] = Array.from({ length: 16 }, (_, i) => `pay-${i}`)

@@ -6,8 +6,8 @@ import type { Admin, Client } from '../../../src/client/api.ts'
 import type { NodeId } from '../../../src/model/ids.ts'
 import { Brokers, type Setup } from '../../../src/sim/scenarios/zones/brokers.ts'
 import { simWorld, type World } from '../../../src/sim/world.ts'
+import { hashes } from '../../support/access.ts'
 import { driven } from '../../support/virtual-time.ts'
-import { hashes } from '../auth/support.ts'
 
 export class ZonedCluster {
   readonly world: World = simWorld(2)

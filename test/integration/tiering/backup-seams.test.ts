@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { LEVEL_1, login, outcomeOf } from '../../support/access.ts'
 import { driven } from '../../support/virtual-time.ts'
-import { LEVEL_1, login, outcomeOf } from '../auth/support.ts'
 import { consume } from './backup-support.ts'
 import { withListeners } from './read-support.ts'
 import { viaWalrus, walrusOf } from './readers.ts'

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { login, outcomeOf, topicGrant } from '../auth/support.ts'
+import { login, outcomeOf, topicGrant } from '../../support/access.ts'
 import { recordsOf, StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
 
 test('a backup taken with a failing store outlives its topics, and another cluster only reads it', async () => {

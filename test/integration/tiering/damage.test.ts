@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { knownDamagedUploads } from '../../../src/broker/tiering/damaged-uploads.ts'
-import { outcomeOf } from '../auth/support.ts'
+import { outcomeOf } from '../../support/access.ts'
 import { type DamageCluster, SCRUBBED, withDamage } from './damage-support.ts'
 import { TIERED, valuesOf } from './support.ts'
 

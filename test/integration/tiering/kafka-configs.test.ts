@@ -6,8 +6,8 @@ import type { TopicView } from '../../../src/model/topic/metadata.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { CREATE_PARTITIONS } from '../../../src/wire/kafka/messages/create-partitions.ts'
 import { LIST_OFFSETS } from '../../../src/wire/kafka/messages/list-offsets.ts'
+import { LEVEL_1 } from '../../support/access.ts'
 import { ConfigClient, DELETE, SET } from '../../support/kafka/config-client.ts'
-import { LEVEL_1 } from '../auth/support.ts'
 import { NO_STORE, type ReadCluster, withListeners } from './read-support.ts'
 
 const { NONE, INVALID_CONFIG } = KAFKA_ERROR

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { utf8 } from '../../../src/base/bytes.ts'
 import type { BackupJobRef } from '../../../src/model/cluster/backup.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
-import { outcomeOf } from '../auth/support.ts'
+import { outcomeOf } from '../../support/access.ts'
 import {
   ABANDONED_MS,
   backupIds,

@@ -8,7 +8,7 @@ import { repairDataDir } from '../../../src/server/offline-repair.ts'
 import type { SimDisk } from '../../../src/sim/ports/disk.ts'
 import { brokerSettings, SIZES } from '../../../src/sim/settings.ts'
 import { FETCH } from '../../../src/wire/kafka/messages/fetch.ts'
-import { login, outcomeOf, REQUIRED } from '../auth/support.ts'
+import { login, outcomeOf, REQUIRED } from '../../support/access.ts'
 import { withListeners } from './read-support.ts'
 import { StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
 

@@ -3,9 +3,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ApiRecordPage } from '../../../src/model/http-api.ts'
+import { outcomeOf } from '../../support/access.ts'
 import { first } from '../../support/kafka/partition.ts'
 import { errorName } from '../../support/kafka/raw-transaction.ts'
-import { outcomeOf } from '../auth/support.ts'
 import { HttpClient } from '../listeners/http/client.ts'
 import { byPartition, type ReadCluster, type Stored, withListeners } from './read-support.ts'
 import {

@@ -6,8 +6,9 @@ import type { ObjectStoreSettings } from '../../../src/broker/common/options.ts'
 import type { Client } from '../../../src/client/api.ts'
 import type { ServerSettings } from '../../../src/server/types.ts'
 import { SimObjectStore } from '../../../src/sim/ports/object-store.ts'
+import { REQUIRED } from '../../support/access.ts'
 import { driven } from '../../support/virtual-time.ts'
-import { REQUIRED, SecuredCluster } from '../auth/support.ts'
+import { SecuredCluster } from '../auth/support.ts'
 
 export const DELETE_DELAY_MS = 2000
 export const TIERED = {

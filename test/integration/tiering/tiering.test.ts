@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../../src/base/bytes.ts'
-import { outcomeOf } from '../auth/support.ts'
+import { outcomeOf } from '../../support/access.ts'
 import { DELETE_DELAY_MS, StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
 
 test('offloaded records are read by offset and by time, also after every broker has restarted', () =>

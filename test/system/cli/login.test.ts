@@ -16,7 +16,7 @@ import { Output } from '../../../src/cli/output.ts'
 import { Clients, runCommand } from '../../../src/cli/shell/run.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
-import { login, PASSWORD } from '../../integration/auth/support.ts'
+import { login, PASSWORD } from '../../support/access.ts'
 import { issue, writeCertificate } from '../../support/certificates.ts'
 
 const dir = mkdtempSync(join(tmpdir(), 'eastguard-auth-'))

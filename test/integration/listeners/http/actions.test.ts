@@ -16,14 +16,8 @@ import type {
   ApiUser,
 } from '../../../../src/model/http-api.ts'
 import type { CompactionStatus } from '../../../../src/model/topic/compaction.ts'
-import {
-  outcomeOf,
-  PASSWORD,
-  REQUIRED,
-  type SecuredCluster,
-  secured,
-  topicGrant,
-} from '../../auth/support.ts'
+import { outcomeOf, PASSWORD, REQUIRED, topicGrant } from '../../../support/access.ts'
+import { type SecuredCluster, secured } from '../../auth/support.ts'
 import { HttpClient, WITH_HTTP, withHttp } from './client.ts'
 
 const TOPIC = '/v1/topics/t'

@@ -9,10 +9,10 @@ import { EastGuard } from '../../../../src/index.ts'
 import { RECORD_PAGE } from '../../../../src/listeners/http/schemas.ts'
 import type { ApiRecord, ApiRecordPage } from '../../../../src/model/http-api.ts'
 import { startBroker, startCluster } from '../../../../src/testing.ts'
+import { PASSWORD, topicGrant } from '../../../support/access.ts'
 import { framed, orderJson, orderWriter } from '../../../support/schema-records.ts'
 import { startSchemaRegistry } from '../../../support/schema-registry.ts'
 import { pause } from '../../../support/time.ts'
-import { PASSWORD, topicGrant } from '../../auth/support.ts'
 
 const registry = await startSchemaRegistry({ login: 'ann:hunter2' })
 after(() => registry.stop())

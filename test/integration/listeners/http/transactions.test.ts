@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ApiTransactionDetails } from '../../../../src/model/http-api.ts'
-import { login, REQUIRED, topicGrant } from '../../auth/support.ts'
+import { login, REQUIRED, topicGrant } from '../../../support/access.ts'
 import { HttpClient, withHttp } from './client.ts'
 
 test('HTTP describes a transaction, and aborts only the one that the caller has seen', () =>

@@ -15,7 +15,8 @@ import type {
   WithUsage,
 } from '../../../../src/model/http-api.ts'
 import type { TopicUsage } from '../../../../src/model/topic/usage.ts'
-import { LEVEL_1, type SecuredCluster, secured } from '../../auth/support.ts'
+import { LEVEL_1 } from '../../../support/access.ts'
+import { type SecuredCluster, secured } from '../../auth/support.ts'
 import { HttpClient, WITH_HTTP, withHttp } from './client.ts'
 
 type Topics = ApiList<WithUsage<ApiTopicSummary>>

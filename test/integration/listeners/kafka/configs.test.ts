@@ -7,6 +7,7 @@ import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { CREATE_PARTITIONS } from '../../../../src/wire/kafka/messages/create-partitions.ts'
 import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/incremental-alter-configs.ts'
+import { topicGrant } from '../../../support/access.ts'
 import { DEFAULTS, EDITS, LONG_MAX, VALUES } from '../../../support/kafka/config-answers.ts'
 import {
   APPEND,
@@ -18,7 +19,6 @@ import {
 } from '../../../support/kafka/config-client.ts'
 import { batchAt, first, locate, poll, send } from '../../../support/kafka/partition.ts'
 import { connectKafka, scram, securedKafka } from '../../auth/kafka-support.ts'
-import { topicGrant } from '../../auth/support.ts'
 import { type KafkaCluster, withKafkaCluster } from './client.ts'
 
 const { NONE, INVALID_CONFIG, INVALID_REQUEST } = KAFKA_ERROR

@@ -6,6 +6,7 @@ import { MarkerWriter } from '../../../../src/broker/transactions/marker-writer.
 import { brokerHost } from '../../../../src/sim/settings.ts'
 import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
+import { topicGrant } from '../../../support/access.ts'
 import {
   batchAt,
   first,
@@ -20,7 +21,7 @@ import {
   RawTransaction,
 } from '../../../support/kafka/raw-transaction.ts'
 import { connectKafka, loggedIn, securedKafka, singleBroker } from '../../auth/kafka-support.ts'
-import { type SecuredCluster, topicGrant } from '../../auth/support.ts'
+import { type SecuredCluster } from '../../auth/support.ts'
 import { type RawClient, WITH_RESERVE, withKafkaCluster } from './client.ts'
 
 const FRESH = { producerId: -1, producerEpoch: -1 }

@@ -16,13 +16,13 @@ import { LIST_TRANSACTIONS } from '../../../../src/wire/kafka/messages/list-tran
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
 import type { Encodable } from '../../../../src/wire/kafka/schema.ts'
+import { LEVEL_1 } from '../../../support/access.ts'
 import { batchAt, first, poll, send, withTopic } from '../../../support/kafka/partition.ts'
 import {
   type Connections,
   errorName,
   RawTransaction,
 } from '../../../support/kafka/raw-transaction.ts'
-import { LEVEL_1 } from '../../auth/support.ts'
 import { type KafkaCluster, type RawClient, withKafkaCluster } from './client.ts'
 
 const ID = 'billing'

@@ -6,10 +6,10 @@ import { RECORD_HEADERS_MAX, RecordReader } from '../../../../src/model/batch/de
 import { simCompute } from '../../../../src/sim/ports/compute.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
+import { outcomeOf, PASSWORD, REQUIRED, topicGrant } from '../../../support/access.ts'
 import { gzipBatch, manyHeadersBatch } from '../../../support/batches.ts'
 import { first, send } from '../../../support/kafka/partition.ts'
 import { connectKafka, loggedIn } from '../../auth/kafka-support.ts'
-import { outcomeOf, PASSWORD, REQUIRED, topicGrant } from '../../auth/support.ts'
 import { HttpClient } from '../http/client.ts'
 import { connectWalrus, createTopic, produceNative, withListeners } from './broker.ts'
 

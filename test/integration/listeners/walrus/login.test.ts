@@ -6,9 +6,9 @@ import { clientStreams } from '../../../../src/app/client-tls.ts'
 import { WalrusClient } from '../../../../src/app/walrus-client.ts'
 import { EastGuard } from '../../../../src/index.ts'
 import { startCluster } from '../../../../src/testing.ts'
+import { login, PASSWORD } from '../../../support/access.ts'
 import { issue, writeCertificate } from '../../../support/certificates.ts'
 import { inTempDir } from '../../../support/virtual-time.ts'
-import { login, PASSWORD } from '../../auth/support.ts'
 
 test('a client certificate decides the user, without falling back to walrus_user', (t) =>
   inTempDir(async (dir) => {

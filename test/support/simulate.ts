@@ -1,0 +1,49 @@
+// Runs a test on a simulated cluster in virtual time.
+
+import { Cluster, type ClusterSetup, settingsOf } from '../../src/sim/cluster.ts'
+import { simWorld } from '../../src/sim/world.ts'
+import { hashes } from './access.ts'
+import { driven } from './virtual-time.ts'
+
+export interface TestSetup extends ClusterSetup {
+  /** The brokers to start before the test. Default: 3. */
+  readonly brokers?: number
+  /** Default: 1. */
+  readonly seed?: number
+  /** A pause between the start of the brokers and the test. */
+  readonly warmUpMs?: number
+  /** Default: five minutes. */
+  readonly deadlineMs?: number
+}
+
+export type TestBody = (cluster: Cluster) => Promise<void>
+
+/** Simulations pack single segments on odd seeds, and a test gets the product's default. */
+const DEFAULTS: TestSetup = { hashes, keepsLogs: true, settings: { packSegmentsMin: undefined } }
+
+/**
+ * Later setups take precedence, and their `settings` are merged. A violation, such as a fatal
+ * broker error, fails the test at once.
+ */
+export function simulate(...args: [...setups: TestSetup[], body: TestBody]): Promise<void> {
+  const body = args.at(-1) as TestBody
+  const setups = [DEFAULTS, ...(args.slice(0, -1) as TestSetup[])]
+  const setup: TestSetup = Object.assign({}, ...setups)
+  const { brokers = 3, seed = 1, warmUpMs, deadlineMs = 300_000 } = setup
+  const world = simWorld(seed)
+  const run = (resolve: () => void, reject: (error: unknown) => void): void => {
+    const violation = (what: string): void => reject(new Error(what))
+    world.clock.after(deadlineMs, () => violation(`not done in ${deadlineMs} ms of virtual time`))
+    const cluster = new Cluster(
+      world,
+      { trace: () => {}, violation },
+      { ...setup, brokers: 0, settings: (broker) => settingsOf(setups, broker) },
+    )
+    cluster
+      .startAll(brokers)
+      .then(() => (warmUpMs === undefined ? undefined : cluster.sleep(warmUpMs)))
+      .then(() => body(cluster))
+      .then(resolve, reject)
+  }
+  return driven(world.clock, () => new Promise(run))
+}
