@@ -1,6 +1,6 @@
 // Bugs in src/broker/metadata/shards and the layers below it, which the cluster simulator must detect.
 
-import type { Mutation } from './storage.ts'
+import type { Mutation } from './mutate.ts'
 
 export const CLUSTER_MUTATIONS: readonly Mutation[] = [
   {

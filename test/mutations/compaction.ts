@@ -1,7 +1,7 @@
 // Bugs in compaction (docs/internals/compaction.md).
 
 import { COMPACTION } from './judges.ts'
-import type { JudgedMutation } from './storage.ts'
+import type { JudgedMutation } from './mutate.ts'
 
 export const COMPACTION_MUTATIONS: readonly JudgedMutation[] = [
   {

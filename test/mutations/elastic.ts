@@ -1,7 +1,7 @@
 // Bugs in splits and merges (docs/internals/segments.md).
 
 import { ELASTIC, type Judge } from './judges.ts'
-import type { JudgedMutation } from './storage.ts'
+import type { JudgedMutation } from './mutate.ts'
 
 function onThreeBrokers(test: string): Judge {
   return { file: 'test/integration/broker/elastic/resize.test.js', test }

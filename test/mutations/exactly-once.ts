@@ -1,6 +1,6 @@
 // Planted bugs in pipelines and named producers.
 
-import type { JudgedMutation } from './storage.ts'
+import type { JudgedMutation } from './mutate.ts'
 
 const POSITIONS = 'src/core/producers/source-positions.js'
 const TESTS = 'test/integration/groups/exactly-once.test.js'

@@ -1,6 +1,6 @@
 // Bugs that the consumer group scenario must find.
 
-import type { Mutation } from './storage.ts'
+import type { Mutation } from './mutate.ts'
 
 export const GROUP_MUTATIONS: readonly Mutation[] = [
   {

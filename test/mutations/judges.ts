@@ -51,34 +51,46 @@ export const SWIM: Judge = part('swim', 'core/swim')
 const UNCHANGED = 'build'
 const FAILED_SEED = /^seed (\d+): (?!0 violations).*\n/m
 const FAILED_TEST = /^ *not ok \d+ - (.*)\n/m
+/** Most runs are too short for inlining to repay its compile time. */
+const NODE_FLAGS = ['--no-turbo-inlining', '--max-semi-space-size=64']
 
 export interface Finding {
   readonly by: string
   /** What the judge said. */
   readonly what: string
+  readonly seed?: number
+  /** The arguments for `node` with which the unchanged code must pass. */
+  readonly control: readonly string[]
 }
 
-/** Undefined: it finds nothing wrong with the code in `dir`. */
+/** Undefined: the judge finds nothing wrong with the code in `dir`. */
 export async function findIn(
   dir: string,
   judge: Judge,
-  seeds?: number,
-  recordedSeed?: number,
+  seeds: number | undefined,
+  recordedSeed: number | undefined,
 ): Promise<Finding | undefined> {
   if ('file' in judge) {
     const flags = ['--test-reporter=tap', `--test-name-pattern=${judge.test}`]
-    await mustPass([...flags, join(UNCHANGED, judge.file)], FAILED_TEST)
     const failed = await firstFailure([...flags, join(dir, judge.file)], FAILED_TEST)
-    return failed && { by: judge.file, what: failed[0].trim() }
+    const control = [...flags, join(UNCHANGED, judge.file)]
+    return failed && { by: judge.file, what: failed[0].trim(), control }
   }
   const search = (first: number, count: number): Promise<RegExpExecArray | undefined> =>
     firstFailure(seedsOf(dir, judge, first, count), FAILED_SEED)
   const recorded = recordedSeed === undefined ? undefined : await search(recordedSeed, 1)
-  const failed = recorded ?? (await search(1, seeds ?? judge.seeds))
+  // A high seed means that the bug is rare.
+  const failed =
+    recorded ?? (await search(1, seeds ?? Math.max(judge.seeds, 4 * (recordedSeed ?? 0))))
   if (failed === undefined) return undefined
   const seed = Number(failed[1])
-  await mustPass(seedsOf(UNCHANGED, judge, seed, 1), FAILED_SEED)
-  return { by: `${judge.name}, seed ${seed}`, what: failed[0].trim() }
+  const control = seedsOf(UNCHANGED, judge, seed, 1)
+  return { by: `${judge.name}, seed ${seed}`, what: failed[0].trim(), seed, control }
+}
+
+/** What the judge says about the unchanged code, if that fails too. */
+export async function failureOfControl({ seed, control }: Finding): Promise<string | undefined> {
+  return (await firstFailure(control, seed === undefined ? FAILED_TEST : FAILED_SEED))?.[0].trim()
 }
 
 function seedsOf(
@@ -87,18 +99,8 @@ function seedsOf(
   first: number,
   count: number,
 ): readonly string[] {
-  const which = scenario === undefined ? [] : ['--scenario', scenario]
+  const which = scenario === undefined ? [] : ['--scenario', scenario, '--workers', '1']
   return [join(dir, main), ...which, '--seed', String(first), '--count', String(count)]
-}
-
-const passed = new Set<string>()
-
-async function mustPass(words: readonly string[], failure: RegExp): Promise<void> {
-  const command = words.join(' ')
-  if (passed.has(command)) return
-  const failed = await firstFailure(words, failure)
-  if (failed !== undefined) throw new Error(`${command} fails without a mutation: ${failed[0]}`)
-  passed.add(command)
 }
 
 /** Rejects when it fails without naming a seed or a test, as code does that cannot be loaded. */
@@ -107,7 +109,10 @@ function firstFailure(
   failure: RegExp,
 ): Promise<RegExpExecArray | undefined> {
   return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'inherit'] })
+    const child = spawn(process.execPath, [...NODE_FLAGS, ...words], {
+      stdio: ['ignore', 'pipe', 'inherit'],
+      env: { ...process.env, EASTGUARD_SOAK: undefined, NODE_EXTRA_CA_CERTS: undefined },
+    })
     let text = ''
     child.stdout.on('data', (chunk: Buffer) => {
       text += chunk.toString()

@@ -1,7 +1,7 @@
 // Bugs in the Kafka group coordinator.
 
 import type { Judge } from './judges.ts'
-import type { JudgedMutation } from './storage.ts'
+import type { JudgedMutation } from './mutate.ts'
 
 const judge: Judge = {
   file: 'test/unit/broker/groups/kafka/simulation.test.js',

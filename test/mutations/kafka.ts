@@ -1,6 +1,6 @@
 // Planted bugs in the Kafka listener's ordering and idempotence rules.
 
-import type { JudgedMutation } from './storage.ts'
+import type { JudgedMutation } from './mutate.ts'
 
 const RECORD_TESTS = 'test/integration/listeners/kafka/records.test.js'
 const MOVE_TESTS = 'test/integration/listeners/kafka/moves.test.js'

@@ -1,6 +1,6 @@
 // Bugs in membership, the hash ring and shard rebalancing, which the membership simulator must detect.
 
-import type { Mutation } from './storage.ts'
+import type { Mutation } from './mutate.ts'
 
 export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {

@@ -1,11 +1,11 @@
-// Checks only that each mutation still applies. `npm run mutations` takes minutes and is run by hand.
+// Checks only that each mutation still applies. `make soak` and `npm run mutations` plant them.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import { editsOf, mutate } from './mutate.ts'
 import { REPLICATION_MUTATIONS } from './replication.ts'
-import { SETS } from './sets.ts'
+import { readSeeds, SETS } from './sets.ts'
 
 test('replication mutations change only broker code, never a simulator or a test', () => {
   for (const { file } of REPLICATION_MUTATIONS.flatMap(editsOf))
@@ -19,4 +19,13 @@ test('every mutation matches the compiled code exactly once and changes it', () 
       assert.notEqual(mutate(code, edit, mutation.name), code, mutation.name)
     }
   }
+})
+
+test('every recorded seed belongs to a planted bug', () => {
+  for (const [set, seeds] of Object.entries(readSeeds()))
+    for (const name of Object.keys(seeds))
+      assert.ok(
+        SETS[set]?.some((mutation) => mutation.name === name),
+        `${set}: ${name}`,
+      )
 })

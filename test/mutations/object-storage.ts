@@ -1,11 +1,10 @@
 // Bugs in tiering and backups. The combined scenario finds them in its runs with an object store.
 
-import type { Mutation } from './storage.ts'
+import type { Mutation } from './mutate.ts'
 
 export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'local copies are deleted before the upload is recorded',
-    seed: 1,
     file: 'src/broker/tiering/offloader.js',
     find: '!(isOffloaded(one) || needsUpload(one))',
     replace: '!isOffloaded(one)',
@@ -17,14 +16,12 @@ export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'objects are deleted although a manifest needs them',
-    seed: 1,
     file: 'src/broker/backup/backup-references.js',
     find: 'unused.delete(dir);',
     replace: ';',
   },
   {
     name: 'a backup has the uploaded inputs of a compaction instead of its outputs',
-    seed: 2,
     file: 'src/core/metadata/compaction.js',
     find: 'const segments = [...outputs.map(sealedSegment),',
     replace: `const old = range.segments
@@ -61,35 +58,30 @@ export const OBJECT_STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'a backup leaves out the open segments',
-    seed: 1,
     file: 'src/broker/backup/range-ends.js',
     find: 'topic.ends[firstPartition + i] = end;',
     replace: '',
   },
   {
     name: 'backup: a restore does not pin its backup',
-    seed: 31,
     file: 'src/broker/backup/job-pins.js',
     find: 'backupId: this.job.backupId, topicIds',
     replace: 'topicIds',
   },
   {
     name: 'backup: local copies are deleted without reading the upload back',
-    seed: 31,
     file: 'src/broker/tiering/offloader.js',
     find: 'if (await this.isSound(topic, { range, segment }))',
     replace: '',
   },
   {
     name: 'backup: each topic ends where its upload has got to, which tears transfers',
-    seed: 1,
     file: 'src/broker/backup/backup.js',
     find: 'topic = trimTopic(topic, found);',
     replace: '',
   },
   {
     name: 'backup: the positions of pipelines are not restored',
-    seed: 20,
     file: 'src/broker/backup/pipelines.js',
     find: 'if (positions.length === 0)',
     replace: 'if (true)',

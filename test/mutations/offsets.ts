@@ -1,6 +1,6 @@
 // Planted bugs in committed offsets.
 
-import type { JudgedMutation } from './storage.ts'
+import type { JudgedMutation } from './mutate.ts'
 
 const RULES = 'src/core/offsets/rules.js'
 const COORDINATOR = 'src/broker/groups/offset-coordinator.js'

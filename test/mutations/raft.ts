@@ -1,6 +1,6 @@
 // Mutations that break Raft rules. The simulation in test/unit/core/raft must detect them.
 
-import type { Mutation } from './storage.ts'
+import type { Mutation } from './mutate.ts'
 
 export const RAFT_MUTATIONS: readonly Mutation[] = [
   {

@@ -1,6 +1,6 @@
 // Bugs in the recovery from a lost majority, which the recovery simulator must detect.
 
-import type { Mutation } from './storage.ts'
+import type { Mutation } from './mutate.ts'
 
 export const RECOVERY_MUTATIONS: readonly Mutation[] = [
   {
@@ -8,34 +8,29 @@ export const RECOVERY_MUTATIONS: readonly Mutation[] = [
     file: 'src/core/metadata/recovery/shard-plan.js',
     find: 'sorted.findLast(',
     replace: 'sorted.find(',
-    seed: 2,
   },
   {
     name: 'accept a lost voter that returns',
     file: 'src/server/startup/metadata.js',
     find: 'const isBanned = (node) =>',
     replace: 'const isBanned = (node) => true ? false :',
-    seed: 1,
   },
   {
     name: 'collect a segment that is newer than the metadata',
     file: 'src/broker/maintenance/recovery.js',
     find: 'metadata.isCollectionSuspended',
     replace: 'false',
-    seed: 1,
   },
   {
     name: 'reuse a block of producer ids',
     file: 'src/core/metadata/recovery/shard-plan.js',
     find: '+= PRODUCER_ID_GAP',
     replace: '+= 0',
-    seed: 3,
   },
   {
     name: 'reuse the offsets of a lost open segment',
     file: 'src/core/metadata/recovery/topic-plan.js',
     find: 'used + OFFSET_GAP',
     replace: 'used',
-    seed: 1,
   },
 ]

@@ -3,8 +3,8 @@
 
 import assert from 'node:assert/strict'
 import { type Judge, REPLICATION, SEGMENT, SHARDS, STORAGE } from './judges.ts'
+import type { JudgedMutation } from './mutate.ts'
 import { SEGMENT_MUTATIONS } from './segment.ts'
-import type { JudgedMutation } from './storage.ts'
 
 function ofSegments(name: string): JudgedMutation {
   const mutation = SEGMENT_MUTATIONS.find((one) => one.name === name)

@@ -1,7 +1,7 @@
 // Mutations that break replication rules in the segment state machines or in their simulated host.
 // The simulation in test/unit/core/segment must detect them.
 
-import type { Mutation } from './storage.ts'
+import type { Mutation } from './mutate.ts'
 
 export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   // Replicas.

@@ -1,5 +1,6 @@
 // All mutations, each with its judge, by the names that `npm run mutations -- --judge` takes.
 
+import { readFileSync } from 'node:fs'
 import { CLUSTER_MUTATIONS, SHARDS_MUTATIONS } from './cluster.ts'
 import { COMBINED_MUTATIONS } from './combined.ts'
 import { COMPACTION_MUTATIONS } from './compaction.ts'
@@ -25,13 +26,14 @@ import {
 import { KAFKA_MUTATIONS } from './kafka.ts'
 import { KAFKA_GROUP_MUTATIONS } from './kafka-groups.ts'
 import { MEMBERSHIP_MUTATIONS } from './membership.ts'
+import type { JudgedMutation, Mutation } from './mutate.ts'
 import { OBJECT_STORAGE_MUTATIONS } from './object-storage.ts'
 import { OFFSETS_MUTATIONS } from './offsets.ts'
 import { RAFT_MUTATIONS } from './raft.ts'
 import { RECOVERY_MUTATIONS } from './recovery.ts'
 import { REPLICATION_MUTATIONS } from './replication.ts'
 import { SEGMENT_MUTATIONS } from './segment.ts'
-import { type JudgedMutation, type Mutation, STORAGE_MUTATIONS } from './storage.ts'
+import { STORAGE_MUTATIONS } from './storage.ts'
 import { SWIM_MUTATIONS } from './swim.ts'
 import { VIEW_MUTATIONS } from './views.ts'
 import { ZONES_MUTATIONS } from './zones.ts'
@@ -62,4 +64,33 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   'core/raft': judgedBy(RAFT, RAFT_MUTATIONS),
   'core/segment': judgedBy(SEGMENT, SEGMENT_MUTATIONS),
   'core/swim': judgedBy(SWIM, SWIM_MUTATIONS),
+}
+
+export interface PlantedBug extends JudgedMutation {
+  readonly set: string
+}
+
+export const PLANTED_BUGS: readonly PlantedBug[] = Object.entries(SETS).flatMap(
+  ([set, mutations]) => mutations.map((mutation) => ({ set, ...mutation })),
+)
+
+/** Ignored by git. It is beside build/, so that a copy of the build finds the same packages. */
+export const MUTANTS = 'mutants'
+
+/** By set and name, the seed that last found a bug. */
+export type Seeds = Record<string, Record<string, number>>
+export const SEEDS_FILE = 'test/mutations/seeds.json'
+
+export function readSeeds(): Seeds {
+  return JSON.parse(readFileSync(SEEDS_FILE, 'utf8')) as Seeds
+}
+
+/** The arguments of `npm run mutations` that select the bug. */
+export function selectorOf({ set, name }: PlantedBug): readonly string[] {
+  return ['--judge', set, '--only', name]
+}
+
+export function shellWords(words: readonly string[]): string {
+  const quoted = (word: string): string => `'${word.replaceAll("'", "'\\''")}'`
+  return words.map((word) => (/^[\w/.=-]+$/.test(word) ? word : quoted(word))).join(' ')
 }

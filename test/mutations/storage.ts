@@ -1,26 +1,6 @@
 // Mutations that break the storage rules of docs/internals/storage.md in the compiled code.
 
-import type { Judge } from './judges.ts'
-
-export interface Edit {
-  /** Below build/. */
-  readonly file: string
-  /** Occurs once. */
-  readonly find: string
-  readonly replace: string
-}
-
-export interface Mutation extends Edit {
-  readonly name: string
-  /** For a rule that stands in several places. */
-  readonly also?: Edit | readonly Edit[]
-  /** A seed with which its simulator has found it. It is tried before the others. */
-  readonly seed?: number
-}
-
-export interface JudgedMutation extends Mutation {
-  readonly judge: Judge
-}
+import type { JudgedMutation, Mutation } from './mutate.ts'
 
 export const STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
   {

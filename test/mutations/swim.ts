@@ -1,6 +1,6 @@
 // Mutations that break SWIM and Lifeguard rules. The simulation in test/unit/core/swim must detect them.
 
-import type { Mutation } from './storage.ts'
+import type { Mutation } from './mutate.ts'
 
 export const SWIM_MUTATIONS: readonly Mutation[] = [
   {

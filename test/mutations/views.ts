@@ -2,7 +2,7 @@
 // particular sequence of events are judged by a scripted simulation.
 
 import { type Judge, WIDE } from './judges.ts'
-import type { JudgedMutation } from './storage.ts'
+import type { JudgedMutation } from './mutate.ts'
 
 const SHARDS = 'src/broker/metadata/shards'
 const DEFERRED: Judge = {

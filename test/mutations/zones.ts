@@ -1,25 +1,22 @@
 // Bugs in voter placement, the margin and the probe, which the zones simulator must detect.
 
-import type { Mutation } from './storage.ts'
+import type { Mutation } from './mutate.ts'
 
 export const ZONES_MUTATIONS: readonly Mutation[] = [
   {
     name: 'give a zone the majority of a shard',
-    seed: 28,
     file: 'src/model/cluster/ring.js',
     find: 'perZone === undefined',
     replace: 'true',
   },
   {
     name: 'count an unfinished copy',
-    seed: 93,
     file: 'src/broker/margin/local-reports.js',
     find: '...repairs.incomplete(), ',
     replace: '',
   },
   {
     name: 'report caught up before the promotion to voter',
-    seed: 438,
     file: 'src/core/margin/catch-up.js',
     find: 'moving.length > 0',
     replace: 'false',
@@ -27,14 +24,12 @@ export const ZONES_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'take the votes of a draining broker without a successor',
-    seed: 15,
     file: 'src/broker/metadata/shards/shard-planner.js',
     find: 'drainsKeepVotes(registry)',
     replace: 'false',
   },
   {
     name: 'never open a segment on a draining broker',
-    seed: 222,
     file: 'src/broker/coordinator/placement/eligibility.js',
     find: "status.roleOf(node) === 'draining'",
     replace: 'false',

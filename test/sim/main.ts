@@ -16,6 +16,7 @@ interface Options {
   readonly scenario: string
   readonly seed: number
   readonly count: number
+  readonly workers?: number
   readonly keep?: readonly number[]
   readonly trace: boolean
   readonly save?: string
@@ -31,6 +32,7 @@ async function simulate(options: Options): Promise<number> {
   const began = performance.now()
   const every = Math.max(100, Math.floor(count / 20))
   const result = await runSeeds(options.scenario, seed, count, {
+    workers: options.workers,
     progress: (done) => {
       if (done % every === 0) console.log(`${done} of ${count} seeds, ${secondsSince(began)} s`)
     },
@@ -38,7 +40,9 @@ async function simulate(options: Options): Promise<number> {
   console.log(
     `${result.seeds} seeds from ${seed}, ${secondsSince(began)} s: ${told(result.counts)}`,
   )
-  return result.failed === undefined ? 0 : one(planOf(result.failed), options)
+  if (result.failed === undefined) return 0
+  console.log(`seed ${result.failed}: ${result.violation}`)
+  return one(planOf(result.failed), options)
 }
 
 /** One run of one plan; a failure is shortened and explained. */
@@ -96,6 +100,7 @@ const command = new Command('sim')
   )
   .option('--seed <number>', 'the first seed', wholeNumber(0), 1)
   .option('--count <number>', 'how many seeds', wholeNumber(0), 1)
+  .option('--workers <number>', 'seeds to run at a time (default: one per core)', wholeNumber(1))
   .option('--keep <steps>', 'only these steps of the plan, as 3,17,22', (text) =>
     text === 'none' ? [] : text.split(',').map(wholeNumber(0)),
   )

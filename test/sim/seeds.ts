@@ -12,6 +12,8 @@ export interface SeedsResult {
   readonly digests: ReadonlyMap<number, string>
   /** Some seed that violated something; of several the least that was met. */
   readonly failed: number | undefined
+  /** Its first violation. */
+  readonly violation: string | undefined
 }
 
 export interface SeedsOptions {
@@ -19,7 +21,7 @@ export interface SeedsOptions {
   readonly progress?: (done: number) => void
   readonly runs?: SeedsTask['runs']
   /** Default: as many as processors. */
-  readonly workers?: number
+  readonly workers?: number | undefined
 }
 
 /**
@@ -44,13 +46,17 @@ export async function runSeeds(
   const counts: Record<string, number> = {}
   const digests = new Map<number, string>()
   let failed: number | undefined
+  let violation: string | undefined
   let next = first
   const take = (report: SeedsReport): void => {
     digests.set(report.seed, report.digest)
     for (const [name, number] of Object.entries(report.counts)) {
       counts[name] = (counts[name] ?? 0) + number
     }
-    if (report.violations > 0) failed = Math.min(failed ?? report.seed, report.seed)
+    if (report.violation !== undefined && report.seed < (failed ?? Infinity)) {
+      failed = report.seed
+      violation = report.violation
+    }
     progress(digests.size)
   }
   const work = async (): Promise<void> => {
@@ -70,7 +76,7 @@ export async function runSeeds(
   }
   const workers = Math.min(options.workers ?? availableParallelism(), count)
   await Promise.all(Array.from({ length: workers }, work))
-  return { seeds: digests.size, counts, digests, failed }
+  return { seeds: digests.size, counts, digests, failed, violation }
 }
 
 function ask(worker: Worker, task: SeedsTask): Promise<SeedsReport> {

@@ -15,7 +15,7 @@ export interface SeedsTask {
 
 export interface SeedsReport extends Pick<Told, 'counts'> {
   readonly seed: number
-  readonly violations: number
+  readonly violation: string | undefined
   /** Digest of the trace. */
   readonly digest: string
 }
@@ -29,7 +29,7 @@ async function told({ scenario, runs, seed }: SeedsTask): Promise<SeedsReport> {
   const { planOf, run } = SCENARIOS[scenario] as Scenario
   const plan = runs === 'seeds' ? planOf(seed) : runs === 'crash points' ? crashPlan(seed) : runs
   const { violations, story, counts } = await run(plan)
-  return { seed, counts, violations: violations.length, digest: digestOf(story) }
+  return { seed, counts, violation: violations[0], digest: digestOf(story) }
 }
 
 parentPort?.on('message', (task: SeedsTask) => {

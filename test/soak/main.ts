@@ -1,13 +1,16 @@
 // `make soak`: long tests for a time budget. Two queues run side by side:
 //
 // - every `*.soak.ts` file and every test that uses `seedCount`, then torture with fresh seeds;
-// - every simulator with fresh seeds.
+// - every simulator with fresh seeds, each turn followed by the next planted bug.
 //
 // No job starts after the deadline or after a failure. Jobs that have started run to their end.
 
-import { randomInt } from 'node:crypto'
+import { createHash, randomInt } from 'node:crypto'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
 import { Command } from 'commander'
 import { wholeNumber } from '../../src/cli/commands/arguments.ts'
+import { MUTANTS, PLANTED_BUGS, selectorOf, shellWords } from '../mutations/sets.ts'
 import { SCENARIOS } from '../sim/scenarios.ts'
 import { printResult, runNode } from '../support/run-node.ts'
 import { compiled, filesEndingIn, usesSeedCount } from '../support/test-files.ts'
@@ -18,6 +21,7 @@ type Job = readonly string[]
 
 const JOB_TIMEOUT_MS = 30 * 60_000
 const SIMULATOR_TURN_SECONDS = 20
+const FIRST_TURN_SEEDS = 2
 
 const command = new Command('npm run soak --')
   .argument('[filter...]', 'run only the jobs whose command contains a filter')
@@ -29,14 +33,15 @@ const deadline = performance.now() + minutes * 60_000
 const started = new Set<Job>()
 const failed: string[] = []
 
+function matchesFilter(job: Job): boolean {
+  return command.args.length === 0 || command.args.some((filter) => job.join(' ').includes(filter))
+}
+
 /** Filters the jobs and shuffles them, so that repeated short runs cover different ones. */
 function select(jobs: readonly Job[]): Job[] {
-  const filters = command.args.length === 0 ? [''] : command.args
   const selected: Job[] = []
-  for (const job of jobs) {
-    if (!filters.some((filter) => job.join(' ').includes(filter))) continue
+  for (const job of jobs.filter(matchesFilter))
     selected.splice(randomInt(selected.length + 1), 0, job)
-  }
   return selected
 }
 
@@ -62,6 +67,15 @@ const simulators = select([
     .map((name) => [compiled(name)]),
 ])
 
+/** In a fixed order that mixes the sets. */
+const plantedBugs = PLANTED_BUGS.map((bug) => ({
+  job: [compiled('mutations/main.ts'), ...selectorOf(bug)],
+  rank: createHash('sha256').update(bug.name).digest().readUInt32BE(),
+}))
+  .sort((a, b) => a.rank - b.rank)
+  .map(({ job }) => job)
+  .filter(matchesFilter)
+
 /** Yields the jobs in turn, until the deadline or the first failure. */
 function* schedule(jobs: readonly Job[], rounds = Number.POSITIVE_INFINITY): Generator<Job> {
   for (let round = 0; round < rounds && jobs.length > 0; round++) {
@@ -76,8 +90,8 @@ function* schedule(jobs: readonly Job[], rounds = Number.POSITIVE_INFINITY): Gen
 /** Returns the job's duration in seconds. */
 async function run(job: Job): Promise<number> {
   const result = await runNode([...process.execArgv, ...job], JOB_TIMEOUT_MS)
-  printResult(job.join(' '), result)
-  if (result.failure !== undefined) failed.push(job.join(' '))
+  printResult(shellWords(job), result)
+  if (result.failure !== undefined) failed.push(shellWords(job))
   return result.seconds
 }
 
@@ -90,25 +104,45 @@ async function runTestsThenTorture(): Promise<void> {
   for (const job of schedule(torture)) await run(withFreshSeed(job))
 }
 
-async function runSimulators(): Promise<void> {
-  const counts = new Map<Job, number>()
-  for (const job of schedule(simulators)) {
-    const count = counts.get(job) ?? 10
-    const seconds = await run([...withFreshSeed(job), '--count', String(count)])
-    counts.set(job, Math.ceil((count * SIMULATOR_TURN_SECONDS) / seconds))
+/** Continues where the last soak in this checkout stopped, so that repeated runs plant every bug. */
+function* rotateBugs(): Generator<Job> {
+  const file = join(MUTANTS, 'next')
+  let next = existsSync(file) ? Number(readFileSync(file, 'utf8')) : randomInt(PLANTED_BUGS.length)
+  const at = next % plantedBugs.length
+  mkdirSync(MUTANTS, { recursive: true })
+  for (const job of schedule([...plantedBugs.slice(at), ...plantedBugs.slice(0, at)], 1)) {
+    if (command.args.length === 0) writeFileSync(file, String(++next))
+    yield job
   }
 }
 
-const all = [...tests, ...torture, ...simulators]
+async function runSimulatorsAndBugs(): Promise<void> {
+  const counts = new Map<Job, number>()
+  const bugs = rotateBugs()
+  for (const job of schedule(simulators)) {
+    const count = counts.get(job) ?? FIRST_TURN_SEEDS
+    const seconds = await run([...withFreshSeed(job), '--count', String(count)])
+    counts.set(job, Math.ceil((count * SIMULATOR_TURN_SECONDS) / seconds))
+    const bug = bugs.next()
+    if (bug.done !== true) await run(bug.value)
+  }
+  for (const job of bugs) await run(job)
+}
+
+const all = [...tests, ...torture, ...simulators, ...plantedBugs]
 if (noNamespaces !== undefined) console.log(`Skipping network partitions: ${noNamespaces}`)
 if (all.length === 0) command.error('no job matches; see --list', { exitCode: 2 })
 if (list) {
-  for (const line of all.map((job) => job.join(' ')).sort()) console.log(line)
+  for (const line of all.map(shellWords).sort()) console.log(line)
 } else {
   console.log(`Running ${all.length} jobs for up to ${minutes} min`)
   process.env['EASTGUARD_SOAK'] = '1'
-  await Promise.all([runTestsThenTorture(), runSimulators()])
-  for (const job of all) if (!started.has(job)) console.log(`not run: ${job.join(' ')}`)
+  await Promise.all([runTestsThenTorture(), runSimulatorsAndBugs()])
+  for (const job of [...tests, ...torture, ...simulators])
+    if (!started.has(job)) console.log(`not run: ${shellWords(job)}`)
+  console.log(
+    `${plantedBugs.filter((job) => started.has(job)).length} of ${plantedBugs.length} bugs were planted`,
+  )
   console.log(`\n${started.size} of ${all.length} jobs ran, ${failed.length} failed`)
   for (const job of failed) console.log(`Run it again: EASTGUARD_SOAK=1 node ${job}`)
   if (failed.length > 0) process.exitCode = 1
