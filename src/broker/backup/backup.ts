@@ -5,6 +5,7 @@
 //
 // Most of the data is stored before the cut, so that compaction and retention wait only briefly.
 
+import { assert } from '../../base/assert.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { backoffMs } from '../../base/timing.ts'
@@ -245,7 +246,8 @@ export class Backup {
   }
 
   private savedForm({ cut, unread }: Attempt, current: Topic) {
-    const found = cut.topics.get(current.topicId) as TopicEnds
+    const found = cut.topics.get(current.topicId)
+    assert(found !== undefined, 'a backup stores only the topics of its cut')
     let topic = cutTopic(current)
     if (cut.isConsistent) {
       topic = trimTopic(topic, found)
@@ -283,6 +285,11 @@ export class Backup {
   private async finish({ cut, topics, gaps }: Attempt, scheduled: boolean): Promise<void> {
     const { deps, job } = this
     job.step = 'writing the manifest'
+    assert(
+      new Set(topics.map(({ topicId }) => topicId)).size === topics.length,
+      'a manifest names a topic once',
+    )
+    assert(this.hasLevel3 || !cut.isConsistent, 'a consistent cut needs feature level 3')
     const groupPages = pagesOfGroups(cut.groups)
     for (const [page, groups] of groupPages.entries()) await this.write(groupsPage(page), groups)
     const { access } = deps.metadata.state

@@ -1,5 +1,6 @@
 // Which segments of a topic a backup needs, and the topic as the backup stores it.
 
+import { assert } from '../../base/assert.ts'
 import { activeOf, activeRange, needsUpload, openOf } from '../../core/metadata/lookup.ts'
 import { lostSegment } from '../../core/metadata/recovery/commands.ts'
 import { lastSegment, openSegment } from '../../core/metadata/topic.ts'
@@ -46,6 +47,7 @@ export function cutTopic(topic: Topic): Topic {
     const kept = (end < 0 ? range.segments : range.segments.slice(0, end)).map(withoutReplicas)
     const next = range.segments[end]
     if (next === undefined) return { ...range, segments: kept }
+    assert(range.state === 'active', 'a topic is cut only in its active ranges')
     for (const [i, offset] of next.firstOffsets.entries()) {
       const partition = range.firstPartition + i
       logStartOffsets[partition] = Math.min(offset, logStartOffsets[partition] ?? 0)

@@ -2,6 +2,7 @@
 // store keeps what has been waited so far, and the next leader goes on from there.
 
 import * as z from 'zod'
+import { assert } from '../../base/assert.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { isUnreadable } from './catalog.ts'
@@ -44,6 +45,7 @@ export class Waits {
 
   /** Whether it had been in this state for `ms` when the pass began. Starts the wait if there is none. */
   hasWaited(name: string, state: number, ms: number): boolean {
+    assert(this.pass > 0, 'a wait is counted within a pass')
     const known = this.waits.get(name)
     const wait =
       known?.state === state ? known : { sinceMs: this.clock.monotonic(), state, pass: this.pass }

@@ -4,6 +4,7 @@
 //   read the upload ──> install its entries ──> digest equals the settled one ──> flush
 
 import * as z from 'zod'
+import { assert } from '../../base/assert.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
@@ -124,7 +125,10 @@ export class Downloader {
     })
     // Recovery ignores the WAL entries of a segment that has no file and is not assigned here.
     if (!logs.every((log) => this.flushed.has(log))) await store.flush()
-    for (const log of logs) this.flushed.add(log)
+    for (const log of logs) {
+      assert(this.verified.has(log), 'only a verified copy becomes a replica')
+      this.flushed.add(log)
+    }
     return logs
       .filter((log) => store.find(log.key) === log && log.damage === undefined)
       .map(({ key }) => key.segment)

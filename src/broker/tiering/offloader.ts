@@ -5,6 +5,7 @@
 // Replicas delete their files when they apply OffloadSegments, as after any reassignment. Topics
 // take turns, a few segments each. All state follows from the metadata, so a new leader just goes on.
 
+import { assert } from '../../base/assert.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
@@ -191,6 +192,7 @@ export class Offloader {
   private async isSound(topic: Topic, of: SegmentOfRange): Promise<boolean> {
     const { checker, damaged } = this.deps
     const at = recordedUpload(topic, of)?.at
+    assert(at !== undefined || !needsUpload(of.segment), 'records are uploaded before an offload')
     if (at === undefined) return true
     const check = () => checker.check(at, { upload: of.segment.upload })
     const damage = await (isLarge(of.segment) ? this.large.run(check) : check())

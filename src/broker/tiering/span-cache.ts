@@ -1,6 +1,7 @@
 // The bytes that were read from the object store, or are being read, under one memory limit. Readers
 // share them, because a Kafka fetch keeps no position between requests.
 
+import { assert } from '../../base/assert.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { RemotePiece } from '../../storage/remote/remote-index.ts'
 import { bytesOfPieces, type RemoteSpan } from '../../storage/remote/remote-segment.ts'
@@ -73,6 +74,10 @@ export class SpanCache {
       isConsumed: false,
       usedMs: this.clock.monotonic(),
     }
+    assert(
+      this.bytes + bytes <= this.bytesMax || this.bytes === 0,
+      'only a lone span exceeds the limit',
+    )
     this.bytes += bytes
     this.spans.add(span)
     this.byReader.set(reader, [...(this.byReader.get(reader) ?? []), span])
@@ -96,6 +101,7 @@ export class SpanCache {
   remove(span: CachedSpan): void {
     if (!this.spans.delete(span)) return
     this.bytes -= span.bytes
+    assert(this.spans.size > 0 || this.bytes === 0, 'an empty cache holds no bytes')
     const others = this.byReader.get(span.reader)?.filter((other) => other !== span) ?? []
     if (others.length > 0) this.byReader.set(span.reader, others)
     else this.byReader.delete(span.reader)

@@ -1,6 +1,7 @@
 // Gives topics turns at some work, a few topics at a time. A topic gets its next turn when it changes,
 // at the next periodic pass, or after a back-off if its turn failed.
 
+import { assert } from '../../base/assert.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
 import { backoffMs } from '../../base/timing.ts'
@@ -118,6 +119,7 @@ export class TopicTurns {
   private async run(topicId: TopicId): Promise<void> {
     const [topic, tracked] = [this.work.topicOf(topicId), this.tracked.get(topicId)]
     if (topic === undefined || tracked === undefined) return
+    assert(!tracked.isRunning, 'a topic has one turn at a time')
     this.running++
     tracked.isRunning = true
     tracked.hasChanged = false

@@ -6,6 +6,7 @@
 // needs the same entries in the same places. Otherwise, or if it does not help, a new upload replaces it.
 
 import * as z from 'zod'
+import { assert } from '../../base/assert.ts'
 import { EMPTY, equalBytes } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
@@ -196,6 +197,8 @@ export class Uploader {
     const { connection, checker, context, ports } = this.deps
     const { key } = copy.log
     const { id, replaces } = attempt
+    assert(copy.segment.digest !== '', 'only a settled segment is uploaded')
+    assert(replaces === (copy.segment.upload?.id ?? ''), 'an upload replaces the recorded one')
     const store = await connection.ready()
     const { upload, hasHoles } = await this.write(copy, id, progress, (name, bytes) =>
       attempt.put(name, () => this.retried(() => store.put(name, bytes))),

@@ -1,6 +1,7 @@
 // Serves the transactional ids whose partition of the transaction log this broker leads. Other ids
 // get NOT_LEADER. core/transactions decides; a command is tried here first, to save useless records.
 
+import { assert } from '../../base/assert.ts'
 import { utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { waitAtMost } from '../../base/timing.ts'
@@ -209,6 +210,7 @@ export class TransactionCoordinator {
   /** Writes the markers of a transaction that is ending, unless that is already under way. */
   finish(state: TransactionState): Ending {
     const { transactionalId, serial } = state.header
+    assert(isEnding(state.header.phase), 'markers follow the record that fixes the outcome')
     const running = this.endings.get(transactionalId)
     if (running?.serial === serial) return running
     const { systemTopics, log, committed, aborted } = this.deps

@@ -6,6 +6,7 @@
 // The caller must store `snapshot()` whenever `revision` changes, and hold back results until it
 // has. A generation number is then never issued twice, even across coordinators.
 
+import { assert } from '../../base/assert.ts'
 import { EMPTY } from '../../base/bytes.ts'
 import {
   type GroupError,
@@ -324,6 +325,8 @@ export class ClassicGroup {
   }
 
   private startGeneration(phase: GroupPhase, leader: string, deadline: number): void {
+    if (phase === 'Empty') assert(this.members.size === 0, 'an empty group has no members')
+    else assert(this.phase === 'PreparingRebalance', 'a generation follows a join phase')
     this.generationId++
     this.revision++
     this.phase = phase
@@ -355,6 +358,7 @@ export class ClassicGroup {
   }
 
   private assign({ assignments }: SyncRequest, now: number): void {
+    assert(this.phase === 'CompletingRebalance', 'a generation has one assignment')
     const byMember = new Map(assignments.map(({ memberId, assignment }) => [memberId, assignment]))
     this.phase = 'Stable'
     this.revision++

@@ -1,5 +1,6 @@
 // The members of a classic group, and the rules for admitting one.
 
+import { assert } from '../../base/assert.ts'
 import { EMPTY, equalBytes } from '../../base/bytes.ts'
 import {
   type GroupError,
@@ -68,12 +69,15 @@ export class Members {
       isNew: assignment === undefined,
       hasSynced: true,
     }
+    assert(!this.byId.has(profile.memberId), 'member ids are unique')
+    assert(!this.byInstance.has(profile.groupInstanceId), 'an instance id has one member')
     this.byId.set(profile.memberId, member)
     if (profile.groupInstanceId !== null) this.byInstance.set(profile.groupInstanceId, member)
     return member
   }
 
   delete(member: Member, status: GroupError): void {
+    assert(this.byId.get(member.profile.memberId) === member, 'a member is removed once')
     this.byId.delete(member.profile.memberId)
     this.byInstance.delete(member.profile.groupInstanceId)
     member.joining?.({ status })

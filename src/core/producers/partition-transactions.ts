@@ -6,6 +6,7 @@
 //
 //   i64 floor, span of the latest markers, list of open transactions, list of recent aborts, list of pages
 
+import { assert } from '../../base/assert.ts'
 import { countWhere } from '../../base/collections/binary-search.ts'
 import type { ByteWriter } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
@@ -115,6 +116,7 @@ export class PartitionTransactions implements StateSection {
     const open = this.byProducer.get(id)
     if (isMarker(batch)) {
       const { commit, index } = decodeMarker(batch)
+      assert((open?.firstOffset ?? -1) < baseOffset, 'a marker follows the records that it ends')
       this.byProducer.delete(id)
       this.markers = { from: this.beforeMarkers(baseOffset), to: baseOffset + 1 }
       if (open !== undefined && !commit)

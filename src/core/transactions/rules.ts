@@ -5,7 +5,7 @@
 // The outcome is fixed by the record that leaves Ongoing. An id has one transaction at a time, so
 // the next one begins only after every partition has stored the marker.
 
-import { unreachable } from '../../base/assert.ts'
+import { assert, unreachable } from '../../base/assert.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import * as s from '../../base/schema.ts'
 import { partitionKey } from '../../model/group/membership.ts'
@@ -87,6 +87,21 @@ export function decide(
     default:
       return unreachable(command)
   }
+}
+
+/** What `decide` guarantees for any command. */
+export function assertTransition(before: Header, after: Header): void {
+  if (isOpen(before.phase))
+    assert(after.serial === before.serial, 'an id has one transaction at a time')
+  if (before.phase === 'Ongoing') assert(isOpen(after.phase), 'markers precede completion')
+  if (isEnding(before.phase)) {
+    assert(!isOpen(after.phase) && commits(after) === commits(before), 'an outcome is final')
+    assert(isSame(before.marked, after.marked), 'the markers of a transaction are alike')
+  }
+  if (after.phase === 'Ongoing') assert(after.epoch <= EPOCH_MAX, 'a producer can be fenced')
+  if (before.epoch >= EPOCH_MAX) return
+  assert(after.producerId === before.producerId, 'a producer id lasts until its last epoch')
+  assert(after.epoch >= before.epoch, 'a producer epoch never falls')
 }
 
 /** Aborts an open transaction instead. The caller repeats the command once that is complete. */

@@ -2,6 +2,7 @@
 //
 //   u32 ids, then each: header, list of partitions, user (see model/group/shares.ts)
 
+import { assert } from '../../base/assert.ts'
 import { EMPTY } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import { type ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
@@ -20,7 +21,14 @@ import {
 } from '../../model/segment/state-section.ts'
 import { isOpen, TRANSACTION_PARTITIONS } from '../../model/transaction/types.ts'
 import { decodeCommand } from './commands.ts'
-import { type Change, decide, HEADER, type Header, type TransactionState } from './rules.ts'
+import {
+  assertTransition,
+  type Change,
+  decide,
+  HEADER,
+  type Header,
+  type TransactionState,
+} from './rules.ts'
 
 const PARTITION_BYTES = 20
 /** The partition count, and room for `previous`, so that ending a transaction needs no more. */
@@ -80,8 +88,11 @@ export class TransactionTable implements StateSection {
   private update({ header, added = [] }: Change, user: string | undefined): void {
     const id = header.transactionalId
     const old = this.byId.get(id)
+    if (old !== undefined) assertTransition(old.header, header)
     const partitions = old !== undefined && isOpen(header.phase) ? old.partitions : new Map()
     const next = measured(header, partitions, partitions.size + added.length)
+    const mayGrow = old === undefined || added.length > 0
+    assert(mayGrow || next.bytes <= old.bytes, 'ending a transaction needs no room')
     this.checkRoom(id, old?.bytes ?? 0, next.bytes, user ?? this.shares.userOf(id))
     for (const partition of added) partitions.set(partitionKey(partition), partition)
     this.replace(id, next)

@@ -1,6 +1,7 @@
 // Coordinates the Kafka groups whose offsets partition this broker leads. Only groups with members
 // stay in memory. Each request first reads the stored group, which requires the leader lease.
 
+import { assert } from '../../../base/assert.ts'
 import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { LogRateLimiter } from '../../../base/limits/log-rate-limiter.ts'
@@ -168,6 +169,7 @@ export class KafkaGroupCoordinator {
     this.countLoaded(user, 1)
     const partition = groupPartition(group)
     const onUnloaded = (): void => {
+      assert(this.loaded.get(group) === loaded, 'a group is loaded once')
       this.loaded.delete(group)
       this.countLoaded(user, -1)
       if (!loaded.core.isIdle || loaded.core.revision > 0) this.scanAt.set(partition, 0)

@@ -1,6 +1,7 @@
 // Runs one KafkaGroup: sets its timer, saves its state and releases results once they are durable.
 // A failed save has an unknown outcome, so the group is unloaded and read again on the next request.
 
+import { assert } from '../../../base/assert.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import type { ConsumerCodec } from '../../../core/kafka-group/consumer/conversion.ts'
 import type { GroupState } from '../../../core/kafka-group/consumer/group-state.ts'
@@ -163,6 +164,8 @@ export class LoadedGroup {
   private async save(results: readonly (() => void)[]): Promise<void> {
     const { group, version, core, user } = this
     const { revision } = core
+    assert(!this.isSaving, 'a group has one save at a time')
+    assert(revision > this.savedRevision, 'a save has a later revision than the stored one')
     this.isSaving = true
     const saved = await this.deps.store.save({ group, version, user, ...toStored(core.snapshot()) })
     const protocol = protocolOf(saved)

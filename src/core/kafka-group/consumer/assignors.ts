@@ -1,6 +1,7 @@
 // Computes a group's target assignment. Both assignors give each partition to exactly one member that
 // subscribes to its topic.
 
+import { assert } from '../../../base/assert.ts'
 import type { AssignorName, SubscribedTopic } from '../../../model/group/consumer-group.ts'
 import { appendTo, keyOf, type PartitionKey, partitionOf } from './partition-keys.ts'
 
@@ -31,6 +32,11 @@ export function assign(assignor: AssignorName, members: readonly Assignee[]): Se
   const pools = poolsOf(shares)
   if (assignor === 'range') pools.forEach(assignRanges)
   else assignUniformly(pools)
+  const given = shares.reduce((sum, { keys }) => sum + keys.size, 0)
+  const subscribed = pools
+    .flatMap(({ topics }) => topics)
+    .reduce((sum, { partitions }) => sum + partitions, 0)
+  assert(given === subscribed, 'each subscribed partition is in one target')
   return shares.map(({ keys }) => keys)
 }
 

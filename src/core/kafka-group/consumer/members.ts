@@ -1,6 +1,7 @@
 // The members of a consumer group and the partitions that each owns. A partition has at most one
 // owner: `reconcile` grants it only when its previous owner has released it or been removed.
 
+import { assert } from '../../../base/assert.ts'
 import { type ConsumerProfile, type Refusal } from '../../../model/group/consumer-group.ts'
 import type { MemberIdentity } from '../../../model/group/kafka-group.ts'
 import { profileBytes } from '../members.ts'
@@ -67,13 +68,12 @@ export class ConsumerMembers {
 
   add(member: ConsumerMember): void {
     this.index(member, 1)
-    for (const key of [...member.assigned.keys(), ...member.revoking.keys()])
-      this.owners.set(key, member)
+    for (const key of [...member.assigned.keys(), ...member.revoking.keys()]) this.own(key, member)
   }
 
   delete(member: ConsumerMember): void {
     this.index(member, -1)
-    for (const key of member.assigned.keys()) this.owners.delete(key)
+    for (const key of member.assigned.keys()) this.release(key, member)
     this.releaseRevoked(member)
   }
 
@@ -109,7 +109,7 @@ export class ConsumerMembers {
     member.epoch = assignmentEpoch
     for (const key of target) {
       if (this.owners.has(key)) continue
-      this.owners.set(key, member)
+      this.own(key, member)
       assigned.set(key, assignmentEpoch)
       hasChanged = true
     }
@@ -125,11 +125,22 @@ export class ConsumerMembers {
   }
 
   /** Returns whether there were any. */
-  releaseRevoked({ revoking }: ConsumerMember): boolean {
+  releaseRevoked(member: ConsumerMember): boolean {
+    const { revoking } = member
     const { size } = revoking
-    for (const key of revoking.keys()) this.owners.delete(key)
+    for (const key of revoking.keys()) this.release(key, member)
     revoking.clear()
     return size > 0
+  }
+
+  private own(key: PartitionKey, member: ConsumerMember): void {
+    assert(!this.owners.has(key), 'a partition has at most one owner')
+    this.owners.set(key, member)
+  }
+
+  private release(key: PartitionKey, member: ConsumerMember): void {
+    assert(this.owners.get(key) === member, 'only its owner releases a partition')
+    this.owners.delete(key)
   }
 
   private index(member: ConsumerMember, sign: 1 | -1): void {
@@ -137,10 +148,13 @@ export class ConsumerMembers {
     this.bytes += sign * consumerProfileBytes(member.profile)
     if (isClassic(member)) this.classicCount += sign
     if (sign < 0) {
+      assert(this.byId.get(memberId) === member, 'a member is removed once')
       this.byId.delete(memberId)
       this.byInstance.delete(groupInstanceId)
       return
     }
+    assert(!this.byId.has(memberId), 'member ids are unique')
+    assert(!this.byInstance.has(groupInstanceId), 'an instance id has one member')
     this.byId.set(memberId, member)
     if (groupInstanceId !== null) this.byInstance.set(groupInstanceId, member)
   }

@@ -1,6 +1,7 @@
 // The subscriptions of a consumer group and the topics that they select. Members with equal
 // subscriptions share one entry, so a new topic changes the assignment once.
 
+import { assert } from '../../../base/assert.ts'
 import type {
   ConsumerGroupSnapshot,
   SubscribedTopic,
@@ -51,6 +52,7 @@ export class Subscriptions {
   }
 
   release(entry: SharedSubscription): void {
+    assert(entry.members > 0, 'a subscription is released once per member')
     if (--entry.members > 0) return
     this.byKey.delete(entry.key)
     this.dropUnusedTopics()

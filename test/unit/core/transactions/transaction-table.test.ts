@@ -2,11 +2,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { ByteReader, ByteWriter } from '../../../../src/base/cursor.ts'
+import { prng } from '../../../../src/base/prng.ts'
 import { runStepsSync } from '../../../../src/base/steps.ts'
 import {
   encodeCommand,
   type TransactionCommand,
 } from '../../../../src/core/transactions/commands.ts'
+import { HEADER, type Header } from '../../../../src/core/transactions/rules.ts'
 import { TransactionTable } from '../../../../src/core/transactions/transaction-table.ts'
 import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
 import { USER_HEADER } from '../../../../src/model/group/shares.ts'
@@ -82,6 +84,48 @@ function withOpenTransaction(): { log: Log; producer: ProducerEpoch } {
   log.init()
   log.add(log.producer)
   return { log, producer: log.producer }
+}
+
+test('arbitrary commands fail no assertion, and reach every phase', () => {
+  const phases = new Set<string>()
+  for (let seed = 1; seed <= 40; seed++) {
+    const rng = prng(seed)
+    const log = new Log()
+    const isHeads = () => rng.below(2) === 0
+    const near = (value: number) => Math.max(0, value + ([0, 0, 0, -1, 1][rng.below(5)] as number))
+    const producer = () => {
+      const { producerId, epoch } = isHeads() ? log.header : (log.header.previous ?? log.header)
+      return { producerId: near(producerId), epoch: near(epoch) }
+    }
+    const commands = [
+      () => log.init(isHeads() ? producer() : undefined),
+      () => log.add(producer(), isHeads() ? [partition(rng.below(3))] : []),
+      () => log.end(producer(), isHeads(), isHeads()),
+      () => log.step('abort', near(log.header.serial)),
+      () => log.step('complete', near(log.header.serial)),
+      () =>
+        log.apply({
+          type: 'expire',
+          transactionalId,
+          version: log.header.version + (rng.below(20) && 1),
+        }),
+    ]
+    log.init()
+    // Half of the runs pass the last epoch.
+    if (seed % 2 === 0) log.table = tableWith({ ...log.header, epoch: 0x7ff8 })
+    for (let step = 0; step < 300; step++) {
+      commands[rng.below(commands.length)]?.()
+      if (log.table.all.size === 0) log.init()
+      phases.add(log.header.phase)
+    }
+  }
+  assert.equal(phases.size, 6)
+})
+
+function tableWith(header: Header): TransactionTable {
+  const w = new ByteWriter().u32(1)
+  HEADER.write(w, header)
+  return runStepsSync(TransactionTable.decode(new ByteReader(w.u32(0).u32(0).finish())))
 }
 
 test('the first record that ends a transaction fixes its outcome', () => {
