@@ -2,10 +2,17 @@
 // Names come from the sources, so stale files in build/ never run.
 
 import { readdirSync, readFileSync } from 'node:fs'
-import { sep } from 'node:path'
+import { dirname, sep } from 'node:path'
+import { LONG_FILES } from './long-tests.ts'
 
 const SLOW_FOLDER = /^(compat|sim|system)\//
 const LEVEL = /^(unit|integration|system)\//
+/** Hooks at the top level apply to every test of a process, as do changes to the process itself. */
+const NEEDS_OWN_PROCESS =
+  /^(before|after)(Each)?\(|process\.(env\S* = |on\(|once\(|chdir)|setFlagsFromString|memoryUsage/m
+
+/** Starts the title of the test with which run-files.ts ends each file. */
+export const END_OF_FILE = 'end of'
 
 export function filesEndingIn(suffix: string): string[] {
   return readdirSync('test', { recursive: true, encoding: 'utf8' })
@@ -23,8 +30,9 @@ export function isQuick(name: string): boolean {
   return !SLOW_FOLDER.test(name)
 }
 
+/** Whether `make test` runs only a part of the file, or none of it. */
 export function usesSeedCount(name: string): boolean {
-  return source(name).includes("/seed-count.ts'")
+  return LONG_FILES.includes(name) || /\/(seed-count|long-tests)\.ts'/.test(source(name))
 }
 
 /**
@@ -37,6 +45,17 @@ export function filesMatching(path: string): string[] {
   return files.filter(
     (name) => name.startsWith(prefix) || name.replace(LEVEL, '').startsWith(prefix),
   )
+}
+
+/** Groups the files into those that may share a process: those of one folder, such as `unit/core`. */
+export function batchesOf(names: readonly string[]): string[][] {
+  const batches = new Map<string, string[]>()
+  for (const name of names) {
+    const folder = dirname(name).split('/').slice(0, 2).join('/')
+    const key = NEEDS_OWN_PROCESS.test(source(name)) ? name : folder
+    batches.set(key, [...(batches.get(key) ?? []), name])
+  }
+  return [...batches.values()].sort((a, b) => b.length - a.length)
 }
 
 function source(name: string): string {
