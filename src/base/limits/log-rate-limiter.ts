@@ -3,6 +3,8 @@
 //
 // Names beyond `namesMax` in one period share one limit, which bounds both memory and output.
 
+import { LruMap } from '../collections/lru-map.ts'
+
 const OTHERS = ''
 
 interface LogWindow {
@@ -14,8 +16,7 @@ export class LogRateLimiter {
   private readonly everyMs: number
   private readonly namesMax: number
   private readonly burst: number
-  /** Least recently logged first. */
-  private readonly windows = new Map<string, LogWindow>()
+  private readonly windows = new LruMap<string, LogWindow>(Infinity)
 
   constructor(everyMs: number, namesMax: number, burst: number = 1) {
     this.burst = burst
@@ -25,22 +26,18 @@ export class LogRateLimiter {
 
   /** Records an occurrence. Undefined: suppress it. Otherwise the number suppressed before it. */
   next(name: string, nowMs: number): number | undefined {
-    const known = this.windows.has(name) || this.hasRoom(nowMs) ? name : OTHERS
+    const known = this.windows.get(name) !== undefined || this.hasRoom(nowMs) ? name : OTHERS
     const last = this.windows.get(known)
     if (last !== undefined && nowMs - last.sinceMs < this.everyMs) {
       return ++last.count > this.burst ? undefined : 0
     }
-    this.windows.delete(known)
     this.windows.set(known, { sinceMs: nowMs, count: 1 })
     return Math.max(0, (last?.count ?? 0) - this.burst)
   }
 
   private hasRoom(nowMs: number): boolean {
     if (this.windows.size < this.namesMax) return true
-    for (const [name, { sinceMs }] of this.windows) {
-      if (nowMs - sinceMs < this.everyMs) break
-      this.windows.delete(name)
-    }
+    this.windows.evictWhile(({ sinceMs }) => nowMs - sinceMs >= this.everyMs)
     return this.windows.size < this.namesMax
   }
 }

@@ -2,6 +2,7 @@
 
 import { utf8 } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
+import { LruMap } from '../../base/collections/lru-map.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { LogFields } from '../../ports/log.ts'
 import type { AuditKind } from './audit.ts'
@@ -70,16 +71,14 @@ export function loggedOnce<Args extends unknown[], Result>(
 ): Rule<AsyncCall<Args, Result>> {
   return (call, guard, name) => {
     const loggedCall = logged<Args, Result>(about)(call, guard, name)
-    /** Oldest first. Hashed, because a task may list an offset for each partition. */
-    const known = new Set<string>()
+    /** Hashed, because a task may list an offset for each partition. */
+    const known = new LruMap<string, true>(POLLED_TASKS_MAX)
     return async (context, ...args) => {
       const user = context.principal?.name
       const keyOf = (task: unknown): string => `${user} ${xxh32(utf8(JSON.stringify([task])))}`
-      if (known.has(keyOf(taskOf(args)))) return await call(context, ...args)
+      if (known.get(keyOf(taskOf(args)))) return await call(context, ...args)
       const result = await loggedCall(context, ...args)
-      known.add(keyOf(taskOf(args, result)))
-      const [oldest = ''] = known
-      if (known.size > POLLED_TASKS_MAX) known.delete(oldest)
+      known.set(keyOf(taskOf(args, result)), true)
       return result
     }
   }

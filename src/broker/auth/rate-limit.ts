@@ -1,39 +1,37 @@
 // Rate limits for byte quotas and failed logins.
 
-/** A token bucket that holds one second's worth and can go into debt. */
-export class ByteRate {
-  private perSecond = 0
-  private paidAtMs = -Infinity
-
-  charge(bytes: number, perSecond: number, nowMs: number): void {
-    // A changed quota starts without debt.
-    const from = perSecond === this.perSecond ? Math.max(this.paidAtMs, nowMs) : nowMs
-    this.perSecond = perSecond
-    this.paidAtMs = from + (1000 * bytes) / perSecond
-  }
-
-  /** Time until the bucket is out of debt. */
-  delayMs(perSecond: number, nowMs: number): number {
-    return perSecond === this.perSecond ? Math.max(0, Math.ceil(this.paidAtMs - nowMs - 1000)) : 0
-  }
-}
+import { LruMap } from '../../base/collections/lru-map.ts'
+import { TokenBucket } from '../../base/limits/token-bucket.ts'
 
 const KEYS_MAX = 10_000
 
+/** Allows a burst of one second's worth. A changed quota starts without debt. */
+export class ByteRate {
+  private perSecond = 0
+  private bucket: TokenBucket | undefined
+
+  charge(bytes: number, perSecond: number, nowMs: number): void {
+    if (perSecond !== this.perSecond) this.bucket = new TokenBucket(perSecond, 1000, perSecond)
+    this.perSecond = perSecond
+    this.bucket?.charge(nowMs, bytes)
+  }
+
+  delayMs(perSecond: number, nowMs: number): number {
+    return perSecond === this.perSecond ? Math.ceil(this.bucket?.debtMs(nowMs) ?? 0) : 0
+  }
+}
+
 /** Allows each key `burst` failures, then one per `everyMs`. */
 export class FailureLimit {
-  private readonly burst: number
-  private readonly everyMs: number
-  /** When each key's failures expire. Least recently failed first. */
-  private readonly clearAtMs = new Map<string, number>()
+  private readonly buckets = new LruMap<string, TokenBucket>(KEYS_MAX)
+  private readonly newBucket: () => TokenBucket
 
   constructor(burst: number, everyMs: number) {
-    this.burst = burst
-    this.everyMs = everyMs
+    this.newBucket = () => new TokenBucket(burst, everyMs)
   }
 
   isExceeded(key: string, nowMs: number): boolean {
-    return (this.clearAtMs.get(key) ?? nowMs) - nowMs > (this.burst - 1) * this.everyMs
+    return this.buckets.get(key)?.hasToken(nowMs) === false
   }
 
   /** For attempts that were admitted together, whose failures would add up to a long lockout. */
@@ -42,12 +40,7 @@ export class FailureLimit {
   }
 
   add(key: string, nowMs: number): void {
-    const from = Math.max(this.clearAtMs.get(key) ?? nowMs, nowMs)
-    this.clearAtMs.delete(key)
-    this.clearAtMs.set(key, from + this.everyMs)
-    for (const [oldest, atMs] of this.clearAtMs) {
-      if (atMs > nowMs && this.clearAtMs.size <= KEYS_MAX) break
-      this.clearAtMs.delete(oldest)
-    }
+    this.buckets.set(key, this.buckets.get(key) ?? this.newBucket()).charge(nowMs)
+    this.buckets.evictWhile((bucket) => bucket.isFull(nowMs))
   }
 }

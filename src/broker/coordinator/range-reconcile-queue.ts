@@ -15,10 +15,9 @@ import type {
   ReconcilerEffect,
   ReconcilerView,
 } from '../../core/segment/reconciler-types.ts'
-import { RollLimiter } from '../../core/segment/roll-limiter.ts'
+import { RollLimits } from '../../core/segment/roll-limits.ts'
 import { RestorePacer, SerialRolls } from '../../core/segment/roll-pacers.ts'
 import type { RollReason } from '../../core/segment/roll-requester.ts'
-import { StagingLimiter } from '../../core/segment/staging-limiter.ts'
 import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
@@ -128,15 +127,13 @@ export class RangeReconcileQueue {
   /** Whether the staging limit held back the reconciler that is being stepped. */
   private isStageDenied = false
   private filling = false
-  private readonly stagingLimiter: StagingLimiter
-  private readonly rollLimiter: RollLimiter
+  private readonly limits: RollLimits
   private stepping: RangeTask | undefined
 
   constructor(options: RangeReconcileQueueOptions) {
     this.options = options
-    this.stagingLimiter = new StagingLimiter(options.timing)
     this.serialRolls = new SerialRolls(options.drainTimeoutMs)
-    this.rollLimiter = new RollLimiter(options.timing)
+    this.limits = new RollLimits(options.timing)
   }
 
   get isBusy(): boolean {
@@ -328,7 +325,7 @@ export class RangeReconcileQueue {
     if (priority === 'restore-written' && !this.admitsSerialRoll()) return false
     if (isRestore(priority) && !this.restorePacer.admits(priority === 'restore-written', this.now))
       return false
-    return this.rolling.size < Math.max(ROLLS_MIN, this.rollLimiter.count * LIMIT_SHARES[priority])
+    return this.rolling.size < Math.max(ROLLS_MIN, this.limits.rolls.count * LIMIT_SHARES[priority])
   }
 
   private begin({ led, key, events }: QueuedTask, priority: Priority): void {
@@ -409,12 +406,11 @@ export class RangeReconcileQueue {
 
   private onStagingEnd(ms: number, bytes: number): void {
     const isSmall = this.options.sharesSyncs(bytes)
-    this.stagingLimiter.recordDuration(ms, isSmall)
-    if (isSmall) this.rollLimiter.recordDuration(ms)
+    this.limits.recordStaging(ms, isSmall)
   }
 
   private get hasStagingSlot(): boolean {
-    return this.staging.size < this.stagingLimiter.count
+    return this.staging.size < this.limits.stagings.count
   }
 
   private mayStage(): boolean {

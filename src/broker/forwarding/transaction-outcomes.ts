@@ -1,6 +1,7 @@
 // Finds out how transactions have ended: from the range state, which any replica of the open segment
 // has, and from the pages of aborts that it names, which are in the log.
 
+import { LruMap } from '../../base/collections/lru-map.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type * as s from '../../base/schema.ts'
 import { segmentAt } from '../../core/metadata/lookup.ts'
@@ -27,7 +28,7 @@ export class TransactionOutcomes implements OutcomeSource {
   private readonly router: Router
   private readonly runtimes: TopicRuntimes
   /** Least recently used first. */
-  private readonly pages = new Map<string, readonly Abort[]>()
+  private readonly pages = new LruMap<string, readonly Abort[]>(CACHED_PAGES_MAX)
 
   constructor(router: Router, runtimes: TopicRuntimes) {
     this.router = router
@@ -102,12 +103,7 @@ export class TransactionOutcomes implements OutcomeSource {
 
   private async page(ref: PartitionRef, offset: number): Promise<readonly Abort[]> {
     const key = `${ref.runtime.topic.topicId}/${ref.partition}/${offset}`
-    const page = this.pages.get(key) ?? (await this.readPage(ref, offset))
-    this.pages.delete(key)
-    this.pages.set(key, page)
-    const [oldest = key] = this.pages.keys()
-    if (this.pages.size > CACHED_PAGES_MAX) this.pages.delete(oldest)
-    return page
+    return this.pages.set(key, this.pages.get(key) ?? (await this.readPage(ref, offset)))
   }
 
   private async readPage(ref: PartitionRef, offset: number): Promise<readonly Abort[]> {

@@ -1,5 +1,6 @@
 // Operations on lists in name order. Each does a bounded amount of work per event loop turn.
 
+import { countWhere } from '../../base/collections/binary-search.ts'
 import { nextTurn } from '../../base/timing.ts'
 import type { Clock } from '../../ports/clock.ts'
 
@@ -82,12 +83,5 @@ export async function mergeByName<T extends Named>(
 
 /** The index of the first item whose name sorts after `name`. */
 export function indexAfter(sorted: readonly Named[], name: string): number {
-  let low = 0
-  let high = sorted.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((sorted[middle] as Named).name <= name) low = middle + 1
-    else high = middle
-  }
-  return low
+  return countWhere(sorted.length, (i) => (sorted[i] as Named).name <= name)
 }

@@ -2,7 +2,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { GroupState } from '../../core/offsets/rules.ts'
-import { backlogOf } from '../../model/group/lag.ts'
+import { backlogOf, hasBacklog } from '../../model/group/lag.ts'
 import { NO_OFFSET } from '../../model/group/offsets.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { RecordsApi } from '../api/records.ts'
@@ -43,7 +43,7 @@ export class GroupLagMeter {
 
   async measure(): Promise<void> {
     const { offsets, clock, isStopped } = this.deps
-    const groups = await offsets.localGroups()
+    const groups = (await offsets.localGroups()).filter(({ header }) => hasBacklog(header.group))
     const names = new Set(groups.map(({ header }) => header.group))
     for (const name of this.groups.keys()) if (!names.has(name)) this.groups.delete(name)
     const first = this.next % Math.max(1, groups.length)

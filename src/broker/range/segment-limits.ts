@@ -2,6 +2,7 @@
 // only, so their limits can make a segment roll before `segment_bytes` and `segment_ms`.
 // Every broker keeps each segment's metadata in memory, so a small one may roll later instead.
 
+import { TokenBucket } from '../../base/limits/token-bucket.ts'
 import type { Range, Topic } from '../../core/metadata/types.ts'
 import {
   compactionLagLimit,
@@ -68,15 +69,9 @@ function adaptiveMs(policy: TopicPolicy): number {
   return Math.min(SMALL_SEGMENT_MS_MAX, retentionMs / SMALL_SEGMENTS_PER_RETENTION)
 }
 
-/** A token bucket for the rolls of one range. */
-export class EarlyRollBudget {
-  /** When the bucket is full again. */
-  private fullAtMs = -Infinity
-
-  /** Takes a roll from the budget, if it has one. */
-  take(nowMs: number): boolean {
-    if (this.fullAtMs - nowMs > (EARLY_ROLLS_BURST - 1) * EARLY_ROLL_INTERVAL_MS) return false
-    this.fullAtMs = Math.max(this.fullAtMs, nowMs) + EARLY_ROLL_INTERVAL_MS
-    return true
+/** Has a token for each early roll of one range. */
+export class EarlyRollBudget extends TokenBucket {
+  constructor() {
+    super(EARLY_ROLLS_BURST, EARLY_ROLL_INTERVAL_MS)
   }
 }

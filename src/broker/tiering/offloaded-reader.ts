@@ -3,6 +3,7 @@
 // A client waits only briefly, so that a slow store does not hold up the other partitions of its
 // fetch. The request to the store goes on, and the client's retry finds its result.
 
+import { LruMap } from '../../base/collections/lru-map.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { type Deadline, deadlineIn, within } from '../../base/timing.ts'
 import { isOffloaded, type SegmentOfPartition, segmentAt } from '../../core/metadata/lookup.ts'
@@ -11,13 +12,13 @@ import { maxTimestamp } from '../../model/batch/header.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import type { Clock } from '../../ports/clock.ts'
+import { type RemoteIndex } from '../../storage/remote/remote-index.ts'
 import { RemoteSegment, type RemoteSpan } from '../../storage/remote/remote-segment.ts'
 import { PIECE_BYTES } from '../../storage/remote/remote-writer.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import { endOf } from '../read/committed.ts'
 import type { OffloadedReads, OffloadedSegment, Position } from '../read/offloaded.ts'
 import type { DamagedUploads } from './damaged-uploads.ts'
-import { IndexCache } from './index-cache.ts'
 import { isAlive, keyOf } from './request-upload.ts'
 import { type CachedSpan, SpanCache } from './span-cache.ts'
 import { asBrokerError, type StoreConnection } from './store-connection.ts'
@@ -30,6 +31,7 @@ const PROBE_MS = 500
 /** A response that uses less than half of a span would have to copy its part. */
 const SPAN_BYTES_MAX = 2 * MIB
 const SPANS_AHEAD = 6
+const INDEX_OVERHEAD_BYTES = 512
 /** The indexes get this share of the memory. */
 const INDEX_SHARE = 1 / 8
 
@@ -50,7 +52,9 @@ interface Source {
 
 export class OffloadedReader implements OffloadedReads {
   private readonly deps: Dependencies
-  private readonly indexes: IndexCache
+  /** By upload directory. */
+  private readonly indexes: LruMap<string, RemoteIndex>
+  private readonly loadingIndexes = new Map<string, Promise<RemoteIndex>>()
   private readonly spans: SpanCache
   /** From a time-out or failure until the store answers again. Clients then do not wait at all. */
   private stall: { readonly why: string; readonly atMs: number } | undefined
@@ -58,7 +62,9 @@ export class OffloadedReader implements OffloadedReads {
 
   constructor(deps: Dependencies) {
     this.deps = deps
-    this.indexes = new IndexCache(deps.memoryBytes * INDEX_SHARE)
+    this.indexes = new LruMap(deps.memoryBytes * INDEX_SHARE, {
+      weightOf: ({ bytes }) => bytes.length + INDEX_OVERHEAD_BYTES,
+    })
     this.spans = new SpanCache(deps.clock, deps.memoryBytes * (1 - INDEX_SHARE))
   }
 
@@ -177,7 +183,7 @@ export class OffloadedReader implements OffloadedReads {
     timestamp: number,
     untilMs: number,
   ): Promise<Entry | undefined> {
-    const index = await this.indexes.get(await this.segmentOf(source))
+    const index = await this.indexOf(await this.segmentOf(source))
     const offset = index.findTime(source.partition, timestamp)
     if (offset === undefined) return undefined
     const entries = await this.read(source, offset, PIECE_BYTES, untilMs, false)
@@ -215,13 +221,27 @@ export class OffloadedReader implements OffloadedReads {
     const reader = `${segment.dir}${partition}`
     const known = this.spans.find(reader, offset)
     if (known !== undefined) return known
-    const pieces = segment.piecesAt(await this.indexes.get(segment), partition, offset, bytes)
+    const pieces = segment.piecesAt(await this.indexOf(segment), partition, offset, bytes)
     const load = async (): Promise<RemoteSpan> => {
       const span = await segment.loadSpan(pieces)
       this.stall = undefined
       return span
     }
     return this.spans.find(reader, offset) ?? this.spans.add(reader, pieces, isAwaited, load)
+  }
+
+  private indexOf(segment: RemoteSegment): Promise<RemoteIndex> {
+    const { dir } = segment
+    const index = this.indexes.get(dir)
+    if (index !== undefined) return Promise.resolve(this.indexes.set(dir, index))
+    const loading =
+      this.loadingIndexes.get(dir) ??
+      segment
+        .loadIndex()
+        .finally(() => this.loadingIndexes.delete(dir))
+        .then((loaded) => this.indexes.set(dir, loaded))
+    this.loadingIndexes.set(dir, loading)
+    return loading
   }
 
   private async segmentOf({ topic, located }: Source): Promise<RemoteSegment> {

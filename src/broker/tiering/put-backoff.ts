@@ -3,6 +3,7 @@
 // After a failed put, the next ones wait. A segment that is uploaded again and again, because its
 // objects never turn out to be usable, is refused for ever longer.
 
+import { LruMap } from '../../base/collections/lru-map.ts'
 import { backoffMs } from '../../base/timing.ts'
 import { keyText } from '../../model/segment/key.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -58,8 +59,8 @@ export function withPutBackoff(store: ObjectStore, clock: Clock): ObjectStore {
 
 class UploadHistory {
   private readonly clock: Clock
-  /** By segment, the least recent first. */
-  private readonly recent = new Map<string, Uploads>()
+  /** By segment. */
+  private readonly recent = new LruMap<string, Uploads>(SEGMENTS_MAX)
 
   constructor(clock: Clock) {
     this.clock = clock
@@ -82,13 +83,10 @@ class UploadHistory {
     const upload = uploadOfKey(key)
     if (upload === undefined || key !== indexKey(upload.dir)) return
     const atMs = this.clock.monotonic()
-    for (const [segment, uploads] of this.recent) {
-      if (atMs - uploads.atMs < FORGET_MS && this.recent.size < SEGMENTS_MAX) break
-      this.recent.delete(segment)
-    }
+    const { recent } = this
+    recent.evictWhile((oldest) => atMs - oldest.atMs >= FORGET_MS || recent.size >= SEGMENTS_MAX)
     const segment = keyText(upload.key)
-    const count = (this.recent.get(segment)?.count ?? 0) + 1
-    this.recent.delete(segment)
-    this.recent.set(segment, { count, id: upload.id, atMs })
+    const count = (recent.get(segment)?.count ?? 0) + 1
+    recent.set(segment, { count, id: upload.id, atMs })
   }
 }

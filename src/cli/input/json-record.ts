@@ -1,9 +1,9 @@
 // Parses a JSON document into a record: one that `consume --json` printed, or a bare value.
 
+import { compacted, membersOf, valueAt } from '../../base/json-source.ts'
 import type { Data } from '../../client/api.ts'
 import { UsageError } from '../failure.ts'
 import { didYouMean, sameName } from './field-name.ts'
-import { compact, memberSource } from './json-source.ts'
 import type { Header, InputRecord } from './types.ts'
 
 type Fields = Readonly<Record<string, unknown>>
@@ -49,6 +49,17 @@ export function parseJsonRecord(text: string): InputRecord {
     timestamp: integerOf(fields, 'timestamp_ms'),
     partition: integerOf(fields, 'partition'),
   }
+}
+
+/** Removes the white space outside strings, so that a value is one line. */
+function compact(json: string): string {
+  return compacted(json, { start: 0, end: json.length })
+}
+
+/** The compact text of a member of a JSON object. Of repeated names, the last one counts. */
+function memberSource(object: string, name: string): string | undefined {
+  const member = membersOf(object, valueAt(object, 0)).findLast(([each]) => each === name)
+  return member && compacted(object, member[1])
 }
 
 function isObject(json: unknown): json is Fields {

@@ -10,7 +10,7 @@ export interface GroupPartition {
   readonly metadata: string
   /** The last stable offset; null if the topic is unavailable. */
   readonly end: number | null
-  /** `end - committed`; null if either is unknown. */
+  /** `end - committed`; null if either is unknown, and for a named producer. */
   readonly lag: number | null
   /** The records from `end` on, which wait for an open transaction; null if the leader does not tell. */
   readonly heldBack: number | null

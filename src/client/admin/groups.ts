@@ -3,7 +3,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { Deadline } from '../../base/timing.ts'
 import { groupActive, positionKey, unknownGroup } from '../../core/offsets/rules.ts'
-import { backlogOf } from '../../model/group/lag.ts'
+import { backlogOf, hasBacklog, totalBacklog } from '../../model/group/lag.ts'
 import { checkGroupName } from '../../model/group/name.ts'
 import type { CommittedOffset, GroupOffsets } from '../../model/group/offsets.ts'
 import * as wire from '../../wire/native/groups.ts'
@@ -40,15 +40,13 @@ export async function describeGroup(
     topics.map((topic) => progress(cluster, found, topic, deadline)),
   )
   const partitions = byTopic.flat()
-  const lag = partitions.reduce((sum, each) => sum + (each.lag ?? 0), 0)
-  const heldBack = partitions.reduce((sum, each) => sum + (each.heldBack ?? 0), 0)
   const state = members.length > 0 ? 'active' : 'empty'
-  return { group, kind, state, members, partitions, lag, heldBack }
+  return { group, kind, state, members, partitions, ...totalBacklog(partitions) }
 }
 
 async function progress(
   cluster: Cluster,
-  { members, offsets }: GroupOffsets,
+  { group, members, offsets }: GroupOffsets,
   topic: string,
   deadline: Deadline,
 ): Promise<GroupPartition[]> {
@@ -87,7 +85,7 @@ async function progress(
     const recordsEnd = recordEnds.get(partition)
     const watermark = watermarks[i]
     const backlog =
-      end === null
+      end === null || !hasBacklog(group)
         ? undefined
         : backlogOf({ offset: end, recordsEnd, highWatermark: watermark?.offset }, committed)
     const lag = backlog?.lag ?? null

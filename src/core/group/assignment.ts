@@ -3,6 +3,7 @@
 // differ by at most one partition.
 
 import { utf8 } from '../../base/bytes.ts'
+import { countWhere } from '../../base/collections/binary-search.ts'
 import { GROUP_MEMBERS_MAX, type GroupMember } from '../../model/group/membership.ts'
 import type { TopicPartition } from '../../model/group/offsets.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -71,12 +72,5 @@ function position(seed: number, n: number): number {
 }
 
 function firstAtOrAfter(ring: Float64Array, value: number): number {
-  let low = 0
-  let high = ring.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((ring[middle] as number) < value) low = middle + 1
-    else high = middle
-  }
-  return low
+  return countWhere(ring.length, (i) => (ring[i] as number) < value)
 }

@@ -2,6 +2,7 @@
 // bound on its leader's monotonic clock. The records' own timestamps come from wall clocks, which
 // can jump, and so cannot show that a lease has ended.
 
+import { countWhere } from '../../base/collections/binary-search.ts'
 import { type GroupMember, SESSION_TIMEOUT_MS_MAX } from '../../model/group/membership.ts'
 import { timeoutOf } from './liveness.ts'
 
@@ -68,12 +69,11 @@ export class HeartbeatAges {
 
   /** The time of the first checkpoint that includes the offset. */
   private appendedBy(offset: number): number {
-    let [low, high] = [0, this.checkpoints.length]
-    while (low < high) {
-      const middle = (low + high) >> 1
-      if ((this.checkpoints[middle] as Checkpoint).nextOffset > offset) high = middle
-      else low = middle + 1
-    }
-    return this.checkpoints[low]?.atMs ?? Infinity
+    const { checkpoints } = this
+    const at = countWhere(
+      checkpoints.length,
+      (i) => (checkpoints[i] as Checkpoint).nextOffset <= offset,
+    )
+    return checkpoints[at]?.atMs ?? Infinity
   }
 }

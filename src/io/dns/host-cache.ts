@@ -3,6 +3,7 @@
 
 import dns, { type LookupAddress } from 'node:dns'
 import type { LookupFunction } from 'node:net'
+import { LruMap } from '../../base/collections/lru-map.ts'
 import { LogRateLimiter } from '../../base/limits/log-rate-limiter.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
@@ -28,8 +29,7 @@ interface Entry {
 export class HostCache {
   private readonly clock: Pick<Clock, 'monotonic'>
   private readonly log: Log
-  /** Least recently used first. */
-  private readonly entries = new Map<string, Entry>()
+  private readonly entries = new LruMap<string, Entry>(HOSTS_MAX)
   private readonly warnings = new LogRateLimiter(WARN_INTERVAL_MS, 64)
 
   constructor(clock: Pick<Clock, 'monotonic'>, log: Log) {
@@ -66,11 +66,7 @@ export class HostCache {
       warned: false,
       waiters: [],
     }
-    this.entries.delete(host)
-    this.entries.set(host, entry)
-    const [oldest] = this.entries.keys()
-    if (this.entries.size > HOSTS_MAX && oldest !== undefined) this.entries.delete(oldest)
-    return entry
+    return this.entries.set(host, entry)
   }
 
   private async refresh(host: string, entry: Entry): Promise<void> {

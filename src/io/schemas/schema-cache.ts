@@ -1,7 +1,9 @@
 // Remembers schemas and failed lookups, and protects the registry: any binary value that starts
 // with a zero byte looks as if it named a schema.
 
+import { LruMap } from '../../base/collections/lru-map.ts'
 import { messageOf } from '../../base/errors.ts'
+import { TokenBucket } from '../../base/limits/token-bucket.ts'
 import type { SchemaId } from '../../base/schema-frame.ts'
 import type { SchemaSource } from './messages.ts'
 import { RegistryUnavailable } from './registry-client.ts'
@@ -42,18 +44,16 @@ function isFresh({ found, fetchedMs }: Entry, nowMs: number): boolean {
   return nowMs < fetchedMs + (hasFailed ? MISS_TTL_MS : SCHEMA_TTL_MS)
 }
 
-const bytesOf = (found: Lookup): number => (typeof found === 'string' ? 0 : found.bytes)
+const bytesOf = ({ found }: Entry): number => (typeof found === 'string' ? 0 : found.bytes)
+const allowance = (): TokenBucket => new TokenBucket(MISSES_MAX, MISS_INTERVAL_MS)
 
 export class SchemaCache {
   private readonly fetch: (id: SchemaId) => Promise<SchemaSource>
   private readonly nowMs: () => number
-  /** The least recently used comes first. */
-  private readonly entries = new Map<SchemaId, Entry>()
+  private readonly entries = new LruMap<SchemaId, Entry>(Infinity, { weightOf: bytesOf })
   private readonly turns = new Turns()
-  /** The time at which each allowance is whole again. */
-  private readonly restoredMs = { repeated: -Infinity, single: -Infinity, large: -Infinity }
+  private readonly misses = { repeated: allowance(), single: allowance(), large: allowance() }
   private outage: { readonly reason: string; readonly endMs: number } | undefined
-  private bytes = 0
   private serial = 0
 
   constructor(fetch: (id: SchemaId) => Promise<SchemaSource>, nowMs: () => number) {
@@ -80,7 +80,7 @@ export class SchemaCache {
     if (entry !== undefined && isFresh(entry, now)) return this.keep(id, entry)
     if (this.outage !== undefined && now < this.outage.endMs)
       return this.stale(id) ?? this.outage.reason
-    if (this.restoredMs[kind] - now <= (MISSES_MAX - 1) * MISS_INTERVAL_MS) return undefined
+    if (this.misses[kind].hasToken(now)) return undefined
     return this.stale(id) ?? 'not looked up, because the registry lacked too many other ids'
   }
 
@@ -103,25 +103,16 @@ export class SchemaCache {
         this.outage = { reason, endMs: now + OUTAGE_MS }
         return this.stale(id) ?? reason
       }
-      this.restoredMs[kind] = Math.max(this.restoredMs[kind], now) + MISS_INTERVAL_MS
+      this.misses[kind].charge(now)
       return this.keep(id, { found: reason, fetchedMs: now })
     }
   }
 
   private keep(id: SchemaId, entry: Entry): Lookup {
-    this.remove(id)
-    this.entries.set(id, entry)
-    this.bytes += bytesOf(entry.found)
-    for (const oldest of this.entries.keys()) {
-      if (this.entries.size <= ENTRIES_MAX && this.bytes <= CACHE_BYTES_MAX) break
-      this.remove(oldest)
-    }
+    const { entries } = this
+    entries.set(id, entry)
+    entries.evictWhile(() => entries.size > ENTRIES_MAX || entries.weight > CACHE_BYTES_MAX)
     return entry.found
-  }
-
-  private remove(id: SchemaId): void {
-    this.bytes -= bytesOf(this.entries.get(id)?.found ?? '')
-    this.entries.delete(id)
   }
 }
 

@@ -1,8 +1,7 @@
 // A group's partitions with their owners and lag, and its totals.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { backlogOf, type PartitionEnd } from '../../model/group/lag.ts'
-import { isProducerGroup } from '../../model/group/name.ts'
+import { backlogOf, hasBacklog, type PartitionEnd, totalBacklog } from '../../model/group/lag.ts'
 import type { GroupOffsets } from '../../model/group/offsets.ts'
 import type { ApiGroupPartition, ApiGroupStatus } from '../../model/http-api.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
@@ -73,7 +72,7 @@ function partitionsIn(group: GroupOffsets, { topic, ends }: TopicEnds): ApiGroup
     for (const partition of owned.flatMap((each) => each.partitions))
       owners.set(partition, memberId)
   }
-  const hasLag = !isProducerGroup(group.group)
+  const hasLag = hasBacklog(group.group)
   return partitionsOf(topic).map((partition) => {
     const committed = commits.get(partition) ?? null
     const end = ends[partition] ?? null
@@ -107,16 +106,16 @@ export function statusOf(
 ): ApiGroupStatus {
   const state = members.length > 0 ? 'active' : 'empty'
   const uncommitted = { partitions: 0, records: 0 }
-  // A named producer's offsets are generations, not positions.
-  if (isProducerGroup(group)) return { state, lag: null, heldBack: null, uncommitted }
-  const total = { lag: 0, heldBack: 0 }
-  for (const { committed, start, end, lag, heldBack } of partitions) {
-    total.lag += lag ?? 0
-    total.heldBack += heldBack ?? 0
+  if (!hasBacklog(group)) return { state, lag: null, heldBack: null, uncommitted }
+  for (const { committed, start, end } of partitions) {
     if (committed !== null || end === null || end <= start) continue
     uncommitted.partitions++
     uncommitted.records += end - start
   }
   const isKnown = partitions.every(({ end }) => end !== null)
-  return { state, ...(isKnown ? total : { lag: null, heldBack: null }), uncommitted }
+  return {
+    state,
+    ...(isKnown ? totalBacklog(partitions) : { lag: null, heldBack: null }),
+    uncommitted,
+  }
 }

@@ -2,9 +2,16 @@
 // or a boolean is stored as its source text, so that no digit is lost.
 
 import * as z from 'zod'
+import {
+  compacted,
+  membersOf,
+  parsed,
+  partsOf,
+  type Span,
+  valueAt,
+} from '../../base/json-source.ts'
 import { TIMESTAMP_MAX } from '../../model/batch/encode.ts'
 import type { JsonBytes } from '../../model/http-api.ts'
-import { compacted, membersOf, parsed, partsOf, type Span, valueAt } from './json-source.ts'
 import { BYTES, TEXT } from './schemas.ts'
 import { boundedArray } from './validation.ts'
 

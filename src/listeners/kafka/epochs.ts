@@ -3,6 +3,7 @@
 // replaces several, and its records have the last of their epochs: librdkafka stops committing when
 // it sees an epoch fall.
 
+import { countWhere } from '../../base/collections/binary-search.ts'
 import { leaderEpochOf, type SegmentView, type TopicView } from '../../model/topic/metadata.ts'
 import { openSegment, rangesOf } from './topics.ts'
 
@@ -59,16 +60,15 @@ function bisect(
 ): { last: Boundary | undefined; next: Boundary | undefined } {
   let next: Boundary | undefined
   for (const range of rangesOf(topic, partition).reverse()) {
-    let last: Boundary | undefined
-    for (let low = 0, high = range.segments.length; low < high; ) {
-      const middle = (low + high) >>> 1
-      const segment = range.segments[middle] as SegmentView
-      const startOffset = segment.firstOffsets[partition - range.firstPartition] ?? 0
-      const boundary = { segment, epoch: leaderEpochOf(topic, segment), startOffset }
-      if (isBefore(boundary)) [last, low] = [boundary, middle + 1]
-      else [next, high] = [boundary, middle]
+    const { segments, firstPartition } = range
+    const boundaryAt = (index: number): Boundary => {
+      const segment = segments[index] as SegmentView
+      const startOffset = segment.firstOffsets[partition - firstPartition] ?? 0
+      return { segment, epoch: leaderEpochOf(topic, segment), startOffset }
     }
-    if (last !== undefined) return { last, next }
+    const count = countWhere(segments.length, (index) => isBefore(boundaryAt(index)))
+    if (count < segments.length) next = boundaryAt(count)
+    if (count > 0) return { last: boundaryAt(count - 1), next }
   }
   return { last: undefined, next }
 }

@@ -10,6 +10,7 @@
 
 import { fromHex, putU32 } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
+import { countWhere } from '../../base/collections/binary-search.ts'
 import type { NodeId } from '../ids.ts'
 
 export interface RingNode {
@@ -78,15 +79,9 @@ function positionOf(shard: number): number {
 /** Brokers in the order of their first token clockwise from `position`. */
 function clockwise(tokens: readonly Token[], position: number, count: number): readonly Owner[] {
   const order = new Set<Owner>()
-  let low = 0
-  let high = tokens.length
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if ((tokens[middle] as Token).position < position) low = middle + 1
-    else high = middle
-  }
+  const first = countWhere(tokens.length, (i) => (tokens[i] as Token).position < position)
   for (let i = 0; i < tokens.length && order.size < count; i++) {
-    order.add((tokens[(low + i) % tokens.length] as Token).owner)
+    order.add((tokens[(first + i) % tokens.length] as Token).owner)
   }
   return [...order]
 }

@@ -1,5 +1,7 @@
 // The rule for lag and held-back records, shared by the SDK, the HTTP API and the metrics.
 
+import { isProducerGroup } from './name.ts'
+
 /** The end of a partition for readers of committed records. */
 export interface PartitionEnd {
   /** The last stable offset. */
@@ -17,7 +19,22 @@ export interface Backlog {
   readonly heldBack: number
 }
 
-/** Both figures count offsets, so they include the markers and aborted records among them. */
+/** The offsets of a named producer's group are generations, not positions. */
+export function hasBacklog(group: string): boolean {
+  return !isProducerGroup(group)
+}
+
+/** Counts what is known. */
+export function totalBacklog(
+  parts: readonly { readonly lag: number | null; readonly heldBack: number | null }[],
+): { lag: number; heldBack: number } {
+  return {
+    lag: parts.reduce((sum, { lag }) => sum + (lag ?? 0), 0),
+    heldBack: parts.reduce((sum, { heldBack }) => sum + (heldBack ?? 0), 0),
+  }
+}
+
+/** Both figures count offsets, as in Kafka, so they include markers and aborted or removed records. */
 export function backlogOf(end: PartitionEnd, committed: number | null = null): Backlog {
   const { offset, recordsEnd = offset, highWatermark = offset } = end
   return {

@@ -3,6 +3,7 @@
 // only while its checksums and positions are valid, and completed by scanning the .log. Indexes are
 // loaded on demand into a size-bounded LRU cache.
 
+import { LruMap } from '../../base/collections/lru-map.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { DiskError } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'
@@ -13,30 +14,10 @@ import { SegmentIndex } from './segment-index.ts'
 /** Memory for the indexes of all segments of a broker. */
 const INDEX_CACHE_BYTES_MAX: number = 64 * 1024 * 1024
 
-/** The loaded indexes, least recently used first. */
-export class IndexCache {
-  private readonly slots: Map<IndexSlot, number> = new Map()
-  private readonly limitBytes: number
-  private bytes = 0
-
+/** The loaded indexes, and the memory that each needs. */
+export class IndexCache extends LruMap<IndexSlot, number> {
   constructor(limitBytes: number = INDEX_CACHE_BYTES_MAX) {
-    this.limitBytes = limitBytes
-  }
-
-  touch(slot: IndexSlot, memoryBytes: number): void {
-    this.forget(slot)
-    this.slots.set(slot, memoryBytes)
-    this.bytes += memoryBytes
-    for (const other of this.slots.keys()) {
-      if (this.bytes <= this.limitBytes || other === slot) return
-      this.forget(other)
-      other.unload()
-    }
-  }
-
-  forget(slot: IndexSlot): void {
-    this.bytes -= this.slots.get(slot) ?? 0
-    this.slots.delete(slot)
+    super(limitBytes, { weightOf: (bytes) => bytes, onEvict: (slot) => slot.unload() })
   }
 }
 
@@ -87,7 +68,7 @@ export class IndexSlot {
   /** Adds a block to the in-memory index. `write` persists its header. */
   add(block: BlockHeader): void {
     this.loaded?.add(block)
-    if (this.loaded !== undefined) this.indexCache.touch(this, this.loaded.memoryBytes)
+    if (this.loaded !== undefined) this.indexCache.set(this, this.loaded.memoryBytes)
   }
 
   /** Appends a header to the index file. A failure only means rescanning the .log later. */
@@ -118,7 +99,7 @@ export class IndexSlot {
   /** The index of the first `fileBytes()` bytes of the file; that may grow while it loads. */
   get(fileBytes: () => number): Promise<SegmentIndex> | SegmentIndex {
     if (this.loaded !== undefined) {
-      this.indexCache.touch(this, this.loaded.memoryBytes)
+      this.indexCache.set(this, this.loaded.memoryBytes)
       return this.loaded
     }
     this.loading ??= this.load(fileBytes, true).finally(() => {
@@ -193,7 +174,7 @@ export class IndexSlot {
       missingBytes += header.length
     }
     this.loaded = index
-    this.indexCache.touch(this, index.memoryBytes)
+    this.indexCache.set(this, index.memoryBytes)
     if (start !== undefined) this.writtenBytes = start + missingBytes
     if (start !== undefined && missingBytes > 0) await this.repair(missing, start)
     return index
@@ -209,7 +190,7 @@ export class IndexSlot {
   }
 
   async close(): Promise<void> {
-    this.indexCache.forget(this)
+    this.indexCache.delete(this)
     this.loaded = undefined
     await this.indexFile.close()
   }

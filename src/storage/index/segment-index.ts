@@ -8,6 +8,7 @@
 // after a given time.
 
 import { assert } from '../../base/assert.ts'
+import { countWhere } from '../../base/collections/binary-search.ts'
 import { type BlockHeader, blockEnd, HEADER_PAGE_BYTES } from '../segment/format.ts'
 
 const PIECE_FIELDS = 4
@@ -51,14 +52,7 @@ class Rows {
 
   /** Binary search for the first row whose sorted `field` is >= `value`; `length` if none. */
   firstAtLeast(field: number, value: number): number {
-    let low = 0
-    let high = this.length
-    while (low < high) {
-      const middle = (low + high) >>> 1
-      if (this.get(middle, field) >= value) high = middle
-      else low = middle + 1
-    }
-    return low
+    return countWhere(this.length, (row) => this.get(row, field) < value)
   }
 }
 

@@ -1,6 +1,7 @@
 // The ranges whose consumers are behind the tail cache. Their new blocks will be read back, so they
 // are written through the page cache. All other blocks bypass it.
 
+import { LruMap } from '../../base/collections/lru-map.ts'
 import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Access } from '../../ports/disk.ts'
@@ -11,19 +12,15 @@ const RANGES_MAX = 1024
 
 export class LaggingReads {
   private readonly clock: Clock
-  /** The time of each range's last read, oldest first. */
-  private readonly readAtMs = new Map<string, number>()
+  /** The time of each range's last read. */
+  private readonly readAtMs = new LruMap<string, number>(RANGES_MAX)
 
   constructor(clock: Clock) {
     this.clock = clock
   }
 
   onFileRead(key: SegmentKey): void {
-    const { readAtMs } = this
-    const range = rangeText(key)
-    readAtMs.delete(range)
-    readAtMs.set(range, this.clock.monotonic())
-    if (readAtMs.size > RANGES_MAX) readAtMs.delete(readAtMs.keys().next().value as string)
+    this.readAtMs.set(rangeText(key), this.clock.monotonic())
   }
 
   writeAccess(key: SegmentKey): Access {

@@ -4,6 +4,7 @@
 // Sequential readers get read-ahead, and entries fetched beyond `maxBytes` are kept for the next
 // call. Read-ahead slots are bounded; evicting one only costs another read.
 
+import { LruMap } from '../../base/collections/lru-map.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Entry, SegmentRef } from '../../model/segment/entry.ts'
 import { DiskError } from '../../ports/disk.ts'
@@ -118,23 +119,10 @@ export interface ReadAheadSlot {
   readonly forget: () => void
 }
 
-/** All read-ahead of a broker: the slots in use, least recently used first. */
-export class ReadAhead {
-  private readonly slots: Set<ReadAheadSlot> = new Set()
-
-  used(slot: ReadAheadSlot): void {
-    this.slots.delete(slot)
-    this.slots.add(slot)
-    if (this.slots.size <= AHEAD_SLOTS_MAX) return
-    for (const oldest of this.slots) {
-      this.slots.delete(oldest)
-      oldest.forget()
-      return
-    }
-  }
-
-  forget(slot: ReadAheadSlot): void {
-    this.slots.delete(slot)
+/** All read-ahead of a broker: the slots in use. */
+export class ReadAhead extends LruMap<ReadAheadSlot, true> {
+  constructor() {
+    super(AHEAD_SLOTS_MAX, { onEvict: (slot) => slot.forget() })
   }
 }
 
@@ -161,7 +149,7 @@ export class SegmentReadAhead {
   async read(partition: number, offset: number, bytes: number): Promise<readonly Entry[]> {
     const slot = this.slots.get(partition)
     if (slot?.offset !== offset) return this.fetch(partition, offset, bytes)
-    this.readAhead.used(slot)
+    this.readAhead.set(slot, true)
     if (slot.pending !== undefined) await slot.pending
     if (slot.offset === offset && slot.entries.length > 0) return slot.entries
     return this.fetch(partition, offset, Math.max(bytes, AHEAD_BYTES))
@@ -182,7 +170,7 @@ export class SegmentReadAhead {
       }
       slot = created
       this.slots.set(partition, slot)
-      this.readAhead.used(slot)
+      this.readAhead.set(slot, true)
     }
     slot.offset = offset
     slot.entries = rest
@@ -204,7 +192,7 @@ export class SegmentReadAhead {
   }
 
   clear(): void {
-    for (const slot of this.slots.values()) this.readAhead.forget(slot)
+    for (const slot of this.slots.values()) this.readAhead.delete(slot)
     this.slots.clear()
   }
 }

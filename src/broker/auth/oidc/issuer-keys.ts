@@ -4,6 +4,7 @@
 
 import { fromUtf8, utf8 } from '../../../base/bytes.ts'
 import { EastGuardError, messageOf } from '../../../base/errors.ts'
+import { TokenBucket } from '../../../base/limits/token-bucket.ts'
 import { Backoff, deadlineIn, waitAtMost, within } from '../../../base/timing.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import type { Counter } from '../../../ports/metrics.ts'
@@ -11,7 +12,6 @@ import type { KeySet } from '../../../ports/oidc.ts'
 import { readChecked, writeChecked } from '../../../storage/checked-file.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import type { OidcOptions } from '../options.ts'
-import { FailureLimit } from '../rate-limit.ts'
 
 const COPY_FILE = 'oidc-keys'
 const RETRY_MS_MIN = 1000
@@ -32,7 +32,7 @@ export class IssuerKeys {
   private readonly options: OidcOptions
   private readonly ports: BrokerPorts
   private readonly stopping = new AbortController()
-  private readonly demand = new FailureLimit(DEMAND_BURST, DEMAND_INTERVAL_MS)
+  private readonly demand = new TokenBucket(DEMAND_BURST, DEMAND_INTERVAL_MS)
   private readonly backoff: Backoff
   private readonly refreshes: Counter
   private readonly failures: Counter
@@ -88,8 +88,7 @@ export class IssuerKeys {
   async refreshNow(): Promise<boolean> {
     if (!this.isQueued) {
       const nowMs = this.ports.clock.monotonic()
-      if (this.demand.isExceeded('', nowMs)) return false
-      this.demand.add('', nowMs)
+      if (!this.demand.take(nowMs)) return false
       this.enqueue()
     }
     await this.latest

@@ -8,8 +8,8 @@ import {
   partsOf,
   type Span,
   valueAt,
-} from '../../../../src/listeners/http/json-source.ts'
-import { seedCount } from '../../../support/seed-count.ts'
+} from '../../../src/base/json-source.ts'
+import { seedCount } from '../../support/seed-count.ts'
 
 function checkSpans(text: string, span: Span, value: unknown): void {
   assert.deepEqual(parsed(text, span), value)
