@@ -202,6 +202,12 @@ export class Raft implements RaftLeaderHost {
     this.outbox.compact()
   }
 
+  /** As `compact` at the applied index, but keeps no entry for followers. */
+  compactAll(data: Uint8Array): void {
+    this.log.compact(this.applied, data, 0)
+    this.outbox.compact()
+  }
+
   /** All effects up to those with this mark are durable. */
   persisted(mark: SyncMark): void {
     // Ignore a sync of entries that have since been overwritten.

@@ -64,8 +64,8 @@ export interface RecoveredShard {
 }
 
 export interface Journal {
-  /** Recovered data by shard. Shards without data are omitted. */
-  readonly recovered: ReadonlyMap<number, RecoveredShard>
+  /** Recovered data by shard. Shards without data are omitted. Its reader deletes an entry to free it. */
+  readonly recovered: Map<number, RecoveredShard>
   /** Queues a record and returns its position. It is durable when a later `sync` resolves. */
   append(shard: number, record: Uint8Array): number
   /** Everything appended so far is durable. Rejects when the disk has failed. */
@@ -151,7 +151,7 @@ async function checkNotWiped(disk: Disk): Promise<void> {
 function shardsOf(
   snapshots: ReadonlyMap<number, Snapshot>,
   records: readonly ShardRecord[],
-): ReadonlyMap<number, RecoveredShard> {
+): Map<number, RecoveredShard> {
   const shards = new Map<number, { snapshot: Uint8Array | undefined; records: JournalRecord[] }>()
   for (const [number, { state }] of snapshots) shards.set(number, { snapshot: state, records: [] })
   for (const record of records) {
@@ -241,7 +241,7 @@ function decodeCarried(content: Uint8Array | undefined): readonly ShardRecord[] 
 }
 
 class LoggedJournal implements Journal {
-  readonly recovered: ReadonlyMap<number, RecoveredShard>
+  readonly recovered: Map<number, RecoveredShard>
   private readonly disk: Disk
   private readonly log: RecordLog
   private readonly shards: Map<number, Shard> = new Map()

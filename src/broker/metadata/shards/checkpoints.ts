@@ -1,11 +1,13 @@
 // Raft log compaction. A shard is snapshotted when its records outgrow its last snapshot, or when
-// it pins the oldest file of an oversized journal. One checkpoint runs at a time.
+// it pins the oldest file of an oversized journal, or when this broker is no longer its member. One
+// checkpoint runs at a time.
 
 import { encodeSnapshot } from '../../../core/metadata/snapshot.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import { isDiskFullError } from '../../../ports/disk.ts'
 import type { Log } from '../../../ports/log.ts'
 import type { Journal } from '../../../storage/journal/journal.ts'
+import { stateAtEnd } from './journaled-state.ts'
 import type { RaftReplica } from './raft-replica.ts'
 import type { ShardStateMachine } from './shard-state-machine.ts'
 
@@ -51,22 +53,28 @@ export class Checkpoints {
     if (oldest !== undefined) this.start(oldest)
   }
 
-  private start(shard: number): void {
+  /** Frees the entries of a removed member. Its snapshot stays, for elections and for recovery. */
+  removed(shard: number): void {
+    this.start(shard, true)
+  }
+
+  private start(shard: number, isRemoved = false): void {
     if (this.running || this.host.clock.monotonic() < (this.fullUntilMs ?? 0)) return
     const replica = this.host.replica(shard)
     if (replica === undefined) return
     this.running = true
-    void this.checkpoint(replica).finally(() => {
+    void this.checkpoint(replica, isRemoved).finally(() => {
       this.running = false
     })
   }
 
-  private async checkpoint(replica: RaftReplica): Promise<void> {
+  private async checkpoint(replica: RaftReplica, isRemoved: boolean): Promise<void> {
     const { shard, raft } = replica
     const stateMachine = this.host.stateMachineOf(shard)
     try {
-      // A feed may have advanced the state beyond the local log, which then cannot be compacted.
-      if (stateMachine.appliedIndex === raft.appliedIndex) {
+      // A feed may have advanced the state beyond the local log, and a partial view clears it.
+      if (isRemoved) raft.compactAll(encodeSnapshot(stateAtEnd(shard, raft.log, raft.appliedIndex)))
+      else if (stateMachine.appliedIndex === raft.appliedIndex) {
         raft.compact(stateMachine.appliedIndex, encodeSnapshot(stateMachine.state))
       }
       this.lastBytes.set(shard, await replica.checkpoint())

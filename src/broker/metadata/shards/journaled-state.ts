@@ -23,10 +23,14 @@ export function journaledState(recovered: ReadonlyMap<number, RecoveredShard>): 
 }
 
 /** The state at the end of a log, as if all its entries had committed. */
-export function stateAtEnd(shard: number, log: RaftLog | undefined): MetadataState {
+export function stateAtEnd(
+  shard: number,
+  log: RaftLog | undefined,
+  end: number = log?.lastIndex ?? 0,
+): MetadataState {
   const stateMachine = new ShardStateMachine(shard, NO_LISTENER)
   if (log?.snapshot !== undefined) stateMachine.install(log.snapshot)
-  stateMachine.apply(log?.slice(log.firstIndex, log.lastIndex, Number.POSITIVE_INFINITY) ?? [])
+  stateMachine.apply(log?.slice(log.firstIndex, end, Number.POSITIVE_INFINITY) ?? [])
   return stateMachine.state
 }
 

@@ -4,7 +4,7 @@
 //                                           └─> committed entries ─> state machine ─> FeedSource
 
 import type { RaftLog } from '../../../core/raft/log.ts'
-import { isVoter } from '../../../core/raft/members.ts'
+import { isMember, isVoter } from '../../../core/raft/members.ts'
 import { raftStatus } from '../../../core/raft/status.ts'
 import type { Effects, MembersChange, RaftOptions } from '../../../core/raft/types.ts'
 import type { Entry, Members, Message, Refusal, Snapshot } from '../../../model/cluster/raft.ts'
@@ -35,6 +35,8 @@ const HEARTBEAT_EARLY = 0.25
 const APPEND_BYTES = 256 * 1024
 const APPENDS_IN_FLIGHT = 64
 const UNCOMMITTED_BYTES_MAX = 16 * 1024 * 1024
+/** A non-member that has had no entries for this long is not about to join. */
+const REMOVED_MS = 10_000
 const NODE_ID_DIGITS = 32
 /** Estimated journal overhead per message. */
 const MESSAGE_OVERHEAD_BYTES = 1024
@@ -222,6 +224,7 @@ export class RaftGroups {
       if (leader === undefined || (role !== 'leader' && nextTick < horizon)) {
         this.isElecting ||= replica.isMember
       }
+      if (this.hasObsoleteEntries(replica, now)) this.checkpoints.removed(shard)
       if (replica.isWaitingForSpace || nextTick > now) continue
       if (!leadersToo && role === 'leader') continue
       this.heartbeats.tick(replica, now, graceOf(raft, graceMs, this.options) - headStartMs)
@@ -229,6 +232,14 @@ export class RaftGroups {
     }
     this.heartbeats.flush()
     this.checkpoints.tick()
+  }
+
+  /** A leader sends a removed member nothing more, so only the applied membership tells it. */
+  private hasObsoleteEntries({ busy, raft, shard }: RaftReplica, now: number): boolean {
+    if (busy || raft.leader !== undefined || raft.log.firstIndex > raft.appliedIndex) return false
+    const { current, replicatedMs } = this.host.copyOf(shard)
+    if (current.members === undefined || isMember(current.members, raft.id)) return false
+    return now - replicatedMs >= REMOVED_MS
   }
 
   raftMessage(shard: number, message: Message): void {

@@ -66,6 +66,7 @@ export class RaftReplica {
     this.journal = host.journal
     const found = host.journal.recovered.get(shard)
     const restored = restoreShard(shard, found ?? NOT_RECOVERED)
+    host.journal.recovered.delete(shard)
     if (found === undefined) this.foundedBy = founder
     const members = this.foundedBy ?? restored.members
     this.raft = new Raft(options, { ...restored, members }, now)

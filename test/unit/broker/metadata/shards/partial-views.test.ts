@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { stateAtEnd } from '../../../../../src/broker/metadata/shards/journaled-state.ts'
 import { type Command } from '../../../../../src/core/metadata/commands.ts'
 import type { Topic } from '../../../../../src/core/metadata/types.ts'
 import { OFFSETS_TOPIC } from '../../../../../src/model/topic/system-topics.ts'
@@ -249,6 +250,37 @@ test('a broker has the whole shard while it is a member, each time that it becom
   }
   assert.deepEqual([...lookups], ['object'])
 })
+
+for (const level of [1, 2]) {
+  test(`a removed member frees its log entries, and can join again (feature level ${level})`, async () => {
+    const cluster = await ViewCluster.start(2, level)
+    const { world } = cluster
+    const raftLog = () => cluster.log(1).shards.groups.logOf(SHARD) ?? assert.fail()
+    // It may not have learned that its last entry is committed.
+    const isFreed = () => raftLog().lastIndex - raftLog().firstIndex < 1
+    await cluster.change('add-learner', 1)
+    for (let i = 0; i < 10; i++) await cluster.create()
+    await cluster.change('remove', 1)
+    await cluster.create()
+    const { end } = raftLog()
+    assert.ok(!isFreed())
+    await cluster.until('the entries are freed', isFreed, 15_000)
+    await world.run(100)
+
+    world.crash(cluster.broker(1))
+    world.start(cluster.broker(1))
+    await world.run(2000)
+    assert.ok(isFreed())
+    assert.deepEqual(raftLog().end, end)
+    assert.equal(stateAtEnd(SHARD, raftLog()).topics.size, 10)
+
+    cluster.log(1).finishRecovery(() => false)
+    await cluster.change('add-learner', 1)
+    await cluster.until('it is complete', () => cluster.log(1).isComplete(SHARD))
+    await cluster.finish(cluster.log(1).shards.readBarrier(SHARD))
+    assert.deepEqual(cluster.log(1).localTopics(), cluster.log(0).localTopics())
+  })
+}
 
 test('below feature level 2 a broker has every topic, and sends no new message', async () => {
   const cluster = await ViewCluster.start(2, 1)
