@@ -7,7 +7,7 @@ import { HOST_BYTES_MAX } from '../../model/cluster/swim.ts'
 import { DEFAULT_LISTENER, LISTENERS_MAX } from '../../model/limits.ts'
 import { parseYaml, shownKey } from './file.ts'
 import { TLS_KEYS } from './keys/tls.ts'
-import { expandPath, isFileContent, type PathInputs } from './paths.ts'
+import { expandPath, isFileContent, isSecretFile, type PathInputs } from './paths.ts'
 import { parseValue, shownValue, type ValueSpec } from './values.ts'
 
 /** A listener as it was written. listeners.ts fills in the defaults. */
@@ -108,7 +108,7 @@ function parseEntry(
 }
 
 function isPrivate(field: string, raw: unknown): boolean {
-  return field === 'tls_key_file' || isFileContent(field, raw)
+  return isSecretFile(field) || isFileContent(field, raw)
 }
 
 function unknownField(field: string): string {
@@ -138,7 +138,8 @@ function parseField(field: Field, raw: unknown, inputs: PathInputs): ParsedField
   if (field.endsWith('host')) return parseHost(value.trim())
   if (!field.endsWith('_file')) return parsed
   const found = expandPath(value, inputs)
-  return found.path === undefined ? found : { value: found.path }
+  if (found.path !== undefined) return { value: found.path }
+  return isSecretFile(field) ? { expected: 'a path whose variables are all set' } : found
 }
 
 function parseName(name: string): ParsedField {

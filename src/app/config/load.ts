@@ -34,7 +34,7 @@ import { parseListeners } from './listener-list.ts'
 import { checkListeners, portConflicts } from './listeners.ts'
 import { availableMemory, deriveMemory, memoryWarnings } from './memory.ts'
 import { objectStorageFaults, objectStorageWarnings } from './object-storage.ts'
-import { expandPath, isFileContent, looksLikePath } from './paths.ts'
+import { expandPath, isFileContent, isSecretFile } from './paths.ts'
 import { checkSchemaRegistry } from './schema-registry.ts'
 import { checkTls } from './tls.ts'
 import { parseValue, shownValue } from './values.ts'
@@ -104,10 +104,9 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
     else if (typeof parsed.value !== 'string') values[camelKey(key)] = parsed.value
     else if (key.endsWith('_dir') || key.endsWith('_file')) {
       const found = expandPath(parsed.value, inputs)
-      const mayBeSecret = key.endsWith('_file') && !looksLikePath(parsed.value)
       if (found.path === undefined) {
         faults.push(
-          mayBeSecret
+          isSecretFile(key)
             ? `${key} (${describeSource(source)}): expected a path whose variables are all set`
             : badValue(key, given?.raw, source, found.expected),
         )
@@ -155,7 +154,9 @@ export function configOf(given: Readonly<Record<string, unknown>> = {}): Resolve
 /** Hides even invalid secrets, which may differ from the real one by a typo. */
 function shown(key: ConfigKey, raw: unknown): string {
   const { secret, mayHoldLogin } = keySpec(key)
-  return secret || mayHoldLogin || isFileContent(key, raw) ? 'not shown' : shownValue(raw)
+  return secret || mayHoldLogin || isSecretFile(key) || isFileContent(key, raw)
+    ? 'not shown'
+    : shownValue(raw)
 }
 
 function badValue(key: ConfigKey, raw: unknown, source: ConfigSource, expected: string): string {

@@ -1,6 +1,8 @@
 // Expands paths as a shell would have. A configuration file, systemd and `--flag=~/x` do not.
 
+import { existsSync } from 'node:fs'
 import { homedir } from 'node:os'
+import { dirname, join } from 'node:path'
 import type { Environment } from './environment.ts'
 
 export interface PathInputs {
@@ -43,13 +45,20 @@ function expand(written: string, env: Environment): ExpandedPath {
   return { path: home.replace(VARIABLE, (_, a?: string, b?: string) => valueOf(a ?? b ?? '')) }
 }
 
-/** The name of a secret's file may be the secret itself, so it is shown only if it is short or looks like a path. */
-export function looksLikePath(text: string): boolean {
-  return text.length < 8 || /^(~|\.{0,2}|\$\{\w+\})\/[a-z]+\/|\.[a-z]+$/.test(text)
+/** Whether the key names a file with a secret, which people may give in place of the name. */
+export function isSecretFile(key: string): boolean {
+  return /(key|password|token)_file$/.test(key)
+}
+
+/** Shows the path only as far as it exists, because the rest may be the secret itself. */
+export function shownPath(key: string, path: string): string {
+  if (!isSecretFile(key) || path === '' || existsSync(path)) return path
+  const directory = dirname(path)
+  return `${directory !== '.' && existsSync(directory) ? join(directory, '/') : ''}********`
 }
 
 export function secretFileName(key: string, path: string): string {
-  return looksLikePath(path) ? `the file ${path} (${key})` : `the file in ${key}`
+  return `the file ${shownPath(key, path)} (${key})`
 }
 
 /** Some programs take a private key itself where this one takes its path. */

@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
+import { authOptions } from '../../app/config/auth.ts'
 import {
   CONFIG_KEYS,
   type ConfigKey,
@@ -9,12 +10,15 @@ import {
   camelKey,
   keySpec,
 } from '../../app/config/key.ts'
+import type { ListenerEntry } from '../../app/config/listener-list.ts'
 import { type ListenerConfig, listenersOf } from '../../app/config/listeners.ts'
 import { describeSource, type LoadedConfig } from '../../app/config/load.ts'
 import { oidcOptions } from '../../app/config/oidc.ts'
+import { shownPath } from '../../app/config/paths.ts'
 import { configReference } from '../../app/config/reference.ts'
 import { schemaDecoderOf } from '../../app/config/schema-registry.ts'
 import { formatAddress } from '../../base/address.ts'
+import { messageOf } from '../../base/errors.ts'
 import type { Json, Output } from '../output.ts'
 import { withoutLogin } from '../url-login.ts'
 import { addConfigFlags, configFromFlags } from './config-flags.ts'
@@ -36,7 +40,7 @@ export function addConfigCommands(program: Command, output: () => Output, env: E
       // These throw if a file cannot be used, as a start would.
       oidcOptions(config)
       schemaDecoderOf(config)
-      const warnings = [...loaded, ...walDirWarnings(config.walDir)]
+      const warnings = [...loaded, ...walDirWarnings(config.walDir), ...passwordWarnings(config)]
       if (out.json) await out.document({ valid: true, warnings: [...warnings] })
       else {
         for (const warning of warnings) await out.line(`warning: ${warning}`)
@@ -49,7 +53,17 @@ export function addConfigCommands(program: Command, output: () => Output, env: E
     .action(async () => output().write(configReference()))
 }
 
-/** Only a warning, because the check may run on another machine than the broker. */
+// These are only warnings, because the check may run on another machine than the broker.
+
+function passwordWarnings(config: LoadedConfig['config']): string[] {
+  try {
+    authOptions(config)
+    return []
+  } catch (error) {
+    return [`${messageOf(error)}: the broker will not start`]
+  }
+}
+
 function walDirWarnings(walDir: string): string[] {
   if (walDir === '' || existsSync(walDir)) return []
   return [
@@ -88,7 +102,14 @@ async function show(out: Output, loaded: LoadedConfig): Promise<void> {
 /** Masks secrets, because this output gets pasted into tickets. */
 function maskedValue(key: ConfigKey, value: ConfigValue | undefined): ConfigValue | undefined {
   if (keySpec(key).mayHoldLogin && typeof value === 'string') return withoutLogin(value)
-  return keySpec(key).secret === true && value !== '' ? '********' : value
+  if (keySpec(key).secret === true && value !== '') return '********'
+  if (key === 'listeners' && Array.isArray(value)) return value.map(maskedListener)
+  return typeof value === 'string' ? shownPath(key, value) : value
+}
+
+function maskedListener(entry: ListenerEntry): ListenerEntry {
+  const { tls_key_file: path } = entry
+  return path === undefined ? entry : { ...entry, tls_key_file: shownPath('tls_key_file', path) }
 }
 
 function showValue(value: ConfigValue | undefined): string {

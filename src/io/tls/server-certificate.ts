@@ -45,7 +45,9 @@ export function loadTlsFiles(files: TlsFiles): Loaded {
     try {
       return path === undefined ? undefined : readFileSync(path, 'utf8')
     } catch (cause) {
-      throw new Error(`tls_${part}_file cannot be read: ${messageOf(cause)}`, { cause })
+      // The key itself may have been given in place of its file's name.
+      const reason = part === 'key' ? (cause as NodeJS.ErrnoException).code : messageOf(cause)
+      throw new Error(`tls_${part}_file cannot be read: ${reason}`)
     }
   }
   return parse(files, { cert: read('cert'), key: read('key'), ca: read('ca') })

@@ -73,6 +73,33 @@ for (const [program, ...words] of [
   })
 }
 
+test('eastguard config does not print a secret that is given in place of a file', async () => {
+  const script = fileURLToPath(new URL('../../../bin/eastguard.js', import.meta.url))
+  const registry = { SCHEMA_REGISTRY_URL: 'http://127.0.0.1:1', SCHEMA_REGISTRY_USER: 'a' }
+  const listener = { name: 'a', protocol: 'kafka', port: 9094, tls_cert_file: script }
+  for (const variables of [
+    { CLUSTER_KEY_FILE: 'hunter2' },
+    { CLUSTER_KEY_FILE: '/abc/hunter2=' },
+    { AUTH: 'required', ADMIN_PASSWORD_FILE: 'my.hunter2.password' },
+    { AUTH: 'required', ADMIN_PASSWORD_FILE: 'pa$hunter2' },
+    { TLS_KEY_FILE: 'hunter2', TLS_CERT_FILE: script },
+    { ...registry, SCHEMA_REGISTRY_PASSWORD_FILE: 'hunter2' },
+    { LISTENERS: JSON.stringify([{ ...listener, tls_key_file: 'hunter2' }]) },
+    { LISTENERS: JSON.stringify([{ ...listener, tls_key_file: 'a$hunter2' }]) },
+  ] as const) {
+    const env = Object.fromEntries(Object.entries(variables).map(([k, v]) => [`EASTGUARD_${k}`, v]))
+    for (const words of [['check'], ['show', '--json']]) {
+      const output = await new Promise<string>((resolve) => {
+        execFile(process.execPath, [script, 'config', ...words], { env }, (_error, out, err) =>
+          resolve(out + err),
+        )
+      })
+      assert.match(output, /_file/)
+      assert.ok(!output.includes('hunter2'), output)
+    }
+  }
+})
+
 test('eg-cli does not print a secret that is given in place of a file, a user or an address', async () => {
   const script = fileURLToPath(new URL('../../../bin/eg-cli.js', import.meta.url))
   const hex = '5e'.repeat(32)

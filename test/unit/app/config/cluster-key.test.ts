@@ -54,7 +54,10 @@ test('errors about a cluster key do not reveal the key', () => {
 })
 
 test('a cluster key file must exist, be readable and hold one to four keys', () => {
-  assert.match(faultOf({ flags: FILE, readFile: () => undefined }), /the file key .* not exist/)
+  assert.match(
+    faultOf({ flags: FILE, readFile: () => undefined }),
+    /\(cluster_key_file\) does not exist/,
+  )
   assert.match(faultOf({ flags: FILE }), /set cluster_key instead/)
   assert.match(faultOf({ flags: FILE, ...holding(' \n\n') }), /0 lines with keys/)
   const five = Array.from({ length: 5 }, () => KEY).join('\n')

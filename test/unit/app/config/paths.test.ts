@@ -85,7 +85,7 @@ test('a secret that is given in place of the name of its file is not repeated', 
   }
   const config = configOf({ auth: 'required', admin_password_file: 'correct horse' })
   assert.throws(() => authOptions(config), {
-    message: /^the file in admin_password_file cannot be used: the file does not exist$/,
+    message: /^the file \*+ \(admin_password_file\) cannot be used: the file does not exist$/,
   })
 })
 
