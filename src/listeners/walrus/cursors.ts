@@ -83,7 +83,7 @@ async function runRound(
   try {
     const count = waiters.reduce((sum, waiter) => sum + waiter.count, 0)
     const position = await fetchPosition(session, topic, deadline)
-    const { records, nextOffset } = await readFrom(
+    const { records, nextOffset, onDelivered } = await readFrom(
       session,
       topic.topicId,
       position.offset,
@@ -95,6 +95,7 @@ async function runRound(
     if (last !== undefined) {
       if (dropExpired(waiters, queue)) return false
       if (!(await advance(session, topic, position, nextOffset, deadline))) return false
+      onDelivered?.()
     } else if (nextOffset > Math.max(0, position.offset)) {
       // Only the cursor's lag depends on this commit, and the next GET repeats it if it fails.
       await advance(session, topic, position, nextOffset, deadline).catch(() => false)

@@ -25,6 +25,8 @@ interface Read {
   readonly records: readonly StoredRecord[]
   /** The offset after the records, or after the deleted ones if there are none. */
   readonly nextOffset: number
+  /** Counts the records as consumed. Call it once they are certain to be delivered. */
+  readonly onDelivered?: () => void
 }
 
 /** Up to `count` records, skipping deleted ones. They have only values, which `charge` covers. */
@@ -75,8 +77,8 @@ export async function readFrom(
     const last = records.at(-1)
     if (last !== undefined) {
       const nextOffset = last.offset + 1
-      reader.advance(entries.filter((each) => each.baseOffset + each.recordCount <= nextOffset))
-      return { records, nextOffset }
+      const finished = entries.filter((each) => each.baseOffset + each.recordCount <= nextOffset)
+      return { records, nextOffset, onDelivered: () => reader.advance(finished) }
     }
     reader.advance(entries)
     offset = reader.offset
