@@ -85,7 +85,8 @@ export class RangeLeader implements RangeRole {
   private readonly pendingRoll: PendingRoll
   private readonly replicator: Replicator
   private verified: VerifiedTransactions | undefined
-  private logTimeBase = 0
+  /** The log time at which this leader took over. */
+  logTimeBase = 0
   private logTimeAnchor = 0
   /** Monotonic time at which the lease was last found valid, or the segment opened. */
   private leasedAtMs = 0

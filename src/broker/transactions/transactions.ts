@@ -93,7 +93,7 @@ export class Transactions {
     const markers = new MarkerWriter({ ...deps, clock, coordinators })
     calls.register(WRITE_MARKERS, (request) => markers.write(request))
     calls.register(ABORT_HANGING, (partition) => markers.abortHanging(partition))
-    reportStalls(ports, deps.transactionalLeaders, timeoutMsMax)
+    reportStalls(ports, deps.transactionalLeaders, timeoutMsMax, () => deps.now())
     this.deps = deps
     this.coordinator = coordinator
     this.holds = coordinator.holds
