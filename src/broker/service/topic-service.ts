@@ -16,6 +16,7 @@ import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { isCompacted, scaledRetentionBytes } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
+import { idleLocalRetention } from '../../model/topic/remote-storage.ts'
 import {
   alteredPolicy,
   isSamePolicy,
@@ -42,7 +43,11 @@ import { findFresh, findKnown, findRoute } from './topic-lookup.ts'
 export function topicsApi(deps: ServiceDeps): TopicsApi {
   const { metadata, creator } = deps
   return {
-    create: (_context, request) => creator.create(request),
+    async create(_context, request) {
+      const created = await creator.create(request)
+      if (!created.existing) warnOfIdleKeys(deps, created.topic)
+      return created
+    },
     async delete(_context, ref) {
       const topicId = (await metadata.readBarrier(ref))?.topicId
       if (topicId === undefined) return await giveUpRestore(metadata, ref)
@@ -103,7 +108,14 @@ async function alter(
   const isGuarded = seen !== undefined && featureLevel(metadata.state) >= FEATURE_LEVEL_2
   const result = await metadata.propose(isGuarded ? { ...command, seen } : command)
   if (!result.ok) throw refused(result)
+  warnOfIdleKeys(deps, result.answer.topic)
   return result.answer.topic
+}
+
+/** Kafka accepts such a policy too, so it is not refused. */
+function warnOfIdleKeys({ ports }: ServiceDeps, { name, policy }: Topic): void {
+  const warning = idleLocalRetention(policy)
+  if (warning !== undefined) ports.log.warn(warning, { topic: name })
 }
 
 /** Throws if the changes are invalid. */

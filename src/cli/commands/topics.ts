@@ -5,6 +5,7 @@ import type { CreatedTopic } from '../../client/api.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import { type PolicyInput, RANGE_MODES, type TopicPolicy } from '../../model/topic/policy.ts'
 import { policyKeyName } from '../../model/topic/policy-keys.ts'
+import { idleLocalRetention } from '../../model/topic/remote-storage.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { plural } from '../output.ts'
@@ -90,6 +91,7 @@ default_replication_factor (3), capped at the number of brokers.`,
         ifNotExists: options.ifNotExists === true,
         ...call,
       })
+      warnOfIdleKeys(out, topic)
       if (out.json) await out.document({ ...topicJson(topic), created: topic.created })
       else {
         await out.line(createdText(topic))
@@ -127,6 +129,11 @@ async function noteFewReplicas(
   out.note(
     `its records are stored on ${where}: while it is down they can be neither read nor written`,
   )
+}
+
+function warnOfIdleKeys(out: CommandContext['out'], { policy }: TopicView): void {
+  const warning = idleLocalRetention(policy)
+  if (warning !== undefined) out.warn(warning)
 }
 
 function createdText({ name, policy, created }: CreatedTopic): string {
@@ -189,6 +196,7 @@ function addAlter(program: Command, context: () => CommandContext): void {
         out.warn('some keys go to other partitions from now on')
       }
       if (topic === undefined) return
+      warnOfIdleKeys(out, topic)
       if (out.json) {
         await out.document({ ...topicJson(topic), previous_policy: policyJson(previous) })
         return

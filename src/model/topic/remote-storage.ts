@@ -16,6 +16,16 @@ export interface RemoteStorageStatus {
   readonly lagMs: number
 }
 
+/** Says why the policy's limits on local copies have no effect, if it has such limits. */
+export function idleLocalRetention(policy: TopicPolicy): string | undefined {
+  const { localRetentionMs = -1, localRetentionBytes = -1 } = policy
+  if (localRetentionMs < 0 && localRetentionBytes < 0) return undefined
+  const key = localRetentionMs >= 0 ? 'local_retention_ms' : 'local_retention_bytes'
+  if (isCompacted(policy)) return `${key} has no effect: a compacted topic keeps its local copies`
+  if (hasRemoteStorage(policy)) return undefined
+  return `${key} has no effect until remote_storage is enabled: brokers keep all that retention keeps`
+}
+
 /**
  * Whether restored segments get local replicas. A local limit still counts after `remote_storage`
  * is disabled, because such a topic may be much larger than the disks.

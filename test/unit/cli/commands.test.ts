@@ -57,6 +57,19 @@ test('create-topic --if-not-exists reports whether it created the topic', async 
   assert.deepEqual([await created('a'), await created('b')], [false, true])
 })
 
+test('create-topic warns of a limit on local copies that has no effect', async () => {
+  const rig = new Rig()
+  const warningOf = async (name: string, ...settings: string[]): Promise<string> => {
+    const config = settings.flatMap((setting) => ['--config', setting])
+    return (await rig.run(['create-topic', name, ...config])).err
+  }
+  const [limit, tiered] = ['local_retention_ms=1d', 'remote_storage=enabled']
+  assert.match(await warningOf('a', limit), /local_retention_ms has no effect until remote_storage/)
+  assert.match(await warningOf('b', 'local_retention_bytes=1GiB'), /_bytes has no effect/)
+  assert.match(await warningOf('c', limit, tiered, 'cleanup_policy=compact'), /compacted topic/)
+  assert.doesNotMatch(await warningOf('d', limit, tiered), /no effect/)
+})
+
 test('--config parses policy values with units, and refuses invalid keys and values', async () => {
   const rig = new Rig()
   const config = ['retention_ms=3d', 'segment_bytes=1MiB', 'tier=low', 'retention_bytes=-1']
