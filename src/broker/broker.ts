@@ -2,7 +2,6 @@
 
 import type { NodeId, TopicId } from '../model/ids.ts'
 import type { DataMessage } from '../wire/data/messages.ts'
-import type { ShardAt } from '../wire/peer/segments.ts'
 import type { BrokerApi } from './api.ts'
 import { AuditLog } from './auth/audit.ts'
 import { JwtVerifier } from './auth/oidc/jwt-verifier.ts'
@@ -59,6 +58,9 @@ import { TopicLifecycle } from './topic-lifecycle.ts'
 import { Transactions } from './transactions/transactions.ts'
 import { NO_PEERS } from './transport/data/types.ts'
 
+type SharedDeps = Omit<BrokerParts, 'control'> &
+  Pick<ServiceDeps, 'options' | 'context' | 'control' | 'records' | 'totals'>
+
 export class Broker {
   readonly api: BrokerApi
   readonly partitions: LocalPartitions
@@ -99,19 +101,12 @@ export class Broker {
   constructor(options: BrokerOptions, parts: BrokerParts) {
     this.options = options
     this.parts = parts
-    const { boot } = options
-    const { data = NO_PEERS } = parts
-    const { clock } = parts.ports
+    const { data = NO_PEERS, ports, metadata, wallClocks, placement } = parts
+    const { clock } = ports
     const config = new DynamicConfig(options, parts)
     this.config = config
     const channels = new Channels(data, clock, options.hwStaleMs, () => this.control.hasAllLeases())
-    this.context = makeContext(options, parts, {
-      control: () => this.control,
-      replicators: channels,
-      onSegmentClosed: (key) => this.stager.cancel(key),
-      damaged: (key) => this.lifecycle.onSegmentDamaged(key),
-      stored: (key, token) => this.collector.onStaged(key, token),
-    })
+    this.context = this.makeContext(channels)
     const { context, runtimes } = this
     this.data = new DataPlane(context, runtimes, channels)
     const { calls } = this.data
@@ -120,23 +115,11 @@ export class Broker {
     this.collector = new StorageGarbageCollector(context)
     this.lifecycle = new TopicLifecycle(context, runtimes, this.repairs, this.collector)
     this.staleWatch = new StaleReplicaMonitor(clock, context.watched, options.hwStaleMs)
-    context.seals.onSealed = (key) => this.repairs.check(key)
-    const { stager, repairs } = this
-    const shardAt = (shard: number): ShardAt => {
-      return { shard, index: parts.metadata.appliedOf(shard) }
-    }
-    this.replicas = new LocalReplicas({
-      stopped: () => this.stopped,
-      context,
-      runtimes,
-      stager,
-      repairs,
-      boot,
-      shardAt,
-    })
+    const { repairs } = this
+    context.seals.onSealed = (key) => repairs.check(key)
+    this.replicas = this.makeReplicas()
     this.control = parts.control(this.replicas, () => config.autoBalance)
-    const listing = { options, metadata: parts.metadata, clock, calls }
-    const topicList = new TopicList(listing)
+    const topicList = new TopicList({ options, metadata, clock, calls })
     this.topicList = topicList
     const objectStorage = new ObjectStorage(options, parts, context, calls)
     this.objectStorage = objectStorage
@@ -144,60 +127,104 @@ export class Broker {
     const creator = new TopicCreator(options, { ...parts, storeConnection }, this.control)
     const systemTopics = new SystemTopics(context, runtimes, creator)
     this.groups = new GroupService(systemTopics, parts.ports)
-    this.offsets = new OffsetCoordinator({
-      ...parts,
-      systemTopics,
-      nativeMembers: nativeMembers({ systemTopics, calls }, (group) =>
-        this.groups.liveMembers(group),
-      ),
-      kafkaGroupSaved: (group) => this.kafkaGroups.whenSaved(group),
-    })
-    const { offsets } = this
-    this.kafkaGroups = new KafkaGroupCoordinator(
-      parts.ports,
-      offsets,
-      systemTopics,
-      parts.metadata,
-      topicList,
-    )
+    const offsets = this.makeOffsetCoordinator(systemTopics)
+    this.offsets = offsets
+    this.kafkaGroups = new KafkaGroupCoordinator(ports, offsets, systemTopics, metadata, topicList)
     this.systemMaintenance = new SystemMaintenance({ ...parts, options, systemTopics, offsets })
     this.lifecycle.start()
     const router = new Router(calls, clock)
     const outcomes = new TransactionOutcomes(router, runtimes)
-    this.compactor = new Compactor(
-      options,
-      { ...parts, control: this.control, outcomes, offloaded },
-      context,
-      runtimes,
-      calls,
-    )
-    this.unlisten = parts.metadata.onChange((changed) => {
-      for (const topicId of changed) {
-        this.lifecycle.onTopicChanged(topicId)
-        this.compactor.onTopicChanged(topicId)
-        objectStorage.onTopicChanged(topicId)
-      }
-    })
-    this.scrubber = new Scrubber(
-      context,
-      options,
-      parts.ports,
-      () => repairs.fetched,
-      (topic) => objectStorage.uploadsToScrub(topic),
-    )
+    const compaction = { ...parts, control: this.control, outcomes, offloaded }
+    this.compactor = new Compactor(options, compaction, context, runtimes, calls)
+    this.unlisten = metadata.onChange((changed) => this.onTopicsChanged(changed))
+    this.scrubber = this.makeScrubber()
     const pauses = new TopicPauses(clock, calls, PAUSE_RETENTION)
-    this.maintenance = new MaintenanceScheduler(
-      context,
-      options,
-      runtimes,
-      parts.wallClocks,
-      pauses,
+    this.maintenance = new MaintenanceScheduler(context, options, runtimes, wallClocks, pauses)
+    const { transactions, partitions, records } = this.makeRecordPath(
+      systemTopics,
+      router,
+      outcomes,
     )
+    this.transactions = transactions
+    this.partitions = partitions
+    const totals = new TopicTotals(parts.metadata)
+    const shared = { ...parts, options, context, control: this.control, records, totals }
+    serveShardTotals(shared)
+    this.margins =
+      placement &&
+      startMargins({ ...shared, placement, calls, repairs, cluster: () => this.monitor.cluster() })
+    this.monitor = new Monitor({
+      ...shared,
+      margin: this.margins?.meter,
+      runtimes,
+      offsets,
+      objectStorage: () => objectStorage.state(),
+    })
+    const services = this.makeServices(shared, creator, systemTopics)
+    this.audit = new AuditLog(parts.auth?.auditLog ?? parts.ports.log, clock)
+    this.jwts = parts.auth?.oidc && new JwtVerifier(parts.auth.oidc, parts.ports)
+    const measured = this.monitor.requests.measure(services)
+    this.api = secureApi(measured, parts, runtimes, this.audit, config, this.jwts)
+    this.start()
+  }
+
+  private makeContext(replicators: Channels): RangeContext {
+    return makeContext(this.options, this.parts, {
+      control: () => this.control,
+      replicators,
+      onSegmentClosed: (key) => this.stager.cancel(key),
+      damaged: (key) => this.lifecycle.onSegmentDamaged(key),
+      stored: (key, token) => this.collector.onStaged(key, token),
+    })
+  }
+
+  private makeReplicas(): Replicas {
+    const { context, runtimes, stager, repairs, options, parts } = this
+    return new LocalReplicas({
+      stopped: () => this.stopped,
+      context,
+      runtimes,
+      stager,
+      repairs,
+      boot: options.boot,
+      shardAt: (shard) => ({ shard, index: parts.metadata.appliedOf(shard) }),
+    })
+  }
+
+  private makeOffsetCoordinator(systemTopics: SystemTopics): OffsetCoordinator {
+    return new OffsetCoordinator({
+      ...this.parts,
+      systemTopics,
+      nativeMembers: nativeMembers({ systemTopics, calls: this.data.calls }, (group) =>
+        this.groups.liveMembers(group),
+      ),
+      kafkaGroupSaved: (group) => this.kafkaGroups.whenSaved(group),
+    })
+  }
+
+  private makeScrubber(): Scrubber {
+    return new Scrubber(
+      this.context,
+      this.options,
+      this.parts.ports,
+      () => this.repairs.fetched,
+      (topic) => this.objectStorage.uploadsToScrub(topic),
+    )
+  }
+
+  /** The parts that produce and fetch requests pass through. */
+  private makeRecordPath(
+    systemTopics: SystemTopics,
+    router: Router,
+    outcomes: TransactionOutcomes,
+  ) {
+    const { options, parts, context, runtimes, offsets } = this
+    const { reader: offloaded } = this.objectStorage
     // Limits file reads across all clients.
     const reads = new FileReads(parts.memory.limits.fileReadBytes)
     const local = { ...parts, options, runtimes, reads, isStopped: () => this.stopped }
     const producerIds = new ProducerIds(parts.metadata)
-    this.transactions = new Transactions({
+    const transactions = new Transactions({
       ...local,
       router,
       systemTopics,
@@ -210,8 +237,8 @@ export class Broker {
         if (!this.stopped) parts.store.commit()
       },
     })
-    const { verifier } = this.transactions
-    this.partitions = new LocalPartitions({
+    const { verifier } = transactions
+    const partitions = new LocalPartitions({
       ...local,
       context: Object.assign(context, { offloaded }),
       outcomes,
@@ -220,26 +247,26 @@ export class Broker {
     const { produceBudget } = context
     const records = recordsApi({
       ...local,
-      partitions: this.partitions,
+      partitions,
       produceBudget,
       router,
       producerIds,
       outcomes,
     })
-    const totals = new TopicTotals(parts.metadata)
-    const shared = { ...parts, options, context, control: this.control, records, totals }
-    serveShardTotals(shared)
-    const { placement } = parts
-    this.margins =
-      placement &&
-      startMargins({ ...shared, placement, calls, repairs, cluster: () => this.monitor.cluster() })
-    this.monitor = new Monitor({
-      ...shared,
-      margin: this.margins?.meter,
-      runtimes,
-      offsets,
-      objectStorage: () => objectStorage.state(),
-    })
+    return { transactions, partitions, records }
+  }
+
+  private makeServices(
+    shared: SharedDeps,
+    creator: TopicCreator,
+    systemTopics: SystemTopics,
+  ): Services {
+    const { options, parts, config, context, runtimes, offsets, partitions } = this
+    const { topicList, objectStorage } = this
+    const { metadata, ports, records } = shared
+    const { clock } = ports
+    const { calls } = this.data
+    const listing = { options, metadata, clock, calls }
     const reports = new SegmentReports({ options, context, runtimes, calls })
     const topicUsage = new TopicUsageMeter(parts.metadata, clock, reports)
     const deps: ServiceDeps = {
@@ -259,8 +286,7 @@ export class Broker {
       dropping: this.lifecycle.dropping,
     }
     const offsetsService = offsetsApi({ systemTopics, calls, clock }, offsets)
-    const { partitions } = this
-    const services: Services = {
+    return {
       identity: { nodeId: options.nodeId, clusterId: options.clusterId, version: options.version },
       memory: parts.memory,
       records,
@@ -282,16 +308,10 @@ export class Broker {
       transactions: this.transactions.api,
       cluster: clusterApi(deps),
     }
-    this.audit = new AuditLog(parts.auth?.auditLog ?? parts.ports.log, clock)
-    this.jwts = parts.auth?.oidc && new JwtVerifier(parts.auth.oidc, parts.ports)
-    this.api = secureApi(
-      this.monitor.requests.measure(services),
-      parts,
-      runtimes,
-      this.audit,
-      config,
-      this.jwts,
-    )
+  }
+
+  private start(): void {
+    const { options, parts, context, repairs } = this
     exportMetrics(
       parts.ports.metrics,
       this.monitor,
@@ -307,6 +327,14 @@ export class Broker {
         err: error,
       })
     })
+  }
+
+  private onTopicsChanged(changed: Iterable<TopicId>): void {
+    for (const topicId of changed) {
+      this.lifecycle.onTopicChanged(topicId)
+      this.compactor.onTopicChanged(topicId)
+      this.objectStorage.onTopicChanged(topicId)
+    }
   }
 
   /** The total that this broker has appended as a leader. */

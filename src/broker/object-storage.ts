@@ -2,6 +2,8 @@
 
 import type { Topic } from '../core/metadata/types.ts'
 import type { TopicId } from '../model/ids.ts'
+import type { ByteRange, ObjectStore } from '../ports/object-store.ts'
+import { isNotFound } from '../storage/remote/remote-segment.ts'
 import type { BackupsApi } from './api/backups.ts'
 import type { OffsetsApi } from './api/offsets.ts'
 import { BackupService } from './backup/backup-service.ts'
@@ -29,7 +31,6 @@ import { RestoredReplicas } from './tiering/restored-replicas.ts'
 import { StoreConnection } from './tiering/store-connection.ts'
 import { UploadChecker } from './tiering/upload-checker.ts'
 import { Uploader } from './tiering/uploader.ts'
-import { watchedStore } from './tiering/watched-store.ts'
 
 const STATE_AGE_MS = 500
 /** No upload starts without a store, so this has no effect. */
@@ -183,5 +184,24 @@ export class ObjectStorage {
     this.reader.stop()
     this.connection.close()
     await Promise.all([this.uploader.stop(), this.downloader.stop()])
+  }
+}
+
+/** Reports the reads that an object store fails or refuses. */
+function watchedStore(
+  store: ObjectStore,
+  onGetFailed: (key: string, range: ByteRange | undefined) => void,
+): ObjectStore {
+  return {
+    url: store.url,
+    put: (key, bytes, options) => store.put(key, bytes, options),
+    get: (key, range) =>
+      store.get(key, range).catch((error: unknown) => {
+        if (!isNotFound(error)) onGetFailed(key, range)
+        throw error
+      }),
+    list: (directory, after) => store.list(directory, after),
+    remove: (keys) => store.remove(keys),
+    close: () => store.close(),
   }
 }

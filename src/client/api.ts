@@ -2,7 +2,6 @@
 // EastGuardError with a stable `code`.
 
 import type { Codec } from '../base/compression/codecs.ts'
-import type { EastGuardError } from '../base/errors.ts'
 import type { Acks } from '../model/topic/policy.ts'
 import type { Log } from '../ports/log.ts'
 import type { Access, Credentials } from './admin/access-api.ts'
@@ -14,28 +13,11 @@ import type { AsyncDeserializers, AsyncSerializers } from './serialization.ts'
 import type { Table, TableOptions } from './table/api.ts'
 import type { TlsOptions } from './tls-options.ts'
 import type { Transactional, TransactionalOptions } from './transaction/api.ts'
+import type { Bytes, CallOptions, CloseOptions, Data, Partitioner, RecordSender } from './types.ts'
 
 export type * from './admin/api.ts'
 export type * from './consumer/api.ts'
-
-/** Options common to all admin calls. */
-export interface CallOptions {
-  /**
-   * Total time allowed, including retries, before the call rejects with TIMEOUT. Default: the
-   * client's `requestTimeoutMs`.
-   */
-  readonly timeoutMs?: number
-  /** Aborting rejects the call with ABORTED. */
-  readonly signal?: AbortSignal
-}
-
-/** When a limit is reached, `close` fails what is left and rejects with `detail.unacknowledged`. */
-export interface CloseOptions {
-  /** Rejects with TIMEOUT after this long. Default: that of each step, such as `deliveryTimeoutMs`. */
-  readonly timeoutMs?: number
-  /** Aborting rejects with ABORTED. */
-  readonly signal?: AbortSignal
-}
+export type * from './types.ts'
 
 /** A logger, such as `console` or pino's. Receives a message and fields, with any Error under `err`. */
 export type ClientLog = Omit<Log, 'child'>
@@ -72,53 +54,6 @@ export type OpenTelemetryApi = Readonly<
   Record<'context' | 'metrics' | 'propagation' | 'trace' | 'ROOT_CONTEXT', object>
 >
 
-/** A key, a value or a header's value: bytes, or text that is sent as UTF-8. */
-export type Data = string | Uint8Array
-
-/** Bytes that the SDK has read. They are a Buffer, and the type also accepts any Uint8Array. */
-export interface Bytes extends Uint8Array {
-  toString(encoding?: BufferEncoding, start?: number, end?: number): string
-}
-
-type HeadersToSend =
-  | Readonly<Record<string, Data | null>>
-  | ReadonlyMap<string, Data | null>
-  | readonly { readonly key: string; readonly value: Data | null }[]
-
-export interface ProducerRecord<K = Data, V = Data> {
-  readonly topic: string
-  /** Decides the partition unless `partition` is given. Absent or null: no key. */
-  readonly key?: K | null | undefined
-  /** Null is stored as null, distinct from an empty value. */
-  readonly value: V | null
-  /** An object, a Map or a list. Only a list can repeat a key. */
-  readonly headers?: HeadersToSend | undefined
-  /** ms since 1970-01-01 UTC. Default: now. */
-  readonly timestamp?: number | undefined
-  readonly partition?: number | undefined
-}
-
-/** Where a record was stored. */
-export interface RecordPlace {
-  readonly partition: number
-  /** -1 if unknown: with acks '0', or for a duplicate of a batch the broker no longer tracks. */
-  readonly offset: number
-  /** The record's timestamp as consumers see it. */
-  readonly timestamp: number
-}
-
-/** The outcome of one record, in `detail.results` of the error of a failed `sendBatch`. */
-export type SendResult =
-  | ({ readonly status: 'stored' } & RecordPlace)
-  /** 'failed': not stored, and safe to send again. 'unknown': it may have been stored. */
-  | { readonly status: 'failed' | 'unknown'; readonly error: EastGuardError }
-
-/** Receives the serialized record. Returns its partition, or undefined for the default choice. */
-export type Partitioner = (
-  record: Pick<ConsumerRecord, 'topic' | 'key' | 'value'>,
-  partitions: number,
-) => number | undefined
-
 export interface ProducerOptions extends TransactionalOptions {
   /** From its first send, fences earlier producers of this name. Implies idempotence. */
   readonly name?: string
@@ -148,41 +83,6 @@ export interface ProducerOptions extends TransactionalOptions {
   readonly deliveryTimeoutMs?: number
 }
 
-export interface SendOptions {
-  /**
-   * Aborting rejects with ABORTED. A record that is already in a batch is still sent, and
-   * `detail.maybeStored` is then true.
-   */
-  readonly signal?: AbortSignal
-}
-
-export interface RecordHeader {
-  readonly key: string
-  readonly value: Bytes | null
-}
-
-/** Key, value and headers are views into a larger buffer: copy what you keep for long. */
-export interface ConsumerRecord<K = Bytes, V = Bytes> {
-  readonly topic: string
-  readonly partition: number
-  readonly offset: number
-  readonly timestamp: number
-  readonly key: K | null
-  readonly value: V | null
-  readonly headers: readonly RecordHeader[]
-}
-
-/** Consecutive records of one partition. A group consumer merges small stored batches. */
-export interface ConsumerBatch<K = Bytes, V = Bytes> {
-  readonly topic: string
-  readonly partition: number
-  readonly records: readonly ConsumerRecord<K, V>[]
-  /** The offset at which to resume after these records. */
-  readonly nextOffset: number
-  /** The end of the partition when the batch was sent. */
-  readonly highWatermark: number
-}
-
 export interface Client extends AsyncDisposable {
   producer<K = Data, V = Data>(options: ProducerOptions & AsyncSerializers<K, V>): Producer<K, V>
   producer(options?: ProducerOptions): Producer
@@ -207,25 +107,10 @@ export interface Client extends AsyncDisposable {
   close(): Promise<void>
 }
 
-export interface Producer<K = Data, V = Data> extends Transactional<K, V>, AsyncDisposable {
-  /**
-   * Resolves when the record is acknowledged according to `acks`. Waits while the buffer is full.
-   * Calls may overlap; records of one partition are stored in call order. The record is copied,
-   * so its buffers may be reused immediately.
-   *
-   * Rejects with RECORD_TOO_LARGE, UNKNOWN_TOPIC, UNKNOWN_PARTITION, INVALID_ARGUMENT, TIMEOUT,
-   * ABORTED, CLOSED or a broker error. `detail.maybeStored` is true if the record may have been
-   * stored despite the error.
-   */
-  send(record: ProducerRecord<K, V>, options?: SendOptions): Promise<RecordPlace>
-  /**
-   * As `send` for each, with one promise for all. Not atomic: rejects with the first failure once
-   * every record has settled, and `detail.results` holds a `SendResult` for each record.
-   */
-  sendBatch(
-    records: readonly ProducerRecord<K, V>[],
-    options?: SendOptions,
-  ): Promise<readonly RecordPlace[]>
+export interface Producer<K = Data, V = Data>
+  extends RecordSender<K, V>,
+    Transactional<K, V>,
+    AsyncDisposable {
   /** Sends all buffered records now. Resolves when each has succeeded or failed. */
   flush(): Promise<void>
   /** Flushes the producer and rejects further sends. */

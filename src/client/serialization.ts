@@ -1,8 +1,8 @@
 // Converts keys and values between application types and bytes. Null is never converted.
 
 import { EastGuardError } from '../base/errors.ts'
-import type { Bytes, Data } from './api.ts'
 import { describeIssues, type Issue } from './schema-issues.ts'
+import type { Bytes, Data } from './types.ts'
 
 export interface Serializer<T> {
   readonly serialize: (value: T) => Data

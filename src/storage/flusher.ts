@@ -70,8 +70,8 @@ export function openSegmentEngine(env: SegmentEnv): SegmentEngine {
   return new Flusher(env)
 }
 
-class Flusher implements SegmentEngine, FlushRequests {
-  private readonly context: SegmentContext
+class Flusher implements SegmentEngine, FlushRequests<Segment> {
+  private readonly context: SegmentContext<Segment>
   private readonly env: SegmentEnv
   private readonly segments: Set<Segment> = new Set()
   /** Segments with entries that are not yet synced to their file. */

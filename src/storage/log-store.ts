@@ -26,18 +26,23 @@ import { openSegmentEngine } from './flusher.ts'
 import { FreeSpace } from './free-space.ts'
 import { checkAgainstInventory, loadInventory } from './inventory/check.ts'
 import { InventoryWriter } from './inventory/writer.ts'
+import { logPathOf } from './pack/pack.ts'
 import { PackedDisk } from './pack/packed-disk.ts'
-import { PendingRemovals } from './pending-removals.ts'
 import { discardsCommitted, Quarantine } from './quarantine.ts'
 import { forgetSegmentDamage, rememberDamage } from './recovery/damage-file.ts'
-import { DATA_EXTENSIONS, listTopics } from './recovery/on-disk.ts'
+import { DATA_EXTENSIONS, listIfExists, listTopics } from './recovery/on-disk.ts'
 import { ProvisionalCatalog } from './recovery/provisional-catalog.ts'
 import { recoverSegments } from './recovery/recover-segments.ts'
-import { dirsOfTopic, filesOfSegments, removeFromPacks } from './removal.ts'
-import { rangeDir, segmentBase, TOPICS_DIR, topicDir } from './segment/paths.ts'
-import type { SegmentEngine } from './segment/types.ts'
+import {
+  parseSegmentFile,
+  parseTopicDir,
+  rangeDir,
+  segmentBase,
+  TOPICS_DIR,
+  topicDir,
+} from './segment/paths.ts'
+import type { SegmentEngine, StoredSegment } from './segment/types.ts'
 import { isIntactUpTo } from './segment/verifier.ts'
-import { SegmentMap } from './segment-map.ts'
 import { StagedFiles } from './staging/files.ts'
 import { StagedLog } from './staging/log.ts'
 import { listStaged } from './staging/staged.ts'
@@ -485,4 +490,121 @@ class Store implements LogStore {
       this.env.log.warn('the write-ahead log did not close cleanly', { err: error })
     })
   }
+}
+
+/** Local segments indexed by topic and key, so that deleting a topic needs no full scan. */
+class SegmentMap {
+  private readonly byTopic = new Map<TopicId, Map<string, StoredSegment>>()
+
+  get(key: SegmentKey): StoredSegment | undefined {
+    return this.byTopic.get(key.topicId)?.get(keyText(key))
+  }
+
+  set(segment: StoredSegment): void {
+    const { key } = segment
+    const own = this.byTopic.get(key.topicId) ?? new Map<string, StoredSegment>()
+    this.byTopic.set(key.topicId, own.set(keyText(key), segment))
+  }
+
+  delete(key: SegmentKey): void {
+    const own = this.byTopic.get(key.topicId)
+    own?.delete(keyText(key))
+    if (own?.size === 0) this.byTopic.delete(key.topicId)
+  }
+
+  /** Returns a copy, so the caller may modify the map while iterating. */
+  ofTopic(topicId: TopicId): readonly StoredSegment[] {
+    return [...(this.byTopic.get(topicId)?.values() ?? [])]
+  }
+
+  hasTopic(topicId: TopicId): boolean {
+    return this.byTopic.has(topicId)
+  }
+
+  topics(): Iterable<TopicId> {
+    return this.byTopic.keys()
+  }
+
+  *all(): Generator<StoredSegment> {
+    for (const own of this.byTopic.values()) yield* own.values()
+  }
+}
+
+/**
+ * The segments whose files are being removed. A segment that is recreated under the same key waits
+ * for the removal before it creates its file.
+ */
+class PendingRemovals {
+  private readonly byTopic = new Map<TopicId, Map<string, Promise<unknown>>>()
+
+  /** Returns `work`. */
+  track(keys: readonly SegmentKey[], work: Promise<void>): Promise<void> {
+    for (const key of keys) {
+      const text = keyText(key)
+      const own = this.byTopic.get(key.topicId) ?? new Map<string, Promise<unknown>>()
+      const over = Promise.allSettled([own.get(text), work]).then(() => {
+        if (own.get(text) !== over) return
+        own.delete(text)
+        if (own.size === 0) this.byTopic.delete(key.topicId)
+      })
+      this.byTopic.set(key.topicId, own.set(text, over))
+    }
+    return work
+  }
+
+  /** Resolves when the segment's removals have ended, in whatever way. */
+  get(key: SegmentKey): Promise<unknown> | undefined {
+    return this.byTopic.get(key.topicId)?.get(keyText(key))
+  }
+
+  ofTopic(topicId: TopicId): Iterable<Promise<unknown>> {
+    return this.byTopic.get(topicId)?.values() ?? []
+  }
+
+  hasTopic(topicId: TopicId): boolean {
+    return this.byTopic.has(topicId)
+  }
+}
+
+/** Removes those of the segments that are packed, with one rewrite of each pack. */
+async function removeFromPacks(
+  disk: PackedDisk,
+  catalog: Catalog,
+  keys: readonly SegmentKey[],
+): Promise<void> {
+  const removals = keys.map(async (key) => {
+    const topicName = catalog.topicName(key.topicId)
+    if (topicName !== undefined) await disk.removePacked(logPathOf({ topicName, key }))
+  })
+  await Promise.all(removals)
+}
+
+/** Yields the segments' files, one directory at a time. */
+async function* filesOfSegments(
+  disk: Disk,
+  catalog: Catalog,
+  keys: readonly SegmentKey[],
+): AsyncGenerator<readonly string[]> {
+  const byDir = new Map<string, Set<number>>()
+  for (const key of keys) {
+    const name = catalog.topicName(key.topicId)
+    if (name === undefined) continue
+    const dir = rangeDir(name, key)
+    const numbers = byDir.get(dir) ?? new Set()
+    byDir.set(dir, numbers.add(key.segment))
+  }
+  for (const [dir, numbers] of byDir) {
+    const files = (await listIfExists(disk, dir)).filter((file) => {
+      const part = parseSegmentFile(file.name)
+      return part !== undefined && numbers.has(part.segment)
+    })
+    yield files.map((file) => `${dir}/${file.name}`)
+  }
+}
+
+/** Finds a topic's directories by id alone. */
+async function dirsOfTopic(disk: Disk, topicId: TopicId): Promise<readonly string[]> {
+  const dirs = await listIfExists(disk, TOPICS_DIR)
+  const own = dirs.filter((dir) => parseTopicDir(dir.name)?.id === topicId)
+  return own.map((dir) => `${TOPICS_DIR}/${dir.name}`)
 }

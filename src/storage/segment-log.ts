@@ -20,8 +20,7 @@ import { type SegmentKey, segmentRefOf } from '../model/segment/key.ts'
 import { TailCache } from './cache/tail.ts'
 import { IndexSlot } from './index/index-file.ts'
 import { discardsCommitted } from './quarantine.ts'
-import type { SegmentContext } from './segment/context.ts'
-import { checkCopied } from './segment/copied-entries.ts'
+import type { SegmentContext, SegmentFiles } from './segment/context.ts'
 import { EntryDigest } from './segment/digest.ts'
 import { LogFile } from './segment/file.ts'
 import { FlushDigest } from './segment/flush-digest.ts'
@@ -30,24 +29,16 @@ import { SegmentReads } from './segment/reads.ts'
 import type { StoredSegment } from './segment/types.ts'
 import { FileVerifier } from './segment/verifier.ts'
 import { type PendingTruncation, SegmentWriter, truncateSegment } from './segment/writer.ts'
-import type { SegmentListener, Throttle } from './types.ts'
+import type { SegmentListener, SegmentLog, Throttle } from './types.ts'
 import { KIND_FENCE, KIND_SEAL } from './wal/types.ts'
 
 /** A segment is stalled if its pending entries stay uncommitted this long. That can last days. */
 const STALLED_MS = 5000
 
-/** A segment's log and index files. */
-export interface SegmentFiles {
-  /** The path without its extension. */
-  readonly base: string
-  readonly log: LogFile
-  readonly index: IndexSlot
-}
-
 export class Segment implements StoredSegment {
   readonly key: SegmentKey
   readonly ref: SegmentRef
-  readonly context: SegmentContext
+  readonly context: SegmentContext<Segment>
   readonly writer: SegmentWriter
   readonly verifier: FileVerifier = new FileVerifier(this)
   readonly flushDigest: FlushDigest = new FlushDigest(this)
@@ -91,7 +82,7 @@ export class Segment implements StoredSegment {
   private sealRecorded = false
 
   constructor(
-    context: SegmentContext,
+    context: SegmentContext<Segment>,
     key: SegmentKey,
     listener: SegmentListener | undefined,
     recovered: boolean,
@@ -442,4 +433,31 @@ export class Segment implements StoredSegment {
     this.files = { base, log, index }
     return this.files
   }
+}
+
+/**
+ * Validates entries copied from another replica. They must start at the segment's end, stay below
+ * its sealed end, and continue each partition's offsets where the cache knows them.
+ * Throws DAMAGED if the entries do not continue the segment.
+ */
+function checkCopied(segment: SegmentLog, tail: TailCache, entries: readonly Entry[]): void {
+  const { key, end, endEntry = Number.POSITIVE_INFINITY } = segment
+  const offsets = new Map<number, number>()
+  for (const [i, { entryNumber, partition, baseOffset, recordCount }] of entries.entries()) {
+    if (entryNumber !== end + i)
+      throw mismatchError(key, `entry ${entryNumber} instead of ${end + i}`)
+    if (entryNumber >= endEntry)
+      throw mismatchError(key, `entry ${entryNumber}, it ends at ${endEntry}`)
+    const next = offsets.get(partition) ?? tail.nextOffset(partition) ?? baseOffset
+    if (baseOffset !== next) {
+      throw mismatchError(key, `offset ${baseOffset} of partition ${partition} instead of ${next}`)
+    }
+    offsets.set(partition, baseOffset + recordCount)
+  }
+}
+
+function mismatchError(key: SegmentLog['key'], what: string): EastGuardError {
+  const { topicId, range, segment } = key
+  const message = `a copy for segment ${segment} of range ${range} of topic ${topicId} does not fit: ${what}`
+  return new EastGuardError('DAMAGED', message)
 }

@@ -8,7 +8,7 @@ type Imports = ReadonlyMap<string, readonly string[]>
 /** The relative imports and re-exports of each file in a folder, type imports included. */
 function importsIn(folder: string): Imports {
   const names = readdirSync(folder, { recursive: true }) as string[]
-  const files = names.filter((name) => name.endsWith('.ts')).map((name) => join(folder, name))
+  const files = names.filter((name) => /\.tsx?$/.test(name)).map((name) => join(folder, name))
   return new Map(
     files.map((file) => {
       const found = readFileSync(file, 'utf8').matchAll(/(?:from|import\(?)\s*'(\.[^']+)'/g)
@@ -39,8 +39,7 @@ test('the cycle check finds an indirect import cycle and accepts a shared import
   ])
 })
 
-for (const folder of ['src/broker', 'src/server']) {
-  test(`${folder} has no import cycle, even through type imports`, () => {
-    assert.deepEqual(cyclesOf(importsIn(folder)), [])
-  })
-}
+test('src has no import cycle outside the simulator, even through type imports', () => {
+  const cycles = cyclesOf(importsIn('src')).filter((cycle) => !cycle.startsWith('src/sim/'))
+  assert.deepEqual(cycles, [])
+})

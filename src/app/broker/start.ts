@@ -145,35 +145,7 @@ export function settingsOf(
   sources?: LoadedConfig['sources'],
 ): ServerSettings {
   return {
-    host: config.host,
-    advertiseHost: config.advertiseHost,
-    advertisePorts: {
-      client: config.advertiseClientPort,
-      cluster: config.advertiseClusterPort,
-      data: config.advertiseDataPort,
-    },
-    clientPort: config.clientPort,
-    dataPort: config.dataPort,
-    httpPort: config.httpPort,
-    httpApi: httpApiSettings(config),
-    ...(config.kafkaPort >= 0 && {
-      kafka: {
-        port: config.kafkaPort,
-        advertiseHost: config.advertiseKafkaHost || config.advertiseHost,
-        advertisePort: config.advertiseKafkaPort,
-        ...kafkaProtocolSettings(config),
-      },
-    }),
-    listeners: listenerSettings(config),
-    ...(config.walrusPort >= 0 && {
-      walrus: {
-        host: config.walrusHost,
-        port: config.walrusPort,
-        user: config.walrusUser,
-        initialTopic: config.walrusInitialTopic,
-        maxSegmentEntries: config.walrusMaxSegmentEntries,
-      },
-    }),
+    ...portSettings(config),
     nodeNumber: config.nodeNumber,
     displayName: config.displayName,
     hostLabel: config.hostLabel,
@@ -219,6 +191,55 @@ export function settingsOf(
       repairDelayMs: config.repairDelayMs,
     }),
 
+    ...storageSettings(config),
+
+    frameBytesMax: config.maxFrameBytes,
+    connectionsMax: config.connectionsMax,
+    requestsInFlightMax: config.requestsInFlightMax,
+    connectionBytesMax: config.connectionBytesMax,
+    answerBytesMax: config.answerBytesMax,
+    helloTimeoutMs: config.helloTimeoutMs,
+    frameTimeoutMs: config.frameTimeoutMs,
+    answerTimeoutMs: config.answerTimeoutMs,
+  }
+}
+
+function portSettings(config: ResolvedConfig) {
+  return {
+    host: config.host,
+    advertiseHost: config.advertiseHost,
+    advertisePorts: {
+      client: config.advertiseClientPort,
+      cluster: config.advertiseClusterPort,
+      data: config.advertiseDataPort,
+    },
+    clientPort: config.clientPort,
+    dataPort: config.dataPort,
+    httpPort: config.httpPort,
+    httpApi: httpApiSettings(config),
+    ...(config.kafkaPort >= 0 && {
+      kafka: {
+        port: config.kafkaPort,
+        advertiseHost: config.advertiseKafkaHost || config.advertiseHost,
+        advertisePort: config.advertiseKafkaPort,
+        ...kafkaProtocolSettings(config),
+      },
+    }),
+    listeners: listenerSettings(config),
+    ...(config.walrusPort >= 0 && {
+      walrus: {
+        host: config.walrusHost,
+        port: config.walrusPort,
+        user: config.walrusUser,
+        initialTopic: config.walrusInitialTopic,
+        maxSegmentEntries: config.walrusMaxSegmentEntries,
+      },
+    }),
+  } satisfies Partial<ServerSettings>
+}
+
+function storageSettings(config: ResolvedConfig) {
+  return {
     journalFileBytes: JOURNAL_FILE_BYTES,
     metadataShards: config.metadataShards,
     metadataTiming: METADATA_TIMING,
@@ -232,16 +253,7 @@ export function settingsOf(
     blockBytes: config.blockBytes,
     flushAgeMs: config.flushAgeMs,
     reserveBytes: config.reserveBytes,
-
-    frameBytesMax: config.maxFrameBytes,
-    connectionsMax: config.connectionsMax,
-    requestsInFlightMax: config.requestsInFlightMax,
-    connectionBytesMax: config.connectionBytesMax,
-    answerBytesMax: config.answerBytesMax,
-    helloTimeoutMs: config.helloTimeoutMs,
-    frameTimeoutMs: config.frameTimeoutMs,
-    answerTimeoutMs: config.answerTimeoutMs,
-  }
+  } satisfies Partial<ServerSettings>
 }
 
 /** The settings that all Kafka listeners share. */

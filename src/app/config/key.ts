@@ -1,7 +1,7 @@
 // The schema of the key table (keys.ts), and the types and names derived from it.
 
+import type { LoginMethod } from '../../model/access/types.ts'
 import { KEYS } from './keys.ts'
-import type { ListenerEntry } from './listener-list.ts'
 
 type KeyKind = 'text' | 'integer' | 'port' | 'size' | 'duration' | 'list' | 'choice' | 'listeners'
 
@@ -33,6 +33,22 @@ export interface KeySpec {
 export type ConfigKey = keyof typeof KEYS
 
 export const CONFIG_KEYS: readonly ConfigKey[] = Object.keys(KEYS) as ConfigKey[]
+
+/** A listener as it was written. listeners.ts fills in the defaults. */
+export type ListenerEntry = {
+  readonly name: string
+  readonly protocol: 'native' | 'kafka'
+  readonly port: number
+  readonly host?: string
+  readonly advertise_host?: string
+  readonly advertise_port?: number
+  readonly tls?: 'on' | 'off'
+  readonly tls_cert_file?: string
+  readonly tls_key_file?: string
+  readonly tls_ca_file?: string
+  readonly tls_client_auth?: 'optional' | 'required'
+  readonly login?: readonly LoginMethod[]
+}
 
 /** A key's definition, widened from its literal type. */
 export function keySpec(key: ConfigKey): KeySpec {

@@ -2,29 +2,14 @@
 
 import { utf8 } from '../../base/bytes.ts'
 import { nearestName } from '../../base/nearest-name.ts'
-import { LOGIN_METHODS, type LoginMethod } from '../../model/access/types.ts'
+import { LOGIN_METHODS } from '../../model/access/types.ts'
 import { HOST_BYTES_MAX } from '../../model/cluster/swim.ts'
 import { DEFAULT_LISTENER, LISTENERS_MAX } from '../../model/limits.ts'
 import { parseYaml, shownKey } from './file.ts'
+import type { ListenerEntry } from './key.ts'
 import { TLS_KEYS } from './keys/tls.ts'
 import { expandPath, isFileContent, isSecretFile, type PathInputs } from './paths.ts'
 import { parseValue, shownValue, type ValueSpec } from './values.ts'
-
-/** A listener as it was written. listeners.ts fills in the defaults. */
-export type ListenerEntry = {
-  readonly name: string
-  readonly protocol: 'native' | 'kafka'
-  readonly port: number
-  readonly host?: string
-  readonly advertise_host?: string
-  readonly advertise_port?: number
-  readonly tls?: 'on' | 'off'
-  readonly tls_cert_file?: string
-  readonly tls_key_file?: string
-  readonly tls_ca_file?: string
-  readonly tls_client_auth?: 'optional' | 'required'
-  readonly login?: readonly LoginMethod[]
-}
 
 type Field = keyof ListenerEntry
 

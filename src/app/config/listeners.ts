@@ -3,8 +3,7 @@
 import type { TlsFiles } from '../../io/tls/server-certificate.ts'
 import type { LoginMethod } from '../../model/access/types.ts'
 import { LOOPBACK, socketHost, WILDCARDS } from './hosts.ts'
-import type { ResolvedConfig } from './key.ts'
-import type { ListenerEntry } from './listener-list.ts'
+import type { ListenerEntry, ResolvedConfig } from './key.ts'
 import { checkTlsFiles, tlsFilesOf } from './tls.ts'
 
 export interface ListenerConfig {

@@ -7,6 +7,7 @@
 //
 // Periodic work covers only lease holders and running reconcilers, never all topics.
 
+import { EastGuardError } from '../../base/errors.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { LeaseGrantor } from '../../core/segment/lease-grantor.ts'
@@ -25,7 +26,6 @@ import { rangeId, SegmentLoad } from '../metadata/segment-load.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import { BrokerStatusTracker } from './broker-status-tracker.ts'
 import { EffectExecutor } from './effect-executor.ts'
-import { forceEnd } from './force-end.ts'
 import { LedShard } from './led-shard.ts'
 import { Placer } from './placement/placer.ts'
 import { ZoneSpreader } from './placement/zone-spreader.ts'
@@ -112,20 +112,7 @@ export class Coordinator {
       isDegraded: (node) => options.degraded.has(node),
       nowMs: this.now,
     })
-    const effects = new EffectExecutor(options, send, {
-      range: (task, outcome, of) => {
-        if (this.ranges.of(task.key) !== task) return
-        this.ranges.notify(task.key, (reconciler, nowMs) =>
-          reconciler.onProposalOutcome(outcome, nowMs, of),
-        )
-      },
-      sealed: (task, outcome) => {
-        if (!this.sealed.isRunning(task)) return
-        this.sealed.notify(task.key, (reconciler, nowMs) =>
-          reconciler.onProposalOutcome(outcome, nowMs),
-        )
-      },
-    })
+    const effects = this.makeEffectExecutor()
     this.load = new SegmentLoad(metadata)
     this.placer = new Placer(options, this.brokers, this.load, send)
     this.spreader = new ZoneSpreader(options, this.brokers, this.placer)
@@ -176,31 +163,51 @@ export class Coordinator {
         this.brokersChanged()
       }),
     ]
-    const { metrics } = ports
-    metrics.gauge('eastguard_ranges_under_care', 'Ranges being reconciled', () => {
-      return this.ranges.size
+    this.registerGauges()
+    this.ticker.wake()
+  }
+
+  private makeEffectExecutor(): EffectExecutor {
+    return new EffectExecutor(this.options, this.send, {
+      range: (task, outcome, of) => {
+        if (this.ranges.of(task.key) !== task) return
+        this.ranges.notify(task.key, (reconciler, nowMs) =>
+          reconciler.onProposalOutcome(outcome, nowMs, of),
+        )
+      },
+      sealed: (task, outcome) => {
+        if (!this.sealed.isRunning(task)) return
+        this.sealed.notify(task.key, (reconciler, nowMs) =>
+          reconciler.onProposalOutcome(outcome, nowMs),
+        )
+      },
     })
-    metrics.gauge('eastguard_ranges_waiting', 'Ranges queued for reconciliation', () => {
-      return this.ranges.waitingCount
-    })
+  }
+
+  private registerGauges(): void {
+    const { ranges, sealed } = this
+    const { metrics } = this.options.ports
+    metrics.gauge('eastguard_ranges_under_care', 'Ranges being reconciled', () => ranges.size)
+    metrics.gauge(
+      'eastguard_ranges_waiting',
+      'Ranges queued for reconciliation',
+      () => ranges.waitingCount,
+    )
     metrics.gauge(
       'eastguard_sealed_segments_under_care',
       'Sealed segments being reconciled',
-      () => {
-        return this.sealed.size
-      },
+      () => sealed.size,
     )
     metrics.gauge(
       'eastguard_sealed_segments_waiting',
       'Sealed segments queued for reconciliation',
-      () => {
-        return this.sealed.waitingCount
-      },
+      () => sealed.waitingCount,
     )
-    metrics.gauge('eastguard_ranges_in_trouble', 'Ranges with an unresolved fault', () => {
-      return this.ranges.faultyCount + this.sealed.alerts().length
-    })
-    this.ticker.wake()
+    metrics.gauge(
+      'eastguard_ranges_in_trouble',
+      'Ranges with an unresolved fault',
+      () => ranges.faultyCount + sealed.alerts().length,
+    )
   }
 
   private get now(): number {
@@ -493,4 +500,38 @@ export class Coordinator {
       })
     }
   }
+}
+
+/**
+ * Operator override, like an unclean leader election: ends a stuck segment when no replica is known
+ * to be complete. A dry run reports what each replica holds, to help estimate the loss.
+ * An undefined `end` makes this a dry run. Throws END_NOT_FORCED.
+ */
+function forceEnd(
+  reconcilers: RangeReconcileQueue,
+  key: SegmentKey,
+  end: number | undefined,
+): Forceable {
+  const { segment } = key
+  const task = reconcilers.of(key)
+  const known = task?.open.segment === segment ? task.reconciler.forceable : undefined
+  if (known === undefined) {
+    const what = `segment ${segment} of range ${key.range}`
+    const reason = task?.reconciler.fault
+    const message =
+      reason === undefined
+        ? `${what} is not known to be stuck; the coordinator may still be waiting for its replicas`
+        : `${what} cannot be ended by force: ${reason}`
+    throw new EastGuardError('END_NOT_FORCED', message)
+  }
+  if (end === undefined) return known
+  let refused: string | undefined
+  reconcilers.notify(key, (reconciler) => {
+    refused = reconciler.force(end)
+  })
+  if (refused === undefined) return known
+  throw new EastGuardError(
+    'END_NOT_FORCED',
+    `segment ${segment} cannot be ended at ${end}: ${refused}`,
+  )
 }

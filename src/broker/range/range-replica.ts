@@ -24,7 +24,6 @@ import { DiskError } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'
 import type { SegmentListener, SegmentLog } from '../../storage/types.ts'
 import type { ProduceSink } from '../common/sinks.ts'
-import { AppendClock } from './append-clock.ts'
 import { type LoadDeps, replay, stagedState } from './load.ts'
 import { PendingRing } from './pending-ring.ts'
 import type { SegmentSealer } from './segment-sealer.ts'
@@ -345,4 +344,29 @@ function openSegmentOf(range: Range): Segment {
   const segment = range.segments[range.segments.length - 1]
   assert(segment !== undefined, 'an active range has an open segment')
   return segment
+}
+
+/**
+ * Relates a range's log time to this broker's monotonic clock, through the latest local append.
+ * This gives the age of every entry that was appended here, without a time stored for each.
+ */
+class AppendClock {
+  private firstLogTimeMs = Infinity
+  private lastLogTimeMs = 0
+  private lastAppendMs = 0
+
+  onAppended(logTimeMs: number, nowMs: number): void {
+    if (logTimeMs < this.firstLogTimeMs) this.firstLogTimeMs = logTimeMs
+    this.lastLogTimeMs = logTimeMs
+    this.lastAppendMs = nowMs
+  }
+
+  /**
+   * Undefined for an entry from before this replica's first append, or after its last. Log time
+   * pauses at a change of leader, so an entry is too young by any such pause before the last append.
+   */
+  ageMs(logTimeMs: number, nowMs: number): number | undefined {
+    if (logTimeMs < this.firstLogTimeMs || logTimeMs > this.lastLogTimeMs) return undefined
+    return nowMs - this.lastAppendMs + (this.lastLogTimeMs - logTimeMs)
+  }
 }

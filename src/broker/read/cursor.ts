@@ -32,11 +32,15 @@ import { isPastForcedEnd } from '../range/segment-sealer.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import { isCatchingUp, onCatchUpRead } from './catch-up.ts'
 import type { FileReads, ReadAccount } from './file-reads.ts'
-import { refreshMetadata } from './metadata-freshness.ts'
-import { type OffloadedReads, type OffloadedSegment } from './offloaded.ts'
+import type { OffloadedReads, OffloadedSegment } from './offloaded.ts'
 import type { PartitionReader } from './partition-reader.ts'
 import { detached } from './response-memory.ts'
 import { isStale } from './staleness.ts'
+
+const VALID_MS = 2000
+
+/** A pending barrier, or the monotonic time until which the last one holds. */
+const barriers = new WeakMap<TopicRuntime, Promise<void> | number>()
 
 export type CursorDeps = Pick<
   RangeContext,
@@ -495,4 +499,27 @@ export class Cursor implements PartitionReader {
     this.watched?.watchers.remove(this.partition, watcher)
     this.watched = undefined
   }
+}
+
+/**
+ * A broker that is cut off may hold values that compaction has removed elsewhere, along with their
+ * tombstones. It therefore serves a compacted topic only after a recent metadata read barrier.
+ * Undefined if the metadata is fresh. Otherwise resolves when it is, or rejects.
+ */
+function refreshMetadata(
+  { clock, metadata }: Pick<RangeContext, 'clock' | 'metadata'>,
+  runtime: TopicRuntime,
+): Promise<void> | undefined {
+  const last = barriers.get(runtime) ?? Number.NEGATIVE_INFINITY
+  if (typeof last !== 'number') return last
+  if (clock.monotonic() < last) return undefined
+  const barrier = metadata.readBarrier({ topicId: runtime.topic.topicId }).then(
+    () => void barriers.set(runtime, clock.monotonic() + VALID_MS),
+    (error: unknown) => {
+      barriers.delete(runtime)
+      throw error
+    },
+  )
+  barriers.set(runtime, barrier)
+  return barrier
 }

@@ -1,6 +1,7 @@
 // Implements ClusterApi.
 
 import { EastGuardError } from '../../base/errors.ts'
+import * as s from '../../base/schema.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import { openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
@@ -14,12 +15,13 @@ import type { QuorumStatus } from '../../model/cluster/raft-status.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type RedirectBroker, redirectError, SEGMENT_UNKNOWN } from '../../model/topic/redirect.ts'
-import type { ResizeRequest } from '../../model/topic/resize.ts'
+import { RESIZE_REQUEST, type ResizeRequest } from '../../model/topic/resize.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import type { NamedListener } from '../api/request-context.ts'
 import { resultOf, validateResize } from '../coordinator/resize/resize-request.ts'
-import { recordedLevel } from '../metadata/feature-level.ts'
+import { Router } from '../forwarding/router.ts'
+import { recordedLevel, requireFeatureLevel } from '../metadata/feature-level.ts'
 import { refused } from '../metadata/refused.ts'
 import {
   countShards,
@@ -33,12 +35,22 @@ import type { CoordinatorClient, CoordinatorRedirect } from '../range/types.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import { configApi } from './config-service.ts'
 import type { ServiceDeps } from './dependencies.ts'
-import { forwardedResize } from './forwarded-resize.ts'
 import { findFresh } from './topic-lookup.ts'
 import { upgradeApi } from './upgrade-service.ts'
 
 const SPACE_AGE_MS_MAX = 1000
 const STATUS_AGE_MS_MAX = 100
+
+const TIMEOUT_MS = 30_000
+const REQUIREMENT = { feature: 'splitting or merging this topic over HTTP', level: FEATURE_LEVEL_2 }
+
+const RESIZE = {
+  name: 'ranges.resize',
+  request: s.struct({ topic: s.text, request: RESIZE_REQUEST }),
+  response: s.list(s.u32),
+}
+
+type Resize = (topic: string, request: ResizeRequest) => Promise<readonly number[]>
 
 export function clusterApi(deps: ServiceDeps): ClusterApi {
   const { options, metadata, control, scrubber } = deps
@@ -212,4 +224,27 @@ function notCoordinator(
     segment: SEGMENT_UNKNOWN,
     brokers: reach(coordinator),
   })
+}
+
+/**
+ * Takes a split or merge to the topic's coordinator, for a caller that cannot follow a redirect.
+ * `resize` must be idempotent, and reject with NOT_LEADER naming the coordinator.
+ */
+function forwardedResize({ calls, metadata, ports }: ServiceDeps, resize: Resize): Resize {
+  calls.register(RESIZE, ({ topic, request }) => resize(topic, request))
+  const router = new Router(calls, ports.clock)
+  return async (topic, request) => {
+    // The router would retry an unknown topic until its deadline.
+    await findFresh(metadata, { name: topic })
+    return await router.run({
+      what: `the ${request.kind} in topic ${topic}`,
+      timeoutMs: TIMEOUT_MS,
+      candidates: () => [calls.nodeId],
+      attempt(node, timeoutMs) {
+        if (recordedLevel(metadata, node) < FEATURE_LEVEL_2)
+          requireFeatureLevel(metadata, REQUIREMENT)
+        return calls.call(node, RESIZE, { topic, request }, timeoutMs)
+      },
+    })
+  }
 }

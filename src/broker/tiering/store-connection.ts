@@ -7,6 +7,7 @@ import * as z from 'zod'
 import { fromUtf8, toHex, utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
+import type { Metrics } from '../../ports/metrics.ts'
 import { type ObjectStore, ObjectStoreError } from '../../ports/object-store.ts'
 import { OWNER_KEY, SEGMENTS_DIR } from '../../storage/remote/keys.ts'
 import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
@@ -18,7 +19,6 @@ import {
   putUnlessPresent,
   withExclusivePuts,
 } from './exclusive-put.ts'
-import { meteredStore } from './metered-store.ts'
 import { PeerStore } from './peer-store.ts'
 import { withPutBackoff } from './put-backoff.ts'
 import { type PeerDependencies, SharingProof } from './sharing-proof.ts'
@@ -26,6 +26,7 @@ import { type PeerDependencies, SharingProof } from './sharing-proof.ts'
 export { putUnlessPresent }
 
 const OWNER = z.object({ format: z.literal(1), clusterId: z.string(), storeId: z.string().min(1) })
+
 type Owner = z.infer<typeof OWNER>
 
 interface Dependencies extends PeerDependencies {
@@ -233,4 +234,34 @@ export function asBrokerError(error: unknown): EastGuardError {
         retriable: error.fault !== 'denied',
       })
     : toEastGuardError(error)
+}
+
+/** Counts the bytes and the failures of an object store. */
+function meteredStore(store: ObjectStore, metrics: Metrics): ObjectStore {
+  const counter = (name: string, help: string) =>
+    metrics.counter(`eastguard_object_store_${name}_total`, help)
+  const written = counter('written_bytes', 'Bytes written to the object store')
+  const read = counter('read_bytes', 'Bytes read from the object store')
+  const deleted = counter('deleted_objects', 'Objects deleted from the object store')
+  const errors = counter('errors', 'Requests that the object store failed or refused')
+  const counted = async <T>(request: Promise<T>, count?: (result: T) => void): Promise<T> => {
+    try {
+      const result = await request
+      count?.(result)
+      return result
+    } catch (error) {
+      const { fault } = error instanceof ObjectStoreError ? error : {}
+      if (fault === 'unavailable' || fault === 'denied') errors.add(1)
+      throw error
+    }
+  }
+  return {
+    url: store.url,
+    put: (key, bytes, options) =>
+      counted(store.put(key, bytes, options), () => written.add(bytes.length)),
+    get: (key, range) => counted(store.get(key, range), (bytes) => read.add(bytes.length)),
+    list: (directory, after) => counted(store.list(directory, after)),
+    remove: (keys) => counted(store.remove(keys), () => deleted.add(keys.length)),
+    close: () => store.close(),
+  }
 }

@@ -7,7 +7,7 @@
 
 import * as z from 'zod'
 import { assert } from '../../base/assert.ts'
-import { EMPTY, equalBytes } from '../../base/bytes.ts'
+import { EMPTY, equalBytes, toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import { backoffMs, waitAtMost } from '../../base/timing.ts'
@@ -16,7 +16,7 @@ import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import { isHole } from '../../model/batch/hole.ts'
 import { type MemoryLimits, transfersAtOnce } from '../../model/memory-limits.ts'
 import { keyText, segmentRefOf } from '../../model/segment/key.ts'
-import type { Upload } from '../../model/segment/upload.ts'
+import { UPLOAD_ID_BYTES, type Upload } from '../../model/segment/upload.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import { damageKey, indexKey, uploadLocation } from '../../storage/remote/keys.ts'
 import { RemoteIndex } from '../../storage/remote/remote-index.ts'
@@ -31,8 +31,8 @@ import { endOf } from '../read/committed.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { asBrokerError, type StoreConnection } from './store-connection.ts'
-import { UploadAttempt } from './upload-attempt.ts'
 import type { UploadChecker } from './upload-checker.ts'
+import { UploadDeadline } from './upload-deadline.ts'
 
 /** A call returns after this long, and the caller repeats it until the upload is done. */
 export const UPLOAD_POLL_MS = 2000
@@ -53,6 +53,7 @@ const REQUEST = z.object({
   /** The id of a damaged upload, or empty. */
   replaces: z.string(),
 })
+
 export type UploadRequest = z.infer<typeof REQUEST>
 
 export const UPLOAD_SEGMENT = {
@@ -353,4 +354,36 @@ export class Uploader {
 
 function differs(): EastGuardError {
   return new EastGuardError('DAMAGED', "a replica's copy differs from the settled segment")
+}
+
+/**
+ * One upload id, and the objects that are stored under it. A failed upload goes on with the same id
+ * and sends only the rest, for as long as the collector is sure to leave its objects alone.
+ */
+class UploadAttempt {
+  readonly id: string
+  /** The id of a damaged upload, or empty. */
+  readonly replaces: string
+  readonly deadline: UploadDeadline
+  readonly stored: Set<string> = new Set()
+  /** The damaged upload was rewritten in place, and still cannot be read. */
+  isRewriteFutile = false
+  failures = 0
+  retryAtMs: number = -Infinity
+  private readonly begun = new Set<string>()
+
+  constructor({ clock, random }: BrokerPorts, abandonedMs: number, replaces: string) {
+    this.id = toHex(random.bytes(UPLOAD_ID_BYTES))
+    this.replaces = replaces
+    this.deadline = new UploadDeadline(clock, abandonedMs)
+  }
+
+  async put(key: string, send: () => Promise<void>): Promise<void> {
+    if (this.stored.has(key)) return
+    // A request that failed may have stored the object, so the collector may see no growth now.
+    const isFirst = !this.begun.has(key)
+    this.begun.add(key)
+    await (isFirst ? this.deadline.extendBy(send) : send())
+    this.stored.add(key)
+  }
 }

@@ -2,13 +2,16 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { type Deadline, deadlineIn } from '../../base/timing.ts'
+import { type Deadline, deadlineIn, sleep } from '../../base/timing.ts'
 import { FORCE_END_DRY_RUN } from '../../model/cluster/admin.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
+import { type ClusterConfig, checkConfigChanges } from '../../model/cluster/config.ts'
 import type { Margin } from '../../model/cluster/margin.ts'
 import type { Alert } from '../../model/cluster/monitoring.ts'
+import type { UpgradeStatus } from '../../model/cluster/upgrade.ts'
 import type { GroupSummary } from '../../model/group/summary.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import type { CompactionProgress } from '../../model/topic/compaction.ts'
 import type { NodeRole, RangeView, TopicView } from '../../model/topic/metadata.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
@@ -18,6 +21,7 @@ import {
   OFFSETS_TOPIC,
   TRANSACTIONS_TOPIC,
 } from '../../model/topic/system-topics.ts'
+import { checkTransactionalId } from '../../model/transaction/types.ts'
 import {
   describeCluster,
   describeMargin,
@@ -26,12 +30,15 @@ import {
   listAlerts,
   setBrokerRole,
 } from '../../wire/native/cluster.ts'
+import * as config from '../../wire/native/config.ts'
 import {
   DESCRIBE_TOPICS_MAX,
   describeTopics,
   type TopicDescription,
 } from '../../wire/native/describe-topics.ts'
 import { listGroups } from '../../wire/native/groups.ts'
+import type { Message } from '../../wire/native/message.ts'
+import { compactTopic } from '../../wire/native/records.ts'
 import {
   addPartitions,
   alterTopic,
@@ -41,6 +48,7 @@ import {
   listTopics,
   resizeRanges,
 } from '../../wire/native/topics.ts'
+import * as transactions from '../../wire/native/transactions.ts'
 import type {
   Admin,
   CallOptions,
@@ -55,8 +63,12 @@ import type {
   PolicyChanges,
   TrimmedPartition,
 } from '../api.ts'
+import type { Cluster } from '../network/cluster.ts'
+import { highWatermarks, offsetsAt, recordEndsOf } from '../offsets/lookup.ts'
 import {
   type Fields,
+  invalidArgument,
+  invalidType,
   objectArgument,
   optionalList,
   optionalObject,
@@ -70,11 +82,12 @@ import {
   checkRole,
   checkTopicView,
   flagArgument,
+  isolationArgument,
   nodeIdArgument,
+  offsetAtArgument,
   policyArgument,
 } from './arguments.ts'
-import { compactAndWait } from './compact.ts'
-import { ClusterConfiguration } from './config.ts'
+import type { ConfigChanges } from './config-api.ts'
 import { deleteRecordsBefore } from './delete-records.ts'
 import { deleteGroup, describeGroup, resetOffsets } from './groups.ts'
 import type {
@@ -83,11 +96,10 @@ import type {
   ResetOffsetsOptions,
   ResetTarget,
 } from './groups-api.ts'
-import { LIST_OFFSETS_OPTIONS, listOffsets } from './list-offsets.ts'
 import { queryReplicas } from './query-replicas.ts'
+import { ClusterRecovery } from './recovery.ts'
 import { scrubCluster } from './scrub.ts'
 import type { ScrubOptions, ScrubReport } from './scrub-api.ts'
-import { abortHangingTransaction, abortTransaction, listTransactions } from './transactions.ts'
 import type { TransactionInfo } from './transactions-api.ts'
 
 const TOKEN_BYTES = 16
@@ -99,7 +111,9 @@ const CREATE_OPTIONS: readonly (keyof CreateTopicOptions)[] = [
   'signal',
 ]
 
-export class ClusterAdmin extends ClusterConfiguration implements Admin {
+const COMPACTION_POLL_MS = 200
+
+export class ClusterAdmin extends ClusterRecovery implements Admin {
   async createTopic(name: string, options: CreateTopicOptions = {}): Promise<CreatedTopic> {
     checkTopicName(topicArgument(name))
     const input = optionalObject('the options argument of createTopic', options)
@@ -111,8 +125,7 @@ export class ClusterAdmin extends ClusterConfiguration implements Admin {
     const token = toHex(this.cluster.ports.random.bytes(TOKEN_BYTES))
     const request = { name, token, ifNotExists, policy }
     const what = `creating topic '${name}'`
-    await this.cluster.checkSeeds(what, deadline)
-    const { created, topicId } = await this.cluster.call(what, createTopic, request, deadline)
+    const { created, topicId } = await this.change(what, createTopic, request, deadline)
     this.cluster.forgetTopic(name)
     const view = await this.describe(name, deadline)
     if (view.topicId !== topicId) {
@@ -148,8 +161,7 @@ export class ClusterAdmin extends ClusterConfiguration implements Admin {
     const request = { name: topicArgument(name), changes: policyArgument(changes) }
     const deadline = this.deadline('alterTopic', options)
     const what = `altering topic '${name}'`
-    await this.cluster.checkSeeds(what, deadline)
-    await this.cluster.call(what, alterTopic, request, deadline)
+    await this.change(what, alterTopic, request, deadline)
     return this.describe(name, deadline)
   }
 
@@ -164,8 +176,7 @@ export class ClusterAdmin extends ClusterConfiguration implements Admin {
       partitions: wholeArgument('partitions', partitions),
     }
     const what = `adding partitions to '${name}'`
-    await this.cluster.checkSeeds(what, deadline)
-    await this.cluster.call(what, addPartitions, request, deadline)
+    await this.change(what, addPartitions, request, deadline)
     this.cluster.forgetTopic(name)
     return this.describe(name, deadline)
   }
@@ -252,12 +263,27 @@ export class ClusterAdmin extends ClusterConfiguration implements Admin {
       ...CALL_OPTIONS,
       'all',
     ])
-    return listTransactions(this.cluster, flagArgument('all', input['all']), this.deadlineOf(input))
+    const all = flagArgument('all', input['all'])
+    const deadline = this.deadlineOf(input)
+    const found: TransactionInfo[] = []
+    // One at a time, because each response can take megabytes of the broker's memory.
+    for (let logPartition = 0; logPartition < SYSTEM_PARTITIONS; logPartition++) {
+      const request = { logPartition, all }
+      const what = 'listing transactions'
+      const page = await this.cluster.call(what, transactions.listTransactions, request, deadline)
+      for (const { phase, startedAtMs, ...rest } of page.transactions)
+        found.push({ ...rest, state: phase, startedAtMs: startedAtMs < 0 ? null : startedAtMs })
+    }
+    return found.sort((a, b) => (a.transactionalId < b.transactionalId ? -1 : 1))
   }
 
   async abortTransaction(transactionalId: string, options: CallOptions = {}): Promise<void> {
     const deadline = this.deadline('abortTransaction', options)
-    await abortTransaction(this.cluster, transactionalId, deadline)
+    if (typeof transactionalId !== 'string')
+      throw invalidArgument('the transactional id', transactionalId, 'a string is needed')
+    checkTransactionalId(transactionalId)
+    const what = `aborting the transaction of '${transactionalId}'`
+    await this.change(what, transactions.abortTransaction, { transactionalId }, deadline)
   }
 
   async abortHangingTransaction(
@@ -266,7 +292,45 @@ export class ClusterAdmin extends ClusterConfiguration implements Admin {
     options: CallOptions = {},
   ): Promise<{ readonly firstOffset: number }> {
     const deadline = this.deadline('abortHangingTransaction', options)
-    return abortHangingTransaction(this.cluster, { topic, partition }, deadline)
+    topicArgument(topic)
+    wholeArgument('partition', partition)
+    const what = `aborting the hanging transaction in partition ${partition} of '${topic}'`
+    await this.cluster.checkSeeds(what, deadline)
+    const { topicId, policy } = (await this.cluster.freshRoute(topic, deadline)).view
+    if (partition >= policy.partitions) {
+      const message = `${what}: the topic has partitions 0 to ${policy.partitions - 1}`
+      throw new EastGuardError('UNKNOWN_PARTITION', message)
+    }
+    const request = { topicId, partition }
+    return await this.cluster.call(what, transactions.abortHangingTransaction, request, deadline)
+  }
+
+  async describeConfig(options: CallOptions = {}): Promise<ClusterConfig> {
+    const deadline = this.deadline('describeConfig', options)
+    return await this.cluster.call('describing the settings', config.describeConfig, {}, deadline)
+  }
+
+  async alterConfig(given: ConfigChanges, options: CallOptions = {}): Promise<void> {
+    const deadline = this.deadline('alterConfig', options)
+    const changes = checkConfigChanges(
+      Object.entries(objectArgument('changes', given))
+        .filter(([, value]) => value !== undefined)
+        .map(([key, value]) => ({ key, value: textOf(key, value) })),
+    )
+    const what = 'changing the settings'
+    await this.change(what, config.alterConfig, { changes }, deadline)
+  }
+
+  async describeUpgrade(options: CallOptions = {}): Promise<UpgradeStatus> {
+    const deadline = this.deadline('describeUpgrade', options)
+    const what = 'describing the upgrade'
+    return await this.cluster.call(what, config.finalizeUpgrade, { dryRun: true }, deadline)
+  }
+
+  async finalizeUpgrade(options: CallOptions = {}): Promise<UpgradeStatus> {
+    const deadline = this.deadline('finalizeUpgrade', options)
+    const what = 'finalizing the upgrade'
+    return await this.change(what, config.finalizeUpgrade, { dryRun: false }, deadline)
   }
 
   async describeCluster(options: CallOptions = {}): Promise<ClusterInfo> {
@@ -304,8 +368,7 @@ export class ClusterAdmin extends ClusterConfiguration implements Admin {
     const request = { nodeId: nodeIdArgument(nodeId), role }
     checkRole(role)
     const what = `making broker ${nodeId} ${role}`
-    await this.cluster.checkSeeds(what, deadline)
-    await this.cluster.call(what, setBrokerRole, request, deadline)
+    await this.change(what, setBrokerRole, request, deadline)
   }
 
   async splitRange(
@@ -346,8 +409,7 @@ export class ClusterAdmin extends ClusterConfiguration implements Admin {
     deadline: Deadline,
   ): Promise<(index: number) => RangeView> {
     const what = `${change.kind === 'split' ? 'splitting a range' : 'merging ranges'} of '${topic}'`
-    await this.cluster.checkSeeds(what, deadline)
-    const { ranges } = await this.cluster.call(what, resizeRanges, { topic, change }, deadline)
+    const { ranges } = await this.change(what, resizeRanges, { topic, change }, deadline)
     const view = await this.describe(topic, deadline)
     return (index) => {
       const child = view.ranges.find(({ range }) => range === ranges[index])
@@ -379,8 +441,7 @@ export class ClusterAdmin extends ClusterConfiguration implements Admin {
     const end = wholeArgument('end', input['end'], Number.MAX_SAFE_INTEGER)
     const deadline = this.deadline('forceEnd', options)
     const what = `ending segment ${segment} of range ${range} of '${topic}'`
-    await this.cluster.checkSeeds(what, deadline)
-    return this.cluster.call(what, forceEnd, { ...target, segment, end }, deadline)
+    return this.change(what, forceEnd, { ...target, segment, end }, deadline)
   }
 
   async scrub(topic?: string, options: ScrubOptions = {}): Promise<ScrubReport> {
@@ -403,7 +464,9 @@ export class ClusterAdmin extends ClusterConfiguration implements Admin {
   ): Promise<readonly PartitionOffset[]> {
     const input = this.cluster.callOptions.read('listOffsets', options, [
       ...CALL_OPTIONS,
-      ...LIST_OFFSETS_OPTIONS,
+      'partitions',
+      'beforeMarkers',
+      'isolation',
     ])
     return listOffsets(this.cluster, topic, at, input, this.deadlineOf(input))
   }
@@ -424,6 +487,17 @@ export class ClusterAdmin extends ClusterConfiguration implements Admin {
     const chosen = partitionsArgument(input['partitions'])
     const deadline = this.deadlineOf(input)
     return deleteRecordsBefore(this.cluster, topicArgument(topic), before, chosen, deadline)
+  }
+
+  /** A call that must not reach the wrong cluster. */
+  private async change<Request, Response>(
+    what: string,
+    message: Message<Request, Response>,
+    request: Request,
+    deadline: Deadline,
+  ): Promise<Response> {
+    await this.cluster.checkSeeds(what, deadline)
+    return await this.cluster.call(what, message, request, deadline)
   }
 
   private deadline(call: keyof Admin, options: unknown): Deadline {
@@ -462,4 +536,78 @@ export class ClusterAdmin extends ClusterConfiguration implements Admin {
       if (!page.more || page.topics.length === 0) return names
     }
   }
+}
+
+async function listOffsets(
+  cluster: Cluster,
+  topic: string,
+  at: OffsetAt,
+  input: Fields,
+  deadline: Deadline,
+): Promise<PartitionOffset[]> {
+  const chosen = partitionsArgument(input['partitions'])
+  const position = offsetAtArgument(at)
+  const beforeMarkers = flagArgument('beforeMarkers', input['beforeMarkers'])
+  const isolation = isolationArgument(input['isolation'])
+  const route = await cluster.freshRoute(topicArgument(topic), deadline)
+  const count = route.view.policy.partitions
+  const partitions = chosen ?? Array.from({ length: count }, (_, i) => i)
+  if (!beforeMarkers || position !== 'latest')
+    return offsetsAt(cluster, route, partitions, position, deadline, isolation)
+  if (isolation === 'read-uncommitted') {
+    const ends = await highWatermarks(cluster, route, partitions, deadline, true)
+    return ends.map(({ recordsEnd, ...end }) => ({ ...end, offset: recordsEnd ?? end.offset }))
+  }
+  const found = await offsetsAt(cluster, route, partitions, position, deadline)
+  const { topicId } = route.view
+  const all = partitions.map((partition) => ({ topicId, partition }))
+  const ends = await recordEndsOf(cluster, all, deadline)
+  return found.map((each) => ({ ...each, offset: ends.get(each.partition) ?? each.offset }))
+}
+
+/** The time-out applies to each poll, and to a stretch without work. */
+async function compactAndWait(
+  cluster: Cluster,
+  topic: string,
+  { onProgress }: CompactOptions,
+  newDeadline: () => Deadline,
+): Promise<CompactionProgress> {
+  if (onProgress !== undefined && typeof onProgress !== 'function') {
+    throw invalidArgument('onProgress', onProgress, 'a function is needed')
+  }
+  const { clock } = cluster.ports
+  const what = `compacting '${topic}'`
+  let idle = newDeadline()
+  await cluster.checkSeeds(what, idle)
+  const { topicId } = (await cluster.freshRoute(topic, idle)).view
+  const request = { topicId, endOffsets: [] as readonly number[] }
+  for (;;) {
+    const { endOffsets, ...progress } = await cluster.call(
+      what,
+      compactTopic,
+      request,
+      newDeadline(),
+    )
+    request.endOffsets = endOffsets
+    onProgress?.(progress)
+    if (progress.phase === 'done' || progress.phase === 'deferred') return progress
+    if (progress.phase === 'compacting') idle = newDeadline()
+    if (clock.monotonic() >= idle.atMs) {
+      throw new EastGuardError(
+        'TIMEOUT',
+        `${what} has not started: it may be waiting for a replica, a restarted broker or another topic's compaction`,
+        {
+          hint: 'it continues in the background; describe-cluster shows brokers that are down',
+        },
+      )
+    }
+    await sleep(clock, COMPACTION_POLL_MS, idle.signal)
+  }
+}
+
+function textOf(key: string, value: unknown): string | undefined {
+  if (value === null) return undefined
+  if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean')
+    return String(value)
+  throw invalidType(key, value, 'a string, a number, a boolean or null is needed')
 }

@@ -15,7 +15,8 @@ import type {
   TopicView,
 } from '../../model/topic/metadata.ts'
 import type { PolicyInput } from '../../model/topic/policy.ts'
-import type { CallOptions, IsolationLevel } from '../api.ts'
+import type { IsolationLevel } from '../consumer/api.ts'
+import type { CallOptions } from '../types.ts'
 import type { BackupAdmin } from './backups-api.ts'
 import type { ConfigAdmin } from './config-api.ts'
 import type {

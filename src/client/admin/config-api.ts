@@ -2,7 +2,7 @@
 
 import type { ClusterConfig, DynamicKey } from '../../model/cluster/config.ts'
 import type { UpgradeStatus } from '../../model/cluster/upgrade.ts'
-import type { CallOptions } from '../api.ts'
+import type { CallOptions } from '../types.ts'
 
 /** Keys and values as in eastguard.yaml. `null` returns a key to each broker's own value. */
 export type ConfigChanges = Readonly<Partial<Record<DynamicKey, string | number | boolean | null>>>

@@ -2,7 +2,7 @@
 
 import type { RecoveryReport } from '../../model/cluster/recovery.ts'
 import type { TopicId } from '../../model/ids.ts'
-import type { CallOptions, ConsumerRecord } from '../api.ts'
+import type { CallOptions, ConsumerRecord } from '../types.ts'
 
 export interface OrphanedRecords {
   /** Empty if no broker knows the name. */

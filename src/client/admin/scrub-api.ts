@@ -2,7 +2,7 @@
 
 import type { NodeId } from '../../model/ids.ts'
 import type { ScrubCounts, ScrubStatus } from '../../model/segment/scrub.ts'
-import type { CallOptions } from '../api.ts'
+import type { CallOptions } from '../types.ts'
 
 /** `timeoutMs` limits how long a broker may fail to answer, not the whole scrub. */
 export interface ScrubOptions extends CallOptions {

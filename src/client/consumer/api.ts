@@ -1,7 +1,7 @@
 // The public types of stand-alone consumers, documented in docs/reference/sdk.md.
 
 import type { EastGuardError } from '../../base/errors.ts'
-import type { Bytes, ConsumerBatch, ConsumerRecord } from '../api.ts'
+import type { Bytes, ConsumerBatch, ConsumerRecord } from '../types.ts'
 
 /** Where a consumer begins in each partition. */
 export type ConsumeFrom =

@@ -1,15 +1,9 @@
 // The public types of group consumers, documented in docs/develop/groups.md.
 
-import type {
-  Bytes,
-  CallOptions,
-  CloseOptions,
-  ConsumerBatch,
-  ConsumerOptions,
-  ConsumerRecord,
-  OffsetAt,
-} from '../api.ts'
+import type { OffsetAt } from '../admin/api.ts'
+import type { ConsumerOptions } from '../consumer/api.ts'
 import type { RunOptions } from '../run/api.ts'
+import type { Bytes, CallOptions, CloseOptions, ConsumerBatch, ConsumerRecord } from '../types.ts'
 
 export interface TopicPartition {
   readonly topic: string

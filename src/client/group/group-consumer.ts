@@ -6,12 +6,17 @@ import { EastGuardError } from '../../base/errors.ts'
 import { aborted, deadlineIn, nextTurn } from '../../base/timing.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { CallOptions, ConsumerBatch, ConsumerRecord } from '../api.ts'
+import type { CallOptions, CloseOptions, ConsumerBatch, ConsumerRecord } from '../api.ts'
 import { closeWithin } from '../closing.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { Delivery, KeyedQueue } from '../run/keyed-queue.ts'
 import type { InputConsumer } from '../transaction/consumed-records.ts'
-import { optionalList } from '../validation/arguments.ts'
+import {
+  objectArgument,
+  optionalList,
+  topicArgument,
+  wholeArgument,
+} from '../validation/arguments.ts'
 import type {
   ConsumerStatus,
   DeferredRecords,
@@ -20,13 +25,6 @@ import type {
   TopicPartition,
   TopicPartitionOffset,
 } from './api.ts'
-import {
-  commitsByItself,
-  limitsOf,
-  notOwned,
-  offsetArgument,
-  partitionArgument,
-} from './arguments.ts'
 import { Member } from './member.ts'
 import type { Commit } from './member-offsets.ts'
 import type { OwnedPartition } from './owned-partition.ts'
@@ -484,4 +482,33 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
 
 function nameOf({ topic, partition }: TopicPartition): string {
   return `${topic}:${partition}`
+}
+
+function partitionArgument(input: unknown): TopicPartition {
+  const { topic, partition } = objectArgument('a { topic, partition } argument', input)
+  return { topic: topicArgument(topic), partition: wholeArgument('partition', partition) }
+}
+
+function offsetArgument(input: unknown): TopicPartitionOffset {
+  const partition = partitionArgument(input)
+  const { offset } = objectArgument('an offset', input)
+  return { offset: wholeArgument('offset', offset, Number.MAX_SAFE_INTEGER), ...partition }
+}
+
+/** Undefined if there are none. */
+function limitsOf(options: GroupCloseOptions | undefined): CloseOptions | undefined {
+  const { timeoutMs, signal } = options ?? {}
+  if (timeoutMs === undefined && signal === undefined) return undefined
+  return { ...(timeoutMs !== undefined && { timeoutMs }), ...(signal && { signal }) }
+}
+
+function notOwned(group: string, { topic, partition }: TopicPartition): EastGuardError {
+  const message = `partition ${partition} of '${topic}' is not assigned to this member of group '${group}'`
+  return new EastGuardError('PARTITION_NOT_OWNED', message, { detail: { group, topic, partition } })
+}
+
+function commitsByItself(group: string): EastGuardError {
+  const message = `the consumer of group '${group}' commits by itself`
+  const hint = 'create it with autoCommit: false to commit its offsets in transactions'
+  return new EastGuardError('INVALID_ARGUMENT', message, { hint })
 }

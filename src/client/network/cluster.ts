@@ -8,20 +8,31 @@ import { aborted, Backoff, type Deadline, sleep, within } from '../../base/timin
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
 import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
 import { redirectIn } from '../../model/topic/redirect.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { Address } from '../../ports/streams.ts'
 import { describeCluster } from '../../wire/native/cluster.ts'
 import { describeTopics, type TopicDescription } from '../../wire/native/describe-topics.ts'
 import type { Message } from '../../wire/native/message.ts'
+import { OPERATION } from '../../wire/native/operations.ts'
 import type { ClientPorts } from '../ports.ts'
 import type { Telemetry } from '../telemetry/telemetry.ts'
 import { CallOptionsReader } from '../validation/call-options.ts'
-import { BrokerConnections } from './broker-connections.ts'
 import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from './connection.ts'
 import { mostInformative, retriesTimedOut } from './failures.ts'
 import { LookupBatcher } from './lookup-batcher.ts'
 import { addressName, brokerTable, routeOf, type TopicRoute } from './route.ts'
 import { type Membership, SeedCheck } from './seed-check.ts'
 import { StallWarningLimit } from './stall-reporter.ts'
+
+const GROUP_OPERATIONS: ReadonlySet<number> = new Set([
+  OPERATION.GROUP_PUBLISH,
+  OPERATION.GROUP_WATCH,
+  OPERATION.CLAIM_OFFSETS,
+  OPERATION.COMMIT_OFFSETS,
+  OPERATION.FETCH_OFFSETS,
+])
+/** The broker may keep refusing the second connection, at a connection limit for example. */
+const REOPEN_MS = 10_000
 
 export interface ClusterSettings extends ConnectionSettings {
   readonly seeds: readonly Address[]
@@ -438,5 +449,50 @@ export class Cluster {
   private fail({ topic, reject }: Lookup, error: unknown): void {
     this.lookups.delete(topic)
     reject(error)
+  }
+}
+
+/**
+ * A client's connections to one broker. There is one, unless the client sends both produce requests
+ * and group requests. A broker stops reading a connection while its produce requests wait, which
+ * heartbeats and commits cannot afford, so they move to a second one as soon as that is ready.
+ */
+class BrokerConnections {
+  readonly shared: BrokerConnection
+  private readonly clock: Clock
+  private readonly create: () => BrokerConnection
+  private forGroups: BrokerConnection | undefined
+  private hasProduced = false
+  private hasUsedGroups = false
+  private nextOpenMs = Number.NEGATIVE_INFINITY
+
+  constructor(clock: Clock, create: () => BrokerConnection) {
+    this.clock = clock
+    this.create = create
+    this.shared = create()
+  }
+
+  get all(): readonly BrokerConnection[] {
+    return this.forGroups === undefined ? [this.shared] : [this.shared, this.forGroups]
+  }
+
+  for(operation: number): BrokerConnection {
+    if (operation === OPERATION.PRODUCE && !this.hasProduced) {
+      this.hasProduced = true
+      if (this.hasUsedGroups) this.openForGroups()
+    }
+    if (!GROUP_OPERATIONS.has(operation)) return this.shared
+    this.hasUsedGroups = true
+    if (this.forGroups?.ready === true) return this.forGroups
+    if (this.hasProduced) this.openForGroups()
+    return this.shared
+  }
+
+  private openForGroups(): void {
+    const nowMs = this.clock.monotonic()
+    if (nowMs < this.nextOpenMs) return
+    this.nextOpenMs = nowMs + REOPEN_MS
+    this.forGroups ??= this.create()
+    this.forGroups.connect()
   }
 }

@@ -9,10 +9,11 @@
 // the request was written. Requests written in one event loop turn share one system call.
 
 import { type Abortable, unwatchAbort, watchAbort } from '../../base/aborts.ts'
-import { putU32 } from '../../base/bytes.ts'
+import { equalBytes, putU32 } from '../../base/bytes.ts'
 import { Deque } from '../../base/collections/deque.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { aborted, Backoff } from '../../base/timing.ts'
+import { TLS_REQUIRED_ALERT } from '../../base/tls-records.ts'
 import { FrameReader } from '../../model/frame-reader.ts'
 import { FRAME_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX } from '../../model/limits.ts'
 import type { Timer } from '../../ports/clock.ts'
@@ -27,7 +28,6 @@ import { type Call, HELLO_REQUEST_ID, PendingCalls, type Reply } from './calls.t
 import { handshakeError } from './failures.ts'
 import { KeepAlive } from './keep-alive.ts'
 import type { LogIn } from './login.ts'
-import { closedBeforeHandshake, tlsRequired } from './tls-errors.ts'
 
 /** Receives the pushed frames of an open stream, then at most one connection error. */
 export interface StreamHandler {
@@ -492,4 +492,20 @@ export class BrokerConnection {
 
 function closed(name: string): EastGuardError {
   return new EastGuardError('CLOSED', `the connection to ${name} is closed`)
+}
+
+/** An error if `reply` is what a TLS listener sends to a plaintext client. */
+function tlsRequired(broker: string, reply: Uint8Array): EastGuardError | undefined {
+  if (!equalBytes(reply, TLS_REQUIRED_ALERT)) return undefined
+  const message = `no connection to ${broker}: the broker requires TLS`
+  const hint = 'set the tls option of the client, or give eg-cli --tls or --tls-ca-file'
+  return new EastGuardError('CONNECTION_FAILED', message, { hint })
+}
+
+/** In TLS 1.3 the server checks the client's certificate after the client has finished. */
+function closedBeforeHandshake(broker: string, reason: string, tls: boolean): string {
+  const causes = tls
+    ? 'it may have rejected the client certificate (see its log), be starting or stopping, or serve Kafka clients on this port'
+    : 'it may be starting or stopping, or the port is not its client_port (2921 by default; 9092 is for Kafka clients)'
+  return `no connection to ${broker}: ${reason} before the handshake; ${causes}`
 }

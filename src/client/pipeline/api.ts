@@ -1,5 +1,8 @@
 // The public types of exactly-once pipelines, documented in docs/develop/pipelines.md.
 
+import type { ConsumerStatus, GroupConsumerOptions } from '../group/api.ts'
+import type { FailureOptions, HandlerContext, RetryOptions } from '../run/api.ts'
+import type { AsyncDeserializers, AsyncSerializers } from '../serialization.ts'
 import type {
   Bytes,
   CallOptions,
@@ -8,10 +11,7 @@ import type {
   Data,
   Partitioner,
   ProducerRecord,
-} from '../api.ts'
-import type { ConsumerStatus, GroupConsumerOptions } from '../group/api.ts'
-import type { FailureOptions, HandlerContext, RetryOptions } from '../run/api.ts'
-import type { AsyncDeserializers, AsyncSerializers } from '../serialization.ts'
+} from '../types.ts'
 
 export type OutputRecord<K = Data, V = Data> = Omit<ProducerRecord<K, V>, 'topic'>
 

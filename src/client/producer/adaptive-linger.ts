@@ -10,7 +10,7 @@
 
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { ProducerBatch } from './batch.ts'
-import type { Lane } from './sender.ts'
+import type { Lane } from './lane.ts'
 
 /** Each round of requests costs every replica two syncs, however few records it carries. */
 const LINGER_MS = 5

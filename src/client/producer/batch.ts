@@ -12,18 +12,8 @@ import type { Codec } from '../../base/compression/codecs.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import type { BatchBuilder } from '../../model/batch/encode.ts'
 import { NO_PRODUCER, setBatchCrc, TRANSACTIONAL } from '../../model/batch/header.ts'
-import type { RecordPlace } from '../api.ts'
 import type { ClientPorts } from '../ports.ts'
-import type { FlushRound } from './flush-tracker.ts'
-import type { RecordBytes } from './pending-send.ts'
-
-/** Callbacks for the outcome of one record. Exactly one is called, once. */
-export interface Completion {
-  readonly timestamp: number
-  readonly round: FlushRound
-  stored(place: RecordPlace): void
-  failed(error: EastGuardError): void
-}
+import type { Completion, RecordBytes } from './pending-send.ts'
 
 /** Identifies an idempotent producer (docs/internals/segments.md). */
 export interface ProducerIdentity {

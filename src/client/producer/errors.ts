@@ -5,8 +5,8 @@ import type { Cluster } from '../network/cluster.ts'
 import { mostInformative } from '../network/failures.ts'
 import { addressName } from '../network/route.ts'
 import { unreachableError } from '../network/unreachable-error.ts'
-import type { Lane } from './sender.ts'
-import { targetOf } from './target.ts'
+import type { Lane } from './lane.ts'
+import { targetOf } from './lane.ts'
 
 export function deliveryTimeout(
   cluster: Cluster,

@@ -4,7 +4,7 @@
 import type { Clock, Timer } from '../../ports/clock.ts'
 import { AdaptiveLinger } from './adaptive-linger.ts'
 import type { ProducerBatch } from './batch.ts'
-import type { Lane } from './sender.ts'
+import type { Lane } from './lane.ts'
 
 export interface Linger {
   watch(lane: Lane, dueMs: number): void

@@ -6,7 +6,6 @@ import { type Abortable, unwatchAbort, watchAbort } from '../../base/aborts.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { RecordHeaderBytes } from '../../model/batch/encode.ts'
 import type { RecordPlace, SendResult } from '../api.ts'
-import type { Completion } from './batch.ts'
 import type { FlushRound } from './flush-tracker.ts'
 
 export interface RecordBytes {
@@ -30,6 +29,14 @@ export interface WaitingRecord {
   isSerializing: boolean
   /** Delivery deadline, on the monotonic clock. */
   readonly deadlineMs: number
+}
+
+/** Callbacks for the outcome of one record. Exactly one is called, once. */
+export interface Completion {
+  readonly timestamp: number
+  readonly round: FlushRound
+  stored(place: RecordPlace): void
+  failed(error: EastGuardError): void
 }
 
 export class PendingSend implements Completion, Abortable {

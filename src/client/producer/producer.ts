@@ -17,10 +17,10 @@ import type { Timer } from '../../ports/clock.ts'
 import type { CloseOptions, Producer, ProducerRecord, RecordPlace, SendOptions } from '../api.ts'
 import { closeWithin } from '../closing.ts'
 import type { Cluster } from '../network/cluster.ts'
-import type { TopicRoute } from '../network/route.ts'
+import { addressName, type TopicRoute } from '../network/route.ts'
+import { STALL_WARNING_MS } from '../network/stall-reporter.ts'
 import { signalOption } from '../validation/call-options.ts'
 import { ProducerBatch } from './batch.ts'
-import { BusyLanes } from './busy-lanes.ts'
 import {
   abandoned,
   deliveryTimeout,
@@ -30,8 +30,8 @@ import {
   typed,
 } from './errors.ts'
 import { FlushTracker } from './flush-tracker.ts'
+import type { Lane } from './lane.ts'
 import { type Linger, lingerOf } from './linger.ts'
-import { LookupWarning } from './lookup-warning.ts'
 import { choosePartition } from './partitioning.ts'
 import {
   PendingSend,
@@ -41,7 +41,7 @@ import {
 } from './pending-send.ts'
 import { ProducerName } from './producer-name.ts'
 import { capture, recordsArgument } from './record.ts'
-import { type FencedIdentity, type Lane, Sender } from './sender.ts'
+import { type FencedIdentity, Sender } from './sender.ts'
 import {
   checkedSize,
   complete,
@@ -495,5 +495,57 @@ export class BatchingProducer implements Producer {
 
   private timeoutError(topic: string, lastError?: EastGuardError, lane?: Lane): EastGuardError {
     return deliveryTimeout(this.cluster, this.settings.deliveryTimeoutMs, topic, lastError, lane)
+  }
+}
+
+/** The lanes that hold batches, so that a flush or a deadline check does not visit idle topics. */
+class BusyLanes {
+  private readonly lanes = new Set<Lane>()
+
+  add(lane: Lane): void {
+    this.lanes.add(lane)
+  }
+
+  /** A lane is dropped here and not with its last batch, which would add to the cost of each. */
+  *[Symbol.iterator](): Generator<Lane> {
+    for (const lane of this.lanes) {
+      if (lane.queue.empty) this.lanes.delete(lane)
+      else yield lane
+    }
+  }
+
+  /** Releases the lanes of a deleted topic. */
+  delete(lane: Lane): void {
+    this.lanes.delete(lane)
+  }
+}
+
+/**
+ * Warns when records wait long for their topic to be looked up, as they do when no broker is
+ * reachable. Lookups fail together, so there is one warning until a lookup succeeds again.
+ */
+class LookupWarning {
+  private readonly cluster: Cluster
+  private warned = false
+
+  constructor(cluster: Cluster) {
+    this.cluster = cluster
+  }
+
+  waiting(topic: string, waitedMs: number): void {
+    if (this.warned || waitedMs < STALL_WARNING_MS) return
+    this.warned = true
+    const { ports, settings } = this.cluster
+    const error = this.cluster.lookupError(topic)
+    const reason = error?.message ?? `no answer from ${settings.seeds.map(addressName).join(', ')}`
+    const seconds = Math.round(waitedMs / 1000)
+    ports.log.warn(`'${topic}' could not be written for ${seconds} s, still retrying: ${reason}`, {
+      code: error?.code ?? 'TIMEOUT',
+    })
+  }
+
+  found(topic: string): void {
+    if (this.warned) this.cluster.ports.log.info(`a broker has answered; writing to '${topic}'`)
+    this.warned = false
   }
 }

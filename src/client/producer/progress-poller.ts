@@ -4,7 +4,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { produceProgress } from '../../wire/native/records.ts'
 import type { BrokerConnection } from '../network/connection.ts'
-import type { InFlightRequest, SentBatch } from './in-flight-requests.ts'
+import type { InFlightRequest, SentBatch } from './sent-batch.ts'
 
 /** A request is slow after this multiple of the usual response time, within the bounds below. */
 const SLOW_FACTOR = 3

@@ -3,12 +3,11 @@
 // per broker with one batch per partition. This combines batches under load and adds no delay.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { Backoff, deadlineIn } from '../../base/timing.ts'
+import { deadlineIn } from '../../base/timing.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 import type { Acks } from '../../model/topic/policy.ts'
 import { redirectError } from '../../model/topic/redirect.ts'
-import type { Timer } from '../../ports/clock.ts'
 import { OPERATION, VERSION_MAX } from '../../wire/native/operations.ts'
 import {
   ACKS_ALL,
@@ -20,44 +19,12 @@ import { allocateProducerId } from '../../wire/native/records.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { BrokerConnection } from '../network/connection.ts'
 import { routeTo, type TopicRoute } from '../network/route.ts'
-import type { StallReporter } from '../network/stall-reporter.ts'
 import { unreachableError } from '../network/unreachable-error.ts'
 import type { ProducerBatch, ProducerIdentity } from './batch.ts'
-import { type InFlightRequest, InFlightRequests, SentBatch } from './in-flight-requests.ts'
-import type { PartitionQueue } from './partition-queue.ts'
+import { InFlightRequests } from './in-flight-requests.ts'
+import { follow, hasMoved, type Lane, type ProducerTopic, type Target, targetOf } from './lane.ts'
 import { RequestBuffers } from './request-buffers.ts'
-import { follow, hasMoved, type Redirected, type Target, targetOf } from './target.ts'
-
-/** The sender's state for one topic. */
-export interface ProducerTopic {
-  route: TopicRoute
-  readonly acks: Acks
-  /** The pending route refresh, if any. */
-  refreshing: Promise<EastGuardError | undefined> | undefined
-  /** The topic was deleted, and possibly recreated under a new id. */
-  deleted: boolean
-  readonly stallReporter: StallReporter
-  /** Lanes in back-off, each with its target when the back-off began. */
-  readonly backingOff: Map<Lane, { readonly target: Target; readonly timer: Timer }>
-}
-
-/** The sending state of one partition. */
-export interface Lane {
-  readonly queue: PartitionQueue
-  readonly topic: ProducerTopic
-  readonly backoff: Backoff
-  listed: boolean
-  /** In the producer's list of lanes whose open batch lingers. */
-  lingering: boolean
-  /** The size of the previous batch in bytes. */
-  sizeHint: number
-  /** A producer id request is in flight. */
-  identifying: boolean
-  identifiedBefore: boolean
-  redirect: Redirected | undefined
-  /** Redirects followed since the last batch that was stored. */
-  hops: number
-}
+import { type InFlightRequest, SentBatch } from './sent-batch.ts'
 
 export interface SenderHooks {
   /** Reports the number of requests in flight. */

@@ -7,8 +7,9 @@ import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'
 import { StallReporter } from '../network/stall-reporter.ts'
 import type { ProducerBatch } from './batch.ts'
+import type { Lane, ProducerTopic } from './lane.ts'
 import { PartitionQueue } from './partition-queue.ts'
-import type { Lane, ProducerTopic, Sender } from './sender.ts'
+import type { Sender } from './sender.ts'
 import type { ProducerSettings } from './settings.ts'
 
 /** Above this many topics, the producer checks for deleted ones to evict. */

@@ -1,6 +1,6 @@
 // The public types of `consumer.run`, documented in docs/develop/processing.md.
 
-import type { Bytes, ConsumerBatch, ConsumerRecord } from '../api.ts'
+import type { Bytes, ConsumerBatch, ConsumerRecord } from '../types.ts'
 
 export interface HandlerContext {
   /** Starts at 1. */

@@ -1,8 +1,8 @@
 // The public types of `client.table`.
 
-import type { Bytes } from '../api.ts'
 import type { TransactionReadOptions } from '../consumer/api.ts'
 import type { Deserializers, Serializer } from '../serialization.ts'
+import type { Bytes } from '../types.ts'
 
 /** A table is read synchronously, so it returns the promises of asynchronous deserializers. */
 export interface TableOptions<K = Bytes, V = Bytes>

@@ -1,7 +1,7 @@
 // The public types of transactions, documented in docs/develop/transactions.md.
 
-import type { ConsumerRecord, Data, Producer } from '../api.ts'
 import type { GroupConsumer } from '../group/api.ts'
+import type { ConsumerRecord, Data, RecordSender } from '../types.ts'
 
 export interface TransactionalOptions {
   /**
@@ -14,7 +14,7 @@ export interface TransactionalOptions {
 }
 
 /** Sends need not be awaited. If one fails, the transaction is aborted. */
-export type Transaction<K = Data, V = Data> = Pick<Producer<K, V>, 'send' | 'sendBatch'>
+export type Transaction<K = Data, V = Data> = RecordSender<K, V>
 
 /** The records whose processing a transaction completes. */
 export interface TransactionInput {

@@ -153,6 +153,80 @@ function RecordTable({
   )
 }
 
+function Notices({ found, isSearch }: { found: Found; isSearch: boolean }): VNode {
+  return (
+    <>
+      {found.openTransactions !== undefined && (
+        <p class="notice muted">An open transaction holds back newer records until it ends.</p>
+      )}
+      {found.undecoded !== undefined && (
+        <p class="notice warn">
+          {count(found.undecoded.count)} of the scanned records could not be decoded
+          {isSearch ? ', so the search may have missed them' : ''}. One reason:{' '}
+          {found.undecoded.reason}.
+        </p>
+      )}
+    </>
+  )
+}
+
+/** How the records are shown, and their downloads. */
+function Output({
+  topic,
+  records,
+  view,
+}: {
+  topic: string
+  records: Found['records']
+  view: string
+}): VNode {
+  return (
+    <>
+      <label class="inline">
+        Show as
+        <select
+          class="small"
+          value={view}
+          onChange={(event) => updateQuery({ view: event.currentTarget.value })}
+        >
+          <option value="">Automatic</option>
+          <option value="text">Text</option>
+          <option value="hex">Hex</option>
+        </select>
+      </label>
+      <button
+        type="button"
+        class="small"
+        disabled={records.length === 0}
+        title="JSON lines for eg-cli produce --jsonl"
+        onClick={() => download(`${topic}.jsonl`, asJsonLines(topic, records))}
+      >
+        Download these
+      </button>
+      <button
+        type="button"
+        class="small"
+        disabled={records.length === 0}
+        title="The body of a request that writes these records"
+        onClick={() => download(`${topic}.json`, asRequestBody(records))}
+      >
+        Download for the HTTP API
+      </button>
+    </>
+  )
+}
+
+/** The form keeps its fields and focus after its own search, and is filled anew after a link. */
+function useForm(wanted: string): { key: number; submitted?: string } {
+  const form = useRef<{ key: number; wanted: string; submitted?: string }>({
+    key: 0,
+    wanted,
+  }).current
+  if (wanted !== form.wanted && wanted !== form.submitted) form.key++
+  if (wanted !== form.wanted) Object.assign(form, { wanted, submitted: undefined })
+  return form
+}
+
 function Browser({ topic: { name, partitions } }: { topic: ApiTopic }): VNode {
   const { view = '', ...given } = useRoute().query
   const isWide = partitions > READ_PARTITIONS_MAX && given['partition'] === undefined
@@ -164,13 +238,7 @@ function Browser({ topic: { name, partitions } }: { topic: ApiTopic }): VNode {
   useEffect(() => {
     if (search?.mode === 'latest') setSearch(searchOf(query))
   }, [changes])
-  // The form keeps its fields and focus after its own search, and is filled anew after a link.
-  const form = useRef<{ key: number; wanted: string; submitted?: string }>({
-    key: 0,
-    wanted,
-  }).current
-  if (wanted !== form.wanted && wanted !== form.submitted) form.key++
-  if (wanted !== form.wanted) Object.assign(form, { wanted, submitted: undefined })
+  const form = useForm(wanted)
   const onSearch = (next: Record<string, string | number>): void => {
     form.submitted = queryOf(next)
     if (form.submitted === wanted) setSearch(searchOf(query))
@@ -196,16 +264,7 @@ function Browser({ topic: { name, partitions } }: { topic: ApiTopic }): VNode {
           A topic with more than {READ_PARTITIONS_MAX} partitions is read one partition at a time.
         </p>
       )}
-      {found.openTransactions !== undefined && (
-        <p class="notice muted">An open transaction holds back newer records until it ends.</p>
-      )}
-      {found.undecoded !== undefined && (
-        <p class="notice warn">
-          {count(found.undecoded.count)} of the scanned records could not be decoded
-          {query['contains'] ? ', so the search may have missed them' : ''}. One reason:{' '}
-          {found.undecoded.reason}.
-        </p>
-      )}
+      <Notices found={found} isSearch={Boolean(query['contains'])} />
       <Failure error={error} />
       <div class="bar">
         <span class="muted">
@@ -228,36 +287,7 @@ function Browser({ topic: { name, partitions } }: { topic: ApiTopic }): VNode {
             Continue reading
           </button>
         )}
-        <label class="inline">
-          Show as
-          <select
-            class="small"
-            value={view}
-            onChange={(event) => updateQuery({ view: event.currentTarget.value })}
-          >
-            <option value="">Automatic</option>
-            <option value="text">Text</option>
-            <option value="hex">Hex</option>
-          </select>
-        </label>
-        <button
-          type="button"
-          class="small"
-          disabled={records.length === 0}
-          title="JSON lines for eg-cli produce --jsonl"
-          onClick={() => download(`${name}.jsonl`, asJsonLines(name, records))}
-        >
-          Download these
-        </button>
-        <button
-          type="button"
-          class="small"
-          disabled={records.length === 0}
-          title="The body of a request that writes these records"
-          onClick={() => download(`${name}.json`, asRequestBody(records))}
-        >
-          Download for the HTTP API
-        </button>
+        <Output topic={name} records={records} view={view} />
       </div>
       {records.length > 0 && (
         <RecordTable

@@ -50,15 +50,42 @@ function ignoreSecondClick(event: MouseEvent): void {
   if (event.detail > 1) event.preventDefault()
 }
 
-function Dialog({
-  action: { title, review, blocked, children },
-  onClose,
-  onToast,
-}: {
-  action: ActionProps
-  onClose: () => void
-  onToast: (toast: Toast) => void
-}): VNode {
+function TypedName({ name, onTyped }: { name: string; onTyped: (text: string) => void }): VNode {
+  return (
+    <label>
+      <span>
+        Type <strong>{name}</strong> to confirm
+      </span>
+      <input
+        autocomplete="off"
+        spellcheck={false}
+        onInput={(event) => onTyped(event.currentTarget.value)}
+      />
+    </label>
+  )
+}
+
+function Submit({ plan, isDisabled }: { plan: Plan | undefined; isDisabled: boolean }): VNode {
+  return (
+    <button
+      type="submit"
+      class={plan?.danger ? 'danger' : 'primary'}
+      aria-disabled={isDisabled}
+      onClick={ignoreSecondClick}
+    >
+      {plan ? (plan.danger ?? 'Confirm') : 'Review'}
+    </button>
+  )
+}
+
+interface DialogProps {
+  readonly action: ActionProps
+  readonly onClose: () => void
+  readonly onToast: (toast: Toast) => void
+}
+
+function Dialog({ action, onClose, onToast }: DialogProps): VNode {
+  const { title, review, blocked, children } = action
   const dialog = useRef<HTMLDialogElement>(null)
   const step = useRef<HTMLDivElement>(null)
   const [closing] = useState(() => new AbortController())
@@ -113,16 +140,7 @@ function Dialog({
           <div class="stack" ref={step} tabIndex={-1}>
             {result ?? plan.summary}
             {!result && plan.apply && plan.typed !== undefined && (
-              <label>
-                <span>
-                  Type <strong>{plan.typed}</strong> to confirm
-                </span>
-                <input
-                  autocomplete="off"
-                  spellcheck={false}
-                  onInput={(event) => setTyped(event.currentTarget.value)}
-                />
-              </label>
+              <TypedName name={plan.typed} onTyped={setTyped} />
             )}
           </div>
         )}
@@ -141,16 +159,7 @@ function Dialog({
               Back
             </button>
           )}
-          {canSubmit && (
-            <button
-              type="submit"
-              class={plan?.danger ? 'danger' : 'primary'}
-              aria-disabled={busy || !isConfirmed}
-              onClick={ignoreSecondClick}
-            >
-              {plan ? (plan.danger ?? 'Confirm') : 'Review'}
-            </button>
-          )}
+          {canSubmit && <Submit plan={plan} isDisabled={busy || !isConfirmed} />}
         </div>
       </form>
     </dialog>

@@ -33,6 +33,7 @@ const PLACEMENT = { replicas: NODE_IDS, token: s.text, stateDigest: s.text }
 
 /** `range` is the number under which the state was staged: `nextRange`, or the one after it. */
 const CHILD = s.struct({ range: s.u32, ...PLACEMENT })
+
 export type ChildPlacement = s.ValueOf<typeof CHILD>
 
 /** The end at which to seal an open segment. */
@@ -439,3 +440,10 @@ export type ResultOf<K extends CommandKind> =
   | { readonly ok: true; readonly answer: Answers[K] }
   | Refusal
 export type Result = { [K in CommandKind]: ResultOf<K> }[CommandKind]
+
+/** A command handler's result, with the updated or deleted topic if any. */
+export interface Step<R extends Result = Result> {
+  readonly result: R
+  readonly topic?: Topic
+  readonly deleted?: TopicId
+}

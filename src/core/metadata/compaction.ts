@@ -11,9 +11,15 @@ import {
   overlap,
 } from '../../model/topic/compaction.ts'
 import { isCompacted } from '../../model/topic/policy.ts'
-import type { CommandOf, CompactedSegment, Refusal, Replacement, ResultOf } from './commands.ts'
+import type {
+  CommandOf,
+  CompactedSegment,
+  Refusal,
+  Replacement,
+  ResultOf,
+  Step,
+} from './commands.ts'
 import { topicFault } from './invariants.ts'
-import type { Step } from './machine.ts'
 import { openSegment, refuse, withRanges } from './topic.ts'
 import type { Range, Segment, Topic } from './types.ts'
 

@@ -2,9 +2,8 @@
 // time is the seal time of the records before it. A range's last segment stays too.
 
 import { isLost } from '../../model/segment/lost.ts'
-import type { CommandOf, ResultOf } from './commands.ts'
+import type { CommandOf, ResultOf, Step } from './commands.ts'
 import { rangeByNumber } from './lookup.ts'
-import type { Step } from './machine.ts'
 import { withRange } from './topic.ts'
 import type { Range, Segment, Topic } from './types.ts'
 

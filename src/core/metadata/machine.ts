@@ -16,7 +16,7 @@ import {
   setNodeRole,
   setVoters,
 } from './cluster.ts'
-import type { Command, CommandOf, Result } from './commands.ts'
+import type { Command, CommandOf, Result, Step } from './commands.ts'
 import { abortCompaction, beginCompaction, commitCompaction } from './compaction.ts'
 import { dropEmptySegments } from './empty-segments.ts'
 import { setSupportedLevel } from './features.ts'
@@ -47,13 +47,6 @@ export interface Applied {
   readonly result: Result
   /** Topics that were created, changed or deleted. */
   readonly changed: readonly TopicId[]
-}
-
-/** A command handler's result, with the updated or deleted topic if any. */
-export interface Step<R extends Result = Result> {
-  readonly result: R
-  readonly topic?: Topic
-  readonly deleted?: TopicId
 }
 
 const NO_TOPICS: readonly TopicId[] = []

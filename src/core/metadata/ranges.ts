@@ -5,10 +5,9 @@
 //   [0, 64) segment 7  ──SplitRange at 32──>  [0, 32) segment 8     [0, 32) segment 8  ┐ MergeRange
 //                                             [32, 64) segment 8    [32, 64) segment 11 ┴──> [0, 64) segment 12
 
-import type { ChildPlacement, CommandOf, GivenEnd, Refusal, ResultOf } from './commands.ts'
+import type { ChildPlacement, CommandOf, GivenEnd, Refusal, ResultOf, Step } from './commands.ts'
 import { requireTiles } from './invariants.ts'
 import { rangeByNumber } from './lookup.ts'
-import type { Step } from './machine.ts'
 import { rangeToSeal, withNextAttempt } from './segments.ts'
 import {
   lastSegment,

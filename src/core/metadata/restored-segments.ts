@@ -6,9 +6,8 @@
 import { storageNumber } from '../../model/segment/key.ts'
 import { RESTORED_ID_PREFIX } from '../../model/segment/upload.ts'
 import { downloadsRestoredSegments } from '../../model/topic/remote-storage.ts'
-import type { CommandOf, ResultOf } from './commands.ts'
+import type { CommandOf, ResultOf, Step } from './commands.ts'
 import { isOffloaded, rangeByNumber } from './lookup.ts'
-import type { Step } from './machine.ts'
 import { refuse, withRange } from './topic.ts'
 import type { Segment, Topic } from './types.ts'
 

@@ -4,9 +4,8 @@
 
 import { storageNumber } from '../../model/segment/key.ts'
 import { rangeLimitBytes, retentionLimits } from '../../model/topic/policy.ts'
-import type { CommandOf, DropBasis, Refusal, ResultOf } from './commands.ts'
+import type { CommandOf, DropBasis, Refusal, ResultOf, Step } from './commands.ts'
 import { rangeByNumber } from './lookup.ts'
-import type { Step } from './machine.ts'
 import { raised, refuse, withRange, withRanges } from './topic.ts'
 import { protectedFault } from './topics.ts'
 import type { Range, Segment, Topic } from './types.ts'

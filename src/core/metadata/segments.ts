@@ -15,9 +15,8 @@
 //
 // The roll of a tiny segment without a tail carries the digest, and settles the segment itself.
 
-import type { CommandOf, GivenEnd, Refusal, ResultOf } from './commands.ts'
+import type { CommandOf, GivenEnd, Refusal, ResultOf, Step } from './commands.ts'
 import { isOffloaded, openOf, rangeByNumber, segmentByNumber } from './lookup.ts'
-import type { Step } from './machine.ts'
 import {
   lastSegment,
   openSegment,

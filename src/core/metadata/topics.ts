@@ -22,11 +22,10 @@ import {
   withKafkaConfigs,
   withoutKafkaConfigs,
 } from '../../model/topic/stored-policy.ts'
-import type { CommandOf, Refusal, ResultOf } from './commands.ts'
+import type { CommandOf, Refusal, ResultOf, Step } from './commands.ts'
 import { reserveEpochs, withEpochBase } from './epoch-base.ts'
 import { requireTiles } from './invariants.ts'
 import { activeOf } from './lookup.ts'
-import type { Step } from './machine.ts'
 import { reservationFault } from './reservations.ts'
 import { openRange, openSegment, placementFault, refuse, withRanges, zeros } from './topic.ts'
 import type { MetadataState, MetadataView, Placement, Range, Topic } from './types.ts'

@@ -31,12 +31,10 @@ import type {
   VoteRequest,
 } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { electionTimeoutMs } from './election-timeout.ts'
 import { type HeartbeatSink, RaftLeader, type RaftLeaderHost } from './leader.ts'
 import { RaftLog } from './log.ts'
 import { hasQuorum, isVoter } from './members.ts'
 import { RaftOutbox } from './outbox.ts'
-import { addPart, type PartialSnapshot } from './partial-snapshot.ts'
 import type {
   Effects,
   MembersChange,
@@ -46,6 +44,17 @@ import type {
   Role,
   SyncMark,
 } from './types.ts'
+
+/** Enough to avoid split votes without delaying fail-over. */
+const SPREAD = 0.5
+const BACKOFF_MAX = 4
+
+interface PartialSnapshot {
+  readonly index: number
+  readonly term: number
+  readonly parts: Uint8Array[]
+  bytes: number
+}
 
 export class Raft implements RaftLeaderHost {
   readonly options: RaftOptions
@@ -497,4 +506,28 @@ export class Raft implements RaftLeaderHost {
   private sendCurrentTerm({ from }: Message): void {
     this.answer(from, 0, { ok: true })
   }
+}
+
+/**
+ * Between 1 and 1.5 times the base. An election takes four messages and two syncs in a row. On
+ * starved brokers that exceeds the time-out, and each election would be cut short by the next. The
+ * time-out therefore doubles with each further term that passes without a leader.
+ */
+function electionTimeoutMs(options: RaftOptions, termsWithoutLeader: number): number {
+  const backoff = Math.min(BACKOFF_MAX, 2 ** Math.max(0, termsWithoutLeader - 1))
+  return options.electionTimeoutMs * backoff * (1 + SPREAD * options.rng())
+}
+
+/** Adds the next part and ignores others. A first part or another snapshot restarts the transfer. */
+function addPart(
+  previous: PartialSnapshot | undefined,
+  { index, snapshotTerm: term, offset, bytes }: SnapshotPart,
+): PartialSnapshot {
+  const continues = previous?.index === index && previous.term === term && offset > 0
+  const partial: PartialSnapshot = continues ? previous : { index, term, parts: [], bytes: 0 }
+  if (offset === partial.bytes) {
+    partial.parts.push(bytes)
+    partial.bytes += bytes.length
+  }
+  return partial
 }

@@ -23,7 +23,6 @@ import type { NodeId } from '../../model/ids.ts'
 import { BrokerBackoff, backoffDelayMs } from './broker-backoff.ts'
 import { LeaderFaultDetector } from './leader-fault-detector.ts'
 import { type FenceReason, leaderFailed, OpenSegment } from './open-segment.ts'
-import { Proposal } from './proposal.ts'
 import { isDamaged, ReconcilerLog, reportForcedEnd } from './reconciler-log.ts'
 import type {
   CancelEffect,
@@ -48,6 +47,10 @@ import type {
 
 const RETRY_MIN_MS = 100
 const REFUSAL_REPEAT_MS = 500
+
+/** Time-out for a proposal's outcome or its applied log entry. */
+const OUTCOME_TIMEOUT_MS = 5000
+const RETRY_MS = 200
 
 export interface RangeReconcilerOptions {
   readonly view: ReconcilerView
@@ -488,5 +491,33 @@ export class RangeReconciler {
   private logFields(): Readonly<Record<string, unknown>> {
     const { topicId, range, segment } = this.view
     return { topicId, range, segment: segment.segment, attempt: segment.attempt }
+  }
+}
+
+/**
+ * Retry timer for a coordinator's pending proposal. Repeating the proposal is safe because it is a
+ * compare-and-set on segment and attempt. A different roll under the same attempt is not safe.
+ */
+class Proposal {
+  readonly effect: RollEffect | CancelEffect
+  private dueMs: number
+  private times = 0
+
+  constructor(effect: RollEffect | CancelEffect, nowMs: number) {
+    this.effect = effect
+    this.dueMs = nowMs + OUTCOME_TIMEOUT_MS
+  }
+
+  onOutcome(outcome: ProposalOutcome, nowMs: number): void {
+    this.times++
+    const unknown = outcome === 'unknown'
+    this.dueMs = nowMs + (unknown ? backoffDelayMs(this.times, RETRY_MS) : OUTCOME_TIMEOUT_MS)
+  }
+
+  /** Whether to repeat the proposal now. */
+  due(nowMs: number): boolean {
+    if (nowMs < this.dueMs) return false
+    this.dueMs = nowMs + OUTCOME_TIMEOUT_MS
+    return true
   }
 }

@@ -8,9 +8,9 @@
 import { constants } from 'node:fs'
 import fs from 'node:fs/promises'
 import { dirname, resolve } from 'node:path'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { assert } from '../../base/assert.ts'
 import type { DirEntry, Disk, DiskFile, DiskSpace, OpenOptions } from '../../ports/disk.ts'
-import { type NoDescriptor, withDescriptor } from './descriptors.ts'
 import type { DirectIo } from './direct-io.ts'
 import { diskError, errorCode, syncError } from './faults.ts'
 import { takeLock } from './lock.ts'
@@ -28,6 +28,12 @@ const FLAGS: Readonly<Record<OpenOptions['mode'], number>> = {
   create: O_RDWR | O_CREAT,
   'create-new': O_RDWR | O_CREAT | O_EXCL,
 }
+
+/** Delay between attempts to open. */
+const PAUSE_MS = 20
+
+/** Called when an open hits the descriptor limit of the process (EMFILE) or system (ENFILE). */
+type NoDescriptor = (path: string) => void
 
 /**
  * `missed` is called whenever an open has to wait for a free file descriptor. Without `direct`, all
@@ -160,5 +166,27 @@ async function attempt<T>(
     return await work
   } catch (error) {
     throw errorCode(error) === undefined ? error : mapError(action, path, error)
+  }
+}
+
+/**
+ * Retries an open that failed for lack of file descriptors. Such a failure has no side effects and
+ * usually passes, so the caller just sees a slow disk. Writes and syncs are never retried.
+ * `open` must be safe to repeat.
+ */
+async function withDescriptor<T>(
+  path: string,
+  open: () => Promise<T>,
+  missed: NoDescriptor,
+): Promise<T> {
+  for (;;) {
+    try {
+      return await open()
+    } catch (error) {
+      const code = errorCode(error)
+      if (code !== 'EMFILE' && code !== 'ENFILE') throw error
+      missed(path)
+      await sleep(PAUSE_MS)
+    }
   }
 }

@@ -42,7 +42,7 @@ interface Task {
   abort(reason: string): void
 }
 
-export function timedStore(url: string, timeoutMs: number, backend: Backend): ObjectStore {
+function callQueue(url: string, timeoutMs: number, backend: Backend) {
   const running = new Set<Task>()
   const queued = new Set<Task>()
   /** Counts the signs of progress of all calls. */
@@ -114,6 +114,17 @@ export function timedStore(url: string, timeoutMs: number, backend: Backend): Ob
     })
   }
 
+  function close(): void {
+    closed = true
+    for (const task of [...queued, ...running]) task.abort('the store is closed')
+    backend.close()
+  }
+
+  return { run, close }
+}
+
+export function timedStore(url: string, timeoutMs: number, backend: Backend): ObjectStore {
+  const { run, close } = callQueue(url, timeoutMs, backend)
   return {
     url,
     put: (key, bytes, options) =>
@@ -131,10 +142,6 @@ export function timedStore(url: string, timeoutMs: number, backend: Backend): Ob
       const what = keys.length === 1 ? keys[0] : `${keys.length} objects`
       return run(`remove ${what}`, removalProblem(keys), (call) => backend.remove(copy, call))
     },
-    close(): void {
-      closed = true
-      for (const task of [...queued, ...running]) task.abort('the store is closed')
-      backend.close()
-    },
+    close,
   }
 }

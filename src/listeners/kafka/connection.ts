@@ -6,11 +6,13 @@
 // request closes the connection.
 
 import { AssertionFailed } from '../../base/assert.ts'
-import { getI16 } from '../../base/bytes.ts'
+import { getI16, utf8 } from '../../base/bytes.ts'
+import { xxh32 } from '../../base/checksum.ts'
 import { Deque } from '../../base/collections/deque.ts'
 import { Truncated } from '../../base/cursor.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import {
+  ANY_CLIENT,
   type Charge,
   disconnected,
   isHeavy,
@@ -26,7 +28,6 @@ import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
 import { totalBytes } from '../../wire/kafka/primitives.ts'
 import { ClientConnection } from '../common/client-connection.ts'
 import { frameMemory, RequestReader } from '../common/request-reader.ts'
-import { ClientHash } from './client-hash.ts'
 import type { KafkaClientSession, Services } from './handler.ts'
 import { measure } from './requests.ts'
 import { SaslState } from './sasl.ts'
@@ -480,4 +481,22 @@ export class KafkaConnection extends ClientConnection {
 
 function isProduceFrame(frame: Uint8Array): boolean {
   return getI16(frame, 0) === PRODUCE.key
+}
+
+/** Identifies the client of a connection by its user and client id, which it presents to every broker. */
+class ClientHash {
+  value: number = ANY_CLIENT
+  private user = ''
+  private clientId: string | undefined
+  private isShared = false
+
+  /** Takes the sender of a request. The user changes with the login. Returns whether it is new. */
+  update(user: string, clientId: string): boolean {
+    if (this.isShared || (user === this.user && clientId === this.clientId)) return false
+    this.isShared = this.clientId !== undefined && clientId !== this.clientId
+    this.user = user
+    this.clientId = clientId
+    this.value = this.isShared ? ANY_CLIENT : xxh32(utf8(`${user}\n${clientId}`))
+    return true
+  }
 }

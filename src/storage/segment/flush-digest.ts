@@ -3,19 +3,19 @@
 // or filled from another replica has none until its file has been read once.
 
 import type { Entry } from '../../model/segment/entry.ts'
-import type { Segment } from '../segment-log.ts'
 import type { Throttle } from '../types.ts'
 import type { BuiltBlock } from './block.ts'
+import type { SegmentState } from './context.ts'
 import { EntryDigest, STEP_BYTES } from './digest.ts'
 
 export class FlushDigest {
-  private readonly segment: Segment
+  private readonly segment: SegmentState
   /** Entries below it are hashed. */
   private end = 0
   /** A string once it is final. Undefined if the digest cannot be known without a read. */
   private state: EntryDigest | string | undefined
 
-  constructor(segment: Segment) {
+  constructor(segment: SegmentState) {
     this.segment = segment
   }
 

@@ -13,7 +13,7 @@ import type { OpenSegment } from './types.ts'
 
 /** A missing file gives an empty segment. */
 export async function openSegment(
-  context: SegmentContext,
+  context: SegmentContext<Segment>,
   key: SegmentKey,
   options: OpenSegment,
 ): Promise<Segment> {

@@ -9,8 +9,8 @@ import { maxTimestamp } from '../../model/batch/header.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import type { Access } from '../../ports/disk.ts'
 import type { SegmentIndex } from '../index/segment-index.ts'
-import type { Segment } from '../segment-log.ts'
 import { isBad, readBlockYielding } from './check.ts'
+import type { SegmentState } from './context.ts'
 import type { LogFile } from './file.ts'
 import { checksumSeed, getBlockHeader } from './format.ts'
 import {
@@ -21,6 +21,10 @@ import {
   readPieces,
   SegmentReadAhead,
 } from './reader.ts'
+
+interface Segment extends SegmentState {
+  readonly writer: { readonly fileBytes: number }
+}
 
 export class SegmentReads {
   private readonly segment: Segment

@@ -4,11 +4,19 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { type Entry, sameSegmentRef } from '../../model/segment/entry.ts'
 import { DiskError } from '../../ports/disk.ts'
-import type { Segment } from '../segment-log.ts'
 import type { FileFault, SegmentLog, SegmentVerifier, Throttle } from '../types.ts'
+import type { SegmentState } from './context.ts'
 import { LogFile, OpenFiles } from './file.ts'
 import { blockEnd, decodeHeaderPage, HEADER_PAGE_BYTES } from './format.ts'
 import { readWholeBlock } from './inspect.ts'
+import type { SegmentReads } from './reads.ts'
+import type { PendingTruncation, SegmentWriter } from './writer.ts'
+
+interface Segment extends SegmentState {
+  readonly writer: SegmentWriter
+  readonly reads: SegmentReads
+  readonly pendingTruncation: PendingTruncation | undefined
+}
 
 export class FileVerifier implements SegmentVerifier {
   fault: FileFault | undefined

@@ -5,6 +5,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
+import type { Deque } from '../../base/collections/deque.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { allocBytes } from '../../base/slab.ts'
 import { ENVELOPE_BYTES } from '../../model/segment/entry.ts'
@@ -12,9 +13,10 @@ import { isDiskFullError } from '../../ports/disk.ts'
 import { ENTRY_OVERHEAD_BYTES } from '../cache/budget.ts'
 import { TailCache } from '../cache/tail.ts'
 import { directoryOf } from '../checked-file.ts'
-import type { Segment, SegmentFiles } from '../segment-log.ts'
 import type { Throttle } from '../types.ts'
 import { type BuiltBlock, buildBlock, buildBlockFrom, slabBytes } from './block.ts'
+import type { SegmentFiles, SegmentState } from './context.ts'
+import type { FlushDigest } from './flush-digest.ts'
 import {
   BLOCK_ENTRIES_MAX,
   type BlockHeader,
@@ -24,7 +26,18 @@ import {
 } from './format.ts'
 import { segmentBase } from './paths.ts'
 import { readFailed } from './reader.ts'
+import type { SegmentReads } from './reads.ts'
 import { applyTruncation, type Truncation, writeTruncationRedo } from './truncation.ts'
+
+interface Segment extends SegmentState {
+  readonly writer: SegmentWriter
+  readonly reads: SegmentReads
+  readonly flushDigest: FlushDigest
+  readonly lsns: Deque<number>
+  pathFree: Promise<unknown> | undefined
+  pendingTruncation: PendingTruncation | undefined
+  useFiles(base: string): SegmentFiles
+}
 
 /** The topic was deleted: there is no directory to write to. */
 export class TopicDeleted extends Error {

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import type { Cluster } from '../../../src/client/network/cluster.ts'
 import { deliveryTimeout } from '../../../src/client/producer/errors.ts'
-import type { Lane } from '../../../src/client/producer/sender.ts'
+import type { Lane } from '../../../src/client/producer/lane.ts'
 import { clusterWorld } from '../../support/client/world.ts'
 
 test('a delivery timeout names the silent leader even if the route lookup also timed out', async () => {

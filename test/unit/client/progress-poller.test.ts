@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { InFlightRequest } from '../../../src/client/producer/in-flight-requests.ts'
 import { ProgressPoller } from '../../../src/client/producer/progress-poller.ts'
+import type { InFlightRequest } from '../../../src/client/producer/sent-batch.ts'
 
 const MIB = 1024 * 1024
 const WAITING = { isDetached: false, isStored: false }

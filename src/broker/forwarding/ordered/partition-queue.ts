@@ -8,6 +8,7 @@
 import { assert } from '../../../base/assert.ts'
 import type { EastGuardError, ErrorCode } from '../../../base/errors.ts'
 import { backoffMs, nextTurn, sleep, waitAtMost } from '../../../base/timing.ts'
+import { NO_PRODUCER, producerId } from '../../../model/batch/header.ts'
 import { setLogAppendTime } from '../../../model/batch/validate.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import { PRODUCER_WINDOW } from '../../../model/limits.ts'
@@ -25,13 +26,6 @@ import { isRecentMove, type LeadershipTerm } from '../../range/leadership-terms.
 import { type PartitionRef, partitionName } from '../locations.ts'
 import { PRODUCE_EACH, PRODUCE_SEQUENCED, type ProduceOutcome } from '../record-methods.ts'
 import type { DrainBarrier } from './drain-barrier.ts'
-import {
-  allowsAnyFirstSequence,
-  isSequenced,
-  mayRetry,
-  mayShareCall,
-  type QueuedBatch,
-} from './queued-batch.ts'
 import type { OrderedDeps, ProducerConnection, TopicWrites, Unanswered } from './types.ts'
 
 /** The part of a request's time-out that is not spent on drains or on catching up. */
@@ -54,6 +48,29 @@ const NOT_APPLIED: ReadonlySet<ErrorCode> = new Set([
   'UNKNOWN_PARTITION',
   'METADATA_UNAVAILABLE',
 ])
+
+/** These may leave the batch stored, or a later one accepted, so only a sequence makes a retry safe. */
+const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
+  'NOT_LEADER',
+  'CONNECTION_LOST',
+  'BROKER_STOPPED',
+  'TOO_MANY_REQUESTS',
+  // The transaction must be verified again, as after a split.
+  'CONCURRENT_TRANSACTIONS',
+])
+
+interface QueuedBatch {
+  readonly number: number
+  readonly request: ProduceRequest
+  /** On the monotonic clock. */
+  readonly deadline: number
+  /** The request's batch, or a copy once the local log may hold that one. */
+  batch: Uint8Array
+  /** This broker's latest term when the batch arrived. Pending while its metadata may be behind. */
+  term: LeadershipTerm | undefined | 'pending'
+  /** Whether all earlier batches had been answered when it was last sent. */
+  wasOldest: boolean
+}
 
 export class PartitionQueue implements ProduceSink, Unanswered {
   readonly isOrderedByArrival = true
@@ -398,4 +415,30 @@ export class PartitionQueue implements ProduceSink, Unanswered {
 function isRedirect(error: EastGuardError): boolean {
   if (NOT_APPLIED.has(error.code)) return true
   return error.code === 'NOT_LEADER' && redirectIn(error).segment !== SEGMENT_UNKNOWN
+}
+
+function isSequenced({ batch }: QueuedBatch): boolean {
+  return producerId(batch) !== NO_PRODUCER
+}
+
+/** Only the oldest batch may start a producer, or it could overtake one that must be sent again. */
+function allowsAnyFirstSequence({ wasOldest, request }: QueuedBatch): boolean {
+  return wasOldest && request.sink.allowsAnyFirstSequence?.(request.slot) === true
+}
+
+/** For a failure other than a redirect, which any batch can follow. */
+function mayRetry(queued: QueuedBatch, code: ErrorCode): boolean {
+  const isAfterGap = code === 'OUT_OF_ORDER_SEQUENCE' || code === 'UNKNOWN_PRODUCER_ID'
+  return isSequenced(queued) && (isAfterGap ? !queued.wasOldest : TRANSIENT.has(code))
+}
+
+function mayShareCall(a: QueuedBatch, b: QueuedBatch): boolean {
+  const [x, y] = [a.request.transaction, b.request.transaction]
+  return (
+    a.term === b.term &&
+    a.request.acks === b.request.acks &&
+    isSequenced(a) === isSequenced(b) &&
+    x?.transactionalId === y?.transactionalId &&
+    x?.addsPartition === y?.addsPartition
+  )
 }

@@ -6,6 +6,8 @@ import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { LogRateLimiter } from '../../../base/limits/log-rate-limiter.ts'
 import { checkFetch } from '../../../core/kafka-group/consumer/offset-checks.ts'
+import { activeRange, openOf, segmentsOf } from '../../../core/metadata/lookup.ts'
+import type { Segment, Topic } from '../../../core/metadata/types.ts'
 import {
   type AnyGroupSnapshot,
   type HeartbeatResult,
@@ -26,10 +28,11 @@ import type { Timer } from '../../../ports/clock.ts'
 import type { KafkaGroupListing, KafkaGroupsApi, ViewedHeartbeat } from '../../api/kafka-groups.ts'
 import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
 import type { BrokerPorts } from '../../common/options.ts'
+import { ifPresent } from '../../metadata/topic-lookup.ts'
+import type { MetadataLog } from '../../metadata/types.ts'
 import type { SystemTopics, TransactionalAppend } from '../../system/system-topics.ts'
 import type { OffsetCoordinator } from '../offset-coordinator.ts'
 import { type CommitDeps, commitOffsets } from './commits.ts'
-import { onLeaderChange } from './leader-changes.ts'
 import { LoadedGroup, type Operation } from './loaded-group.ts'
 import { fromNative, fromStored } from './record.ts'
 import { SubscriptionResolver } from './subscription-resolver.ts'
@@ -349,4 +352,40 @@ export class KafkaGroupCoordinator {
         await this.run<void>(header.group, (_core, _now, reply) => reply(), false)
     }
   }
+}
+
+/**
+ * Reports the changes of the offsets topic after which a group's state in memory may be out of date.
+ * Calls `listener` for each partition that may have had another leader. Returns an unsubscribe function.
+ */
+function onLeaderChange(
+  metadata: Pick<MetadataLog, 'topicNamed' | 'onChange'>,
+  listener: (partition: number) => void,
+): () => void {
+  let seen = ifPresent(metadata.topicNamed(OFFSETS_TOPIC))
+  return metadata.onChange(() => {
+    const before = seen
+    seen = ifPresent(metadata.topicNamed(OFFSETS_TOPIC))
+    if (before === undefined || before === seen) return
+    for (let partition = 0; partition < SYSTEM_PARTITIONS; partition++)
+      if (seen === undefined || !keepsLeader(before, seen, partition)) listener(partition)
+  })
+}
+
+/**
+ * False if the metadata has skipped a segment, as a snapshot can. The replicas of a sealed segment
+ * may have moved, so they do not show who led it.
+ */
+function keepsLeader(before: Topic, after: Topic, partition: number): boolean {
+  const [old, open] = [openSegment(before, partition), openSegment(after, partition)]
+  if (old === undefined || open === undefined || old.replicas[0] !== open.replicas[0]) return false
+  return (
+    open.segment === old.segment ||
+    segmentsOf(after, partition).at(-2)?.segment.segment === old.segment
+  )
+}
+
+function openSegment(topic: Topic, partition: number): Segment | undefined {
+  const range = activeRange(topic, partition)
+  return range && openOf(range)
 }

@@ -18,19 +18,18 @@ import type { MembersChange } from '../../../core/raft/types.ts'
 import type { Entry, Refusal } from '../../../model/cluster/raft.ts'
 import type { RaftStatus } from '../../../model/cluster/raft-status.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
-import type {
-  PeerMessage,
-  Propose,
-  ProposeAnswer,
-  ShardLeader,
-  ShardMessage,
+import {
+  isHeartbeatMessage,
+  type PeerMessage,
+  type Propose,
+  type ProposeAnswer,
+  type ShardLeader,
+  type ShardMessage,
 } from '../../../wire/peer/shards.ts'
-import { isHeartbeatMessage } from '../../../wire/peer/shards.ts'
 import { AdaptiveTicker } from '../../common/adaptive-ticker.ts'
 import { timeoutCounter } from '../../common/timeouts.ts'
-import { LeaderCache } from './leader-cache.ts'
 import { LeaderlessMonitor } from './leaderless-monitor.ts'
-import { InvalidMessageReporter } from './message-validation.ts'
+import { InvalidMessageReporter, TERMS_AHEAD_MAX } from './message-validation.ts'
 import { type Offer, Proposals, proposalId } from './proposals.ts'
 import { RaftGroups } from './raft-groups.ts'
 import { ReadBarriers } from './read-barriers.ts'
@@ -456,4 +455,32 @@ export class Shards {
 
 function stopped(): EastGuardError {
   return new EastGuardError('BROKER_STOPPED', 'the broker is shutting down')
+}
+
+/**
+ * Cache of shard leader hints; the highest term wins. A stale hint is safe because a non-leader
+ * rejects the request.
+ */
+class LeaderCache {
+  private readonly known: (ShardLeader | undefined)[]
+  private readonly onNewLeader: (shard: number) => void
+
+  /** The callback fires when a leader with a higher term is recorded. */
+  constructor(shards: number, onNewLeader: (shard: number) => void) {
+    this.known = Array.from({ length: shards })
+    this.onNewLeader = onNewLeader
+  }
+
+  get(shard: number): ShardLeader | undefined {
+    return this.known[shard]
+  }
+
+  update(shard: number, leader: ShardLeader | undefined): void {
+    const before = this.known[shard]?.term ?? 0
+    if (leader === undefined || leader.term <= before) return
+    // An implausibly high term would mask every real leader from then on.
+    if (leader.term > before + TERMS_AHEAD_MAX) return
+    this.known[shard] = leader
+    this.onNewLeader(shard)
+  }
 }

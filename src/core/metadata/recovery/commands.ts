@@ -1,11 +1,10 @@
 // The commands of a recovery from lost brokers (docs/internals/recovery.md).
 
 import { LOST_OPEN, LOST_SEALED } from '../../../model/segment/lost.ts'
-import type { CommandOf, OpenRecovery, ResultOf, SealedRecovery } from '../commands.ts'
+import type { CommandOf, OpenRecovery, ResultOf, SealedRecovery, Step } from '../commands.ts'
 import { raiseFeatureLevel } from '../features.ts'
 import { topicFault } from '../invariants.ts'
 import { rangeByNumber, segmentByNumber } from '../lookup.ts'
-import type { Step } from '../machine.ts'
 import { conflict, withSegment } from '../segments.ts'
 import { openSegment, refuse, withRange } from '../topic.ts'
 import type { MetadataState, Range, Segment, Topic } from '../types.ts'

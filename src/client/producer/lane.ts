@@ -1,4 +1,6 @@
-// Leader selection for a partition: the leader in the cached route or the target of a redirect,
+// The sending state of a partition, and the choice of its leader.
+//
+// Batches go to the leader in the cached route or the target of a redirect,
 // whichever has the higher segment number. Segment numbers only increase, like leader epochs, so a
 // lagging broker can neither cause a redirect loop nor undo a redirect.
 //
@@ -6,10 +8,14 @@
 //   refreshed route: 7 at A is stale, so stay with B; 9 at C is newer, so switch to C
 
 import type { EastGuardError } from '../../base/errors.ts'
+import type { Backoff } from '../../base/timing.ts'
+import type { Acks } from '../../model/topic/policy.ts'
 import { redirectIn, SEGMENT_UNKNOWN } from '../../model/topic/redirect.ts'
+import type { Timer } from '../../ports/clock.ts'
 import type { Address } from '../../ports/streams.ts'
 import { addressName, routeTo, type TopicRoute } from '../network/route.ts'
-import type { Lane } from './sender.ts'
+import type { StallReporter } from '../network/stall-reporter.ts'
+import type { PartitionQueue } from './partition-queue.ts'
 
 export interface Target {
   /** Undefined if the leader is unknown; any broker can then redirect. */
@@ -27,6 +33,37 @@ export interface Redirected {
 
 /** Redirects followed before backing off, which slows down redirect loops. */
 const HOPS_BEFORE_BACKOFF = 3
+
+/** The sender's state for one topic. */
+export interface ProducerTopic {
+  route: TopicRoute
+  readonly acks: Acks
+  /** The pending route refresh, if any. */
+  refreshing: Promise<EastGuardError | undefined> | undefined
+  /** The topic was deleted, and possibly recreated under a new id. */
+  deleted: boolean
+  readonly stallReporter: StallReporter
+  /** Lanes in back-off, each with its target when the back-off began. */
+  readonly backingOff: Map<Lane, { readonly target: Target; readonly timer: Timer }>
+}
+
+/** The sending state of one partition. */
+export interface Lane {
+  readonly queue: PartitionQueue
+  readonly topic: ProducerTopic
+  readonly backoff: Backoff
+  listed: boolean
+  /** In the producer's list of lanes whose open batch lingers. */
+  lingering: boolean
+  /** The size of the previous batch in bytes. */
+  sizeHint: number
+  /** A producer id request is in flight. */
+  identifying: boolean
+  identifiedBefore: boolean
+  redirect: Redirected | undefined
+  /** Redirects followed since the last batch that was stored. */
+  hops: number
+}
 
 export function targetOf({ topic, queue, redirect }: Lane): Target {
   const { segment, leader } = routeTo(topic.route, queue.partition)
