@@ -24,7 +24,7 @@ export interface Target {
 }
 
 /** The target of a NOT_LEADER redirect. */
-export interface Redirected {
+interface Redirected {
   readonly address: Address
   readonly segment: number
   /** The route that the redirect overrides. */
