@@ -37,7 +37,7 @@ import type { PartitionReader } from './partition-reader.ts'
 import { detached } from './response-memory.ts'
 import { isStale } from './staleness.ts'
 
-const VALID_MS = 2000
+const BARRIER_VALID_MS = 2000
 
 /** A pending barrier, or the monotonic time until which the last one holds. */
 const barriers = new WeakMap<TopicRuntime, Promise<void> | number>()
@@ -514,7 +514,7 @@ function refreshMetadata(
   if (typeof last !== 'number') return last
   if (clock.monotonic() < last) return undefined
   const barrier = metadata.readBarrier({ topicId: runtime.topic.topicId }).then(
-    () => void barriers.set(runtime, clock.monotonic() + VALID_MS),
+    () => void barriers.set(runtime, clock.monotonic() + BARRIER_VALID_MS),
     (error: unknown) => {
       barriers.delete(runtime)
       throw error

@@ -41,8 +41,11 @@ import { upgradeApi } from './upgrade-service.ts'
 const SPACE_AGE_MS_MAX = 1000
 const STATUS_AGE_MS_MAX = 100
 
-const TIMEOUT_MS = 30_000
-const REQUIREMENT = { feature: 'splitting or merging this topic over HTTP', level: FEATURE_LEVEL_2 }
+const RESIZE_TIMEOUT_MS = 30_000
+const RESIZE_LEVEL = {
+  feature: 'splitting or merging this topic over HTTP',
+  level: FEATURE_LEVEL_2,
+}
 
 const RESIZE = {
   name: 'ranges.resize',
@@ -238,11 +241,11 @@ function forwardedResize({ calls, metadata, ports }: ServiceDeps, resize: Resize
     await findFresh(metadata, { name: topic })
     return await router.run({
       what: `the ${request.kind} in topic ${topic}`,
-      timeoutMs: TIMEOUT_MS,
+      timeoutMs: RESIZE_TIMEOUT_MS,
       candidates: () => [calls.nodeId],
       attempt(node, timeoutMs) {
         if (recordedLevel(metadata, node) < FEATURE_LEVEL_2)
-          requireFeatureLevel(metadata, REQUIREMENT)
+          requireFeatureLevel(metadata, RESIZE_LEVEL)
         return calls.call(node, RESIZE, { topic, request }, timeoutMs)
       },
     })

@@ -3,6 +3,7 @@
 import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
 import { authOptions } from '../../app/config/auth.ts'
+import type { ListenerEntry } from '../../app/config/key.ts'
 import {
   CONFIG_KEYS,
   type ConfigKey,
@@ -10,7 +11,6 @@ import {
   camelKey,
   keySpec,
 } from '../../app/config/key.ts'
-import type { ListenerEntry } from '../../app/config/listener-list.ts'
 import { type ListenerConfig, listenersOf } from '../../app/config/listeners.ts'
 import { describeSource, type LoadedConfig } from '../../app/config/load.ts'
 import { oidcOptions } from '../../app/config/oidc.ts'

@@ -46,8 +46,8 @@ import type {
 } from './types.ts'
 
 /** Enough to avoid split votes without delaying fail-over. */
-const SPREAD = 0.5
-const BACKOFF_MAX = 4
+const ELECTION_SPREAD = 0.5
+const ELECTION_BACKOFF_MAX = 4
 
 interface PartialSnapshot {
   readonly index: number
@@ -514,8 +514,8 @@ export class Raft implements RaftLeaderHost {
  * time-out therefore doubles with each further term that passes without a leader.
  */
 function electionTimeoutMs(options: RaftOptions, termsWithoutLeader: number): number {
-  const backoff = Math.min(BACKOFF_MAX, 2 ** Math.max(0, termsWithoutLeader - 1))
-  return options.electionTimeoutMs * backoff * (1 + SPREAD * options.rng())
+  const backoff = Math.min(ELECTION_BACKOFF_MAX, 2 ** Math.max(0, termsWithoutLeader - 1))
+  return options.electionTimeoutMs * backoff * (1 + ELECTION_SPREAD * options.rng())
 }
 
 /** Adds the next part and ignores others. A first part or another snapshot restarts the transfer. */

@@ -50,7 +50,7 @@ const REFUSAL_REPEAT_MS = 500
 
 /** Time-out for a proposal's outcome or its applied log entry. */
 const OUTCOME_TIMEOUT_MS = 5000
-const RETRY_MS = 200
+const PROPOSAL_RETRY_MS = 200
 
 export interface RangeReconcilerOptions {
   readonly view: ReconcilerView
@@ -511,7 +511,8 @@ class Proposal {
   onOutcome(outcome: ProposalOutcome, nowMs: number): void {
     this.times++
     const unknown = outcome === 'unknown'
-    this.dueMs = nowMs + (unknown ? backoffDelayMs(this.times, RETRY_MS) : OUTCOME_TIMEOUT_MS)
+    this.dueMs =
+      nowMs + (unknown ? backoffDelayMs(this.times, PROPOSAL_RETRY_MS) : OUTCOME_TIMEOUT_MS)
   }
 
   /** Whether to repeat the proposal now. */

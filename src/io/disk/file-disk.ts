@@ -30,7 +30,7 @@ const FLAGS: Readonly<Record<OpenOptions['mode'], number>> = {
 }
 
 /** Delay between attempts to open. */
-const PAUSE_MS = 20
+const DESCRIPTOR_RETRY_MS = 20
 
 /** Called when an open hits the descriptor limit of the process (EMFILE) or system (ENFILE). */
 type NoDescriptor = (path: string) => void
@@ -186,7 +186,7 @@ async function withDescriptor<T>(
       const code = errorCode(error)
       if (code !== 'EMFILE' && code !== 'ENFILE') throw error
       missed(path)
-      await sleep(PAUSE_MS)
+      await sleep(DESCRIPTOR_RETRY_MS)
     }
   }
 }
