@@ -18,8 +18,9 @@ import { nextTurn } from '../base/timing.ts'
 import { TINY_SEGMENT_BYTES_MAX } from '../model/limits.ts'
 import type { SegmentKey } from '../model/segment/key.ts'
 import type { Timer } from '../ports/clock.ts'
-import { isDiskFullError } from '../ports/disk.ts'
+import { DiskError, isDiskFullError } from '../ports/disk.ts'
 import { CacheBudget } from './cache/budget.ts'
+import { TailCache } from './cache/tail.ts'
 import { FlushDeadlines } from './flush-deadlines.ts'
 import { flushThrottle } from './flush-pace.ts'
 import { IndexCache } from './index/index-file.ts'
@@ -27,9 +28,11 @@ import { Packer } from './pack/packer.ts'
 import type { FlushRequests, SegmentContext } from './segment/context.ts'
 import { OpenFiles } from './segment/file.ts'
 import { LaggingReads } from './segment/lagging-reads.ts'
-import { openSegment } from './segment/load.ts'
+import { type OpenedFile, openSegmentFile } from './segment/open.ts'
+import { segmentBase } from './segment/paths.ts'
 import { ReadAhead } from './segment/reader.ts'
 import { SlabPool } from './segment/slab-pool.ts'
+import { resumeTruncation } from './segment/truncation.ts'
 import type { OpenSegment, SegmentEngine, SegmentEnv, StoredSegment } from './segment/types.ts'
 import { TopicDeleted } from './segment/writer.ts'
 import { Segment } from './segment-log.ts'
@@ -486,4 +489,56 @@ function retriableCause(error: unknown): EastGuardError | undefined {
     return new EastGuardError('STORAGE_FULL', error.message, { cause: error })
   }
   return error instanceof EastGuardError && error.code === 'DAMAGED' ? error : undefined
+}
+
+/**
+ * Builds a Segment from its file at start-up.
+ * A missing file gives an empty segment.
+ */
+async function openSegment(
+  context: SegmentContext<Segment>,
+  key: SegmentKey,
+  options: OpenSegment,
+): Promise<Segment> {
+  const { disk, unreadableIsDamage } = context.env
+  const segment = new Segment(context, key, undefined, true)
+  segment.repairable = options.repairable === true
+  if (options.hasNoFiles === true && options.walFirst === 0) return segment
+  const base = segmentBase(options.topicName, key)
+  const { log, index } = segment.useFiles(base)
+  const { isPacked } = segment
+  const cutDamage = isPacked ? undefined : await damageOf(resumeTruncation(disk, base, log))
+  const found = await openSegmentFile(segment.ref, log, index, { ...options, isPacked }).catch(
+    (error: unknown): OpenedFile => {
+      if (!(error instanceof DiskError && error.fault === 'io' && unreadableIsDamage)) throw error
+      // Treat the file as absent, so that it is left untouched and WAL entries go to .salvage.
+      return { fileBytes: 0, entryEnd: 0, entryBytes: 0, damage: error.message, absent: true }
+    },
+  )
+  if (found.absent) {
+    // As with a new segment, the file is created when the first block is written.
+    await segment.closeFiles()
+    segment.files = undefined
+  } else {
+    const unconfirmed = options.walFirst !== undefined && !segment.isPacked
+    segment.writer.onOpened(found.fileBytes, found.entryEnd, unconfirmed)
+    segment.tail = new TailCache(context.budget, segment.ref, found.entryEnd)
+  }
+  segment.end = found.entryEnd
+  segment.durableEnd = found.entryEnd
+  segment.bytes = found.entryBytes
+  const damage = cutDamage ?? found.damage
+  if (damage !== undefined) segment.markDamaged(damage)
+  return segment
+}
+
+/** Returns a DAMAGED error as a message, so that one bad segment does not fail the others. */
+async function damageOf(work: Promise<void>): Promise<string | undefined> {
+  try {
+    await work
+    return undefined
+  } catch (error) {
+    if (error instanceof EastGuardError && error.code === 'DAMAGED') return error.message
+    throw error
+  }
 }

@@ -6,6 +6,7 @@ import { WINDOW_MS, WorkBudget } from '../../core/budget/work-budget.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { StoreBudget } from '../../storage/types.ts'
+import { brokerStopping } from './errors.ts'
 import { Sleeper, type Wait } from './sleeper.ts'
 
 const SAMPLE_MS = 25
@@ -158,6 +159,10 @@ export class PacedTask extends Sleeper {
   /** Reports a step that was done, and resolves when the next may start. */
   afterStep(bytes: number, kind: WorkKind = this.kind): Promise<void> {
     return this.wait(this.budget.afterStep(kind, bytes))
+  }
+
+  throwIfStopped(): void {
+    if (this.stopped) throw brokerStopping()
   }
 }
 

@@ -11,3 +11,7 @@ export function toEastGuardError(error: unknown): EastGuardError {
   const message = messageOf(error)
   return new EastGuardError('INTERNAL', message, { cause: error })
 }
+
+export function brokerStopping(): EastGuardError {
+  return new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+}

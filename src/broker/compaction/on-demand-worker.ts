@@ -1,8 +1,8 @@
 // Starts a worker for the first job that needs it, and ends it when idle, which frees its memory.
 
-import { EastGuardError } from '../../base/errors.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { StartWorker, Worker } from '../../ports/worker.ts'
+import { brokerStopping } from '../common/errors.ts'
 
 const IDLE_MS = 10_000
 
@@ -20,7 +20,7 @@ export class OnDemandWorker<Request, Response> {
 
   /** One job at a time. A crashed worker has lost its state, so only the next job gets a new one. */
   async use(job: (worker: Worker<Request, Response>) => Promise<void>): Promise<void> {
-    if (this.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+    if (this.stopped) throw brokerStopping()
     this.idleTimer?.cancel()
     const worker = this.worker?.running === true ? this.worker : this.start()
     this.worker = worker

@@ -1,7 +1,7 @@
 // Takes this broker's periodic measurements and evaluates the alert rules on them.
 
 import type { Alert, BrokerResources, BrokerSample } from '../../model/cluster/monitoring.ts'
-import type { Timer } from '../../ports/clock.ts'
+import type { Clock, Timer } from '../../ports/clock.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { RecordsApi } from '../api/records.ts'
@@ -11,6 +11,7 @@ import { timeoutCounter } from '../common/timeouts.ts'
 import type { TrafficMeter } from '../common/traffic.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
+import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
@@ -19,7 +20,7 @@ import { AlertTracker } from './alert-tracker.ts'
 import { type ClusterState, clusterStateOf } from './cluster-state.ts'
 import { localDamageAlerts } from './describe-cluster.ts'
 import { GroupLagMeter } from './group-lag.ts'
-import { type ObjectStorageState } from './object-storage-state.ts'
+import type { ObjectStorageState } from './object-storage-state.ts'
 import { RequestMeter } from './requests.ts'
 import {
   brokerConditions,
@@ -29,7 +30,6 @@ import {
   marginConditions,
   objectStorageConditions,
 } from './rules.ts'
-import { type StorageState, storageStateOf } from './storage-state.ts'
 import type { TopicTotals } from './topic-totals.ts'
 import { Trend } from './trend.ts'
 
@@ -41,6 +41,9 @@ const QUEUE_GAUGES = [
   'eastguard_ranges_waiting',
   'eastguard_sealed_segments_waiting',
 ]
+
+/** A scan visits every segment, so a broker with more segments does it less often. */
+const RESCAN_MS_PER_SEGMENT = 5
 
 interface Dependencies {
   readonly options: BrokerOptions
@@ -57,6 +60,11 @@ interface Dependencies {
   readonly margin: { readonly state: MarginState | undefined; measure(): Promise<void> } | undefined
   space(): Promise<DiskSpace>
   objectStorage(): ObjectStorageState
+}
+
+interface StorageState {
+  readonly bytesByTopic: ReadonlyMap<string, number>
+  readonly damaged: number
 }
 
 export class Monitor {
@@ -196,5 +204,26 @@ export class Monitor {
       this.deps.ports.log.debug('could not measure group lag', { err: error })
     }
     this.isMeasuringLag = false
+  }
+}
+
+function storageStateOf(store: LogStore, metadata: MetadataLog, clock: Clock): () => StorageState {
+  let state: StorageState | undefined
+  let rescanAtMs = 0
+  return () => {
+    if (state !== undefined && clock.monotonic() < rescanAtMs) return state
+    const keys = store.keys()
+    const bytesByTopic = new Map<string, number>()
+    let damaged = 0
+    for (const key of keys) {
+      const name = ifPresent(metadata.topic(key.topicId))?.name
+      const log = store.find(key)
+      if (name === undefined || log === undefined) continue
+      bytesByTopic.set(name, (bytesByTopic.get(name) ?? 0) + log.bytes)
+      if (log.damage !== undefined || log.verifier.fault !== undefined) damaged++
+    }
+    rescanAtMs = clock.monotonic() + keys.length * RESCAN_MS_PER_SEGMENT
+    state = { bytesByTopic, damaged }
+    return state
   }
 }

@@ -11,9 +11,20 @@ import type { TopicId } from '../../model/ids.ts'
 import type { Upload } from '../../model/segment/upload.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import type { Counter } from '../../ports/metrics.ts'
-import { SEGMENTS_DIR, topicDir, type UploadLocation } from '../../storage/remote/keys.ts'
+import { listAll, SEGMENTS_DIR, topicDir, type UploadLocation } from '../../storage/remote/keys.ts'
+import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
 import { finishedIds, isUnreadable } from '../backup/catalog.ts'
-import { encodeObject, findObjectAt, jsonObject } from '../backup/manifest.ts'
+import {
+  BACKUPS_DIR,
+  encodeObject,
+  findObject,
+  findObjectAt,
+  jsonObject,
+  MANIFEST,
+  pinsPage,
+  readObject,
+  topicsPage,
+} from '../backup/manifest.ts'
 import { type BackgroundBudget, PacedTask } from '../common/background-budget.ts'
 import type { BrokerOptions, BrokerPorts, ObjectStoreSettings } from '../common/options.ts'
 import { isPlausibleTime, type WallClocks } from '../common/wall-clocks.ts'
@@ -23,7 +34,6 @@ import type { DamagedUploads } from '../tiering/damaged-uploads.ts'
 import { asBrokerError, type StoreConnection } from '../tiering/store-connection.ts'
 import type { UploadChecker } from '../tiering/upload-checker.ts'
 import { recordedUploads, segmentWith } from '../tiering/uploads.ts'
-import { checkBackup } from './backup-check.ts'
 import { pinnedAfter, pinnedAmong } from './pinned-uploads.ts'
 
 const POSITION_KEY = 'scrub/position'
@@ -36,6 +46,7 @@ const FIELDS = z.object({
   damagedBackups: z.array(z.string()),
 })
 const POSITION = jsonObject('position', FIELDS)
+
 type Position = z.infer<typeof FIELDS>
 const START: Position = { phase: 'topics', after: '', endedAtMs: 0, damagedBackups: [] }
 
@@ -281,5 +292,37 @@ export class ObjectScrubber {
   private async pace(bytes: number): Promise<void> {
     await this.task.afterStep(bytes)
     if (!this.leads) throw new EastGuardError('NOT_LEADER', 'another broker scrubs the store now')
+  }
+}
+
+/**
+ * Checks the objects in a backup's own directory. No broker can write them again.
+ * Returns the damage, if any. A backup that is unfinished or deleted has none.
+ */
+async function checkBackup(
+  store: ObjectReader,
+  id: string,
+  onObject: (bytes: number) => Promise<void>,
+): Promise<EastGuardError | undefined> {
+  try {
+    const manifest = await findObject(store, id, MANIFEST)
+    if (typeof manifest !== 'object') return undefined
+    const pages = [...new Set(manifest.topics.map(({ page }) => page))]
+    const names = new Set(pages.flatMap((page) => [pinsPage(page).name, topicsPage(page).name]))
+    const dir = `${BACKUPS_DIR}${id}/`
+    for await (const { key } of listAll(store, dir)) names.add(key.slice(dir.length))
+    for (const name of names) {
+      const same = (bytes: Uint8Array): Uint8Array => bytes
+      await onObject((await readObject(store, id, { name, encode: same, decode: same })).length)
+    }
+    return undefined
+  } catch (error) {
+    if (!isUnreadable(error)) throw error
+    const manifest = await findObject(store, id, MANIFEST).catch((cause: unknown) => {
+      if (!isUnreadable(cause)) throw cause
+      return cause
+    })
+    // A deletion removes the manifest first.
+    return typeof manifest === 'object' ? error : undefined
   }
 }

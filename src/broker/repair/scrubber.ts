@@ -8,6 +8,7 @@ import type { Topic } from '../../core/metadata/types.ts'
 import type { ScrubStatus } from '../../model/segment/scrub.ts'
 import type { Random } from '../../ports/random.ts'
 import { PacedTask } from '../common/background-budget.ts'
+import { brokerStopping } from '../common/errors.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { RangeContext } from '../range/context.ts'
 import { DamageTracker } from './damage-tracker.ts'
@@ -85,7 +86,7 @@ export class Scrubber {
 
   /** Starts a pass over one topic or all, unless one with this id exists. */
   start(scrubId: string, topic: Topic | undefined): ScrubStatus {
-    if (this.env.task.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+    if (this.env.task.stopped) throw brokerStopping()
     const existing = this.poll(scrubId)
     if (existing !== undefined) return existing
     for (const [id, { cancelled, phase }] of this.requested) {

@@ -7,7 +7,7 @@ import type { NodeId } from '../../model/ids.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import { dataFrame } from '../../wire/data/codec.ts'
 import type { Call, Reply } from '../../wire/data/messages.ts'
-import { toEastGuardError } from '../common/errors.ts'
+import { brokerStopping, toEastGuardError } from '../common/errors.ts'
 import type { Flow, Lane } from '../transport/data/types.ts'
 import { CALL_BYTES_MAX, CALLS_MAX, CallServer, checkBodySize } from './call-server.ts'
 import { decodeBody, ERROR_CODEC, encodeBody, type PeerHandler, type PeerMethod } from './method.ts'
@@ -191,5 +191,5 @@ export class PeerCalls {
 }
 
 function stoppedError(): EastGuardError {
-  return new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+  return brokerStopping()
 }

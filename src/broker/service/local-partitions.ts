@@ -9,7 +9,7 @@ import { isSystemTopic } from '../../model/topic/name.ts'
 import { redirectError, redirectIn } from '../../model/topic/redirect.ts'
 import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import type { Isolation } from '../../model/transaction/types.ts'
-import { toEastGuardError } from '../common/errors.ts'
+import { brokerStopping, toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import { ACKS_ALL, type ProduceRequest } from '../common/sinks.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
@@ -144,7 +144,7 @@ export class LocalPartitions {
     isolation: Isolation = 'uncommitted',
     reads: FileReads = this.deps.reads,
   ): Cursor | EastGuardError {
-    if (this.deps.isStopped()) return new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+    if (this.deps.isStopped()) return brokerStopping()
     const runtime = this.deps.runtimes.get(topicId)
     if (runtime === undefined) {
       return this.unknownTopic(topicId)

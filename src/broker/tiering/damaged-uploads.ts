@@ -29,6 +29,7 @@ import {
   uploadOfKey,
 } from '../../storage/remote/keys.ts'
 import { damagedKey, isDamage, type ObjectReader } from '../../storage/remote/remote-segment.ts'
+import { brokerStopping } from '../common/errors.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
@@ -271,7 +272,7 @@ export class DamagedUploads {
     await this.keepMarked(at, damage).catch((error: unknown) => this.onFailure(error))
     if (!mayUpload || topic === undefined || of === undefined || isOffloaded(of.segment)) return
     await requestUpload(this.deps, topic, of, () => {
-      if (this.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+      if (this.stopped) throw brokerStopping()
     })
     await this.resolve(followed, pinned, false)
   }

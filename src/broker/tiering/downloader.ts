@@ -100,7 +100,7 @@ export class Downloader {
     const name = `${topicId}/${range}/${segments.join()}`
     let job = this.jobs.get(name)
     if (job === undefined) {
-      this.checkRunning()
+      this.task.throwIfStopped()
       if (this.jobs.size >= JOBS_MAX)
         throw new EastGuardError('TOO_MANY_REQUESTS', 'too many downloads are queued on a broker')
       job = context.metadata
@@ -166,7 +166,7 @@ export class Downloader {
     else if (found !== undefined && this.verified.has(found)) return found
     const source = await checker.reader()
     const leftBytes = store.reserveBytes + (await this.deps.space()).totalBytes * FREE_SHARE_MIN
-    this.checkRunning()
+    this.task.throwIfStopped()
     const segment = this.awaiting(key)
     if (segment === undefined || damaged.has(at)) return undefined
     const { endEntry = 0, bytes = 0 } = segment
@@ -184,7 +184,7 @@ export class Downloader {
       }
     }
     const throttle = (read: number): Promise<void> =>
-      this.task.afterStep(read, 'digest').then(() => this.checkRunning())
+      this.task.afterStep(read, 'digest').then(() => this.task.throwIfStopped())
     if (log.end !== endEntry || (await log.digest(undefined, throttle)) !== segment.digest) {
       if (this.awaiting(key) !== undefined) await store.dropSegments([key])
       throw differs()
@@ -206,7 +206,7 @@ export class Downloader {
         chunk.push({ ...entry, highWatermark: 0, batch: new Uint8Array(entry.batch) })
       chunkBytes += bytes
       await this.task.afterStep(bytes)
-      this.checkRunning()
+      this.task.throwIfStopped()
       if (chunkBytes < INSTALL_BYTES || chunk.length === 0) continue
       yield chunk
       chunk = []
@@ -220,7 +220,7 @@ export class Downloader {
     if (log.end + entries.length > end) throw differs()
     const bytes = entries.reduce((sum, { batch }) => sum + ENVELOPE_BYTES + batch.length, 0)
     for (;;) {
-      this.checkRunning()
+      this.task.throwIfStopped()
       if (store.find(log.key) !== log || this.awaiting(log.key) === undefined)
         throw new EastGuardError('NOT_READY', 'a segment changed while it was being downloaded')
       const capacity = store.capacity(bytes)
@@ -241,10 +241,6 @@ export class Downloader {
     if (damage !== undefined) await damaged.reportIfInTopic(at, damage)
     else ports.log.warn('a restored segment could not be copied', { ...at.key, why: error.message })
     return undefined
-  }
-
-  private checkRunning(): void {
-    if (this.task.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
   }
 }
 

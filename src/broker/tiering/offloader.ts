@@ -7,7 +7,6 @@
 
 import { assert } from '../../base/assert.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
-import { EastGuardError } from '../../base/errors.ts'
 import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import { isOffloaded, needsUpload, openOf } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
@@ -15,6 +14,7 @@ import type { TopicId } from '../../model/ids.ts'
 import { type MemoryLimits, transfersAtOnce } from '../../model/memory-limits.ts'
 import { storageNumber } from '../../model/segment/key.ts'
 import { hasRemoteStorage, localRetentionLimits, MIB } from '../../model/topic/policy.ts'
+import { brokerStopping } from '../common/errors.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import { isAlone } from '../maintenance/maintenance-scheduler.ts'
@@ -132,7 +132,7 @@ export class Offloader {
 
   private upload(topic: Topic, of: SegmentOfRange): Promise<void> {
     return requestUpload(this.deps, topic, of, () => {
-      if (this.turns.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+      if (this.turns.stopped) throw brokerStopping()
     })
   }
 

@@ -13,7 +13,7 @@ import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { storageNumber } from '../../model/segment/key.ts'
 import { MIB } from '../../model/topic/policy.ts'
-import { toEastGuardError } from '../common/errors.ts'
+import { brokerStopping, toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import { type BrokerLocation, eligibleLocations } from '../coordinator/placement/new-ranges.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
@@ -173,7 +173,7 @@ export class RestoredReplicas {
       const { held } = await this.deps.calls.call(node, DOWNLOAD_SEGMENTS, request, CALL_MS)
       if (held !== undefined) return held
     }
-    throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+    throw brokerStopping()
   }
 }
 

@@ -17,6 +17,7 @@ import {
 } from '../../storage/remote/remote-segment.ts'
 import { verifyUpload } from '../../storage/remote/verify.ts'
 import { type BackgroundBudget, PacedTask } from '../common/background-budget.ts'
+import { brokerStopping } from '../common/errors.ts'
 import type { StoreConnection } from './store-connection.ts'
 
 const ATTEMPTS = 4
@@ -99,6 +100,6 @@ export class UploadChecker {
 
   private async pace(bytes: number): Promise<void> {
     await this.task.afterStep(bytes)
-    if (this.task.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+    if (this.task.stopped) throw brokerStopping()
   }
 }

@@ -179,7 +179,7 @@ export class Uploader {
 
   /** Undefined if the segment needs no upload any more. */
   private async localCopy({ key, replaces }: UploadRequest): Promise<LocalCopy | undefined> {
-    this.checkRunning()
+    this.task.throwIfStopped()
     const { metadata, store, nodeId } = this.deps.context
     const topic = await metadata.readBarrier({ topicId: key.topicId })
     const range = topic && rangeByNumber(topic, key.range)
@@ -288,7 +288,7 @@ export class Uploader {
   private async checkDigest({ log, segment }: LocalCopy, hasHoles: boolean): Promise<string> {
     const { context } = this.deps
     const throttle = (bytes: number): Promise<void> =>
-      this.task.afterStep(bytes, 'digest').then(() => this.checkRunning())
+      this.task.afterStep(bytes, 'digest').then(() => this.task.throwIfStopped())
     // The upload has just verified the checksum of every entry that it read.
     const digest = (await log.knownDigest(throttle)) ?? (await log.digest(undefined, throttle))
     // An operator has accepted that loss, and there is no better copy. An upload may be one, even
@@ -329,7 +329,7 @@ export class Uploader {
         sent += bytes
         progress.bytes = Math.max(progress.bytes, sent)
         await this.task.afterStep(bytes)
-        this.checkRunning()
+        this.task.throwIfStopped()
       }
     }
     return { upload: await writer.finish(), hasHoles }
@@ -345,10 +345,6 @@ export class Uploader {
         await this.task.sleep(attempt * PUT_RETRY_MS)
       }
     }
-  }
-
-  private checkRunning(): void {
-    if (this.task.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
   }
 }
 

@@ -13,7 +13,7 @@ import type { GroupSummary } from '../../model/group/summary.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import type { CompactionProgress } from '../../model/topic/compaction.ts'
-import type { NodeRole, RangeView, TopicView } from '../../model/topic/metadata.ts'
+import type { BrokerView, NodeRole, RangeView, TopicView } from '../../model/topic/metadata.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
 import type { ResizeRequest } from '../../model/topic/resize.ts'
 import {
@@ -96,7 +96,6 @@ import type {
   ResetOffsetsOptions,
   ResetTarget,
 } from './groups-api.ts'
-import { queryReplicas } from './query-replicas.ts'
 import { ClusterRecovery } from './recovery.ts'
 import { scrubCluster } from './scrub.ts'
 import type { ScrubOptions, ScrubReport } from './scrub-api.ts'
@@ -112,6 +111,9 @@ const CREATE_OPTIONS: readonly (keyof CreateTopicOptions)[] = [
 ]
 
 const COMPACTION_POLL_MS = 200
+
+/** Exceeds the 2 s that a broker spends finding a shard leader. */
+const ANSWER_MS = 3000
 
 export class ClusterAdmin extends ClusterRecovery implements Admin {
   async createTopic(name: string, options: CreateTopicOptions = {}): Promise<CreatedTopic> {
@@ -610,4 +612,51 @@ function textOf(key: string, value: unknown): string | undefined {
   if (typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean')
     return String(value)
   throw invalidType(key, value, 'a string, a number, a boolean or null is needed')
+}
+
+/**
+ * `describeReplicas`: queries each replica's broker directly, once. Only that broker knows what its
+ * copy contains.
+ */
+async function queryReplicas(
+  cluster: Cluster,
+  topic: TopicView,
+  deadline: Deadline,
+): Promise<ReadonlyMap<NodeId, TopicView>> {
+  const { brokers } = await cluster.call('describing the cluster', describeCluster, {}, deadline)
+  const segments = topic.ranges.flatMap((range) => range.segments)
+  const holders = new Set(segments.flatMap(({ replicas }) => replicas))
+  const targets = brokers.filter(
+    ({ nodeId, state, host }) =>
+      holders.has(nodeId) && host !== '' && (state === 'alive' || state === 'suspect'),
+  )
+  const views = new Map<NodeId, TopicView>()
+  await Promise.all(
+    targets.map(async (broker) => {
+      const view = await viewAt(cluster, broker, topic.name, deadline)
+      if (view?.topicId === topic.topicId) views.set(broker.nodeId, view)
+    }),
+  )
+  return views
+}
+
+async function viewAt(
+  cluster: Cluster,
+  { nodeId, host, clientPort: port }: BrokerView,
+  name: string,
+  { atMs, signal }: Deadline,
+): Promise<TopicView | undefined> {
+  const withinMs = Math.max(1, Math.min(ANSWER_MS, atMs - cluster.ports.clock.monotonic()))
+  const connection = cluster.at({ host, port })
+  const request = { names: [name], brief: false }
+  try {
+    const [item] = (await connection.request(describeTopics, request, withinMs, signal)).topics
+    // Another broker may have the address by now.
+    if (item === undefined || 'error' in item || connection.hello?.nodeId !== nodeId)
+      return undefined
+    return item.topic
+  } catch (error) {
+    if (error instanceof EastGuardError && error.retriable) return undefined
+    throw error
+  }
 }

@@ -1,6 +1,7 @@
 // Chooses replicas for the coordinator's reconcilers and carries out the balancer's moves.
 
-import type { BrokerLoads, RangeLoad } from '../../../core/placement/load-table.ts'
+import { type BrokerLoads, LoadTotals, type RangeLoad } from '../../../core/placement/load-table.ts'
+import { OwnMoves } from '../../../core/placement/own-moves.ts'
 import { RecentPlacements } from '../../../core/placement/recent-placements.ts'
 import { placeSegment } from '../../../core/placement/segment-placement.ts'
 import { type StripeBroker, Striping } from '../../../core/placement/striping.ts'
@@ -9,7 +10,7 @@ import type { Candidates, ReconcilerView } from '../../../core/segment/reconcile
 import type { EndReason } from '../../../core/segment/types.ts'
 import { shardOfTopic } from '../../../model/cluster/shards.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
-import type { MoveRange, SegmentMessage } from '../../../wire/peer/segments.ts'
+import type { BalanceTurn, MoveRange, SegmentMessage } from '../../../wire/peer/segments.ts'
 import { rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
 import type { BrokerStatusTracker } from '../broker-status-tracker.ts'
 import type { ControlOptions } from '../types.ts'
@@ -17,7 +18,7 @@ import { Balancer } from './balancer.ts'
 import { ClusterLoad } from './cluster-load.ts'
 import { eligibleBrokers, substituteBrokers } from './eligibility.ts'
 import { LoadReports, reportIntervalMs } from './load-reports.ts'
-import { TurnTaker } from './turn-taker.ts'
+import { RangeMover } from './range-mover.ts'
 
 /** How long planned rolls add no replicas to a broker after it failed in any range. */
 const AVOID_MS = 30_000
@@ -263,4 +264,46 @@ export class Placer {
 /** Whether `nodes` are distinct and all among `brokers`. */
 function isSubset(nodes: readonly NodeId[], brokers: readonly StripeBroker[]): boolean {
   return brokers.filter(({ node }) => nodes.includes(node)).length === nodes.length
+}
+
+/** A busy broker's part in balancing: on its turn it moves some of its ranges and reports the result. */
+class TurnTaker {
+  private readonly send: Send
+  private readonly planner: OwnMoves
+  private readonly mover: RangeMover
+  private turn:
+    | { readonly from: NodeId; readonly seq: number; readonly examined: number }
+    | undefined
+
+  constructor(options: ControlOptions, load: SegmentLoad, send: Send) {
+    this.send = send
+    this.planner = new OwnMoves(load.table, options.nodeId)
+    this.mover = new RangeMover(options, load, send)
+  }
+
+  /** Ranges move only between brokers that both the balancer and this broker find eligible. */
+  take(from: NodeId, turn: BalanceTurn, eligible: readonly StripeBroker[], nowMs: number): void {
+    const loads = new LoadTotals()
+    for (const { node, totals } of turn.brokers) loads.set(node, totals)
+    const named = new Set(turn.brokers.map(({ node }) => node))
+    const { moves, examined } = this.planner.plan({
+      brokers: eligible.filter(({ node }) => named.has(node)),
+      loads,
+      cooling: new Set(turn.cooling.map(rangeId)),
+      movesMax: turn.movesMax,
+      overloaded: turn.overloaded,
+    })
+    this.turn = { from, seq: turn.seq, examined }
+    this.mover.start(moves, nowMs)
+    this.tick(nowMs)
+  }
+
+  tick(nowMs: number): void {
+    if (this.turn === undefined) return
+    const outcome = this.mover.outcome(nowMs)
+    if (outcome === undefined) return
+    const { from, seq, examined } = this.turn
+    this.turn = undefined
+    this.send(from, { kind: 'balance-result', seq, examined, ...outcome })
+  }
 }

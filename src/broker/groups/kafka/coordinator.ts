@@ -27,6 +27,7 @@ import { groupPartition, OFFSETS_TOPIC } from '../../../model/topic/system-topic
 import type { Timer } from '../../../ports/clock.ts'
 import type { KafkaGroupListing, KafkaGroupsApi, ViewedHeartbeat } from '../../api/kafka-groups.ts'
 import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
+import { brokerStopping } from '../../common/errors.ts'
 import type { BrokerPorts } from '../../common/options.ts'
 import { ifPresent } from '../../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../../metadata/types.ts'
@@ -167,7 +168,7 @@ export class KafkaGroupCoordinator {
   private open(group: string, stored: StoredGroup | undefined, user?: string): LoadedGroup {
     const known = this.loaded.get(group)
     if (known !== undefined) return known
-    if (this.isStopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+    if (this.isStopped) throw brokerStopping()
     if (!stored?.members.length) this.checkRoom(user)
     this.countLoaded(user, 1)
     const partition = groupPartition(group)

@@ -1,7 +1,13 @@
 // Converts between a Kafka group's snapshot and its entry in the offset store.
 
 import { assert } from '../../../base/assert.ts'
-import { type AnyGroupSnapshot, isConsumerGroup } from '../../../model/group/consumer-group.ts'
+import {
+  type AnyGroupSnapshot,
+  ASSIGNORS,
+  type ConsumerGroupSnapshot,
+  isConsumerGroup,
+  topicNamer,
+} from '../../../model/group/consumer-group.ts'
 import {
   CONSUMER_PROTOCOL_TYPE,
   GROUP_PHASES,
@@ -10,6 +16,7 @@ import {
 } from '../../../model/group/kafka-group.ts'
 import type { SaveGroupRequest, StoredGroup } from '../../../model/group/offsets.ts'
 import type { GroupMember } from '../../../model/group/summary.ts'
+import type { TopicId } from '../../../model/ids.ts'
 import { decode, encode } from '../../../wire/kafka/codec.ts'
 import {
   assignedTopics,
@@ -18,7 +25,6 @@ import {
   subscribedTopics,
 } from '../../../wire/kafka/consumer-protocol.ts'
 import { KafkaReader, KafkaWriter } from '../../../wire/kafka/primitives.ts'
-import { consumerMembers, readConsumerGroup, writeConsumerGroup } from './consumer-record.ts'
 
 /** The first byte of a stored record. */
 const FORMAT_VERSION = 1
@@ -39,6 +45,39 @@ const RECORD = {
       rebalanceTimeoutMs: 'int32',
       protocols: ['[]', { name: 'string', metadata: 'bytes' }],
       assignment: 'bytes',
+    },
+  ],
+} as const
+
+const PARTITIONS = { topicId: 'uuid', partitions: 'int32[]' } as const
+const GRANTED = { ...PARTITIONS, epoch: 'int32' } as const
+/** The stored form of a consumer group, from feature level 2 on. */
+const CONSUMER_RECORD = {
+  groupEpoch: 'int32',
+  assignmentEpoch: 'int32',
+  topics: ['[]', { name: 'string', topicId: 'uuid', partitions: 'int32' }],
+  subscriptions: [
+    '[]',
+    { topics: 'string[]', pattern: 'string', user: 'string', matches: 'string[]' },
+  ],
+  members: [
+    '[]',
+    {
+      memberId: 'string',
+      groupInstanceId: 'string?',
+      rackId: 'string?',
+      clientId: 'string',
+      clientHost: 'string',
+      sessionTimeoutMs: 'int32',
+      rebalanceTimeoutMs: 'int32',
+      assignor: 'string?',
+      protocols: ['[]', { name: 'string', metadata: 'bytes' }],
+      subscription: 'int32',
+      epoch: 'int32',
+      previousEpoch: 'int32',
+      assigned: ['[]', GRANTED],
+      revoking: ['[]', GRANTED],
+      target: ['[]', PARTITIONS],
     },
   ],
 } as const
@@ -110,4 +149,35 @@ export function fromNative(members: readonly GroupMember[]): GroupSnapshot {
       assignment: encodeAssignment(assignment),
     })),
   }
+}
+
+function writeConsumerGroup(w: KafkaWriter, snapshot: ConsumerGroupSnapshot): void {
+  w.flexible = true
+  encode(w, CONSUMER_RECORD, 0, snapshot)
+}
+
+function readConsumerGroup(r: KafkaReader): ConsumerGroupSnapshot {
+  r.flexible = true
+  const { topics, members, ...group } = decode(r, CONSUMER_RECORD, 0)
+  return {
+    ...group,
+    topics: topics.map((topic) => ({ ...topic, topicId: topic.topicId as TopicId })),
+    members: members.map((member) => ({
+      ...member,
+      assignor: ASSIGNORS.find((name) => name === member.assignor) ?? null,
+    })),
+  }
+}
+
+/** The members as the SDK, the CLI and the console show them. */
+function consumerMembers(snapshot: ConsumerGroupSnapshot): GroupMember[] {
+  const named = topicNamer(snapshot)
+  return snapshot.members.map(({ memberId, groupInstanceId, clientId, assigned, revoking }) => ({
+    memberId,
+    clientId: groupInstanceId ?? clientId,
+    assignment: named([...assigned, ...revoking]).map(({ topic, partitions }) => ({
+      topic,
+      partitions,
+    })),
+  }))
 }
