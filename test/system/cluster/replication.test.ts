@@ -34,17 +34,20 @@ async function produce(count: number): Promise<void> {
   }
 }
 
-async function consumed(): Promise<readonly string[]> {
+/** The partition and offset of each value. */
+async function consumed(): Promise<ReadonlyMap<string, string>> {
   await using client = new EastGuard({ seeds: cluster.seeds })
-  const values: string[] = []
+  const positions = new Map<string, string>()
   for await (const record of client.consumer({ topic: TOPIC, stopAtEnd: true })) {
-    values.push(Buffer.from(record.value ?? []).toString())
+    const value = Buffer.from(record.value ?? []).toString()
+    assert.ok(!positions.has(value), `${value} is repeated`)
+    positions.set(value, `${record.partition}:${record.offset}`)
   }
-  return values
+  return positions
 }
 
 async function assertAllThere(): Promise<void> {
-  assert.deepEqual((await consumed()).toSorted(), sent.toSorted())
+  assert.deepEqual([...(await consumed()).keys()].sort(), sent.toSorted())
 }
 
 /** The replicas of the open segment, leader first. */
@@ -107,16 +110,19 @@ test('all acknowledged records survive killing all three brokers at once', async
   await assertAllThere()
 })
 
-test('no acknowledged record is lost when a leader is paused past its lease and resumes', async () => {
+test('no acknowledged record is lost or moved when a leader is paused past its lease and resumes', async () => {
   const [leader] = await replicas()
   assert.ok(leader !== undefined)
   await produce(20)
   leader.pause()
   await produce(20)
+  const before = await consumed()
   leader.resume()
   await produce(20)
   await fullyReplicated()
   await assertAllThere()
+  const after = await consumed()
+  for (const [value, position] of before) assert.equal(after.get(value), position, value)
 })
 
 test('a leader transfers leadership before a graceful shutdown', async () => {

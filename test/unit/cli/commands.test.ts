@@ -128,9 +128,10 @@ test('help for a nested command shows the usage of that command', async () => {
   assert.match(out, /^Usage: eg-cli perf produce /)
 })
 
-test('help create-topic explains that the partition count is set with --partitions', async () => {
+test('help create-topic explains that its number is the replicas, and that --partitions sets partitions', async () => {
   const { code, out } = await new Rig().run(['help', 'create-topic'])
   assert.equal(code, 0)
+  assert.match(out, /<topic> \[replication-factor\].*replication-factor +replicas of each record/s)
   assert.match(out, /For three partitions.* --partitions 3/s)
 })
 

@@ -112,14 +112,18 @@ test('a peer that speaks another protocol is distinguished from an unreachable o
   await w.until(w.client.close())
 })
 
-test('a call to a broker that never answers the handshake fails within its timeout', async () => {
+test('a broker that never answers the handshake is left after each connect timeout, until the call fails', async () => {
   const w = await world(1, { connectTimeoutMs: 200 })
   await w.broker.stop()
+  const openMs: number[] = []
   const listener = await w.network.streams(ADDRESS.host).listen(ADDRESS, (connection) => {
-    connection.handle({ onData: () => undefined, onClose: () => undefined })
+    const acceptedMs = w.clock.monotonic()
+    const onClose = () => void openMs.push(w.clock.monotonic() - acceptedMs)
+    connection.handle({ onData: () => undefined, onClose })
   })
   const described = w.client.admin().describeTopic('t', { timeoutMs: 1000 })
   await assert.rejects(w.until(described))
+  assert.ok(openMs.length >= 2 && openMs.every((ms) => ms > 190 && ms < 210), openMs.join())
   assert.ok(w.clock.monotonic() <= 1000)
   await listener.close()
   await w.until(w.client.close())

@@ -192,7 +192,7 @@ test('paused partitions deliver nothing while others continue, and resume skips 
   await w.until(w.client.close())
 })
 
-test('seek moves to an offset inside a batch, before or during iteration', async () => {
+test('seek moves back or ahead to any offset, before or during iteration', async () => {
   const w = await world()
   w.broker.create('t', 1)
   await fill(w, 't', 0, [['0', '1', '2', '3'], ['4']])
@@ -200,6 +200,12 @@ test('seek moves to an offset inside a batch, before or during iteration', async
   consumer.seek(0, 2)
   const iterator = consumer[Symbol.asyncIterator]()
   assert.equal(textOf((await w.until(iterator.next())).value as ConsumerRecord), '2')
+  for (const offset of [3, 0, 2, 0, 3]) {
+    consumer.seek(0, offset)
+    assert.equal(textOf((await w.until(iterator.next())).value as ConsumerRecord), `${offset}`)
+  }
+  consumer.seek(0, 4)
+  assert.equal(textOf((await w.until(iterator.next())).value as ConsumerRecord), '4')
   consumer.seek(0, 1)
   assert.equal(consumer.position(0), 1)
   assert.deepEqual(await read(w, consumer), ['1', '2', '3', '4'])

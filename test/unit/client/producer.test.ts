@@ -383,12 +383,14 @@ test('a producer discovers an added partition and keeps the order of records sen
   await w.until(w.client.close())
 })
 
-test('a send to a deleted topic fails, and succeeds once a topic of that name is created again', async () => {
+test('deleting a topic fails its pending and later sends, until its name is created again', async () => {
   const w = await world()
   w.broker.create('t', 1)
   const producer = w.client.producer()
   await w.until(producer.send({ topic: 't', value: '0' }))
+  const pending = producer.send({ topic: 't', value: 'pending' })
   w.broker.delete('t')
+  await assert.rejects(w.until(pending), code('UNKNOWN_TOPIC'))
   await assert.rejects(w.until(producer.send({ topic: 't', value: '1' })), code('UNKNOWN_TOPIC'))
   const again = w.broker.create('t', 1)
   await w.until(producer.send({ topic: 't', value: '2' }))

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { CONFIG_KEYS, keySpec } from '../../../../src/app/config/key.ts'
+import { CONFIG_KEYS, camelKey, keySpec } from '../../../../src/app/config/key.ts'
 import {
   type ConfigInputs,
   configOf,
@@ -168,6 +168,27 @@ test('sizes and durations are parsed with units such as 64MiB and 30s', () => {
   for (const bad of ['', 'MiB', '1 parsec', '0.3', '1e400']) {
     assert.equal(parseSize(bad), undefined)
     assert.equal(parseDuration(bad), undefined)
+  }
+})
+
+test('every numeric key keeps each value in its range, unless another key contradicts it', () => {
+  for (const key of CONFIG_KEYS) {
+    const { kind, least = 0, most = Number.MAX_SAFE_INTEGER } = keySpec(key)
+    if (kind !== 'size' && kind !== 'duration' && kind !== 'integer') continue
+    const unit = { size: 'B', duration: 'ms', integer: '' }[kind]
+    for (const value of [least, least + 1, Math.floor((least + most) / 2), most]) {
+      const flags = { [key]: `${value}${unit}` }
+      try {
+        assert.equal(Reflect.get(loadConfig({ flags }).config, camelKey(key)), value, key)
+      } catch (error) {
+        if (!(error instanceof EastGuardError)) throw error
+        const others = CONFIG_KEYS.filter((other) => other !== key)
+        assert.ok(
+          others.some((other) => error.message.includes(other)),
+          error.message,
+        )
+      }
+    }
   }
 })
 

@@ -80,7 +80,7 @@ test('a single broker trusts a jump of its wall clock only after a day', () => {
   }
 })
 
-test('only a broker whose clock differs from its peers logs the skew, and repeats are suppressed', () => {
+test('only a broker whose clock differs from its peers logs the skew, once an hour', () => {
   const told = (offMs: number, ...others: readonly number[]): readonly unknown[] => {
     const { clock, log, clocks } = rig()
     for (const [i, other] of others.entries()) clocks.onPeerClock(node(i), clock.wall() + other)
@@ -93,4 +93,11 @@ test('only a broker whose clock differs from its peers logs the skew, and repeat
   assert.deepEqual(told(0, 0, DAY_MS), [])
   assert.deepEqual(told(1000, 0, -1000), [])
   assert.deepEqual(told(0, DAY_MS), [-86_400], 'of two nobody knows which is wrong')
+  const { clock, log, clocks } = rig()
+  for (let minute = 0; minute < 150; minute++) {
+    for (const peer of [0, 1]) clocks.onPeerClock(node(peer), clock.wall() - DAY_MS)
+    clocks.logSkew()
+    assert.equal(log.lines.length, 1 + Math.floor(minute / 60))
+    clock.advance(MINUTE_MS)
+  }
 })

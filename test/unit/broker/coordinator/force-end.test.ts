@@ -82,6 +82,20 @@ describe('a forced end', () => {
     assert.deepEqual(world.rolls, [])
   })
 
+  it('is refused during a fail-over that can still find the end', async () => {
+    const world = new World(3)
+    const topicId = world.create('a', [2, 3])
+    await world.run(500)
+    world.machine(3).entries.set(`${topicId}/0/1`, 7)
+    world.cut.add(node(2))
+    world.dead.add(node(2))
+    while (world.rolls.length === 0) {
+      assert.equal(refusal(() => force(world, 1, topicId, 1, 5)).code, 'END_NOT_FORCED')
+      await world.run(50)
+    }
+    assert.equal(world.sealed(topicId)?.endEntry, 7)
+  })
+
   it('is refused for a healthy range', async () => {
     const world = new World(2)
     const topicId = world.create('a', [2, 1])

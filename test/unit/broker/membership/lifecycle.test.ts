@@ -77,7 +77,7 @@ test('a broker that has left rejoins the cluster when it restarts', async () => 
   await net.until('all see it', () => agreed([...living, again]), 5000)
 })
 
-test('leader hints announced from a membership event handler reach other brokers', async () => {
+test('leader hints announced from a membership event handler are delivered in order, also to other brokers', async () => {
   const net = new Net(23)
   const [a] = await net.cluster(['a', 'b'])
   assert.ok(a !== undefined)
@@ -87,7 +87,11 @@ test('leader hints announced from a membership event handler reach other brokers
     onMember: (members) => members.lead(shard++, 1),
   })
   await net.until('its hints have come', () => a.hints.some((hint) => hint.endsWith(' c')), 5000)
-  assert.ok(c.hints.length >= 2)
+  assert.ok(shard >= 2)
+  assert.deepEqual(
+    c.hints,
+    Array.from({ length: shard }, (_, i) => `${i} 1 c`),
+  )
 })
 
 test('leaving returns at once for a broker that is alone or has not joined', async () => {
@@ -154,7 +158,7 @@ test('healthy brokers probe once a second, and no probe fails', async () => {
   }
 })
 
-test('a broker restored from an older disk image is refused, and a later boot is accepted', async () => {
+test('a broker restored from an older disk image is refused and stays out, and a later boot is accepted', async () => {
   const net = new Net(19)
   const all = await net.cluster(['a', 'b', 'c'])
   const living = others(all, 'b')
@@ -169,6 +173,9 @@ test('a broker restored from an older disk image is refused, and a later boot is
   assert.deepEqual(copy.refusals, [2])
   assert.match(String(copy.failed), /boot 2 of node .* have seen boot 2/)
   assert.ok(copy.log.some((line) => line.startsWith('error: this is boot 2 of node')))
+  await net.run(30_000)
+  for (const broker of living) assert.ok(!broker.sees.includes('b'), broker.name)
+  assert.deepEqual(copy.refusals, [2])
   await copy.members.leave()
   copy.process.kill()
   // What it was refused for it does not spoil: a good start is let in.

@@ -3,13 +3,16 @@ import { test } from 'node:test'
 import { foundedByMistake } from '../../../../src/broker/membership/event-log.ts'
 import { agreed, idOf, Net, SHARDS } from './support.ts'
 
-test('a broker without seeds founds a cluster and persists its identity', async () => {
+test('a broker without seeds founds a cluster, and persists its identity before it joins', async () => {
   const net = new Net(1)
-  const a = await net.start('a')
+  let write = (): void => {}
+  const a = await net.start('a', [], { slowDisk: () => new Promise((done) => (write = done)) })
+  await net.run(5000)
+  assert.deepEqual([a.joined, a.kept.cluster], [undefined, undefined])
+  write()
   await net.run(10)
-  assert.ok(a.joined !== undefined)
   assert.deepEqual(a.joined, a.kept.cluster)
-  assert.equal(a.joined.shards, SHARDS)
+  assert.equal(a.joined?.shards, SHARDS)
   assert.ok(a.kept.founder)
   assert.ok(a.settled)
   assert.ok(a.log.includes('info: a new cluster was founded'))

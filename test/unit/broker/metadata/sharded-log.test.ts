@@ -134,11 +134,15 @@ test('a full disk rejects new topics but accepts changes that free space', async
   await log.close()
 })
 
-test('a metadata command that cannot be encoded is rejected and not applied', async () => {
-  const { log } = await open(simDisk().mount())
+test('a metadata command that cannot be encoded is rejected before it reaches the journal', async (t) => {
+  const { log, journal } = await open(simDisk().mount())
+  const { mock } = t.mock.method(journal, 'append')
   await assert.rejects(log.propose({ ...create(1), timeMs: -1 }))
   await assert.rejects(log.propose({ ...create(1), creationToken: 'x'.repeat(70_000) }))
   assert.equal(log.localTopics().size, 0)
+  assert.equal(mock.callCount(), 0)
+  await log.propose(create(1))
+  assert.equal(mock.callCount(), 1)
   await log.close()
 })
 

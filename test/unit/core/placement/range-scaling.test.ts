@@ -32,7 +32,7 @@ test('a range splits at the median of its load', () => {
   assert.deepEqual(decideScaling(rangesOf([400, 399], [0]), POLICY), [])
 })
 
-test('only adjacent cold ranges merge, and a setting of -1 disables merging', () => {
+test('only adjacent cold ranges merge, and a setting of -1 disables merging or all scaling', () => {
   const ranges = rangesOf([0, 100, 99, 0, 0], [0, 1, 2, 3, 4])
   assert.deepEqual(decideScaling(ranges, POLICY), [
     { kind: 'merge', left: 2, right: 3, coldMs: 60_000, bytesPerSecond: 99 },
@@ -44,6 +44,9 @@ test('only adjacent cold ranges merge, and a setting of -1 disables merging', ()
   ]) {
     assert.deepEqual(decideScaling(ranges, { ...POLICY, ...change }), [])
   }
+  const hot = rangesOf([900, 900], [0])
+  assert.equal(decideScaling(hot, { ...POLICY, mergeWindowMs: -1 })[0]?.kind, 'split')
+  assert.deepEqual(decideScaling(hot, { ...POLICY, splitBytesPerSecond: -1 }), [])
 })
 
 test('under a steady load, range scaling never undoes a split or merge and respects max_ranges', () => {

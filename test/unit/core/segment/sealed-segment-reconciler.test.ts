@@ -148,7 +148,7 @@ test('an under-replicated segment gains replicas when brokers join', () => {
   assert.deepEqual(world.told, ['add C'])
 })
 
-test('when a lost broker returns, its incomplete replacement replica is dropped', () => {
+test('when a lost broker returns, its incomplete replacement is dropped and three complete replicas remain', () => {
   const world = new World('ABCD', 'ABC', 'd')
   world.dead.add(idOf('C'))
   world.passes(repairDelayMs + 1000)
@@ -156,6 +156,8 @@ test('when a lost broker returns, its incomplete replacement replica is dropped'
   world.passes(11_000)
   // D has nothing yet, and is the one too many now.
   assert.deepEqual(world.told, ['add D', 'drop D'])
+  const kinds = world.view.segment.replicas.map((node) => world.holds.get(node)?.kind)
+  assert.deepEqual(kinds, ['whole', 'whole', 'whole'])
 })
 
 test('a replacement replica that never completes is itself replaced', () => {

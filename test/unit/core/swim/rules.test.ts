@@ -218,16 +218,20 @@ test('a SWIM packet carries a bounded number of leader hints, and all are eventu
   assert.ok([...times.values()].every((count) => count === SWIM_SETTINGS.retransmits))
 })
 
-test('a joining SWIM member tries and retries every seed when none responds', () => {
+test('a joining SWIM member tries three seeds at a time, so a silent one delays no other, and retries all', () => {
   const bench = new Bench()
   const swim = new Swim({ ...bench.swim.options, cluster: undefined, node: idOf(5) }, bench.now)
   swim.join([at(1), at(2), at(3), at(4)], bench.now)
   const tried: string[] = []
-  const end = bench.now + 20_000
-  while (swim.nextTick <= end) {
-    swim.tick(swim.nextTick)
-    for (const { to } of swim.take().syncs) tried.push(to.host)
+  const runFor = (ms: number): void => {
+    while (swim.nextTick <= bench.now + ms) {
+      swim.tick(swim.nextTick)
+      for (const { to } of swim.take().syncs) tried.push(to.host)
+    }
   }
+  runFor(500)
+  assert.equal(new Set(tried).size, 3)
+  runFor(20_000)
   for (const host of ['h1', 'h2', 'h3', 'h4']) {
     assert.ok(tried.filter((one) => one === host).length >= 2, `${host} in ${tried.join(' ')}`)
   }

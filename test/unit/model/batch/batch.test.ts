@@ -32,6 +32,7 @@ import {
   recordCount,
   setBatchCrc,
 } from '../../../../src/model/batch/header.ts'
+import { bytesAllocatedBy } from '../../../support/allocation.ts'
 
 interface Given {
   readonly key: Uint8Array | null
@@ -263,10 +264,13 @@ describe('a corrupt record batch', () => {
     )
   })
 
-  it('throws DECODE_FAILED if it declares far more records than it holds', () => {
+  it('throws DECODE_FAILED without allocating for records that it declares and lacks', () => {
     const batch = build([{ key: null, value: null, headers: [], timestamp: 1 }])
-    batch.set([0x7f, 0xff, 0xff, 0xff], 57)
-    assert.throws(() => readRecords(batch), { code: 'DECODE_FAILED' })
+    for (const highByte of [0x00, 0x7f]) {
+      batch.set([highByte, 0xff, 0xff, 0xff], 57)
+      const read = () => assert.throws(() => readRecords(batch), { code: 'DECODE_FAILED' })
+      assert.ok(bytesAllocatedBy(read) < 2 ** 22)
+    }
   })
 
   it('fails validation when any byte from the checksum field on is changed', () => {

@@ -86,7 +86,7 @@ test('adding a broker leaves most shard assignments unchanged', () => {
   assert.ok(moved < (SHARDS * 3) / 3, `${moved} moved`)
 })
 
-test("the ring puts a shard's replicas on different hosts where possible", () => {
+test("the ring puts a shard's replicas on different hosts and racks where possible", () => {
   const six = [
     node(1, 'h1', 'r1'),
     node(2, 'h1', 'r1'),
@@ -99,6 +99,13 @@ test("the ring puts a shard's replicas on different hosts where possible", () =>
   for (const holders of shardPlan(six, SHARDS, 3, VNODES)) {
     const at = holders.map((id) => byId.get(id) as RingNode)
     assert.equal(new Set(at.map(({ hostLabel }) => hostLabel)).size, 3)
+  }
+  const racks = [1, 2, 3, 4, 5, 6].map((number) => node(number, `h${number}`, `r${number % 3}`))
+  for (const perZone of [undefined, 1]) {
+    for (const holders of shardPlan(racks, SHARDS, 3, VNODES, perZone)) {
+      const at = racks.filter((one) => holders.includes(one.node))
+      assert.equal(new Set(at.map(({ rackLabel }) => rackLabel)).size, 3)
+    }
   }
   const two = [node(1, 'h1'), node(2, 'h1'), node(3, 'h2')]
   for (const holders of shardPlan(two, SHARDS, 2, VNODES)) {

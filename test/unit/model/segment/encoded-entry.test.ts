@@ -17,17 +17,19 @@ function entryOf(bytes: number): Entry {
   return { ...position, ...fields, batch: Uint8Array.from({ length: bytes }, (_, i) => i) }
 }
 
-function roundTrip(entry: Entry): unknown {
+function bytesOf(entry: Entry): Uint8Array {
   const inline = new Uint8Array(inlineBytes(entry.batch.length))
   const large = putEntry(inline, 0, ref, entry) ?? []
-  return getEnvelope(Uint8Array.from([...inline, ...large]), 0)
+  return Uint8Array.from([...inline, ...large])
 }
 
-test('a segment entry round-trips with and without a precomputed encoding', () => {
+const roundTrip = (entry: Entry): unknown => getEnvelope(bytesOf(entry), 0)
+
+test('a segment entry round-trips, and has the same bytes with a precomputed encoding', () => {
   for (const bytes of [61, SMALL_BATCH_BYTES - 1, SMALL_BATCH_BYTES]) {
     const entry = entryOf(bytes)
     assert.deepEqual(roundTrip(entry), { ref, entry })
-    assert.deepEqual(roundTrip(withEncoding(ref, entry)), { ref, entry })
+    assert.deepEqual(bytesOf(withEncoding(ref, entry)), bytesOf(entry))
   }
 })
 

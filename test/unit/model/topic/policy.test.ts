@@ -106,7 +106,7 @@ describe('a topic policy', () => {
     })
   })
 
-  it('is refused when parsed from text with an invalid key, number or choice', () => {
+  it('is refused when parsed from text with an invalid key, number or choice, and names the valid ones', () => {
     const cases: readonly (readonly [string, string, RegExp])[] = [
       ['colour', 'red', /'colour'/],
       ['partitions', 'many', /partitions is 'many'/],
@@ -117,6 +117,7 @@ describe('a topic policy', () => {
     for (const [key, text, message] of cases) {
       assert.throws(() => parsePolicy([[key, text]]), { code: 'INVALID_POLICY', message })
     }
+    assert.throws(() => parsePolicy([['colour', 'red']]), { hint: /partitions, .*retention_ms/ })
   })
 })
 

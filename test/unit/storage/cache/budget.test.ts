@@ -13,11 +13,12 @@ function entry(entryNumber: number): Parameters<TailCache['push']>[0] {
   return { ...spot, highWatermark: 0, leastKeyHash: 0, greatestKeyHash: 1, batch }
 }
 
-test("the cache's eviction queue stays bounded as segments are added and removed", () => {
+test("segments that are added and removed leave no bytes in the cache's budget and few in its queue", () => {
   const budget = new CacheBudget(1024 * 1024)
   const stays = new TailCache(budget, PLACE, 0)
   stays.push(entry(0))
   budget.onFlushed(stays, 1, budget.unflushedBytes)
+  const { bytes } = budget
   for (let i = 0; i < 20_000; i++) {
     const tail = new TailCache(budget, PLACE, 0)
     tail.push(entry(0))
@@ -25,5 +26,6 @@ test("the cache's eviction queue stays bounded as segments are added and removed
     tail.clear(1)
   }
   assert.ok(budget.waiting < 2000, `${budget.waiting} blocks wait for eviction`)
+  assert.deepEqual([budget.bytes, budget.unflushedBytes], [bytes, 0])
   assert.equal(stays.end, 1)
 })

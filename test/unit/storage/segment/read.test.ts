@@ -159,12 +159,13 @@ test('segment reads match a model after any appends, commits, flushes and evicti
   )
 })
 
-test('a missing, truncated or corrupt segment index is rebuilt and gives the same reads', async () => {
+test('a missing, truncated, corrupt or outdated segment index is rebuilt and gives the same reads', async () => {
   const sim = simDisk({ trace: true })
   const disk = sim.mount()
   const first = rig(disk)
   const model = new Model()
   const segment = first.engine.create(KEY, LISTENER)
+  let outdated = new Uint8Array()
   for (let round = 0; round < 12; round++) {
     appendAll(
       first,
@@ -172,12 +173,14 @@ test('a missing, truncated or corrupt segment index is rebuilt and gives the sam
       Array.from({ length: 20 }, (_, i) => model.make(i % 5, 200, 1, i)),
     )
     await first.engine.flush()
+    if (round === 5) outdated = sim.bytesOf(`${BASE}.index`).slice()
   }
   await first.engine.close()
   const good = sim.bytesOf(`${BASE}.index`).slice()
   assert.ok(good.length > 0)
   const spoil: ((bytes: Uint8Array) => Uint8Array | undefined)[] = [
     () => undefined,
+    () => outdated,
     (bytes) => bytes.slice(0, bytes.length >> 1),
     (bytes) => bytes.slice(0, bytes.length - 1),
     (bytes) => bytes.fill(0),
@@ -243,7 +246,7 @@ for (const perFlush of [64, 640, 6400]) {
   })
 }
 
-test('the cache keeps unflushed entries, and evicted entries are read from the segment file', async () => {
+test('the cache stays within its budget, keeps unflushed entries, and evicted ones are read from the file', async () => {
   const sim = simDisk({ trace: true })
   const disk = sim.mount()
   const r = rig(disk, { cacheBytes: 40_000, unflushedBytesMax: 30_000, blockBytes: 2000 })
@@ -263,6 +266,8 @@ test('the cache keeps unflushed entries, and evicted entries are read from the s
   for (let i = 0; i < 200; i++) {
     appendAll(r, segment, [model.make(i % 3, 400)])
     if (i % 10 === 9) await r.engine.flush()
+    const cached = model.entries.filter(({ entryNumber }) => segment.readEntries(entryNumber, 1))
+    assert.ok(cached.reduce((sum, { batch }) => sum + batch.length, 0) <= 40_000)
   }
   assert.equal(segment.readCached(0, 0, 1), undefined, 'the oldest have left')
   assert.deepEqual(

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { EMPTY } from '../../../../src/base/bytes.ts'
 import type { Operation } from '../../../../src/sim/ports/disk-faults.ts'
 import {
   KIND,
@@ -40,15 +41,17 @@ test('WAL records appended during a write are written together in the next commi
   await log.close()
 })
 
-test('the WAL never has two writes in progress at once', async () => {
+test('the WAL writes no byte of a commit group before all earlier writes are durable', async () => {
   const w = world()
   const log = await openLog(w)
   await settle()
   let running = 0
-  w.disk.before = async ({ kind }) => {
+  w.disk.before = async ({ kind, path }) => {
     if (kind !== 'write') return
     running++
     assert.equal(running, 1)
+    const durable = new Map(w.disk.durable(['']))
+    assert.equal(Buffer.compare(durable.get(path) ?? EMPTY, w.disk.bytesOf(path)), 0)
     await settle()
     running--
   }

@@ -20,6 +20,7 @@ import {
   VERSION_MIN,
 } from '../../../../src/wire/native/operations.ts'
 import { allocateProducerId } from '../../../../src/wire/native/records.ts'
+import { MESSAGES } from '../../../support/wire/native/messages.ts'
 
 const code = fc.constantFrom(...(Object.keys(ERRORS) as ErrorCode[]))
 const text = fc.string({ unit: 'binary', maxLength: 30 })
@@ -51,13 +52,15 @@ describe('an error frame', () => {
     )
   })
 
-  it('is thrown as an error when it is read as a response', () => {
+  it('is thrown as an error when it is read as the response of any operation', () => {
     const payload = payloadOf(errorFrame(14, 1, new EastGuardError('NOT_READY', 'still starting')))
-    assert.throws(() => readResponse(allocateProducerId, payload), {
-      code: 'NOT_READY',
-      message: 'still starting',
-      retriable: true,
-    })
+    for (const { message } of MESSAGES.filter(({ response }) => response !== undefined)) {
+      assert.throws(() => readResponse(message as typeof allocateProducerId, payload), {
+        code: 'NOT_READY',
+        message: 'still starting',
+        retriable: true,
+      })
+    }
   })
 
   it('shortens an oversized message and drops an oversized detail', () => {

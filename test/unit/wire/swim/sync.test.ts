@@ -9,6 +9,7 @@ import {
   writeSyncAnswer,
   writeSyncRequest,
 } from '../../../../src/wire/swim/sync.ts'
+import { bytesAllocatedBy } from '../../../support/allocation.ts'
 import { cluster, state } from './arbitrary.ts'
 
 const request: fc.Arbitrary<SyncRequest> = fc
@@ -77,9 +78,13 @@ it('decoding a corrupt or truncated SWIM state sync throws no error but Truncate
   )
 })
 
-it('a SWIM state sync that declares more elements than its payload holds is refused', () => {
+it('a SWIM state sync that declares more elements than it holds is refused without allocating them', () => {
   const bytes = new Uint8Array(1 + 1 + 16 + 8 + 4)
   bytes[0] = 3
   bytes.fill(0xff, bytes.length - 4)
-  assert.throws(() => readSyncRequest(bytes), /elements declared/)
+  for (const highByte of [0x00, 0xff]) {
+    bytes[bytes.length - 4] = highByte
+    const read = () => assert.throws(() => readSyncRequest(bytes), /elements declared/)
+    assert.ok(bytesAllocatedBy(read) < 2 ** 22)
+  }
 })

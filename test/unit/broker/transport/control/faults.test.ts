@@ -137,16 +137,23 @@ describe('an unreachable peer', () => {
     assert.equal(b.numbersFrom(a).at(-1), number)
   })
 
-  it('that refuses connections causes one warning, however many attempts fail', async () => {
+  it('that refuses connections causes one warning for each outage, however many attempts fail', async () => {
     const net = new Net(11)
     const a = await net.start('a')
     const b = await net.start('b')
     b.process.kill()
     await keepSending(net, a, b, 10_000, { next: 0 })
-    const told = (): number => a.log.filter((line) => line.startsWith('warn')).length
-    assert.equal(told(), 1)
+    const told = (): number => a.log.filter((line) => /^warn.*cannot be reached/.test(line)).length
+    assert.equal(a.log.filter((line) => line.startsWith('warn')).length, 1)
     assert.ok((await a.metric('failed_dials_total')) > 3)
     assert.ok((await a.metric('dropped_messages_total')) > 400)
+    const returned = await net.start('b')
+    await keepSending(net, a, returned, 70_000, { next: 0 }, 200)
+    assert.ok(a.peers.isConnected(returned.id))
+    assert.equal(told(), 1)
+    returned.process.kill()
+    await keepSending(net, a, returned, 10_000, { next: 1000 })
+    assert.equal(told(), 2)
   })
 })
 

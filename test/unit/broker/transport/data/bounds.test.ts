@@ -49,18 +49,22 @@ describe('a data link to a peer that does not read', () => {
     assert.equal(b.words.filter((kind) => kind === 'watermarks').length, taken)
   })
 
-  it('is detected as half-open by the dialer, which reconnects and delivers the entry', async () => {
+  it('is detected as half-open by the dialer, which serves other peers meanwhile and reconnects', async () => {
     const net = new DataNet(3)
     const a = await net.start('a')
     const b = await net.start('b')
     const sender = a.lead(b)
+    const other = a.lead(await net.start('c'))
     await net.run(100)
     assert.ok(net.world.network.halfOpen('b', 'a') > 0)
     sender.append(1)
-    const found = await net.until('the loss is found', () => a.events.length > 1)
+    other.append(1)
+    await net.until('the other peer has its entry', () => other.acked === 1, 100)
+    const events = (): string[] => a.events.filter((event) => event.startsWith('b '))
+    const found = await net.until('the loss is found', () => events().length > 1)
     assert.ok(found > 2000 && found <= 4100, `after ${found} ms`)
     await net.until('it arrives', () => sender.acked === 1, 200)
-    assert.deepEqual(a.events, ['b out up 1', 'b out down 1', 'b out up 1'])
+    assert.deepEqual(events(), ['b out up 1', 'b out down 1', 'b out up 1'])
   })
 })
 

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { toHex } from '../../../../../src/base/bytes.ts'
 import { prng } from '../../../../../src/base/prng.ts'
 import { packetCipher } from '../../../../../src/broker/transport/encryption/packets.ts'
 import { nodeSecrets } from '../../../../../src/io/secrets/node-secrets.ts'
@@ -29,12 +30,10 @@ for (const [name, secrets] of [
     assert.equal(seal.decrypt(new Uint8Array(PACKET_BYTES_MAX + 1)), undefined)
   })
 
-  test(`${name} cipher: encrypting the same packet twice gives different ciphertexts`, () => {
-    const packet = new Uint8Array(50)
-    const [one, other] = [seal.encrypt(packet), seal.encrypt(packet)].map((sealed) =>
-      Buffer.from(sealed).subarray(PACKET_ENCRYPTION_BYTES - 16),
-    )
-    assert.notDeepEqual(one, other)
+  test(`${name} cipher: no two packets are encrypted with the same key`, (t) => {
+    const { mock } = t.mock.method(secrets, 'encrypt')
+    for (let i = 0; i < 1000; i++) seal.encrypt(new Uint8Array(50))
+    assert.equal(new Set(mock.calls.map((call) => toHex(call.arguments[0]))).size, 1000)
   })
 
   test(`${name} cipher: a modified or truncated packet fails to decrypt`, () => {
