@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { randomBytes } from 'node:crypto'
-import { readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { gzipSync } from 'node:zlib'
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../../src/model/batch/encode.ts'
 import { putVarint } from '../../../src/model/batch/varint.ts'
@@ -115,4 +115,11 @@ export async function peakResidentBytes(fixture: Fixture): Promise<number> {
   if (process.platform !== 'linux') return await gauge(fixture, 'process_resident_memory_bytes')
   const status = readFileSync(`/proc/${fixture.broker.child.pid}/status`, 'utf8')
   return 1024 * Number(/^VmHWM:\s+(\d+) kB/m.exec(status)?.[1])
+}
+
+/** A clock that, on Linux, stops while other processes keep the broker from getting a processor. */
+export function unstarvedMs({ broker }: Fixture): number {
+  const path = `/proc/${broker.child.pid}/schedstat`
+  const queuedNs = existsSync(path) ? Number(readFileSync(path, 'utf8').split(' ')[1]) : 0
+  return performance.now() - queuedNs / 1e6
 }
