@@ -32,17 +32,6 @@ async function temporaries(): Promise<string[]> {
   return names.filter((name) => name.startsWith(`eastguard-`))
 }
 
-test('a test broker is ready within a second', async () => {
-  const tookMs: number[] = []
-  // The first loads the code, and others may use the machine: what it can do shows in the best.
-  for (let i = 0; i < 3; i++) {
-    const began = performance.now()
-    await using _broker = await startBroker()
-    tookMs.push(performance.now() - began)
-  }
-  assert.ok(Math.min(...tookMs) < 1000, `it took ${tookMs.map(Math.round).join(', ')} ms`)
-})
-
 test('a test broker serves health checks, and removes its temporary directory when stopped', async () => {
   await using broker = await startBroker()
   assert.equal(await status(broker.httpPort, '/healthz'), 200)

@@ -1,4 +1,5 @@
-// When the first seed fails in any way, the client quickly tries the next and reports no error.
+// When the first seed fails in any way, the client tries the next and reports no error.
+// server/response-times.test.ts checks how soon.
 
 import assert from 'node:assert/strict'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
@@ -6,8 +7,6 @@ import { after, before, test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { startBroker, type TestBroker } from '../../../src/testing.ts'
-
-const SOON_MS = 3000
 
 let broker: TestBroker
 
@@ -44,14 +43,9 @@ const FIRST: Readonly<Record<string, (socket: Socket) => void>> = {
 for (const [what, met] of Object.entries(FIRST)) {
   test(`the client tries the next seed when the first ${what}`, async (t) => {
     const first = await listener(t, met)
-    await using client = new EastGuard({ seeds: [first, broker.address] })
-    const began = performance.now()
-    assert.deepEqual(await client.admin().listTopics({ timeoutMs: 2 * SOON_MS }), [])
-    assert.ok(performance.now() - began < SOON_MS)
-    // It stays with the one that works.
-    const again = performance.now()
-    await client.admin().describeCluster()
-    assert.ok(performance.now() - again < SOON_MS / 6)
+    // The call would fail if it waited for the first seed to time out.
+    await using client = new EastGuard({ seeds: [first, broker.address], connectTimeoutMs: 60_000 })
+    assert.deepEqual(await client.admin().listTopics({ timeoutMs: 30_000 }), [])
   })
 }
 

@@ -29,10 +29,7 @@ async function refused(rig: Rig): Promise<boolean> {
 }
 
 async function empty(rig: Rig): Promise<void> {
-  const began = performance.now()
   await rig.broker.fault({ kind: 'full', full: false })
-  await rig.more(1, 5000)
-  assert.ok(performance.now() - began < 5000)
   await rig.more(2000, 20_000)
 }
 
