@@ -1,6 +1,6 @@
 # Everything a developer types. `make help` lists it.
 
-.PHONY: help lint check test soak test-install test-clients test-chart chart build run stop bench clean
+.PHONY: help lint check test test-all soak test-install test-clients test-chart chart build run stop bench clean
 
 MINUTES ?= 30
 
@@ -13,9 +13,12 @@ lint: build ## check types, formatting, lint rules and dead code
 	npm run -s dead
 
 check: lint ## lint, then run the quick tests
-	npm run -s test -- --quick
+	npm run -s test -- --quick --short
 
 test: lint ## check, plus real-process tests, regression seeds and a sample of each simulation
+	npm run -s test -- --short
+
+test-all: lint ## test, plus the long tests
 	npm run -s test
 
 soak: build ## long tests, fresh seeds, torture and network partitions for MINUTES (30)

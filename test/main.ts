@@ -1,5 +1,5 @@
 // The test runner (`npm test`). It runs several processes at a time, each with one test file or
-// with the quick tests of one folder.
+// with the in-process tests of one folder.
 
 import { availableParallelism } from 'node:os'
 import { Command } from 'commander'
@@ -103,8 +103,9 @@ function total(kind: string): number {
 }
 
 const apart = (names: readonly string[]): string[][] => names.map((name) => [name])
-const quick = (options.isolate ? apart : batchesOf)(files.filter(isQuick))
-const slow = apart(files.filter((name) => !isQuick(name) && !RUN_ALONE.has(name)))
+const inBatches = options.isolate ? apart : batchesOf
+const quick = inBatches(files.filter(isQuick))
+const slow = inBatches(files.filter((name) => !isQuick(name) && !RUN_ALONE.has(name)))
 
 const began = performance.now()
 await drain([apart(files.filter((name) => RUN_ALONE.has(name)))])

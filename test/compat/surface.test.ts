@@ -4,11 +4,14 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
+import { LONG } from '../support/long-tests.ts'
 import { FIXTURES, releases } from './fixtures.ts'
 import { surfaceOf } from './surface.ts'
 
 for (const release of releases()) {
-  test(`nothing public in ${release} was removed or changed`, async () => {
+  // The newest release has nearly all that the earlier ones had.
+  const options = release === releases().at(-1) ? {} : LONG
+  test(`nothing public in ${release} was removed or changed`, options, async () => {
     const snapshot = readFileSync(join(FIXTURES, release, 'surface.txt'), 'utf8')
       .trim()
       .split('\n')

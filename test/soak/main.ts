@@ -1,6 +1,6 @@
 // `make soak`: long tests for a time budget. Two queues run side by side:
 //
-// - every `*.soak.ts` file and every test that uses `seedCount`, then torture with fresh seeds;
+// - every `*.soak.ts` file and every test that `make test` shortens or omits, then torture with fresh seeds;
 // - every simulator with fresh seeds, each turn followed by the next planted bug.
 //
 // No job starts after the deadline or after a failure. Jobs that have started run to their end.
@@ -13,7 +13,7 @@ import { wholeNumber } from '../../src/cli/commands/arguments.ts'
 import { MUTANTS, PLANTED_BUGS, selectorOf, shellWords } from '../mutations/sets.ts'
 import { SCENARIOS } from '../sim/scenarios.ts'
 import { printResult, runNode } from '../support/run-node.ts'
-import { compiled, filesEndingIn, usesSeedCount } from '../support/test-files.ts'
+import { compiled, filesEndingIn, isShortened } from '../support/test-files.ts'
 import { sandboxUnavailable } from '../system/torture/netns/sandbox.ts'
 
 /** Arguments for `node`. */
@@ -47,7 +47,7 @@ function select(jobs: readonly Job[]): Job[] {
 
 const noNamespaces = sandboxUnavailable()
 const tests = select(
-  [...filesEndingIn('.soak.ts'), ...filesEndingIn('.test.ts').filter(usesSeedCount)].map((name) => [
+  [...filesEndingIn('.soak.ts'), ...filesEndingIn('.test.ts').filter(isShortened)].map((name) => [
     '--test-reporter=spec',
     compiled(name),
   ]),

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { LONG_FILES } from './long-tests.ts'
 import { runNode } from './run-node.ts'
-import { filesMatching, isQuick } from './test-files.ts'
+import { batchesOf, compiled, filesMatching, isQuick } from './test-files.ts'
 
 test('runNode reports a failure if the program exits with an error or hangs', async () => {
   assert.equal((await runNode(['-e', '0'], 60_000)).failure, undefined)
@@ -19,6 +20,31 @@ test('test files are selected by prefix, source path or build path', () => {
   assert.deepEqual(filesMatching('cluster/network-partition.soak'), [
     'system/cluster/network-partition.soak.ts',
   ])
+})
+
+test('tests of a folder share a process, unless they start brokers or have hooks at the top level', () => {
+  const shared = ['unit/base/bytes.test.ts', 'unit/base/collections/deque.test.ts']
+  const apart = [
+    'integration/client/seeds.test.ts',
+    'system/cli/launcher.test.ts',
+    'system/cli/login.test.ts',
+  ]
+  const names = [...apart, 'integration/client/unreadable.test.ts', ...shared]
+  assert.deepEqual(batchesOf(names), [shared, ...names.slice(0, 4).map((name) => [name])])
+})
+
+test('a batch fails if one of its files cannot be loaded', async () => {
+  const args = [compiled('support/run-files.ts'), 'unit/base/units.test.ts']
+  assert.equal((await runNode(args, 60_000)).failure, undefined)
+  assert.notEqual((await runNode([...args, 'no-such.test.ts'], 60_000)).failure, undefined)
+})
+
+test('every long file exists', () => {
+  const all = filesMatching('')
+  assert.deepEqual(
+    LONG_FILES.filter((name) => !all.includes(name)),
+    [],
+  )
 })
 
 test('the quick suite excludes real-process tests and simulations', () => {

@@ -31,7 +31,7 @@ export function isQuick(name: string): boolean {
 }
 
 /** Whether `make test` runs only a part of the file, or none of it. */
-export function usesSeedCount(name: string): boolean {
+export function isShortened(name: string): boolean {
   return LONG_FILES.includes(name) || /\/(seed-count|long-tests)\.ts'/.test(source(name))
 }
 
@@ -52,7 +52,8 @@ export function batchesOf(names: readonly string[]): string[][] {
   const batches = new Map<string, string[]>()
   for (const name of names) {
     const folder = dirname(name).split('/').slice(0, 2).join('/')
-    const key = NEEDS_OWN_PROCESS.test(source(name)) ? name : folder
+    const isApart = /^(compat|system)\//.test(name) || NEEDS_OWN_PROCESS.test(source(name))
+    const key = isApart ? name : folder
     batches.set(key, [...(batches.get(key) ?? []), name])
   }
   return [...batches.values()].sort((a, b) => b.length - a.length)

@@ -1,9 +1,10 @@
 // The console in Chromium against real brokers. The steps share one browser, a cluster without
-// authentication and a broker with it.
+// authentication and a broker with it. `make test` runs only the steps for topics.
 
 import { test } from 'node:test'
 import { EastGuard } from '../../../src/index.ts'
 import { startCluster } from '../../../src/testing.ts'
+import { SHORT } from '../../support/long-tests.ts'
 import { accessSteps } from './access-steps.ts'
 import { NEEDS_CHROMIUM, Operator, openPage } from './browser.ts'
 import { clusterSteps } from './cluster-steps.ts'
@@ -19,7 +20,9 @@ test('the console', NEEDS_CHROMIUM, async (t) => {
     await using cluster = await startCluster({ config: { http_api: true } })
     await using client = new EastGuard({ seeds: cluster.seeds })
     await ui.page.goto(`http://127.0.0.1:${cluster.broker(0).httpPort}/#/topics`)
-    for (const steps of [topicSteps, recordSteps, groupSteps, clusterSteps])
+    await topicSteps(t, { ui, cluster, client })
+    if (SHORT) return
+    for (const steps of [recordSteps, groupSteps, clusterSteps])
       await steps(t, { ui, cluster, client })
   }
   await schemaSteps(t, ui)

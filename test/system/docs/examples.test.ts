@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { SHORT } from '../../support/long-tests.ts'
 import { blocksOf, manualPages } from './blocks.ts'
 import { matches, testPages } from './run-pages.ts'
 import { SEPARATE_PAGES, SPECIAL_CASES } from './special-cases.ts'
@@ -12,7 +13,8 @@ test('every special case applies to a block', () => {
   )
 })
 
-testPages(
-  'the README and the pages that use its cluster',
-  manualPages().filter((page) => !SEPARATE_PAGES.some((separate) => separate.page === page)),
+const pages = manualPages().filter(
+  (page) => !SEPARATE_PAGES.some((separate) => separate.page === page),
 )
+if (SHORT) testPages('the README and the first guide', pages.slice(0, 2))
+else testPages('the README and the pages that use its cluster', pages)
