@@ -15,3 +15,18 @@ export function newestTopics(
     return [...newest.topics.values()]
   }).flat()
 }
+
+/** The latest version of a topic that any running broker has. */
+export function newestTopic(
+  machines: readonly { readonly shards: RunningBroker['shards'] | undefined }[],
+  name: string,
+): Topic | undefined {
+  let newest: Topic | undefined
+  for (const { shards } of machines) {
+    for (let shard = 0; shard < (shards?.count ?? 0); shard++) {
+      const topic = shards?.stateMachineOf(shard).state.topicsByName.get(name)
+      if (topic !== undefined && topic.version > (newest?.version ?? -1)) newest = topic
+    }
+  }
+  return newest
+}

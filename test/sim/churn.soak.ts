@@ -10,7 +10,7 @@ import type { Admin, Producer } from '../../src/client/api.ts'
 import type { EastGuardClient } from '../../src/client/client.ts'
 import { driven } from '../support/virtual-time.ts'
 import { testApart } from './isolated-test.ts'
-import { heapBytes, Living } from './soak-broker.ts'
+import { heapBytes, LoneBroker } from './soak-broker.ts'
 
 const TOPICS = Number(process.env['EASTGUARD_CHURN_TOPICS'] ?? 1500)
 const WAVE = 500
@@ -20,52 +20,52 @@ const HEAP_BYTES_NOISE = 2 * 1024 * 1024
 
 const PROMISE = 'topics that were created and deleted leave nothing on disk or in memory'
 
-await testApart(import.meta.url, PROMISE, async (tell) => {
-  const living = new Living(11, { walFileBytes: 256 * 1024, flushAgeMs: 50 })
-  await driven(living.world.clock, async () => {
-    await living.start()
-    const client = living.client()
+await testApart(import.meta.url, PROMISE, async (report) => {
+  const broker = new LoneBroker(11, { walFileBytes: 256 * 1024, flushAgeMs: 50 })
+  await driven(broker.cluster.world.clock, async () => {
+    await broker.cluster.start(0)
+    const client = broker.cluster.connect()
     const admin = client.admin()
     const producer = client.producer({ lingerMs: 1 })
     await admin.createTopic('stays', { policy: { partitions: 1 } })
     await producer.send({ topic: 'stays', value: 'here' })
     // Warm-up waves absorb one-time allocations.
-    await wave(living, client, producer, -2 * WAVE)
-    await wave(living, client, producer, -WAVE)
-    await living.pause(120_000)
-    const before = await standing(living, admin)
+    await wave(broker, client, producer, -2 * WAVE)
+    await wave(broker, client, producer, -WAVE)
+    await broker.cluster.sleep(120_000)
+    const before = await usageOf(broker, admin)
     const began = performance.now()
     for (let made = 0; made < TOPICS; made += WAVE) {
-      await wave(living, client, producer, made)
-      if ((made / WAVE) % 4 === 3) tell(`${made} topics: ${heapBytes()} B`)
+      await wave(broker, client, producer, made)
+      if ((made / WAVE) % 4 === 3) report(`${made} topics: ${heapBytes()} B`)
     }
     const seconds = (performance.now() - began) / 1000
     // Routes and time-outs of the last wave have had their time.
-    await living.pause(120_000)
-    const after = await standing(living, admin)
-    tell(`${TOPICS} topics in ${seconds.toFixed(1)} s`)
-    tell(`before ${JSON.stringify(before)}`)
-    tell(`after  ${JSON.stringify(after)}`)
+    await broker.cluster.sleep(120_000)
+    const after = await usageOf(broker, admin)
+    report(`${TOPICS} topics in ${seconds.toFixed(1)} s`)
+    report(`before ${JSON.stringify(before)}`)
+    report(`after  ${JSON.stringify(after)}`)
     assert.deepEqual(after.paths, before.paths)
     assert.equal(after.topics, 1)
     assert.equal(after.segments, 1)
     assert.equal(queryObjects(RangeReplica, { format: 'count' }), 1)
-    assert.ok(after.wal <= (living.settings.walFilesMax + 2) * living.settings.walFileBytes)
+    assert.ok(after.wal <= (broker.settings.walFilesMax + 2) * broker.settings.walFileBytes)
     // In use at most a few; of those released eight are kept.
-    assert.ok(after.journal <= 12 * living.settings.journalFileBytes)
+    assert.ok(after.journal <= 12 * broker.settings.journalFileBytes)
     // The simulated disk lies in memory too.
     const grown =
       after.heap - after.wal - after.journal - (before.heap - before.wal - before.journal)
     const most = HEAP_BYTES_NOISE + TOPICS * HEAP_BYTES_PER_TOPIC
     assert.ok(grown < most, `the heap grew by ${grown} bytes over ${TOPICS} topics`)
     await client.close()
-    await living.stop()
+    await broker.cluster.stop(0)
   })
-  assert.deepEqual(living.complaints, [])
+  assert.deepEqual(broker.complaints, [])
 })
 
 async function wave(
-  living: Living,
+  broker: LoneBroker,
   client: EastGuardClient,
   producer: Producer,
   first: number,
@@ -83,7 +83,7 @@ async function wave(
     }
     if (n % 50 === 0) await readAll(client, `topic-${n}`, records)
   })
-  await living.pause(200)
+  await broker.cluster.sleep(200)
   await eachOf(numbers, async (n) => {
     if (Math.abs(n % 5) === 2)
       await producer.send({ topic: `topic-${n}`, partition: 0, value: 'late' })
@@ -113,7 +113,7 @@ async function eachOf(
   await Promise.all(Array.from({ length: 50 }, worker))
 }
 
-interface Standing {
+interface Usage {
   readonly topics: number
   readonly segments: number
   readonly paths: readonly string[]
@@ -122,16 +122,16 @@ interface Standing {
   readonly heap: number
 }
 
-async function standing(living: Living, admin: Admin): Promise<Standing> {
+async function usageOf(broker: LoneBroker, admin: Admin): Promise<Usage> {
   const { topics, segments } = await admin.describeCluster()
-  const paths = living.disk.paths().filter((path) => !/^(wal|journal)\//.test(path))
-  const dirs = [...(await living.list('topics')), ...(await living.list('trash'))]
+  const paths = broker.disk.paths().filter((path) => !/^(wal|journal)\//.test(path))
+  const dirs = [...(await broker.list('topics')), ...(await broker.list('trash'))]
   return {
     topics,
     segments,
     paths: [...paths, ...dirs],
-    wal: living.below('wal').bytes,
-    journal: living.below('journal').bytes,
+    wal: broker.below('wal').bytes,
+    journal: broker.below('journal').bytes,
     heap: heapBytes(),
   }
 }

@@ -1,43 +1,30 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { DatagramSocket } from '../../src/ports/datagrams.ts'
-import type { Machine } from '../../src/sim/machine.ts'
-import { FaultInjector } from '../../src/sim/scenarios/cluster/faults.ts'
-import { Machines } from '../../src/sim/scenarios/cluster/machines.ts'
-import { Membership } from '../../src/sim/scenarios/cluster/membership.ts'
-import { clusterPlan } from '../../src/sim/scenarios/cluster/plan.ts'
-import type { Step } from '../../src/sim/scenarios/cluster/step.ts'
-import { simWorld, type World } from '../../src/sim/world.ts'
-import { settle } from '../support/virtual-time.ts'
+import { FaultInjector } from '../../src/sim/faults/injector.ts'
+import type { Fault } from '../../src/sim/faults/steps.ts'
+import { SMALL_FILES } from '../../src/sim/settings.ts'
+import { driven, settle } from '../support/virtual-time.ts'
+import type { TestContext } from './context.ts'
+import { testContext } from './context.ts'
 
 const HOSTS = ['b1', 'b2', 'b3'] as const
 
-interface Rig {
-  readonly world: World
+interface Rig extends TestContext {
   readonly faults: FaultInjector
-  readonly machines: readonly Machine[]
-  readonly lost: readonly number[]
-  readonly violations: readonly string[]
   readonly pass: (ms: number) => Promise<void>
   /** Pairs of brokers that can communicate within 30 ms, as `b1b2`. */
   readonly reached: () => Promise<string>
 }
 
 async function rig(): Promise<Rig> {
-  const world = simWorld(1)
-  const brokers = HOSTS.map(() => ({ clockRate: 1, clockStartMs: 0 }))
-  const violations: string[] = []
-  const watcher = { trace: () => {}, violation: (what: string) => void violations.push(what) }
-  const { all } = new Machines(world, { ...clusterPlan(1), brokers }, watcher)
-  const lost: number[] = []
-  const faults = new FaultInjector({
-    world,
-    machines: all,
-    membership: new Membership(world, all, 1, watcher),
-    hosts: HOSTS,
-    watcher,
-    onDiskLost: (broker) => lost.push(broker),
+  const context = testContext(1, {
+    brokers: 3,
+    expectsFatal: true,
+    settings: { ...SMALL_FILES, membership: undefined },
   })
+  const { world } = context
+  const faults = new FaultInjector(context)
   let heard: string[] = []
   const sockets: DatagramSocket[] = []
   for (const host of HOSTS) {
@@ -57,13 +44,13 @@ async function rig(): Promise<Rig> {
     await pass(30)
     return heard.sort().join(' ')
   }
-  return { world, faults, machines: all, lost, violations, pass, reached }
+  return { ...context, faults, pass, reached }
 }
 
 const ALL = 'b1b2 b1b3 b2b1 b2b3 b3b1 b3b2'
 
 test('an injected network fault affects only the chosen links and directions, until it expires', async () => {
-  const cases: readonly (readonly [Step, string])[] = [
+  const cases: readonly (readonly [Fault, string])[] = [
     [{ kind: 'partition', side: ['b1'], way: 'both', forMs: 100 }, 'b2b3 b3b2'],
     [{ kind: 'partition', side: ['b1'], way: 'out', forMs: 100 }, 'b2b1 b2b3 b3b1 b3b2'],
     [{ kind: 'partition', side: ['b1'], way: 'in', forMs: 100 }, 'b1b2 b1b3 b2b3 b3b2'],
@@ -95,13 +82,13 @@ test('an injected network fault affects only the chosen links and directions, un
     ],
   ]
   for (const [step, expected] of cases) {
-    const { faults, reached, pass } = await rig()
+    const { faults, reached, pass, counts } = await rig()
     assert.equal(await reached(), ALL)
     faults.take(step)
     assert.equal(await reached(), expected, JSON.stringify(step))
     await pass(300)
     assert.equal(await reached(), ALL, 'over')
-    assert.equal(faults.hits.get(step.kind), 1)
+    assert.equal(counts.get(step.kind), 1)
   }
 })
 
@@ -127,7 +114,8 @@ test('injected partitions heal independently, and clearing faults leaves a perma
 })
 
 test('the fault injector cuts power to several brokers, wipes and restores disks, and pauses', async () => {
-  const { world, faults, machines, lost, violations, pass } = await rig()
+  const { world, faults, cluster, counts, violations, pass } = await rig()
+  const { machines } = cluster
   const up = (): string => machines.map(({ ready }) => (ready ? 'up' : 'down')).join(' ')
   for (const machine of machines) machine.start()
   await pass(3000)
@@ -137,11 +125,9 @@ test('the fault injector cuts power to several brokers, wipes and restores disks
   faults.take({ kind: 'power-cut', brokers: [0, 2], keep: 'none', downMs: [10, 1000] })
   await pass(500)
   assert.equal(up(), 'up up down')
+  const { streams } = cluster.clientPorts()
   await assert.rejects(
-    driven(
-      world,
-      world.process('client').ports.streams.connect({ host: 'b3', port: 2921 }, { timeoutMs: 100 }),
-    ),
+    driven(world.clock, () => streams.connect({ host: 'b3', port: 2921 }, { timeoutMs: 100 })),
     /no answer/,
   )
   await pass(3000)
@@ -158,18 +144,11 @@ test('the fault injector cuts power to several brokers, wipes and restores disks
   faults.take({ kind: 'restore', broker: 1, downMs: 10 })
   await pass(3000)
   assert.equal(idOf(1), before[1], 'and the copy is the first again')
-  assert.deepEqual(lost, [1, 1])
+  assert.deepEqual([...faults.lacking], [1])
   faults.take({ kind: 'restore', broker: 0, downMs: 10 })
-  assert.deepEqual(lost, [1, 1], 'of this there is no copy')
+  assert.deepEqual([...faults.lacking], [1], 'of this there is no copy')
   faults.take({ kind: 'pause', broker: 0, forMs: 60_000, timersFirst: false })
   faults.take({ kind: 'pause', broker: 0, forMs: 5, timersFirst: false })
-  assert.equal(faults.hits.get('pause'), 1, 'one that is paused already is not paused again')
+  assert.equal(counts.get('pause'), 1, 'one that is paused already is not paused again')
   assert.deepEqual(violations, [])
 })
-
-async function driven<T>(world: World, promise: Promise<T>): Promise<T> {
-  const settled = promise.catch(() => undefined)
-  await world.clock.advance(1000, settle)
-  await settled
-  return promise
-}

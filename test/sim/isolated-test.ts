@@ -12,7 +12,7 @@ const DONE = ''
 export async function testApart(
   url: string,
   name: string,
-  body: (tell: (line: string) => void) => Promise<void>,
+  body: (report: (line: string) => void) => Promise<void>,
 ): Promise<void> {
   if (isMainThread) {
     void test(name, (t) => inThread(url, (line) => t.diagnostic(line)))
@@ -22,12 +22,12 @@ export async function testApart(
   parentPort?.postMessage(DONE)
 }
 
-function inThread(url: string, tell: (line: string) => void): Promise<void> {
+function inThread(url: string, report: (line: string) => void): Promise<void> {
   return new Promise((resolve, reject) => {
     const worker = new Worker(new URL(url))
     worker.on('message', (line: string) => {
       if (line === DONE) resolve()
-      else tell(line)
+      else report(line)
     })
     worker.on('error', reject)
     worker.on('exit', (code) => reject(new Error(`it ended with ${code}, and was not done`)))

@@ -6,68 +6,61 @@ import { test } from 'node:test'
 import { fromUtf8 } from '../../src/base/bytes.ts'
 import { FILE_LOSSES, loseFiles } from '../../src/sim/faults/lost-files.ts'
 import type { Machine } from '../../src/sim/machine.ts'
-import { Brokers } from '../../src/sim/scenarios/replication/brokers.ts'
 import { replicationPlan } from '../../src/sim/scenarios/replication/plan.ts'
-import { connect } from '../../src/sim/workloads/client-settings.ts'
-import { simWorld } from '../../src/sim/world.ts'
+import { replicationSettings } from '../../src/sim/scenarios/replication/scenario.ts'
 import { readInventory, writeInventory } from '../../src/storage/inventory/file.ts'
-import { settle } from '../support/virtual-time.ts'
+import { driven } from '../support/virtual-time.ts'
+import type { TestContext } from './context.ts'
+import { testContext } from './context.ts'
 
-const KILL = { keepUnsynced: true } as const
-const STAYS_DOWN_MS = 3_600_000
 const VALUES = Array.from({ length: 1000 }, (_, i) => `record ${i}`)
 const topic = 'orders'
 
-async function run(damage: (b: Machine) => void | Promise<void>) {
-  const world = simWorld(3)
-  const { clock } = world
-  const violations: string[] = []
-  const watcher = { trace: () => {}, violation: (what: string) => void violations.push(what) }
-  const brokers = new Brokers(world, replicationPlan(3), watcher)
-  const [a, b, c] = brokers.all as [Machine, Machine, Machine]
-  const client = connect('client', { ports: world.process('client').ports, brokers: 3 })
-  const finish = async <T>(work: Promise<T>): Promise<T> => {
-    let done = false
-    void Promise.allSettled([work]).then(() => {
-      done = true
-    })
-    await clock.runUntil(() => done, settle)
-    return work
-  }
-  for (const machine of brokers.all) machine.start()
-  await clock.advance(15_000, settle)
-  const policy = { partitions: 1, replicationFactor: 3, minInsyncReplicas: 2 }
-  await finish(client.admin().createTopic(topic, { policy }))
+function run(damage: (b: Machine) => void | Promise<void>) {
+  const plan = replicationPlan(3)
+  const context = testContext(3, {
+    brokers: 3,
+    settings: (broker) => replicationSettings(plan, broker),
+  })
+  return driven(context.world.clock, () => loseAndRead(context, damage))
+}
 
-  a.kill(KILL, STAYS_DOWN_MS, 'is killed')
-  await clock.advance(10_000, settle)
+async function loseAndRead(
+  { cluster, violations }: TestContext,
+  damage: Parameters<typeof run>[0],
+) {
+  const [a, b, c] = cluster.machines as [Machine, Machine, Machine]
+  const { client } = cluster
+  await cluster.startAll()
+  await cluster.sleep(5000)
+  const policy = { partitions: 1, replicationFactor: 3, minInsyncReplicas: 2 }
+  await client.admin().createTopic(topic, { policy })
+
+  a.kill()
+  await cluster.sleep(10_000)
   const producer = client.producer()
   for (let i = 0; i < VALUES.length; i += 100) {
-    await finish(
-      Promise.all(VALUES.slice(i, i + 100).map((value) => producer.send({ topic, value }))),
-    )
+    await Promise.all(VALUES.slice(i, i + 100).map((value) => producer.send({ topic, value })))
   }
   // B must learn that the last entry is committed, or it would keep that entry in its WAL.
-  await clock.advance(100, settle)
-  c.kill(KILL, STAYS_DOWN_MS, 'is killed')
-  await finish(b.stop(STAYS_DOWN_MS))
-  await finish(Promise.resolve(damage(b)))
+  await cluster.sleep(100)
+  c.kill()
+  await b.stop()
+  await damage(b)
 
   a.start()
   b.start()
-  await clock.advance(15_000, settle)
-  const { issues } = await finish(client.admin().describeCluster())
+  await cluster.sleep(15_000)
+  const { issues } = await client.admin().describeCluster()
   c.start()
-  await clock.advance(20_000, settle)
+  await cluster.sleep(20_000)
 
-  await finish(client.producer().send({ topic, value: 'afterwards' }))
+  await client.producer().send({ topic, value: 'afterwards' })
   const values: string[] = []
-  const read = async (): Promise<void> => {
-    for await (const { value } of client.consumer({ topic, stopAtEnd: true })) {
-      values.push(fromUtf8(value ?? new Uint8Array(0)))
-    }
+
+  for await (const { value } of client.consumer({ topic, stopAtEnd: true })) {
+    values.push(fromUtf8(value ?? new Uint8Array(0)))
   }
-  await finish(read())
   assert.deepEqual(violations, [])
   const quarantined = c.disk.paths().filter((path) => path.startsWith('quarantine/'))
   return {

@@ -7,13 +7,15 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { Command, InvalidArgumentError } from 'commander'
 import { wholeNumber } from '../../src/cli/commands/arguments.ts'
+import type { Plan } from '../../src/sim/scenarios/run.ts'
 import { shrink } from '../../src/sim/shrink.ts'
 import { secondsSince } from '../support/time.ts'
-import { type Plan, SCENARIOS, type Scenario } from './scenarios.ts'
+import type { ScenarioName } from './scenarios.ts'
+import { SCENARIOS } from './scenarios.ts'
 import { runSeeds } from './seeds.ts'
 
 interface Options {
-  readonly scenario: string
+  readonly scenario: ScenarioName
   readonly seed: number
   readonly count: number
   readonly workers?: number
@@ -25,10 +27,11 @@ interface Options {
 
 async function simulate(options: Options): Promise<number> {
   const { seed, count, keep, plan } = options
-  const { planOf } = scenarioOf(options)
-  if (plan !== undefined) return one(JSON.parse(readFileSync(plan, 'utf8')) as Plan, options)
-  if (keep !== undefined) return one(only(planOf(seed), keep), options)
-  if (count === 1) return one(planOf(seed), options)
+  const { planOf } = SCENARIOS[options.scenario]
+  if (plan !== undefined)
+    return runAndShrink(JSON.parse(readFileSync(plan, 'utf8')) as Plan, options)
+  if (keep !== undefined) return runAndShrink(only(planOf(seed), keep), options)
+  if (count === 1) return runAndShrink(planOf(seed), options)
   const began = performance.now()
   const every = Math.max(100, Math.floor(count / 20))
   const result = await runSeeds(options.scenario, seed, count, {
@@ -38,22 +41,22 @@ async function simulate(options: Options): Promise<number> {
     },
   })
   console.log(
-    `${result.seeds} seeds from ${seed}, ${secondsSince(began)} s: ${told(result.counts)}`,
+    `${result.seeds} seeds from ${seed}, ${secondsSince(began)} s: ${summaryOf(result.counts)}`,
   )
   if (result.failed === undefined) return 0
   console.log(`seed ${result.failed}: ${result.violation}`)
-  return one(planOf(result.failed), options)
+  return runAndShrink(planOf(result.failed), options)
 }
 
 /** One run of one plan; a failure is shortened and explained. */
-async function one(plan: Plan, options: Options): Promise<number> {
-  const { trace, save, scenario } = options
-  const { run } = scenarioOf(options)
-  const { story, violations, counts } = await run(plan)
-  if (trace) console.log(story.join('\n'))
+async function runAndShrink(plan: Plan, options: Options): Promise<number> {
+  const { save, scenario } = options
+  const { run } = SCENARIOS[options.scenario]
+  const { trace, violations, counts } = await run(plan)
+  if (options.trace) console.log(trace.join('\n'))
   if (violations.length === 0) {
     if (save !== undefined) writeFileSync(save, `${JSON.stringify(plan, undefined, 2)}\n`)
-    console.log(`seed ${plan.seed}: 0 violations: ${told(counts)}`)
+    console.log(`seed ${plan.seed}: 0 violations: ${summaryOf(counts)}`)
     return 0
   }
   console.log(`seed ${plan.seed}: ${violations[0]}`)
@@ -64,7 +67,7 @@ async function one(plan: Plan, options: Options): Promise<number> {
   const short = only(plan, kept)
   const shortened = await run(short)
   console.log(`shortened from ${plan.steps.length} to ${kept.length} steps:`)
-  console.log(shortened.story.join('\n'))
+  console.log(shortened.trace.join('\n'))
   for (const violation of shortened.violations.slice(0, 20)) console.log(`violated: ${violation}`)
   if (save !== undefined) writeFileSync(save, `${JSON.stringify(short, undefined, 2)}\n`)
   const steps = kept.length === 0 ? 'none' : kept.join(',')
@@ -73,11 +76,7 @@ async function one(plan: Plan, options: Options): Promise<number> {
   return 1
 }
 
-function scenarioOf({ scenario }: Options): Scenario {
-  return SCENARIOS[scenario] as Scenario
-}
-
-function told(counts: Readonly<Record<string, number>>): string {
+function summaryOf(counts: Readonly<Record<string, number>>): string {
   return Object.entries(counts)
     .map(([name, number]) => `${Math.round(number)} ${name}`)
     .join(', ')
@@ -104,7 +103,7 @@ const command = new Command('sim')
   .option('--keep <steps>', 'only these steps of the plan, as 3,17,22', (text) =>
     text === 'none' ? [] : text.split(',').map(wholeNumber(0)),
   )
-  .option('--trace', 'tell the story of the run', false)
+  .option('--trace', 'print the events of the run', false)
   .option('--save <file>', 'keep the shortened plan')
   .option('--plan <file>', 'run a plan that was kept')
   .allowExcessArguments(false)

@@ -45,7 +45,7 @@ function viewOf(role: ShardView['role'], term: number, voters: readonly NodeId[]
 
 interface Rig {
   readonly parts: [Part, Part]
-  readonly look: () => readonly string[]
+  readonly check: () => readonly string[]
 }
 
 /** Two brokers with one shard. */
@@ -61,62 +61,62 @@ function rig(): Rig {
   }))
   const watcher = { trace: () => {}, violation: (what: string) => void violations.push(what) }
   const copies = new MetadataChecker(machines, watcher)
-  const look = (): readonly string[] => {
+  const check = (): readonly string[] => {
     copies.check()
     return violations.splice(0)
   }
-  return { parts, look }
+  return { parts, check }
 }
 
 test('the metadata checker reports replicas that differ at one index, even if one has advanced', () => {
-  const { parts, look } = rig()
+  const { parts, check } = rig()
   const [one, other] = parts
   one.stateMachine.state.appliedIndex = 5
-  assert.deepEqual(look(), [])
+  assert.deepEqual(check(), [])
   one.stateMachine.state.appliedIndex = 6
   one.stateMachine.state.nextProducerId = 1000
-  assert.deepEqual(look(), [])
+  assert.deepEqual(check(), [])
   other.stateMachine.state.appliedIndex = 5
-  assert.deepEqual(look(), [])
+  assert.deepEqual(check(), [])
   other.stateMachine.state.appliedIndex = 6
-  assert.match(look()[0] ?? '', /b2: its copy of shard 0 at 6 differs from another broker's/)
+  assert.match(check()[0] ?? '', /b2: its copy of shard 0 at 6 differs from another broker's/)
 })
 
 test('the metadata checker reports an applied index that decreases, except after a restart', () => {
-  const { parts, look } = rig()
+  const { parts, check } = rig()
   parts[0].stateMachine.state.appliedIndex = 5
-  assert.deepEqual(look(), [])
+  assert.deepEqual(check(), [])
   parts[0] = started()
   parts[0].stateMachine.state.appliedIndex = 4
-  assert.deepEqual(look(), [])
+  assert.deepEqual(check(), [])
   parts[0].stateMachine.state.appliedIndex = 3
-  assert.match(look()[0] ?? '', /fell from 4 to 3/)
+  assert.match(check()[0] ?? '', /fell from 4 to 3/)
 })
 
 test('the metadata checker reports two leaders in a term, and a leader that reverts its term', () => {
-  const { parts, look } = rig()
+  const { parts, check } = rig()
   const [one, other] = parts
   one.view = viewOf('leader', 4, NODES)
   other.view = viewOf('follower', 4, NODES)
-  assert.deepEqual(look(), [])
+  assert.deepEqual(check(), [])
   other.view = viewOf('leader', 4, NODES)
-  assert.match(look()[0] ?? '', /b2 leads shard 0 in term 4, as another did/)
+  assert.match(check()[0] ?? '', /b2 leads shard 0 in term 4, as another did/)
   other.view = () => undefined
   parts[0] = started()
   parts[0].view = viewOf('follower', 3, NODES)
-  assert.match(look()[0] ?? '', /b1 is in term 3 of shard 0, after it led in 4/)
+  assert.match(check()[0] ?? '', /b1 is in term 3 of shard 0, after it led in 4/)
 })
 
 test('the metadata checker lets a leader without followers revert to an older term', () => {
-  const { parts, look } = rig()
+  const { parts, check } = rig()
   parts[0].view = viewOf('leader', 4, NODES.slice(0, 1))
-  assert.deepEqual(look(), [])
+  assert.deepEqual(check(), [])
   parts[0].view = viewOf('follower', 3, NODES.slice(0, 1))
-  assert.deepEqual(look(), [])
+  assert.deepEqual(check(), [])
 })
 
 test('the metadata checker reports conflicting committed entries and a proposal committed twice', () => {
-  const { parts, look } = rig()
+  const { parts, check } = rig()
   const [one, other] = parts
   const entry = (index: number, id: string): Entry => ({
     index,
@@ -128,9 +128,9 @@ test('the metadata checker reports conflicting committed entries and a proposal 
   }
   one.committed = holds(entry(1, 'x'), entry(2, 'y'))
   other.committed = holds(entry(1, 'x'))
-  assert.deepEqual(look(), [])
+  assert.deepEqual(check(), [])
   other.committed = holds(entry(1, 'x'), entry(2, 'z'))
-  assert.match(look()[0] ?? '', /b2 committed a conflicting entry in shard 0 at 2: command z/)
+  assert.match(check()[0] ?? '', /b2 committed a conflicting entry in shard 0 at 2: command z/)
   one.committed = holds(entry(1, 'x'), entry(2, 'y'), entry(3, 'x'))
-  assert.match(look()[0] ?? '', /proposal x was committed twice, at 1 and 3/)
+  assert.match(check()[0] ?? '', /proposal x was committed twice, at 1 and 3/)
 })

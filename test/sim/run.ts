@@ -1,14 +1,8 @@
 // Runs simulations in this process. An uncaught error in a broker or client counts as a violation,
 // because it would end a real process.
 
-import type { StoragePlan } from '../../src/sim/scenarios/storage/plan.ts'
-import { type Outcome, runStorage } from '../../src/sim/scenarios/storage/scenario.ts'
 import type { Loop } from '../../src/sim/simulation.ts'
 import { repeat } from '../support/virtual-time.ts'
-
-export function run(plan: StoragePlan): Promise<Outcome> {
-  return watched((loop) => runStorage(plan, loop))
-}
 
 export async function watched<T>(body: (loop: Loop) => Promise<T>): Promise<T> {
   const uncaught: Error[] = []

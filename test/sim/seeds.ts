@@ -2,6 +2,8 @@
 
 import { availableParallelism } from 'node:os'
 import { Worker } from 'node:worker_threads'
+import type { Plan } from '../../src/sim/scenarios/run.ts'
+import type { ScenarioName } from './scenarios.ts'
 import type { SeedsReport, SeedsTask } from './worker.ts'
 
 export interface SeedsResult {
@@ -19,7 +21,8 @@ export interface SeedsResult {
 export interface SeedsOptions {
   /** Called now and then with the number of seeds done. */
   readonly progress?: (done: number) => void
-  readonly runs?: SeedsTask['runs']
+  /** Gives each number a plan of its own. */
+  readonly planOf?: (seed: number) => Plan | undefined
   /** Default: as many as processors. */
   readonly workers?: number | undefined
 }
@@ -37,12 +40,12 @@ const WORKER = {
 const idle: Worker[] = []
 
 export async function runSeeds(
-  scenario: string,
+  scenario: ScenarioName,
   first: number,
   count: number,
   options: SeedsOptions = {},
 ): Promise<SeedsResult> {
-  const { progress = () => {}, runs = 'seeds' } = options
+  const { progress = () => {}, planOf } = options
   const counts: Record<string, number> = {}
   const digests = new Map<number, string>()
   let failed: number | undefined
@@ -64,7 +67,8 @@ export async function runSeeds(
     worker.ref()
     while (next < first + count && failed === undefined) {
       try {
-        take(await ask(worker, { scenario, runs, seed: next++ }))
+        const seed = next++
+        take(await ask(worker, { scenario, seed, plan: planOf?.(seed) }))
       } catch (error) {
         next = Number.POSITIVE_INFINITY
         throw error

@@ -4,36 +4,25 @@
 import { getHeapCodeStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { REPLICATION_DEFAULTS } from '../../src/broker/common/options.ts'
-import type { ClientOptions } from '../../src/client/api.ts'
-import { EastGuardClient } from '../../src/client/client.ts'
-import { POLICY_DEFAULTS } from '../../src/model/topic/policy.ts'
-import { startServer } from '../../src/server/server.ts'
-import type { RunningBroker, ServerSettings } from '../../src/server/types.ts'
+import type { ServerSettings } from '../../src/server/types.ts'
+import type { Settings } from '../../src/sim/cluster.ts'
+import { Cluster } from '../../src/sim/cluster.ts'
 import type { SimDisk } from '../../src/sim/ports/disk.ts'
-import type { SimProcess } from '../../src/sim/process.ts'
-import { LISTENER_SETTINGS } from '../../src/sim/settings.ts'
-import { simWorld, type World } from '../../src/sim/world.ts'
+import { simWorld } from '../../src/sim/world.ts'
 
-const HOST = 'broker'
-const PORT = 2921
 const HOUR_MS = 3_600_000
 
+type FileSizes = Pick<ServerSettings, 'walFilesMax' | 'walFileBytes' | 'journalFileBytes'>
+
 /** Small, so that little work turns every file over many times. */
-const SETTINGS: ServerSettings = {
-  host: HOST,
-  advertiseHost: HOST,
-  clientPort: PORT,
-  dataPort: 2923,
-  httpPort: 2924,
-  displayName: 'long-lived',
-  hostLabel: HOST,
-  defaultReplicationFactor: 1,
-  defaultPolicy: () => ({ ...POLICY_DEFAULTS, replicationFactor: 1, minInsyncReplicas: 1 }),
+const SETTINGS: Settings & FileSizes = {
+  membership: undefined,
+  packSegmentsMin: undefined,
   retentionCheckMs: 60_000,
   producerIdExpiryMs: 24 * HOUR_MS,
   drainTimeoutMs: 1000,
   journalFileBytes: 128 * 1024,
-  metadataShards: 4,
+
   metadataTiming: { electionTimeoutMs: 10_000, heartbeatMs: 5000, timeoutMs: 20_000 },
   walFileBytes: 64 * 1024,
   walFilesMax: 3,
@@ -42,72 +31,44 @@ const SETTINGS: ServerSettings = {
   blockBytes: 16 * 1024,
   flushAgeMs: 10_000,
   reserveBytes: 1024 * 1024,
-  ...REPLICATION_DEFAULTS,
   leaseSyncMs: 5000,
   segmentTiming: {
     ...REPLICATION_DEFAULTS.segmentTiming,
     leaseTtlMs: 60_000,
     leaseGraceMs: 66_000,
   },
-  ...LISTENER_SETTINGS,
 }
 
-export class Living {
-  readonly world: World
-  readonly disk: SimDisk
-  readonly settings: ServerSettings
-  private life: SimProcess | undefined
-  private running: RunningBroker | undefined
-  /** Unexpected log messages from the broker. */
+export class LoneBroker {
+  readonly cluster: Cluster
+  readonly settings: FileSizes
+  /** Violations, and the broker's warnings and errors. */
   readonly complaints: string[] = []
 
-  constructor(seed: number, settings: Partial<ServerSettings> = {}) {
-    this.world = simWorld(seed)
-    this.disk = this.world.disk({ latencyMs: 1 })
-    this.settings = { ...SETTINGS, ...settings }
-  }
-
-  async start(): Promise<void> {
-    const life = this.world.process(HOST, this.disk, ({ level, message, fields }) => {
-      if (level === 'warn' || level === 'error') {
-        const { err } = fields
-        this.complaints.push(
-          `${level}: ${message}${err instanceof Error ? `: ${err.message}` : ''}`,
-        )
-      }
-    })
-    this.life = life
-    this.running = await startServer({
-      ports: { ...life.ports, disk: life.disk },
-      settings: this.settings,
-      version: '0.0.0',
-      hooks: { onFatal: (error) => this.complaints.push(`fatal: ${error.message}`) },
-    })
-  }
-
-  /** The machine loses its power, and what was not synced. */
-  cutPower(): void {
-    this.life?.kill({ keepUnsynced: false })
-    this.life = undefined
-    this.running = undefined
-  }
-
-  async stop(): Promise<void> {
-    await this.running?.stop()
-    this.running = undefined
-  }
-
-  client(options: Omit<ClientOptions, 'seeds'> = {}): EastGuardClient {
-    return new EastGuardClient(
-      { ...options, seeds: [`${HOST}:${PORT}`] },
-      this.world.process('client').ports,
+  constructor(seed: number, settings: Partial<FileSizes & Settings> = {}) {
+    const violation = (what: string): void => void this.complaints.push(what)
+    const merged = { ...SETTINGS, ...settings }
+    this.settings = merged
+    this.cluster = new Cluster(
+      simWorld(seed),
+      { trace: () => {}, violation },
+      {
+        brokers: 1,
+        settings: merged,
+        onLog: ({ level, message }) => {
+          if (level === 'warn' || level === 'error') violation(`${level}: ${message}`)
+        },
+      },
     )
   }
 
-  pause(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.world.clock.after(ms, resolve)
-    })
+  get disk(): SimDisk {
+    return this.cluster.machine().disk
+  }
+
+  async restartAfterPowerCut(): Promise<void> {
+    this.cluster.machine().kill({ keepUnsynced: false })
+    await this.cluster.start(0)
   }
 
   /** Count and total size of the files under `folder`. */

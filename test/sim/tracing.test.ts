@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as openTelemetry from '@opentelemetry/api'
 import { CAPABILITIES } from '../../src/broker/capabilities.ts'
-import { login, PASSWORD } from '../integration/auth/support.ts'
+import { login, PASSWORD } from '../support/access.ts'
 import { numbers } from '../support/groups/records.ts'
 import { CollectedTelemetry } from '../support/telemetry.ts'
 import { slowRun } from './slow-brokers/run.ts'
@@ -40,16 +40,16 @@ test('traces hold through a split, a fail-over, compaction and retention, on fou
     await admin.splitRange('in', 0)
     await write(2)
     const leader = run.replicasOf('in')[0] ?? assert.fail()
-    run.kill(leader)
+    run.cluster.kill(leader)
     await write(3)
-    await run.restart(leader)
+    await run.start(leader)
     await write(ROUNDS)
     await admin.compactTopic('in')
     assert.equal(new Set(traces.values()).size, ROUNDS * KEYS)
 
     await admin.alterTopic('out', { segmentMs: 1000, retentionMs: 5000 })
     await run.client.producer().send({ topic: 'out', value: 'expired' })
-    await run.wait(70_000)
+    await run.cluster.sleep(70_000)
     await admin.alterTopic('out', { retentionMs: 3_600_000 })
     const input = { group: 'copy', topic: 'in', stopAtEnd: true }
     await client

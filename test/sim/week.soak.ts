@@ -7,7 +7,7 @@ import assert from 'node:assert/strict'
 import type { Admin, Producer } from '../../src/client/api.ts'
 import { driven } from '../support/virtual-time.ts'
 import { testApart } from './isolated-test.ts'
-import { heapBytes, Living } from './soak-broker.ts'
+import { heapBytes, LoneBroker } from './soak-broker.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
@@ -29,9 +29,9 @@ interface Sample {
 const PROMISE =
   'WAL, journal, files and memory stay bounded over a week with one busy and one idle topic'
 
-await testApart(import.meta.url, PROMISE, async (tell) => {
-  const living = new Living(7)
-  const { clock } = living.world
+await testApart(import.meta.url, PROMISE, async (report) => {
+  const broker = new LoneBroker(7)
+  const { clock } = broker.cluster.world
   const samples: Sample[] = []
   /** When each offset of the busy topic was acknowledged. */
   const busyAt: number[] = []
@@ -41,10 +41,10 @@ await testApart(import.meta.url, PROMISE, async (tell) => {
     const { segments } = await admin.describeCluster()
     samples.push({
       hour,
-      wal: living.below('wal'),
-      journal: living.below('journal'),
-      topics: living.below('topics'),
-      stagedBytes: living.below('staged').bytes,
+      wal: broker.below('wal'),
+      journal: broker.below('journal'),
+      topics: broker.below('topics'),
+      stagedBytes: broker.below('staged').bytes,
       segments,
       heap: hour % 24 === 0 ? heapBytes() : 0,
     })
@@ -58,13 +58,13 @@ await testApart(import.meta.url, PROMISE, async (tell) => {
       const { offset } = await producer.send({ topic: 'busy', partition: 0, value })
       assert.equal(offset, busyAt.length)
       busyAt.push(clock.monotonic())
-      await living.pause(EVERY_MS - (clock.monotonic() - began))
+      await broker.cluster.sleep(EVERY_MS - (clock.monotonic() - began))
     }
   }
 
   await driven(clock, async () => {
-    await living.start()
-    const client = living.client()
+    await broker.cluster.start(0)
+    const client = broker.cluster.connect()
     const admin = client.admin()
     await admin.createTopic('busy', {
       policy: { partitions: 1, segmentMs: HOUR_MS, retentionMs: RETENTION_MS },
@@ -77,8 +77,7 @@ await testApart(import.meta.url, PROMISE, async (tell) => {
       assert.equal(offset, idle++)
       // Crash occasionally, so that leaks caused by restarts accumulate too.
       if (day === 2 || day === 4) {
-        living.cutPower()
-        await living.start()
+        await broker.restartAfterPowerCut()
       }
       for (let h = 0; h < 24; h++) {
         await hour(producer)
@@ -88,26 +87,25 @@ await testApart(import.meta.url, PROMISE, async (tell) => {
     await client.close()
     for (const restarted of [false, true]) {
       if (restarted) {
-        living.cutPower()
-        await living.start()
+        await broker.restartAfterPowerCut()
       }
-      await readsAll(living, busyAt, idle)
+      await readsAll(broker, busyAt, idle)
     }
-    await living.stop()
+    await broker.cluster.stop(0)
   })
 
-  const { walFilesMax, walFileBytes, journalFileBytes } = living.settings
+  const { walFilesMax, walFileBytes, journalFileBytes } = broker.settings
   const most = (what: (one: Sample) => number): number => Math.max(...samples.map(what))
   const settled = samples.filter(({ hour }) => hour > 26)
   const least = (what: (one: Sample) => number): number => Math.min(...settled.map(what))
-  tell(`${busyAt.length} batches, ${living.disk.operations} disk operations`)
-  for (const one of samples) if (one.heap > 0) tell(JSON.stringify(one))
-  tell(
+  report(`${busyAt.length} batches, ${broker.disk.operations} disk operations`)
+  for (const one of samples) if (one.heap > 0) report(JSON.stringify(one))
+  report(
     `most: WAL ${most((s) => s.wal.files)} files ${most((s) => s.wal.bytes)} B, journal ` +
       `${most((s) => s.journal.files)} files ${most((s) => s.journal.bytes)} B, segments ` +
       `${most((s) => s.segments)}, files of topics ${most((s) => s.topics.files)}, staged bytes ${most((s) => s.stagedBytes)}`,
   )
-  assert.deepEqual(living.complaints, [])
+  assert.deepEqual(broker.complaints, [])
   // In use, what a rotation under way adds, and a spare.
   assert.ok(most((s) => s.wal.files) <= walFilesMax + 2)
   assert.ok(most((s) => s.wal.bytes) <= (walFilesMax + 2) * walFileBytes)
@@ -121,14 +119,18 @@ await testApart(import.meta.url, PROMISE, async (tell) => {
   const grown = middle(heaps.slice(-3)) - middle(heaps.slice(0, 3))
   assert.ok(grown < 1.5 * 1024 * 1024, `the heap grew by ${grown} bytes in three days`)
   assert.deepEqual(
-    living.disk.paths().filter((path) => /^(damaged|trash\/)|\.(cut|salvage|tmp)$/.test(path)),
+    broker.disk.paths().filter((path) => /^(damaged|trash\/)|\.(cut|salvage|tmp)$/.test(path)),
     [],
   )
 })
 
 /** Reads the whole idle topic and the retained part of the busy one. */
-async function readsAll(living: Living, busyAt: readonly number[], idle: number): Promise<void> {
-  await using client = living.client()
+async function readsAll(
+  broker: LoneBroker,
+  busyAt: readonly number[],
+  idle: number,
+): Promise<void> {
+  await using client = broker.cluster.connect()
   let next = 0
   for await (const record of client.consumer({ topic: 'idle', stopAtEnd: true })) {
     assert.equal(record.offset, next)
@@ -137,7 +139,7 @@ async function readsAll(living: Living, busyAt: readonly number[], idle: number)
   assert.equal(next, idle)
   const [first] = await client.admin().listOffsets('busy', 'earliest')
   assert.ok(first !== undefined)
-  const kept = busyAt.findIndex((at) => at > living.world.clock.monotonic() - RETENTION_MS)
+  const kept = busyAt.findIndex((at) => at > broker.cluster.world.clock.monotonic() - RETENTION_MS)
   assert.ok(first.offset > 0 && first.offset <= kept, `${first.offset} of ${kept}`)
   next = first.offset
   for await (const record of client.consumer({ topic: 'busy', stopAtEnd: true })) {

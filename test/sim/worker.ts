@@ -2,18 +2,19 @@
 
 import { constants, getPriority, setPriority } from 'node:os'
 import { parentPort } from 'node:worker_threads'
+import type { Plan, RunReport } from '../../src/sim/scenarios/run.ts'
 import { SOAK } from '../support/seed-count.ts'
-import { crashPlan } from './crash-points.ts'
-import { digestOf, type Plan, SCENARIOS, type Scenario, type Told } from './scenarios.ts'
+import type { ScenarioName } from './scenarios.ts'
+import { digestOf, SCENARIOS } from './scenarios.ts'
 
 export interface SeedsTask {
-  readonly scenario: string
-  /** What a number means: a seed, a crash point of the storage scenario's fixed workload, or this plan. */
-  readonly runs: 'seeds' | 'crash points' | Plan
+  readonly scenario: ScenarioName
+  /** Replaces the plan of the seed. */
+  readonly plan: Plan | undefined
   readonly seed: number
 }
 
-export interface SeedsReport extends Pick<Told, 'counts'> {
+export interface SeedsReport extends Pick<RunReport, 'counts'> {
   readonly seed: number
   readonly violation: string | undefined
   /** Digest of the trace. */
@@ -25,14 +26,13 @@ Error.stackTraceLimit = 0
 // A soak keeps every core busy, and the real brokers running beside it have deadlines.
 if (SOAK) setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL))
 
-async function told({ scenario, runs, seed }: SeedsTask): Promise<SeedsReport> {
-  const { planOf, run } = SCENARIOS[scenario] as Scenario
-  const plan = runs === 'seeds' ? planOf(seed) : runs === 'crash points' ? crashPlan(seed) : runs
-  const { violations, story, counts } = await run(plan)
-  return { seed, counts, violation: violations[0], digest: digestOf(story) }
+async function reportOf({ scenario, plan, seed }: SeedsTask): Promise<SeedsReport> {
+  const { planOf, run } = SCENARIOS[scenario]
+  const { violations, trace, counts } = await run(plan ?? planOf(seed))
+  return { seed, counts, violation: violations[0], digest: digestOf(trace) }
 }
 
 parentPort?.on('message', (task: SeedsTask) => {
   // A rejection ends the worker and is reported to the parent.
-  void told(task).then((report) => parentPort?.postMessage(report))
+  void reportOf(task).then((report) => parentPort?.postMessage(report))
 })

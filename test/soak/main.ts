@@ -45,12 +45,20 @@ function select(jobs: readonly Job[]): Job[] {
   return selected
 }
 
+/** The file of the scenarios would take hours, so each scenario is a job. */
+function jobsOf(name: string): Job[] {
+  const filters =
+    name === 'sim/scenarios.test.ts'
+      ? Object.keys(SCENARIOS).map((each) => [`--test-name-pattern=^${each}:`])
+      : [[]]
+  return filters.map((filter) => ['--test-reporter=spec', ...filter, compiled(name)])
+}
+
 const noNamespaces = sandboxUnavailable()
 const tests = select(
-  [...filesEndingIn('.soak.ts'), ...filesEndingIn('.test.ts').filter(isShortened)].map((name) => [
-    '--test-reporter=spec',
-    compiled(name),
-  ]),
+  [...filesEndingIn('.soak.ts'), ...filesEndingIn('.test.ts').filter(isShortened)].flatMap(
+    jobsOf,
+  ),
 )
 const torture = select([
   ...Object.entries({ records: 10, metadata: 5, grow: 1, replicated: 1 }).map(([name, rounds]) => [

@@ -8,9 +8,12 @@
 // - Copies of an entry on different brokers are identical.
 
 import { utf8 } from '../../base/bytes.ts'
+import type { Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Machine, Watcher } from '../machine.ts'
-import { lastEntry, type SegmentFiles, segmentFiles, unsyncedEntries } from './segment-files.ts'
+import type { Context } from '../context.ts'
+import type { Machine } from '../machine.ts'
+import { exempt } from './exemptions.ts'
+import { lastEntry, segmentFiles, unsyncedEntries } from './segment-files.ts'
 
 /**
  * Sampling intervals: a disk scan costs as much as hundreds of records. Records acknowledged by a
@@ -21,34 +24,38 @@ const CHECK_EVERY = { acknowledged: 25, 'acknowledged by a seal': 4, read: 500 }
 /** A minimum number of copies, or sets of nodes of which one set must all have a copy. */
 export type RequiredCopies = number | readonly (readonly NodeId[])[]
 
-export interface DiskCheckerOptions {
-  readonly machines: readonly Machine[]
-  readonly watcher: Watcher
-  /** Whether the broker's data may be missing or corrupt. */
-  readonly mayLack: (broker: number) => boolean
-  /** Whether the broker's files may be corrupt. */
-  readonly mayBeWrong: (broker: number) => boolean
-}
+/** The brokers whose data may be missing, and those whose files may also be corrupt. */
+type Damage = Readonly<Record<'lacking' | 'corrupted', ReadonlySet<number>>>
 
 export class DiskChecker {
-  /** Number of durability checks performed. */
-  looks = 0
-  private readonly options: DiskCheckerOptions
-  private readonly told = { acknowledged: 0, 'acknowledged by a seal': 0, read: 0 }
+  private readonly context: Context
+  private readonly machines: readonly Machine[]
+  private readonly damage: Damage
+  private readonly reported = { acknowledged: 0, 'acknowledged by a seal': 0, read: 0 }
 
-  constructor(options: DiskCheckerOptions) {
-    this.options = options
+  constructor(context: Context, damage: Damage) {
+    this.context = context
+    this.machines = context.cluster.machines
+    this.damage = damage
+  }
+
+  private mayLack(broker: number): boolean {
+    return this.damage.lacking.has(broker) && exempt('damaged-disk')
+  }
+
+  private mayBeWrong(broker: number): boolean {
+    return this.damage.corrupted.has(broker) && exempt('damaged-disk')
   }
 
   /** Checks that a sampled record is durable. `nameOf` returns its RecordChecker name. */
   mustHave(nameOf: () => string, due: () => RequiredCopies, how: keyof typeof CHECK_EVERY): void {
-    if (this.told[how]++ % CHECK_EVERY[how] !== 0) return
-    this.looks++
+    if (this.reported[how]++ % CHECK_EVERY[how] !== 0 && exempt('sampled-durability')) return
+    this.context.count('durability checks')
     const name = nameOf()
     const wanted = Buffer.from(utf8(`${name}\n`))
-    const { machines, mayLack, watcher } = this.options
+    const { machines } = this
     const holds = ({ disk }: Machine, broker: number): boolean =>
-      mayLack(broker) || has(disk, wanted)
+      this.mayLack(broker) || has(disk, wanted)
     const must = due()
     // Stop scanning disks as soon as the requirement is met.
     let found = 0
@@ -72,27 +79,29 @@ export class DiskChecker {
       typeof must === 'number'
         ? `${must} copies`
         : `copies on ${must.map(lacking).join(', or ')} too`
-    watcher.violation(`${name} is ${how} and needs ${required}, but is durable only on: ${where}`)
+    this.context.violation(
+      `${name} is ${how} and needs ${required}, but is durable only on: ${where}`,
+    )
   }
 
   /** After a replica is dropped, checks that the nodes in `left` have entry `end - 1`. */
   mustRemain(key: string, end: number, wanted: number, left: readonly NodeId[]): void {
-    const { machines, mayBeWrong, mayLack, watcher } = this.options
+    const { machines } = this
     const last = lastEntry(
-      machines.filter((_, broker) => !mayBeWrong(broker)).map(({ disk }) => disk),
+      machines.filter((_, broker) => !this.mayBeWrong(broker)).map(({ disk }) => disk),
       key,
       end,
     )
     if (last === undefined) return
-    this.looks++
+    this.context.count('durability checks')
     const lacking = machines.filter(({ disk, nodeId, ready }, broker) => {
       if (nodeId === undefined || !left.includes(nodeId) || !ready) return false
-      return !mayLack(broker) && !has(disk, last)
+      return !this.mayLack(broker) && !has(disk, last)
     })
     const holders = left.length - lacking.length
     if (holders >= Math.min(wanted, left.length)) return
     const names = lacking.map(({ host }) => host).join(' ')
-    watcher.violation(
+    this.context.violation(
       `a replica of ${key} is dropped, but remaining replicas ${names} lack entry ${end - 1}`,
     )
   }
@@ -102,24 +111,24 @@ export class DiskChecker {
    * readable after a process restart, so recovery could mistake them for durable.
    */
   mustKeep(): void {
-    const { machines, watcher } = this.options
+    const { machines } = this
     for (const { disk, host, ready } of machines) {
       if (!ready) continue
       for (const { segment, entry, batch } of unsyncedEntries(disk)) {
         if (has(disk, batch)) continue
-        watcher.violation(`${host} has entry ${entry} of ${segment}, but it is not durable`)
+        this.context.violation(`${host} has entry ${entry} of ${segment}, but it is not durable`)
         return
       }
     }
   }
 
-  /** Compares entries across uncorrupted brokers. Returns every broker's entries. */
-  compare(): readonly SegmentFiles[] {
-    const { machines, mayBeWrong, watcher } = this.options
+  /** Compares entries across uncorrupted brokers. */
+  compare(): void {
+    const { machines } = this
     const all = machines.map(({ disk }) => segmentFiles(disk))
     const expected = new Map<string, Map<number, { bytes: Uint8Array; host: string }>>()
     for (const [broker, files] of all.entries()) {
-      if (mayBeWrong(broker)) continue
+      if (this.mayBeWrong(broker)) continue
       const host = machines[broker]?.host ?? ''
       for (const [segment, entries] of files) {
         const known =
@@ -129,12 +138,32 @@ export class DiskChecker {
           const other = known.get(entry)
           if (other === undefined) known.set(entry, { bytes, host })
           else if (Buffer.compare(other.bytes, bytes) !== 0) {
-            watcher.violation(`entry ${entry} of ${segment}: ${other.host} and ${host} differ`)
+            this.context.violation(`entry ${entry} of ${segment}: ${other.host} and ${host} differ`)
           }
         }
       }
     }
-    return all
+  }
+
+  /** After a graceful stop, each broker has exactly the entries of its sealed segments. */
+  mustBeComplete(topics: readonly Topic[]): void {
+    for (const [broker, { nodeId, host, disk }] of this.machines.entries()) {
+      if (nodeId === undefined || this.mayBeWrong(broker)) continue
+      const files = segmentFiles(disk)
+      for (const { topicId, ranges } of topics) {
+        for (const { range, segments } of ranges) {
+          for (const { segment, state, replicas, endEntry = 0 } of segments) {
+            if (state !== 'sealed' || !replicas.includes(nodeId)) continue
+            const key = `${topicId}/${range}/${segment}`
+            const entries = [...(files.get(key)?.keys() ?? [])]
+            if (entries.length !== endEntry || entries.some((entry) => entry >= endEntry))
+              this.context.violation(
+                `${host} has the entries [${entries.join()}] of ${key}, which ended at ${endEntry}`,
+              )
+          }
+        }
+      }
+    }
   }
 }
 

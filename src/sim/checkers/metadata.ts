@@ -13,6 +13,7 @@ import { encodeSnapshot } from '../../core/metadata/snapshot.ts'
 import type { Entry, ProposalId } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Machine, Watcher } from '../machine.ts'
+import { exempt } from './exemptions.ts'
 
 type Part = Pick<
   NonNullable<Machine['shards']>,
@@ -26,7 +27,7 @@ export interface CheckedMachine extends Pick<Machine, 'host' | 'nodeId'> {
 /** The last applied index and log index checked, per shard and boot. */
 interface Seen {
   applied: number
-  looked: number
+  checked: number
 }
 
 /** Everything observed so far about one shard. */
@@ -111,25 +112,25 @@ export class MetadataChecker {
       this.watcher.violation(`${host} leads shard ${shard} in term ${term}, as another did`)
     }
     leaders.set(term, node)
-    // A sole voter may lead before its term is durable, since no other node has seen the term.
-    if (members.voters.length > 1) led.set(node, term)
+    if (members.voters.length <= 1 && exempt('sole-voter-term')) return
+    led.set(node, term)
   }
 
   private checkLog(part: Part, shard: number, host: string): void {
     const seen = this.seenOf(part, shard)
-    const entries = part.committed(shard, seen.looked + 1)
+    const entries = part.committed(shard, seen.checked + 1)
     for (const entry of entries) this.checkEntry(entry, shard, host)
-    seen.looked = entries.at(-1)?.index ?? seen.looked
+    seen.checked = entries.at(-1)?.index ?? seen.checked
   }
 
   private checkEntry({ index, term, payload }: Entry, shard: number, host: string): void {
     const { entries, proposals } = this.expectedState(shard)
     const id = payload.kind === 'command' ? payload.id : undefined
-    const told = `${payload.kind} ${id ?? ''} of term ${term}`
+    const summary = `${payload.kind} ${id ?? ''} of term ${term}`
     const known = entries.get(index)
-    if (known === undefined) entries.set(index, told)
-    else if (known !== told) {
-      const what = `shard ${shard} at ${index}: ${told}, expected ${known}`
+    if (known === undefined) entries.set(index, summary)
+    else if (known !== summary) {
+      const what = `shard ${shard} at ${index}: ${summary}, expected ${known}`
       this.watcher.violation(`${host} committed a conflicting entry in ${what}`)
     }
     if (id === undefined) return
@@ -145,7 +146,7 @@ export class MetadataChecker {
   private seenOf(part: Part, shard: number): Seen {
     let all = this.seen.get(part)
     if (all === undefined) {
-      all = Array.from({ length: part.count }, () => ({ applied: 0, looked: 0 }))
+      all = Array.from({ length: part.count }, () => ({ applied: 0, checked: 0 }))
       this.seen.set(part, all)
     }
     return all[shard] as Seen

@@ -11,6 +11,8 @@
 // bytes.
 
 import { concatBytes, fromUtf8, utf8 } from '../../base/bytes.ts'
+import type { Watcher } from '../machine.ts'
+import { exempt } from './exemptions.ts'
 
 export interface SentRecord {
   readonly name: string
@@ -40,12 +42,16 @@ interface PartitionState {
 }
 
 export class RecordChecker {
-  readonly violations: string[] = []
   sent = 0
   acknowledged = 0
   read = 0
+  private readonly watcher: Watcher
   private readonly states = new Map<string, SentState>()
   private readonly logs = new Map<string, Map<number, PartitionState>>()
+
+  constructor(watcher: Watcher) {
+    this.watcher = watcher
+  }
 
   /**
    * Registers a new record. Its value is its name plus `padding` (bytes or a length). If `once` is
@@ -81,20 +87,21 @@ export class RecordChecker {
     state.outcome = 'acknowledged'
     this.acknowledged++
     if (partition !== state.partition) {
-      this.violations.push(
+      this.watcher.violation(
         `${name} was sent to ${state.partition} and acknowledged in ${partition}`,
       )
     }
-    if (offset >= 0) this.place(name, state, offset, 'acknowledged')
+    if (offset < 0 && exempt('offset-of-old-duplicate')) return
+    this.place(name, state, offset, 'acknowledged')
   }
 
   /** Registers a failed send. Unless `maybeStored`, the record must never be read. */
   reject(name: string, maybeStored: boolean): void {
     const state = this.states.get(name) as SentState
-    if (maybeStored) return
+    if (maybeStored && exempt('unknown-outcome')) return
     state.outcome = 'refused'
     if (state.offset !== undefined) {
-      this.violations.push(`${name} was refused, and is at offset ${state.offset}`)
+      this.watcher.violation(`${name} was refused, and is at offset ${state.offset}`)
     }
   }
 
@@ -145,7 +152,7 @@ export class RecordChecker {
   }
 
   reportViolation(log: string, partition: number, offset: number, what: string): void {
-    this.violations.push(`${log} partition ${partition} offset ${offset}: ${what}`)
+    this.watcher.violation(`${log} partition ${partition} offset ${offset}: ${what}`)
   }
 
   partition(log: string, partition: number): PartitionState {
@@ -160,6 +167,11 @@ export class RecordChecker {
       partitions.set(partition, expected)
     }
     return expected
+  }
+
+  /** Whether `reached` has the known end offset of every partition. */
+  hasReached(log: string, reached: ReadonlyMap<number, number>): boolean {
+    return [...this.ends(log)].every(([partition, end]) => (reached.get(partition) ?? 0) >= end)
   }
 
   /** The known end offset (exclusive) of each partition. */
@@ -206,8 +218,11 @@ export class ReadPass {
     for (const [partition, due] of this.due) {
       const reached = this.next.get(partition) ?? 0
       if (reached < due) {
-        this.checker.violations.push(
-          `${this.log} partition ${partition}: known up to offset ${due - 1}, readable only below ${reached}`,
+        this.checker.reportViolation(
+          this.log,
+          partition,
+          reached,
+          `the read ended, but offsets are known up to ${due - 1}`,
         )
       }
     }
@@ -229,7 +244,7 @@ function valueOf(name: string, padding: number | Uint8Array): Uint8Array {
   return value
 }
 
-function nameIn(value: Uint8Array): string {
+export function nameIn(value: Uint8Array): string {
   let end = 0
   while (end < value.length && value[end] !== 10) end++
   return fromUtf8(value.subarray(0, end))

@@ -11,8 +11,10 @@ import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import { shardOfTopic } from '../../model/cluster/shards.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { Machine, Watcher } from '../machine.ts'
-import type { TopicPlan } from '../scenarios/replication/plan.ts'
-import { EXPIRING_TOPIC } from '../scenarios/replication/resizes.ts'
+import { exempt } from './exemptions.ts'
+
+/** The one topic whose segments retention may drop during a run. */
+export const EXPIRING_TOPIC = 'expiring'
 
 interface Known {
   readonly endEntry: number
@@ -20,17 +22,13 @@ interface Known {
   replicas: readonly NodeId[]
 }
 
-export interface SegmentCheckerOptions {
-  readonly machines: readonly Machine[]
-  readonly watcher: Watcher
-  /** Called when a sealed segment loses a replica. */
-  readonly onDropped: (key: string, topic: Topic, segment: Segment) => void
-}
+/** Called when a sealed segment loses a replica. */
+type OnDropped = (key: string, topic: Topic, segment: Segment) => void
 
 export class SegmentChecker {
   private readonly machines: readonly Machine[]
   private readonly watcher: Watcher
-  private readonly onDropped: SegmentCheckerOptions['onDropped']
+  private readonly onDropped: OnDropped
   /** Highest applied index seen, by shard. */
   private readonly newest = new Map<number, number>()
   private readonly known = new Map<string, Known>()
@@ -39,7 +37,7 @@ export class SegmentChecker {
   /** First offset of the newest segment, by topic and partition. */
   private readonly begins = new Map<string, number>()
 
-  constructor({ machines, watcher, onDropped }: SegmentCheckerOptions) {
+  constructor(machines: readonly Machine[], watcher: Watcher, onDropped: OnDropped) {
     this.machines = machines
     this.watcher = watcher
     this.onDropped = onDropped
@@ -53,7 +51,8 @@ export class SegmentChecker {
         const isNewest = stateMachine.appliedIndex >= (this.newest.get(shard) ?? 0)
         if (isNewest) this.newest.set(shard, stateMachine.appliedIndex)
         for (const topic of stateMachine.state.topics.values()) {
-          if (!this.isNew(topic) || topic.name === EXPIRING_TOPIC) continue
+          if (!this.isNew(topic) || (topic.name === EXPIRING_TOPIC && exempt('expiring-topic')))
+            continue
           for (const range of topic.ranges) this.checkRange(topic, range, host, isNewest)
         }
       }
@@ -185,10 +184,10 @@ export function newestSegment(
 /** Describes the first segment of a topic that has not converged, if any. */
 export function missingOf(
   topic: Topic,
-  plan: TopicPlan,
-  live: ReadonlyMap<NodeId, Machine>,
+  replicationFactor: number,
+  live: ReadonlySet<NodeId | undefined>,
 ): string | undefined {
-  const replicas = Math.min(plan.replicas, live.size)
+  const replicas = Math.min(replicationFactor, live.size)
   for (const range of topic.ranges) {
     for (const segment of range.segments) {
       const where = `${topic.name} range ${range.range} segment ${segment.segment} (${segment.state})`

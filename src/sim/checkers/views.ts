@@ -17,6 +17,7 @@ import type { Topic } from '../../core/metadata/types.ts'
 import { hashOfTopic } from '../../model/cluster/shards.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { Machine, Watcher } from '../machine.ts'
+import { exempt } from './exemptions.ts'
 
 type Shards = NonNullable<Machine['shards']>
 type Topics = ReadonlyMap<TopicId, Topic>
@@ -100,7 +101,7 @@ export class ViewChecker {
     this.indexes.set(copy, current.appliedIndex)
     if (current.appliedIndex < before) return `was at ${before} before`
     const expected = truth.history.get(current.appliedIndex)
-    if (expected === undefined) return undefined
+    if (expected === undefined) return exempt('compacted-log-index', undefined)
     if (current.topics.size < expected.size) this.partialViews++
     for (const { topicId, name } of current.topics.values()) {
       if (!expected.has(topicId)) return `has '${name}', which the shard lacks`

@@ -15,7 +15,9 @@ import type { Address } from '../../ports/streams.ts'
 import { describeTopics } from '../../wire/native/describe-topics.ts'
 import type { Message } from '../../wire/native/message.ts'
 import { alterTopic, createTopic, deleteTopic } from '../../wire/native/topics.ts'
+import { exempt } from '../checkers/exemptions.ts'
 import type { Attempt, Operation, Outcome, PolicyValues } from '../checkers/linear/types.ts'
+import { oneOf } from '../faults/random.ts'
 import type { Watcher } from '../machine.ts'
 import { brokerHost, CLIENT_PORT } from '../settings.ts'
 
@@ -98,7 +100,7 @@ export class MetadataClient {
       await this.pause(this.rng.float() * this.thinkMsMax(untilMs))
       this.renew()
       const name = `${this.options.realm.name}-${this.generation}-${this.rng.below(NAMES)}`
-      const timeoutMs = this.pick(TIMEOUTS_MS)
+      const timeoutMs = oneOf(this.rng, TIMEOUTS_MS)
       const kind = this.rng.below(100)
       if (kind < 25) await this.create(name, timeoutMs)
       else if (kind < 45) await this.attempt(name, this.alteration(), timeoutMs)
@@ -169,7 +171,7 @@ export class MetadataClient {
     at?: number,
   ): Promise<Outcome> {
     const { host, realm, nowMs, watcher } = this.options
-    const broker = at ?? this.pick(realm.brokers)
+    const broker = at ?? oneOf(this.rng, realm.brokers)
     const callMs = nowMs()
     const generation = this.generation
     const outcome = await this.ask(broker, name, operation, timeoutMs)
@@ -246,7 +248,7 @@ export class MetadataClient {
 
   private policy(): PolicyValues {
     return {
-      segmentEntries: this.pick(SEGMENT_ENTRIES),
+      segmentEntries: oneOf(this.rng, SEGMENT_ENTRIES),
       retentionMs: RETENTION_MS_MIN + this.rng.below(RETENTIONS),
     }
   }
@@ -259,10 +261,6 @@ export class MetadataClient {
 
   private token(): string {
     return toHex(this.rng.bytes(TOKEN_BYTES))
-  }
-
-  private pick<T>(from: readonly T[]): T {
-    return from[this.rng.below(from.length)] as T
   }
 
   private pause(ms: number): Promise<void> {
@@ -298,10 +296,12 @@ export class MetadataClient {
 
 const UNKNOWN: Outcome = { kind: 'unknown' }
 
-function failureOf(operation: Operation, { code }: EastGuardError): Outcome {
+function failureOf(operation: Operation, error: EastGuardError): Outcome {
+  const { code } = error
   if (code === 'UNKNOWN_TOPIC' && operation.kind !== 'create') return { kind: 'absent' }
   if (code === 'TOPIC_EXISTS') return { kind: 'taken' }
-  return { kind: REFUSALS.has(code) ? 'refused' : 'unknown' }
+  if (code === 'INTERNAL' || code === 'DECODE_FAILED') throw error
+  return REFUSALS.has(code) ? { kind: 'refused' } : exempt('unknown-outcome', UNKNOWN)
 }
 
 function policyOf({ segmentEntries, retentionMs }: PolicyValues): Partial<TopicPolicy> {

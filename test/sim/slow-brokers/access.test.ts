@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardClient } from '../../../src/client/client.ts'
-import { login, outcomeOf, PASSWORD, topicGrant } from '../../integration/auth/support.ts'
+import { login, outcomeOf, PASSWORD, topicGrant } from '../../support/access.ts'
 import { NORMAL_MS, slowRun } from './run.ts'
 
 const TOPIC = 'guarded'
@@ -57,7 +57,7 @@ test('grants and revocations hold on every broker while one is left and taken ba
     const leftMs = run.now
     await access.revoke('former', produce)
     await access.grant('newcomer', produce)
-    await run.wait(1000)
+    await run.cluster.sleep(1000)
     await check()
     assert.deepEqual(run.degraded, [slow])
     assert.ok(run.slowestSince(leftMs + 1000) < NORMAL_MS)

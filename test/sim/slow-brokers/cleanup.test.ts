@@ -115,7 +115,7 @@ for (const [by, { policy, valueBytes, check }] of Object.entries(RETENTIONS)) {
           check(run.now, deleted, kept)
           deletedCount = deleted.length
         })
-        await run.wait(12_000)
+        await run.cluster.sleep(12_000)
         assert.deepEqual(run.degraded, [slow])
         assert.ok(deletedCount > writtenBefore, 'segments that opened without it are deleted too')
         assert.ok(run.copiesOn(slow, TOPIC) <= 8, `${run.copiesOn(slow, TOPIC)} copies`)
@@ -125,10 +125,12 @@ for (const [by, { policy, valueBytes, check }] of Object.entries(RETENTIONS)) {
         await stopChecks()
         await stopWriter()
         await run.client.admin().alterTopic(TOPIC, { retentionMs: 1000 })
-        await run.wait(2 * 1000 + 2 * CHECK_MS)
+        await run.cluster.sleep(2 * 1000 + 2 * CHECK_MS)
         assert.deepEqual(await read(run), [])
-        await run.waitFor('no broker has a copy', 10_000, () =>
-          run.all.every((broker) => run.copiesOn(broker, TOPIC) === 0),
+        await run.cluster.until(
+          'no broker has a copy',
+          () => run.all.every((broker) => run.copiesOn(broker, TOPIC) === 0),
+          10_000,
         )
       }),
   )
@@ -155,7 +157,7 @@ for (const brokers of [3, 4]) {
         run.slowDisk(slow, () => 500)
         await run.untilLeft(slow, TOPIC)
         const leftMs = run.now
-        await run.wait(10_000)
+        await run.cluster.sleep(10_000)
         await stopWriter()
         const admin = run.client.admin()
         assert.equal((await admin.compactTopic(TOPIC)).phase, 'done')
@@ -186,7 +188,7 @@ test('overwritten values are erased by their deadline while a broker is left and
         [],
       )
     })
-    await run.wait(2 * lagMs)
+    await run.cluster.sleep(2 * lagMs)
     assert.deepEqual(run.degraded, [slow])
     recover()
     await run.untilBack(slow, TOPIC)

@@ -24,11 +24,11 @@ async function leftAndTakenBack(
 ): Promise<void> {
   const startMs = run.now
   const { votes } = run.shardsOf(slow)
-  await run.waitFor('the broker is degraded', withinMs, () => run.degraded.length > 0)
-  await run.wait(3000)
+  await run.cluster.until('the broker is degraded', () => run.degraded.length > 0, withinMs)
+  await run.cluster.sleep(3000)
   const { rolls } = run
   // Longer than the quiet period, which must not pass while the fault lasts.
-  await run.wait(25_000)
+  await run.cluster.sleep(25_000)
   assert.deepEqual(run.degraded, [slow])
   assert.ok(
     run.lastSlowSendMs(NORMAL_MS) - startMs < withinMs,
@@ -40,13 +40,15 @@ async function leftAndTakenBack(
 
   recover()
   const recoveredMs = run.now
-  await run.waitFor(
+  await run.cluster.until(
     'it returns',
-    40_000,
     () => run.degraded.length === 0 && run.shardsOf(slow).led > 0,
+    40_000,
   )
-  await run.waitFor('all segments have three replicas', 10_000, () =>
-    run.topics.every((topic) => run.replicasOf(topic).length === 3),
+  await run.cluster.until(
+    'all segments have three replicas',
+    () => run.topics.every((topic) => run.replicasOf(topic).length === 3),
+    10_000,
   )
   assert.ok(run.slowestSince(recoveredMs) < NORMAL_MS)
 }
@@ -89,9 +91,9 @@ test('of two brokers with a slow link between them, one is left', () =>
     await run.createTopics(6)
     await run.startLoad()
     run.slowLinks(0, 200, [1])
-    await run.wait(4000)
+    await run.cluster.sleep(4000)
     const { now, degraded } = run
-    await run.wait(30_000)
+    await run.cluster.sleep(30_000)
     assert.ok(degraded.length === 1 && degraded[0] !== 2, degraded.join())
     assert.deepEqual(run.degraded, degraded)
     assert.ok(run.slowestSince(now) < NORMAL_MS)
@@ -104,11 +106,12 @@ test('the quiet period doubles with each relapse', () =>
     await run.startLoad()
     for (const quietMs of [20_000, 40_000, 80_000]) {
       const recover = run.slowDisk(1, () => 100)
-      await run.waitFor('the broker is degraded', 5000, () => run.degraded.length > 0)
+      await run.cluster.until('the broker is degraded', () => run.degraded.length > 0, 5000)
       recover()
-      const ms = await run.waitFor('it returns', quietMs + 3000, () => run.degraded.length === 0)
-      assert.ok(ms >= quietMs - 100, `${ms} ms`)
-      await run.wait(5000)
+      const { now } = run
+      await run.cluster.until('it returns', () => run.degraded.length === 0, quietMs + 3000)
+      assert.ok(run.now - now >= quietMs - 100, `${run.now - now} ms`)
+      await run.cluster.sleep(5000)
     }
   }))
 
@@ -118,14 +121,14 @@ test('one slow sync after a return is no relapse', () =>
     await run.createTopics(3)
     await run.startLoad()
     const recover = run.slowDisk(1, () => 500)
-    await run.wait(7000)
+    await run.cluster.sleep(7000)
     assert.deepEqual(run.degraded, [1])
     recover()
-    await run.waitFor('it returns', 25_000, () => run.degraded.length === 0)
-    await run.wait(8000)
+    await run.cluster.until('it returns', () => run.degraded.length === 0, 25_000)
+    await run.cluster.sleep(8000)
     const delays = [60]
     run.slowDisk(1, () => delays.pop() ?? 0)
-    await run.wait(3000)
+    await run.cluster.sleep(3000)
     assert.deepEqual([run.degraded, delays], [[], []])
   }))
 
@@ -136,11 +139,11 @@ test('short pauses that every broker has do not keep one degraded', () =>
     run.sendEveryMs = 100
     for (const broker of run.all) {
       run.starve(broker, 130, 10_000)
-      await run.wait(3300)
+      await run.cluster.sleep(3300)
     }
     await run.startLoad()
     const recover = run.slowDisk(1, () => 100)
-    await run.waitFor('the broker is degraded', 8000, () => run.degraded.length > 0)
+    await run.cluster.until('the broker is degraded', () => run.degraded.length > 0, 8000)
     recover()
-    await run.waitFor('it returns', 45_000, () => run.degraded.length === 0)
+    await run.cluster.until('it returns', () => run.degraded.length === 0, 45_000)
   }))

@@ -12,18 +12,18 @@ test('written ranges leave a stopping broker and return to it a few at a time', 
     await run.createTopics(RANGES)
     await run.startLoad()
     const { now } = run
-    const stopped = run.stop(2)
-    await run.waitFor('the first range moves', 1000, () => run.openSegmentsOn(2) < RANGES)
-    await run.wait(200)
+    const stopped = run.cluster.stop(2)
+    await run.cluster.until('the first range moves', () => run.openSegmentsOn(2) < RANGES, 1000)
+    await run.cluster.sleep(200)
     assert.ok(run.openSegmentsOn(2) >= RANGES / 2, `${run.openSegmentsOn(2)} are left`)
     await stopped
     assert.equal(run.openSegmentsOn(2), 0)
 
-    await run.restart(2)
-    await run.waitFor('the first range returns', 10_000, () => run.openSegmentsOn(2) > 0)
-    await run.wait(1000)
+    await run.start(2)
+    await run.cluster.until('the first range returns', () => run.openSegmentsOn(2) > 0, 10_000)
+    await run.cluster.sleep(1000)
     assert.ok(run.openSegmentsOn(2) <= RANGES / 2, `${run.openSegmentsOn(2)} have returned`)
-    await run.waitFor('all have returned', 4000, () => run.openSegmentsOn(2) === RANGES)
+    await run.cluster.until('all have returned', () => run.openSegmentsOn(2) === RANGES, 4000)
     assert.ok(run.slowestSince(now) < 200)
   }))
 
@@ -32,12 +32,12 @@ test('a broker that is slow only while it warms up is not degraded, nor are its 
     await run.begin(3)
     await run.createTopics(6)
     await run.startLoad()
-    await run.stop(2)
-    await run.restart(2)
+    await run.cluster.stop(2)
+    await run.start(2)
     const recover = run.starve(2, 200)
     for (let ms = 0; ms < 15_000; ms += 500) {
       if (ms === 7000) recover()
-      await run.wait(500)
+      await run.cluster.sleep(500)
       assert.deepEqual(run.degraded, [])
     }
     assert.equal(run.openSegmentsOn(2), 6)
@@ -49,11 +49,11 @@ test('the shards of a killed broker all have new leaders within 1.2 s', async ()
       await run.begin(3, { metadata_shards: 32 })
       await run.createTopics(1)
       await run.startLoad(2000 + 70 * seed)
-      run.kill(2)
-      await run.waitFor(
+      run.cluster.kill(2)
+      await run.cluster.until(
         'the elections',
-        1200,
         () => run.shardsOf(0).led + run.shardsOf(1).led === 32,
+        1200,
       )
     })
   }

@@ -13,8 +13,8 @@ import type { Metrics } from '../../../src/ports/metrics.ts'
 import type { ServerSettings } from '../../../src/server/types.ts'
 import { currentCopies } from '../../../src/sim/checkers/segment-files.ts'
 import { newestTopics } from '../../../src/sim/newest-topics.ts'
-import { brokerHost } from '../../../src/sim/settings.ts'
-import { hashes, login, REQUIRED } from '../../integration/auth/support.ts'
+import { brokerHost, CLIENT_PORT } from '../../../src/sim/settings.ts'
+import { login, REQUIRED } from '../../support/access.ts'
 import { watched } from '../run.ts'
 import { TappedCluster } from '../traffic/cluster.ts'
 
@@ -53,7 +53,7 @@ export class SlowRun extends TappedCluster {
   /** Applied at a broker's next start. */
   readonly settings: Map<number, Partial<ServerSettings>> = new Map()
   private connected: EastGuardClient | undefined
-  private clients = 0
+
   private readonly sends: Send[] = []
   private stopLoad = async (): Promise<void> => {}
 
@@ -76,12 +76,8 @@ export class SlowRun extends TappedCluster {
     seeds: readonly number[] = this.all,
     options: ClientOptions = {},
   ): EastGuardClient {
-    const { ports } = this.world.process(`client-${this.clients++}`)
-    const addresses = seeds.map((broker) => this.broker(broker).running.client)
-    return new EastGuardClient(
-      { seeds: addresses.map(({ host, port }) => `${host}:${port}`), credentials, ...options },
-      { ...ports, hashes },
-    )
+    const addresses = seeds.map((broker) => `${brokerHost(broker)}:${CLIENT_PORT}`)
+    return this.cluster.connect({ seeds: addresses, credentials, ...options })
   }
 
   protected override connect(): EastGuardClient {
@@ -128,8 +124,10 @@ export class SlowRun extends TappedCluster {
       await this.pause(200)
       const name = this.topics.at(-1) ?? assert.fail()
       const { topicId } = this.topic(name)
-      const { shards } = this.broker(0).running
-      const coordinator = this.indexOf(shards.leaderOf(shardOfTopic(topicId, shards.count))?.node)
+      const { shards } = this.cluster.broker(0)
+      const coordinator = this.cluster.indexOf(
+        shards.leaderOf(shardOfTopic(topicId, shards.count))?.node,
+      )
       const [leader, ...followers] = this.replicasOf(name)
       const found = {
         follower: followers.find((broker) => broker !== coordinator),
@@ -179,30 +177,26 @@ export class SlowRun extends TappedCluster {
     }
   }
 
-  wait(ms: number): Promise<void> {
-    return this.pause(ms)
-  }
-
-  /** Returns how long it took. */
-  async waitFor(what: string, withinMs: number, holds: () => boolean): Promise<number> {
-    const startMs = this.now
-    for (; !holds(); await this.pause(50))
-      assert.ok(this.now - startMs < withinMs, `not within ${withinMs} ms: ${what}`)
-    return this.now - startMs
-  }
-
   /** Waits until the broker is degraded, and holds no open segment of the load's topics or `others`. */
   async untilLeft(broker: number, ...others: readonly string[]): Promise<void> {
-    await this.waitFor('the broker is degraded', 5000, () => this.degraded.includes(broker))
-    await this.waitFor('it is left', 5000, () => this.openSegmentsOn(broker, others) === 0)
+    await this.cluster.until('the broker is degraded', () => this.degraded.includes(broker), 5000)
+    await this.cluster.until('it is left', () => this.openSegmentsOn(broker, others) === 0, 5000)
   }
 
   /** For three brokers, where each open segment needs all of them. */
   async untilBack(broker: number, ...others: readonly string[]): Promise<void> {
-    await this.waitFor('the broker is no longer degraded', 30_000, () => this.degraded.length === 0)
+    await this.cluster.until(
+      'the broker is no longer degraded',
+      () => this.degraded.length === 0,
+      30_000,
+    )
     const open = (): number =>
       [...this.topics, ...others].flatMap((name) => this.openSegments(name)).length
-    await this.waitFor('it is back', 10_000, () => this.openSegmentsOn(broker, others) === open())
+    await this.cluster.until(
+      'it is back',
+      () => this.openSegmentsOn(broker, others) === open(),
+      10_000,
+    )
   }
 
   /** Runs `step` with pauses between, until the returned function is called. */
@@ -237,7 +231,7 @@ export class SlowRun extends TappedCluster {
 
   /** Each durable write and sync takes `delayMs()` longer. */
   slowDisk(broker: number, delayMs: (bytes: number) => number): Recover {
-    const { disk } = this.broker(broker)
+    const { disk } = this.cluster.machine(broker)
     const { before } = disk
     disk.before = ({ kind, path, bytes = 0 }) => {
       const isLog = kind === 'write' && /^(wal|journal)\/\d/.test(path)
@@ -267,7 +261,7 @@ export class SlowRun extends TappedCluster {
 
   /** The process runs for `runsMs`, and then not for `pausedMs`. */
   starve(broker: number, pausedMs: number, runsMs: number = 10): Recover {
-    const { process } = this.broker(broker)
+    const process = this.cluster.machine(broker).lastProcess
     const { clock } = this.world
     const pause = (): void => {
       process.pause()
@@ -286,44 +280,24 @@ export class SlowRun extends TappedCluster {
   /** For this long from now, a start does not get past the recovery of the log. */
   slowStart(broker: number, forMs: number): void {
     const untilMs = this.now + forMs
-    this.broker(broker).disk.before = ({ kind, path }) =>
+    this.cluster.machine(broker).disk.before = ({ kind, path }) =>
       kind === 'read' && path.startsWith('inventory') && this.now < untilMs
         ? this.pause(untilMs - this.now)
         : undefined
   }
 
   async drain(broker: number): Promise<void> {
-    await this.client.admin().setBrokerRole(this.broker(broker).running.nodeId, 'draining')
-  }
-
-  kill(broker: number): void {
-    this.broker(broker).process.kill()
-  }
-
-  async stop(broker: number): Promise<void> {
-    await this.broker(broker).running.stop()
-    this.kill(broker)
-  }
-
-  restart(broker: number): Promise<void> {
-    return this.start(broker)
+    await this.client.admin().setBrokerRole(this.cluster.broker(broker).nodeId, 'draining')
   }
 
   // What the cluster has done.
 
   get all(): readonly number[] {
-    return this.brokers.map((_, broker) => broker)
+    return [...this.cluster.machines.keys()]
   }
 
   get degraded(): readonly number[] {
-    return this.all.filter((broker) => {
-      const { alive, ports } = this.broker(broker).process
-      return alive && ports.metrics.readGauge('eastguard_degraded') === 1
-    })
-  }
-
-  whyNotCaughtUp(broker: number): string | undefined {
-    return this.broker(broker).running.notCaughtUp()
+    return this.all.filter((broker) => this.cluster.machine(broker).isDegraded)
   }
 
   get rolls(): number {
@@ -333,7 +307,7 @@ export class SlowRun extends TappedCluster {
   }
 
   get featureLevel(): number {
-    return featureLevel(this.broker(0).running.shards.stateMachineOf(CLUSTER_SHARD).state)
+    return featureLevel(this.cluster.broker(0).shards.stateMachineOf(CLUSTER_SHARD).state)
   }
 
   /** Counts from the first call. */
@@ -345,25 +319,25 @@ export class SlowRun extends TappedCluster {
   /** The number of the topic's segments in the broker's files. */
   copiesOn(broker: number, name: string): number {
     const { topicId } = this.topic(name)
-    const keys = [...currentCopies(this.broker(broker).disk).keys()]
+    const keys = [...currentCopies(this.cluster.machine(broker).disk).keys()]
     return keys.filter((key) => key.startsWith(topicId)).length
   }
 
   /** Of the partition's open segment, leader first. */
   replicasOf(name: string, partition: number = 0): readonly number[] {
     const open = activeRange(this.topic(name), partition)?.segments.at(-1)
-    return open?.replicas.map((node) => this.indexOf(node)) ?? []
+    return open?.replicas.map((node) => this.cluster.indexOf(node)) ?? []
   }
 
   /** Of the load's topics and `others`. */
   openSegmentsOn(broker: number, others: readonly string[] = []): number {
-    const { nodeId } = this.broker(broker).running
+    const { nodeId } = this.cluster.broker(broker)
     const open = [...this.topics, ...others].flatMap((name) => this.openSegments(name))
     return open.filter(({ replicas }) => replicas.includes(nodeId)).length
   }
 
   shardsOf(broker: number): { readonly led: number; readonly votes: number } {
-    const { shards, nodeId } = this.broker(broker).running
+    const { shards, nodeId } = this.cluster.broker(broker)
     const all = Array.from({ length: shards.count }, (_, shard) => shards.view(shard))
     return {
       led: all.filter((view) => view?.role === 'leader').length,
@@ -376,11 +350,7 @@ export class SlowRun extends TappedCluster {
   }
 
   private topic(name: string): Topic {
-    const topics = newestTopics(this.brokers.map(({ running }) => running))
+    const topics = newestTopics(this.cluster.brokers)
     return topics.find((topic) => topic.name === name) ?? assert.fail(`no topic ${name}`)
-  }
-
-  private indexOf(node: string | undefined): number {
-    return this.brokers.findIndex(({ running }) => running.nodeId === node)
   }
 }

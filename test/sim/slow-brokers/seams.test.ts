@@ -9,8 +9,8 @@ const SLOW = 1
 
 async function degrade(run: SlowRun, broker: number = SLOW): Promise<Recover> {
   const recover = run.slowDisk(broker, () => 100)
-  await run.waitFor('the broker is degraded', 5000, () => run.degraded.includes(broker))
-  await run.wait(2000)
+  await run.cluster.until('the broker is degraded', () => run.degraded.includes(broker), 5000)
+  await run.cluster.sleep(2000)
   return recover
 }
 
@@ -29,7 +29,7 @@ test('an alert names the broker and the evidence, and the margin is reduced', ()
     )
     assert.ok((await admin.describeCluster()).underReplicated >= 3)
     recover()
-    await run.wait(10_000)
+    await run.cluster.sleep(10_000)
     const later = (await admin.listAlerts()).find(({ name }) => name === 'BrokerDegraded')
     assert.match(later?.message ?? '', /it is quick now/)
   }))
@@ -40,11 +40,11 @@ test('a topic whose minimum needs the degraded broker keeps it without rolling, 
     await run.createTopics(1, { minInsyncReplicas: 3 })
     await run.startLoad()
     await degrade(run)
-    await run.wait(10_000)
+    await run.cluster.sleep(10_000)
     assert.deepEqual([run.rolls, run.openSegmentsOn(SLOW)], [0, 1])
     await run.client.admin().splitRange('topic-0', 0)
     await run.createTopics(1, { minInsyncReplicas: 3 })
-    await run.wait(1000)
+    await run.cluster.sleep(1000)
     assert.equal(run.openSegmentsOn(SLOW), 3)
     assert.notEqual(run.replicasOf('topic-1')[0], SLOW)
   }))
@@ -58,7 +58,7 @@ test('new topics, splits and planned rolls leave the degraded broker out, and se
     const { now } = run
     await run.client.admin().splitRange('topic-0', 0)
     await run.createTopics(3)
-    await run.wait(15_000)
+    await run.cluster.sleep(15_000)
     assert.equal(run.openSegmentsOn(SLOW), 0)
     assert.ok(run.slowestSince(now) < NORMAL_MS)
     const [topic] = await run.client.admin().describeTopics(['topic-1'])
@@ -75,15 +75,15 @@ for (const how of ['stop', 'kill'] as const) {
       await run.startLoad()
       await degrade(run)
       const { now } = run
-      await run[how](2)
-      await run.wait(15_000)
+      await run.cluster[how](2)
+      await run.cluster.sleep(15_000)
       assert.equal(run.openSegmentsOn(SLOW), 6)
       assert.ok(
         run.slowestSince(now) < (how === 'stop' ? 2000 : 6000),
         `${run.slowestSince(now)} ms`,
       )
-      await run.restart(2)
-      await run.waitFor('it is left again', 20_000, () => run.openSegmentsOn(SLOW) === 0)
+      await run.start(2)
+      await run.cluster.until('it is left again', () => run.openSegmentsOn(SLOW) === 0, 20_000)
     }))
 }
 
@@ -104,7 +104,7 @@ test('a spare broker takes over, and at most a minority is degraded', () =>
       run.topics.map(() => '2,3,4'),
     )
     run.slowDisk(2, () => 100)
-    await run.wait(10_000)
+    await run.cluster.sleep(10_000)
     assert.deepEqual(run.degraded, [0, 1])
   }))
 
@@ -114,12 +114,12 @@ test('a degraded broker that restarts with a sound disk is taken back', () =>
     await run.createTopics(3)
     await run.startLoad()
     const recover = run.slowDisk(SLOW, () => 100)
-    await run.wait(4000)
+    await run.cluster.sleep(4000)
     assert.equal(run.openSegmentsOn(SLOW), 0)
-    await run.stop(SLOW)
+    await run.cluster.stop(SLOW)
     recover()
-    await run.restart(SLOW)
-    await run.waitFor('it is back', 20_000, () => run.openSegmentsOn(SLOW) === 3)
+    await run.start(SLOW)
+    await run.cluster.until('it is back', () => run.openSegmentsOn(SLOW) === 3, 20_000)
   }))
 
 test('a broker that is replaying its log gets no shards from a degraded one', () =>
@@ -128,12 +128,12 @@ test('a broker that is replaying its log gets no shards from a degraded one', ()
     await run.createTopics(8)
     await run.startLoad()
     await degrade(run)
-    run.kill(2)
-    await run.wait(15_000)
+    run.cluster.kill(2)
+    await run.cluster.sleep(15_000)
     const { now } = run
     run.slowStart(2, 20_000)
-    await run.restart(2)
-    await run.waitFor('it is left again', 20_000, () => run.openSegmentsOn(SLOW) === 0)
+    await run.start(2)
+    await run.cluster.until('it is left again', () => run.openSegmentsOn(SLOW) === 0, 20_000)
     assert.ok(run.slowestSince(now) < 2000, `${run.slowestSince(now)} ms`)
   }))
 
@@ -143,7 +143,7 @@ test('with a spare broker, the cluster settles', () =>
     await run.createTopics(3)
     await run.startLoad()
     await degrade(run)
-    await run.wait(15_000)
+    await run.cluster.sleep(15_000)
     const admin = run.client.admin()
     assert.deepEqual(unsettled(await admin.describeCluster(), await admin.describeMargin([])), [])
   }))
@@ -154,11 +154,11 @@ test('a restarted broker that is still slow says why it has not caught up', () =
     await run.createTopics(3)
     await run.startLoad()
     await degrade(run)
-    await run.stop(SLOW)
-    await run.restart(SLOW)
-    await run.wait(15_000)
+    await run.cluster.stop(SLOW)
+    await run.start(SLOW)
+    await run.cluster.sleep(15_000)
     assert.match(
-      run.whyNotCaughtUp(SLOW) ?? '',
+      run.cluster.broker(SLOW).notCaughtUp() ?? '',
       /lack a copy: \d+; broker \d is degraded: its disk/,
     )
   }))
@@ -170,8 +170,8 @@ test('a drain that needs the degraded broker finishes', () =>
     await run.startLoad()
     await degrade(run)
     await run.drain(2)
-    await run.waitFor('the broker is drained', 15_000, () => run.openSegmentsOn(2) === 0)
+    await run.cluster.until('the broker is drained', () => run.openSegmentsOn(2) === 0, 15_000)
     const { rolls } = run
-    await run.wait(10_000)
+    await run.cluster.sleep(10_000)
     assert.deepEqual([run.rolls, run.degraded], [rolls, [SLOW]])
   }))

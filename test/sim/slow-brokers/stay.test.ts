@@ -9,7 +9,7 @@ import { NORMAL_MS, type SlowRun, slowRun } from './run.ts'
 async function causesNoRolls(run: SlowRun, forMs: number): Promise<void> {
   const { rolls, now } = run
   while (run.now - now < forMs) {
-    await run.wait(500)
+    await run.cluster.sleep(500)
     assert.deepEqual(run.degraded, [])
   }
   assert.equal(run.rolls, rolls)
@@ -53,7 +53,7 @@ for (const [name, own, others] of [
       recover()
       run.cpuShares.clear()
       const { rolls } = run
-      await run.wait(5000)
+      await run.cluster.sleep(5000)
       assert.deepEqual([run.degraded, run.rolls], [[], rolls])
     }))
 }
@@ -77,7 +77,7 @@ test('a zone that is always 80 ms away is not left, but is once it gets slower',
     await run.startLoad()
     await causesNoRolls(run, 20_000)
     run.slowLinks(2, 300)
-    await run.wait(3000)
+    await run.cluster.sleep(3000)
     assert.deepEqual(run.degraded, [2])
   }))
 
@@ -90,7 +90,7 @@ test('one stall of 700 ms, of a disk or a process, causes no rolls', () =>
       const recover = strike()
       await causesNoRolls(run, 500)
       recover()
-      await run.wait(5000)
+      await run.cluster.sleep(5000)
       assert.deepEqual([run.degraded, run.rolls], [[], 0])
     }
   }))

@@ -92,8 +92,10 @@ for (const role of ['partition leader', 'transaction coordinator'] as const) {
 
         // Transactions stay open across the roll away from the broker, and others across its return.
         const phase = { isLeft: false, isBack: false }
-        const left = (): Promise<number> => run.waitFor('it is left', 20_000, () => phase.isLeft)
-        const back = (): Promise<number> => run.waitFor('it is back', 90_000, () => phase.isBack)
+        const left = (): Promise<unknown> =>
+          run.cluster.until('it is left', () => phase.isLeft, 20_000)
+        const back = (): Promise<unknown> =>
+          run.cluster.until('it is back', () => phase.isBack, 90_000)
         const teller = (name: string, timeoutMs?: number): ReturnType<Ledger['teller']> => {
           const ids = Array.from({ length: 100 }, (_, i) => `${name} ${i}`)
           const id = ids.find((each) => coordinatorOf(each) === coordinator) ?? assert.fail()
@@ -106,19 +108,22 @@ for (const role of ['partition leader', 'transaction coordinator'] as const) {
         const [late, undone] = [teller('late'), teller('undone')]
         let count = 0
         const stopBusy = run.repeat(400, () =>
-          busy(count++ % 3 === 0 ? 'abort' : 'commit', () => run.wait(100)),
+          busy(count++ % 3 === 0 ? 'abort' : 'commit', () => run.cluster.sleep(100)),
         )
-        await run.wait(1000)
+        await run.cluster.sleep(1000)
 
         const recover = run.slowDisk(slow, () => 500)
         await run.untilLeft(slow, ...watched)
         phase.isLeft = true
         await Promise.all(first)
         // The new coordinator aborts the abandoned transaction, which holds up the readers.
-        await run.waitFor('the readers pass the first transactions', 10_000, () =>
-          live.every(
-            (values) => values.filter((value) => value.startsWith('commits')).length === 2,
-          ),
+        await run.cluster.until(
+          'the readers pass the first transactions',
+          () =>
+            live.every(
+              (values) => values.filter((value) => value.startsWith('commits')).length === 2,
+            ),
+          10_000,
         )
         assert.deepEqual(run.degraded, [slow])
 
@@ -128,7 +133,7 @@ for (const role of ['partition leader', 'transaction coordinator'] as const) {
         phase.isBack = true
         await Promise.all([...second, abandoned, stopBusy()])
         const replayed = TOPICS.map((topic) => follow(run, topic))
-        await run.wait(2000)
+        await run.cluster.sleep(2000)
         const expected = TOPICS.map((topic) => ledger.valuesOf(topic))
         assert.ok(count > 30)
         assert.deepEqual(live, expected)

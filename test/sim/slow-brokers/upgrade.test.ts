@@ -27,19 +27,23 @@ async function install(
   broker: number,
   settings: Partial<ServerSettings>,
 ): Promise<void> {
-  await run.stop(broker)
+  await run.cluster.stop(broker)
   run.settings.set(broker, settings)
-  await run.restart(broker)
-  await run.waitFor('it is back', 20_000, () => run.openSegmentsOn(broker) === run.topics.length)
+  await run.start(broker)
+  await run.cluster.until(
+    'it is back',
+    () => run.openSegmentsOn(broker) === run.topics.length,
+    20_000,
+  )
 }
 
 /** Release 0.2.0 can read neither `broker-delays` nor the reason of a roll that leaves a degraded broker. */
 async function writesWait(run: SlowRun): Promise<Recover> {
   // A broker that has just started excuses some delays.
-  await run.wait(8000)
+  await run.cluster.sleep(8000)
   const { rolls } = run
   const recover = run.slowDisk(SLOW, () => SYNC_MS)
-  await run.wait(5000)
+  await run.cluster.sleep(5000)
   assert.deepEqual([run.featureLevel, run.degraded, run.rolls], [2, [], rolls])
   assert.equal(run.messagesSent('broker-delays'), 0)
   assert.ok(run.slowestSince(run.now - 1000) >= SYNC_MS)
@@ -47,7 +51,7 @@ async function writesWait(run: SlowRun): Promise<Recover> {
 }
 
 async function leftAndTakenBack(run: SlowRun, recover: Recover): Promise<void> {
-  await run.waitFor('the level rises', 10_000, () => run.featureLevel === 3)
+  await run.cluster.until('the level rises', () => run.featureLevel === 3, 10_000)
   await run.untilLeft(SLOW)
   assert.ok(run.messagesSent('broker-delays') > 0)
   recover()

@@ -7,28 +7,22 @@ import { WATCH_LIMITS } from '../../../src/broker/metadata/shards/views/watches.
 import type { EastGuardClient } from '../../../src/client/client.ts'
 import { MIB } from '../../../src/model/topic/policy.ts'
 import type { Metrics } from '../../../src/ports/metrics.ts'
-import { startServer } from '../../../src/server/server.ts'
-import type { RunningBroker, ServerOptions, ServerSettings } from '../../../src/server/types.ts'
-import type { SimDisk } from '../../../src/sim/ports/disk.ts'
-import type { SimProcess } from '../../../src/sim/process.ts'
+import type { ServerOptions, ServerSettings } from '../../../src/server/types.ts'
+import { Cluster } from '../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../src/sim/settings.ts'
 import { Simulation } from '../../../src/sim/simulation.ts'
+import { connectClient } from '../../../src/sim/workloads/client.ts'
 import { connect } from '../../../src/sim/workloads/client-settings.ts'
+import { hashes } from '../../support/access.ts'
 import { TrafficTap } from './tap.ts'
 
 /** Longer than any pause between rebalancing steps. */
 export const QUIET_MS = 3000
 
-export interface TappedBroker {
-  readonly running: RunningBroker
-  readonly process: SimProcess
-  readonly disk: SimDisk
-}
-
 export class TappedCluster extends Simulation {
   protected override readonly eventsMax: number = Number.POSITIVE_INFINITY
+  readonly cluster: Cluster = new Cluster(this.world, this, { hashes, diskLatencyMs: 2 })
   protected readonly tap: TrafficTap = new TrafficTap()
-  protected readonly brokers: TappedBroker[] = []
   /** Configuration that differs from the defaults. */
   protected config: Parameters<typeof configOf>[0] = {}
   protected auth: ServerOptions['auth']
@@ -48,14 +42,7 @@ export class TappedCluster extends Simulation {
   }
 
   protected connect(): EastGuardClient {
-    const { ports } = this.world.process('client')
-    return connect('client', { ports, brokers: this.brokers.length })
-  }
-
-  protected broker(broker: number): TappedBroker {
-    const found = this.brokers[broker]
-    assert.ok(found !== undefined)
-    return found
+    return connectClient(this, 'client')
   }
 
   protected configOf(_broker: number): TappedCluster['config'] {
@@ -72,11 +59,10 @@ export class TappedCluster extends Simulation {
   }
 
   /** Starts a broker, on its previous disk if it has run before. */
-  protected async start(broker: number): Promise<void> {
+  async start(broker: number): Promise<void> {
     const host = brokerHost(broker)
-    const disk = this.brokers[broker]?.disk ?? this.tap.disk(this.world.disk())
-    const process = this.world.process(host, disk)
-    const { ports } = process
+    const { cluster, tap } = this
+    if (broker === cluster.machines.length) tap.disk(cluster.add().disk)
     const config = configOf({
       host,
       host_label: host,
@@ -85,33 +71,29 @@ export class TappedCluster extends Simulation {
       ...this.config,
       ...this.configOf(broker),
     })
-    const running = await startServer({
+    await cluster.start(broker, {
       auth: this.auth,
-      ports: {
-        ...ports,
-        disk: process.disk,
-        metrics: { ...ports.metrics, ...this.metricsOf(broker) },
-        streams: this.tap.streams(ports.streams, config.dataPort),
-        datagrams: this.tap.datagrams(ports.datagrams),
-      },
+      ports: ({ metrics, streams, datagrams }) => ({
+        metrics: { ...metrics, ...this.metricsOf(broker) },
+        streams: tap.streams(streams, config.dataPort),
+        datagrams: tap.datagrams(datagrams),
+      }),
       settings: {
         ...settingsOf(config),
         membership: membershipOf(config),
+        packSegmentsMin: undefined,
         walFileBytes: 2 * MIB,
         journalFileBytes: MIB,
         // A measurement then need not wait a minute for unused topics to leave memory.
         watchLimits: { ...WATCH_LIMITS, expiryMs: WATCH_LIMITS.minimumMs },
         ...this.settingsOf(broker),
       },
-      version: '0.0.0',
-      hooks: { onFatal: (error) => this.violation(error.message) },
     })
-    this.brokers[broker] = { running, process, disk }
   }
 
   /** The Raft entries of all shards that the first broker has applied. */
   protected get appliedEntries(): number {
-    const { shards } = this.broker(0).running
+    const { shards } = this.cluster.broker(0)
     let applied = 0
     for (let shard = 0; shard < shards.count; shard++) applied += shards.appliedOf(shard)
     return applied

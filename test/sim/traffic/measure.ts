@@ -74,8 +74,8 @@ class TrafficRun extends TappedCluster {
 
   private async commandsApplied(): Promise<number> {
     let sum = 0
-    for (const { process } of this.brokers) {
-      const text = await process.ports.metrics.render()
+    for (const { metrics } of this.cluster.machines) {
+      const text = await metrics.render()
       sum += Number(/^eastguard_metadata_commands_applied_total (\d+)/m.exec(text)?.[1])
     }
     return sum
@@ -83,7 +83,7 @@ class TrafficRun extends TappedCluster {
 
   private metadataBytes(): number {
     let sum = 0
-    for (const { running } of this.brokers) {
+    for (const running of this.cluster.brokers) {
       const state = emptyState()
       for (const { current } of running.shards.copies.all) {
         for (const topic of current.topics.values()) putTopic(state, topic)

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SOAK } from '../../support/seed-count.ts'
-import { measureRolls, type RollCosts } from './rolls.ts'
+import { measureRolls, type RollCosts, VICTIM } from './rolls.ts'
 
 /** The same limits hold at ten times the size. */
 const TOPICS = SOAK ? 2000 : 200
@@ -41,7 +41,7 @@ test('a kill, a return and a graceful stop each cost one cheap roll per range', 
     await run.begin(TOPICS, { metadata_shards: 8 })
 
     const kill = await run.measure(0, async () => {
-      run.kill()
+      run.cluster.kill(VICTIM)
       await run.write(run.topics)
     })
     assert.equal(kill.rolls, TOPICS)
@@ -56,7 +56,7 @@ test('a kill, a return and a graceful stop each cost one cheap roll per range', 
     })
 
     // Longer than the balancer waits. The entries also settle the segments that have a tail.
-    const back = await run.measure(12_000, () => run.restart())
+    const back = await run.measure(12_000, () => run.start(VICTIM))
     assert.ok(back.rolls <= 1.05 * TOPICS, `${back.rolls} rolls`)
     assert.ok(back.rollsPerSecondMax <= 180, `${back.rollsPerSecondMax} rolls in a second`)
     assertCosts(back, { raftEntries: 1.8, rollMessages: 14, renames: 0.15, segmentFiles: 0.4 })
@@ -64,7 +64,7 @@ test('a kill, a return and a graceful stop each cost one cheap roll per range', 
     assert.equal(held, TOPICS)
     assert.ok(Math.abs(led - TOPICS / 3) < 0.05 * TOPICS, `it leads ${led} ranges`)
 
-    const stop = await run.measure(0, () => run.stop())
+    const stop = await run.measure(0, () => run.cluster.stop(VICTIM))
     assert.equal(stop.rolls, TOPICS)
     assert.deepEqual(run.victimLoad, { led: 0, held: 0 })
     assertCosts(stop, {
@@ -84,7 +84,7 @@ test('the rolls of a kill share their syncs and files on each of five seeds', as
     await measureRolls(async (run) => {
       await run.begin(200, { metadata_shards: 8 })
       const kill = await run.measure(0, async () => {
-        run.kill()
+        run.cluster.kill(VICTIM)
         await run.write(run.topics)
       })
       assertCosts(kill, { syncs: 0.9, segmentFiles: 0.25 })
@@ -96,7 +96,7 @@ test('the rolls of 1,000 ranges share their syncs', async () => {
   await measureRolls(async (run) => {
     await run.begin(1000, { metadata_shards: 8 })
     const kill = await run.measure(0, async () => {
-      run.kill()
+      run.cluster.kill(VICTIM)
       await run.write(run.topics)
     })
     assert.equal(kill.rolls, 1000)
@@ -132,17 +132,17 @@ test('splits of many topics pause only a few at a time', async () => {
 test('a broker that is still replaying its WAL gets neither segments nor metadata shards to lead', async () => {
   await measureRolls(async (run) => {
     await run.begin(12, { metadata_shards: 8 })
-    run.kill()
+    run.cluster.kill(VICTIM)
     await run.write(run.topics)
-    await run.wait(5000)
+    await run.cluster.sleep(5000)
     const finishRecovery = run.restartSlowly()
     for (let second = 0; second < 15; second++) {
-      await run.wait(1000)
+      await run.cluster.sleep(1000)
       const { rolls, tookMs } = await run.measure(0, () => run.write(run.topics))
       assert.ok(rolls === 0 && tookMs < 100, `${rolls} rolls, writes took ${tookMs} ms`)
     }
     await finishRecovery()
-    await run.wait(8000)
+    await run.cluster.sleep(8000)
     assert.equal(run.victimLoad.held, 12)
   })
 })

@@ -29,7 +29,7 @@ export function measureRolls<T>(
 }
 
 /** The broker that fails or stops. */
-const VICTIM = 2
+export const VICTIM = 2
 const SAMPLES_PER_SECOND = 10
 
 export class RollRun extends TappedCluster {
@@ -61,21 +61,12 @@ export class RollRun extends TappedCluster {
     await this.producer?.sendBatch(topics.map((topic) => ({ topic, value: 'x' })))
   }
 
-  kill(): void {
-    this.broker(VICTIM).process.kill()
-  }
-
-  async stop(): Promise<void> {
-    await this.broker(VICTIM).running.stop()
-    this.kill()
-  }
-
   /** Returns the most ranges that were paused at once. Call it within `measure`. */
   async drain(): Promise<number> {
     const before = this.rolls
     const role = this.connect()
       .admin()
-      .setBrokerRole(this.broker(VICTIM).running.nodeId, 'draining')
+      .setBrokerRole(this.cluster.broker(VICTIM).nodeId, 'draining')
     const most = await this.mostPaused(this.victimLoad.held, () => this.rolls - before)
     await role
     return most
@@ -99,13 +90,9 @@ export class RollRun extends TappedCluster {
     return most
   }
 
-  restart(): Promise<void> {
-    return this.start(VICTIM)
-  }
-
   /** Restarts the victim, whose recovery waits until the returned function is called. */
   restartSlowly(): () => Promise<void> {
-    const { disk } = this.broker(VICTIM)
+    const { disk } = this.cluster.machine(VICTIM)
     const { before } = disk
     let resolve = (): void => {}
     const promise = new Promise<void>((done) => {
@@ -113,20 +100,16 @@ export class RollRun extends TappedCluster {
     })
     disk.before = (operation) =>
       operation.path.startsWith('wal') && operation.kind === 'write' ? promise : before?.(operation)
-    const started = this.restart()
+    const started = this.start(VICTIM)
     return () => {
       resolve()
       return started
     }
   }
 
-  wait(ms: number): Promise<void> {
-    return this.pause(ms)
-  }
-
   /** How many open segments the victim leads and holds. */
   get victimLoad(): { readonly led: number; readonly held: number } {
-    const { nodeId } = this.broker(VICTIM).running
+    const { nodeId } = this.cluster.broker(VICTIM)
     const open = this.openSegments()
     return {
       led: open.filter(({ replicas }) => replicas[0] === nodeId).length,
@@ -170,8 +153,8 @@ export class RollRun extends TappedCluster {
   }
 
   private openSegments(): readonly Segment[] {
-    return newestTopics(this.brokers.flatMap((broker) => broker?.running ?? [])).flatMap(
-      ({ active }) => active.flatMap(({ segments }) => segments.slice(-1)),
+    return newestTopics(this.cluster.brokers).flatMap(({ active }) =>
+      active.flatMap(({ segments }) => segments.slice(-1)),
     )
   }
 }

@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EastGuardClient } from '../../../src/client/client.ts'
 import { newestTopics } from '../../../src/sim/newest-topics.ts'
 import { brokerHost, CLIENT_PORT } from '../../../src/sim/settings.ts'
 import { watched } from '../run.ts'
@@ -15,9 +14,9 @@ class Burst extends TappedCluster {
   async create(brokers: number, creators: number): Promise<{ held: number[]; led: number[] }> {
     this.config = { metadata_shards: 16, auto_balance: 'off' }
     await this.form(brokers)
-    const { ports } = this.world.process('client')
+    const ports = this.cluster.clientPorts('client')
     const admins = Array.from({ length: creators }, (_, i) =>
-      new EastGuardClient({ seeds: [`${brokerHost(i)}:${CLIENT_PORT}`] }, ports).admin(),
+      this.cluster.connect({ seeds: [`${brokerHost(i)}:${CLIENT_PORT}`] }, ports).admin(),
     )
     const policy = { partitions: 1, replicationFactor: 3 }
     await Promise.all(
@@ -25,7 +24,7 @@ class Burst extends TappedCluster {
         (admins[i % creators] ?? assert.fail()).createTopic(`topic-${i}`, { policy }),
       ),
     )
-    const running = this.brokers.map((broker) => broker.running)
+    const running = this.cluster.brokers
     const placed = newestTopics(running).map(({ active }) => active[0]?.segments[0]?.replicas ?? [])
     assert.equal(placed.length, TOPICS)
     return {

@@ -8,10 +8,11 @@
 //   liveness   faults end after two thirds, except for one optional cut; the cluster must recover
 
 import { type Prng, prng } from '../../../base/prng.ts'
+import { exempt } from '../../checkers/exemptions.ts'
+import { type FaultKind, oneOf, randomFault } from '../../faults/random.ts'
+import type { Fault, Hosts, Timed } from '../../faults/steps.ts'
 import { CLOCK_RATES, type ClockPlan } from '../../ports/machine-clock.ts'
 import { type StoragePlan, storagePlan } from '../storage/plan.ts'
-import { type FaultKind, randomFault } from './random-fault.ts'
-import type { Hosts, TimedStep } from './step.ts'
 
 export interface ClusterPlan {
   readonly seed: number
@@ -21,7 +22,7 @@ export interface ClusterPlan {
   /** Host names of the clients. */
   readonly metadataClients: readonly string[]
   readonly recordClients: readonly string[]
-  readonly steps: readonly TimedStep[]
+  readonly steps: readonly Timed<Fault>[]
   /** Raft entries retained after a snapshot. A low value forces snapshot transfers. */
   readonly entriesKept?: number
   /** In liveness mode, two brokers whose link stays cut. */
@@ -88,20 +89,21 @@ function clockPlan(rng: Prng): ClockPlan {
   const [slow, fast] = CLOCK_RATES
   const rates = [1, slow, fast, slow + rng.float() * (fast - slow)]
   return {
-    clockRate: rates[rng.below(rates.length)] ?? 1,
+    clockRate: oneOf(rng, rates),
     clockStartMs: rng.below(1_000_000_000),
   }
 }
 
-function steps(rng: Prng, hosts: Hosts, untilMs: number): readonly TimedStep[] {
+function steps(rng: Prng, hosts: Hosts, untilMs: number): readonly Timed<Fault>[] {
   const alone = hosts.brokers === 1
-  const kinds = FAULT_KINDS.filter((kind) => rng.below(3) === 0 && (kind !== 'restore' || alone))
+  const kinds = FAULT_KINDS.filter(
+    (kind) => rng.below(3) === 0 && !(kind === 'restore' && !alone && exempt('rolled-back-disk')),
+  )
   if (kinds.length === 0) return []
-  // Only one broker may lose its disk, which a three-member shard tolerates.
-  const loser = hosts.brokers === 2 ? undefined : rng.below(hosts.brokers)
-  const planned: TimedStep[] = []
+  const loser = exempt('one-disk-lost', hosts.brokers === 2 ? undefined : rng.below(hosts.brokers))
+  const planned: Timed<Fault>[] = []
   for (let left = 3 + rng.below(25); left > 0; left--) {
-    const kind = kinds[rng.below(kinds.length)] as FaultKind
+    const kind = oneOf(rng, kinds)
     const atMs = rng.below(untilMs)
     for (const step of randomFault(rng, kind, hosts, loser)) {
       planned.push({ ...step, atMs: Math.min(untilMs, atMs + (step.afterMs ?? 0)) })

@@ -3,11 +3,13 @@
 
 import type { Prng } from '../../../base/prng.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../../model/topic/system-topics.ts'
-import { randomFault } from '../cluster/random-fault.ts'
-import type { GroupPlan, Setup, TopicPlan } from './plan.ts'
-import type { Cleanup, MemberStep, TimedStep } from './step.ts'
+import { exempt } from '../../checkers/exemptions.ts'
+import type { GroupPlan } from '../../checkers/group-history.ts'
+import type { Cleanup, TopicPlan } from '../../checkers/topic-history.ts'
+import { oneOf, randomFault } from '../../faults/random.ts'
+import type { MemberStep, Setup, TimedStep } from '../../workloads/plan.ts'
+import { FAULTS_END_MS } from '../../workloads/plan.ts'
 
-export const FAULTS_END_MS = 36_000
 const EPISODES_PER_RUN = 24
 const YEAR_MS = 365 * 24 * 3600 * 1000
 /** These lose no acknowledged data. The replication scenario covers the loss of disks and files. */
@@ -110,10 +112,6 @@ const EPISODES: Readonly<Record<string, Episode>> = {
   ],
 }
 
-export function oneOf<const T>(rng: Prng, choices: readonly T[]): T {
-  return choices[rng.below(choices.length)] as T
-}
-
 export function drawSteps(rng: Prng, setup: Setup): TimedStep[] {
   const episodes = Object.values(EPISODES).filter(
     (episode) => episode === fault || rng.below(3) > 0,
@@ -200,8 +198,11 @@ function fault({ rng, setup, forMs }: Draw): TimedStep[] {
   return randomFault(rng, oneOf(rng, FAULTS), hosts, undefined).map((step) => ({
     atMs: 0,
     kind: 'fault',
-    // A long outage would leave too little time for everything else.
-    fault: 'forMs' in step ? { ...step, forMs: Math.min(step.forMs, 2 * forMs) } : step,
+
+    fault:
+      'forMs' in step
+        ? { ...step, forMs: Math.min(step.forMs, exempt('short-outages', 2 * forMs)) }
+        : step,
   }))
 }
 

@@ -3,73 +3,21 @@
 import { type Prng, prng } from '../../../base/prng.ts'
 import type { PoolName } from '../../../model/memory-limits.ts'
 import { MIB, type TopicPolicy } from '../../../model/topic/policy.ts'
-import { type ClockPlan, drawnClock } from '../../ports/machine-clock.ts'
+import { exempt } from '../../checkers/exemptions.ts'
+import type { GroupPlan } from '../../checkers/group-history.ts'
+import type { TopicPlan } from '../../checkers/topic-history.ts'
+import { oneOf } from '../../faults/random.ts'
+import { drawnClock } from '../../ports/machine-clock.ts'
+import type { CombinedPlan, Setup } from '../../workloads/plan.ts'
+import { DEAD_LETTER_TOPIC, OUTPUT_TOPIC } from '../../workloads/plan.ts'
 import {
   drawMemberSteps,
   drawSlowBroker,
   drawSteps,
   drawStoreSteps,
   drawTransactionSteps,
-  oneOf,
 } from './episodes.ts'
-import type { Cleanup, TimedStep } from './step.ts'
 
-export interface TopicPlan {
-  readonly name: string
-  readonly policy: Partial<TopicPolicy> &
-    Cleanup &
-    Pick<TopicPolicy, 'partitions' | 'retentionBytes' | 'segmentBytes'>
-  /** The largest value. 0: only a pipeline writes the topic. */
-  readonly valueBytes: number
-  readonly codec: 'none' | 'gzip'
-}
-
-export interface GroupPlan {
-  readonly name: string
-  readonly kind: 'native' | 'kafka' | 'mixed' | 'pipeline'
-  readonly topics: readonly string[]
-  readonly members: number
-  readonly from: 'earliest' | 'latest'
-  readonly onOffsetOutOfRange: 'earliest' | 'latest'
-  readonly startMs: number
-  /** In a `mixed` Kafka group, the chance that a member starts with the classic protocol. */
-  readonly classicShare?: number
-}
-
-export interface Setup {
-  readonly brokers: readonly ClockPlan[]
-  /** The broker whose wall clock can be wrong. Retention does not tolerate two of them. */
-  readonly wrongClock: number
-  readonly compaction: { readonly memoryBytes: number; readonly bytesPerSecond: number }
-  /** Holds the cluster at an older level, as during an upgrade. */
-  readonly featureLevel?: number
-  /** Many shards on many brokers, each of which has room for two watches. */
-  readonly isWide?: boolean
-  readonly topics: readonly TopicPlan[]
-  readonly groups: readonly GroupPlan[]
-}
-
-export interface CombinedPlan extends Setup {
-  readonly seed: number
-  readonly steps: readonly TimedStep[]
-  /** Whether tellers run transactions (bank.ts). */
-  readonly hasTransactions?: boolean
-  /** Whether the SDK's loops run (chain.ts), and transactional ids expire after a minute. */
-  readonly hasChain?: boolean
-  readonly objectStore?: {
-    /** The slowest round trip. */
-    readonly latencyMs: number
-    /** The share of the requests that fail, and of the uploaded objects that are stored wrongly. */
-    readonly failures: number
-    readonly corruption?: number
-    readonly ignoresConditions?: boolean
-  }
-  /** Replaces the sizes of the memory pools, so that requests wait for memory. */
-  readonly pools?: Readonly<Partial<Record<PoolName, number>>>
-}
-
-export const OUTPUT_TOPIC = 'output'
-export const DEAD_LETTER_TOPIC = 'rejected'
 const KIB = 1024
 const HOUR_MS = 3_600_000
 const INPUTS = ['plain', 'aged', 'sized', 'keyed']
@@ -90,7 +38,7 @@ function drawPlan(seed: number, isWide: boolean): CombinedPlan {
   const isLevel1 = featureLevel === 1
   const setup = {
     brokers: Array.from({ length: brokers }, () => drawnClock(rng)),
-    wrongClock: rng.below(brokers),
+    wrongClock: exempt('one-wrong-clock', rng.below(brokers)),
     // Jobs that need many passes, or slow ones. Both together would take minutes.
     compaction: oneOf(rng, [
       { memoryBytes: 400, bytesPerSecond: 4 * MIB },
@@ -145,10 +93,8 @@ function drawPools(rng: Prng): Partial<Record<PoolName, number>> {
     received: [16, 32, 128, 1024],
     large: [1024],
     decoded: [8, 32, 128],
-    // Polls that do not fit wait for others to end, which takes seconds.
-    polls: [128, 256],
-    // Streams are refused instead of waiting.
-    streams: [1024],
+    polls: exempt('least-pools', [128, 256]),
+    streams: exempt('least-pools', [1024]),
     responses: [4, 32, 128, 1024],
   }
   const sizes = Object.entries(kibibytes).map(([name, all]) => [name, oneOf(rng, all) * KIB])
@@ -227,6 +173,13 @@ function drawMixedGroup(rng: Prng): GroupPlan {
   }
 }
 
-export function memberHost(group: string, slot: number): string {
-  return `${group}-${slot + 1}`
+/** Brokers with true clocks, and no workload. */
+export function bareSetup(brokers: number): Setup {
+  return {
+    brokers: Array.from({ length: brokers }, () => ({ clockRate: 1, clockStartMs: 0 })),
+    wrongClock: 0,
+    compaction: { memoryBytes: 64 * KIB, bytesPerSecond: 4 * MIB },
+    topics: [],
+    groups: [],
+  }
 }

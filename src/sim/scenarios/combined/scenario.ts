@@ -2,113 +2,94 @@
 // together while brokers and members fail. The checks use only the topics' policies and the clients' history.
 
 import type { Client } from '../../../client/api.ts'
+import { exempt } from '../../checkers/exemptions.ts'
+import { GenerationChecker } from '../../checkers/generations.ts'
+import type { GroupPlan } from '../../checkers/group-history.ts'
+import { Ownership } from '../../checkers/ownership.ts'
+import { wrongRemoval } from '../../checkers/removal.ts'
+import { TopicHistory } from '../../checkers/topic-history.ts'
 import { ViewChecker } from '../../checkers/views.ts'
-import { type Loop, Simulation } from '../../simulation.ts'
-import { connect } from '../../workloads/client-settings.ts'
-import { Backups } from './backups.ts'
-import { Bank } from './bank.ts'
-import { Brokers } from './brokers.ts'
-import { Browser } from './browser.ts'
-import { Chain } from './chain.ts'
-import { CompactionRace } from './compaction-race.ts'
-import { ConsumerProtocolMember } from './consumer-protocol-member.ts'
-import { type Context, retry, type Workload } from './context.ts'
-import { FAULTS_END_MS } from './episodes.ts'
-import { Group, type Member, type MemberOptions } from './group.ts'
-import { IdleProducers } from './idle-producers.ts'
-import { KafkaMember } from './kafka-member.ts'
-import { NativeMember } from './native-member.ts'
-import { Ownership } from './ownership.ts'
-import { PipelineOutput } from './pipeline.ts'
-import type { CombinedPlan, GroupPlan } from './plan.ts'
-import { wrongRemoval } from './removal.ts'
-import { Resizer } from './resizer.ts'
-import { Scanner } from './scanner.ts'
-import { TopicAdmin } from './topic-admin.ts'
-import { TopicHistory } from './topic-history.ts'
-import { Writer } from './writer.ts'
-
-interface Outcome {
-  readonly violations: readonly string[]
-  readonly story: readonly string[]
-  readonly counts: Readonly<Record<string, number>>
-}
+import { newestTopic } from '../../newest-topics.ts'
+import { type Loop } from '../../simulation.ts'
+import { Backups } from '../../workloads/backups.ts'
+import { Brokers } from '../../workloads/brokers.ts'
+import { connectClient, retry } from '../../workloads/client.ts'
+import { ConsumerProtocolMember } from '../../workloads/groups/consumer-protocol-member.ts'
+import { Group, type Member, type MemberOptions } from '../../workloads/groups/group.ts'
+import { KafkaMember } from '../../workloads/groups/kafka-member.ts'
+import { NativeMember } from '../../workloads/groups/native-member.ts'
+import { PipelineOutput } from '../../workloads/groups/pipeline.ts'
+import { Workers } from '../../workloads/groups/workers.ts'
+import type { CombinedPlan } from '../../workloads/plan.ts'
+import { FAULTS_END_MS } from '../../workloads/plan.ts'
+import { Browser } from '../../workloads/topics/browser.ts'
+import { CompactionRace } from '../../workloads/topics/compaction-race.ts'
+import { Resizer } from '../../workloads/topics/resizer.ts'
+import { Scanner } from '../../workloads/topics/scanner.ts'
+import { TopicAdmin } from '../../workloads/topics/topic-admin.ts'
+import { KeyWriter } from '../../workloads/topics/writer.ts'
+import { Bank } from '../../workloads/transactions/bank.ts'
+import { Chain } from '../../workloads/transactions/chain.ts'
+import { IdleProducers } from '../../workloads/transactions/idle-producers.ts'
+import type { CombinedContext } from '../../workloads/workload.ts'
+import { type Workload } from '../../workloads/workload.ts'
+import { ScenarioRun } from '../run.ts'
 
 /** Lets the metadata shards reach all brokers. */
 const WARM_UP_MS = 5000
 /** Time for all removals after the last write. A wrong clock can delay them by a minute. */
 const SETTLE_MS = 90_000
 const SETTLE_POLL_MS = 3000
+const GENERATION_CHECK_MS = 5
 const VIEW_CHECK_MS = 50
 const RUN_MS_MAX = 240_000
 
-export function runCombined(plan: CombinedPlan, loop: Loop): Promise<Outcome> {
-  return new CombinedRun(plan, loop).run()
-}
-
-class CombinedRun extends Simulation implements Context {
-  readonly plan: CombinedPlan
+export class CombinedRun extends ScenarioRun<CombinedPlan> implements CombinedContext {
   private readonly topics: ReadonlyMap<string, TopicHistory>
   private readonly brokers: Brokers
   private readonly views: ViewChecker
-  private readonly counts: Record<string, number> = {}
+  private readonly generations: GenerationChecker | undefined
 
   constructor(plan: CombinedPlan, loop: Loop) {
-    super(plan.seed, loop)
-    this.plan = plan
+    super(plan, loop)
     this.topics = new Map(
       plan.topics.map((topic) => [topic.name, new TopicHistory(topic, this, () => this.nowMs())]),
     )
     this.brokers = new Brokers(this)
     this.views = new ViewChecker(this.brokers.machines, this)
-  }
-
-  nowMs(): number {
-    return this.world.clock.monotonic()
-  }
-
-  sleep(ms: number): Promise<void> {
-    return this.pause(ms)
+    if (plan.checkedCompaction !== undefined)
+      this.generations = new GenerationChecker(this, plan.checkedCompaction)
   }
 
   topic(name: string): TopicHistory {
     return this.topics.get(name) as TopicHistory
   }
 
-  count(event: string, times: number = 1): void {
-    this.counts[event] = (this.counts[event] ?? 0) + times
-  }
-
-  async run(): Promise<Outcome> {
+  protected async execute(): Promise<void> {
     const { machines } = this.brokers
     for (const machine of machines) machine.start()
-    this.checkViews()
-    await this.until('the brokers are up', () => machines.every(({ ready }) => ready), RUN_MS_MAX)
+    this.checkEvery(VIEW_CHECK_MS, this.views)
+    if (this.generations !== undefined) this.checkEvery(GENERATION_CHECK_MS, this.generations)
+    await this.until('the brokers are up', () => this.cluster.ready, RUN_MS_MAX)
     await this.untilAll('the workload', [this.work()], RUN_MS_MAX)
     for (const [name, topic] of this.topics) {
       const wrong = wrongRemoval(topic, this.brokers.hasReliableTime)
       if (wrong !== undefined) this.violation(wrong)
-      const { nextGeneration = 1 } = this.brokers.metadataOf(name)?.compaction ?? {}
+      const { nextGeneration = 1 } = newestTopic(machines, name)?.compaction ?? {}
       this.count('compaction outputs', nextGeneration - 1)
     }
     await this.untilAll('the shutdown', [this.brokers.shutDown()], RUN_MS_MAX)
     if (this.plan.pools !== undefined) this.count('runs with small pools')
     this.count('partial views checked', this.views.partialViews)
-    this.count('virtual seconds', this.nowMs() / 1000)
-    return { violations: this.violations, story: this.story, counts: this.counts }
-  }
-
-  private checkViews(): void {
-    this.views.check()
-    this.world.clock.after(VIEW_CHECK_MS, () => this.checkViews())
   }
 
   private async work(): Promise<string | undefined> {
     const client = this.clientsOn('admin')[0] as Client
-    await this.pause(WARM_UP_MS)
+    await this.sleep(WARM_UP_MS)
     for (const { name, policy } of this.plan.topics)
       await retry(this, () => client.admin().createTopic(name, { policy, ifNotExists: true }))
     const workloads = this.workloads(client)
+    for (const workload of workloads) if (workload.prepare) await workload.prepare()
     for (const workload of workloads) workload.start?.()
     for (const { atMs, ...step } of this.plan.steps) {
       this.world.clock.after(atMs, () => {
@@ -116,8 +97,8 @@ class CombinedRun extends Simulation implements Context {
         for (const workload of workloads) workload.take?.(step)
       })
     }
-    await this.pause(FAULTS_END_MS)
-    this.trace('the faults end')
+    await this.sleep(FAULTS_END_MS)
+
     for (const workload of workloads) await workload.recover?.()
     this.trace('the writes end')
     for (const workload of workloads) await workload.stop?.()
@@ -129,10 +110,10 @@ class CombinedRun extends Simulation implements Context {
     for (;;) {
       const isLast = this.nowMs() > untilMs
       const results = await Promise.all(workloads.map(async (workload) => workload.pending?.()))
-      const pending = results.find((result) => result !== undefined)
+      const pending = results.find((result) => result !== undefined) ?? this.generations?.leftover()
       if (pending === undefined || isLast) return pending
       this.trace(`waiting: ${pending}`)
-      await this.pause(SETTLE_POLL_MS)
+      await this.sleep(SETTLE_POLL_MS)
     }
   }
 
@@ -151,14 +132,17 @@ class CombinedRun extends Simulation implements Context {
       new CompactionRace(this, brokers, admins),
       new Resizer(this, client.admin()),
       ...admins.values(),
-      ...written.map((topic, i) => new Writer(this, writing, topic, plan.seed * 31 + i)),
+      ...written.map((topic, i) => new KeyWriter(this, writing, topic, plan.seed * 31 + i)),
       ...plan.groups.flatMap((group) => this.groupWorkloads(group, client)),
       ...written.map((topic) => new Scanner(this, scanning, topic)),
       ...(plan.isWide === true ? [new Browser(this)] : []),
       ...(plan.hasTransactions === true ? [new Bank(this, brokers, this.clientsOn('bank'))] : []),
       ...(plan.hasChain === true ? [new Chain(this, client)] : []),
-      // A wrong clock can let an id expire before its producer has renewed it.
-      ...(plan.hasChain === true && brokers.hasReliableTime ? [new IdleProducers(this)] : []),
+      ...(plan.workers === undefined ? [] : [new Workers(this, plan.workers, writing)]),
+      ...(plan.hasChain === true &&
+      (brokers.hasReliableTime || !exempt('id-expiry-with-wrong-clock'))
+        ? [new IdleProducers(this)]
+        : []),
     ]
     const store = brokers.objectStore
     return store ? [...workloads, new Backups(this, store, client, written, workloads)] : workloads
@@ -169,11 +153,19 @@ class CombinedRun extends Simulation implements Context {
       case 'native':
         return [new Group(this, plan, (options) => new NativeMember(options))]
       case 'kafka': {
-        const ownership = new Ownership(this, plan)
+        const ownership = new Ownership(
+          this,
+          plan,
+          plan.topics.map((name) => this.topic(name)),
+        )
         return [new Group(this, plan, (options) => new KafkaMember(options, ownership))]
       }
       case 'mixed': {
-        const ownership = new Ownership(this, plan)
+        const ownership = new Ownership(
+          this,
+          plan,
+          plan.topics.map((name) => this.topic(name)),
+        )
         const create = (options: MemberOptions): Member =>
           options.ports.random.float() < (plan.classicShare ?? 0)
             ? new KafkaMember(options, ownership)
@@ -189,7 +181,7 @@ class CombinedRun extends Simulation implements Context {
 
   /** Clients in one new process, each of which prefers to read from another broker. */
   private clientsOn(host: string): Client[] {
-    const options = { ports: this.world.process(host).ports, brokers: this.plan.brokers.length }
-    return this.plan.brokers.map((_, near) => connect(host, options, near))
+    const ports = this.cluster.clientPorts(host)
+    return this.plan.brokers.map((_, near) => connectClient(this, host, ports, near))
   }
 }

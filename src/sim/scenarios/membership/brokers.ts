@@ -3,11 +3,11 @@
 
 import { EastGuardError } from '../../../base/errors.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { ServerSettings } from '../../../server/types.ts'
-import { Machine, type Watcher } from '../../machine.ts'
+import type { Context } from '../../context.ts'
+import { addBroker } from '../../context.ts'
+import { Machine } from '../../machine.ts'
 import { plannedClock } from '../../ports/machine-clock.ts'
-import { brokerHost, brokerSettings, membershipOf, REPLICAS, VNODES } from '../../settings.ts'
-import type { World } from '../../world.ts'
+import { brokerHost, membershipOf } from '../../settings.ts'
 import type { MembershipPlan } from './plan.ts'
 
 type Standing =
@@ -21,32 +21,30 @@ type Standing =
 
 export class Brokers {
   readonly all: readonly Machine[]
-  readonly replicas: number = REPLICAS
-  readonly vnodes: number = VNODES
-  private readonly world: World
+  private readonly context: Context
   private readonly plan: MembershipPlan
-  private readonly watcher: Watcher
+
   private readonly standings: Standing[]
   /** Wiped brokers, which get a fresh seed list. */
   private readonly wiped = new Set<number>()
 
-  constructor(world: World, plan: MembershipPlan, watcher: Watcher) {
-    this.world = world
+  constructor(context: Context, plan: MembershipPlan) {
+    this.context = context
     this.plan = plan
-    this.watcher = watcher
     this.standings = plan.brokers.map(() => 'spare')
-    this.all = plan.brokers.map((planned, broker) => {
-      const options = {
-        host: brokerHost(broker),
-        settings: () => this.settingsOf(broker),
-        clock: plannedClock(planned),
-        // Start-up may wait indefinitely for seeds or a metadata quorum.
-        startMsMax: Number.POSITIVE_INFINITY,
+    this.all = plan.brokers.map((clock, broker) =>
+      addBroker(context, {
+        settings: () => ({
+          ...plan.settings,
+          displayName: brokerHost(broker),
+          metadataShards: plan.shards,
+          membership: membershipOf(this.seedsOf(broker), plan.replaceMs),
+        }),
+        clock: plannedClock(clock),
         mayStart: () => this.mayStart(broker),
-        onFatal: (error: Error) => this.ended(broker, error),
-      }
-      return new Machine(world, options, watcher)
-    })
+        onFatal: (error) => this.onFatal(broker, error),
+      }),
+    )
   }
 
   machine(broker: number): Machine {
@@ -101,16 +99,12 @@ export class Brokers {
     return standing === 'member' || standing === 'mistaken'
   }
 
-  private ended(broker: number, error: Error): void {
-    if (!(error instanceof EastGuardError) || error.code !== 'CLUSTER_MISMATCH') return
-    if (this.standings[broker] !== 'mistaken') {
-      this.watcher.violation(
-        `${brokerHost(broker)} stopped with CLUSTER_MISMATCH despite correct seeds`,
-      )
-      return
-    }
-    this.world.clock.after(1, () => {
-      this.watcher.trace(`${brokerHost(broker)}: its configuration is corrected`)
+  private onFatal(broker: number, error: Error): void {
+    const isMismatch = error instanceof EastGuardError && error.code === 'CLUSTER_MISMATCH'
+    if (!isMismatch || this.standings[broker] !== 'mistaken')
+      return this.context.violation(`${brokerHost(broker)} failed: ${error.message}`)
+    this.context.world.clock.after(1, () => {
+      this.context.trace(`${brokerHost(broker)}: its configuration is corrected`)
       this.standings[broker] = 'member'
       this.replace(broker, 100)
     })
@@ -131,16 +125,5 @@ export class Brokers {
   private leadsHere(broker: number): boolean {
     const standing = this.standings[broker]
     return standing !== 'retired' && standing !== 'mistaken'
-  }
-
-  private settingsOf(broker: number): ServerSettings {
-    const { plan } = this
-    const host = brokerHost(broker)
-    return {
-      ...brokerSettings(host, plan.settings),
-      displayName: host,
-      metadataShards: plan.shards,
-      membership: membershipOf(this.seedsOf(broker), plan.replaceMs),
-    }
   }
 }

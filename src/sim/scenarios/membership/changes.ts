@@ -3,21 +3,22 @@
 
 import type { NodeId } from '../../../model/ids.ts'
 import type { NodeRole } from '../../../model/topic/metadata.ts'
-import type { Watcher } from '../../machine.ts'
+import { exempt } from '../../checkers/exemptions.ts'
+import type { ShardMonitor } from '../../checkers/shards.ts'
+import { REPLICAS } from '../../settings.ts'
+import type { Operator } from '../../workloads/operator.ts'
 import type { World } from '../../world.ts'
 import type { Brokers } from './brokers.ts'
-import type { Operator } from './operator.ts'
-import type { ShardMonitor } from './shard-monitor.ts'
-import type { ChangeStep } from './step.ts'
+import type { ChangeStep } from './plan.ts'
 
 const CHECK_MS = 250
 
 export interface MembershipChangesOptions {
   readonly world: World
   readonly brokers: Brokers
-  readonly watch: ShardMonitor
+  readonly monitor: ShardMonitor
   readonly operator: Operator
-  readonly watcher: Watcher
+
   /** Whether the operator marks permanently lost nodes as removed. */
   readonly tidy: boolean
   /** Whether all clients know the cluster id, so that none can adopt the wrong cluster. */
@@ -98,17 +99,17 @@ export class MembershipChanges {
         this.lose(node)
         return true
       case 'mistake':
-        if (!this.mayLose(node) || !clientsKnow() || this.hasUnreadyMember()) return false
+        if (!this.mayLose(node) || this.hasUnreadyMember()) return false
+        if (!clientsKnow() && exempt('second-cluster')) return false
         brokers.foundByMistake(step.broker, step.downMs)
         this.lose(node)
         return true
     }
   }
 
-  /** A starting broker may depend on a single seed, which must not be retired or misconfigured. */
   private hasUnreadyMember(): boolean {
     const { brokers } = this.options
-    return brokers.members.some((one) => !brokers.machine(one).ready)
+    return brokers.members.some((one) => !brokers.machine(one).ready) && exempt('last-seed')
   }
 
   restartAll(downMs: readonly number[], graceful: boolean): void {
@@ -132,40 +133,40 @@ export class MembershipChanges {
   }
 
   private whenEmpty(node: NodeId, run: () => void): void {
-    const { world, watch, operator } = this.options
-    const gone = operator.roles.get(node) === 'removed' && !watch.holds(node)
-    if (gone && watch.settled !== undefined) run()
+    const { world, monitor, operator } = this.options
+    const gone = operator.roles.get(node) === 'removed' && !monitor.holds(node)
+    if (gone && monitor.settled !== undefined) run()
     else world.clock.after(CHECK_MS, () => this.whenEmpty(node, run))
   }
 
   /** Whether shards are settled and drained or removed nodes hold none that they can hand over. */
   private get hasRecovered(): boolean {
-    const { watch } = this.options
-    if (!this.done || watch.settled === undefined) return false
-    const lacksSuccessor = (node: NodeId): boolean =>
-      this.membersBeside(node) < this.options.brokers.replicas
+    const { monitor } = this.options
+    if (!this.done || monitor.settled === undefined) return false
+    const lacksSuccessor = (node: NodeId): boolean => this.membersBeside(node) < REPLICAS
     return [...this.roles].every(
       ([node, role]) =>
-        role === 'member' || !watch.holds(node) || (role === 'draining' && lacksSuccessor(node)),
+        role === 'member' || !monitor.holds(node) || (role === 'draining' && lacksSuccessor(node)),
     )
   }
 
   private mayEmpty(node: NodeId): boolean {
-    const { watch } = this.options
+    const { monitor } = this.options
     const others = this.membersBeside(node)
     // A single-voter group grows directly to three voters.
-    const needed = watch.leadsAlone(node) ? 2 : 1
+    const needed = monitor.leadsAlone(node) ? 2 : 1
     return (
-      this.hasRecovered && others >= needed && ![...this.lost].some((gone) => watch.holds(gone))
+      this.hasRecovered && others >= needed && ![...this.lost].some((gone) => monitor.holds(gone))
     )
   }
 
   private mayLose(node: NodeId): boolean {
-    const { watch } = this.options
+    const { monitor } = this.options
+    exempt('one-disk-lost')
     return (
       this.hasRecovered &&
       this.membersBeside(node) > 0 &&
-      watch.canLose(node, (other) => this.lost.has(other))
+      monitor.canLose(node, (other) => this.lost.has(other))
     )
   }
 

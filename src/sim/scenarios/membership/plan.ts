@@ -4,12 +4,40 @@
 //   brokers start ─> workload and faults ─> convergence ─> isolate one broker, or restart all
 
 import { type Prng, prng } from '../../../base/prng.ts'
+import { exempt } from '../../checkers/exemptions.ts'
+import { type FaultKind, oneOf, randomFault } from '../../faults/random.ts'
+import type { Fault, Timed } from '../../faults/steps.ts'
+import { type Hosts } from '../../faults/steps.ts'
 import { type ClockPlan, drawnClock } from '../../ports/machine-clock.ts'
 import { brokerHost } from '../../settings.ts'
-import { type FaultKind, randomFault } from '../cluster/random-fault.ts'
-import { type Hosts, type Step } from '../cluster/step.ts'
 import { type StoragePlan, storagePlan } from '../storage/plan.ts'
-import type { ChangeStep, MembershipStep, TimedStep } from './step.ts'
+
+/** A step that destroys a data directory runs only if every shard keeps its quorum. */
+export type ChangeStep =
+  /** A new broker joins. */
+  | { readonly kind: 'join'; readonly broker: number }
+  /** The broker stops gracefully and never returns. */
+  | { readonly kind: 'retire'; readonly broker: number }
+  /** The broker loses its disk and rejoins as a new node. */
+  | { readonly kind: 'replace'; readonly broker: number; readonly downMs: number }
+  /**
+   * Like `replace`, but without seeds: the broker bootstraps a second cluster and must detect it.
+   */
+  | { readonly kind: 'mistake'; readonly broker: number; readonly downMs: number }
+  /** Moves all shards off the broker. `undrain` reverses this. */
+  | { readonly kind: 'drain'; readonly broker: number }
+  | { readonly kind: 'undrain'; readonly broker: number }
+  /** The broker is decommissioned, then wiped, and rejoins as a new node. */
+  | { readonly kind: 'remove'; readonly broker: number; readonly downMs: number }
+  /** All brokers stop or are killed at once, and restart at different times. */
+  | { readonly kind: 'mass-restart'; readonly gently: boolean; readonly downMs: readonly number[] }
+
+export type MembershipStep =
+  | Exclude<Fault, { kind: 'move' | 'hand-over' | 'wipe' | 'copy' | 'restore' }>
+  | ChangeStep
+
+/** `atMs` counts from when the first brokers are up. */
+type TimedStep = Timed<MembershipStep>
 
 export interface MembershipPlan {
   readonly seed: number
@@ -97,8 +125,11 @@ export function membershipPlan(seed: number): MembershipPlan {
     clients,
     thinkMsMax: many ? 2000 : 1200,
     steps: steps(rng, { brokers: count, clients }, first),
-    // With packet loss, a slow response cannot be attributed to the isolated broker.
-    ending: packetLoss === 0 && rng.below(2) === 0 ? 'black hole' : 'restart',
+
+    ending:
+      (packetLoss > 0 && exempt('isolation-with-packet-loss')) || rng.below(2) > 0
+        ? 'restart'
+        : 'black hole',
   }
 }
 
@@ -127,21 +158,21 @@ function steps(rng: Prng, hosts: Hosts, first: number): readonly TimedStep[] {
   for (let broker = first; broker < hosts.brokers; broker++) at({ kind: 'join', broker })
   const kinds = FAULT_KINDS.filter(() => rng.below(4) === 0)
   for (let left = kinds.length === 0 ? 0 : rng.below(12); left > 0; left--) {
-    const kind = kinds[rng.below(kinds.length)] as FaultKind
+    const kind = oneOf(rng, kinds)
     for (const step of randomFault(rng, kind, hosts, undefined)) {
       if (isPlain(step)) at(step)
     }
   }
   const joinKinds = CHANGE_KINDS.filter(() => rng.below(3) === 0)
   for (let left = joinKinds.length === 0 ? 0 : 1 + rng.below(6); left > 0; left--) {
-    const step = randomChange(rng, joinKinds[rng.below(joinKinds.length)] as ChangeKind, hosts)
+    const step = randomChange(rng, oneOf(rng, joinKinds), hosts)
     at(step)
     if (step.kind === 'drain' && rng.below(3) > 0) at({ kind: 'undrain', broker: step.broker })
   }
   return planned.sort((a, b) => a.atMs - b.atMs)
 }
 
-function isPlain(step: Step): step is Exclude<MembershipStep, ChangeStep> {
+function isPlain(step: Fault): step is Exclude<MembershipStep, ChangeStep> {
   return !['move', 'hand-over', 'wipe', 'copy', 'restore'].includes(step.kind)
 }
 

@@ -1,29 +1,19 @@
 // Membership scenario: brokers join, leave, drain and fail under a metadata workload. Checks
 // linearizability, Raft membership changes, node numbers and convergence. Runs are deterministic.
 
+import { type Goal, missingOfShards, missingOfView } from '../../checkers/convergence.ts'
+import { ShardMonitor } from '../../checkers/shards.ts'
+import { FaultInjector } from '../../faults/injector.ts'
+import type { Fault } from '../../faults/steps.ts'
 import { brokerHost } from '../../settings.ts'
-import { type Loop, Simulation } from '../../simulation.ts'
+import { type Loop } from '../../simulation.ts'
 import { MetadataClient } from '../../workloads/metadata-client.ts'
-import { FaultInjector } from '../cluster/faults.ts'
-import { type Step } from '../cluster/step.ts'
+import { Operator } from '../../workloads/operator.ts'
+import { ScenarioRun } from '../run.ts'
 import { Brokers } from './brokers.ts'
 import { MembershipChanges } from './changes.ts'
-import { type Goal, missingOfShards, missingOfView } from './goal.ts'
-import { Operator } from './operator.ts'
+import type { ChangeStep, MembershipStep } from './plan.ts'
 import { FAULTS_END_MS, type MembershipPlan, RUN_MS } from './plan.ts'
-import { ShardMonitor } from './shard-monitor.ts'
-import type { ChangeStep, MembershipStep } from './step.ts'
-
-export interface MembershipOutcome {
-  readonly violations: readonly string[]
-  readonly story: readonly string[]
-  readonly operations: number
-  readonly answered: number
-  readonly virtualMs: number
-  /** Changes of the voters of shards. */
-  readonly moves: number
-  readonly hits: Readonly<Record<string, number>>
-}
 
 const START_MS_MAX = 60_000
 /** Time allowed for convergence after the last fault. */
@@ -47,48 +37,34 @@ const CHANGE_KINDS: ReadonlySet<string> = new Set<ChangeStep['kind']>([
   'mass-restart',
 ])
 
-export async function runMembership(plan: MembershipPlan, loop: Loop): Promise<MembershipOutcome> {
-  const run = new Run(plan, loop)
-  await run.whole()
-  return run.outcome()
-}
-
-class Run extends Simulation {
-  private readonly plan: MembershipPlan
+export class MembershipRun extends ScenarioRun<MembershipPlan> {
   private readonly brokers: Brokers
   private readonly faults: FaultInjector
-  private readonly watch: ShardMonitor
+  private readonly monitor: ShardMonitor
   private readonly operator: Operator
   private readonly changes: MembershipChanges
   private readonly clients: readonly MetadataClient[]
-  private readonly hosts: readonly string[]
 
   constructor(plan: MembershipPlan, loop: Loop) {
     const { packetLoss, packetDoubling, shards, tidy } = plan
-    super(plan.seed, loop, { packetLoss, packetDoubling })
+    super(plan, loop, {}, { packetLoss, packetDoubling })
     const { world } = this
-    this.plan = plan
-    this.brokers = new Brokers(world, plan, this)
-    const machines = this.brokers.all
-    this.hosts = [...machines.map(({ host }) => host), ...plan.clients, 'operator']
-    const { hosts } = this
-    this.faults = new FaultInjector({ world, machines, hosts, watcher: this, onDiskLost: () => {} })
-    this.watch = new ShardMonitor({
+    this.brokers = new Brokers(this, plan)
+    this.faults = new FaultInjector(this, { clients: [...plan.clients, 'operator'] })
+    this.monitor = new ShardMonitor({
       world,
       machines: () => this.brokers.members.map((broker) => this.brokers.machine(broker)),
       shards,
       watcher: this,
       linksAreBad: () => this.faults.linksAreBad,
     })
-    const { ports } = world.process('operator')
-    this.operator = new Operator({ ports, brokers: machines.length, watcher: this })
+    this.operator = new Operator(this)
     this.clients = plan.clients.map((host, i) => this.client(host, i))
     this.changes = new MembershipChanges({
       world,
       brokers: this.brokers,
-      watch: this.watch,
+      monitor: this.monitor,
       operator: this.operator,
-      watcher: this,
       tidy,
       clientsKnow: () => this.clients.every(({ done }) => done > 0),
     })
@@ -107,13 +83,13 @@ class Run extends Simulation {
     })
   }
 
-  async whole(): Promise<void> {
-    const { plan, brokers, watch, operator } = this
+  protected async execute(): Promise<void> {
+    const { plan, brokers, monitor, operator } = this
     const { clock } = this.world
     for (const [broker, { startsAtMs }] of plan.brokers.entries()) {
       if (startsAtMs !== undefined) clock.after(startsAtMs, () => brokers.join(broker))
     }
-    watch.start()
+    monitor.start()
     const first = plan.brokers.filter(({ startsAtMs }) => startsAtMs !== undefined).length
     const up = (): boolean => brokers.members.filter((one) => this.isReady(one)).length === first
     await this.until('the first brokers have found one another', up, START_MS_MAX)
@@ -121,25 +97,28 @@ class Run extends Simulation {
     operator.start()
     const begin = clock.monotonic()
     for (const step of plan.steps) clock.after(step.atMs, () => this.take(step))
-    clock.after(FAULTS_END_MS, () => this.calm())
+    clock.after(FAULTS_END_MS, () => this.endFaults())
     const work = this.clients.map((client) => client.work(begin + RUN_MS))
     await this.untilAll('all clients have ended', work, RUN_MS + START_MS_MAX)
     await this.verifyConvergence()
     if (plan.ending === 'black hole' && this.canIsolateBroker()) await this.isolateBroker()
     else await this.restart()
-    this.checkHistories(this.clients.flatMap(({ attempts }) => attempts))
+    const attempts = this.clients.flatMap((client) => client.attempts)
+    this.checkHistories(attempts)
+    this.count('operations', attempts.length)
+    for (const { done } of this.clients) this.count('answered', done)
+    this.count('moves', monitor.moves)
   }
 
   private take(step: MembershipStep): void {
     if (!CHANGE_KINDS.has(step.kind)) {
-      this.faults.take(step as Step)
+      this.faults.take(step as Fault)
       return
     }
-    if (this.changes.take(step as ChangeStep)) this.faults.hit(step.kind)
+    if (this.changes.take(step as ChangeStep)) this.count(step.kind)
   }
 
-  private calm(): void {
-    this.trace('the faults end')
+  private endFaults(): void {
     const { brokers, faults } = this
     brokers.all.forEach((_, broker) => {
       if (brokers.isSpare(broker)) brokers.join(broker)
@@ -153,7 +132,7 @@ class Run extends Simulation {
 
   /** Retries, because a connection can fail even without injected faults. */
   private async untilAnswered(broker: number): Promise<void> {
-    while ((await this.operator.describe(broker)) === undefined) await this.pause(200)
+    while ((await this.operator.describe(broker)) === undefined) await this.sleep(200)
   }
 
   // Convergence checks.
@@ -164,22 +143,22 @@ class Run extends Simulation {
       const node = brokers.nodeOf(broker)
       return node === undefined ? [] : [[node, brokerHost(broker)] as const]
     })
-    const { replicas, vnodes } = brokers
-    return { live: new Map(live), roleOf: (node) => changes.roleOf(node), replicas, vnodes }
+
+    return { live: new Map(live), roleOf: (node) => changes.roleOf(node) }
   }
 
   /** Describes the first unmet convergence condition, if any. */
   private missing(): string | undefined {
-    const { brokers, changes, watch } = this
+    const { brokers, changes, monitor } = this
     if (!changes.done) return 'operator requests are still pending'
     const down = brokers.members.find((broker) => !this.isReady(broker))
     if (down !== undefined) return `${brokerHost(down)} is not up`
-    const kept = watch.settled
+    const kept = monitor.settled
     return kept === undefined ? 'a shard is not settled' : missingOfShards(this.goal(), kept)
   }
 
   private async verifyConvergence(): Promise<void> {
-    const untilMs = this.world.clock.monotonic() + CONVERGE_MS
+    const untilMs = this.nowMs() + CONVERGE_MS
     await this.untilConverged(() => this.missing(), CONVERGE_MS)
     const views = this.brokers.members.map((broker) => this.untilSeen(broker, untilMs))
     await this.untilAll('every broker sees the cluster as it is', views, 2 * CONVERGE_MS)
@@ -196,47 +175,47 @@ class Run extends Simulation {
       const missing = missingOfView(this.goal(), await this.operator.describe(broker))
       if (missing === undefined) return undefined
       if (clock.monotonic() > untilMs) return `${brokerHost(broker)}: ${missing}`
-      await this.pause(200)
+      await this.sleep(200)
     }
   }
 
   // Final phases.
 
-  private get hidden(): number {
+  private get isolated(): number {
     const { members } = this.brokers
     return members[this.plan.seed % members.length] as number
   }
 
   /** Whether all shards keep a quorum without the broker. Retired nodes may still be voters. */
   private canIsolateBroker(): boolean {
-    const { brokers, watch } = this
+    const { brokers, monitor } = this
     const present = new Set(brokers.members.map((broker) => brokers.nodeOf(broker)))
-    const hidden = brokers.nodeOf(this.hidden)
+    const isolated = brokers.nodeOf(this.isolated)
     return (
-      watch.settled?.every(({ view }) => view.members.voters.length >= 3) === true &&
-      hidden !== undefined &&
-      watch.canLose(hidden, (node) => !present.has(node))
+      monitor.settled?.every(({ view }) => view.members.voters.length >= 3) === true &&
+      isolated !== undefined &&
+      monitor.canLose(isolated, (node) => !present.has(node))
     )
   }
 
   /** Silently drops all traffic of one broker and checks that the others respond promptly. */
   private async isolateBroker(): Promise<void> {
-    const { brokers, faults, hidden } = this
+    const { brokers, faults, isolated } = this
     const { members } = brokers
     const asked = this.clients.slice(0, 1)
     const proofs = (untilMs: number): readonly Promise<string | undefined>[] =>
       members.flatMap((broker) =>
-        broker === hidden ? [] : asked.map((client) => client.prove(broker, untilMs)),
+        broker === isolated ? [] : asked.map((client) => client.prove(broker, untilMs)),
       )
     // Flush out half-open connections left by earlier faults.
-    const now = this.world.clock.monotonic()
+    const now = this.nowMs()
     await this.untilAll('the other brokers respond', proofs(now + CONVERGE_MS), 2 * CONVERGE_MS)
-    for (const host of this.hosts) {
-      if (host !== brokerHost(hidden)) faults.cutForEver(brokerHost(hidden), host)
+    for (const host of faults.hosts) {
+      if (host !== brokerHost(isolated)) faults.cutForEver(brokerHost(isolated), host)
     }
-    await this.untilAll('time passes', [this.pause(HOLE_MS)], 2 * HOLE_MS)
-    const startMs = this.world.clock.monotonic()
-    const what = `${brokerHost(hidden)} cannot be reached, and the others work`
+    await this.untilAll('time passes', [this.sleep(HOLE_MS)], 2 * HOLE_MS)
+    const startMs = this.nowMs()
+    const what = `${brokerHost(isolated)} cannot be reached, and the others work`
     await this.untilAll(what, proofs(0), CONVERGE_MS)
     for (const { attempts } of asked) {
       const slow = attempts.find(
@@ -248,8 +227,8 @@ class Run extends Simulation {
 
   /** Restarts all brokers within `replaceMs` and checks that no shard moves. */
   private async restart(): Promise<void> {
-    const { brokers, changes, plan, watch } = this
-    const before = watch.moves
+    const { brokers, changes, plan, monitor } = this
+    const before = monitor.moves
     const graceful = plan.seed % 2 === 0
     this.trace('restarting all brokers')
     const { seed, replaceMs } = plan
@@ -265,24 +244,12 @@ class Run extends Simulation {
       brokers.all.map((_, broker) => downMs(broker)),
       graceful,
     )
-    await this.untilAll('all brokers stop', [this.pause(STOP_MS)], 2 * STOP_MS)
+    await this.untilAll('all brokers stop', [this.sleep(STOP_MS)], 2 * STOP_MS)
     const up = (): boolean => brokers.members.every((one) => this.isReady(one))
     await this.until('all are up again', up, START_MS_MAX)
-    await this.untilAll('time passes', [this.pause(STILL_MS)], 2 * STILL_MS)
-    const moves = watch.moves - before
+    await this.untilAll('time passes', [this.sleep(STILL_MS)], 2 * STILL_MS)
+    const moves = monitor.moves - before
     if (moves > 0) this.violation(`all came back, and the voters of shards changed ${moves} times`)
     await this.verifyConvergence()
-  }
-
-  outcome(): MembershipOutcome {
-    return {
-      violations: this.violations,
-      story: this.story,
-      operations: this.clients.reduce((sum, { attempts }) => sum + attempts.length, 0),
-      answered: this.clients.reduce((sum, { done }) => sum + done, 0),
-      virtualMs: this.world.clock.monotonic(),
-      moves: this.watch.moves,
-      hits: { ...Object.fromEntries(this.faults.hits), ...this.world.network.counts },
-    }
   }
 }

@@ -1,7 +1,8 @@
 // The loss and the faults of a run, drawn from its seed.
 
 import { prng } from '../../../base/prng.ts'
-import { oneOf } from '../combined/episodes.ts'
+import { oneOf } from '../../faults/random.ts'
+import type { Loss } from '../../workloads/recovery.ts'
 
 /** An attempt at the recovery that is disturbed. */
 export interface Step {
@@ -11,13 +12,8 @@ export interface Step {
   readonly operations: number
 }
 
-export interface RecoveryPlan {
+export interface RecoveryPlan extends Loss {
   readonly seed: number
-  readonly brokers: number
-  readonly voters: number
-  readonly survivors: number
-  /** How many survivors are cut off for a while before the loss. */
-  readonly lagging: number
   /** Whether the survivors restart after the loss, and so forget their views. */
   readonly restarts: boolean
   /** Whether empty brokers wait at the lost addresses. Otherwise the lost ones return first. */

@@ -5,19 +5,16 @@ import type { EastGuardClient } from '../../../client/client.ts'
 import type { RecoveryReport } from '../../../model/cluster/recovery.ts'
 import { CLUSTER_SHARD } from '../../../model/cluster/shards.ts'
 import type { NodeId } from '../../../model/ids.ts'
+import { exempt } from '../../checkers/exemptions.ts'
+import { untilNone } from '../../context.ts'
 import type { Machine } from '../../machine.ts'
-import { type Loop, Simulation } from '../../simulation.ts'
-import { expected } from '../combined/context.ts'
-import { Brokers } from '../zones/brokers.ts'
-import { Clients } from '../zones/clients.ts'
-import { History } from './history.ts'
+import { type Loop } from '../../simulation.ts'
+import { expected } from '../../workloads/client.ts'
+import { Probe } from '../../workloads/probe.ts'
+import { RecoveryHistory } from '../../workloads/recovery.ts'
+import { ScenarioRun } from '../run.ts'
+import { withLogins, ZonedBrokers } from '../zones/cluster.ts'
 import type { RecoveryPlan, Step } from './plan.ts'
-
-interface Outcome {
-  readonly violations: readonly string[]
-  readonly story: readonly string[]
-  readonly counts: Readonly<Record<string, number>>
-}
 
 const POLL_MS = 500
 const WAIT_MS = 120_000
@@ -25,49 +22,27 @@ const WAIT_MS = 120_000
 const DETECTION_MS = 15_000
 const RUN_MS_MAX = 900_000
 
-export function runRecovery(plan: RecoveryPlan, loop: Loop, hashes: Hashes): Promise<Outcome> {
-  return new RecoveryRun(plan, loop, hashes).run()
-}
-
-class RecoveryRun extends Simulation {
-  private readonly plan: RecoveryPlan
-  private readonly brokers: Brokers
-  private readonly history: History
-  private readonly counts = { 'interrupted recoveries': 0, 'refused returns': 0 }
+export class RecoveryRun extends ScenarioRun<RecoveryPlan> {
+  private readonly brokers: ZonedBrokers
+  private readonly history: RecoveryHistory
   private survivors: readonly Machine[] = []
   private lost: readonly number[] = []
-  private isRecovering = false
 
   constructor(plan: RecoveryPlan, loop: Loop, hashes: Hashes) {
-    super(plan.seed, loop)
-    this.plan = plan
-    this.history = new History(this.world.clock, plan)
-    this.brokers = new Brokers(
-      this.world,
-      {
-        zones: ' '.repeat(plan.brokers),
-        repairDelayMs: RUN_MS_MAX,
-        hashes,
-        adjust: (settings) => ({
-          ...settings,
-          metadataRecovery: this.isRecovering,
-          ...(settings.membership && {
-            membership: { ...settings.membership, metadataReplicationFactor: plan.voters },
-          }),
-        }),
-      },
-      this,
-    )
+    super(plan, loop, withLogins(hashes))
+    this.history = new RecoveryHistory(this.world.clock, plan)
+    this.brokers = new ZonedBrokers(this, {
+      zones: ' '.repeat(plan.brokers),
+      repairDelayMs: RUN_MS_MAX,
+      replaceMs: RUN_MS_MAX,
+      voters: plan.voters,
+    })
   }
 
-  async run(): Promise<Outcome> {
+  protected async execute(): Promise<void> {
     for (const machine of this.brokers.machines) machine.start()
     await this.untilAll('the operator', [this.operate()], RUN_MS_MAX)
-    return {
-      violations: this.violations,
-      story: this.story,
-      counts: { ...this.counts, ...this.history.counts },
-    }
+    for (const [event, times] of Object.entries(this.history.counts)) this.count(event, times)
   }
 
   private async operate(): Promise<void> {
@@ -75,7 +50,7 @@ class RecoveryRun extends Simulation {
     await this.caughtUp()
     await this.withClient((client) => history.use(client, 'early'))
     await this.caughtUp()
-    await this.pause(2000)
+    await this.sleep(2000)
     this.chooseSurvivors()
     const nodes = this.lost.map((broker) => brokers.machine(broker).nodeId as NodeId)
     await this.lagAndLose()
@@ -102,17 +77,17 @@ class RecoveryRun extends Simulation {
         .flatMap(({ disk }) => disk.paths())
         .find((path) => history.missingTopics.some((topic) => path.includes(`/${topic}-`))),
     )
-    const clients = new Clients(this.world.clock, brokers)
+    const clients = new Probe(this.world.clock, brokers.connect)
     await clients.start()
     await clients.check((error) => this.trace(`clients: ${error}`))
   }
 
-  /** The first one votes in shard 0, without which there is no recovery. */
   private chooseSurvivors(): void {
     const { machines } = this.brokers
     const voters = machines[0]?.shards?.stateMachineOf(CLUSTER_SHARD).members?.voters ?? []
-    const first = machines.findIndex(
-      ({ nodeId }) => nodeId === voters[this.plan.seed % voters.length],
+    const first = exempt(
+      'survivor-of-shard-0',
+      machines.findIndex(({ nodeId }) => nodeId === voters[this.plan.seed % voters.length]),
     )
     const order = machines.map((_, i) => (first + i) % machines.length)
     this.survivors = order
@@ -132,15 +107,15 @@ class RecoveryRun extends Simulation {
         this.world.network.cut(other, host)
       }
     }
-    if (lagging.length > 0) await this.pause(DETECTION_MS)
+    if (lagging.length > 0) await this.sleep(DETECTION_MS)
     history.isUnwitnessed = plan.lagging === plan.survivors
     await this.withClient((client) => history.use(client, 'late'))
     const writing = history.writeAll(brokers.connect().producer({ deliveryTimeoutMs: 8000 }), 100)
-    await this.pause(plan.seed % 100)
+    await this.sleep(plan.seed % 100)
     for (const broker of this.lost) brokers.powerOff(broker)
-    await Promise.allSettled([writing, this.pause(DETECTION_MS)])
+    await Promise.allSettled([writing, this.sleep(DETECTION_MS)])
     history.isUnwitnessed = false
-    this.isRecovering = true
+    this.brokers.isRecovering = true
     this.world.network.calm()
     if (plan.restarts) await this.restartSurvivors()
     if (plan.replacesEarly) for (const broker of this.lost) brokers.bringBack(broker, 'empty')
@@ -162,14 +137,14 @@ class RecoveryRun extends Simulation {
       const attempt = (): Promise<unknown> =>
         call(false).catch((error: unknown) => {
           this.trace(`operator: ${expected(error, 'RECOVERY_REFUSED').message}`)
-          this.counts['interrupted recoveries']++
+          this.count('interrupted recoveries')
         })
       await Promise.all([attempt(), this.disturb(step, attempt)])
       for (const machine of this.survivors) machine.clearFaults()
       await this.survivorsReady()
     }
     const report = await persist(false)
-    this.isRecovering = false
+    this.brokers.isRecovering = false
     return { ...report, isNeeded }
   }
 
@@ -180,7 +155,7 @@ class RecoveryRun extends Simulation {
     const machine = this.survivors[survivor] as Machine
     const crash = (): void => machine.kill({ keepUnsynced: false }, POLL_MS, 'crashes')
     if (kind === 'crash-at-write') return machine.crashAfter(operations, crash)
-    await this.pause(afterMs)
+    await this.sleep(afterMs)
     if (kind === 'crash') crash()
     else await attempt()
   }
@@ -192,7 +167,7 @@ class RecoveryRun extends Simulation {
       const machine = brokers.machine(broker)
       machine.restore(machine.disk.snapshot(), 0, 'at its loss')
       brokers.bringBack(broker, 'intact')
-      this.counts['refused returns']++
+      this.count('refused returns')
     }
     await this.waitFor(
       'the lost brokers refuse to run',
@@ -228,15 +203,9 @@ class RecoveryRun extends Simulation {
     }
   }
 
-  private async waitFor(what: string, obstacle: () => Promise<string | undefined>): Promise<void> {
-    const deadline = this.world.clock.monotonic() + WAIT_MS
-    for (; ; await this.pause(POLL_MS)) {
-      const found = await obstacle().catch(
-        (error: unknown) => expected(error, 'RECOVERY_REFUSED').message,
-      )
-      if (found === undefined) return this.trace(`operator: ${what}`)
-      if (this.world.clock.monotonic() > deadline)
-        throw new Error(`timed out waiting until ${what}: ${found}`)
-    }
+  private waitFor(what: string, obstacle: () => Promise<string | undefined>): Promise<void> {
+    const onError = (error: unknown): string =>
+      expected(error, exempt('recovery-refused', 'RECOVERY_REFUSED')).message
+    return untilNone(this, what, () => obstacle().catch(onError), WAIT_MS, POLL_MS)
   }
 }

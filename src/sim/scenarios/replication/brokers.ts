@@ -4,11 +4,11 @@
 import { SEGMENT_TIMING } from '../../../core/segment/types.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { ServerSettings } from '../../../server/types.ts'
+import { METADATA_TIMING } from '../../context.ts'
 import { Machine, type Watcher } from '../../machine.ts'
 import { plannedClock } from '../../ports/machine-clock.ts'
 import { brokerHost, brokerSettings, membershipOf } from '../../settings.ts'
 import type { World } from '../../world.ts'
-import { METADATA_TIMING } from '../cluster/machines.ts'
 import type { ReplicationPlan } from './plan.ts'
 
 /** Shortened timings, to keep runs brief. */

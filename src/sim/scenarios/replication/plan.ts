@@ -10,13 +10,17 @@
 
 import { type Prng, prng } from '../../../base/prng.ts'
 import { SEGMENT_TIMING } from '../../../core/segment/types.ts'
+import { exempt } from '../../checkers/exemptions.ts'
+import type { Aim, AimedStep } from '../../faults/aimed.ts'
+import { AIMS, aimedSteps } from '../../faults/aimed.ts'
+import { type FaultKind, oneOf, randomFault } from '../../faults/random.ts'
+import type { DataFault, Fault, Timed } from '../../faults/steps.ts'
+import { type Hosts } from '../../faults/steps.ts'
 import { type ClockPlan, drawnClock } from '../../ports/machine-clock.ts'
 import { brokerHost } from '../../settings.ts'
-import { type FaultKind, randomFault } from '../cluster/random-fault.ts'
-import { type Hosts } from '../cluster/step.ts'
+import type { ReaderPlan } from '../../workloads/records/reader.ts'
+import type { WriterPlan } from '../../workloads/records/writer.ts'
 import { type StoragePlan, storagePlan } from '../storage/plan.ts'
-import { AIMS, type Aim, aimedSteps } from './aimed.ts'
-import type { ReplicationStep, TimedStep } from './step.ts'
 
 export interface TopicPlan {
   readonly name: string
@@ -28,21 +32,8 @@ export interface TopicPlan {
   readonly segmentEntries: number
 }
 
-export interface WriterPlan {
-  readonly host: string
-  readonly topic: number
-  readonly acks: 'all' | '1' | '0'
-  readonly thinkMsMax: number
-}
-
-export interface ReaderPlan {
-  readonly host: string
-  readonly topic: number
-  /** Index of the preferred broker to read from. */
-  readonly near: number
-  /** True to tail the topic, false to reread it from the start repeatedly. */
-  readonly tail: boolean
-}
+export type ReplicationStep = Exclude<Fault, { kind: 'move' | 'hand-over' }> | DataFault | AimedStep
+type TimedStep = Timed<ReplicationStep>
 
 export interface ReplicationPlan {
   readonly seed: number
@@ -123,7 +114,7 @@ export function replicationPlan(seed: number): ReplicationPlan {
   // With three brokers there is no spare: after a failure, segments have two replicas.
   const brokers = seed % 3 === 0 ? 3 : 5
   const mode = rng.below(2) === 0 ? 'safety' : 'liveness'
-  const loss = rng.below(2) === 0 ? LOSSES[rng.below(LOSSES.length)] : undefined
+  const loss = rng.below(2) === 0 ? oneOf(rng, LOSSES) : undefined
   const topics = topicPlans(rng, loss !== undefined)
   const writers = writerPlans(rng, topics)
   const readers = READERS.map((reader, i) => ({
@@ -156,8 +147,11 @@ export function elasticPlan(seed: number): ReplicationPlan {
     ...plan,
     topics: plan.topics.map((topic) => ({ ...topic, ranges: undefined })),
     writers: plan.writers.map((writer, i) => (i === 0 ? { ...writer, thinkMsMax: 300 } : writer)),
-    // A segment opened under a wrong wall clock may outlast the run, which hides retention faults.
-    steps: plan.steps.filter(({ kind, atMs }) => kind !== 'wall' && atMs < faultsEndMs),
+
+    steps: plan.steps.filter(
+      ({ kind, atMs }) =>
+        !(kind === 'wall' && exempt('elastic-without-wrong-clock')) && atMs < faultsEndMs,
+    ),
   }
 }
 
@@ -202,17 +196,16 @@ function steps(
   loss: Loss | undefined,
 ): readonly TimedStep[] {
   const planned: TimedStep[] = []
-  const loser = rng.below(hosts.brokers)
-  const wrong = (loser + 1) % hosts.brokers
+  const loser = exempt('one-disk-lost', rng.below(hosts.brokers))
+  const wrong = exempt('one-wrong-clock', (loser + 1) % hosts.brokers)
   const add = (step: ReplicationStep, atMs: number): void => {
     planned.push({ ...step, atMs: Math.min(untilMs, atMs) })
   }
-  const few = loss === 'restore' ? HARMLESS : KINDS
+  const few = loss === 'restore' && exempt('rolled-back-disk') ? HARMLESS : KINDS
   const kinds = few.filter(() => rng.below(4) === 0)
   for (let left = kinds.length === 0 ? 0 : 6 + rng.below(25); left > 0; left--) {
     const atMs = rng.below(untilMs)
-    for (const step of drawn(rng, kinds[rng.below(kinds.length)] as Kind, hosts)) {
-      // Only one clock at a time may be wrong.
+    for (const step of drawn(rng, oneOf(rng, kinds), hosts)) {
       add(step.kind === 'wall' ? { ...step, broker: wrong } : step, atMs)
     }
   }
@@ -243,7 +236,7 @@ function aimed(
 ): readonly TimedStep[] {
   const harmless = AIMS.filter((aim) => aim !== 'unsure' && aim !== 'missing')
   const some = rng.below(2) === 0 ? 1 + rng.below(3) : 0
-  const aims = Array.from({ length: some }, () => harmless[rng.below(harmless.length)] as Aim)
+  const aims: Aim[] = Array.from({ length: some }, () => oneOf(rng, harmless))
   if (loss === 'log') aims.push('unsure')
   if (loss === 'files') aims.push('missing')
   return aims.map((aim) => {

@@ -3,7 +3,9 @@
 // testing), so that runs still make progress.
 
 import { type Prng, prng } from '../../../base/prng.ts'
+import { oneOf } from '../../faults/random.ts'
 import type { OperationKind } from '../../ports/disk-faults.ts'
+import type { ProducerPlan, SendStep } from '../../workloads/records/scripted.ts'
 
 type FaultKind =
   | 'kill'
@@ -21,16 +23,7 @@ type FaultKind =
 
 export type Step =
   /** Sends `records` records without waiting. `partition` is taken modulo the partition count. */
-  | {
-      readonly kind: 'send'
-      readonly producer: number
-      readonly topic: number
-      readonly partition: number
-      readonly records: number
-      readonly bytes: number
-      /** Whether payloads imitate WAL headers (forgery.ts). */
-      readonly forged?: boolean
-    }
+  | SendStep
   /** A new consumer reads the topic from its start to its current end. */
   | { readonly kind: 'read'; readonly topic: number }
   | { readonly kind: 'create'; readonly topic: number }
@@ -87,12 +80,6 @@ export type Step =
 
 /** `atMs` counts from the creation of the initial topics. Negative means before the first start. */
 export type TimedStep = Step & { readonly atMs: number }
-
-interface ProducerPlan {
-  readonly codec: 'none' | 'gzip' | 'snappy' | 'lz4' | 'zstd'
-  readonly lingerMs: number
-  readonly deliveryTimeoutMs: number
-}
 
 export interface StoragePlan {
   readonly seed: number
@@ -157,29 +144,28 @@ const FAULT_KINDS: readonly FaultKind[] = [
 
 export function storagePlan(seed: number): StoragePlan {
   const rng = prng(seed)
-  const pick = <T>(from: readonly T[]): T => from[rng.below(from.length)] as T
   const topics = Array.from({ length: 2 + rng.below(3) }, (_, i) => ({
     partitions: 1 + rng.below(4),
-    segmentEntries: pick(SEGMENT_ENTRIES),
+    segmentEntries: oneOf(rng, SEGMENT_ENTRIES),
     atOnce: i < 2,
   }))
   const producers = Array.from({ length: 1 + rng.below(3) }, () => ({
-    codec: pick(CODECS),
-    lingerMs: pick([0, 2, 5]),
-    deliveryTimeoutMs: pick([150, 60_000, 60_000, 60_000]),
+    codec: oneOf(rng, CODECS),
+    lingerMs: oneOf(rng, [0, 2, 5]),
+    deliveryTimeoutMs: oneOf(rng, [150, 60_000, 60_000, 60_000]),
   }))
-  const walFileBytes = pick([64, 128]) * KIB
-  const unflushedBytesMax = pick([32, 64, 256]) * KIB
+  const walFileBytes = oneOf(rng, [64, 128]) * KIB
+  const unflushedBytesMax = oneOf(rng, [32, 64, 256]) * KIB
   return {
     seed,
     settings: {
       walFileBytes,
-      walFilesMax: pick([2, 3, 6]),
-      blockBytes: pick([1, 4, 16]) * KIB,
-      flushAgeMs: pick([20, 100, 1000]),
+      walFilesMax: oneOf(rng, [2, 3, 6]),
+      blockBytes: oneOf(rng, [1, 4, 16]) * KIB,
+      flushAgeMs: oneOf(rng, [20, 100, 1000]),
       cacheBytes: unflushedBytesMax * 2,
       unflushedBytesMax,
-      journalFileBytes: pick([16, 128]) * KIB,
+      journalFileBytes: oneOf(rng, [16, 128]) * KIB,
     },
     topics,
     producers,
@@ -201,7 +187,7 @@ export function walDirPlan(seed: number): StoragePlan {
   return {
     ...plan,
     steps: [...plan.steps, ...restarts].sort((a, b) => a.atMs - b.atMs),
-    walDirs: Array.from({ length: 7 }, () => WAL_DIRS[rng.below(WAL_DIRS.length)] ?? ''),
+    walDirs: Array.from({ length: 7 }, () => oneOf(rng, WAL_DIRS)),
   }
 }
 
@@ -231,7 +217,7 @@ function steps(rng: Prng, topics: StoragePlan['topics'], producers: number): rea
   }
   for (let left = rng.below(3); left > 0; left--) {
     const topic = rng.below(topics.length)
-    const segmentEntries = SEGMENT_ENTRIES[rng.below(SEGMENT_ENTRIES.length)] ?? 5
+    const segmentEntries = oneOf(rng, SEGMENT_ENTRIES)
     planned.push(
       rng.below(2) === 0
         ? { kind: 'widen', topic, by: 1 + rng.below(2) }
@@ -240,7 +226,7 @@ function steps(rng: Prng, topics: StoragePlan['topics'], producers: number): rea
   }
   if (kinds.length > 0) {
     for (let left = 1 + rng.below(6); left > 0; left--) {
-      planned.push(randomFault(rng, kinds[rng.below(kinds.length)] as FaultKind))
+      planned.push(randomFault(rng, oneOf(rng, kinds)))
     }
   }
   return planned
@@ -258,7 +244,7 @@ function bytesOfRecords(rng: Prng): number {
 function randomFault(rng: Prng, kind: FaultKind): Step {
   const downMs = 1 + rng.below(200)
   const keep = rng.below(3) === 0 ? 'none' : 'some'
-  const prefix = PREFIXES[rng.below(PREFIXES.length)] as string
+  const prefix = oneOf(rng, PREFIXES)
   switch (kind) {
     case 'kill':
     case 'stop':
@@ -279,7 +265,7 @@ function randomFault(rng: Prng, kind: FaultKind): Step {
     case 'fail':
       return {
         kind,
-        operation: FAILING[rng.below(FAILING.length)] as OperationKind,
+        operation: oneOf(rng, FAILING),
         prefix: rng.below(2) === 0 ? 'topics' : prefix,
         spared: rng.below(rng.below(2) === 0 ? 3 : 30),
         times: 1 + rng.below(3),
@@ -293,7 +279,7 @@ function randomFault(rng: Prng, kind: FaultKind): Step {
     case 'wall':
       return { kind, byMs: (rng.below(60) - 20) * DAY_MS }
     case 'rot': {
-      const when = (['stopped', 'killed', 'running'] as const)[rng.below(3)] ?? 'stopped'
+      const when = oneOf(rng, ['stopped', 'killed', 'running'])
       return {
         kind,
         when,

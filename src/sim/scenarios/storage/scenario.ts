@@ -2,39 +2,25 @@
 //
 //   create topics ─> run the plan ─> end faults ─> read all ─> power cut ─> read all again
 //
-// Runs are deterministic. The outcome lists `violations` and the event trace (`story`).
+// Runs are deterministic.
 
-import { assert } from '../../../base/assert.ts'
+import { exempt } from '../../checkers/exemptions.ts'
 import { RecordChecker } from '../../checkers/records.ts'
+import { addBroker } from '../../context.ts'
+import { forgery, saltsOn } from '../../faults/forgery.ts'
 import type { Machine } from '../../machine.ts'
 import { type DiskImage, simDisk } from '../../ports/disk.ts'
-import { type Loop, Simulation } from '../../simulation.ts'
-import { forgery, saltsOn } from './forgery.ts'
-import { storageMachine } from './machine.ts'
+import { BROKER_HOST } from '../../settings.ts'
+import { type Loop } from '../../simulation.ts'
+import { ScriptedClient } from '../../workloads/records/scripted.ts'
+import { ScenarioRun } from '../run.ts'
 import type { StoragePlan, TimedStep } from './plan.ts'
-import { Workload } from './workload.ts'
-
-export interface Outcome {
-  readonly violations: readonly string[]
-  readonly story: readonly string[]
-  readonly sent: number
-  readonly acknowledged: number
-  readonly read: number
-  readonly operations: number
-  /** Disk operations up to the end of the faults. */
-  readonly operationsDuringFaults: number
-}
 
 /** Time allowed for pending operations to finish after the last fault. */
 const SETTLE_MS_MAX = 100_000
+const START_MS_MAX = 20_000
 /** The WAL writes a sync mark after this much idle time. */
-const MARKED_AFTER_MS = 20
-
-export async function runStorage(plan: StoragePlan, loop: Loop): Promise<Outcome> {
-  const run = new Run(plan, loop)
-  await run.whole()
-  return run.outcome()
-}
+const MARKED_AFTER_MS = exempt('damaged-last-write', 20)
 
 async function imageWith(dirs: readonly string[]): Promise<DiskImage> {
   const sim = simDisk()
@@ -44,23 +30,36 @@ async function imageWith(dirs: readonly string[]): Promise<DiskImage> {
   return sim.snapshot()
 }
 
-class Run extends Simulation {
+export class StorageRun extends ScenarioRun<StoragePlan> {
   protected override readonly eventsMax: number = 2_000_000
-  private readonly plan: StoragePlan
-  private readonly checker = new RecordChecker()
+
+  private readonly checker = new RecordChecker(this)
   private readonly machine: Machine
-  private readonly workload: Workload
-  private operationsDuringFaults = 0
+  private readonly workload: ScriptedClient
+
   /** WAL salts from earlier boots, which the current boot must not reuse. */
   private salts: readonly number[] = []
 
   constructor(plan: StoragePlan, loop: Loop) {
-    super(plan.seed, loop)
-    this.plan = plan
-    this.machine = storageMachine(this.world, plan, this, () => {
-      this.salts = saltsOn(this.machine.disk)
+    super(plan, loop)
+    const { walDirs = [''] } = plan
+    let starts = 0
+    this.machine = addBroker(this, {
+      host: BROKER_HOST,
+      startMsMax: START_MS_MAX,
+      settings: () => ({
+        ...plan.settings,
+        membership: undefined,
+        walDir: walDirs[starts++ % walDirs.length] ?? '',
+      }),
+      onLog: ({ message }) => {
+        if (message.includes('moving the write-ahead log')) this.count('moves of the WAL')
+      },
+      onStart: () => {
+        this.salts = saltsOn(this.machine.disk)
+      },
     })
-    this.workload = new Workload(this.world, plan, this.checker, {
+    this.workload = new ScriptedClient(this.cluster, plan, this.checker, {
       trace: (line) => this.trace(line),
       violation: (what) => this.violation(what),
       mayBeDamaged: () => this.machine.isCorrupted,
@@ -69,7 +68,7 @@ class Run extends Simulation {
     })
   }
 
-  async whole(): Promise<void> {
+  protected async execute(): Promise<void> {
     const { machine, workload } = this
     if (this.plan.walDirs !== undefined) machine.disk.restore(await imageWith(this.plan.walDirs))
     for (const step of this.plan.steps) if (step.atMs < 0) this.take(step)
@@ -84,18 +83,22 @@ class Run extends Simulation {
     const end = begin + last + 1
     this.world.clock.after(last + 1, () => {})
     await this.until('the plan is done', () => this.world.clock.monotonic() >= end, SETTLE_MS_MAX)
-    this.calm()
+    this.trace('the faults end')
+    this.count('disk operations during faults', machine.disk.operations)
+    machine.clearFaults()
     await this.until('all operations have finished', () => workload.settled, SETTLE_MS_MAX)
     await this.readAll('after the faults')
     machine.kill({ keepUnsynced: false }, 1, 'loses its power for the last time')
     await this.until('the last start', () => machine.ready, SETTLE_MS_MAX)
     await this.readAll('after the last power cut')
-    await this.checkDeleted()
+    this.checkDeleted()
+    this.count('acknowledged', this.checker.acknowledged)
+    this.count('read', this.checker.read)
   }
 
   /** Also stops the run when the broker refuses to start on corrupt files. */
   protected override get over(): boolean {
-    return super.over || this.machine.refuses
+    return super.over || (this.machine.refuses && exempt('damaged-only-replica'))
   }
 
   private async readAll(when: string): Promise<void> {
@@ -106,7 +109,7 @@ class Run extends Simulation {
     await this.until(`all is read ${when}`, () => this.workload.settled, SETTLE_MS_MAX)
   }
 
-  private async checkDeleted(): Promise<void> {
+  private checkDeleted(): void {
     if (this.over) return
     for (const id of this.workload.deleted) {
       const left = this.machine.disk.paths().filter((path) => path.includes(id))
@@ -208,29 +211,6 @@ class Run extends Simulation {
         machine.kill({ keepUnsynced: true }, downMs, 'is killed')
         corrupt()
       })
-    }
-  }
-
-  private calm(): void {
-    this.trace('the faults end')
-    this.operationsDuringFaults = this.machine.disk.operations
-    this.machine.clearFaults()
-  }
-
-  outcome(): Outcome {
-    const violations = [...this.violations, ...this.checker.violations]
-    assert(
-      this.checker.acknowledged <= this.checker.sent,
-      'acknowledged records do not exceed sent records',
-    )
-    return {
-      violations,
-      story: this.story,
-      sent: this.checker.sent,
-      acknowledged: this.checker.acknowledged,
-      read: this.checker.read,
-      operations: this.machine.disk.operations,
-      operationsDuringFaults: this.operationsDuringFaults,
     }
   }
 }

@@ -5,6 +5,7 @@ import { sleep } from '../../../base/timing.ts'
 import { EastGuardClient } from '../../../client/client.ts'
 import { SEGMENT_TIMING } from '../../../core/segment/types.ts'
 import type { ServerSettings } from '../../../server/types.ts'
+import { METADATA_TIMING } from '../../context.ts'
 import { Machine, type Watcher } from '../../machine.ts'
 import {
   brokerHost,
@@ -14,7 +15,6 @@ import {
   SMALL_FILES,
 } from '../../settings.ts'
 import type { World } from '../../world.ts'
-import { METADATA_TIMING } from '../cluster/machines.ts'
 import type { Return } from './plan.ts'
 
 export const PASSWORD = 'simulated password'

@@ -1,7 +1,7 @@
 // The zones and the operator's steps of a run, drawn from its seed.
 
 import { type Prng, prng } from '../../../base/prng.ts'
-import { oneOf } from '../combined/episodes.ts'
+import { oneOf } from '../../faults/random.ts'
 
 /** How brokers that were taken away come back: with their disks, or empty under either name. */
 export type Return = 'intact' | 'empty' | 'renamed'

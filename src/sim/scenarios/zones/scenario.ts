@@ -6,17 +6,14 @@ import type { Admin } from '../../../client/api.ts'
 import { showMargin } from '../../../model/cluster/margin.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { NodeRole } from '../../../model/topic/metadata.ts'
-import { type Loop, Simulation } from '../../simulation.ts'
-import { expected } from '../combined/context.ts'
-import { Brokers } from './brokers.ts'
-import { Clients } from './clients.ts'
+import { exempt } from '../../checkers/exemptions.ts'
+import { untilNone } from '../../context.ts'
+import { type Loop } from '../../simulation.ts'
+import { expected } from '../../workloads/client.ts'
+import { Probe } from '../../workloads/probe.ts'
+import { ScenarioRun } from '../run.ts'
+import { withLogins, ZonedBrokers } from './cluster.ts'
 import type { Step, ZonesPlan } from './plan.ts'
-
-interface Outcome {
-  readonly violations: readonly string[]
-  readonly story: readonly string[]
-  readonly counts: Readonly<Record<string, number>>
-}
 
 const POLL_MS = 200
 const WAIT_MS = 150_000
@@ -24,35 +21,30 @@ const CHECK_MS = 90_000
 const SLOW_DISK_MS = 30_000
 const RUN_MS_MAX = 3_600_000
 
-export function runZones(plan: ZonesPlan, loop: Loop, hashes: Hashes): Promise<Outcome> {
-  return new ZonesRun(plan, loop, hashes).run()
-}
-
-class ZonesRun extends Simulation {
-  private readonly plan: ZonesPlan
-  private readonly brokers: Brokers
-  private readonly clients: Clients
+export class ZonesRun extends ScenarioRun<ZonesPlan> {
+  private readonly brokers: ZonedBrokers
+  private readonly clients: Probe
   private readonly admin: Admin
   /** Identities whose disks are gone, and that the operator has not removed yet. */
   private readonly wiped: NodeId[] = []
-  private readonly counts: Record<string, number> = {}
 
   constructor(plan: ZonesPlan, loop: Loop, hashes: Hashes) {
-    super(plan.seed, loop)
-    this.plan = plan
+    super(plan, loop, withLogins(hashes))
     const { layout, repairDelayMs, replaceMs } = plan
-    const setup = { zones: layout.zones, repairDelayMs, replaceMs, hashes }
-    this.brokers = new Brokers(this.world, setup, this)
-    this.clients = new Clients(this.world.clock, this.brokers)
+    this.brokers = new ZonedBrokers(this, {
+      zones: layout.zones,
+      repairDelayMs,
+      replaceMs,
+      voters: 0,
+    })
+    this.clients = new Probe(this.world.clock, this.brokers.connect)
     this.admin = this.brokers.connect().admin()
   }
 
-  async run(): Promise<Outcome> {
+  protected async execute(): Promise<void> {
     for (const machine of this.brokers.machines) machine.start()
     await this.untilAll('the operator', [this.operate()], RUN_MS_MAX)
-    this.counts['acknowledged'] = this.clients.acknowledged
-    this.counts['virtual seconds'] = this.world.clock.monotonic() / 1000
-    return { violations: this.violations, story: this.story, counts: this.counts }
+    this.count('acknowledged', this.clients.acknowledged)
   }
 
   private async operate(): Promise<void> {
@@ -93,7 +85,7 @@ class ZonesRun extends Simulation {
       case 'drain-and-crash':
         await this.caughtUp()
         await this.setRole(this.nodeOf(first), 'draining')
-        await this.pause(step.downMs)
+        await this.sleep(step.downMs)
         await this.outage(await this.withinMargin(others, undefined), { ...step, downMs: 1 })
         return this.undoDrain(first)
       case 'drain-and-stop':
@@ -102,7 +94,7 @@ class ZonesRun extends Simulation {
       case 'decommission':
         await this.caughtUp()
         await this.setRole(this.nodeOf(first), 'draining')
-        await this.pause(step.downMs)
+        await this.sleep(step.downMs)
         await this.setRole(this.nodeOf(first), 'removed')
         await this.canStop([first])
         return this.outage([first], { ...step, returns: 'renamed' })
@@ -145,17 +137,16 @@ class ZonesRun extends Simulation {
 
   private async undoDrain(broker: number): Promise<void> {
     await this.setRole(this.nodeOf(broker), 'member')
-    // No probe covers the copies that return to a broker after a drain.
-    await this.settle()
+    if (exempt('copies-after-undone-drain')) await this.settle()
   }
 
   private async outage(victims: readonly number[], step: Step): Promise<void> {
-    const { brokers, counts } = this
-    for (const event of [step.kind, `losses of ${Math.min(3, victims.length)}`])
-      counts[event] = (counts[event] ?? 0) + 1
+    const { brokers } = this
+    this.count(step.kind)
+    this.count(`losses of ${Math.min(3, victims.length)}`)
     for (const broker of victims) brokers.powerOff(broker)
-    if (step.downMs > 0) await Promise.all([this.check(), this.pause(step.downMs)])
-    await this.pause(POLL_MS)
+    if (step.downMs > 0) await Promise.all([this.check(), this.sleep(step.downMs)])
+    await this.sleep(POLL_MS)
     for (const broker of victims) {
       if (step.returns !== 'intact') this.wiped.push(this.nodeOf(broker))
       brokers.bringBack(broker, step.returns)
@@ -228,18 +219,9 @@ class ZonesRun extends Simulation {
     return this.brokers.machine(broker).nodeId as NodeId
   }
 
-  private async waitFor(what: string, obstacle: () => Promise<string | undefined>): Promise<void> {
-    const deadline = this.world.clock.monotonic() + WAIT_MS
-    for (let last = ''; ; await this.pause(POLL_MS)) {
-      // A new broker is ready before it has registered if shard 0 is electing a leader.
-      const found = await obstacle().catch(
-        (error: unknown) => expected(error, 'UNKNOWN_BROKER').message,
-      )
-      if (found === undefined) return this.trace(`operator: ${what}`)
-      if (found !== last) this.trace(`operator: waiting until ${what}: ${found}`)
-      if (this.world.clock.monotonic() > deadline)
-        throw new Error(`timed out waiting until ${what}: ${found}`)
-      last = found
-    }
+  private waitFor(what: string, obstacle: () => Promise<string | undefined>): Promise<void> {
+    const onError = (error: unknown): string =>
+      expected(error, exempt('ready-before-registered', 'UNKNOWN_BROKER')).message
+    return untilNone(this, what, () => obstacle().catch(onError), WAIT_MS, POLL_MS)
   }
 }

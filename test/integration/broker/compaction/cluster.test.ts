@@ -11,15 +11,7 @@ import { type Copy, currentCopies } from '../../../../src/sim/checkers/segment-f
 import type { Machine } from '../../../../src/sim/machine.ts'
 import { BROKERS, TOPIC } from '../../../../src/sim/scenarios/compaction/cluster.ts'
 import { connect } from '../../../../src/sim/workloads/client-settings.ts'
-import { findNothing } from '../../../sim/checks.ts'
-import { seedCount } from '../../../support/seed-count.ts'
 import { onCluster } from './rig.ts'
-
-test('consumers of a compacted topic see the newest values while brokers fail and ranges change', async () => {
-  const seeds = seedCount(60, 1)
-  const { counts } = await findNothing('compaction', seeds)
-  assert.ok((counts['generations'] ?? 0) > 3 * seeds)
-})
 
 function outputOf({ disk }: Machine): Copy {
   const found = [...currentCopies(disk)].find(

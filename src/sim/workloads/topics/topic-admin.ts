@@ -1,0 +1,106 @@
+// Changes one topic as an operator would, and records each request in the topic's history before
+// it is sent. A request that changes what may be removed is repeated until it succeeds.
+
+import type { Admin } from '../../../client/api.ts'
+import { exempt } from '../../checkers/exemptions.ts'
+import type { Cleanup, TopicHistory } from '../../checkers/topic-history.ts'
+import { expected, retry } from '../client.ts'
+import type { Step, TopicStep } from '../plan.ts'
+import type { CombinedContext } from '../workload.ts'
+import { type Workload } from '../workload.ts'
+
+/** After a slower call, an earlier attempt may still be on its way. */
+const SINGLE_ATTEMPT_MS = 300
+
+export class TopicAdmin implements Workload {
+  private readonly context: CombinedContext
+  private readonly admin: Admin
+  private readonly topic: TopicHistory
+  private changes: Promise<void> = Promise.resolve()
+  /** The policy versions that a delayed request could put into effect again. */
+  private readonly delayed = new Set<unknown>()
+
+  constructor(context: CombinedContext, admin: Admin, topic: TopicHistory) {
+    this.context = context
+    this.admin = admin
+    this.topic = topic
+  }
+
+  take(step: Step): void {
+    if (!('topic' in step) || step.topic !== this.topic.plan.name) return
+    if (step.kind === 'compact') void this.compact()
+    else this.changes = this.changes.then(() => this.change(step))
+  }
+
+  recover(): Promise<void> {
+    return this.changes
+  }
+
+  async stop(): Promise<void> {
+    if (this.delayed.size === 0) return
+    this.delayed.clear()
+    const { cleanupPolicy, retentionMs } = this.topic.policy
+    await this.alter({ cleanupPolicy, retentionMs })
+  }
+
+  async pending(): Promise<undefined> {
+    const { maxCompactionLagMs = -1 } = this.topic.policy
+    const wasFull = this.context.plan.steps.some(({ kind }) => kind === 'full')
+    if ((maxCompactionLagMs < 0 || wasFull) && exempt('compaction-on-request')) await this.compact()
+    return undefined
+  }
+
+  async deleteRecords(partition: number, before: number): Promise<void> {
+    const { context, admin, topic } = this
+    if (before === 0) return
+    const { name } = topic.plan
+    context.trace(`admin: deletes the records of ${name} ${partition} before ${before}`)
+    topic.deletions.push({ partition, before, requestedMs: context.nowMs() })
+    await retry(context, () => admin.deleteRecords(name, before, { partitions: [partition] }))
+    context.count('deletions')
+  }
+
+  private async change(step: TopicStep): Promise<void> {
+    const { topic } = this
+    if (step.kind === 'alter') await this.alter(step.to)
+    else if (step.kind === 'add-partitions') await this.addPartitions(step.count)
+    else if (step.kind === 'delete-records') {
+      const before = (partition: number): number => Math.floor(step.share * topic.endOf(partition))
+      await Promise.all(topic.partitions.map((one) => this.deleteRecords(one, before(one))))
+    }
+  }
+
+  private async alter(to: Cleanup): Promise<void> {
+    const { context, admin, topic } = this
+    const policy = { ...topic.policy, ...to }
+    const version = { policy, requestedMs: context.nowMs(), replacedMs: Infinity }
+    const earlier = [...topic.policies]
+    topic.policies.push(version)
+    await retry(context, () => admin.alterTopic(topic.plan.name, to))
+    const nowMs = context.nowMs()
+    if (nowMs - version.requestedMs > SINGLE_ATTEMPT_MS && exempt('late-admin-request'))
+      this.delayed.add(version)
+    for (const other of earlier) {
+      if (!this.delayed.has(other)) other.replacedMs = Math.min(other.replacedMs, nowMs)
+    }
+    context.count('policy changes')
+  }
+
+  private async addPartitions(count: number): Promise<void> {
+    const { context, admin, topic } = this
+    const requestedMs = context.nowMs()
+    const total = topic.partitions.length + count
+    await retry(context, () => admin.addPartitions(topic.plan.name, total))
+    while (topic.partitions.length < total) topic.partitionsRequestedMs.push(requestedMs)
+    context.count('added partitions', count)
+  }
+
+  private async compact(): Promise<void> {
+    const { admin, topic } = this
+    if (topic.policy.cleanupPolicy === 'delete') return
+
+    await admin
+      .compactTopic(topic.plan.name)
+      .catch((error) => expected(error, exempt('overtaken-policy-change', 'INVALID_POLICY')))
+  }
+}

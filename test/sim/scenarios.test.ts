@@ -1,0 +1,373 @@
+// Runs every scenario: a few plans in one warm worker, or many seeds in the soak.
+
+import assert from 'node:assert/strict'
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { combinedPlan, widePlan } from '../../src/sim/scenarios/combined/plan.ts'
+import type { Plan } from '../../src/sim/scenarios/run.ts'
+import type { TimedStep } from '../../src/sim/scenarios/storage/plan.ts'
+import { zonesPlan } from '../../src/sim/scenarios/zones/plan.ts'
+import type { CombinedPlan } from '../../src/sim/workloads/plan.ts'
+import { LONG } from '../support/long-tests.ts'
+import { SOAK, seedCount } from '../support/seed-count.ts'
+import type { ScenarioName } from './scenarios.ts'
+import { SCENARIOS } from './scenarios.ts'
+import type { SeedsResult } from './seeds.ts'
+import { runSeeds } from './seeds.ts'
+
+type Counts = Readonly<Record<string, number>>
+
+interface Search {
+  readonly promise: string
+  /** The soak runs the seeds from 1 to this, and the sample too. */
+  readonly seeds: number
+  /** Seeds or plans. */
+  readonly sample: readonly (number | Plan)[]
+  /** The least mean count of an event in a run. */
+  readonly perRun: Counts
+  /** Events that must occur in the sample, and those that need all seeds. */
+  readonly inSample?: readonly string[]
+  readonly inSoak?: readonly string[]
+  readonly check?: (count: (event: string) => number) => void
+}
+
+const FAULTS = [
+  'partition',
+  'cut',
+  'slow-link',
+  'lossy-link',
+  'reset',
+  'half-open',
+  'unansweredDials',
+  'pause',
+  'kill',
+  'power-cut',
+  'power cut of all',
+  'crash-at-operation',
+  'stop',
+  'wall',
+  'slow-disk',
+  'fail-disk',
+]
+
+const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
+  storage: {
+    promise: 'disk faults lose no acknowledged records and create no spurious ones',
+    seeds: 2000,
+    sample: seedsUpTo(20),
+    perRun: { acknowledged: 20 },
+  },
+  'wal-dir': {
+    promise: 'disk faults lose no acknowledged records while wal_dir changes between starts',
+    seeds: 500,
+    sample: seedsUpTo(6),
+    perRun: { acknowledged: 20 },
+    inSample: ['moves of the WAL'],
+  },
+  cluster: {
+    promise: 'broker guarantees hold under network, host and clock faults',
+    seeds: 200,
+    sample: [2],
+    perRun: { 'virtual seconds': 60 },
+    inSoak: [
+      ...FAULTS,
+      'lasting cut',
+      'cutShort',
+      'stalls',
+      'timeouts',
+      'power cut of several',
+      'wipe',
+      'restore',
+      'move',
+      'hand-over',
+    ],
+    check: (count) => {
+      assert.equal(count('seeds below 500 operations'), 0)
+      assert.ok(count('answered') > 0.8 * count('operations'))
+    },
+  },
+  membership: {
+    promise: 'membership converges and metadata follows the ring as brokers join and leave',
+    seeds: 100,
+    sample: [1],
+    perRun: { moves: 10 },
+    inSoak: [
+      ...FAULTS,
+      'join',
+      'retire',
+      'replace',
+      'mistake',
+      'drain',
+      'undrain',
+      'remove',
+      'mass-restart',
+      'lasting cut',
+      'lostPackets',
+      'doubledPackets',
+      'overtakenPackets',
+    ],
+    check: (count) => assert.ok(count('answered') > 0.6 * count('operations')),
+  },
+  replication: {
+    promise: 'acknowledged records survive broker faults and match on all replicas',
+    seeds: 150,
+    sample: [1],
+    perRun: { 'virtual seconds': 60, segments: 20, 'durability checks': 10 },
+    inSoak: [
+      ...FAULTS,
+      'cutShort',
+      'power cut of several',
+      'wipe',
+      'restore',
+      'full',
+      'flip',
+      'flip-log',
+      'lose-files',
+      'drain',
+      'aimed',
+      'topics deleted',
+    ],
+    check: (count) => {
+      assert.equal(count('seeds below 500 operations'), 0)
+      assert.ok(count('acknowledged') > 0.4 * count('operations'))
+    },
+  },
+  elastic: {
+    promise: 'no record is lost, duplicated or reordered while ranges split and merge',
+    seeds: 40,
+    sample: [3],
+    perRun: {
+      splits: 5,
+      merges: 5,
+      'system topic resizes': 5,
+      'group records': 5,
+      acknowledged: 5,
+    },
+  },
+  zones: {
+    promise: 'everything keeps working after any loss that the cluster has called safe',
+    seeds: 45,
+    sample: [{ ...zonesPlan(1), steps: zonesPlan(1).steps.slice(0, 2) }],
+    perRun: { acknowledged: 200 },
+    inSoak: [
+      'stop-when-caught-up',
+      'can-stop',
+      'lose-margin',
+      'lose-zone',
+      'drain-and-crash',
+      'drain-and-stop',
+      'replace-three',
+      'decommission',
+      'restart-all',
+      'losses of 2',
+    ],
+  },
+  recovery: {
+    promise: 'after a lost majority, every record is readable, exported or reported',
+    seeds: 42,
+    sample: [1],
+    perRun: {},
+    inSample: ['lost', 'exported', 'refused returns'],
+    inSoak: ['interrupted recoveries'],
+  },
+  groups: {
+    promise: 'a group has one owner per partition and skips nothing while members and brokers fail',
+    seeds: 100,
+    sample: [1],
+    perRun: { delivered: 300 },
+    inSoak: [
+      'worker leave',
+      'worker crash',
+      'worker suspend',
+      'partition',
+      'kill',
+      'power-cut',
+      'recreate',
+      'add-partitions',
+      'revoked: lost',
+      'delayed commits',
+    ],
+  },
+  compaction: {
+    promise:
+      'consumers of a compacted topic see the newest values while brokers fail and ranges change',
+    seeds: 60,
+    sample: [1],
+    perRun: { generations: 3 },
+    inSoak: ['crashes at an output'],
+  },
+  combined: {
+    promise:
+      'consumers miss only records that the topic policy removes, and expired data is deleted',
+    seeds: 60,
+    sample: [withEveryFeature()],
+    perRun: {
+      acknowledged: 100,
+      'native records': 100,
+      'kafka records': 100,
+      'pipeline outputs': 100,
+    },
+    inSample: [
+      'deletions',
+      'policy changes',
+      'added partitions',
+      'splits',
+      'merges',
+      'drain',
+      'full',
+      'degraded brokers',
+      'wrong-clock',
+      'kill',
+      'races',
+      'resets to earliest',
+      'resets to latest',
+      'member crash',
+      'member pause',
+      'runs with small pools',
+      'committed transactions',
+      'aborted transactions',
+      'skipped aborted batches',
+      'fetched pages of aborts',
+      'unstable offsets',
+      'commits that race with a successor',
+      'commits that race with a crash',
+      'mixed records',
+      'stale commits',
+      'restored records',
+      'restored transfers',
+      'corrupted objects',
+      'unknown outcomes',
+      'producers that stay fenced',
+      'chain steps',
+      'late answers',
+      'exports',
+      'revocations',
+    ],
+  },
+  wide: {
+    promise: 'brokers that keep only some topics serve all of them, and delete none',
+    seeds: 20,
+    sample: [withFewWorkloads(widePlan(1))],
+    perRun: {
+      acknowledged: 100,
+      'partial views checked': 1000,
+      'short-lived topics': 5,
+      listings: 5,
+    },
+  },
+}
+
+function seedsUpTo(last: number): number[] {
+  return Array.from({ length: last }, (_, i) => i + 1)
+}
+
+/** No seed has every workload and kind of step, and one run costs less than several. */
+function withEveryFeature(): CombinedPlan {
+  return combinedPlan(9)
+}
+
+function withFewWorkloads(plan: CombinedPlan): CombinedPlan {
+  const { objectStore: _, ...rest } = plan
+  const topics = plan.topics.map((topic) => ({
+    ...topic,
+    policy: { ...topic.policy, remoteStorage: 'disabled' as const },
+  }))
+  return {
+    ...rest,
+    topics,
+    groups: plan.groups.slice(0, 1),
+    hasTransactions: false,
+    hasChain: false,
+  }
+}
+
+/** Asserts that no run has a violation. */
+async function runAll(name: ScenarioName, runs: readonly (number | Plan)[]): Promise<SeedsResult> {
+  const plans = runs.map((run) => (typeof run === 'number' ? SCENARIOS[name].planOf(run) : run))
+  const result = await runSeeds(name, 0, runs.length, {
+    planOf: (i) => plans[i],
+    workers: SOAK ? undefined : 1,
+  })
+  const failed = runs[result.failed ?? -1]
+  if (failed === undefined) return result
+  const file = join(tmpdir(), `eastguard-${name}-plan.json`)
+  if (typeof failed !== 'number') writeFileSync(file, JSON.stringify(failed))
+  const which = typeof failed === 'number' ? `--seed ${failed}` : `--plan ${file}`
+  assert.fail(
+    `${result.violation}\nto see what happened: npm run sim -- --scenario ${name} ${which}`,
+  )
+}
+
+function counterOf({ counts }: SeedsResult): (event: string) => number {
+  return (event) => counts[event] ?? 0
+}
+
+for (const [name, search] of Object.entries(SEARCHES) as [ScenarioName, Search][]) {
+  const { promise, seeds, sample, perRun, inSample = [], inSoak = [], check } = search
+
+  test(`${name}: ${promise}`, async () => {
+    const runs = SOAK
+      ? [...seedsUpTo(seeds), ...sample.filter((run) => typeof run !== 'number')]
+      : sample
+    const result = await runAll(name, runs)
+    const count = counterOf(result)
+    for (const [event, least] of Object.entries(perRun))
+      assert.ok(count(event) >= least * runs.length, `only ${count(event)} ${event}`)
+    const missing = [...inSample, ...(SOAK ? inSoak : [])].filter((event) => count(event) === 0)
+    assert.deepEqual(missing, [], `never reached: ${missing.join(', ')}`)
+    check?.(count)
+
+    // A later run shows whether state leaks from one run to the next.
+    if (!SOAK && name !== 'storage' && name !== 'cluster') return
+    const again = await runAll(name, runs.slice(0, 1))
+    assert.equal(again.digests.get(0), result.digests.get(0), 'a seed gives the same trace again')
+  })
+
+  const folder = join('test/sim/regressions', name)
+  for (const file of existsSync(folder) ? readdirSync(folder) : []) {
+    test(
+      `${name}: the regression plan ${file} causes no violation`,
+      name === 'storage' ? {} : LONG,
+      async () => {
+        await runAll(name, [readPlan(join(folder, file))])
+      },
+    )
+  }
+}
+
+function readPlan(path: string): Plan {
+  return JSON.parse(readFileSync(path, 'utf8')) as Plan
+}
+
+test(
+  'combined: a lone broker that starts with its clock a year ahead deletes nothing early',
+  LONG,
+  async () => {
+    assert.ok(counterOf(await runAll('combined', [176]))('lone starts with a wrong clock') > 0)
+  },
+)
+
+// The workload covers rolls, flushes, journal snapshots, recycling, deletion, creation and restarts.
+test('storage: a broker keeps its guarantees after a crash at any disk operation and again in recovery', async () => {
+  const plan = readPlan('test/sim/crash-workload.json')
+  const total = counterOf(await runAll('storage', [plan]))('disk operations during faults')
+  assert.ok(total > 300, `${total} operations`)
+  const points = seedCount(total, 12)
+  const crashes = seedsUpTo(points).map((point): Plan => {
+    const operations = Math.round((point * total) / points)
+    const keep = (['all', 'some', 'none'] as const)[point % 3] ?? 'none'
+    const startsToo = [1 + ((operations * 7) % 50)]
+    const crash: TimedStep = {
+      kind: 'crash-at-operation',
+      atMs: -1,
+      operations,
+      keep,
+      downMs: 5,
+      startsToo,
+    }
+    return { ...plan, steps: [crash, ...plan.steps] }
+  })
+  await runAll('storage', crashes)
+})
