@@ -1,38 +1,28 @@
 // Bugs in the Kafka group coordinator.
 
-import type { Judge } from './judges.ts'
-import type { JudgedMutation } from './mutate.ts'
+import type { Mutation } from './mutate.ts'
 
-const judge: Judge = {
-  file: 'test/unit/broker/groups/kafka/simulation.test.js',
-  test: 'groups stay safe under faults and settle afterwards',
-}
-
-export const KAFKA_GROUP_MUTATIONS: readonly JudgedMutation[] = [
+export const KAFKA_GROUP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'a group generation is issued before it is stored',
-    judge,
     file: 'src/broker/groups/kafka/loaded-group.js',
     find: 'this.isSaving = true;',
     replace: 'this.isSaving = true; for (const release of results) release();',
   },
   {
     name: 'saved members never expire after a fail-over',
-    judge,
     file: 'src/broker/groups/kafka/coordinator.js',
     find: 'if (header.members.length > 0)',
     replace: 'if (false)',
   },
   {
     name: 'a replaced static member is not fenced',
-    judge,
     file: 'src/core/kafka-group/members.js',
     find: 'member.profile.memberId === memberId',
     replace: 'true',
   },
   {
     name: 'a cooperative rejoin starts no rebalance',
-    judge,
     file: 'src/core/kafka-group/classic-group.js',
     find: '!sameProtocols(member.profile, request)',
     replace: 'false',

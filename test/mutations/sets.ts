@@ -50,7 +50,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   recovery: judgedBy(RECOVERY, RECOVERY_MUTATIONS),
   offsets: OFFSETS_MUTATIONS,
   replication: REPLICATION_MUTATIONS,
-  'kafka-groups': KAFKA_GROUP_MUTATIONS,
+  'kafka-groups': judgedBy(MIXED_GROUPS, KAFKA_GROUP_MUTATIONS),
   'broker/groups/kafka/mixed': judgedBy(MIXED_GROUPS, CONSUMER_PROTOCOL_MUTATIONS),
   compaction: COMPACTION_MUTATIONS,
   combined: judgedBy(COMBINED, COMBINED_MUTATIONS),

@@ -265,7 +265,14 @@ function seedsUpTo(last: number): number[] {
 
 /** No seed has every workload and kind of step, and one run costs less than several. */
 function withEveryFeature(): CombinedPlan {
-  return combinedPlan(9)
+  const [plan, other] = [combinedPlan(37), combinedPlan(9)]
+  const steps: CombinedPlan['steps'] = [
+    ...plan.steps.map((step) => (step.kind === 'aborts' ? { ...step, count: 300 } : step)),
+    ...other.steps.filter((step) => step.kind === 'member' && step.group === 'mixed'),
+    { kind: 'full', broker: 1, forMs: 2000, atMs: 22_000 },
+  ]
+  const groups = [...plan.groups, ...other.groups.filter(({ kind }) => kind === 'mixed')]
+  return { ...plan, groups, steps }
 }
 
 function withFewWorkloads(plan: CombinedPlan): CombinedPlan {

@@ -104,7 +104,9 @@ export class ClassicMember extends Member {
       sessionTimeoutMs: SESSION_MS,
       rebalanceTimeoutMs: this.run.rebalanceMs,
       initialDelayMs: 300,
-      requiresMemberId: true,
+      // Without this step, a lost response leaves a member behind that delays the others.
+      requiresMemberId: this.run.history.forbidsFencing || this.run.rng.below(2) === 0,
+      canSkipAssignment: this.run.rng.below(2) === 0,
       protocols: [{ name: 'sticky', metadata: subscriptionOf(this.subscription.topics, owned) }],
     })
     const response = await this.call(
@@ -120,6 +122,7 @@ export class ClassicMember extends Member {
   }
 
   private async sync(joined: Joined): Promise<GroupStatus | undefined> {
+    this.run.history.onJoined(this, joined.generationId, joined.memberId)
     this.epoch = joined.generationId
     this.isLeader = joined.leader === joined.memberId
     this.assignedAt = -1

@@ -1,7 +1,8 @@
-// Checks what the members did. It uses their requests, the responses to them and the order of
-// their commits, and nothing of the coordinator's state.
+// Checks what the members did. It uses their requests, the responses to them and what is
+// stored, and nothing of the coordinator's memory.
 
 import type { OffsetCommit } from '../../../../../../src/model/group/offsets.ts'
+import { exempt } from '../../../../../../src/sim/checkers/exemptions.ts'
 import type { Claim, Member } from './member.ts'
 import type { Run } from './run.ts'
 
@@ -10,6 +11,10 @@ export class History {
   forbidsFencing = false
   /** Set while nothing happens that may change the assignment. */
   forbidsMoves = false
+  /** The highest generation that a classic group has issued. */
+  private generation = 0
+  /** The member ids that a classic group has issued to each static instance, oldest first. */
+  private readonly instances = new Map<string | null, Set<string>>()
   private readonly run: Run
   private readonly claims: Claim[] = []
   /** By topic id and partition: the offset after the last that any member consumed. */
@@ -25,6 +30,27 @@ export class History {
   onGranted(claim: Claim): number {
     this.onMoved(claim, 'gets')
     return this.claims.push(claim) - 1
+  }
+
+  onJoined({ instance }: Member, generation: number, memberId: string): void {
+    if (!this.isAllClassic) return
+    if (generation > (this.run.brokers.state?.header.generation ?? 0))
+      this.run.violation(`generation ${generation} is issued before it is stored`)
+    this.generation = Math.max(this.generation, generation)
+    if (instance !== null)
+      this.instances.set(instance, new Set(this.instances.get(instance)).add(memberId))
+  }
+
+  /** Why a classic group must refuse a commit that arrives now, if it must. */
+  staleness({ instance }: Member, generation: number, memberId: string): string | undefined {
+    if (!this.isAllClassic) return undefined
+    if (generation < this.generation) return `the old generation ${generation}`
+    const latest = [...(this.instances.get(instance) ?? [memberId])].at(-1)
+    return latest === memberId ? undefined : 'a replaced member id'
+  }
+
+  private get isAllClassic(): boolean {
+    return this.run.members.every(({ isClassic }) => isClassic)
   }
 
   onMoved(claim: Claim, verb: string): void {
@@ -94,9 +120,8 @@ export class History {
     return surplus === 0 ? undefined : `${surplus} owned partitions are deleted or not subscribed`
   }
 
-  /** The classic protocol names topics, so it cannot tell a recreated one from its predecessor. */
   private isAmbiguous({ member, topic }: Claim): boolean {
-    return member.isClassic && this.run.topics.deleted.has(topic)
+    return member.isClassic && this.run.topics.deleted.has(topic) && exempt('classic-names-topics')
   }
 }
 

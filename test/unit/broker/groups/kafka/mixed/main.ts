@@ -22,7 +22,7 @@ for (let seed = first; seed < first + count && process.exitCode === undefined; s
   for (const [event, times] of counts) totals.set(event, (totals.get(event) ?? 0) + times)
   if (failure === undefined) continue
   console.log(`seed ${seed}: ${failure}`)
-  console.log(run.story.slice(-Number(values.lines ?? 80)).join('\n'))
+  console.log(run.lines.slice(-Number(values.lines ?? 80)).join('\n'))
   process.exitCode = 1
 }
 if (process.exitCode === undefined) {

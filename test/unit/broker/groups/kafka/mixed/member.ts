@@ -5,6 +5,7 @@ import type { KafkaGroupsApi } from '../../../../../../src/broker/api/kafka-grou
 import { requestContext } from '../../../../../../src/broker/api.ts'
 import { positionOf } from '../../../../../../src/core/offsets/rules.ts'
 import type { TopicId } from '../../../../../../src/model/ids.ts'
+import { exempt } from '../../../../../../src/sim/checkers/exemptions.ts'
 import { GROUP } from './brokers.ts'
 import type { Run } from './run.ts'
 
@@ -71,10 +72,11 @@ export abstract class Member {
   /** Whether the coordinator may have given its partitions away without its consent. */
   get hasLapsed(): boolean {
     const nowMs = this.run.nowMs()
-    return (
+    return exempt(
+      'lapsed-member',
       nowMs >= this.renewedAtMs + SESSION_MS ||
-      nowMs >= this.settledAtMs + this.run.rebalanceMs ||
-      this.replacedAtMs >= this.renewedAtMs
+        nowMs >= this.settledAtMs + this.run.rebalanceMs ||
+        this.replacedAtMs >= this.renewedAtMs,
     )
   }
 
@@ -219,8 +221,9 @@ export abstract class Member {
       return isOwned ? { topicId, partition, offset, metadata: String(id) } : []
     })
     if (offsets.length === 0) return
-    const send = (api: KafkaGroupsApi): Promise<string> =>
-      api.commit(CONTEXT, {
+    const send = async (api: KafkaGroupsApi): Promise<string> => {
+      const staleness = run.history.staleness(this, epoch, memberId)
+      const status = await api.commit(CONTEXT, {
         group: GROUP,
         memberId,
         groupInstanceId: this.instance,
@@ -228,6 +231,10 @@ export abstract class Member {
         offsets,
         mayHaveMemberEpoch: !this.isClassic,
       })
+      if (status === 'NONE' && staleness !== undefined)
+        run.violation(`${this.name} commits with ${staleness}`)
+      return status
+    }
     if (run.isFaulty(2)) {
       const repeat = (): void => void this.deliver(`late commit@${epoch}`, send)
       run.world.clock.after(run.rng.below(2 * SESSION_MS), repeat)

@@ -36,7 +36,7 @@ export class Run {
   }
 
   /** The events up to the failure. */
-  get story(): string[] {
+  get lines(): string[] {
     const shorten = (key: string, value: unknown): unknown => {
       if (key === 'topicId') return Number(value)
       return value instanceof Uint8Array || key.startsWith('protocol') ? undefined : value

@@ -1,4 +1,5 @@
-// The three kinds of run. Each ends by checking that the group settles, and that fail-overs then move nothing.
+// The three kinds of run. Each ends by checking that the group settles, that fail-overs then move
+// nothing, and that its members expire.
 
 import { driven } from '../../../../../support/virtual-time.ts'
 import { ClassicMember } from './classic-member.ts'
@@ -45,7 +46,7 @@ class Scenario {
 
   constructor(run: Run) {
     this.run = run
-    this.classicShare = run.oneOf([0, 0.3, 0.6, 0.85])
+    this.classicShare = run.oneOf([0, 0.3, 0.6, 0.85, 1])
   }
 
   async play(): Promise<void> {
@@ -61,6 +62,7 @@ class Scenario {
     else await this.churn(kind === 'faults')
     await this.settle()
     await this.failOverOnly()
+    await this.abandon()
   }
 
   /** Without `hasFaults`, members are never late, and so none may be fenced. */
@@ -127,6 +129,17 @@ class Scenario {
       await run.sleep(run.rng.below(SESSION_MS))
     }
     await run.sleep(SESSION_MS + 5000)
+  }
+
+  private async abandon(): Promise<void> {
+    const { run } = this
+    run.trace('all members crash')
+    for (const member of run.members) member.crash()
+    await run.sleep(1000)
+    run.brokers.failOver(0)
+    await run.sleep(2 * SESSION_MS)
+    if ((run.brokers.state?.header.members.length ?? 0) > 0)
+      run.violation('saved members do not expire without a request')
   }
 
   private start(isClassic: boolean, instance: string | null, subscription: Subscription): void {
