@@ -1,6 +1,6 @@
 // What the faults, workloads and checkers of a run share.
 
-import { EastGuardError } from '../base/errors.ts'
+import { EastGuardError, messageOf } from '../base/errors.ts'
 import { exempt } from './checkers/exemptions.ts'
 import type { BrokerSetup, Cluster } from './cluster.ts'
 import type { Machine, Watcher } from './machine.ts'
@@ -44,20 +44,21 @@ export function addBroker(context: Context, setup: BrokerSetup): Machine {
   return machine
 }
 
-/** Waits until `obstacle` names none. A time-out quotes the last one. */
+/** `cluster.until` for a condition that names its obstacle. A time-out quotes the last one. */
 export async function untilNone(
   context: Context,
   what: string,
   obstacle: () => Promise<string | undefined> | string | undefined,
   withinMs: number,
-  pollMs: number,
 ): Promise<void> {
-  const deadline = context.nowMs() + withinMs
-  for (let last = ''; ; await context.sleep(pollMs)) {
+  let last: string | undefined
+  const isClear = async (): Promise<boolean> => {
     const found = await obstacle()
-    if (found === undefined) return context.trace(`operator: ${what}`)
-    if (found !== last) context.trace(`operator: waiting until ${what}: ${found}`)
-    if (context.nowMs() > deadline) throw new Error(`timed out waiting until ${what}: ${found}`)
+    if (found !== undefined && found !== last) context.trace(`waiting until ${what}: ${found}`)
     last = found
+    return found === undefined
   }
+  await context.cluster.until(what, isClear, withinMs).catch((error: unknown) => {
+    throw new Error(`${messageOf(error)} (${last})`, { cause: error })
+  })
 }

@@ -4,7 +4,9 @@ import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { test } from 'node:test'
+import { type TestOptions, test } from 'node:test'
+import { OFFSETS_TOPIC } from '../../src/model/topic/system-topics.ts'
+import type { GroupPlan } from '../../src/sim/checkers/group-history.ts'
 import { combinedPlan, widePlan } from '../../src/sim/scenarios/combined/plan.ts'
 import type { Plan } from '../../src/sim/scenarios/run.ts'
 import type { TimedStep } from '../../src/sim/scenarios/storage/plan.ts'
@@ -21,7 +23,7 @@ type Counts = Readonly<Record<string, number>>
 
 interface Search {
   readonly promise: string
-  /** The soak runs the seeds from 1 to this, and the sample too. */
+  /** The soak runs the seeds from 1 to this, and the sample's own plans. */
   readonly seeds: number
   /** Seeds or plans. */
   readonly sample: readonly (number | Plan)[]
@@ -69,7 +71,7 @@ const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
   cluster: {
     promise: 'broker guarantees hold under network, host and clock faults',
     seeds: 200,
-    sample: [2],
+    sample: [1],
     perRun: { 'virtual seconds': 60 },
     inSoak: [
       ...FAULTS,
@@ -202,7 +204,7 @@ const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
     promise:
       'consumers miss only records that the topic policy removes, and expired data is deleted',
     seeds: 60,
-    sample: [withEveryFeature()],
+    sample: [everyClusterStep(), everyTransaction()],
     perRun: {
       acknowledged: 100,
       'native records': 100,
@@ -238,13 +240,13 @@ const SEARCHES: Readonly<Record<ScenarioName, Search>> = {
       'restored records',
       'restored transfers',
       'corrupted objects',
-      'unknown outcomes',
       'producers that stay fenced',
       'chain steps',
       'late answers',
       'exports',
       'revocations',
     ],
+    inSoak: ['unknown outcomes'],
   },
   wide: {
     promise: 'brokers that keep only some topics serve all of them, and delete none',
@@ -263,16 +265,54 @@ function seedsUpTo(last: number): number[] {
   return Array.from({ length: last }, (_, i) => i + 1)
 }
 
-/** No seed has every workload and kind of step, and one run costs less than several. */
-function withEveryFeature(): CombinedPlan {
-  const [plan, other] = [combinedPlan(37), combinedPlan(9)]
+/** Four brokers, every kind of group, and each kind of step at a time when it has its effect. */
+function everyClusterStep(): CombinedPlan {
+  const plan = withFewWorkloads(combinedPlan(9))
+  const groups = combinedPlan(9).groups.map((group): GroupPlan => {
+    if (group.kind !== 'native') return group
+    const onOffsetOutOfRange = group.name === 'tail' ? 'earliest' : 'latest'
+    return { ...group, topics: ['plain'], members: 1, startMs: 0, onOffsetOutOfRange }
+  })
   const steps: CombinedPlan['steps'] = [
-    ...plan.steps.map((step) => (step.kind === 'aborts' ? { ...step, count: 300 } : step)),
-    ...other.steps.filter((step) => step.kind === 'member' && step.group === 'mixed'),
-    { kind: 'full', broker: 1, forMs: 2000, atMs: 22_000 },
+    { atMs: 1000, kind: 'slow-broker', broker: 1, latencyMs: 500, forMs: 7000 },
+    { atMs: 9000, kind: 'member', group: 'tail', action: 'close', forMs: 4000 },
+    { atMs: 9000, kind: 'member', group: 'skip', action: 'close', forMs: 4000 },
+    { atMs: 10_000, kind: 'race', topic: 'keyed', journalMs: 300 },
+    { atMs: 12_000, kind: 'delete-records', topic: 'plain', share: 1 },
+    { atMs: 13_000, kind: 'member', group: 'mixed', slot: 0, action: 'close', forMs: 2000 },
+    { atMs: 14_000, kind: 'add-partitions', topic: 'aged', count: 2 },
+    {
+      atMs: 16_000,
+      kind: 'alter',
+      topic: 'aged',
+      to: { cleanupPolicy: 'delete', retentionMs: 1000 },
+    },
+    { atMs: 18_000, kind: 'split', topic: OFFSETS_TOPIC, share: 0 },
+    { atMs: 18_000, kind: 'race', topic: 'keyed', journalMs: 300 },
+    { atMs: 20_000, kind: 'member', group: 'classic', slot: 0, action: 'crash', forMs: 1000 },
+    { atMs: 21_000, kind: 'member', group: 'tail', action: 'pause', forMs: 1000 },
+    { atMs: 22_000, kind: 'wrong-clock', byMs: 3_600_000, forMs: 5000 },
+    { atMs: 24_000, kind: 'merge', topic: OFFSETS_TOPIC, share: 0 },
+    { atMs: 25_000, kind: 'drain', broker: 2, forMs: 4000 },
+    { atMs: 29_000, kind: 'full', broker: 3, forMs: 2000 },
+    { atMs: 31_000, kind: 'fault', fault: { kind: 'kill', broker: 0, downMs: 2000 } },
   ]
-  const groups = [...plan.groups, ...other.groups.filter(({ kind }) => kind === 'mixed')]
   return { ...plan, groups, steps }
+}
+
+/** Transactions, the SDK's loops and backups on one broker, where they cost least. */
+function everyTransaction(): CombinedPlan {
+  const plan = combinedPlan(20)
+  const kinds = ['fence', 'crash', 'backup', 'store-outage']
+  return {
+    ...plan,
+    groups: [],
+    objectStore: { latencyMs: 20, failures: 0.1, corruption: 0.2 },
+    steps: [
+      ...plan.steps.filter(({ kind }) => kinds.includes(kind)),
+      { atMs: 0, kind: 'aborts', count: 300 },
+    ],
+  }
 }
 
 function withFewWorkloads(plan: CombinedPlan): CombinedPlan {
@@ -307,6 +347,17 @@ async function runAll(name: ScenarioName, runs: readonly (number | Plan)[]): Pro
   )
 }
 
+/** The soak passes `--scenario=NAME`, because the whole file would take hours. */
+function testOf(
+  name: ScenarioName,
+  title: string,
+  options: TestOptions,
+  body: () => Promise<void>,
+): void {
+  const only = process.argv.find((word) => word.startsWith('--scenario='))
+  if (only === undefined || only === `--scenario=${name}`) test(`${name}: ${title}`, options, body)
+}
+
 function counterOf({ counts }: SeedsResult): (event: string) => number {
   return (event) => counts[event] ?? 0
 }
@@ -314,7 +365,7 @@ function counterOf({ counts }: SeedsResult): (event: string) => number {
 for (const [name, search] of Object.entries(SEARCHES) as [ScenarioName, Search][]) {
   const { promise, seeds, sample, perRun, inSample = [], inSoak = [], check } = search
 
-  test(`${name}: ${promise}`, async () => {
+  testOf(name, promise, {}, async () => {
     const runs = SOAK
       ? [...seedsUpTo(seeds), ...sample.filter((run) => typeof run !== 'number')]
       : sample
@@ -334,8 +385,9 @@ for (const [name, search] of Object.entries(SEARCHES) as [ScenarioName, Search][
 
   const folder = join('test/sim/regressions', name)
   for (const file of existsSync(folder) ? readdirSync(folder) : []) {
-    test(
-      `${name}: the regression plan ${file} causes no violation`,
+    testOf(
+      name,
+      `the regression plan ${file} causes no violation`,
       name === 'storage' ? {} : LONG,
       async () => {
         await runAll(name, [readPlan(join(folder, file))])
@@ -348,8 +400,9 @@ function readPlan(path: string): Plan {
   return JSON.parse(readFileSync(path, 'utf8')) as Plan
 }
 
-test(
-  'combined: a lone broker that starts with its clock a year ahead deletes nothing early',
+testOf(
+  'combined',
+  'a lone broker that starts with its clock a year ahead deletes nothing early',
   LONG,
   async () => {
     assert.ok(counterOf(await runAll('combined', [176]))('lone starts with a wrong clock') > 0)
@@ -357,24 +410,29 @@ test(
 )
 
 // The workload covers rolls, flushes, journal snapshots, recycling, deletion, creation and restarts.
-test('storage: a broker keeps its guarantees after a crash at any disk operation and again in recovery', async () => {
-  const plan = readPlan('test/sim/crash-workload.json')
-  const total = counterOf(await runAll('storage', [plan]))('disk operations during faults')
-  assert.ok(total > 300, `${total} operations`)
-  const points = seedCount(total, 12)
-  const crashes = seedsUpTo(points).map((point): Plan => {
-    const operations = Math.round((point * total) / points)
-    const keep = (['all', 'some', 'none'] as const)[point % 3] ?? 'none'
-    const startsToo = [1 + ((operations * 7) % 50)]
-    const crash: TimedStep = {
-      kind: 'crash-at-operation',
-      atMs: -1,
-      operations,
-      keep,
-      downMs: 5,
-      startsToo,
-    }
-    return { ...plan, steps: [crash, ...plan.steps] }
-  })
-  await runAll('storage', crashes)
-})
+testOf(
+  'storage',
+  'a broker keeps its guarantees after a crash at any disk operation and again in recovery',
+  {},
+  async () => {
+    const plan = readPlan('test/sim/crash-workload.json')
+    const total = counterOf(await runAll('storage', [plan]))('disk operations during faults')
+    assert.ok(total > 300, `${total} operations`)
+    const points = seedCount(total, 12)
+    const crashes = seedsUpTo(points).map((point): Plan => {
+      const operations = Math.round((point * total) / points)
+      const keep = (['all', 'some', 'none'] as const)[point % 3] ?? 'none'
+      const startsToo = [1 + ((operations * 7) % 50)]
+      const crash: TimedStep = {
+        kind: 'crash-at-operation',
+        atMs: -1,
+        operations,
+        keep,
+        downMs: 5,
+        startsToo,
+      }
+      return { ...plan, steps: [crash, ...plan.steps] }
+    })
+    await runAll('storage', crashes)
+  },
+)

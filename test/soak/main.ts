@@ -49,16 +49,14 @@ function select(jobs: readonly Job[]): Job[] {
 function jobsOf(name: string): Job[] {
   const filters =
     name === 'sim/scenarios.test.ts'
-      ? Object.keys(SCENARIOS).map((each) => [`--test-name-pattern=^${each}:`])
+      ? Object.keys(SCENARIOS).map((each) => [`--scenario=${each}`])
       : [[]]
-  return filters.map((filter) => ['--test-reporter=spec', ...filter, compiled(name)])
+  return filters.map((filter) => ['--test-reporter=spec', compiled(name), ...filter])
 }
 
 const noNamespaces = sandboxUnavailable()
 const tests = select(
-  [...filesEndingIn('.soak.ts'), ...filesEndingIn('.test.ts').filter(isShortened)].flatMap(
-    jobsOf,
-  ),
+  [...filesEndingIn('.soak.ts'), ...filesEndingIn('.test.ts').filter(isShortened)].flatMap(jobsOf),
 )
 const torture = select([
   ...Object.entries({ records: 10, metadata: 5, grow: 1, replicated: 1 }).map(([name, rounds]) => [

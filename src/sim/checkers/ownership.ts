@@ -1,6 +1,7 @@
 // The owners of a Kafka group's partitions, according to its members.
 
 import type { Context } from '../context.ts'
+import { untilNone } from '../context.ts'
 import { exempt } from './exemptions.ts'
 import type { GroupPlan } from './group-history.ts'
 import type { TopicHistory } from './topic-history.ts'
@@ -10,7 +11,6 @@ export const SESSION_MS = 6000
 const LEASE_MS = exempt('lapsed-member', SESSION_MS * 0.95)
 const QUIET_MS = 8000
 const SETTLE_MS = 60_000
-const CHECK_MS = 500
 
 /** One process of a member. */
 export interface Lease {
@@ -81,13 +81,13 @@ export class Ownership {
       this.context.violation(`${lease.host} got Kafka error ${errorCode}, but missed no deadline`)
   }
 
-  async recover(): Promise<void> {
-    const { context, plan } = this
-    const untilMs = context.nowMs() + SETTLE_MS
-    for (let fault = this.unsettled(); fault !== undefined; fault = this.unsettled()) {
-      if (context.nowMs() > untilMs) return context.violation(`in group ${plan.name}, ${fault}`)
-      await context.sleep(CHECK_MS)
-    }
+  recover(): Promise<void> {
+    return untilNone(
+      this.context,
+      `group ${this.plan.name} settles`,
+      () => this.unsettled(),
+      SETTLE_MS,
+    )
   }
 
   private unsettled(): string | undefined {

@@ -24,7 +24,7 @@ import { FILE_LOSSES } from './lost-files.ts'
 import { oneOf } from './random.ts'
 import type { DataFault, Fault } from './steps.ts'
 
-/** A fault that names brokers by role (aimed.ts), injected `afterMs` after roles are resolved. */
+/** A fault that names brokers by role, injected `afterMs` after roles are resolved. */
 export type RoleStep = Extract<
   Fault | DataFault,
   { kind: 'cut' | 'slow-link' | 'power-cut' | 'slow-disk' | 'pause' | 'flip-log' | 'lose-files' }

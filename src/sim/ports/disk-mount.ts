@@ -18,10 +18,9 @@ import {
   type DiskSpace,
   type OpenOptions,
 } from '../../ports/disk.ts'
-import type { DiskDevice } from './disk.ts'
 import { diskFault, type Operation } from './disk-faults.ts'
 import { PAGE_BYTES, SimFile, type SurvivalOdds } from './sim-file.ts'
-import type { Step } from './sim-tree.ts'
+import type { SimTree, Step } from './sim-tree.ts'
 
 export interface DiskWork<T> {
   readonly what: Omit<Operation, 'number'>
@@ -30,14 +29,25 @@ export interface DiskWork<T> {
   failed?(rng: Prng): void
 }
 
+/** What the mounts of one disk share. */
+interface Device {
+  readonly tree: SimTree
+  readonly locks: Set<string>
+  readonly crashes: number
+  readonly failing: Prng
+  operate<T>(mount: number, work: DiskWork<T>): Promise<T>
+  space(): DiskSpace
+  room(wanted: number): number
+}
+
 /** Fill buffer for a durable `allocate`. */
 const ZEROS: Uint8Array = new Uint8Array(64 * PAGE_BYTES)
 
 export class MountedDisk implements Disk {
-  private readonly device: DiskDevice
+  private readonly device: Device
   private readonly mount: number
 
-  constructor(device: DiskDevice) {
+  constructor(device: Device) {
     this.device = device
     this.mount = device.crashes
   }
@@ -149,20 +159,14 @@ export class MountedDisk implements Disk {
 
 class MountedFile implements DiskFile {
   readonly path: string
-  private readonly device: DiskDevice
+  private readonly device: Device
   private readonly mount: number
   private readonly file: SimFile
   private readonly options: OpenOptions
   private closed = false
   private isWriting = false
 
-  constructor(
-    device: DiskDevice,
-    mount: number,
-    path: string,
-    file: SimFile,
-    options: OpenOptions,
-  ) {
+  constructor(device: Device, mount: number, path: string, file: SimFile, options: OpenOptions) {
     this.device = device
     this.mount = mount
     this.path = path

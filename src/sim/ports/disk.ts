@@ -92,7 +92,7 @@ export function simDisk(options: SimDiskOptions = {}): SimDisk {
 /** Size reported for a disk of unlimited capacity. */
 const TOTAL_BYTES = 2 ** 40
 
-export class DiskDevice implements SimDisk {
+class DiskDevice implements SimDisk {
   tree: SimTree
   readonly locks: Set<string> = new Set<string>()
   operations = 0

@@ -281,8 +281,7 @@ async function inNewCluster(
     processes.push(life)
     return cluster.connect({}, life.ports)
   }
-  cluster.machine().start()
-  while (!cluster.ready) await context.sleep(100)
+  await cluster.start(0)
   const admin = connect().admin()
   await retry(context, () => admin.restore({ from: 'old', backupId, replicationFactor: 1 }))
   await run(connect)

@@ -150,7 +150,7 @@ export class Brokers implements Workload {
 
     faults.clearFaults()
     operator.start()
-    while (!context.cluster.ready) await context.sleep(100)
+    await context.cluster.until('the brokers are up again', () => context.cluster.ready, Infinity)
   }
 
   /** Stops the brokers under load. Describes any memory that clients are still charged for. */

@@ -74,7 +74,7 @@ export type TopicStep = { readonly topic: string } & (
   | { readonly kind: 'compact' }
   /** The topic gets no writes for `forMs`. */
   | { readonly kind: 'idle'; readonly forMs: number }
-  /** Aims a drop of segments at the commit of the next compaction (compaction-race.ts). */
+  /** Aims a drop of segments at the commit of the next compaction (topics/compaction-race.ts). */
   | { readonly kind: 'race'; readonly journalMs: number }
 )
 

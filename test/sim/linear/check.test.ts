@@ -8,6 +8,8 @@ import type {
   Operation,
   Outcome,
 } from '../../../src/sim/checkers/linear/types.ts'
+import { LONG } from '../../support/long-tests.ts'
+import { seedCount } from '../../support/seed-count.ts'
 import {
   answerIn,
   anyIntent,
@@ -73,7 +75,7 @@ test('the linearizability checker accepts any history made by overlapping a vali
     fc.property(fc.array(anyIntent(30, 10), { maxLength: 50 }), (intents) => {
       accepted(historyOf(intents))
     }),
-    { numRuns: 300 },
+    { numRuns: seedCount(300, 60) },
   )
 })
 
@@ -92,7 +94,7 @@ test('the linearizability checker agrees with a brute-force search on short hist
       const verdict = checkLinearizable(history)
       assert.equal(verdict.ok, expected, verdict.ok ? 'no order was expected' : verdict.explanation)
     }),
-    { numRuns: 4000 },
+    { numRuns: seedCount(4000, 800) },
   )
   assert.ok(
     ordered > total / 5 && ordered < (total * 4) / 5,
@@ -189,7 +191,7 @@ for (const [what, mutate] of Object.entries(WRONG)) {
   test(`the linearizability checker rejects ${what}`, () => {
     fc.assert(
       fc.property(anyHistory, (played) => void refused(mutate(withTopic(played)))),
-      { numRuns: 60 },
+      { numRuns: seedCount(60, 12) },
     )
   })
 }
@@ -284,10 +286,17 @@ test('the linearizability checker treats a refused operation as having no effect
 })
 
 // Always the same twenty: about one history of a thousand, as tangled as these, takes more steps than are allowed.
-test('the linearizability checker decides 200 concurrent operations within its step limit', () => {
-  const intents = fc.array(anyIntent(45, 15, distinctOperation), { minLength: 200, maxLength: 200 })
-  for (const tangled of fc.sample(intents, { numRuns: 20, seed: 1 })) accepted(historyOf(tangled))
-})
+test(
+  'the linearizability checker decides 200 concurrent operations within its step limit',
+  LONG,
+  () => {
+    const intents = fc.array(anyIntent(45, 15, distinctOperation), {
+      minLength: 200,
+      maxLength: 200,
+    })
+    for (const tangled of fc.sample(intents, { numRuns: 20, seed: 1 })) accepted(historyOf(tangled))
+  },
+)
 
 test('a linearizability search that exceeds its step limit is inconclusive, not a pass', () => {
   const intents = fc.sample(anyIntent(45, 20), { numRuns: 200, seed: 1 })

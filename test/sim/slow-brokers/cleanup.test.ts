@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MIB, type TopicPolicy } from '../../../src/model/topic/policy.ts'
-import { SOAK } from '../../support/seed-count.ts'
+import { LONG } from '../../support/long-tests.ts'
 import { NORMAL_MS, type SlowRun, slowRun } from './run.ts'
 
 const TOPIC = 'cleaned'
@@ -99,7 +99,7 @@ const RETENTIONS = {
 for (const [by, { policy, valueBytes, check }] of Object.entries(RETENTIONS)) {
   test(
     `retention by ${by} keeps its bounds while the leader is left and taken back, and frees its disk`,
-    { skip: !SOAK && by === 'size' },
+    LONG,
     () =>
       slowRun(1, async (run) => {
         const { history, stopWriter } = await begin(run, 3, policy, (id) =>
@@ -149,7 +149,7 @@ function latestOf(history: readonly Written[]): Stored[] {
 for (const brokers of [3, 4]) {
   test(
     `a compaction on request finishes while one broker of ${brokers} is left, with three copies`,
-    { skip: !SOAK },
+    LONG,
     () =>
       slowRun(1, async (run) => {
         const { history, stopWriter } = await begin(run, brokers, COMPACTED, valueOrTombstone)
@@ -171,29 +171,33 @@ for (const brokers of [3, 4]) {
   )
 }
 
-test('overwritten values are erased by their deadline while a broker is left and taken back', () =>
-  slowRun(1, async (run) => {
-    const lagMs = 8000
-    const policy = { ...COMPACTED, minCleanableRatio: 1, maxCompactionLagMs: lagMs }
-    const { history, stopWriter } = await begin(run, 3, policy, valueOrTombstone)
-    const slow = run.replicasOf(TOPIC)[1] ?? assert.fail()
-    const recover = run.slowDisk(slow, () => 100)
-    await run.untilLeft(slow, TOPIC)
-    const stopChecks = run.repeat(3000, async () => {
-      const due = history.filter(({ acknowledgedMs }) => acknowledgedMs < run.now - lagMs)
-      const records = (await read(run)).filter(({ offset }) => offset < due.length)
-      const latest = new Set(latestOf(due).map(({ offset }) => offset))
-      assert.deepEqual(
-        records.filter(({ offset }) => !latest.has(offset)),
-        [],
-      )
-    })
-    await run.cluster.sleep(2 * lagMs)
-    assert.deepEqual(run.degraded, [slow])
-    recover()
-    await run.untilBack(slow, TOPIC)
-    await stopChecks()
-    await stopWriter()
-    await run.client.admin().compactTopic(TOPIC)
-    assert.deepEqual(await read(run), latestOf(history))
-  }))
+test(
+  'overwritten values are erased by their deadline while a broker is left and taken back',
+  LONG,
+  () =>
+    slowRun(1, async (run) => {
+      const lagMs = 8000
+      const policy = { ...COMPACTED, minCleanableRatio: 1, maxCompactionLagMs: lagMs }
+      const { history, stopWriter } = await begin(run, 3, policy, valueOrTombstone)
+      const slow = run.replicasOf(TOPIC)[1] ?? assert.fail()
+      const recover = run.slowDisk(slow, () => 100)
+      await run.untilLeft(slow, TOPIC)
+      const stopChecks = run.repeat(3000, async () => {
+        const due = history.filter(({ acknowledgedMs }) => acknowledgedMs < run.now - lagMs)
+        const records = (await read(run)).filter(({ offset }) => offset < due.length)
+        const latest = new Set(latestOf(due).map(({ offset }) => offset))
+        assert.deepEqual(
+          records.filter(({ offset }) => !latest.has(offset)),
+          [],
+        )
+      })
+      await run.cluster.sleep(2 * lagMs)
+      assert.deepEqual(run.degraded, [slow])
+      recover()
+      await run.untilBack(slow, TOPIC)
+      await stopChecks()
+      await stopWriter()
+      await run.client.admin().compactTopic(TOPIC)
+      assert.deepEqual(await read(run), latestOf(history))
+    }),
+)

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { groupPartition, TRANSACTIONS_TOPIC } from '../../../src/model/topic/system-topics.ts'
-import { SOAK } from '../../support/seed-count.ts'
+import { LONG } from '../../support/long-tests.ts'
 import { type SlowRun, slowRun } from './run.ts'
 
 const TOPICS = ['debits', 'credits'] as const
@@ -69,7 +69,7 @@ function follow(run: SlowRun, topic: string): readonly string[] {
 for (const role of ['partition leader', 'transaction coordinator'] as const) {
   test(
     `readers see exactly the committed transactions when the ${role} is left and taken back`,
-    { skip: !SOAK && role === 'partition leader' },
+    LONG,
     () =>
       slowRun(1, async (run) => {
         await run.begin(3, { metadata_shards: 2 })

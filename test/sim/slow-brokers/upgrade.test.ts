@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import type { ServerSettings } from '../../../src/server/types.ts'
-import { SOAK } from '../../support/seed-count.ts'
+import { LONG } from '../../support/long-tests.ts'
 import { type Recover, type SlowRun, slowRun } from './run.ts'
 
 const SLOW = 1
@@ -60,7 +60,7 @@ async function leftAndTakenBack(run: SlowRun, recover: Recover): Promise<void> {
 
 test(
   'an upgraded slow broker stays while another runs 0.2.0, and is left after the last upgrade',
-  { skip: !SOAK },
+  LONG,
   () =>
     slowRun(1, async (run) => {
       await beginWithRelease02(run)
@@ -71,15 +71,19 @@ test(
     }),
 )
 
-test('a held upgrade keeps a slow broker, can be rolled back, and leaves it when finalized', () =>
-  slowRun(1, async (run) => {
-    const held = { holdsFeatureLevel: true }
-    await beginWithRelease02(run)
-    for (const broker of run.all) await install(run, broker, held)
-    const recover = await writesWait(run)
-    await install(run, 2, RELEASE_0_2)
-    await install(run, 2, held)
-    assert.deepEqual([run.featureLevel, run.messagesSent('broker-delays')], [2, 0])
-    await run.client.admin().finalizeUpgrade()
-    await leftAndTakenBack(run, recover)
-  }))
+test(
+  'a held upgrade keeps a slow broker, can be rolled back, and leaves it when finalized',
+  LONG,
+  () =>
+    slowRun(1, async (run) => {
+      const held = { holdsFeatureLevel: true }
+      await beginWithRelease02(run)
+      for (const broker of run.all) await install(run, broker, held)
+      const recover = await writesWait(run)
+      await install(run, 2, RELEASE_0_2)
+      await install(run, 2, held)
+      assert.deepEqual([run.featureLevel, run.messagesSent('broker-delays')], [2, 0])
+      await run.client.admin().finalizeUpgrade()
+      await leftAndTakenBack(run, recover)
+    }),
+)

@@ -2,11 +2,17 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { SOAK } from '../../support/seed-count.ts'
+import { LONG } from '../../support/long-tests.ts'
+import { SOAK, seedCount } from '../../support/seed-count.ts'
+import type { RollRun } from './rolls.ts'
 import { measureRolls, type RollCosts, VICTIM } from './rolls.ts'
 
-/** The same limits hold at ten times the size. */
-const TOPICS = SOAK ? 2000 : 200
+const TOPICS = 200
+/** A range counts as written until its smoothed rate falls below a byte a second. */
+const IDLE_AFTER_MS = 35_000
+/** A broker gives 16 sealed tiny segments a file each at once, and then 8 a second. It packs the others. */
+const SINGLE_FILES = { burst: 16, perSecond: 8 }
+const PACK_SEGMENTS_MIN = 8
 const SYNCS = /^(wal|journal) write$|^staged sync/
 const ROLL_MESSAGES =
   /^(ask-end|give-end|fence|fence-answer|stage|stage-order|stage-report|stage-stored|open|opened)$/
@@ -36,76 +42,86 @@ function assertCosts(costs: RollCosts, limits: Readonly<Record<string, number>>)
   }
 }
 
-test('a kill, a return and a graceful stop each cost one cheap roll per range', async () => {
-  await measureRolls(async (run) => {
-    await run.begin(TOPICS, { metadata_shards: 8 })
-
-    const kill = await run.measure(0, async () => {
-      run.cluster.kill(VICTIM)
-      await run.write(run.topics)
+/** Each run has another seed. */
+async function onSeeds(seeds: number, script: (run: RollRun) => Promise<void>): Promise<void> {
+  for (let seed = 1; seed <= seeds; seed++) {
+    await measureRolls(script, seed).catch((cause: unknown) => {
+      throw new Error(`seed ${seed}: ${String(cause)}`, { cause })
     })
-    assert.equal(kill.rolls, TOPICS)
-    assertCosts(kill, {
-      raftEntries: 1.1,
-      rollMessages: 8,
-      raftMessages: 3.5,
-      syncs: 0.9,
-      renames: 0.1,
-      segmentFiles: 0.25,
-      inspections: 0.5,
-    })
-
-    // Longer than the balancer waits. The entries also settle the segments that have a tail.
-    const back = await run.measure(12_000, () => run.start(VICTIM))
-    assert.ok(back.rolls <= 1.05 * TOPICS, `${back.rolls} rolls`)
-    assert.ok(back.rollsPerSecondMax <= 180, `${back.rollsPerSecondMax} rolls in a second`)
-    assertCosts(back, { raftEntries: 1.8, rollMessages: 14, renames: 0.15, segmentFiles: 0.4 })
-    const { led, held } = run.victimLoad
-    assert.equal(held, TOPICS)
-    assert.ok(Math.abs(led - TOPICS / 3) < 0.05 * TOPICS, `it leads ${led} ranges`)
-
-    const stop = await run.measure(0, () => run.cluster.stop(VICTIM))
-    assert.equal(stop.rolls, TOPICS)
-    assert.deepEqual(run.victimLoad, { led: 0, held: 0 })
-    assertCosts(stop, {
-      raftEntries: 1.1,
-      rollMessages: 9,
-      syncs: 0.5,
-      segmentFiles: 0.2,
-      inspections: 0,
-    })
-  })
-})
-
-// How elections group the rolls varies with the seed: 0.6 to 0.75 syncs per roll. Without the shared
-// staging log it is about 4.
-test('the rolls of a kill share their syncs and files on each of five seeds', async () => {
-  for (let seed = 1; seed <= 5; seed++) {
-    await measureRolls(async (run) => {
-      await run.begin(200, { metadata_shards: 8 })
-      const kill = await run.measure(0, async () => {
-        run.cluster.kill(VICTIM)
-        await run.write(run.topics)
-      })
-      assertCosts(kill, { syncs: 0.9, segmentFiles: 0.25 })
-    }, seed)
   }
-})
+}
 
-test('the rolls of 1,000 ranges share their syncs', async () => {
-  await measureRolls(async (run) => {
+function measureKill(run: RollRun): Promise<RollCosts> {
+  return run.measure(0, async () => {
+    run.cluster.kill(VICTIM)
+    await run.write(run.topics)
+  })
+}
+
+// A roll is one Raft entry, and a second if the segment has a tail to settle. Its messages are
+// pairs: the end, the order to stage, a staging for each follower, and an opening for each new
+// replica. That makes 14 with three replicas. Without shared syncs and packs, each replica would
+// need several syncs and a file for each roll.
+async function killReturnAndStop(run: RollRun, topics: number): Promise<void> {
+  await run.begin(topics, { metadata_shards: 8 })
+  const kill = await measureKill(run)
+  assert.equal(kill.rolls, topics)
+  assertCosts(kill, {
+    raftEntries: 1.1,
+    rollMessages: 8,
+    raftMessages: 3.5,
+    syncs: 0.9,
+    renames: 0.1,
+    segmentFiles: 0.25,
+    inspections: 0.5,
+  })
+
+  // Longer than the balancer waits.
+  const back = await run.measure(12_000, () => run.start(VICTIM))
+  assert.ok(back.rolls <= 1.05 * topics, `${back.rolls} rolls`)
+  assert.ok(back.rollsPerSecondMax <= 180, `${back.rollsPerSecondMax} rolls in a second`)
+  // These rolls are paced, so the two other brokers have time to write single files.
+  const singleFiles = 2 * (SINGLE_FILES.burst + (SINGLE_FILES.perSecond * back.rollingMs) / 1000)
+  const segmentFiles = singleFiles / back.rolls + 1 / PACK_SEGMENTS_MIN
+  assertCosts(back, { raftEntries: 1.8, rollMessages: 14, renames: 0.15, segmentFiles })
+  const { led, held } = run.victimLoad
+  assert.equal(held, topics)
+  assert.ok(Math.abs(led - topics / 3) < 0.05 * topics, `it leads ${led} ranges`)
+
+  // A few written ranges would roll one at a time, and share no sync.
+  await run.cluster.sleep(IDLE_AFTER_MS)
+  const stop = await run.measure(0, () => run.cluster.stop(VICTIM))
+  assert.equal(stop.rolls, topics)
+  assert.deepEqual(run.victimLoad, { led: 0, held: 0 })
+  assertCosts(stop, {
+    raftEntries: 1.1,
+    rollMessages: 9,
+    syncs: 0.5,
+    segmentFiles: 0.2,
+    inspections: 0,
+  })
+}
+
+test('a kill, a return and a graceful stop each cost one cheap roll per range', () =>
+  onSeeds(seedCount(12, 2), (run) => killReturnAndStop(run, TOPICS)))
+
+test(
+  'the limits of a kill, a return and a stop hold for ten times as many ranges',
+  { skip: !SOAK },
+  () => onSeeds(2, (run) => killReturnAndStop(run, 10 * TOPICS)),
+)
+
+test('the rolls of 1,000 ranges share their syncs', LONG, () =>
+  onSeeds(seedCount(3, 1), async (run) => {
     await run.begin(1000, { metadata_shards: 8 })
-    const kill = await run.measure(0, async () => {
-      run.cluster.kill(VICTIM)
-      await run.write(run.topics)
-    })
+    const kill = await measureKill(run)
     assert.equal(kill.rolls, 1000)
     assertCosts(kill, { syncs: 0.7 })
-  })
-})
+  }),
+)
 
-test('a drain pauses only a few ranges at a time', async () => {
-  await measureRolls(async (run) => {
+test('a drain pauses only a few ranges at a time', LONG, async () => {
+  await onSeeds(seedCount(8, 1), async (run) => {
     await run.begin(TOPICS, { metadata_shards: 8, auto_balance: false }, 4)
     const { held } = run.victimLoad
     let pausedMax = 0
@@ -119,7 +135,7 @@ test('a drain pauses only a few ranges at a time', async () => {
 })
 
 test('splits of many topics pause only a few at a time', async () => {
-  await measureRolls(async (run) => {
+  await onSeeds(seedCount(8, 1), async (run) => {
     run.partitions = 2
     await run.begin(40, { metadata_shards: 8, auto_balance: false })
     await run.measure(0, async () => {
@@ -130,7 +146,7 @@ test('splits of many topics pause only a few at a time', async () => {
 })
 
 test('a broker that is still replaying its WAL gets neither segments nor metadata shards to lead', async () => {
-  await measureRolls(async (run) => {
+  await onSeeds(seedCount(8, 1), async (run) => {
     await run.begin(12, { metadata_shards: 8 })
     run.cluster.kill(VICTIM)
     await run.write(run.topics)

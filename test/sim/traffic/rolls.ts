@@ -13,6 +13,8 @@ export interface RollCosts {
   readonly tookMs: number
   /** The most rolls in any second. */
   readonly rollsPerSecondMax: number
+  /** The time from the first roll to the last. */
+  readonly rollingMs: number
   readonly raftEntries: number
   readonly messages: ReadonlyMap<string, number>
   readonly diskOperations: ReadonlyMap<string, number>
@@ -142,6 +144,8 @@ export class RollRun extends TappedCluster {
       rolls: this.rolls - before,
       tookMs,
       rollsPerSecondMax: Math.max(...perSecond),
+      rollingMs:
+        ((samples.indexOf(this.rolls) - samples.lastIndexOf(before)) * 1000) / SAMPLES_PER_SECOND,
       raftEntries: this.appliedEntries - appliedEntries,
       messages: new Map([...tap.counts].map(([kind, { messages }]) => [kind, messages])),
       diskOperations: new Map(tap.diskOperations),

@@ -3,6 +3,7 @@
 
 import { type Goal, missingOfShards, missingOfView } from '../../checkers/convergence.ts'
 import { ShardMonitor } from '../../checkers/shards.ts'
+import { untilNone } from '../../context.ts'
 import { FaultInjector } from '../../faults/injector.ts'
 import type { Fault } from '../../faults/steps.ts'
 import { brokerHost } from '../../settings.ts'
@@ -93,7 +94,11 @@ export class MembershipRun extends ScenarioRun<MembershipPlan> {
     const first = plan.brokers.filter(({ startsAtMs }) => startsAtMs !== undefined).length
     const up = (): boolean => brokers.members.filter((one) => this.isReady(one)).length === first
     await this.until('the first brokers have found one another', up, START_MS_MAX)
-    await this.untilAll('the operator sees the cluster', [this.untilAnswered(0)], START_MS_MAX)
+    await this.untilAll(
+      'the operator sees the cluster',
+      [this.cluster.until(() => operator.describe(0), START_MS_MAX).then(() => {})],
+      START_MS_MAX,
+    )
     operator.start()
     const begin = clock.monotonic()
     for (const step of plan.steps) clock.after(step.atMs, () => this.take(step))
@@ -130,11 +135,6 @@ export class MembershipRun extends ScenarioRun<MembershipPlan> {
     return this.brokers.machine(broker).ready
   }
 
-  /** Retries, because a connection can fail even without injected faults. */
-  private async untilAnswered(broker: number): Promise<void> {
-    while ((await this.operator.describe(broker)) === undefined) await this.sleep(200)
-  }
-
   // Convergence checks.
 
   private goal(): Goal {
@@ -169,14 +169,15 @@ export class MembershipRun extends ScenarioRun<MembershipPlan> {
     await this.untilAll('everything works everywhere', proofs, 2 * CONVERGE_MS)
   }
 
-  private async untilSeen(broker: number, untilMs: number): Promise<string | undefined> {
-    const { clock } = this.world
-    for (;;) {
-      const missing = missingOfView(this.goal(), await this.operator.describe(broker))
-      if (missing === undefined) return undefined
-      if (clock.monotonic() > untilMs) return `${brokerHost(broker)}: ${missing}`
-      await this.sleep(200)
-    }
+  private untilSeen(broker: number, untilMs: number): Promise<void> {
+    const missing = async (): Promise<string | undefined> =>
+      missingOfView(this.goal(), await this.operator.describe(broker))
+    return untilNone(
+      this,
+      `${brokerHost(broker)} sees the cluster`,
+      missing,
+      untilMs - this.nowMs(),
+    )
   }
 
   // Final phases.

@@ -16,7 +16,7 @@ import { ScenarioRun } from '../run.ts'
 import { withLogins, ZonedBrokers } from '../zones/cluster.ts'
 import type { RecoveryPlan, Step } from './plan.ts'
 
-const POLL_MS = 500
+const DOWN_MS = 500
 const WAIT_MS = 120_000
 /** Long enough for fail-overs, and for the others to declare a broker dead. */
 const DETECTION_MS = 15_000
@@ -153,7 +153,7 @@ export class RecoveryRun extends ScenarioRun<RecoveryPlan> {
     attempt: () => Promise<unknown>,
   ): Promise<void> {
     const machine = this.survivors[survivor] as Machine
-    const crash = (): void => machine.kill({ keepUnsynced: false }, POLL_MS, 'crashes')
+    const crash = (): void => machine.kill({ keepUnsynced: false }, DOWN_MS, 'crashes')
     if (kind === 'crash-at-write') return machine.crashAfter(operations, crash)
     await this.sleep(afterMs)
     if (kind === 'crash') crash()
@@ -179,7 +179,7 @@ export class RecoveryRun extends ScenarioRun<RecoveryPlan> {
   }
 
   private restartSurvivors(): Promise<void> {
-    for (const machine of this.survivors) machine.kill({ keepUnsynced: false }, POLL_MS, 'crashes')
+    for (const machine of this.survivors) machine.kill({ keepUnsynced: false }, DOWN_MS, 'crashes')
     return this.survivorsReady()
   }
 
@@ -206,6 +206,6 @@ export class RecoveryRun extends ScenarioRun<RecoveryPlan> {
   private waitFor(what: string, obstacle: () => Promise<string | undefined>): Promise<void> {
     const onError = (error: unknown): string =>
       expected(error, exempt('recovery-refused', 'RECOVERY_REFUSED')).message
-    return untilNone(this, what, () => obstacle().catch(onError), WAIT_MS, POLL_MS)
+    return untilNone(this, what, () => obstacle().catch(onError), WAIT_MS)
   }
 }

@@ -1,5 +1,5 @@
 // Generates a replication test plan: topics, clients, clocks and timed faults. As in
-// ../cluster/plan.ts, each seed enables a subset of fault kinds. aimed.ts adds targeted faults.
+// ../cluster/plan.ts, each seed enables a subset of fault kinds. faults/aimed.ts adds targeted faults.
 //
 // Data loss stays within the fault model of docs/internals/invariants.md [I1]: one broker's disk,
 // and only if every topic has three replicas. A rolled-back disk can give stale answers, so no

@@ -15,7 +15,7 @@ import { ScenarioRun } from '../run.ts'
 import { withLogins, ZonedBrokers } from './cluster.ts'
 import type { Step, ZonesPlan } from './plan.ts'
 
-const POLL_MS = 200
+const LEAST_DOWN_MS = 200
 const WAIT_MS = 150_000
 const CHECK_MS = 90_000
 const SLOW_DISK_MS = 30_000
@@ -146,7 +146,7 @@ export class ZonesRun extends ScenarioRun<ZonesPlan> {
     this.count(`losses of ${Math.min(3, victims.length)}`)
     for (const broker of victims) brokers.powerOff(broker)
     if (step.downMs > 0) await Promise.all([this.check(), this.sleep(step.downMs)])
-    await this.sleep(POLL_MS)
+    await this.sleep(LEAST_DOWN_MS)
     for (const broker of victims) {
       if (step.returns !== 'intact') this.wiped.push(this.nodeOf(broker))
       brokers.bringBack(broker, step.returns)
@@ -222,6 +222,6 @@ export class ZonesRun extends ScenarioRun<ZonesPlan> {
   private waitFor(what: string, obstacle: () => Promise<string | undefined>): Promise<void> {
     const onError = (error: unknown): string =>
       expected(error, exempt('ready-before-registered', 'UNKNOWN_BROKER')).message
-    return untilNone(this, what, () => obstacle().catch(onError), WAIT_MS, POLL_MS)
+    return untilNone(this, what, () => obstacle().catch(onError), WAIT_MS)
   }
 }

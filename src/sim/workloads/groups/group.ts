@@ -5,6 +5,7 @@ import { exempt } from '../../checkers/exemptions.ts'
 import type { GroupPlan } from '../../checkers/group-history.ts'
 import { GroupHistory } from '../../checkers/group-history.ts'
 import type { Context } from '../../context.ts'
+import { untilNone } from '../../context.ts'
 import type { LogLine } from '../../ports/log.ts'
 import type { ProcessPorts, SimProcess } from '../../process.ts'
 import { expected } from '../client.ts'
@@ -87,21 +88,18 @@ export class Group implements Workload {
 
   /** A group that stalls skips nothing, so it must receive a new record of every partition. */
   async recover(): Promise<void> {
-    const { context, plan } = this
-    const untilMs = context.nowMs() + RECOVER_MS
-    for (const history of this.histories.values()) {
-      const { topic } = history
-      const ends = topic.partitions.map((partition) => topic.endOf(partition))
-      for (const [partition, end] of ends.entries()) {
-        while (history.reached(partition) <= end && context.nowMs() < untilMs)
-          await context.sleep(RESTART_CHECK_MS)
-        const reached = history.reached(partition)
-        if (reached <= end)
-          context.violation(
-            `group ${plan.name} is stuck at ${topic.plan.name} ${partition}@${reached}`,
-          )
-      }
+    const ends = [...this.histories.values()].flatMap((history) =>
+      history.topic.partitions.map((partition) => ({
+        history,
+        partition,
+        end: history.topic.endOf(partition),
+      })),
+    )
+    const stuck = (): string | undefined => {
+      const found = ends.find(({ history, partition, end }) => history.reached(partition) <= end)
+      return found && `it is behind in ${found.history.topic.plan.name} ${found.partition}`
     }
+    await untilNone(this.context, `group ${this.plan.name} receives new records`, stuck, RECOVER_MS)
   }
 
   stop(): Promise<void> {
