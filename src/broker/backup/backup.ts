@@ -44,7 +44,6 @@ import {
   VERIFIED,
 } from './manifest.ts'
 import { Pauses } from './pauses.ts'
-import type { TopicEnds } from './range-ends.ts'
 import {
   bytesOf,
   crossingOf,
