@@ -126,9 +126,8 @@ test('the fault injector cuts power to several brokers, wipes and restores disks
   await pass(500)
   assert.equal(up(), 'up up down')
   const { streams } = cluster.clientPorts()
-  await assert.rejects(
-    driven(world.clock, () => streams.connect({ host: 'b3', port: 2921 }, { timeoutMs: 100 })),
-    /no answer/,
+  await driven(world.clock, () =>
+    assert.rejects(streams.connect({ host: 'b3', port: 2921 }, { timeoutMs: 100 }), /no answer/),
   )
   await pass(3000)
   assert.equal(up(), 'up up up')

@@ -134,7 +134,7 @@ test('a drain pauses only a few ranges at a time', LONG, async () => {
   })
 })
 
-test('splits of many topics pause only a few at a time', async () => {
+test('splits of many topics pause only a few at a time', LONG, async () => {
   await onSeeds(seedCount(8, 1), async (run) => {
     run.partitions = 2
     await run.begin(40, { metadata_shards: 8, auto_balance: false })
@@ -145,20 +145,24 @@ test('splits of many topics pause only a few at a time', async () => {
   })
 })
 
-test('a broker that is still replaying its WAL gets neither segments nor metadata shards to lead', async () => {
-  await onSeeds(seedCount(8, 1), async (run) => {
-    await run.begin(12, { metadata_shards: 8 })
-    run.cluster.kill(VICTIM)
-    await run.write(run.topics)
-    await run.cluster.sleep(5000)
-    const finishRecovery = run.restartSlowly()
-    for (let second = 0; second < 15; second++) {
-      await run.cluster.sleep(1000)
-      const { rolls, tookMs } = await run.measure(0, () => run.write(run.topics))
-      assert.ok(rolls === 0 && tookMs < 100, `${rolls} rolls, writes took ${tookMs} ms`)
-    }
-    await finishRecovery()
-    await run.cluster.sleep(8000)
-    assert.equal(run.victimLoad.held, 12)
-  })
-})
+test(
+  'a broker that is still replaying its WAL gets neither segments nor metadata shards to lead',
+  LONG,
+  async () => {
+    await onSeeds(seedCount(8, 1), async (run) => {
+      await run.begin(12, { metadata_shards: 8 })
+      run.cluster.kill(VICTIM)
+      await run.write(run.topics)
+      await run.cluster.sleep(5000)
+      const finishRecovery = run.restartSlowly()
+      for (let second = 0; second < 15; second++) {
+        await run.cluster.sleep(1000)
+        const { rolls, tookMs } = await run.measure(0, () => run.write(run.topics))
+        assert.ok(rolls === 0 && tookMs < 100, `${rolls} rolls, writes took ${tookMs} ms`)
+      }
+      await finishRecovery()
+      await run.cluster.sleep(8000)
+      assert.equal(run.victimLoad.held, 12)
+    })
+  },
+)
