@@ -285,7 +285,10 @@ export class Broker {
         new Recovery({ ...shared, ...parts.recovery, calls, collector: this.collector }),
       dropping: this.lifecycle.dropping,
     }
-    const offsetsService = offsetsApi({ systemTopics, calls, clock }, offsets)
+    const offsetsService = offsetsApi(
+      { metadata: this.parts.metadata, systemTopics, calls, clock },
+      offsets,
+    )
     return {
       identity: { nodeId: options.nodeId, clusterId: options.clusterId, version: options.version },
       memory: parts.memory,

@@ -39,3 +39,8 @@ export const TINY_SEGMENT_BYTES_MAX: number = 64 * 1024
 export const LISTENERS_MAX = 16
 /** Stands for `client_port`, `kafka_port` and the other unnamed listeners in metrics and logs. */
 export const DEFAULT_LISTENER = 'default'
+
+/** A broker that has stalled for this long refuses the administrative changes that waited for it. */
+export const CHANGE_STALL_MS: number = 5000
+/** So a change takes effect within this time or never: the stall, 4 s for a read and 8 s to propose. */
+export const CHANGE_MS_MAX: number = CHANGE_STALL_MS + 12_000

@@ -49,6 +49,8 @@ export interface Connection {
   end(): void
   /** Closes now; queued bytes are dropped. */
   destroy(): void
+  /** As `destroy`, and the operating system stops retransmitting what it has taken. */
+  reset?(): void
 }
 
 export interface ConnectionHandlers {

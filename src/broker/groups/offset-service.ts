@@ -12,6 +12,7 @@ import {
 import type { Clock } from '../../ports/clock.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
 import type { RequestContext } from '../api/request-context.ts'
+import type { MetadataLog } from '../metadata/types.ts'
 import type { PeerMethod } from '../rpc/method.ts'
 import {
   findLeader,
@@ -37,12 +38,19 @@ import { forKafka } from './negative-offsets.ts'
 import type { OffsetCoordinator } from './offset-coordinator.ts'
 
 export function offsetsApi(
-  deps: LeaderCallDeps & { readonly clock: Clock },
+  deps: LeaderCallDeps & { readonly clock: Clock; readonly metadata: MetadataLog },
   local: OffsetCoordinator,
 ): OffsetsApi {
   const { systemTopics } = deps
-  const remove = forwarded(deps, DELETE, ({ group }) => local.delete(group))
-  const removeOffsets = forwarded(deps, DELETE_OFFSETS, ({ group, partitions }) =>
+  const change: typeof forwarded = (...args) => {
+    const call = forwarded(...args)
+    return async (context, request) => {
+      deps.metadata.refuseAfterStall()
+      return await call(context, request)
+    }
+  }
+  const remove = change(deps, DELETE, ({ group }) => local.delete(group))
+  const removeOffsets = change(deps, DELETE_OFFSETS, ({ group, partitions }) =>
     local.deleteOffsets(group, partitions),
   )
   const read = forwarded(deps, FETCH, ({ group, user, isQuery }) =>
@@ -65,7 +73,7 @@ export function offsetsApi(
     },
     claim: forwarded(deps, CLAIM, (request) => local.claim(request)),
     commit: forwarded(deps, COMMIT, (request) => local.commit(request)),
-    reset: forwarded(deps, RESET, (request) => local.reset(request)),
+    reset: change(deps, RESET, (request) => local.reset(request)),
     advance: forwarded(deps, ADVANCE, (request) => local.advance(request)),
     fetch: (context, group) => fetch(context, group, false),
     async fetchForKafka(context, group) {

@@ -64,6 +64,21 @@ export function openShardedLog(options: ShardedLogOptions): ShardedLog {
   return new ShardedLog(options)
 }
 
+/** The commands whose effect depends on their order, and that no version or attempt guards. */
+const OPERATOR_CHANGES: ReadonlySet<Command['kind']> = new Set([
+  'AddPartitions',
+  'AlterAccess',
+  'AlterConfig',
+  'AlterTopic',
+  'DeleteTopic',
+  'SetLogStart',
+  'SetNodeRole',
+])
+
+function isOperatorChange(command: Command): boolean {
+  return command.kind === 'CreateTopic' ? !command.system : OPERATOR_CHANGES.has(command.kind)
+}
+
 export class ShardedLog implements MetadataLog {
   readonly shards: Shards
   readonly state: ClusterView
@@ -143,11 +158,18 @@ export class ShardedLog implements MetadataLog {
     const hash = hashOfCommand(exact)
     const shard = hash === undefined ? CLUSTER_SHARD : this.shardOfHash(hash)
     if ('topicId' in exact && this.deferred.has(shard)) throw deferredShard(shard)
-    const propose = (): Promise<Result> => this.shards.propose(shard, bytes, term)
+    const propose = (): Promise<Result> => {
+      if (isOperatorChange(command)) this.refuseAfterStall()
+      return this.shards.propose(shard, bytes, term)
+    }
     // The result comes from applying the command here, so a view must cover its topic.
     const result = await (hash === undefined ? propose() : this.whileCovered(hash, propose))
     // `apply` always returns the result type that matches the command's kind.
     return result as ResultOf<C['kind']>
+  }
+
+  refuseAfterStall(): void {
+    this.shards.refuseAfterStall()
   }
 
   private async whileCovered<T>(hash: number, work: () => Promise<T>): Promise<T> {

@@ -44,6 +44,8 @@ export interface MetadataLog {
    * UNSUPPORTED_VERSION if the command needs a higher feature level.
    */
   propose<C extends Command>(command: C, term?: number): Promise<ResultOf<C['kind']>>
+  /** Throws METADATA_UNAVAILABLE if a client may have given its request up. `propose` calls it. */
+  refuseAfterStall(): void
   /**
    * Like `load`, but includes every change to the topic that any broker acknowledged before this
    * call. Only this proves that a topic was deleted.

@@ -6,6 +6,7 @@ import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { aborted, Backoff, type Deadline, sleep, within } from '../../base/timing.ts'
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
+import { CHANGE_MS_MAX } from '../../model/limits.ts'
 import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
 import { redirectIn } from '../../model/topic/redirect.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -95,6 +96,18 @@ const TRY_NEXT_BROKER: ReadonlySet<ErrorCode> = new Set([
   'TIMEOUT',
   'METADATA_UNAVAILABLE',
   'NOT_READY',
+])
+
+/** A late attempt of one of these would undo the caller's next change. */
+const ORDERED_CHANGES: ReadonlySet<number> = new Set([
+  OPERATION.ALTER_ACCESS,
+  OPERATION.ALTER_CONFIG,
+  OPERATION.ALTER_TOPIC,
+  OPERATION.CREATE_TOPIC,
+  OPERATION.DELETE_GROUP,
+  OPERATION.DELETE_TOPIC,
+  OPERATION.RESET_OFFSETS,
+  OPERATION.SET_BROKER_ROLE,
 ])
 
 export class Cluster {
@@ -196,16 +209,31 @@ export class Cluster {
     let to = address
     let last: EastGuardError | undefined
     let mismatches = 0
+    /** Until then, an attempt that got no answer can still take effect. */
+    let settledMs = 0
     for (let limitMs = deadline.firstAttemptMs ?? Infinity; ; limitMs *= 2) {
       if (deadline.signal?.aborted === true) throw aborted(deadline.signal, what)
-      const leftMs = deadline.atMs - clock.monotonic()
+      const sentMs = clock.monotonic()
+      const leftMs = deadline.atMs - sentMs
       const seedIndex = this.seed
       try {
         const connection = this.connectionFor(message.operation, to)
         const { answerMs, helloMs } = this.attemptTimeouts(connection, Math.max(1, leftMs), limitMs)
-        return await connection.request(message, request, answerMs, deadline.signal, helloMs)
+        const response = await connection.request(
+          message,
+          request,
+          answerMs,
+          deadline.signal,
+          helloMs,
+        )
+        const restMs = Math.min(settledMs, deadline.atMs) - clock.monotonic()
+        // The change has been made, so an abort only ends the wait.
+        if (restMs > 0) await sleep(clock, restMs, deadline.signal).catch(() => {})
+        return response
       } catch (error) {
         if (!(error instanceof EastGuardError)) throw error
+        const wasSilent = clock.monotonic() - sentMs >= SEED_ATTEMPT_MS_MIN && isSilence(error)
+        if (wasSilent && ORDERED_CHANGES.has(message.operation)) settledMs = sentMs + CHANGE_MS_MAX
         // One broker may have been wiped while the others still form this client's cluster.
         const brokers = this.settings.seeds.length + this.discovered.length
         const skip = error.code === 'CLUSTER_MISMATCH' && ++mismatches < brokers
@@ -495,4 +523,9 @@ class BrokerConnections {
     this.forGroups ??= this.create()
     this.forGroups.connect()
   }
+}
+
+/** A broker's own TIMEOUT names a shard, and it has stopped proposing by then. */
+function isSilence({ code, detail }: EastGuardError): boolean {
+  return code === 'CONNECTION_LOST' || (code === 'TIMEOUT' && !('shard' in detail))
 }

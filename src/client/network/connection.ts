@@ -267,9 +267,10 @@ export class BrokerConnection {
 
   private onKeepAliveTimeout(): void {
     const message = `the connection to ${this.name} was closed: the broker does not answer`
-    if (this.stream !== undefined) {
-      this.drop(this.stream, new EastGuardError('CONNECTION_LOST', message))
-    }
+    if (this.stream === undefined) return
+    // Otherwise the requests would still reach the broker when a network partition heals.
+    this.stream.reset?.()
+    this.drop(this.stream, new EastGuardError('CONNECTION_LOST', message))
   }
 
   private hasCapacity(): boolean {

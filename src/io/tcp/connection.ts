@@ -29,6 +29,8 @@ export class TcpConnection implements Connection, ScheduledReader {
   readonly tls: TlsSession | undefined
   highWaterBytes: number = HIGH_WATER_BYTES
   hasReadPriority = false
+  /** The plain socket, which lies below `socket` on a TLS connection that this side opened. */
+  plainSocket: net.Socket | undefined
   private readonly socket: net.Socket
   private readonly sink: ReadSink
   private readonly flushLater: (connection: TcpConnection) => void
@@ -55,6 +57,7 @@ export class TcpConnection implements Connection, ScheduledReader {
     tls?: TlsSession,
   ) {
     this.tls = tls
+    this.plainSocket = tls === undefined ? socket : undefined
     this.socket = socket
     this.sink = sink
     this.remote = remote
@@ -174,6 +177,11 @@ export class TcpConnection implements Connection, ScheduledReader {
     this.pending = []
     this.pendingBytes = 0
     this.socket.destroy()
+  }
+
+  reset(): void {
+    if (this.state === 'open') this.plainSocket?.resetAndDestroy()
+    this.destroy()
   }
 
   private schedule(): void {

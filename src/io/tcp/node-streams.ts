@@ -76,7 +76,7 @@ function newReadSink(): ReadSink {
 }
 
 /** Does not use the shared buffer: TLS keeps decrypting after `pause`, so Node has to buffer. */
-function tlsConnection(socket: net.Socket, remote: Address, session: TlsSession): Connection {
+function tlsConnection(socket: net.Socket, remote: Address, session: TlsSession): TcpConnection {
   const sink = newReadSink()
   socket.pause().on('data', (chunk: Buffer) => {
     // Receivers copy with `slice`, which on a Buffer returns a view.
@@ -179,10 +179,11 @@ function connect(
         settle()
         return resolve(new TcpConnection(socket, sink, address, flushLater))
       }
+      const plainSocket = socket
       socket = startTls(socket.off('error', fail), address.host, clientTls).once('error', fail)
       socket.once('secureConnect', () => {
         settle()
-        resolve(tlsConnection(socket, address, {}))
+        resolve(Object.assign(tlsConnection(socket, address, {}), { plainSocket }))
       })
     })
   })

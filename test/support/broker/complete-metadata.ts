@@ -30,6 +30,7 @@ export class CompleteMetadata<State extends Pick<MetadataView, 'topics' | 'topic
   whileKnown = <T>(_ref: TopicRef, work: () => Promise<T>) => work()
   readBarrier = (ref: TopicRef) => this.load(ref)
   readBarrierOnAll = async (): Promise<void> => {}
+  refuseAfterStall = (): void => {}
   isComplete = (_shard: number) => true
   reportedTotals = (_shard: number): Uint8Array | undefined => undefined
   serveTotals = (_totalsOf: (shard: number) => Uint8Array | undefined): void => {}

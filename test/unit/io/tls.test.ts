@@ -184,3 +184,24 @@ test('a stalled TLS handshake is dropped at its deadline', { timeout: 30_000 }, 
   clearInterval(ticker)
   assert.equal(socket.bytesRead, 0)
 })
+
+test('reset() ends a TLS or a plain connection with a reset', async (t) => {
+  const secure = tlsServerStreams({ options: broker, onRefused: () => {} })
+  for (const [server, client] of [
+    [secure, clientStreams({ ca })],
+    [nodeStreams, nodeStreams],
+  ] as const) {
+    let error: Error | undefined
+    const listener = await server.listen(ANY, (connection) => {
+      const onData = (chunk: Uint8Array) => void connection.write([chunk.slice()])
+      connection.handle({ onData, onClose: (why) => (error = why) })
+    })
+    t.after(() => listener.close())
+    const connection = await client.connect(listener.address, WAIT)
+    await new Promise((resolve) => {
+      connection.handle({ onData: () => connection.reset?.(), onClose: resolve })
+      connection.write([utf8('x')])
+    })
+    await within(10_000, 'the server sees the reset', () => /ECONNRESET/.test(`${error?.message}`))
+  }
+})

@@ -136,6 +136,8 @@ export class Proposals {
   private attempt(pending: Pending, now: number): void {
     const { host } = this
     const { shard, offered, onlyTerm } = pending
+    // After a stall, a message can arrive before the tick that expires the proposal.
+    if (now >= pending.deadlineMs) return
     const leader = host.leaderOf(shard)
     const over = offered === undefined && onlyTerm !== undefined && leader?.term !== onlyTerm
     if (over) return this.refuse(pending, 'the term of the proposing leader has ended')

@@ -35,6 +35,7 @@ import { RaftGroups } from './raft-groups.ts'
 import { ReadBarriers } from './read-barriers.ts'
 import { ShardCopies } from './shard-copies.ts'
 import type { AppliedShard, ShardStateMachine } from './shard-state-machine.ts'
+import { StallGuard } from './stall-guard.ts'
 import type { ShardsOptions, ShardView } from './types.ts'
 
 const TICKS_PER_HEARTBEAT = 2
@@ -56,6 +57,7 @@ export class Shards {
   private readonly leaderless: LeaderlessMonitor
   private readonly invalidMessages: InvalidMessageReporter
   private readonly ticker: AdaptiveTicker
+  private readonly stalls: StallGuard
   private peerCursor = 0
   private changes = 0
   private closing = false
@@ -74,6 +76,7 @@ export class Shards {
       idleMs: options.heartbeatMs,
       tick: (lateMs) => this.tick(lateMs),
     })
+    this.stalls = new StallGuard(clock, options.heartbeatMs)
     this.proposer = toHex(random.bytes(8))
     this.leaders = new LeaderCache(options.shards, (shard) => this.leaderChanged(shard))
     this.invalidMessages = new InvalidMessageReporter(options.ports)
@@ -190,6 +193,11 @@ export class Shards {
     if (this.closing) return Promise.reject(stopped())
     this.ticker.wake()
     return this.proposals.propose(shard, command, term)
+  }
+
+  /** The clients of a single broker have no other, so their requests stay in order. */
+  refuseAfterStall(): void {
+    if (this.options.others().length > 0) this.stalls.check()
   }
 
   /** The term in which this broker leads the shard, once it has applied an entry of that term. */
@@ -392,6 +400,7 @@ export class Shards {
   /** Returns whether a retry or an election may be due before the next heartbeat. */
   private tick(lateMs: number): boolean {
     const { groups, proposals, reads } = this
+    this.stalls.tick()
     groups.tick(lateMs)
     this.copies.tick()
     proposals.tick()

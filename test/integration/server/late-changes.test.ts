@@ -1,0 +1,63 @@
+// An attempt that a client gave up must not undo the changes that it made afterwards.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Admin } from '../../../src/client/api.ts'
+import { simulate } from '../../support/simulate.ts'
+
+interface Change {
+  readonly first: (admin: Admin) => Promise<unknown>
+  readonly second: (admin: Admin) => Promise<unknown>
+  readonly state: (admin: Admin) => Promise<unknown>
+}
+
+const names = (admin: Admin) => admin.listTopics()
+
+const CHANGES: Readonly<Record<string, Change>> = {
+  'a purge by retention': {
+    first: (admin) => admin.alterTopic('t', { retentionMs: 1000 }),
+    second: (admin) => admin.alterTopic('t', { retentionMs: -1 }),
+    state: async (admin) => (await admin.describeTopic('t')).policy.retentionMs,
+  },
+  'the deletion of a topic': {
+    first: (admin) => admin.deleteTopic('t'),
+    second: (admin) => admin.createTopic('t'),
+    state: names,
+  },
+  'the creation of a topic': {
+    first: (admin) => admin.createTopic('u'),
+    second: (admin) => admin.deleteTopic('u'),
+    state: names,
+  },
+}
+
+for (const [change, { first, second, state }] of Object.entries(CHANGES)) {
+  // The broker refuses the attempt after the long pause. After the short one, the client still waits.
+  for (const pauseMs of [4500, 25_000]) {
+    test(`${change} is not applied late by a broker that was paused for ${pauseMs} ms`, () =>
+      simulate({ warmUpMs: 4000, settings: { metadataShards: 1 } }, async (cluster) => {
+        const seeds = cluster.machines.map(({ host }) => host).reverse()
+        const admin = cluster.connect({ seeds, requestTimeoutMs: 6000 }).admin()
+        await admin.createTopic('t', { policy: { retentionMs: -1 } })
+        cluster.machine(2).pause(pauseMs, false)
+        await first(admin)
+        await second(admin)
+        const expected = await state(admin)
+        await cluster.sleep(pauseMs)
+        assert.deepEqual(await state(admin), expected)
+      }))
+  }
+}
+
+test("a broker that has stalled refuses to change a group's offsets for a few seconds", () =>
+  simulate({ warmUpMs: 4000 }, async (cluster) => {
+    await cluster.admin.createTopic('t')
+    await cluster.admin.resetOffsets('g', 'earliest', { topic: 't' })
+    const admin = cluster.connect({ seeds: [cluster.machine(2).host] }).admin()
+    cluster.machine(2).pause(6000, false)
+    await cluster.sleep(6001)
+    const remove = () => admin.deleteGroup('g', { timeoutMs: 500 })
+    await assert.rejects(remove(), { message: /has just been stalled/ })
+    await cluster.sleep(5000)
+    await remove()
+  }))
