@@ -39,7 +39,6 @@ test('the cycle check finds an indirect import cycle and accepts a shared import
   ])
 })
 
-test('src has no import cycle outside the simulator, even through type imports', () => {
-  const cycles = cyclesOf(importsIn('src')).filter((cycle) => !cycle.startsWith('src/sim/'))
-  assert.deepEqual(cycles, [])
+test('src has no import cycle, even through type imports', () => {
+  assert.deepEqual(cyclesOf(importsIn('src')), [])
 })
