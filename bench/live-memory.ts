@@ -3,10 +3,9 @@
 
 import { existsSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'
-import { setTimeout as pause } from 'node:timers/promises'
+import { within } from '../test/support/time.ts'
 import { liveMemoryFile } from './live-memory-file.ts'
 
-const LOOK_MS = 20
 const ANSWER_MS = 10_000
 
 export const LIVE_MEMORY_FLAGS: readonly string[] = [
@@ -19,11 +18,7 @@ export async function liveBytes(pid: number | undefined): Promise<number> {
   if (pid === undefined) throw new Error('the process has not been started')
   const file = liveMemoryFile(pid)
   process.kill(pid, 'SIGUSR2')
-  const deadline = performance.now() + ANSWER_MS
-  while (!existsSync(file)) {
-    if (performance.now() > deadline) throw new Error(`process ${pid} did not say what lives in it`)
-    await pause(LOOK_MS)
-  }
+  await within(ANSWER_MS, `process ${pid} reports its live memory`, () => existsSync(file))
   const bytes = Number(await readFile(file, 'utf8'))
   await rm(file)
   return bytes

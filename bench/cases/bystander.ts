@@ -2,7 +2,7 @@
 // brokers is drained first. The same run with `metadata_feed: full` gives the comparison.
 
 import { EastGuard } from '../../src/index.ts'
-import { pause } from '../../test/support/time.ts'
+import { pause, within } from '../../test/support/time.ts'
 import { LIVE_MEMORY_FLAGS, liveBytes } from '../live-memory.ts'
 import { processorUse } from '../process.ts'
 import type { Result } from '../report.ts'
@@ -59,14 +59,13 @@ async function measure({ brokers }: Measured): Promise<[string, string, number][
 
 async function drain(client: EastGuard, port: number): Promise<void> {
   const admin = client.admin()
-  const deadline = performance.now() + DRAIN_MS
-  for (; performance.now() < deadline; await pause(500)) {
+  const isDrained = async (): Promise<boolean> => {
     const { brokers } = await admin.describeCluster()
     const broker = brokers.find(({ clientPort }) => clientPort === port)
     if (broker?.role === 'member') await admin.setBrokerRole(broker.nodeId, 'draining')
-    else if (broker?.shards === 0) return
+    return broker?.role !== 'member' && broker?.shards === 0
   }
-  throw new Error('the drained broker still hosts shards')
+  await within(DRAIN_MS, 'the drained broker hosts no shards', isDrained, 500)
 }
 
 async function createTopics(client: EastGuard): Promise<void> {

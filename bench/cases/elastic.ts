@@ -4,7 +4,7 @@
 
 import { type Admin, EastGuard } from '../../src/index.ts'
 import { LocalCluster } from '../../test/support/local-cluster.ts'
-import { pause } from '../../test/support/time.ts'
+import { pause, within } from '../../test/support/time.ts'
 import { latencyHistogram, openLoop } from '../open-loop.ts'
 import { latencies, type Result } from '../report.ts'
 import { Tally } from '../tally.ts'
@@ -108,12 +108,10 @@ async function secondsUntilShare(cluster: LocalCluster, admin: Admin): Promise<n
   const startMs = performance.now()
   const share = (SHARE_MIN * RANGES) / 4
   await cluster.add()
-  while (performance.now() - startMs < SHARE_TIMEOUT_MS) {
+  const hasShare = async (): Promise<boolean> => {
     const added = (await admin.describeUsage()).find(({ nodeId }) => !old.has(nodeId))
-    if (added !== undefined && added.rangesLed >= share && added.openReplicas >= 3 * share) {
-      return (performance.now() - startMs) / 1000
-    }
-    await pause(250)
+    return added !== undefined && added.rangesLed >= share && added.openReplicas >= 3 * share
   }
-  throw new Error(`the fourth broker did not get its share within ${SHARE_TIMEOUT_MS} ms`)
+  await within(SHARE_TIMEOUT_MS, 'the fourth broker has its share', hasShare, 250)
+  return (performance.now() - startMs) / 1000
 }

@@ -3,9 +3,9 @@
 
 import { EastGuard, type GroupConsumer } from '../../src/index.ts'
 import { numbers } from '../../test/support/groups/records.ts'
-import { until, WorkerProcess } from '../../test/support/groups/worker/process.ts'
+import { WAIT_MS, WorkerProcess } from '../../test/support/groups/worker/process.ts'
 import { LocalCluster } from '../../test/support/local-cluster.ts'
-import { pause } from '../../test/support/time.ts'
+import { pause, within } from '../../test/support/time.ts'
 import { corePercentSince, processorUse } from '../process.ts'
 import type { Result } from '../report.ts'
 
@@ -82,7 +82,12 @@ async function handOver(
   const seen = new Set<number>()
   const takeOver = (leave: () => unknown): Promise<number> => {
     seen.clear()
-    return timed(() => Promise.all([leave(), until(() => seen.size === PARTITIONS)]))
+    return timed(() =>
+      Promise.all([
+        leave(),
+        within(WAIT_MS, 'every partition is read again', () => seen.size === PARTITIONS),
+      ]),
+    )
   }
   const first = await takeOver(() => join(client, 'g', 't', seen))
   const times: Record<'join' | 'leave' | 'kill', number[]> = { join: [], leave: [], kill: [] }
@@ -90,7 +95,9 @@ async function handOver(
     await using other = new EastGuard({ seeds: cluster.seeds })
     const received = new Set<number>()
     const member = join(other, 'g', 't', received)
-    times.join.push(await timed(() => until(() => received.size > 0)))
+    times.join.push(
+      await timed(() => within(WAIT_MS, 'the new member gets a record', () => received.size > 0)),
+    )
     times.leave.push(await takeOver(() => member.close()))
     const worker = new WorkerProcess(['consume', cluster.seeds.join(','), 'g', 't'])
     await worker.progress()
@@ -147,7 +154,11 @@ async function idleMembers(
       const added = numbers(IDLE_GROUP_SIZE).map(() => new EastGuard({ seeds: cluster.seeds }))
       clients.push(...added)
       const members = added.map((client) => join(client, `g${group}`, 't'))
-      await until(() => members.flatMap((member) => member.assignment()).length === PARTITIONS)
+      await within(
+        WAIT_MS,
+        'every partition has an owner',
+        () => members.flatMap((member) => member.assignment()).length === PARTITIONS,
+      )
     }
     await pause(3000)
     const before = cluster.brokers.map((broker) => processorUse(broker.process?.child.pid))
@@ -214,7 +225,7 @@ async function commitOffsets(cluster: LocalCluster, from: number, to: number): P
       })
       consumer.pause()
       void consumer.run({ eachBatch: () => undefined })
-      await until(() => consumer.assignment().length > 0)
+      await within(WAIT_MS, 'the consumer has partitions', () => consumer.assignment().length > 0)
       for (let offset = from; offset <= to; offset++)
         await consumer.commit([{ topic: 'one', partition: 0, offset }])
     }),

@@ -5,7 +5,7 @@ import { join, resolve } from 'node:path'
 import { unsettled } from '../../src/cli/commands/settled.ts'
 import { EastGuard } from '../../src/index.ts'
 import { type LocalBroker, LocalCluster } from '../../test/support/local-cluster.ts'
-import { pause } from '../../test/support/time.ts'
+import { within } from '../../test/support/time.ts'
 import { createPlatformTopics, PLATFORM_VALUE_BYTES, platformKey } from '../cases/platform.ts'
 import { openLoop } from '../open-loop.ts'
 import type { StoreKind } from '../stores.ts'
@@ -103,12 +103,12 @@ export class Run {
   }
 
   async settled(): Promise<void> {
-    const deadlineMs = performance.now() + SETTLE_MS
-    for (; ; await pause(SETTLE_POLL_MS)) {
-      const reasons = unsettled(await this.client.admin().describeCluster())
-      if (reasons.length === 0) return
-      if (performance.now() > deadlineMs) throw new Error(`not settled: ${reasons.join('; ')}`)
+    let reasons: readonly string[] = []
+    const isSettled = async (): Promise<boolean> => {
+      reasons = unsettled(await this.client.admin().describeCluster())
+      return reasons.length === 0
     }
+    await within(SETTLE_MS, () => reasons.join('; '), isSettled, SETTLE_POLL_MS)
   }
 
   /** Runs `work` under the load, waits for every send, and reads all records back. */

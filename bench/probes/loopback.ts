@@ -4,7 +4,7 @@
 import { fork } from 'node:child_process'
 import { type AddressInfo, connect, createServer } from 'node:net'
 import { fileURLToPath } from 'node:url'
-import { pause } from '../../test/support/time.ts'
+import { pause, within } from '../../test/support/time.ts'
 
 /** Bytes per second received. */
 export async function probeLoopback(frameBytes: number, seconds: number): Promise<number> {
@@ -19,7 +19,7 @@ export async function probeLoopback(frameBytes: number, seconds: number): Promis
   const { port } = server.address() as AddressInfo
   const peer = fork(fileURLToPath(import.meta.url), [String(port), String(frameBytes)])
   try {
-    while (received === 0) await pause(10)
+    await within(60_000, 'the first bytes arrive', () => received > 0)
     await pause(300)
     const [bytes, at] = [received, performance.now()]
     await pause(seconds * 1000)

@@ -9,6 +9,7 @@ import { assert } from '../base/assert.ts'
 import type { Hashes } from '../base/hashes.ts'
 import { prng } from '../base/prng.ts'
 import { sleep } from '../base/timing.ts'
+import type { Access } from '../client/admin/access-api.ts'
 import type { Admin, ClientOptions } from '../client/api.ts'
 import { EastGuardClient } from '../client/client.ts'
 import type { ClientPorts } from '../client/ports.ts'
@@ -16,7 +17,7 @@ import type { MembershipSettings, RunningBroker, ServerSettings } from '../serve
 import { Machine, type MachineOptions, type Watcher } from './machine.ts'
 import type { LogLine } from './ports/log.ts'
 import { SimObjectStore } from './ports/object-store.ts'
-import type { ProcessPorts } from './process.ts'
+import type { ProcessPorts, SimProcess } from './process.ts'
 import { brokerHost, brokerSettings, CLIENT_PORT, membershipOf, SIZES } from './settings.ts'
 import { type Truthy, until, type Wait } from './until.ts'
 import type { World } from './world.ts'
@@ -58,6 +59,7 @@ export class Cluster {
   private readonly setup: ClusterSetup
   private readonly brokerSetups: BrokerSetup[] = []
   private sharedClient: EastGuardClient | undefined
+  private sharedPorts: ProcessPorts | undefined
   private clientHosts = 0
 
   constructor(world: World, watcher: Watcher, setup: ClusterSetup = {}) {
@@ -80,6 +82,10 @@ export class Cluster {
     const machine = this.machines[broker]
     assert(machine !== undefined, `there is a machine ${broker}`)
     return machine
+  }
+
+  machineAt(host: string): Machine {
+    return this.machine(this.machines.findIndex((machine) => machine.host === host))
   }
 
   /** The number of the broker with this node id. */
@@ -129,10 +135,18 @@ export class Cluster {
     this.machine(broker).kill()
   }
 
-  /** The ports of a new process, by default on a new host. */
-  clientPorts(host: string = `client-${this.clientHosts++}`): ProcessPorts & { hashes?: Hashes } {
+  /** A new process, by default on a new host. */
+  clientProcess(
+    host: string = `client-${this.clientHosts++}`,
+    onLog?: (line: LogLine) => void,
+  ): SimProcess {
+    return this.world.process(host, undefined, onLog)
+  }
+
+  /** The ports of a new process, with what a login needs. */
+  clientPorts(host?: string): ProcessPorts & { hashes?: Hashes } {
     const { hashes = this.setup.auth?.hashes } = this.setup
-    return { ...this.world.process(host).ports, ...(hashes && { hashes }) }
+    return { ...this.clientProcess(host).ports, ...(hashes && { hashes }) }
   }
 
   /** A new client. Its seeds are all machines, unless the options name some. */
@@ -141,18 +155,33 @@ export class Cluster {
     return new EastGuardClient({ seeds, ...this.setup.client, ...options }, ports)
   }
 
-  /** A client on the host `client`, made on first use. With `auth`, it is the first administrator. */
+  /** The ports of a process on the host `client`, which starts on first use. */
+  get ports(): ProcessPorts {
+    this.sharedPorts ??= this.clientPorts('client')
+    return this.sharedPorts
+  }
+
+  /** A client on `ports`, made on first use. With `auth`, it is the first administrator. */
   get client(): EastGuardClient {
     const password = this.setup.auth?.adminPassword
     this.sharedClient ??= this.connect(
       password === undefined ? {} : { credentials: { user: 'admin', password } },
-      this.clientPorts('client'),
+      this.ports,
     )
     return this.sharedClient
   }
 
   get admin(): Admin {
     return this.client.admin()
+  }
+
+  get access(): Access {
+    return this.client.access()
+  }
+
+  /** The store with the URL `own`. */
+  get store(): SimObjectStore {
+    return this.storeAt('own')
   }
 
   storeAt(url: string): SimObjectStore {

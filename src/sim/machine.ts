@@ -240,7 +240,11 @@ export class Machine {
   }
 
   /** Cuts the power. Peers receive no resets or responses until the restart. */
-  powerOff(crash: Crash, downMs: number = FOREVER_MS, how: string = 'loses power'): void {
+  powerOff(
+    crash: Crash = { keepUnsynced: false },
+    downMs: number = FOREVER_MS,
+    how: string = 'loses power',
+  ): void {
     this.end(crash, downMs, how, (life) => life.powerOff(crash))
     this.world.network.powerOff(this.host)
   }

@@ -12,7 +12,7 @@ export const DATA_PORT = 2923
 const HTTP_PORT = 2924
 
 /** Limits sized for a few clients, with short timeouts. */
-export const LISTENER_SETTINGS: NativeListenerSettings = {
+const LISTENER_SETTINGS: NativeListenerSettings = {
   frameBytesMax: 4 * 1024 * 1024,
   connectionsMax: 100,
   requestsInFlightMax: 1000,

@@ -1,12 +1,15 @@
-// Credentials and grants for clusters in virtual time.
+// Users, grants and logins for clusters in virtual time.
 
+import { formatAddress } from '../../src/base/address.ts'
 import { EastGuardError } from '../../src/base/errors.ts'
 import type { Hashes } from '../../src/base/hashes.ts'
 import type { AuthOptions } from '../../src/broker/auth/options.ts'
-import { CAPABILITIES } from '../../src/broker/capabilities.ts'
 import type { Credentials, GrantSpec } from '../../src/client/admin/access-api.ts'
+import type { EastGuardClient } from '../../src/client/client.ts'
+import { BrokerConnection } from '../../src/client/network/connection.ts'
+import { loginOf } from '../../src/client/network/login.ts'
 import { nodeHashes } from '../../src/io/secrets/node-hashes.ts'
-import type { ServerSettings } from '../../src/server/types.ts'
+import type { Cluster } from '../../src/sim/cluster.ts'
 
 export const PASSWORD = 'correct horse'
 
@@ -27,11 +30,6 @@ export function groupGrant(operation: GrantSpec['operation'], name: string): Gra
   return { ...topicGrant(operation, name), resource: 'group' }
 }
 
-/** The settings of a broker that keeps its cluster at feature level 1. */
-export const LEVEL_1: Partial<ServerSettings> = {
-  capabilities: { ...CAPABILITIES, featureLevel: 1 },
-}
-
 /** 'ok' or the error code. */
 export async function outcomeOf(work: Promise<unknown>): Promise<string> {
   try {
@@ -41,4 +39,44 @@ export async function outcomeOf(work: Promise<unknown>): Promise<string> {
     if (error instanceof EastGuardError) return error.code
     throw error
   }
+}
+
+/** A new client whose only seed is `broker`. */
+export function clientOf(
+  cluster: Cluster,
+  credentials?: Credentials,
+  broker: number = 0,
+): EastGuardClient {
+  return cluster.connect({ seeds: [formatAddress(cluster.broker(broker).client)], credentials })
+}
+
+/** One connection, without the SDK's lookups and retries. */
+export function connectionOf(
+  cluster: Cluster,
+  credentials?: Credentials,
+  broker: number = 0,
+): BrokerConnection {
+  const ports = cluster.clientPorts()
+  const logIn = loginOf(ports, credentials)
+  const settings = {
+    clientName: 'test',
+    connectTimeoutMs: 5000,
+    backoffMs: 1,
+    backoffMaxMs: 1,
+    logIn,
+  }
+  return new BrokerConnection(cluster.broker(broker).client, ports, settings, {
+    clusterId: undefined,
+  })
+}
+
+/** Creates a user, and resolves with a client that logs in as it. */
+export async function addUser(
+  cluster: Cluster,
+  name: string,
+  ...grants: GrantSpec[]
+): Promise<EastGuardClient> {
+  await cluster.access.createUser(name, PASSWORD)
+  await cluster.access.grant(name, grants)
+  return clientOf(cluster, login(name))
 }

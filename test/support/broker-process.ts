@@ -5,7 +5,7 @@ import { type ChildProcess, spawn } from 'node:child_process'
 import { get } from 'node:http'
 import { fileURLToPath } from 'node:url'
 import { PortPool } from '../../src/app/test-cluster/port-pool.ts'
-import { pause } from './time.ts'
+import { within } from './time.ts'
 
 const PROGRAM = fileURLToPath(new URL('../../bin/eastguard.js', import.meta.url))
 
@@ -111,15 +111,16 @@ export async function spawnBroker(
     child.once('exit', (code, signal) => resolve(code ?? signal ?? 'unknown'))
   })
   const ready = async (withinMs = 15_000): Promise<void> => {
-    const deadline = performance.now() + withinMs
-    while (performance.now() < deadline) {
-      if (child.exitCode !== null || child.signalCode !== null) {
-        throw new Error(`the broker ended with ${child.exitCode ?? child.signalCode}:\n${text}`)
-      }
-      if ((await statusOf(host, httpPort, '/readyz')) === 200) return
-      await pause(50)
-    }
-    throw new Error(`the broker was not ready within ${withinMs} ms:\n${text}`)
+    await within(
+      withinMs,
+      () => `the broker is ready:\n${text}`,
+      async () => {
+        if (child.exitCode !== null || child.signalCode !== null) {
+          throw new Error(`the broker ended with ${child.exitCode ?? child.signalCode}:\n${text}`)
+        }
+        return (await statusOf(host, httpPort, '/readyz')) === 200
+      },
+    )
   }
   return { port, httpPort, dataDir: options.dataDir, child, log: () => text, exited, ready }
 }

@@ -18,9 +18,8 @@ import {
 } from './broker-process.ts'
 import type { FaultCommand } from './fault-commands.ts'
 import { type FaultyBroker, spawnFaultyBroker } from './faulty-broker.ts'
-import { pause, within } from './time.ts'
+import { within } from './time.ts'
 
-const LOOK_MS = 50
 const FORMED_MS = 60_000
 /** A broker that was told to stop and has not by then is killed. */
 const END_MS = 30_000
@@ -153,11 +152,11 @@ export class LocalBroker {
   async begun(): Promise<void> {
     const { process } = this
     if (process === undefined) throw new Error(`${this.name} does not run`)
-    for (;;) {
-      if ((await statusOf(this.place.host, this.httpPort, '/healthz')) !== undefined) return
+    await within(60_000, `${this.name} begins to start`, async () => {
+      if ((await statusOf(this.place.host, this.httpPort, '/healthz')) !== undefined) return true
       if (process.child.exitCode !== null) throw new Error(`${this.name} ended:\n${process.log()}`)
-      await pause(20)
-    }
+      return false
+    })
   }
 
   /** SIGSTOP, until `resume`. */
@@ -275,15 +274,16 @@ export class LocalCluster {
     at: readonly string[] = this.seeds,
   ): Promise<ClusterInfo> {
     await using client = new EastGuard({ seeds: at })
-    const deadline = performance.now() + withinMs
-    for (;;) {
-      const info = await client.admin().describeCluster({ timeoutMs: withinMs })
-      if (holds(info)) return info
-      if (performance.now() > deadline) {
-        throw new Error(`${what}: not within ${withinMs} ms: ${unsettled(info).join('; ')}`)
-      }
-      await pause(LOOK_MS)
-    }
+    let problems = ''
+    return await within(
+      withinMs,
+      () => `${what}: ${problems}`,
+      async () => {
+        const info = await client.admin().describeCluster({ timeoutMs: withinMs })
+        problems = unsettled(info).join('; ')
+        return holds(info) && info
+      },
+    )
   }
 
   /** Each broker says that all live, and that each shard has a leader and as many voters as it should. */

@@ -15,8 +15,8 @@ import type {
 } from '../../src/core/metadata/types.ts'
 import { type NodeId, nodeId, type TopicId, topicId } from '../../src/model/ids.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../src/model/topic/policy.ts'
-import { dropOf, randomCompaction } from '../unit/core/metadata/random-compaction.ts'
-import { randomStoreCommand } from '../unit/core/metadata/random-uploads.ts'
+import { dropOf, randomCompaction } from './metadata/random-compaction.ts'
+import { randomStoreCommand } from './metadata/random-uploads.ts'
 
 const NODES: readonly NodeId[] = [1, 2, 3, 4].map(node)
 

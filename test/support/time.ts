@@ -1,26 +1,33 @@
 // Real-time utilities for tests with child processes. Simulated tests use the virtual clock.
 
-/** How often is looked whether something has come true. */
-const LOOK_MS = 5
-/** The same, when that takes a request to another process. */
-const ASK_MS = 50
+import type { Truthy } from '../../src/sim/until.ts'
+
+const POLL_MS = 5
+/** For a condition that returns a promise, because it usually asks another process. */
+const ASYNC_POLL_MS = 50
 
 export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms))
 }
 
-/** Rejects when it has not come true by then. */
-export async function within(
+/**
+ * Resolves with the condition's first truthy result, or rejects after `ms`. If `what` is a
+ * function, it is called for the message of that error.
+ */
+export async function within<T>(
   ms: number,
-  what: string,
-  holds: () => boolean | Promise<boolean>,
-): Promise<void> {
+  what: string | (() => string),
+  holds: () => T | Promise<T>,
+  everyMs?: number,
+): Promise<Truthy<T>> {
   const deadline = performance.now() + ms
   for (;;) {
-    const answer = holds()
-    if (await answer) return
-    if (performance.now() > deadline) throw new Error(`${what}: not within ${ms} ms`)
-    await pause(answer instanceof Promise ? ASK_MS : LOOK_MS)
+    const pending = holds()
+    const result = await pending
+    if (result) return result as Truthy<T>
+    if (performance.now() > deadline)
+      throw new Error(`not within ${ms} ms: ${typeof what === 'string' ? what : what()}`)
+    await pause(everyMs ?? (pending instanceof Promise ? ASYNC_POLL_MS : POLL_MS))
   }
 }
 

@@ -12,6 +12,17 @@ export async function settle(): Promise<void> {
   await turn()
 }
 
+const EVENTUALLY_MS = 30_000
+
+/** Checks on every turn of the event loop, for tests in which time stands still. */
+export async function eventually(holds: () => boolean): Promise<void> {
+  const deadline = performance.now() + EVENTUALLY_MS
+  while (!holds()) {
+    if (performance.now() > deadline) throw new Error(`never true: ${String(holds)}`)
+    await settle()
+  }
+}
+
 /** Unhandled rejections are detected only on a later event loop turn. */
 const TICKS_PER_TURN = 100
 
@@ -53,9 +64,11 @@ export function repeat(step: () => boolean): Promise<void> {
 
 export async function driven<T>(clock: SimClock, body: () => Promise<T>): Promise<T> {
   let done = false
-  const result = body().finally(() => {
+  const end = (): void => {
     done = true
-  })
+  }
+  const result = body()
+  result.then(end, end)
   await repeat(() => {
     if (done) return false
     clock.step()

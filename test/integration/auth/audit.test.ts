@@ -3,22 +3,24 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { LogFields } from '../../../src/ports/log.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { DELETE_GROUPS } from '../../../src/wire/kafka/messages/delete-groups.ts'
 import { DELETE_RECORDS } from '../../../src/wire/kafka/messages/delete-records.ts'
 import { LEAVE_GROUP } from '../../../src/wire/kafka/messages/leave-group.ts'
-import { outcomeOf, topicGrant } from '../../support/access.ts'
+import { addUser, outcomeOf, topicGrant } from '../../support/access.ts'
+import { secured } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
 import {
-  connectKafka,
+  connectAnew,
   joinGroup,
   loggedIn,
   resetOffset,
   scram,
   securedKafka,
 } from './kafka-support.ts'
-import { type SecuredCluster, secured } from './support.ts'
 
-function records(c: SecuredCluster, audit: string): LogFields[] {
+function records(c: Cluster, audit: string): LogFields[] {
   return c.logs.map(({ fields }) => fields).filter((fields) => fields['audit'] === audit)
 }
 
@@ -28,13 +30,13 @@ function events(lines: readonly LogFields[]): number {
 }
 
 for (const [when, wait] of [
-  ['within a second', (c: SecuredCluster) => c.pause(1000)],
-  ['at shutdown', (c: SecuredCluster) => c.broker().stop()],
+  ['within a second', (c: Cluster) => c.sleep(1000)],
+  ['at shutdown', (c: Cluster) => c.broker().stop()],
 ] as const) {
   test(`a burst of failed logins is counted ${when}`, () =>
-    securedKafka(async (c) => {
-      const host = c.ports()
-      const fail = async (): Promise<number> => scram(await connectKafka(c, host), 'admin', 'wrong')
+    simulate(securedKafka(), async (c) => {
+      const host = c.clientPorts()
+      const fail = async (): Promise<number> => scram(await connectAnew(c, host), 'admin', 'wrong')
       await Promise.all(Array.from({ length: 9 }, fail))
       assert.equal(records(c, 'login_failed').length, 1)
       await wait(c)
@@ -46,13 +48,13 @@ for (const [when, wait] of [
 }
 
 test('each change is logged once, with the topic or group that it changed', () =>
-  securedKafka(async (c) => {
-    const admin = c.admin.admin()
+  simulate(securedKafka(), async (c) => {
+    const admin = c.admin
     const kafka = await loggedIn(c, 'admin')
     const logs = async (expected: string, change: () => Promise<unknown>): Promise<LogFields> => {
       const before = records(c, 'change').length
       await change()
-      await c.pause(2000)
+      await c.sleep(2000)
       const added = records(c, 'change').slice(before)
       const lines = added.map((line) =>
         ['user', 'call', 'group', 'topic', 'outcome']
@@ -64,13 +66,13 @@ test('each change is logged once, with the topic or group that it changed', () =
     }
     await logs('topics.create t ok', () => admin.createTopic('t', { policy: { partitions: 1 } }))
     await logs('offsets.commit producer:p t ok', () =>
-      c.admin.producer({ name: 'p' }).send({ topic: 't', key: 'k', value: 'v' }),
+      c.client.producer({ name: 'p' }).send({ topic: 't', key: 'k', value: 'v' }),
     )
     await logs('topics.deleteRecords t ok', () => admin.deleteRecords('t', 'latest'))
     const topics = [{ name: 't', partitions: [{ partitionIndex: 0, offset: 1 }] }]
     await logs('topics.deleteRecords t ok', () => kafka.call(DELETE_RECORDS, { topics }))
     await logs('topics.alter t ok', () => admin.alterTopic('t', { cleanupPolicy: 'compact' }))
-    await c.admin.producer().send({ topic: 't', key: 'k', value: 'v' })
+    await c.client.producer().send({ topic: 't', key: 'k', value: 'v' })
     await logs('topics.compact t ok', () => admin.compactTopic('t'))
     await logs('cluster.scrub t ok', () => admin.scrub('t'))
     await logs('offsets.reset g t ok', () => admin.resetOffsets('g', 'latest', { topic: 't' }))
@@ -94,11 +96,11 @@ test('each change is logged once, with the topic or group that it changed', () =
   }))
 
 test('frequent Kafka commits from outside a group are counted, and the last offset is logged', () =>
-  securedKafka(async (c) => {
-    await c.admin.admin().createTopic('t', { policy: { partitions: 1 } })
+  simulate(securedKafka(), async (c) => {
+    await c.admin.createTopic('t', { policy: { partitions: 1 } })
     const kafka = await loggedIn(c, 'admin')
     for (let offset = 1; offset <= 50; offset++) await resetOffset(kafka, 'k', 't', offset)
-    await c.pause(1000)
+    await c.sleep(1000)
     const lines = records(c, 'change').filter(({ group }) => group === 'k')
     assert.ok(lines.length < 10, `${lines.length} lines`)
     assert.equal(events(lines), 50)
@@ -106,9 +108,9 @@ test('frequent Kafka commits from outside a group are counted, and the last offs
   }))
 
 test('refused calls write a bounded number of bytes, are all counted, and hide no other record', () =>
-  securedKafka(async (c) => {
-    const quiet = await c.user('quiet')
-    await c.user('loud', { operation: 'delete', resource: 'group', name: 'own', prefix: true })
+  simulate(securedKafka(), async (c) => {
+    const quiet = await addUser(c, 'quiet')
+    await addUser(c, 'loud', { operation: 'delete', resource: 'group', name: 'own', prefix: true })
     const kafka = await loggedIn(c, 'loud')
     const names = Array.from({ length: 1000 }, (_, i) =>
       `${i}`.padEnd(i < 20 ? 10_000 : 400, '\u202e'.repeat(i % 2) || 'x'),
@@ -118,8 +120,8 @@ test('refused calls write a bounded number of bytes, are all counted, and hide n
       for (const part of [names.slice(0, 10), names.slice(10, 20), names.slice(20)])
         await kafka.call(DELETE_GROUPS, { groupsNames: part.map((name) => prefix + name) })
     assert.equal(await outcomeOf(quiet.admin().deleteTopic('t')), 'NOT_AUTHORIZED')
-    await c.admin.admin().createTopic('t')
-    await c.pause(2000)
+    await c.admin.createTopic('t')
+    await c.sleep(2000)
     const of = (audit: string, user: string) =>
       records(c, audit).filter((line) => line['user'] === user)
     assert.deepEqual([events(of('change', 'loud')), events(of('denied', 'loud'))], [1000, 1000])
@@ -130,18 +132,21 @@ test('refused calls write a bounded number of bytes, are all counted, and hide n
   }))
 
 test('a long list of grants is logged whole', () =>
-  secured(1, async (c) => {
-    await c.user('app', ...Array.from({ length: 1000 }, (_, i) => topicGrant('consume', `t${i}`)))
+  simulate(secured(1), async (c) => {
+    await addUser(
+      c,
+      'app',
+      ...Array.from({ length: 1000 }, (_, i) => topicGrant('consume', `t${i}`)),
+    )
     assert.match(JSON.stringify(records(c, 'change').at(-1)), /consume on topic 't999'/)
   }))
 
 test('every change has its line, but a flood of large ones has shorter lists', () =>
-  secured(1, async (c) => {
-    await c.admin.admin().createTopic('wide', { policy: { partitions: 1000 } })
-    await c.admin.admin().resetOffsets('g', 'earliest', { topic: 'wide' })
+  simulate(secured(1), async (c) => {
+    await c.admin.createTopic('wide', { policy: { partitions: 1000 } })
+    await c.admin.resetOffsets('g', 'earliest', { topic: 'wide' })
     const before = c.logs.length
-    const reset = (i: number) =>
-      c.admin.admin().resetOffsets(`g${i}`, 'earliest', { topic: 'wide' })
+    const reset = (i: number) => c.admin.resetOffsets(`g${i}`, 'earliest', { topic: 'wide' })
     await Promise.all(Array.from({ length: 40 }, (_, i) => reset(i)))
     const lines = c.logs.slice(before).map((line) => JSON.stringify(line))
     assert.equal(lines.filter((line) => line.includes('offsets.reset')).length, 40)
@@ -149,12 +154,12 @@ test('every change has its line, but a flood of large ones has shorter lists', (
   }))
 
 test('a recovery, an export and a release are logged, but not a preview', () =>
-  securedKafka(async (c) => {
-    const admin = c.admin.admin()
+  simulate(securedKafka(), async (c) => {
+    const admin = c.admin
     for (const dryRun of [true, false]) await outcomeOf(admin.recoverMetadata([1], { dryRun }))
     for await (const _ of admin.readOrphanedRecords());
     await admin.resumeCollection()
-    await c.pause(2000)
+    await c.sleep(2000)
     const lines = records(c, 'change').filter(({ call }) => String(call).startsWith('cluster.'))
     assert.equal(events(lines), 3)
     assert.deepEqual(

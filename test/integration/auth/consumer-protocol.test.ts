@@ -3,17 +3,19 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { BatchVerifier } from '../../../src/broker/transactions/batch-verifier.ts'
-import { PASSWORD, type Setup } from '../../../src/sim/scenarios/zones/brokers.ts'
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { OFFSET_FETCH } from '../../../src/wire/kafka/messages/offset-fetch.ts'
 import { TXN_OFFSET_COMMIT } from '../../../src/wire/kafka/messages/txn-offset-commit.ts'
-import { groupGrant, LEVEL_1, topicGrant } from '../../support/access.ts'
+import { addUser, groupGrant, topicGrant } from '../../support/access.ts'
+import { connectKafka, RawClient } from '../../support/kafka/raw-client.ts'
 import { describeGroup, groupId, RawConsumer, settle } from '../../support/kafka/raw-consumer.ts'
 import { errorName, RawTransaction } from '../../support/kafka/raw-transaction.ts'
-import { RawClient } from '../listeners/kafka/client.ts'
-import { ZonedCluster } from '../server/zoned-cluster.ts'
+import { atLevel, KAFKA_PORT, kafkaListener } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import type { Adjust } from '../server/zones.ts'
+import { simulateZones, writePairs } from '../server/zones.ts'
 import {
-  connectKafka,
+  connectAnew,
   errorIn,
   loggedIn,
   scram,
@@ -22,16 +24,14 @@ import {
 } from './kafka-support.ts'
 
 test("a pattern selects the topics that each member's user may describe, and follows its grants", () =>
-  securedKafka(async (cluster) => {
+  simulate(securedKafka(), async (cluster) => {
     const ids = new Map<string, string>()
     for (const name of ['a', 'b', 'c']) {
-      const { topicId } = await cluster.admin
-        .admin()
-        .createTopic(name, { policy: { partitions: 2 } })
+      const { topicId } = await cluster.admin.createTopic(name, { policy: { partitions: 2 } })
       ids.set(topicId, name)
     }
     const memberAs = async (user: string): Promise<RawConsumer> => {
-      await cluster.user(user, groupGrant('consume', groupId), topicGrant('consume', user))
+      await addUser(cluster, user, groupGrant('consume', groupId), topicGrant('consume', user))
       return new RawConsumer(await loggedIn(cluster, user), user, {
         subscribedTopicNames: [],
         subscribedTopicRegex: '.*',
@@ -39,7 +39,7 @@ test("a pattern selects the topics that each member's user may describe, and fol
     }
     const [a, b] = [await memberAs('a'), await memberAs('b')]
     const topics = async (): Promise<string[]> => {
-      await cluster.pause(5000)
+      await cluster.sleep(5000)
       await settle(a, b)
       return [a, b].map(({ assigned }) =>
         assigned
@@ -56,23 +56,19 @@ test("a pattern selects the topics that each member's user may describe, and fol
   }))
 
 test('below feature level 2 the protocol is refused, and tools fall back to DescribeGroups', () =>
-  securedKafka(
-    async (cluster) => {
-      const client = await connectKafka(cluster)
-      assert.equal(await new RawConsumer(client, 'a').beat(), 'UNSUPPORTED_VERSION')
-      assert.equal(errorName((await describeGroup(client)).errorCode), 'UNSUPPORTED_VERSION')
-    },
-    'off',
-    LEVEL_1,
-  ))
+  simulate(securedKafka('off', atLevel(1)), async (cluster) => {
+    const client = await connectAnew(cluster)
+    assert.equal(await new RawConsumer(client, 'a').beat(), 'UNSUPPORTED_VERSION')
+    assert.equal(errorName((await describeGroup(client)).errorCode), 'UNSUPPORTED_VERSION')
+  }))
 
 test('a transaction commits offsets for a current member, but not for one that leaves meanwhile', (t) =>
-  securedKafka(async (cluster) => {
+  simulate(securedKafka('off'), async (cluster) => {
     await cluster
-      .client()
+      .connect()
       .admin()
       .createTopic('t', { policy: { partitions: 2 } })
-    const [client, second] = [await connectKafka(cluster), await connectKafka(cluster)]
+    const [client, second] = [await connectAnew(cluster), await connectAnew(cluster)]
     const producer = await RawTransaction.start(singleBroker(cluster, client, 't'), 'id')
     const [member, other] = [new RawConsumer(second, 'a'), new RawConsumer(second, 'b')]
     const commit = async (committedOffset: number, generationId: number): Promise<string> => {
@@ -98,37 +94,31 @@ test('a transaction commits offsets for a current member, but not for one that l
     )
     assert.equal(await commit(3, member.memberEpoch), 'UNKNOWN_MEMBER_ID')
     assert.equal(await producer.end('commit', 5), 'NONE')
-    await cluster.pause(1000)
+    await cluster.sleep(1000)
     const { groups } = await client.call(OFFSET_FETCH, {
       groups: [{ groupId }],
       requireStable: true,
     })
     assert.equal(groups[0]?.topics[0]?.partitions[0]?.committedOffset, 2)
-  }, 'off'))
+  }))
 
-const withKafka: Required<Setup>['adjust'] = (settings) => ({
+const withKafka: Adjust = (settings, broker) => ({
   ...settings,
-  kafka: {
-    port: 9092,
-    advertiseHost: settings.host,
-    advertisePort: 0,
-    requestBytesMax: 2 ** 20,
-    autoCreateTopics: false,
-  },
+  kafka: kafkaListener(broker, { requestBytesMax: 2 ** 20 }),
 })
 
 test('a former coordinator forwards no heartbeat whose pattern grants must limit', () =>
-  ZonedCluster.run({ zones: '    ', adjust: withKafka }, async (cluster) => {
-    const { admin, brokers, world } = cluster
-    await cluster.write('t', 1)
+  simulateZones({ zones: '    ', adjust: withKafka }, async (cluster) => {
+    const { admin } = cluster
+    await writePairs(cluster, 't', 1)
     await admin.resetOffsets('other', 'latest', { topic: 't' })
-    const { streams } = world.process('kafka').ports
+
     const logIn = async (host: string): Promise<RawClient> => {
-      const client = new RawClient(await streams.connect({ host, port: 9092 }, { timeoutMs: 1000 }))
-      assert.equal(await scram(client, 'admin', PASSWORD), 0)
+      const client = await connectKafka(cluster, { host, port: KAFKA_PORT })
+      assert.equal(await scram(client, 'admin'), 0)
       return client
     }
-    const { host } = await (await logIn(brokers.machine(0).host)).call(
+    const { host } = await (await logIn(cluster.machine(0).host)).call(
       FIND_COORDINATOR,
       { key: groupId },
       0,
@@ -140,10 +130,7 @@ test('a former coordinator forwards no heartbeat whose pattern grants must limit
       subscribedTopicRegex: 't',
     })
     await settle(byName, byPattern)
-    await admin.setBrokerRole(
-      cluster.node(brokers.machines.findIndex((machine) => machine.host === host)),
-      'draining',
-    )
+    await admin.setBrokerRole(cluster.machineAt(host).broker.nodeId, 'draining')
     await cluster.sleep(10_000)
     assert.equal(await byName.beat(), 'NONE')
     for (const subscribedTopicRegex of [null, '.*'])

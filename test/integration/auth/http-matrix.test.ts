@@ -5,11 +5,13 @@ import { test } from 'node:test'
 import type { Credentials } from '../../../src/client/admin/access-api.ts'
 import { ROUTES } from '../../../src/listeners/http/routes.ts'
 import type { HttpRequest } from '../../../src/ports/http.ts'
-import { login, outcomeOf, PASSWORD, REQUIRED, topicGrant } from '../../support/access.ts'
-import { HttpClient, nextEvent, WITH_HTTP, withHttp } from '../listeners/http/client.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { addUser, login, outcomeOf, PASSWORD, topicGrant } from '../../support/access.ts'
+import { secured, WITH_HTTP } from '../../support/setups.ts'
+import { simulate, timed } from '../../support/simulate.ts'
+import { HttpClient, nextEvent } from '../listeners/http/client.ts'
 import { securedKafka } from './kafka-support.ts'
 import { checkOperation, type MatrixCase, NAME } from './matrix.ts'
-import { type SecuredCluster } from './support.ts'
 import { beginTransaction } from './transaction-support.ts'
 
 const RESET = { topic: NAME, to: 'earliest' }
@@ -82,7 +84,7 @@ function headersOf(credentials?: Credentials): HttpRequest['headers'] {
   return { authorization: `Basic ${btoa(`${credentials.user}:${credentials.password}`)}` }
 }
 
-function connect(cluster: SecuredCluster, credentials?: Credentials): HttpClient {
+function connect(cluster: Cluster, credentials?: Credentials): HttpClient {
   return new HttpClient(cluster, { tls: {}, headers: headersOf(credentials) })
 }
 
@@ -98,10 +100,10 @@ for (const [title, found] of Object.entries(CASES)) {
     ROUTES.find(({ id }) => id === title.split(/[ ,]/)[0]) ?? assert.fail(title)
   const target = path.replace(':name', found.name ?? NAME).replace(':id', '0'.repeat(16))
   const needsTransaction = path.includes('transactions')
-  const start = (run: (cluster: SecuredCluster) => Promise<void>): Promise<void> =>
+  const start = (run: (cluster: Cluster) => Promise<void>): Promise<void> =>
     needsTransaction
-      ? securedKafka(run, 'required', { ...WITH_HTTP, defaultReplicationFactor: 1 })
-      : withHttp(1, REQUIRED, run)
+      ? simulate(securedKafka('required', { ...WITH_HTTP, defaultReplicationFactor: 1 }), run)
+      : simulate(secured(1, WITH_HTTP), run)
   test(`${method} ${path} (${title}) is allowed only with its grants`, () =>
     start(async (cluster) => {
       const send = async (client: HttpClient): Promise<string> => {
@@ -127,7 +129,7 @@ for (const [title, found] of Object.entries(CASES)) {
 }
 
 test('HTTP passwords need TLS, tokens need TLS or loopback, and client certificates log in', () =>
-  withHttp(1, REQUIRED, async (cluster) => {
+  simulate(secured(1, WITH_HTTP), async (cluster) => {
     const headers = { authorization: `bearer ${(await cluster.access.createToken('admin')).token}` }
     const cases: [Partial<HttpRequest>, number][] = [
       [{ headers: headersOf(login('admin')) }, 401],
@@ -148,19 +150,19 @@ test('HTTP passwords need TLS, tokens need TLS or loopback, and client certifica
   }))
 
 test('an idle tail ends when its grant is revoked or its user is deleted', () =>
-  withHttp(1, REQUIRED, async (cluster) => {
+  simulate(secured(1, WITH_HTTP), async (cluster) => {
     const grant = topicGrant('consume', NAME)
-    await cluster.admin.admin().createTopic(NAME, { policy: { partitions: 1 } })
+    await cluster.admin.createTopic(NAME, { policy: { partitions: 1 } })
     for (const [user, revoke, code] of [
       ['a', () => cluster.access.revoke('a', [grant]), /NOT_AUTHORIZED/],
       ['b', () => cluster.access.deleteUser('b'), /AUTHENTICATION_FAILED/],
     ] as const) {
-      await cluster.user(user, grant)
+      await addUser(cluster, user, grant)
       const tail = await connect(cluster, login(user)).open(`GET /v1/topics/${NAME}/tail`)
       await nextEvent(tail)
       const next = nextEvent(tail)
-      await cluster.pause(500)
+      await cluster.sleep(500)
       await revoke()
-      assert.ok((await cluster.timed(async () => assert.match(await next, code))) < 2000)
+      assert.ok((await timed(cluster, async () => assert.match(await next, code))) < 2000)
     }
   }))

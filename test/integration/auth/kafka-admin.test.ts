@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { showGrant } from '../../../src/model/access/grants.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { ALTER_CLIENT_QUOTAS } from '../../../src/wire/kafka/messages/alter-client-quotas.ts'
 import { ALTER_USER_SCRAM_CREDENTIALS } from '../../../src/wire/kafka/messages/alter-user-scram-credentials.ts'
@@ -11,10 +12,11 @@ import { DESCRIBE_CLIENT_QUOTAS } from '../../../src/wire/kafka/messages/describ
 import { DESCRIBE_CLUSTER } from '../../../src/wire/kafka/messages/describe-cluster.ts'
 import { DESCRIBE_GROUPS } from '../../../src/wire/kafka/messages/describe-groups.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
-import { groupGrant, hashes, LEVEL_1, PASSWORD, topicGrant } from '../../support/access.ts'
-import type { RawClient } from '../listeners/kafka/client.ts'
-import { ACL, connectKafka, errorIn, loggedIn, scram, securedKafka } from './kafka-support.ts'
-import { type SecuredCluster } from './support.ts'
+import { addUser, groupGrant, hashes, PASSWORD, topicGrant } from '../../support/access.ts'
+import type { RawClient } from '../../support/kafka/raw-client.ts'
+import { atLevel } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { ACL, connectAnew, errorIn, loggedIn, scram, securedKafka } from './kafka-support.ts'
 
 const NOT_ASKED = -(2 ** 31)
 const salt = new Uint8Array(16)
@@ -61,15 +63,15 @@ async function operations(
   )
 }
 
-async function grantsOf(cluster: SecuredCluster, user: string): Promise<string[] | undefined> {
+async function grantsOf(cluster: Cluster, user: string): Promise<string[] | undefined> {
   return (await cluster.access.listUsers()).find(({ name }) => name === user)?.grants.map(showGrant)
 }
 
 test("authorised operations follow the caller's grants and the topic's tier", () =>
-  securedKafka(async (cluster) => {
-    await cluster.admin.admin().createTopic('t')
-    await cluster.admin.admin().createTopic('pay', { policy: { tier: 'critical' } })
-    await cluster.user('app', topicGrant('produce', 't'), groupGrant('consume', 'g'))
+  simulate(securedKafka(), async (cluster) => {
+    await cluster.admin.createTopic('t')
+    await cluster.admin.createTopic('pay', { policy: { tier: 'critical' } })
+    await addUser(cluster, 'app', topicGrant('produce', 't'), groupGrant('consume', 'g'))
     const app = await loggedIn(cluster, 'app')
     assert.deepEqual(await operations(app, ['t', 'pay']), ['4,8,10', '', '3,8,10', '8,10,12'])
     assert.deepEqual(await operations(app, ['t'], false), ['not asked', 'not asked', 'not asked'])
@@ -84,61 +86,57 @@ test("authorised operations follow the caller's grants and the topic's tier", ()
 
 for (const mode of ['off', 'optional'] as const) {
   test(`an anonymous client has every operation with auth ${mode}`, () =>
-    securedKafka(async (cluster) => {
-      assert.deepEqual(await operations(await connectKafka(cluster), ['t']), [
+    simulate(securedKafka(mode), async (cluster) => {
+      assert.deepEqual(await operations(await connectAnew(cluster), ['t']), [
         '3,4,5,6,7,8,10,11',
         '3,6,8,10,11',
         '5,7,8,9,10,11,12',
       ])
-    }, mode))
+    }))
 }
 
 for (const [level, settings] of [
-  [1, LEVEL_1],
+  [1, atLevel(1)],
   [2, {}],
 ] as const) {
   test(`an ACL creates its user without a password, and goes with the user (level ${level})`, () =>
-    securedKafka(
-      async (cluster) => {
-        const admin = await loggedIn(cluster, 'admin')
-        const invalid = { ...APP_ACL, resourceName: 'a b' }
-        assert.equal(
-          errorIn(await admin.call(CREATE_ACLS, { creations: [invalid] })),
-          KAFKA_ERROR.INVALID_REQUEST,
-        )
-        assert.equal(await grantsOf(cluster, 'app'), undefined)
-        assert.equal(
-          errorIn(
-            await admin.call(CREATE_ACLS, { creations: [APP_ACL, { ...APP_ACL, operation: 4 }] }),
-          ),
-          0,
-        )
-        assert.equal(
-          await scram(await connectKafka(cluster), 'app', ''),
-          KAFKA_ERROR.SASL_AUTHENTICATION_FAILED,
-        )
-        // Whoever creates the name anew must not inherit grants unawares.
-        await assert.rejects(cluster.access.createUser('app', PASSWORD), { code: 'USER_EXISTS' })
-        assert.equal(
-          errorIn(await admin.call(ALTER_USER_SCRAM_CREDENTIALS, { upsertions: [CREDENTIAL] })),
-          0,
-        )
-        await loggedIn(cluster, 'app')
-        assert.deepEqual((await grantsOf(cluster, 'app'))?.sort(), [
-          "consume on topic 't'",
-          "produce on topic 't'",
-        ])
-        await cluster.access.deleteUser('app')
-        await cluster.access.createUser('app', PASSWORD)
-        assert.deepEqual(await grantsOf(cluster, 'app'), [])
-      },
-      'required',
-      settings,
-    ))
+    simulate(securedKafka('required', settings), async (cluster) => {
+      const admin = await loggedIn(cluster, 'admin')
+      const invalid = { ...APP_ACL, resourceName: 'a b' }
+      assert.equal(
+        errorIn(await admin.call(CREATE_ACLS, { creations: [invalid] })),
+        KAFKA_ERROR.INVALID_REQUEST,
+      )
+      assert.equal(await grantsOf(cluster, 'app'), undefined)
+      assert.equal(
+        errorIn(
+          await admin.call(CREATE_ACLS, { creations: [APP_ACL, { ...APP_ACL, operation: 4 }] }),
+        ),
+        0,
+      )
+      assert.equal(
+        await scram(await connectAnew(cluster), 'app', ''),
+        KAFKA_ERROR.SASL_AUTHENTICATION_FAILED,
+      )
+      // Whoever creates the name anew must not inherit grants unawares.
+      await assert.rejects(cluster.access.createUser('app', PASSWORD), { code: 'USER_EXISTS' })
+      assert.equal(
+        errorIn(await admin.call(ALTER_USER_SCRAM_CREDENTIALS, { upsertions: [CREDENTIAL] })),
+        0,
+      )
+      await loggedIn(cluster, 'app')
+      assert.deepEqual((await grantsOf(cluster, 'app'))?.sort(), [
+        "consume on topic 't'",
+        "produce on topic 't'",
+      ])
+      await cluster.access.deleteUser('app')
+      await cluster.access.createUser('app', PASSWORD)
+      assert.deepEqual(await grantsOf(cluster, 'app'), [])
+    }))
 }
 
 test("a user's ACL and credential can be created at the same time, in either order", () =>
-  securedKafka(async (cluster) => {
+  simulate(securedKafka(), async (cluster) => {
     const [one, other] = [await loggedIn(cluster, 'admin'), await loggedIn(cluster, 'admin')]
     const requests = [
       () => one.call(CREATE_ACLS, { creations: [APP_ACL] }),
@@ -153,7 +151,7 @@ test("a user's ACL and credential can be created at the same time, in either ord
   }))
 
 test("AlterClientQuotas sets and removes a user's byte rates, and refuses other quotas", () =>
-  securedKafka(async (cluster) => {
+  simulate(securedKafka(), async (cluster) => {
     const admin = await loggedIn(cluster, 'admin')
     const user = { entityType: 'user', entityName: 'app' }
     const produce = { key: 'producer_byte_rate', value: 1000 }

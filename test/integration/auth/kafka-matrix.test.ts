@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Credentials } from '../../../src/client/admin/access-api.ts'
 import { HANDLERS } from '../../../src/listeners/kafka/requests.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { ADD_OFFSETS_TO_TXN } from '../../../src/wire/kafka/messages/add-offsets-to-txn.ts'
 import { ADD_PARTITIONS_TO_TXN } from '../../../src/wire/kafka/messages/add-partitions-to-txn.ts'
@@ -56,17 +57,18 @@ import { TXN_OFFSET_COMMIT } from '../../../src/wire/kafka/messages/txn-offset-c
 import type { ApiSchema, Encodable } from '../../../src/wire/kafka/schema.ts'
 import { topicGrant } from '../../support/access.ts'
 import { batchAt } from '../../support/kafka/partition.ts'
+import type { RawClient } from '../../support/kafka/raw-client.ts'
 import {
   errorName,
   type ProducerIdentity,
   RawTransaction,
   transactionalBatch,
 } from '../../support/kafka/raw-transaction.ts'
-import type { RawClient } from '../listeners/kafka/client.ts'
+import { simulate } from '../../support/simulate.ts'
 import {
   ACL,
   ANY_ACL,
-  connectKafka,
+  connectAnew,
   errorIn,
   loggedIn,
   scram,
@@ -74,7 +76,6 @@ import {
   singleBroker,
 } from './kafka-support.ts'
 import { checkOperation, type MatrixCase, NAME, type Target } from './matrix.ts'
-import { type SecuredCluster } from './support.ts'
 
 /** The protocol has no response for a caller without a login, so a disconnect stands for it. */
 type Connection = Promise<{ readonly client: RawClient; readonly ifClosed: string }>
@@ -266,17 +267,17 @@ const CASES: readonly Case[] = [
 
 const BEFORE_LOGIN = ['ApiVersions', 'SaslHandshake', 'SaslAuthenticate']
 
-async function connect(cluster: SecuredCluster, credentials?: Credentials): Connection {
-  const client = await connectKafka(cluster)
+async function connect(cluster: Cluster, credentials?: Credentials): Connection {
+  const client = await connectAnew(cluster)
   if (credentials === undefined) return { client, ifClosed: 'AUTHENTICATION_REQUIRED' }
   assert.ok('user' in credentials)
   await scram(client, credentials.user, credentials.password)
   return { client, ifClosed: 'AUTHENTICATION_FAILED' }
 }
 
-async function prepare(cluster: SecuredCluster, { needs }: Case): Promise<void> {
+async function prepare(cluster: Cluster, { needs }: Case): Promise<void> {
   if (needs.some((need) => need.endsWith('group')))
-    await cluster.admin.admin().resetOffsets(groupId, 'earliest', { topic: name })
+    await cluster.admin.resetOffsets(groupId, 'earliest', { topic: name })
   if (!needs.some((need) => need.endsWith('transactional-id'))) return
   // Initialising aborts the previous request's transaction on the critical topic.
   await cluster.access.grant('admin', [
@@ -293,7 +294,7 @@ for (const { api } of HANDLERS.values()) {
     const cases = CASES.filter((each) => each.api === api)
     assert.ok(cases.length > 0, `${api.name} has no case in the matrix`)
     for (const each of cases) {
-      await securedKafka((cluster) =>
+      await simulate(securedKafka(), (cluster) =>
         checkOperation(
           cluster,
           (credentials) => connect(cluster, credentials),

@@ -4,48 +4,35 @@ import assert from 'node:assert/strict'
 import { fromUtf8, utf8 } from '../../../src/base/bytes.ts'
 import type { ClientPorts } from '../../../src/client/ports.ts'
 import { clientFinal, clientFirst } from '../../../src/model/access/scram.ts'
-import type { ServerSettings } from '../../../src/server/types.ts'
-import { brokerHost } from '../../../src/sim/settings.ts'
+import type { Cluster, Settings } from '../../../src/sim/cluster.ts'
 import { JOIN_GROUP } from '../../../src/wire/kafka/messages/join-group.ts'
 import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts'
 import { SASL_AUTHENTICATE } from '../../../src/wire/kafka/messages/sasl-authenticate.ts'
 import { SASL_HANDSHAKE } from '../../../src/wire/kafka/messages/sasl-handshake.ts'
 import { hashes, PASSWORD, REQUIRED } from '../../support/access.ts'
+import { connectKafka, RawClient } from '../../support/kafka/raw-client.ts'
 import type { Connections } from '../../support/kafka/raw-transaction.ts'
-import { RawClient } from '../listeners/kafka/client.ts'
-import { type SecuredCluster, secured } from './support.ts'
+import { kafkaListener, unsecured } from '../../support/setups.ts'
+import type { TestSetup } from '../../support/simulate.ts'
 
 export const MECHANISM = 'SCRAM-SHA-512'
-const ADDRESS = { host: brokerHost(0), port: 9092 }
-
 export function securedKafka(
-  run: (cluster: SecuredCluster) => Promise<void>,
   mode: 'required' | 'optional' | 'off' = 'required',
-  settings: Partial<ServerSettings> = {},
-): Promise<void> {
-  const kafka = {
-    port: ADDRESS.port,
-    advertiseHost: ADDRESS.host,
-    advertisePort: 0,
-    requestBytesMax: 2 ** 20,
-    autoCreateTopics: true,
+  settings: Settings = {},
+): TestSetup {
+  const kafka = kafkaListener(0, { requestBytesMax: 2 ** 20, autoCreateTopics: true })
+  return {
+    ...unsecured(1, { ...settings, kafka, metadataShards: 1, helloTimeoutMs: 10_000 }),
+    auth: mode === 'off' ? undefined : { ...REQUIRED, mode },
   }
-  return secured(0, async (cluster) => {
-    await cluster.start(0, mode === 'off' ? undefined : { ...REQUIRED, mode }, {
-      ...settings,
-      kafka,
-      metadataShards: 1,
-      helloTimeoutMs: 10_000,
-    })
-    await run(cluster)
-  })
 }
 
-export async function connectKafka(
-  cluster: SecuredCluster,
-  host: ClientPorts = cluster.ports(),
+/** Logins are throttled by host, so each connection has a new one by default. */
+export function connectAnew(
+  cluster: Cluster,
+  host: ClientPorts = cluster.clientPorts(),
 ): Promise<RawClient> {
-  return new RawClient(await host.streams.connect(ADDRESS, { timeoutMs: 1000 }))
+  return connectKafka(cluster, undefined, host)
 }
 
 /** Resolves with the Kafka error code. */
@@ -62,19 +49,15 @@ export async function scram(
   return (await send(message)).errorCode
 }
 
-export async function loggedIn(cluster: SecuredCluster, user: string): Promise<RawClient> {
-  const client = await connectKafka(cluster)
+export async function loggedIn(cluster: Cluster, user: string): Promise<RawClient> {
+  const client = await connectAnew(cluster)
   assert.equal(await scram(client, user), 0)
   return client
 }
 
 /** One connection serves as every coordinator and as the leader. */
-export function singleBroker(
-  cluster: SecuredCluster,
-  client: RawClient,
-  topic: string,
-): Connections {
-  const sleep = (ms: number): Promise<void> => cluster.pause(ms)
+export function singleBroker(cluster: Cluster, client: RawClient, topic: string): Connections {
+  const { sleep } = cluster
   return { coordinator: client, leader: client, groupCoordinator: client, topic, sleep }
 }
 

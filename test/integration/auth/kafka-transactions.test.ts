@@ -3,10 +3,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { GrantSpec } from '../../../src/client/admin/access-api.ts'
-import { topicGrant } from '../../support/access.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { addUser, topicGrant } from '../../support/access.ts'
 import { RawTransaction } from '../../support/kafka/raw-transaction.ts'
+import { simulate } from '../../support/simulate.ts'
 import { loggedIn, securedKafka, singleBroker } from './kafka-support.ts'
-import { type SecuredCluster } from './support.ts'
 
 const FRESH = { producerId: -1, producerEpoch: -1 }
 
@@ -16,13 +17,13 @@ function idGrant(operation: GrantSpec['operation'], name: string): GrantSpec {
 
 /** The owner has an open transaction on `t`. The other user knows its producer id and epoch. */
 async function setUp(
-  cluster: SecuredCluster,
+  cluster: Cluster,
   tier: 'standard' | 'critical',
   ...grants: GrantSpec[]
 ): Promise<{ owner: RawTransaction; other: RawTransaction }> {
-  await cluster.admin.admin().createTopic('t', { policy: { partitions: 1, tier } })
-  await cluster.user('owner', idGrant('produce', 'billing'), topicGrant('produce', 't'))
-  await cluster.user('other', ...grants)
+  await cluster.admin.createTopic('t', { policy: { partitions: 1, tier } })
+  await addUser(cluster, 'owner', idGrant('produce', 'billing'), topicGrant('produce', 't'))
+  await addUser(cluster, 'other', ...grants)
   const as = async (user: string) => singleBroker(cluster, await loggedIn(cluster, user), 't')
   const owner = await RawTransaction.start(await as('owner'), 'billing')
   assert.equal(await owner.produce(12), 'NONE')
@@ -30,7 +31,7 @@ async function setUp(
 }
 
 test('only a user with Write on the transactional id can fence, end or produce', () =>
-  securedKafka(async (cluster) => {
+  simulate(securedKafka(), async (cluster) => {
     const { owner, other } = await setUp(
       cluster,
       'standard',
@@ -56,7 +57,7 @@ test('only a user with Write on the transactional id can fence, end or produce',
   }))
 
 test('ending or fencing a transaction on a critical topic needs a grant that names the topic', () =>
-  securedKafka(async (cluster) => {
+  simulate(securedKafka(), async (cluster) => {
     const wildcards = [idGrant('produce', '*'), topicGrant('produce', '*')]
     const { owner, other } = await setUp(cluster, 'critical', ...wildcards)
     const DENIED = 'TOPIC_AUTHORIZATION_FAILED'

@@ -18,11 +18,12 @@ import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts
 import { SASL_AUTHENTICATE } from '../../../src/wire/kafka/messages/sasl-authenticate.ts'
 import { SASL_HANDSHAKE } from '../../../src/wire/kafka/messages/sasl-handshake.ts'
 import { KafkaWriter } from '../../../src/wire/kafka/primitives.ts'
-import { hashes, PASSWORD, topicGrant } from '../../support/access.ts'
+import { addUser, hashes, PASSWORD, topicGrant } from '../../support/access.ts'
+import { simulate, timed } from '../../support/simulate.ts'
 import {
   ACL,
   ANY_ACL,
-  connectKafka,
+  connectAnew,
   errorIn,
   loggedIn,
   MECHANISM,
@@ -31,47 +32,47 @@ import {
 } from './kafka-support.ts'
 
 test('a failed or misordered SASL exchange gets its error code and a disconnect', () =>
-  securedKafka(async (cluster) => {
-    const wrong = await connectKafka(cluster)
+  simulate(securedKafka('optional'), async (cluster) => {
+    const wrong = await connectAnew(cluster)
     assert.equal(await scram(wrong, 'admin', 'wrong'), KAFKA_ERROR.SASL_AUTHENTICATION_FAILED)
-    const plain = await connectKafka(cluster)
+    const plain = await connectAnew(cluster)
     assert.deepEqual(await plain.call(SASL_HANDSHAKE, { mechanism: 'PLAIN' }), {
       errorCode: KAFKA_ERROR.UNSUPPORTED_SASL_MECHANISM,
       mechanisms: ['SCRAM-SHA-256', 'SCRAM-SHA-512'],
     })
-    const early = await connectKafka(cluster)
+    const early = await connectAnew(cluster)
     assert.equal(errorIn(await early.call(SASL_AUTHENTICATE, {})), KAFKA_ERROR.ILLEGAL_SASL_STATE)
     const twice = await loggedIn(cluster, 'admin')
     assert.equal(
       errorIn(await twice.call(SASL_HANDSHAKE, { mechanism: MECHANISM })),
       KAFKA_ERROR.ILLEGAL_SASL_STATE,
     )
-    const unfinished = await connectKafka(cluster)
+    const unfinished = await connectAnew(cluster)
     await unfinished.call(SASL_HANDSHAKE, { mechanism: MECHANISM })
     for (const client of [wrong, plain, early, twice, unfinished]) {
       assert.equal(await client.exchange(requestFrame(METADATA, 1, {})), undefined)
     }
-    const anonymous = await connectKafka(cluster)
+    const anonymous = await connectAnew(cluster)
     assert.equal((await anonymous.call(METADATA, {})).brokers.length, 1)
     assert.equal(
       errorIn(await anonymous.call(CREATE_ACLS, { creations: [ACL] })),
       KAFKA_ERROR.CLUSTER_AUTHORIZATION_FAILED,
     )
-  }, 'optional'))
+  }))
 
 test('with auth off, ACLs and SASL are refused', () =>
-  securedKafka(async (cluster) => {
-    const client = await connectKafka(cluster)
+  simulate(securedKafka('off'), async (cluster) => {
+    const client = await connectAnew(cluster)
     assert.equal(errorIn(await client.call(DESCRIBE_ACLS, ANY_ACL)), KAFKA_ERROR.SECURITY_DISABLED)
     assert.equal(
       errorIn(await client.call(SASL_HANDSHAKE, { mechanism: MECHANISM })),
       KAFKA_ERROR.ILLEGAL_SASL_STATE,
     )
-  }, 'off'))
+  }))
 
 test('after SaslHandshake v0, SASL tokens are exchanged without Kafka request headers', () =>
-  securedKafka(async (cluster) => {
-    const client = await connectKafka(cluster)
+  simulate(securedKafka(), async (cluster) => {
+    const client = await connectAnew(cluster)
     const send = async (text: string): Promise<string> => {
       const frame = concatBytes([...new KafkaWriter().u32(text.length).parts(), utf8(text)])
       return fromUtf8((await client.exchange(frame)) ?? EMPTY)
@@ -90,35 +91,35 @@ test('after SaslHandshake v0, SASL tokens are exchanged without Kafka request he
   }))
 
 test('before login, a Kafka connection is closed on a large frame or after the login timeout', () =>
-  securedKafka(async (cluster) => {
+  simulate(securedKafka(), async (cluster) => {
     const admin = await loggedIn(cluster, 'admin')
     const large = requestFrame(API_VERSIONS, 3, { clientSoftwareName: 'x'.repeat(9000) })
-    assert.equal(await (await connectKafka(cluster)).exchange(large), undefined)
-    const busy = await connectKafka(cluster)
-    const ms = await cluster.timed(async () => {
-      while (await busy.exchange(requestFrame(API_VERSIONS, 0, {}))) await cluster.pause(500)
+    assert.equal(await (await connectAnew(cluster)).exchange(large), undefined)
+    const busy = await connectAnew(cluster)
+    const ms = await timed(cluster, async () => {
+      while (await busy.exchange(requestFrame(API_VERSIONS, 0, {}))) await cluster.sleep(500)
     })
     assert.ok(ms > 9000 && ms < 12_000, `closed after ${ms} ms`)
     assert.ok(await admin.exchange(large))
   }))
 
 test('a connection counts towards its quota while open, and closes when its user is deleted', () =>
-  securedKafka(async (cluster) => {
-    await cluster.user('app')
+  simulate(securedKafka(), async (cluster) => {
+    await addUser(cluster, 'app')
     await cluster.access.setQuota('app', { connections: 1 })
     const first = await loggedIn(cluster, 'app')
     await assert.rejects(loggedIn(cluster, 'app'), /closed the connection/)
     first.socket.destroy()
-    await cluster.pause(100)
+    await cluster.sleep(100)
     const second = await loggedIn(cluster, 'app')
     await cluster.access.deleteUser('app')
-    assert.ok((await cluster.timed(() => second.closed)) < 2000)
+    assert.ok((await timed(cluster, () => second.closed)) < 2000)
   }))
 
 test('a denied commit returns a topic or group authorization error; auto-creation needs a grant', () =>
-  securedKafka(async (cluster) => {
-    await cluster.admin.admin().createTopic('t')
-    await cluster.user('app', topicGrant('describe', '*'), {
+  simulate(securedKafka(), async (cluster) => {
+    await cluster.admin.createTopic('t')
+    await addUser(cluster, 'app', topicGrant('describe', '*'), {
       operation: 'consume',
       resource: 'group',
       name: 'own',
@@ -131,8 +132,8 @@ test('a denied commit returns a topic or group authorization error; auto-creatio
   }))
 
 test('ACLs become grants, and an ACL that grants cannot express is refused', () =>
-  securedKafka(async (cluster) => {
-    await cluster.user('app')
+  simulate(securedKafka(), async (cluster) => {
+    await addUser(cluster, 'app')
     const client = await loggedIn(cluster, 'admin')
     const grants = async () => (await cluster.access.listUsers()).at(-1)?.grants.map(showGrant)
     const create = async (changes: object): Promise<number> =>
@@ -198,7 +199,7 @@ test('ACLs become grants, and an ACL that grants cannot express is refused', () 
   }))
 
 test('SCRAM credentials are created, described and deleted', () =>
-  securedKafka(async (cluster) => {
+  simulate(securedKafka(), async (cluster) => {
     const client = await loggedIn(cluster, 'admin')
     const salt = utf8('a salt for this test')
     const saltedPassword = await hashes.deriveKey('sha512', PASSWORD, salt, 4096)
@@ -220,37 +221,34 @@ test('SCRAM credentials are created, described and deleted', () =>
     assert.equal(await alter({ deletions: [credential] }), 0)
     assert.equal(await alter({ deletions: [credential] }), KAFKA_ERROR.RESOURCE_NOT_FOUND)
     assert.equal(
-      await scram(await connectKafka(cluster), 'app'),
+      await scram(await connectAnew(cluster), 'app'),
       KAFKA_ERROR.SASL_AUTHENTICATION_FAILED,
     )
   }))
 
 test('a throttled address is disconnected at the handshake, where kafkajs retries too', () =>
-  securedKafka(async (cluster) => {
-    const host = cluster.ports()
+  simulate(securedKafka(), async (cluster) => {
+    const host = cluster.clientPorts()
     const handshake = async (): Promise<unknown> =>
-      (await connectKafka(cluster, host)).call(SASL_HANDSHAKE, { mechanism: 'SCRAM-SHA-256' })
+      (await connectAnew(cluster, host)).call(SASL_HANDSHAKE, { mechanism: 'SCRAM-SHA-256' })
     const failures = Array.from({ length: 120 }, async (_, i) =>
-      scram(await connectKafka(cluster, host), `user-${i}`, 'wrong'),
+      scram(await connectAnew(cluster, host), `user-${i}`, 'wrong'),
     )
     await Promise.allSettled(failures)
     await assert.rejects(handshake(), /closed the connection on SaslHandshake/)
-    await cluster.pause(1000)
-    assert.equal(
-      await scram(await connectKafka(cluster, host), 'admin', PASSWORD),
-      KAFKA_ERROR.NONE,
-    )
+    await cluster.sleep(1000)
+    assert.equal(await scram(await connectAnew(cluster, host), 'admin', PASSWORD), KAFKA_ERROR.NONE)
   }))
 
 test('a throttled login gets a disconnect, which clients retry, whatever its password', () =>
-  securedKafka(async (cluster) => {
-    const host = cluster.ports()
+  simulate(securedKafka(), async (cluster) => {
+    const host = cluster.clientPorts()
     const logIn = async (password: string): Promise<number> =>
-      scram(await connectKafka(cluster, host), 'admin', password)
+      scram(await connectAnew(cluster, host), 'admin', password)
     for (let i = 0; i < 10; i++)
       assert.equal(await logIn('wrong'), KAFKA_ERROR.SASL_AUTHENTICATION_FAILED)
     await assert.rejects(logIn(PASSWORD), /closed the connection/)
     await assert.rejects(logIn('wrong'), /closed the connection/)
-    await cluster.pause(5000)
+    await cluster.sleep(5000)
     assert.equal(await logIn(PASSWORD), KAFKA_ERROR.NONE)
   }))

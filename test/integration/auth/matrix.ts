@@ -10,8 +10,8 @@ import {
   type ResourceType,
 } from '../../../src/model/access/types.ts'
 import type { NodeId, TopicId } from '../../../src/model/ids.ts'
-import { login } from '../../support/access.ts'
-import { type SecuredCluster } from './support.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { addUser, login } from '../../support/access.ts'
 
 /** The name of a critical topic, of a group and of a user. */
 export const NAME = 'payments'
@@ -43,17 +43,17 @@ function renamed(grants: readonly GrantSpec[], name: string, prefix: boolean): G
 }
 
 export async function checkOperation<Connection>(
-  cluster: SecuredCluster,
+  cluster: Cluster,
   connect: (credentials?: Credentials) => Connection,
   operation: MatrixCase<Connection>,
   prepare?: (target: Target) => Promise<unknown>,
 ): Promise<void> {
   const { needs, allowed = 'ok' } = operation
-  const { topicId } = await cluster.admin
-    .admin()
-    .createTopic(NAME, { policy: { partitions: 2, tier: 'critical' } })
+  const { topicId } = await cluster.admin.createTopic(NAME, {
+    policy: { partitions: 2, tier: 'critical' },
+  })
   const target = { topicId, nodeId: cluster.broker().nodeId }
-  await cluster.user(NAME)
+  await addUser(cluster, NAME)
   assert.equal(await operation.send(connect(), target), 'AUTHENTICATION_REQUIRED', 'anonymous')
   const wrong = connect({ user: NAME, password: 'wrong password' })
   assert.equal(await operation.send(wrong, target), 'AUTHENTICATION_FAILED', 'wrong password')

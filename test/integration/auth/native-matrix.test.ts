@@ -7,6 +7,7 @@ import type { BrokerConnection } from '../../../src/client/network/connection.ts
 import { ADMINISTER } from '../../../src/model/access/grants.ts'
 import { nodeId } from '../../../src/model/ids.ts'
 import { groupPartition } from '../../../src/model/topic/system-topics.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import {
   alterAccess,
   checkAccess,
@@ -72,11 +73,12 @@ import {
   initTransactions,
   listTransactions,
 } from '../../../src/wire/native/transactions.ts'
-import { login, outcomeOf } from '../../support/access.ts'
+import { connectionOf, login, outcomeOf } from '../../support/access.ts'
 import { gzipBatch } from '../../support/batches.ts'
+import { secured } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
 import { securedKafka } from './kafka-support.ts'
 import { checkOperation, type MatrixCase, NAME, type Target } from './matrix.ts'
-import { type SecuredCluster, secured } from './support.ts'
 import { beginTransaction } from './transaction-support.ts'
 
 interface Case extends MatrixCase<BrokerConnection> {
@@ -461,16 +463,16 @@ const WITHOUT_RESOURCE: readonly OperationName[] = [
 
 for (const operation of Object.keys(OPERATION) as OperationName[]) {
   if (WITHOUT_RESOURCE.includes(operation)) continue
-  const start = (run: (cluster: SecuredCluster) => Promise<void>): Promise<void> =>
-    CASES[operation]?.inTransaction ? securedKafka(run) : secured(1, run)
+  const start = (run: (cluster: Cluster) => Promise<void>): Promise<void> =>
+    CASES[operation]?.inTransaction ? simulate(securedKafka(), run) : simulate(secured(1), run)
   test(`${operation} is allowed only with its grants`, () =>
     start((cluster) => {
       const found = CASES[operation] ?? assert.fail(`${operation} has no case in the matrix`)
-      const admin = cluster.connection(login('admin'))
+      const admin = connectionOf(cluster, login('admin'))
       const before = found.after && CASES[found.after]
       return checkOperation(
         cluster,
-        (credentials) => cluster.connection(credentials),
+        (credentials) => connectionOf(cluster, credentials),
         found,
         found.inTransaction
           ? () => beginTransaction(cluster, NAME, NAME)

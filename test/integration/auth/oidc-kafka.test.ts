@@ -16,9 +16,10 @@ import { hello } from '../../../src/wire/native/hello.ts'
 import { VERSION_MAX } from '../../../src/wire/native/operations.ts'
 import { limitsWith } from '../../support/broker/memory.ts'
 import { batchAt, poll, produceRequest } from '../../support/kafka/partition.ts'
+import { RawClient } from '../../support/kafka/raw-client.ts'
 import { RawTransaction } from '../../support/kafka/raw-transaction.ts'
-import { RawClient } from '../listeners/kafka/client.ts'
-import { ACL, connectKafka, errorIn, loggedIn, MECHANISM, singleBroker } from './kafka-support.ts'
+import { timed } from '../../support/simulate.ts'
+import { ACL, connectAnew, errorIn, loggedIn, MECHANISM, singleBroker } from './kafka-support.ts'
 import { APP, LIFETIME_MS, TOLERANCE_MS, withOidc } from './oidc-support.ts'
 
 const SESSION_MS = LIFETIME_MS + TOLERANCE_MS
@@ -39,16 +40,16 @@ const metadata = async (client: RawClient): Promise<number> =>
 
 test('a Kafka session lasts as long as its token, and can be renewed even after its end', () =>
   withOidc(async (oidc, cluster) => {
-    const client = await connectKafka(cluster, oidc.ports())
+    const client = await connectAnew(cluster, oidc.ports())
     const { sessionLifetimeMs } = await logIn(client, oidc.token({ groups: 'g'.repeat(20_000) }))
     assert.equal(Math.round(sessionLifetimeMs / 1000), LIFETIME_MS / 1000)
     for (const idleMs of [9000, 9000, SESSION_MS + 3000]) {
-      await cluster.pause(idleMs)
+      await cluster.sleep(idleMs)
       assert.equal((await logIn(client, oidc.token())).errorCode, 0)
       assert.equal(await metadata(client), 0)
     }
     assert.deepEqual(oidc.audited('session_ended'), [])
-    await cluster.pause(SESSION_MS)
+    await cluster.sleep(SESSION_MS)
     await assert.rejects(metadata(client), CLOSED)
     assert.equal(oidc.audited('session_ended').length, 1)
   }))
@@ -56,13 +57,13 @@ test('a Kafka session lasts as long as its token, and can be renewed even after 
 test('an expired session cannot end its transaction, but a new one of the same user can', () =>
   withOidc(async (oidc, cluster) => {
     const session = async () => {
-      const client = await connectKafka(cluster, oidc.ports())
+      const client = await connectAnew(cluster, oidc.ports())
       assert.equal((await logIn(client, oidc.token())).errorCode, 0)
       return singleBroker(cluster, client, 't')
     }
     const producer = await RawTransaction.start(await session(), 'x')
     assert.deepEqual([await producer.addPartition(), await producer.produce(9)], ['NONE', 'NONE'])
-    await cluster.pause(SESSION_MS + 1100)
+    await cluster.sleep(SESSION_MS + 1100)
     await assert.rejects(producer.end('abort', 3), CLOSED)
     const via = await session()
     assert.equal((await poll(via.leader, 0, { isolationLevel: 1 })).lastStableOffset, 0)
@@ -73,7 +74,7 @@ test('an expired session cannot end its transaction, but a new one of the same u
 
 test('a token within the clock tolerance gets a lifetime, because 0 would mean none', () =>
   withOidc(async (oidc, cluster) => {
-    const client = await connectKafka(cluster, oidc.ports())
+    const client = await connectAnew(cluster, oidc.ports())
     const { sessionLifetimeMs } = await logIn(
       client,
       oidc.token({ exp: cluster.world.clock.wall() }),
@@ -83,12 +84,12 @@ test('a token within the clock tolerance gets a lifetime, because 0 would mean n
 
 test('a long poll ends with its session, without an error', () =>
   withOidc(async (oidc, cluster) => {
-    const client = await connectKafka(cluster, oidc.ports())
+    const client = await connectAnew(cluster, oidc.ports())
     await logIn(client, oidc.token())
     const topics = [
       { topic: 't', partitions: [{ partition: 0, fetchOffset: 0, partitionMaxBytes: 1000 }] },
     ]
-    const tookMs = await cluster.timed(async () => {
+    const tookMs = await timed(cluster, async () => {
       assert.equal(
         errorIn(await client.call(FETCH, { maxWaitMs: 25_000, minBytes: 1, topics }, 11)),
         0,
@@ -99,11 +100,11 @@ test('a long poll ends with its session, without an error', () =>
 
 test('when a session ends between pipelined writes, exactly the stored ones are acknowledged', () =>
   withOidc(async (oidc, cluster) => {
-    await cluster.admin.admin().alterTopic('t', { retentionMs: -1 })
-    const client = await connectKafka(cluster, oidc.ports())
+    await cluster.admin.alterTopic('t', { retentionMs: -1 })
+    const client = await connectAnew(cluster, oidc.ports())
     const token = oidc.token()
-    const waitMs = SESSION_MS - 20 - (await cluster.timed(() => logIn(client, token)))
-    await cluster.pause(waitMs)
+    const waitMs = SESSION_MS - 20 - (await timed(cluster, () => logIn(client, token)))
+    await cluster.sleep(waitMs)
     const writes: Promise<boolean>[] = []
     for (let time = 1; time <= 200 && !client.isEnded; time++) {
       writes.push(
@@ -112,7 +113,7 @@ test('when a session ends between pipelined writes, exactly the stored ones are 
           () => false,
         ),
       )
-      await cluster.pause(0.2)
+      await cluster.sleep(0.2)
     }
     const acknowledged = (await Promise.all(writes)).filter(Boolean).length
     assert.ok(
@@ -129,12 +130,12 @@ test("the response to a Java client's renewal does not arrive together with an e
       ['librdkafka', false],
       ['', false],
     ] as const) {
-      const client = await (await connectKafka(cluster, oidc.ports())).identifyAs(software)
-      assert.ok((await cluster.timed(() => logIn(client, oidc.token()))) < 100)
+      const client = await (await connectAnew(cluster, oidc.ports())).identifyAs(software)
+      assert.ok((await timed(cluster, () => logIn(client, oidc.token()))) < 100)
       const earlier = metadata(client)
       const renewal = logIn(client, oidc.token())
       await earlier
-      assert.equal((await cluster.timed(() => renewal)) > 100, isPaused, software)
+      assert.equal((await timed(cluster, () => renewal)) > 100, isPaused, software)
     }
   }))
 
@@ -143,14 +144,14 @@ test('a re-authentication cannot change the user or the mechanism', () =>
     await cluster.access.createUser('oidc:other')
     const { token: local } = await cluster.access.createToken('admin')
     for (const next of [oidc.token({ sub: 'other' }), local]) {
-      const client = await connectKafka(cluster, oidc.ports())
+      const client = await connectAnew(cluster, oidc.ports())
       await logIn(client, oidc.token())
       const { errorCode, errorMessage } = await logIn(client, next)
       assert.equal(errorCode, KAFKA_ERROR.SASL_AUTHENTICATION_FAILED)
       assert.match(errorMessage ?? '', /cannot change the user/)
       await client.closed
     }
-    const client = await connectKafka(cluster, oidc.ports())
+    const client = await connectAnew(cluster, oidc.ports())
     await logIn(client, oidc.token())
     const { errorCode } = await client.call(SASL_HANDSHAKE, { mechanism: MECHANISM })
     assert.equal(errorCode, KAFKA_ERROR.ILLEGAL_SASL_STATE)
@@ -159,7 +160,7 @@ test('a re-authentication cannot change the user or the mechanism', () =>
 test('a bad JWT gets a final error, and a lack of keys a disconnect', () =>
   withOidc(async (oidc, cluster) => {
     const attempt = async (token: string, header?: string) =>
-      await logIn(await connectKafka(cluster, oidc.ports()), token, header)
+      await logIn(await connectAnew(cluster, oidc.ports()), token, header)
     assert.equal((await attempt(oidc.token({ exp: 0 }))).errorMessage, 'expired')
     assert.match((await attempt(oidc.token(), 'n,a=admin,')).errorMessage ?? '', /cannot act as/)
     assert.equal((await attempt(oidc.token(), 'n,a=app,')).errorCode, 0)
@@ -173,7 +174,7 @@ test('a bad JWT gets a final error, and a lack of keys a disconnect', () =>
 
 test('OAUTHBEARER is not offered to a remote client without TLS', () =>
   withOidc(async (_oidc, cluster) => {
-    const client = await connectKafka(cluster)
+    const client = await connectAnew(cluster)
     const { errorCode } = await client.call(SASL_HANDSHAKE, { mechanism: 'OAUTHBEARER' })
     assert.equal(errorCode, KAFKA_ERROR.UNSUPPORTED_SASL_MECHANISM)
   }))
@@ -186,7 +187,7 @@ test('an ACL creates an OIDC user before its first login', () =>
       errorIn(await (await loggedIn(cluster, 'admin')).call(CREATE_ACLS, { creations })),
       0,
     )
-    const client = await connectKafka(cluster, oidc.ports())
+    const client = await connectAnew(cluster, oidc.ports())
     await logIn(client, oidc.token({ sub }))
     assert.equal(await metadata(client), 0)
   }))
@@ -196,22 +197,22 @@ test("the cluster's own tokens log in while the broker has none of the issuer's 
     const { token } = await cluster.access.createToken('admin')
     oidc.issuerState = 'down'
     await oidc.start({ disk: undefined })
-    assert.equal((await logIn(await connectKafka(cluster, oidc.ports()), token)).errorCode, 0)
+    assert.equal((await logIn(await connectAnew(cluster, oidc.ports()), token)).errorCode, 0)
   }))
 
 test('a session is renewed while its address is throttled', () =>
   withOidc(async (oidc, cluster) => {
     const host = oidc.ports()
-    const client = await connectKafka(cluster, host)
+    const client = await connectAnew(cluster, host)
     await logIn(client, oidc.token())
     await oidc.throttle(host)
     assert.equal((await logIn(client, oidc.token())).errorCode, 0)
-    await assert.rejects(logIn(await connectKafka(cluster, host), oidc.token()), CLOSED)
+    await assert.rejects(logIn(await connectAnew(cluster, host), oidc.token()), CLOSED)
   }))
 
 test('a long frame before the login needs an OAUTHBEARER handshake', () =>
   withOidc(async (oidc, cluster) => {
-    const client = await connectKafka(cluster, oidc.ports())
+    const client = await connectAnew(cluster, oidc.ports())
     await client.call(SASL_HANDSHAKE, { mechanism: MECHANISM })
     await assert.rejects(
       client.call(SASL_AUTHENTICATE, { authBytes: new Uint8Array(9000) }),
@@ -226,7 +227,7 @@ test('unfinished long logins leave memory for other clients, and give way to fin
       const long = requestFrame(SASL_AUTHENTICATE, 1, { authBytes: new Uint8Array(30_000) })
       const greeting = { versionMin: 1, versionMax: VERSION_MAX, clientName: '', clusterId: '' }
       for (let i = 0; i < 10; i++) {
-        const kafka = await connectKafka(cluster, oidc.ports())
+        const kafka = await connectAnew(cluster, oidc.ports())
         await kafka.call(SASL_HANDSHAKE, { mechanism: 'OAUTHBEARER' })
         const native = new RawClient(
           await oidc.ports().streams.connect(cluster.broker().client, { timeoutMs: 1000 }),
@@ -234,18 +235,18 @@ test('unfinished long logins leave memory for other clients, and give way to fin
         await native.exchange(nativeFrame(hello, VERSION_MAX, 0, greeting))
         for (const { socket } of [kafka, native]) socket.write([long.slice(0, 100)])
       }
-      await cluster.pause(10)
+      await cluster.sleep(10)
       assert.ok(pools.received.bytes > 0 && pools.received.bytes <= pools.logins.bytesMax)
       assert.equal(await oidc.whoami(oidc.token(), 300), APP)
 
       const token = oidc.token({ groups: 'g'.repeat(20_000), exp: Number.MAX_VALUE })
-      const client = await connectKafka(cluster, oidc.ports())
+      const client = await connectAnew(cluster, oidc.ports())
       const [{ errorCode }] = await Promise.all([
         logIn(client, token),
         oidc.client(token).access().whoami(),
       ])
       assert.equal(errorCode, 0)
-      await cluster.pause(11_000)
+      await cluster.sleep(11_000)
       assert.equal(pools.logins.bytes, 0)
     },
     { memory: limitsWith({ logins: 256 * 1024 }) },

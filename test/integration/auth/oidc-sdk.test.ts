@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { inspect } from 'node:util'
 import { EMPTY, fromUtf8 } from '../../../src/base/bytes.ts'
 import { JWT_BYTES_MAX } from '../../../src/model/access/oidc.ts'
-import { outcomeOf, REQUIRED, topicGrant } from '../../support/access.ts'
+import { outcomeOf, topicGrant } from '../../support/access.ts'
 import { APP, LIFETIME_MS, REFRESH_MS, TOLERANCE_MS, withOidc } from './oidc-support.ts'
 
 const SESSION_MS = LIFETIME_MS + TOLERANCE_MS
@@ -15,7 +15,7 @@ test('a transaction and a group member continue through renewals, on the same co
     let calls = 0
     const client = oidc.client(async () => {
       calls++
-      await cluster.pause(300)
+      await cluster.sleep(300)
       return oidc.token()
     })
     const sent = Array.from({ length: 60 }, (_, i) => String(i))
@@ -31,13 +31,13 @@ test('a transaction and a group member continue through renewals, on the same co
     await client.producer({ transactionalId: 'x' }).transaction(async (transaction) => {
       for (const value of sent) {
         await transaction.send({ topic: 't', value })
-        await cluster.pause(500)
+        await cluster.sleep(500)
       }
     })
     await consuming
     assert.deepEqual(received, sent)
     await client.close()
-    await cluster.pause(1100)
+    await cluster.sleep(1100)
     const logins = oidc.audited('login')
     // One connection for records and one for the group, each renewed three times.
     assert.deepEqual([logins.length, logins.filter(({ renewal }) => renewal).length], [8, 6])
@@ -52,7 +52,7 @@ test('a transaction outlasts a session that expires inside it', () =>
     await client.producer({ transactionalId: 'x' }).transaction(async (transaction) => {
       await transaction.send({ topic: 't', value: 'before' })
       isFailing = true
-      await cluster.pause(SESSION_MS + 1100)
+      await cluster.sleep(SESSION_MS + 1100)
       assert.equal(oidc.audited('session_ended').length, 1)
       cluster.world.clock.after(2000, () => {
         isFailing = false
@@ -68,8 +68,8 @@ test('a transaction outlasts a session that expires inside it', () =>
 test('a client logs in to the new leader after a split and a fail-over, while the issuer is down', () =>
   withOidc(async (oidc, cluster) => {
     for (const index of [1, 2, 3]) await oidc.start({}, {}, index)
-    await cluster.pause(20_000)
-    const admin = cluster.admin.admin()
+    await cluster.sleep(20_000)
+    const admin = cluster.admin
     await admin.createTopic('r', { policy: { partitions: 2, replicationFactor: 3 } })
     await cluster.access.grant(APP, [topicGrant('produce', 'r')])
     const producer = oidc.client(() => oidc.token()).producer()
@@ -79,8 +79,8 @@ test('a client logs in to the new leader after a split and a fail-over, while th
     const [child] = await admin.splitRange('r', 0)
     const { ranges } = await admin.describeTopic('r')
     const leader = ranges.find(({ range }) => range === child?.range)?.segments[0]?.replicas[0]
-    cluster.kill(cluster.brokers.findIndex(({ nodeId }) => nodeId === leader))
-    await cluster.pause(SESSION_MS)
+    cluster.kill(cluster.indexOf(leader))
+    await cluster.sleep(SESSION_MS)
     assert.equal((await producer.send(record)).offset, 1)
   }))
 
@@ -96,7 +96,7 @@ test('a session ends with its token, and the client continues once the callback 
     const first = client.consumer({ topic: 't', from: 'earliest' })[Symbol.asyncIterator]().next()
     await client.access().whoami()
     isFailing = true
-    await cluster.pause(SESSION_MS + 1100)
+    await cluster.sleep(SESSION_MS + 1100)
     assert.equal(oidc.audited('session_ended').length, 1)
     await assert.rejects(client.access({ timeoutMs: 3000 }).whoami(), {
       message: /the token callback failed: refused eyJ\.\.\.$/,
@@ -104,7 +104,7 @@ test('a session ends with its token, and the client continues once the callback 
     })
     assert.ok(calls <= 10, `${calls} calls`)
     const sending = client.producer().send({ topic: 't', value: 'after' })
-    await cluster.pause(2000)
+    await cluster.sleep(2000)
     isFailing = false
     await sending
     assert.equal((await first).value?.offset, 0)
@@ -118,10 +118,10 @@ test('a failed renewal keeps the session, and cannot change its user', () =>
     const subjects = ['app', 'other']
     const client = oidc.client(() => oidc.token({ sub: subjects.shift() ?? 'app' }))
     await client.access().whoami()
-    await cluster.pause(9000)
+    await cluster.sleep(9000)
     assert.ok(cluster.logs.some(({ message }) => message.includes('cannot change the user')))
     assert.equal((await client.access().whoami()).user, APP)
-    await cluster.pause(SESSION_MS - 5000)
+    await cluster.sleep(SESSION_MS - 5000)
     assert.deepEqual(
       oidc.audited('login').map(({ renewal }) => renewal),
       [undefined, true],
@@ -133,7 +133,7 @@ test('a fixed JWT fails for good once it has expired', () =>
   withOidc(async (oidc, cluster) => {
     const client = oidc.client(oidc.token())
     await client.access().whoami()
-    await cluster.pause(SESSION_MS)
+    await cluster.sleep(SESSION_MS)
     await assert.rejects(client.access().whoami(), { message: 'expired', retriable: false })
   }))
 
@@ -146,7 +146,7 @@ test('a callback that hangs is called again, and a slow one is not wasted', () =
     )
     let calls = 0
     assert.equal(await oidc.whoami(() => (calls++ === 0 ? never : oidc.token()), 8000), APP)
-    const slow = (): Promise<string> => cluster.pause(7000).then(() => oidc.token())
+    const slow = (): Promise<string> => cluster.sleep(7000).then(() => oidc.token())
     assert.equal(await oidc.whoami(slow, 20_000), APP)
     await assert.rejects(
       oidc.whoami(() => undefined as never),
@@ -163,13 +163,13 @@ test("the callback may return the cluster's own tokens", () =>
     const { id } = current
     current = await cluster.access.createToken('local')
     await cluster.access.revokeToken('local', id)
-    await cluster.pause(1100)
+    await cluster.sleep(1100)
     assert.equal((await client.access().whoami()).user, 'local')
   }))
 
 test('the SDK does not send a JWT over an unencrypted connection', () =>
   withOidc(async (oidc, cluster) => {
-    const client = oidc.client(oidc.token(), cluster.ports())
+    const client = oidc.client(oidc.token(), cluster.clientPorts())
     await assert.rejects(client.access().whoami(), /a JWT is sent only over TLS or to loopback/)
     assert.ok(!cluster.logs.some(({ fields }) => fields?.['audit'] === 'login_failed'))
   }))
@@ -179,7 +179,7 @@ test('a long JWT logs in, but only where OIDC is configured', () =>
     const long = oidc.token({ groups: 'g'.repeat(0.74 * JWT_BYTES_MAX) })
     assert.equal(await oidc.whoami(long), APP)
     await assert.rejects(oidc.whoami(long + 'a'.repeat(1000)), /exceeds 32768 bytes/)
-    await cluster.start(0, REQUIRED, { metadataShards: 1 })
+    await cluster.start(0, { settings: { metadataShards: 1 } })
     await assert.rejects(oidc.whoami(long), /accepts no JWT/)
     await assert.rejects(oidc.whoami(oidc.token()), /oidc_issuer is not set/)
   }))
@@ -204,7 +204,7 @@ test('all clients with a callback recover promptly after their key is withdrawn'
     }
     await callAll()
     oidc.keys = ['second']
-    await cluster.pause(REFRESH_MS + 1100)
+    await cluster.sleep(REFRESH_MS + 1100)
     assert.equal(oidc.audited('session_ended').length, clients.length)
     await callAll()
   }))
@@ -214,7 +214,7 @@ test('a token that a broker could not verify is used again while the callback fa
     oidc.issuerState = 'down'
     const tokens = [oidc.token({ exp: Number.MAX_VALUE }, 'second')]
     const waiting = oidc.whoami(() => tokens.pop() ?? Promise.reject(new Error('down')), 40_000)
-    await cluster.pause(1500)
+    await cluster.sleep(1500)
     oidc.keys = ['second']
     oidc.issuerState = 'up'
     assert.equal(await waiting, APP)
@@ -227,7 +227,7 @@ test('a throttled client keeps its token', () =>
     let calls = 0
     const client = oidc.client(() => oidc.token({ jti: calls++ }), host)
     assert.equal(await outcomeOf(client.access().whoami()), 'LOGIN_THROTTLED')
-    await cluster.pause(2000)
+    await cluster.sleep(2000)
     await client.access().whoami()
     assert.equal(calls, 1)
   }))
@@ -238,7 +238,7 @@ test('requests continue while a renewal waits for the issuer', () =>
     const client = oidc.client(() => oidc.token({}, calls++ === 0 ? 'first' : 'second'))
     await client.access().whoami()
     oidc.issuerState = 'hung'
-    await cluster.pause(0.9 * LIFETIME_MS)
+    await cluster.sleep(0.9 * LIFETIME_MS)
     assert.equal(calls, 2)
     assert.equal((await client.access({ timeoutMs: 500 }).whoami()).user, APP)
   }))

@@ -7,11 +7,11 @@ import type { ClientOptions } from '../../../src/client/api.ts'
 import { EastGuardClient } from '../../../src/client/client.ts'
 import type { ClientPorts } from '../../../src/client/ports.ts'
 import type { KeySet, KeySource } from '../../../src/ports/oidc.ts'
-import type { ServerSettings } from '../../../src/server/types.ts'
-import { brokerHost } from '../../../src/sim/settings.ts'
+import type { Cluster, Settings } from '../../../src/sim/cluster.ts'
 import { groupGrant, hashes, outcomeOf, REQUIRED, topicGrant } from '../../support/access.ts'
-import { HttpClient, WITH_HTTP } from '../listeners/http/client.ts'
-import { type SecuredCluster, secured } from './support.ts'
+import { kafkaListener, secured, WITH_HTTP } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { HttpClient } from '../listeners/http/client.ts'
 
 export const LIFETIME_MS = 10_000
 export const TOLERANCE_MS = 2000
@@ -36,7 +36,7 @@ export function parse(text: string): KeySet {
 }
 
 export class OidcCluster {
-  readonly cluster: SecuredCluster
+  readonly cluster: Cluster
   /** The issuer signs with the first. */
   keys: string[] = ['first']
   issuerState: 'up' | 'down' | 'hung' = 'up'
@@ -44,7 +44,7 @@ export class OidcCluster {
   private readonly disk: OidcOptions['disk']
   private hosts = 0
 
-  constructor(cluster: SecuredCluster) {
+  constructor(cluster: Cluster) {
     this.cluster = cluster
     this.disk = cluster.world.process('keys', cluster.world.disk({ latencyMs: 1 })).disk
   }
@@ -52,7 +52,7 @@ export class OidcCluster {
   /** Starts or restarts a broker. */
   start(
     options: Partial<OidcOptions> = {},
-    settings: Partial<ServerSettings> = {},
+    settings: Settings = {},
     index: number = 0,
   ): Promise<void> {
     const source: KeySource = {
@@ -60,7 +60,7 @@ export class OidcCluster {
       parse,
       fetch: async () => {
         this.fetches++
-        await this.cluster.pause(this.issuerState === 'hung' ? 5000 : 10)
+        await this.cluster.sleep(this.issuerState === 'hung' ? 5000 : 10)
         if (this.issuerState !== 'up') throw new Error('the issuer is down')
         return JSON.stringify({ keys: this.keys })
       },
@@ -75,13 +75,7 @@ export class OidcCluster {
       disk: this.disk,
       ...options,
     }
-    const kafka = {
-      port: 9092,
-      advertiseHost: brokerHost(index),
-      advertisePort: 0,
-      requestBytesMax: 2 ** 20,
-      autoCreateTopics: false,
-    }
+    const kafka = kafkaListener(index, { requestBytesMax: 2 ** 20 })
     const all = {
       ...WITH_HTTP,
       defaultReplicationFactor: 1,
@@ -90,7 +84,7 @@ export class OidcCluster {
       helloTimeoutMs: 10_000,
       ...settings,
     }
-    return this.cluster.start(index, { ...REQUIRED, oidc }, all)
+    return this.cluster.start(index, { auth: { ...REQUIRED, oidc }, settings: all })
   }
 
   /** Its `exp` is in milliseconds. */
@@ -102,7 +96,9 @@ export class OidcCluster {
   /** A new host. The simulated network has no TLS, so it is on loopback and claims to use TLS. */
   ports(): ClientPorts {
     const { world, logs } = this.cluster
-    const { ports } = world.process(`127.0.0.${++this.hosts}`, undefined, (line) => logs.push(line))
+    const { ports } = world.process(`127.0.0.${++this.hosts}`, undefined, (line) =>
+      logs.push({ broker: -1, ...line }),
+    )
     const streams: ClientPorts['streams'] = {
       listen: (...args) => ports.streams.listen(...args),
       connect: async (...args) => Object.assign(await ports.streams.connect(...args), { tls: {} }),
@@ -154,13 +150,13 @@ export class OidcCluster {
 
 /** The user `APP` may use the topic `t` and the group `g`. */
 export function withOidc(
-  run: (oidc: OidcCluster, cluster: SecuredCluster) => Promise<void>,
-  settings: Partial<ServerSettings> = {},
+  run: (oidc: OidcCluster, cluster: Cluster) => Promise<void>,
+  settings: Settings = {},
 ): Promise<void> {
-  return secured(0, async (cluster) => {
+  return simulate(secured(0), async (cluster) => {
     const oidc = new OidcCluster(cluster)
     await oidc.start({}, settings)
-    await cluster.admin.admin().createTopic('t', { policy: { partitions: 1 } })
+    await cluster.admin.createTopic('t', { policy: { partitions: 1 } })
     await cluster.access.createUser(APP)
     await cluster.access.grant(APP, [
       topicGrant('produce', 't'),
@@ -169,7 +165,7 @@ export function withOidc(
       { operation: 'produce', resource: 'transactional-id', name: 'x' },
     ])
     // Until the first keys have been fetched and saved.
-    await cluster.pause(100)
+    await cluster.sleep(100)
     await run(oidc, cluster)
   })
 }

@@ -5,13 +5,15 @@ import { test } from 'node:test'
 import { JwtVerifier } from '../../../src/broker/auth/oidc/jwt-verifier.ts'
 import type { OidcOptions } from '../../../src/broker/auth/options.ts'
 import type { KeySource } from '../../../src/ports/oidc.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { secured } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
 import { OidcCluster, parse, REFRESH_MS } from './oidc-support.ts'
-import { type SecuredCluster, secured } from './support.ts'
 
 const KEYS = '{"keys":["first"]}'
 const never = (): Promise<never> => new Promise(() => {})
 
-function start(cluster: SecuredCluster, source: Partial<KeySource>, disk?: OidcOptions['disk']) {
+function start(cluster: Cluster, source: Partial<KeySource>, disk?: OidcOptions['disk']) {
   const verifier = new JwtVerifier(
     {
       issuer: 'https://issuer.test',
@@ -32,7 +34,7 @@ function start(cluster: SecuredCluster, source: Partial<KeySource>, disk?: OidcO
 }
 
 test('signatures are checked two at a time, and once if the keys have not changed', () =>
-  secured(0, async (cluster) => {
+  simulate(secured(0), async (cluster) => {
     const checks = { total: 0, running: 0, most: 0 }
     const { verify } = start(cluster, {
       parse: (text) => ({
@@ -40,13 +42,13 @@ test('signatures are checked two at a time, and once if the keys have not change
         async verify(...args) {
           checks.total++
           checks.most = Math.max(checks.most, ++checks.running)
-          await cluster.pause(1)
+          await cluster.sleep(1)
           checks.running--
           return await parse(text).verify(...args)
         },
       }),
     })
-    await cluster.pause(100)
+    await cluster.sleep(100)
     const outcomes = await Promise.all(Array.from({ length: 50 }, () => verify('other')))
     assert.deepEqual(checks, { total: 50, running: 0, most: 2 })
     const last = outcomes.at(-1)
@@ -55,14 +57,14 @@ test('signatures are checked two at a time, and once if the keys have not change
   }))
 
 test('tokens that wait for a hung issuer do not hold up those of known keys', () =>
-  secured(0, async (cluster) => {
+  simulate(secured(0), async (cluster) => {
     let fetches = 0
     const { verify } = start(cluster, {
       fetch: async () => (fetches++ === 0 ? KEYS : await never()),
     })
     const waiting: ReturnType<typeof verify>[] = []
     for (let round = 0; round < 3; round++) {
-      await cluster.pause(10)
+      await cluster.sleep(10)
       waiting.push(...Array.from({ length: 500 }, () => verify('other')))
     }
     assert.ok('user' in (await verify('first')))
@@ -70,21 +72,21 @@ test('tokens that wait for a hung issuer do not hold up those of known keys', ()
   }))
 
 test('a read that hangs fails the refresh, and is not repeated until it returns', () =>
-  secured(0, async (cluster) => {
+  simulate(secured(0), async (cluster) => {
     let fetches = 0
     const fetch = async (): Promise<string> => {
-      if (++fetches === 2) await cluster.pause(100_000)
+      if (++fetches === 2) await cluster.sleep(100_000)
       return KEYS
     }
     const { keys } = start(cluster, { fetch })
-    await cluster.pause(100_000)
+    await cluster.sleep(100_000)
     assert.deepEqual([keys.isFailing, fetches], [true, 2])
-    await cluster.pause(3 * REFRESH_MS)
+    await cluster.sleep(3 * REFRESH_MS)
     assert.equal(keys.isFailing, false)
   }))
 
 test('a saved copy that hangs stops neither refreshes nor logins', () =>
-  secured(0, async (cluster) => {
+  simulate(secured(0), async (cluster) => {
     for (const hangsOn of ['read', 'create-new']) {
       const { disk: real } = cluster.world.process(hangsOn, cluster.world.disk({ latencyMs: 1 }))
       const open: typeof real.open = (path, options) =>
@@ -93,7 +95,7 @@ test('a saved copy that hangs stops neither refreshes nor logins', () =>
       const { verify } = start(cluster, { fetch: async () => text }, { open } as typeof real)
       assert.ok('user' in (await verify('first')))
       text = '{"keys":["second"]}'
-      await cluster.pause(REFRESH_MS + 100)
+      await cluster.sleep(REFRESH_MS + 100)
       assert.deepEqual(await verify('first'), { fault: 'unknown key' })
     }
   }))

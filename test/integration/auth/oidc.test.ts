@@ -7,9 +7,12 @@ import { AuditLog } from '../../../src/broker/auth/audit.ts'
 import { loginApi } from '../../../src/broker/auth/login.ts'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { NO_QUOTA } from '../../../src/model/access/types.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { simWorld } from '../../../src/sim/world.ts'
 import { outcomeOf, PASSWORD, REQUIRED } from '../../support/access.ts'
 import { MemoryMetadata } from '../../support/broker/harness.ts'
+import { secured } from '../../support/setups.ts'
+import { simulate, timed } from '../../support/simulate.ts'
 import { HttpClient } from '../listeners/http/client.ts'
 import {
   APP,
@@ -19,11 +22,10 @@ import {
   TOLERANCE_MS,
   withOidc,
 } from './oidc-support.ts'
-import { type SecuredCluster, secured } from './support.ts'
 
 const FAILING = 'eastguard_oidc_refresh_failing'
 
-function http(cluster: SecuredCluster, token: string, tls: object | null = {}): HttpClient {
+function http(cluster: Cluster, token: string, tls: object | null = {}): HttpClient {
   const headers = { authorization: `Bearer ${token}` }
   return new HttpClient(cluster, { headers, ...(tls !== null && { tls }) })
 }
@@ -91,7 +93,7 @@ test('a certificate or the configuration cannot name an OIDC user', async () => 
 })
 
 test('OIDC users wait for feature level 3', () =>
-  secured(0, async (cluster) => {
+  simulate(secured(0), async (cluster) => {
     await new OidcCluster(cluster).start({}, { capabilities: { ...CAPABILITIES, featureLevel: 2 } })
     await assert.rejects(cluster.access.createUser(APP), /an OIDC user needs feature level 3/)
   }))
@@ -103,7 +105,7 @@ test('deleting an OIDC user revokes its tokens, and its connection quota applies
     await app.access().whoami()
     assert.equal(await outcomeOf(oidc.whoami(oidc.token())), 'CONNECTION_QUOTA')
     await cluster.access.deleteUser(APP)
-    await cluster.pause(1100)
+    await cluster.sleep(1100)
     assert.equal(oidc.audited('session_ended').length, 1)
     await assert.rejects(app.access().whoami(), /does not exist/)
   }))
@@ -116,7 +118,7 @@ test('a new key works at once, and a removed key stops working and ends its sess
     assert.equal(await oidc.whoami(oidc.token()), APP)
     assert.equal(await oidc.whoami(old), APP)
     oidc.keys = ['second']
-    await cluster.pause(REFRESH_MS + 1100)
+    await cluster.sleep(REFRESH_MS + 1100)
     assert.equal(oidc.audited('session_ended').length, 1)
     await assert.rejects(oidc.whoami(old), {
       code: 'AUTHENTICATION_FAILED',
@@ -128,7 +130,7 @@ test('a new key works at once, and a removed key stops working and ends its sess
 test('an empty key set is a failed refresh, which keeps the keys and their saved copy', () =>
   withOidc(async (oidc, cluster) => {
     oidc.keys = []
-    await cluster.pause(REFRESH_MS + 100)
+    await cluster.sleep(REFRESH_MS + 100)
     assert.equal(await oidc.metric(FAILING), 1)
     assert.equal(await oidc.whoami(oidc.token({}, 'first')), APP)
     await oidc.start()
@@ -154,7 +156,7 @@ test('known keys work while the issuer is down, also after a restart', () =>
   withOidc(async (oidc, cluster) => {
     assert.equal(await oidc.metric(FAILING), 0)
     oidc.issuerState = 'down'
-    await cluster.pause(REFRESH_MS + 5000)
+    await cluster.sleep(REFRESH_MS + 5000)
     assert.equal(await oidc.metric(FAILING), 1)
     assert.equal(cluster.logs.filter(({ message }) => /cannot refresh/.test(message)).length, 1)
     assert.equal(await oidc.whoami(oidc.token()), APP)
@@ -164,7 +166,7 @@ test('known keys work while the issuer is down, also after a restart', () =>
     const reply = await http(cluster, oidc.token({}, 'second')).send('GET /v1/whoami')
     assert.deepEqual([reply.status, reply.body.error?.retriable], [503, true])
     oidc.issuerState = 'up'
-    await cluster.pause(15_000)
+    await cluster.sleep(15_000)
     assert.equal(await oidc.metric(FAILING), 0)
   }))
 
@@ -174,7 +176,7 @@ test("a broker ignores another issuer's saved keys, and clients wait until it ha
     await oidc.start({ issuer: 'https://other.test' })
     await assert.rejects(oidc.whoami(oidc.token(), 1000), { code: 'NOT_READY', retriable: true })
     const waiting = oidc.whoami(() => oidc.token(), 40_000)
-    await cluster.pause(LIFETIME_MS + TOLERANCE_MS)
+    await cluster.sleep(LIFETIME_MS + TOLERANCE_MS)
     oidc.issuerState = 'up'
     assert.equal(await waiting, APP)
   }))
@@ -194,7 +196,7 @@ test('HTTP takes a JWT only over TLS or loopback, ends a tail with it, and never
     const plain = await http(cluster, token, null).send('GET /v1/whoami')
     assert.match(plain.body.error?.message ?? '', /only over TLS or from loopback/)
     const { body } = await http(cluster, token).open('GET /v1/topics/t/tail')
-    const tookMs = await cluster.timed(async () => {
+    const tookMs = await timed(cluster, async () => {
       for await (const _ of body as AsyncIterable<unknown>) continue
     })
     assert.equal(Math.floor((tookMs + 500 - LIFETIME_MS - TOLERANCE_MS) / 2000), 0)
@@ -226,6 +228,6 @@ test('tokens that cannot be verified meet a retriable limit for their host', () 
     assert.match(messages[100] ?? '', /no known key verifies/)
     assert.ok(messages.filter((each) => each.startsWith('too many tokens from')).length > 15)
     assert.equal(await oidc.whoami(oidc.token()), APP)
-    await cluster.pause(600)
+    await cluster.sleep(600)
     await http(cluster, oidc.token()).ok('GET /v1/whoami')
   }))

@@ -10,10 +10,10 @@ import {
   parseClientFirst,
   serverChallenge,
 } from '../../../src/model/access/scram.ts'
+import { simWorld } from '../../../src/sim/world.ts'
 import { authenticate } from '../../../src/wire/native/access.ts'
 import { readRequest, responseFrame } from '../../../src/wire/native/header.ts'
-import { login } from '../../support/access.ts'
-import { SecuredCluster } from './support.ts'
+import { hashes, login } from '../../support/access.ts'
 
 // RFC 7677, section 3.
 const SERVER_NONCE = '%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0'
@@ -82,7 +82,8 @@ test('the SCRAM client rejects a weak, costly or unrelated challenge', async () 
 })
 
 test('the SCRAM client rejects a broker that does not know the verifier', async () => {
-  const logIn = loginOf(new SecuredCluster().ports(), login('user')) ?? assert.fail()
+  const logIn =
+    loginOf({ ...simWorld(1).process('client').ports, hashes }, login('user')) ?? assert.fail()
   const send: LoginChannel['send'] = (frame, respond) => {
     const sent = parseClientFirst(
       Buffer.from(readRequest(authenticate, frame.subarray(4)).message).toString(),

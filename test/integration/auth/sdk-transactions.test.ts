@@ -2,18 +2,19 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LEVEL_1, topicGrant } from '../../support/access.ts'
-import { secured } from './support.ts'
+import { addUser, topicGrant } from '../../support/access.ts'
+import { atLevel, secured, unsecured } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
 import { idGrant } from './transaction-support.ts'
 
 const RECORD = { topic: 't', value: 'v' }
 const DENIED = { code: 'NOT_AUTHORIZED' }
 
 test('every step of a transaction needs the grant on its id, and its writes those on their topics', () =>
-  secured(1, async (cluster) => {
-    const admin = cluster.admin.admin()
+  simulate(secured(1), async (cluster) => {
+    const admin = cluster.admin
     for (const name of ['t', 'other']) await admin.createTopic(name, { policy: { partitions: 1 } })
-    const app = await cluster.user('app', topicGrant('produce', 't'))
+    const app = await addUser(cluster, 'app', topicGrant('produce', 't'))
     const producer = app.producer({ transactionalId: 'id' })
     await assert.rejects(
       producer.transaction(() => {}),
@@ -36,9 +37,8 @@ test('every step of a transaction needs the grant on its id, and its writes thos
   }))
 
 test('below feature level 2, a transaction is refused before its function runs', () =>
-  secured(0, async (cluster) => {
-    await cluster.start(0, undefined, LEVEL_1)
-    const producer = cluster.client().producer({ transactionalId: 'id' })
+  simulate(unsecured(1, atLevel(1)), async (cluster) => {
+    const producer = cluster.connect().producer({ transactionalId: 'id' })
     await assert.rejects(
       producer.transaction(() => assert.fail()),
       { code: 'UNSUPPORTED_VERSION' },

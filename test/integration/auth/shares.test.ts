@@ -5,18 +5,20 @@ import { test } from 'node:test'
 import type { BrokerConnection } from '../../../src/client/network/connection.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import { groupPartition } from '../../../src/model/topic/system-topics.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { groupPublish, resetOffsets } from '../../../src/wire/native/groups.ts'
 import {
+  addUser,
+  connectionOf,
   groupGrant,
-  LEVEL_1,
   login,
   outcomeOf,
-  REQUIRED,
   topicGrant,
 } from '../../support/access.ts'
+import { atLevel, secured, unsecured } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
 import { joinGroup, loggedIn, securedKafka } from './kafka-support.ts'
-import { type SecuredCluster, secured } from './support.ts'
 
 const PARTITIONS = 64
 /** Group names that share one partition of the system topics. */
@@ -25,10 +27,10 @@ const NAMES = Array.from({ length: 4000 }, (_, i) => `g${i}`).filter(
 )
 const OTHER = NAMES.pop() as string
 
-async function setUp(c: SecuredCluster): Promise<TopicId> {
+async function setUp(c: Cluster): Promise<TopicId> {
   for (const name of ['greedy', 'modest'])
-    await c.user(name, topicGrant('consume', '*'), groupGrant('consume', '*'))
-  return (await c.admin.admin().createTopic('t', { policy: { partitions: PARTITIONS } })).topicId
+    await addUser(c, name, topicGrant('consume', '*'), groupGrant('consume', '*'))
+  return (await c.admin.createTopic('t', { policy: { partitions: PARTITIONS } })).topicId
 }
 
 /** Stores a little over 256 KiB. */
@@ -58,49 +60,48 @@ function fillOffsets(connection: BrokerConnection, topicId: TopicId): Promise<nu
 }
 
 test("a user's offsets stop at its share, also after fail-overs and restarts", () =>
-  secured(3, async (c) => {
+  simulate(secured(3), async (c) => {
     const topicId = await setUp(c)
-    const count = await fillOffsets(c.connection(login('greedy')), topicId)
+    const count = await fillOffsets(connectionOf(c, login('greedy')), topicId)
     assert.equal(count, 11, 'half of 6 MiB')
     const next = NAMES[count] as string
     for (const index of [0, 1, 2]) {
-      await c.start(index, REQUIRED)
-      await c.pause(5000)
-      const greedy = c.connection(login('greedy'), index)
+      await c.start(index)
+      await c.sleep(5000)
+      const greedy = connectionOf(c, login('greedy'), index)
       await assert.rejects(store(greedy, topicId, next), /the groups of user 'greedy' need/)
       await store(greedy, topicId, NAMES[0] as string)
     }
-    await store(c.connection(login('modest')), topicId, OTHER)
-    for (const group of NAMES.slice(0, 2)) await c.admin.admin().deleteGroup(group)
-    await store(c.connection(login('greedy')), topicId, next)
+    await store(connectionOf(c, login('modest')), topicId, OTHER)
+    for (const group of NAMES.slice(0, 2)) await c.admin.deleteGroup(group)
+    await store(connectionOf(c, login('greedy')), topicId, next)
   }))
 
 test('without authentication, only the size of the partition limits the offsets', () =>
-  secured(0, async (c) => {
-    await c.start(0, undefined)
+  simulate(unsecured(1), async (c) => {
     const { topicId } = await c
-      .client()
+      .connect()
       .admin()
       .createTopic('t', { policy: { partitions: PARTITIONS } })
-    assert.equal(await fillOffsets(c.connection(), topicId), 23)
+    assert.equal(await fillOffsets(connectionOf(c), topicId), 23)
   }))
 
 test('shares wait for feature level 2, and groups from before keep committing', () =>
-  secured(0, async (c) => {
-    await c.start(0, REQUIRED, LEVEL_1)
+  simulate(secured(0), async (c) => {
+    await c.start(0, { settings: atLevel(1) })
     const topicId = await setUp(c)
-    assert.equal(await fillOffsets(c.connection(login('greedy')), topicId), 23)
-    await c.start(0, REQUIRED)
-    await c.pause(5000)
-    const greedy = c.connection(login('greedy'))
+    assert.equal(await fillOffsets(connectionOf(c, login('greedy')), topicId), 23)
+    await c.start(0)
+    await c.sleep(5000)
+    const greedy = connectionOf(c, login('greedy'))
     assert.equal(await fillOffsets(greedy, topicId), 23)
-    for (const group of NAMES.slice(0, 4)) await c.admin.admin().deleteGroup(group)
+    for (const group of NAMES.slice(0, 4)) await c.admin.deleteGroup(group)
     await assert.rejects(store(greedy, topicId, OTHER), /share/)
-    await store(c.connection(login('modest')), topicId, OTHER)
+    await store(connectionOf(c, login('modest')), topicId, OTHER)
   }))
 
 test('the members of Kafka groups count towards the share', () =>
-  securedKafka(async (c) => {
+  simulate(securedKafka(), async (c) => {
     await setUp(c)
     const join = async (user: string, group: string): Promise<string> => {
       const code = await joinGroup(await loggedIn(c, user), group, new Uint8Array(256 * 1024))
@@ -112,7 +113,7 @@ test('the members of Kafka groups count towards the share', () =>
   }))
 
 test('the members of native groups have a share of the assignments topic, also after a restart', () =>
-  secured(1, async (c) => {
+  simulate(secured(1), async (c) => {
     const topicId = await setUp(c)
     const topics = Array.from({ length: 1000 }, (_, i) => ({
       name: `${i}`.padEnd(240, 't'),
@@ -123,12 +124,14 @@ test('the members of native groups have a share of the assignments topic, also a
     const message = { kind: 'join', profile, topics, rejoin: false } as const
     const join = (user: string, group: string): Promise<string> =>
       outcomeOf(
-        c
-          .connection(login(user))
-          .request(groupPublish, { group, version: -1, previousHeartbeat: -1, message }, 20_000),
+        connectionOf(c, login(user)).request(
+          groupPublish,
+          { group, version: -1, previousHeartbeat: -1, message },
+          20_000,
+        ),
       )
     const count = await fill((group) => join('greedy', group), 'GROUP_FULL')
-    await c.start(0, REQUIRED)
+    await c.start(0)
     assert.equal(await join('greedy', NAMES[count] as string), 'GROUP_FULL')
     assert.equal(await join('modest', OTHER), 'ok')
   }))

@@ -5,18 +5,20 @@ import { test } from 'node:test'
 import type { ApiList } from '../../../src/model/http-api.ts'
 import { groupPartition } from '../../../src/model/topic/system-topics.ts'
 import { listTransactions } from '../../../src/wire/native/transactions.ts'
-import { login, outcomeOf } from '../../support/access.ts'
-import { HttpClient, WITH_HTTP } from '../listeners/http/client.ts'
+import { addUser, connectionOf, login, outcomeOf } from '../../support/access.ts'
+import { WITH_HTTP } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { HttpClient } from '../listeners/http/client.ts'
 import { securedKafka } from './kafka-support.ts'
 import { beginTransaction, idGrant } from './transaction-support.ts'
 
 test('the SDK lists the ids of all log partitions that the caller may describe, sorted', () =>
-  securedKafka(async (cluster) => {
+  simulate(securedKafka(), async (cluster) => {
     const names = Array.from({ length: 200 }, (_, i) => `pay-${i}`)
     const ids = [0, 7, 15].map((at) => names.findLast((id) => groupPartition(id) === at) ?? '')
-    await cluster.admin.admin().createTopic('t')
+    await cluster.admin.createTopic('t')
     for (const id of [...ids, 'other']) await beginTransaction(cluster, id, 't')
-    const app = await cluster.user('app', idGrant('describe', 'pay-*'))
+    const app = await addUser(cluster, 'app', idGrant('describe', 'pay-*'))
     const listed = await app.admin().listTransactions()
     assert.deepEqual(
       listed.map(({ transactionalId }) => transactionalId),
@@ -25,8 +27,8 @@ test('the SDK lists the ids of all log partitions that the caller may describe, 
   }))
 
 test('LIST_TRANSACTIONS refuses a partition that the log does not have', () =>
-  securedKafka(async (cluster) => {
-    const connection = cluster.connection(login('admin'))
+  simulate(securedKafka(), async (cluster) => {
+    const connection = connectionOf(cluster, login('admin'))
     const outcomes = [15, 16, 2 ** 32 - 1].map((logPartition) =>
       outcomeOf(connection.request(listTransactions, { logPartition, all: true }, 5000)),
     )
@@ -34,13 +36,14 @@ test('LIST_TRANSACTIONS refuses a partition that the log does not have', () =>
   }))
 
 test('the HTTP API lists open transactions oldest first, with search and pages', () =>
-  securedKafka(
+  simulate(
+    securedKafka('required', { ...WITH_HTTP, defaultReplicationFactor: 1 }),
     async (cluster) => {
-      const admin = cluster.admin.admin()
+      const admin = cluster.admin
       await admin.createTopic('t')
       for (const id of ['pay-b', 'other', 'pay-a', 'pay-ended']) {
         await beginTransaction(cluster, id, 't')
-        await cluster.pause(2000)
+        await cluster.sleep(2000)
       }
       await admin.abortTransaction('pay-ended')
       const { token } = await cluster.access.createToken('admin')
@@ -62,6 +65,4 @@ test('the HTTP API lists open transactions oldest first, with search and pages',
       const page = await list('?search=pay&skip=1')
       assert.deepEqual([page.total, page.items.map((each) => each.transactionalId)], [2, ['pay-a']])
     },
-    'required',
-    { ...WITH_HTTP, defaultReplicationFactor: 1 },
   ))

@@ -2,11 +2,11 @@
 
 import assert from 'node:assert/strict'
 import type { GrantSpec } from '../../../src/client/admin/access-api.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { ADD_PARTITIONS_TO_TXN } from '../../../src/wire/kafka/messages/add-partitions-to-txn.ts'
 import { INIT_PRODUCER_ID } from '../../../src/wire/kafka/messages/init-producer-id.ts'
 import { topicGrant } from '../../support/access.ts'
 import { errorIn, loggedIn } from './kafka-support.ts'
-import { type SecuredCluster } from './support.ts'
 
 export function idGrant(operation: GrantSpec['operation'], name: string): GrantSpec {
   return { ...topicGrant(operation, name), resource: 'transactional-id' }
@@ -14,7 +14,7 @@ export function idGrant(operation: GrantSpec['operation'], name: string): GrantS
 
 /** As the administrator, adds partition 0 of the topic to a new transaction of the id. */
 export async function beginTransaction(
-  cluster: SecuredCluster,
+  cluster: Cluster,
   transactionalId: string,
   topic: string,
 ): Promise<void> {

@@ -7,26 +7,27 @@ import { showGrant } from '../../../src/model/access/grants.ts'
 import type { ApiPermissions, ApiUser } from '../../../src/model/http-api.ts'
 import { listUsers } from '../../../src/wire/native/access.ts'
 import { OPERATION } from '../../../src/wire/native/operations.ts'
-import { LEVEL_1, login, PASSWORD, REQUIRED, topicGrant } from '../../support/access.ts'
-import { HttpClient, withHttp } from '../listeners/http/client.ts'
-import { secured } from './support.ts'
+import { addUser, connectionOf, login, PASSWORD, topicGrant } from '../../support/access.ts'
+import { atLevel, secured, WITH_HTTP } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { HttpClient } from '../listeners/http/client.ts'
 import { idGrant } from './transaction-support.ts'
 
 const GRANTS = [topicGrant('produce', 't'), idGrant('produce', 'pay-*')]
 const SHOWN = ["produce on topic 't'", "produce on transactional-id 'pay-*'"]
 
 test('the SDK lists grants on transactional ids, and LIST_USERS leaves them out', () =>
-  secured(1, async (cluster) => {
-    const app = await cluster.user('app', ...GRANTS)
+  simulate(secured(1), async (cluster) => {
+    const app = await addUser(cluster, 'app', ...GRANTS)
     const [listed] = await app.access().listUsers()
     assert.deepEqual(listed?.grants.map(showGrant), SHOWN)
-    const page = await cluster.connection(login('app')).request(listUsers, { after: '' }, 5000)
+    const page = await connectionOf(cluster, login('app')).request(listUsers, { after: '' }, 5000)
     assert.deepEqual(page.users[0]?.grants.map(showGrant), SHOWN.slice(0, 1))
   }))
 
 test('the SDK lists users on a broker that does not know DESCRIBE_USERS', (t) =>
-  secured(1, async (cluster) => {
-    await cluster.user('app', topicGrant('produce', 't'))
+  simulate(secured(1), async (cluster) => {
+    await addUser(cluster, 'app', topicGrant('produce', 't'))
     const request: unknown = Reflect.get(BrokerConnection.prototype, 'request')
     assert.ok(typeof request === 'function')
     let refused = 0
@@ -53,19 +54,18 @@ test('the SDK lists users on a broker that does not know DESCRIBE_USERS', (t) =>
   }))
 
 test('below feature level 2, such grants and aborts are refused and no transaction is listed', () =>
-  secured(0, async (cluster) => {
-    await cluster.start(0, REQUIRED, LEVEL_1)
-    const app = await cluster.user('app')
+  simulate(secured(1, atLevel(1)), async (cluster) => {
+    const app = await addUser(cluster, 'app')
     await assert.rejects(cluster.access.grant('app', GRANTS), { code: 'UNSUPPORTED_VERSION' })
     assert.deepEqual((await app.access().listUsers())[0]?.grants, [])
-    const admin = cluster.admin.admin()
+    const admin = cluster.admin
     assert.deepEqual(await admin.listTransactions({ all: true }), [])
     await admin.createTopic('t')
     await assert.rejects(admin.abortHangingTransaction('t', 0), { code: 'UNSUPPORTED_VERSION' })
   }))
 
 test('the HTTP API grants, shows, explains and revokes them', () =>
-  withHttp(1, REQUIRED, async (cluster) => {
+  simulate(secured(1, WITH_HTTP), async (cluster) => {
     const as = (user: string): HttpClient => {
       const headers = { authorization: `Basic ${btoa(`${user}:${PASSWORD}`)}` }
       return new HttpClient(cluster, { tls: {}, headers })
@@ -74,7 +74,7 @@ test('the HTTP API grants, shows, explains and revokes them', () =>
       const line = `GET /v1/whoami/permissions?resource=transactional-id&name=${name}`
       return Object.keys((await as('app').ok<ApiPermissions>(line)).denied)
     }
-    await cluster.user('app')
+    await addUser(cluster, 'app')
     await as('admin').ok('POST /v1/users/app/grant', { grants: GRANTS })
     const user = await as('app').ok<ApiUser>('GET /v1/users/app')
     assert.deepEqual(user.grants.map(showGrant), SHOWN)

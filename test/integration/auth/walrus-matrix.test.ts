@@ -6,8 +6,9 @@ import { test } from 'node:test'
 import type { GrantSpec } from '../../../src/client/admin/access-api.ts'
 import { OPERATIONS_OF } from '../../../src/model/access/types.ts'
 import type { WalrusRequest } from '../../../src/wire/walrus/request.ts'
-import { topicGrant } from '../../support/access.ts'
-import { secured } from './support.ts'
+import { addUser, topicGrant } from '../../support/access.ts'
+import { secured } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
 import { connectAs } from './walrus-support.ts'
 
 const CURSOR: GrantSpec = {
@@ -42,20 +43,18 @@ function substitutesFor(grant: GrantSpec): GrantSpec[] {
 
 for (const [command, needs] of Object.entries(NEEDS)) {
   test(`Walrus ${command} is allowed only with its grants`, () =>
-    secured(1, async (cluster) => {
+    simulate(secured(1), async (cluster) => {
       const request = `${command} t x`
       assert.match(await (await connectAs(cluster, '')).request(request), /^ERR .*set walrus_user/)
       assert.match(
         await (await connectAs(cluster, 'app')).request(request),
         /^ERR .*'app', which does not exist/,
       )
-      await cluster.user('app')
+      await addUser(cluster, 'app')
       if (command !== 'REGISTER') {
-        await cluster.admin
-          .admin()
-          .createTopic('t', { policy: { partitions: 1, tier: 'critical' } })
+        await cluster.admin.createTopic('t', { policy: { partitions: 1, tier: 'critical' } })
         await cluster.access.grant('admin', [topicGrant('produce', 't')])
-        const producer = cluster.admin.producer()
+        const producer = cluster.client.producer()
         for (const value of ['a', 'b', 'c']) await producer.send({ topic: 't', value })
       }
 
@@ -80,16 +79,16 @@ for (const [command, needs] of Object.entries(NEEDS)) {
       await expect('wildcard on a critical topic', wildcards, command === 'PUT' ? DENIED : ALLOWED)
       await expect('after revocation', [], withoutGrants)
       await cluster.access.deleteUser('app')
-      await cluster.pause(2000)
+      await cluster.sleep(2000)
       assert.ok(client.isClosed)
     }))
 }
 
 test('a wildcard grant stops allowing Walrus PUTs once the topic is critical', () =>
-  secured(1, async (cluster) => {
+  simulate(secured(1), async (cluster) => {
     const client = await connectAs(cluster, 'admin')
     assert.equal(await client.request('REGISTER t'), 'OK')
     assert.equal(await client.request('PUT t x'), 'OK')
-    await cluster.admin.admin().alterTopic('t', { tier: 'critical' })
+    await cluster.admin.alterTopic('t', { tier: 'critical' })
     assert.match(await client.request('PUT t x'), /^ERR .*'admin'/)
   }))

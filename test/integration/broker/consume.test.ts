@@ -12,8 +12,9 @@ import {
 import type { ConsumeData } from '../../../src/wire/native/consume-data.ts'
 import { readResponse, requestFrame } from '../../../src/wire/native/header.ts'
 import { deleteTopic } from '../../../src/wire/native/topics.ts'
-import { eventually, runBroker } from '../../support/broker/harness.ts'
+import { runBroker } from '../../support/broker/harness.ts'
 import { batchOf, RawClient, slotOf } from '../../support/broker/raw-client.ts'
+import { eventually } from '../../support/virtual-time.ts'
 
 interface Place {
   readonly partition: number

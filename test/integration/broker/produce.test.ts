@@ -8,8 +8,9 @@ import type { TopicId } from '../../../src/model/ids.ts'
 import type { FetchedPartition } from '../../../src/wire/native/fetch.ts'
 import { listOffsets } from '../../../src/wire/native/records.ts'
 import { addPartitions } from '../../../src/wire/native/topics.ts'
-import { eventually, runBroker } from '../../support/broker/harness.ts'
+import { runBroker } from '../../support/broker/harness.ts'
 import { batchOf, RawClient, slotOf } from '../../support/broker/raw-client.ts'
+import { eventually } from '../../support/virtual-time.ts'
 
 function valuesOf(fetched: FetchedPartition): string[] {
   const values: string[] = []

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { Kafka, logLevel, Partitioners } from 'kafkajs'
 import { EastGuard } from '../../../src/index.ts'
 import { startCluster } from '../../../src/testing.ts'
+import { readValues } from '../../support/client/read.ts'
 
 const topic = 'transfers'
 
@@ -28,13 +29,8 @@ test('readers get only committed records of old segments, before and after compa
   const policy = { partitions: 10_000, replicationFactor: 1, segmentEntries: 25 }
   await client.admin().createTopic(topic, { policy })
   await Promise.all([producer.connect(), blocker.connect()])
-  const read = async (onOpenTransaction: 'wait' | 'stop' = 'wait'): Promise<string[]> => {
-    const values: string[] = []
-    const options = { topic, partitions: [0], stopAtEnd: true, onOpenTransaction }
-    for await (const { value } of client.consumer(options))
-      values.push(Buffer.from(value ?? []).toString())
-    return values
-  }
+  const read = (onOpenTransaction: 'wait' | 'stop' = 'wait'): Promise<string[]> =>
+    readValues(client, topic, { partitions: [0], onOpenTransaction })
 
   const open = await blocker.transaction()
   await open.send({ topic, messages: [{ partition: 0, key: 'first', value: 'first' }] })

@@ -10,9 +10,11 @@ import { Output } from '../../../src/cli/output.ts'
 import { buildProgram } from '../../../src/cli/shell/program.ts'
 import { EastGuardClient } from '../../../src/client/client.ts'
 import { MIB } from '../../../src/model/topic/policy.ts'
-import { groupGrant, login, topicGrant } from '../../support/access.ts'
-import { secured } from '../auth/support.ts'
-import { type Cluster, onCluster, TOPIC } from '../broker/maintenance/cluster.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { addUser, groupGrant, login, topicGrant } from '../../support/access.ts'
+import { secured } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { onCluster, putPairs, TOPIC } from '../broker/maintenance/support.ts'
 
 /** A session on a terminal. */
 class Session {
@@ -74,7 +76,7 @@ onCluster(
 
     machines[2]?.kill({ keepUnsynced: false }, 300_000, 'crashes')
     assert.match(await session.run('list-topics'), new RegExp(`^${TOPIC} `, 'm'))
-    await cluster.pause(30_000)
+    await cluster.sleep(30_000)
     const degraded = await session.run('list-topics')
     assert.match(degraded, new RegExp(`^${TOPIC} 1 3 512.. KiB under-replicated$`, 'm'))
     assert.match(degraded, /^lone-. 2 1 - unavailable$/m)
@@ -115,13 +117,13 @@ onCluster(
     const copies = new SegmentCopies(session.context)
     const check = async (): Promise<string> =>
       (await copies.check(await cluster.admin.describeCluster())).join()
-    await cluster.put('a=1')
+    await putPairs(cluster, 'a=1')
     assert.equal(await check(), '')
     const last = cluster.machines[2] ?? assert.fail()
     last.kill({ keepUnsynced: false }, 10_000, 'crashes')
-    await cluster.put('b=2')
+    await putPairs(cluster, 'b=2')
     last.fill(100 * MIB)
-    await cluster.pause(60_000)
+    await cluster.sleep(60_000)
     copies.reset()
     assert.match(await check(), /^broker \d is still copying 1 segment$/)
     await assert.rejects(session.run('scrub'), {
@@ -129,7 +131,7 @@ onCluster(
       hint: /^the disk of broker \d is full: free space on it, then scrub again$/,
     })
     last.clearFaults()
-    await cluster.waitFor('the copy', async () => (await check()) === '')
+    await cluster.until('the copy', async () => (await check()) === '')
   },
 )
 
@@ -150,18 +152,18 @@ onCluster(
 )
 
 test('the listings of a user with few grants leave out what it may not see', () =>
-  secured(3, async (cluster) => {
-    const admin = cluster.admin.admin()
+  simulate(secured(3), async (cluster) => {
+    const admin = cluster.admin
     for (const topic of ['mine', 'other']) {
       await admin.createTopic(topic, { policy: { partitions: 1, replicationFactor: 1 } })
       await admin.resetOffsets(`reads-${topic}`, 'earliest', { topic })
     }
     const grants = [topicGrant('produce', 'mine'), groupGrant('describe', 'reads-*')]
-    const client = await cluster.user('app', ...grants)
+    const client = await addUser(cluster, 'app', ...grants)
     const session = new Session(
       { world: cluster.world, client },
       (address) =>
-        new EastGuardClient({ seeds: [address], credentials: login('app') }, cluster.ports()),
+        new EastGuardClient({ seeds: [address], credentials: login('app') }, cluster.clientPorts()),
     )
     const topics = await session.run('list-topics --internal')
     assert.match(topics, /^mine 1 1 0 B ok$/m)

@@ -2,12 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { Machine } from '../../../src/sim/machine.ts'
-import { CompactionCluster, TOPIC } from '../../../src/sim/scenarios/compaction/cluster.ts'
-import { connect } from '../../../src/sim/workloads/client-settings.ts'
-import { watched } from '../../sim/run.ts'
+import { clientOf } from '../../support/access.ts'
 import { FakePartition } from '../../support/client/fake-log.ts'
 import { type World, world } from '../../support/client/world.ts'
+import { isolateBroker, scanText, TOPIC, withChangelog } from '../broker/compaction/support.ts'
 
 async function sendDuringOutage(outageMs: number): Promise<{ w: World; sent: Promise<unknown> }> {
   const w = await world(1, { requestTimeoutMs: 1000 })
@@ -41,34 +39,23 @@ test('in a long outage, sends to an added partition time out with a retriable er
   await w.until(w.client.close())
 })
 
-test('a broker that is cut off cannot make the producer refuse an added partition', async () => {
-  const { violations } = await watched((loop) => {
-    const cluster = new CompactionCluster(1, loop, 65_536)
-    return cluster.run({ partitions: 1, cleanupPolicy: 'delete' }, async () => {
-      const { ports } = cluster.world.process('writer')
-      const producer = connect('writer', { ports, brokers: 1 }).producer()
-      await producer.send({ topic: TOPIC, value: '', partition: 0 })
-      cluster.isolate(cluster.machines[0] as Machine)
-      await cluster.client.admin().addPartitions(TOPIC, 2, { timeoutMs: 30_000 })
-      const sent = producer.send({ topic: TOPIC, value: '', partition: 1 })
-      cluster.world.clock.after(5000, () => cluster.world.network.calm())
-      assert.equal((await sent).partition, 1)
-    })
-  })
-  assert.deepEqual(violations, [])
-})
+test('a broker that is cut off cannot make the producer refuse an added partition', () =>
+  withChangelog({ partitions: 1, cleanupPolicy: 'delete' }, async (cluster) => {
+    const producer = clientOf(cluster).producer()
+    await producer.send({ topic: TOPIC, value: '', partition: 0 })
+    isolateBroker(cluster, cluster.machine())
+    await cluster.admin.addPartitions(TOPIC, 2, { timeoutMs: 30_000 })
+    const sent = producer.send({ topic: TOPIC, value: '', partition: 1 })
+    cluster.world.clock.after(5000, () => cluster.world.network.calm())
+    assert.equal((await sent).partition, 1)
+  }))
 
-test('a broker that is cut off cannot make a consumer refuse an added partition', async () => {
-  const { violations } = await watched((loop) => {
-    const cluster = new CompactionCluster(1, loop, 65_536)
-    return cluster.run({ partitions: 1, cleanupPolicy: 'delete' }, async () => {
-      const reader = connect('reader', { ports: cluster.world.process('reader').ports, brokers: 1 })
-      await cluster.scan({}, reader)
-      cluster.isolate(cluster.machines[0] as Machine)
-      await cluster.client.admin().addPartitions(TOPIC, 2, { timeoutMs: 30_000 })
-      cluster.world.clock.after(2000, () => cluster.world.network.calm())
-      assert.deepEqual(await cluster.scan({ partitions: [1] }, reader), [])
-    })
-  })
-  assert.deepEqual(violations, [])
-})
+test('a broker that is cut off cannot make a consumer refuse an added partition', () =>
+  withChangelog({ partitions: 1, cleanupPolicy: 'delete' }, async (cluster) => {
+    const reader = clientOf(cluster)
+    await scanText(reader)
+    isolateBroker(cluster, cluster.machine())
+    await cluster.admin.addPartitions(TOPIC, 2, { timeoutMs: 30_000 })
+    cluster.world.clock.after(2000, () => cluster.world.network.calm())
+    assert.deepEqual(await scanText(reader, { partitions: [1] }), [])
+  }))

@@ -2,13 +2,15 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { numbers, readText } from '../../support/groups/records.ts'
-import { type GroupRig, withGroups } from '../groups/support.ts'
+import { simulate } from '../../support/simulate.ts'
+import { createFilled, ONE_BROKER, uncommittedOf } from '../groups/support.ts'
 
 /** Earlier values take longer. The value 'bad' fails. */
-function slowSerde(rig: GroupRig) {
+function slowSerde(c: Cluster) {
   const convert = async (text: string): Promise<string> => {
-    await rig.pause(text === 'bad' ? 5 : 100 - 10 * Number(text))
+    await c.sleep(text === 'bad' ? 5 : 100 - 10 * Number(text))
     if (text === 'bad') throw new Error('unknown schema')
     return text
   }
@@ -18,20 +20,20 @@ function slowSerde(rig: GroupRig) {
   }
 }
 
-async function values(rig: GroupRig, topic: string): Promise<string> {
-  return (await readText(rig.client, topic)).map(({ value }) => value).join()
+async function values(c: Cluster, topic: string): Promise<string> {
+  return (await readText(c.client, topic)).map(({ value }) => value).join()
 }
 
-async function fill(rig: GroupRig, texts: string): Promise<void> {
-  for (const topic of ['t', 'out', 'dead']) await rig.create(topic, 1)
-  await rig.client.producer().sendBatch(texts.split(',').map((value) => ({ topic: 't', value })))
+async function fill(c: Cluster, texts: string): Promise<void> {
+  for (const topic of ['t', 'out', 'dead']) await createFilled(c, topic, 1)
+  await c.client.producer().sendBatch(texts.split(',').map((value) => ({ topic: 't', value })))
 }
 
 test('records are stored in call order, and close waits for their serializers', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1)
-    const serde = slowSerde(rig)
-    const producer = rig.client.producer({ keySerializer: serde, valueSerializer: serde })
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
+    const serde = slowSerde(c)
+    const producer = c.client.producer({ keySerializer: serde, valueSerializer: serde })
     const header = Buffer.from('h')
     const sends = ([0, 1, 'bad', null, 4] as const).map((value) =>
       producer.send({ topic: 't', key: value, value, headers: { header } }).catch(String),
@@ -39,7 +41,7 @@ test('records are stored in call order, and close waits for their serializers', 
     header.fill(0)
     await producer.close()
     const stored: string[] = []
-    for await (const { key, value, headers } of rig.client.consumer({
+    for await (const { key, value, headers } of c.client.consumer({
       topic: 't',
       stopAtEnd: true,
     }))
@@ -49,47 +51,47 @@ test('records are stored in call order, and close waits for their serializers', 
   }))
 
 test('a serializer that hangs or returns too much fails only its record', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1)
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
     const serialize = (value: string): Promise<string> =>
       value === 'hangs' ? new Promise(() => {}) : Promise.resolve(value)
-    const producer = rig.client.producer({
+    const producer = c.client.producer({
       valueSerializer: { serialize },
       deliveryTimeoutMs: 2000,
     })
     const hanging = producer.send({ topic: 't', value: 'hangs' })
-    await rig.pause(1000)
+    await c.sleep(1000)
     const later = producer.send({ topic: 't', value: 'later' })
     await assert.rejects(hanging, { code: 'TIMEOUT', message: /a serializer did not finish/ })
     await later
     await assert.rejects(producer.send({ topic: 't', value: 'x'.repeat(2 << 20) }), {
       code: 'RECORD_TOO_LARGE',
     })
-    assert.equal(await values(rig, 't'), 'later')
+    assert.equal(await values(c, 't'), 'later')
   }))
 
 test('a transaction waits for the serializers of sends that it did not await', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1)
-    const producer = rig.client.producer({ transactionalId: 'id', valueSerializer: slowSerde(rig) })
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
+    const producer = c.client.producer({ transactionalId: 'id', valueSerializer: slowSerde(c) })
     const sending = (all: readonly (number | 'bad')[]): Promise<void> =>
       producer.transaction((tx) => {
         for (const value of all) void tx.send({ topic: 't', value })
       })
     await assert.rejects(sending([7, 'bad']), { code: 'INVALID_ARGUMENT' })
     await sending(numbers(3))
-    assert.equal(await values(rig, 't'), '0,1,2')
+    assert.equal(await values(c, 't'), '0,1,2')
   }))
 
 for (const group of [undefined, 'g'])
   for (const unit of ['record', 'batch'])
     test(`a ${group ? 'group' : 'stand-alone'} consumer delivers each ${unit} deserialized, up to a failure`, () =>
-      withGroups(async (rig) => {
-        await fill(rig, '0,1,2,bad,4')
-        const options = { topic: 't', valueDeserializer: slowSerde(rig) }
+      simulate(ONE_BROKER, async (c) => {
+        await fill(c, '0,1,2,bad,4')
+        const options = { topic: 't', valueDeserializer: slowSerde(c) }
         const consumer = group
-          ? rig.client.consumer({ ...options, group })
-          : rig.client.consumer(options)
+          ? c.client.consumer({ ...options, group })
+          : c.client.consumer(options)
         const seen: (number | null)[] = []
         const read = async (): Promise<void> => {
           if (unit === 'record') for await (const { value } of consumer) seen.push(value)
@@ -99,16 +101,16 @@ for (const group of [undefined, 'g'])
         }
         await assert.rejects(read(), { code: 'DECODE_FAILED', message: /offset 3/ })
         assert.deepEqual(seen, [0, 1, 2])
-        if (group) assert.deepEqual(await rig.uncommitted(), ['t:0:3', 't:0:4'])
+        if (group) assert.deepEqual(await uncommittedOf(c), ['t:0:3', 't:0:4'])
       }))
 
 for (const handler of ['eachRecord', 'eachBatch'])
   test(`${handler} gets deserialized records in order, and a failure is dead-lettered`, () =>
-    withGroups(async (rig) => {
-      await fill(rig, '0,1,bad,3')
+    simulate(ONE_BROKER, async (c) => {
+      await fill(c, '0,1,bad,3')
       const seen: (number | null)[] = []
-      await rig.client
-        .consumer({ group: 'g', topic: 't', stopAtEnd: true, valueDeserializer: slowSerde(rig) })
+      await c.client
+        .consumer({ group: 'g', topic: 't', stopAtEnd: true, valueDeserializer: slowSerde(c) })
         .run({
           concurrency: 4,
           deadLetterTopic: 'dead',
@@ -117,14 +119,14 @@ for (const handler of ['eachRecord', 'eachBatch'])
             : { eachBatch: ({ records }) => seen.push(...records.map(({ value }) => value)) }),
         })
       assert.deepEqual(seen, [0, 1, 3])
-      assert.equal(await values(rig, 'dead'), 'bad')
+      assert.equal(await values(c, 'dead'), 'bad')
     }))
 
 test('a pipeline awaits its deserializer and its serializer', () =>
-  withGroups(async (rig) => {
-    await fill(rig, '0,1,bad,3,4')
-    const serde = slowSerde(rig)
-    await rig.client
+  simulate(ONE_BROKER, async (c) => {
+    await fill(c, '0,1,bad,3,4')
+    const serde = slowSerde(c)
+    await c.client
       .pipeline({
         input: { group: 'g', topic: 't', stopAtEnd: true, valueDeserializer: serde },
         output: { topic: 'out', valueSerializer: serde },
@@ -133,78 +135,78 @@ test('a pipeline awaits its deserializer and its serializer', () =>
           value === 3 ? { value: 'bad' as const } : [{ value }, { value: (value ?? 0) + 5 }],
       })
       .run()
-    assert.equal(await values(rig, 'out'), '0,5,1,6,4,9')
-    assert.equal(await values(rig, 'dead'), 'bad,3')
+    assert.equal(await values(c, 'out'), '0,5,1,6,4,9')
+    assert.equal(await values(c, 'dead'), 'bad,3')
   }))
 
 test("a table returns its deserializer's promises, and refuses an asynchronous key serializer", () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1)
-    await rig.client
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
+    await c.client
       .producer()
       .sendBatch(['1', 'bad'].map((key) => ({ topic: 't', key, value: key })))
-    await using table = rig.client.table('t', { valueDeserializer: slowSerde(rig), onChange() {} })
+    await using table = c.client.table('t', { valueDeserializer: slowSerde(c), onChange() {} })
     await table.ready
     assert.equal(await table.get('1'), 1)
     await assert.rejects(async () => table.get('bad'), { code: 'DECODE_FAILED' })
-    await using keyed = rig.client.table('t', { keySerializer: slowSerde(rig) as never })
+    await using keyed = c.client.table('t', { keySerializer: slowSerde(c) as never })
     await keyed.ready
     assert.throws(() => keyed.get('bad'), { message: /must be synchronous/ })
   }))
 
-function slowText(rig: GroupRig) {
-  return { deserialize: (bytes: Uint8Array) => rig.pause(3000).then(() => String(bytes)) }
+function slowText(c: Cluster) {
+  return { deserialize: (bytes: Uint8Array) => c.sleep(3000).then(() => String(bytes)) }
 }
 
 test('a commit leaves out the records that are still being deserialized', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1, 3)
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1, 3)
     const options = { group: 'g', topic: 't', autoCommit: false }
-    const consumer = rig.client.consumer({ ...options, valueDeserializer: slowText(rig) })
+    const consumer = c.client.consumer({ ...options, valueDeserializer: slowText(c) })
     const next = consumer.batches()[Symbol.asyncIterator]().next()
-    await rig.pause(2000)
+    await c.sleep(2000)
     await consumer.commit()
     await consumer.close()
     assert.equal((await next).done, true)
-    assert.equal((await rig.uncommitted()).length, 3)
+    assert.equal((await uncommittedOf(c)).length, 3)
   }))
 
 for (const group of [false, true])
   test(`a seek drops the record that is being deserialized, ${group ? 'in' : 'without'} a group`, () =>
-    withGroups(async (rig) => {
-      await rig.create('t', 1, 10)
-      const options = { topic: 't', valueDeserializer: slowText(rig) }
-      const member = rig.client.consumer({ ...options, group: 'g' })
-      const single = rig.client.consumer(options)
+    simulate(ONE_BROKER, async (c) => {
+      await createFilled(c, 't', 1, 10)
+      const options = { topic: 't', valueDeserializer: slowText(c) }
+      const member = c.client.consumer({ ...options, group: 'g' })
+      const single = c.client.consumer(options)
       const next = (group ? member : single)[Symbol.asyncIterator]().next()
-      await rig.pause(2000)
+      await c.sleep(2000)
       if (group) member.seek({ topic: 't', partition: 0, offset: 7 })
       else single.seek(0, 7)
       assert.equal((await next).value.offset, 7)
     }))
 
 test('a record that is paused while it is deserialized comes after the resume', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1, 2)
-    const valueDeserializer = slowText(rig)
-    const consumer = rig.client.consumer({ group: 'g', topic: 't', valueDeserializer })
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1, 2)
+    const valueDeserializer = slowText(c)
+    const consumer = c.client.consumer({ group: 'g', topic: 't', valueDeserializer })
     const offsets: number[] = []
     void (async () => {
       for await (const { offset } of consumer) offsets.push(offset)
     })()
-    await rig.pause(2000)
+    await c.sleep(2000)
     consumer.pause()
-    await rig.pause(10_000)
-    assert.deepEqual([offsets.length, (await rig.uncommitted()).length], [0, 2])
+    await c.sleep(10_000)
+    assert.deepEqual([offsets.length, (await uncommittedOf(c)).length], [0, 2])
     consumer.resume()
-    await rig.pause(10_000)
+    await c.sleep(10_000)
     assert.deepEqual(offsets, [0, 1])
   }))
 
 for (const kind of ['eachRecord', 'eachBatch', 'pipeline'])
   test(`with ${kind}, an outage of a schema registry is retried and makes no dead letters`, () =>
-    withGroups(async (rig) => {
-      await fill(rig, '1,bad,2')
+    simulate(ONE_BROKER, async (c) => {
+      await fill(c, '1,bad,2')
       class Unavailable extends Error {}
       const failingOften = () => {
         let calls = 0
@@ -225,10 +227,10 @@ for (const kind of ['eachRecord', 'eachBatch', 'pipeline'])
       }
       const output = { topic: 'out', valueSerializer: { serialize: failingOften() } }
       if (kind === 'pipeline')
-        await rig.client
+        await c.client
           .pipeline({ input, output, ...failures, transform: ({ value }) => ({ value }) })
           .run()
-      else await rig.client.consumer(input).run({ ...failures, [kind]: () => {} })
-      assert.equal(await values(rig, 'dead'), 'bad')
-      assert.equal(await values(rig, 'out'), kind === 'pipeline' ? '1,2' : '')
+      else await c.client.consumer(input).run({ ...failures, [kind]: () => {} })
+      assert.equal(await values(c, 'dead'), 'bad')
+      assert.equal(await values(c, 'out'), kind === 'pipeline' ? '1,2' : '')
     }))

@@ -3,17 +3,17 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
-import { EastGuardClient } from '../../../src/client/client.ts'
 import { numbers, readText } from '../../support/groups/records.ts'
-import { withGroups } from '../groups/support.ts'
+import { simulate } from '../../support/simulate.ts'
+import { createFilled, ONE_BROKER, uncommittedOf } from '../groups/support.ts'
 
 const RECORD = { topic: 't', value: 'v' }
 
 for (const closed of ['producer', 'client'])
   test(`awaiting the ${closed}'s close() inside a transaction fails and aborts it`, () =>
-    withGroups(async (rig) => {
-      await rig.create('t', 1)
-      const client = rig.connect(rig.world.process('app'))
+    simulate(ONE_BROKER, async (c) => {
+      await createFilled(c, 't', 1)
+      const client = c.connect({}, c.clientPorts('app'))
       const producer = client.producer({ transactionalId: 'id' })
       const target = closed === 'client' ? client : producer
       const transaction = producer.transaction(async (tx) => {
@@ -22,57 +22,57 @@ for (const closed of ['producer', 'client'])
       })
       await assert.rejects(transaction, { code: 'INVALID_ARGUMENT', message: /inside a trans/ })
       await target.close()
-      assert.deepEqual(await rig.client.admin().listTransactions(), [])
-      assert.deepEqual(await readText(rig.client, 't'), [])
+      assert.deepEqual(await c.admin.listTransactions(), [])
+      assert.deepEqual(await readText(c.client, 't'), [])
     }))
 
 test('a close() from outside, or one that is not awaited, lets the running transaction commit', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1)
-    const producer = rig.client.producer({ transactionalId: 'id' })
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
+    const producer = c.client.producer({ transactionalId: 'id' })
     const transaction = producer.transaction(async (tx) => {
-      await rig.pause(1000)
+      await c.sleep(1000)
       void producer.close()
       await tx.send(RECORD)
     })
-    await rig.pause(500)
+    await c.sleep(500)
     await producer.close()
-    assert.equal((await readText(rig.client, 't')).length, 1)
+    assert.equal((await readText(c.client, 't')).length, 1)
     await transaction
   }))
 
 test('client.close() lets running handlers finish their sends, and commits their records', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 8, 1)
-    await rig.create('out', 1)
-    const client = rig.connect(rig.world.process('app'))
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 8, 1)
+    await createFilled(c, 'out', 1)
+    const client = c.connect({}, c.clientPorts('app'))
     const producer = client.producer()
     let started = 0
     const running = client.consumer({ group: 'g', topic: 't' }).run({
       concurrency: 8,
       async eachRecord({ partition, value }) {
         started++
-        await rig.pause(1000)
+        await c.sleep(1000)
         await (partition === 0 ? client.producer() : producer).send({ topic: 'out', value })
       },
     })
-    await rig.until(() => started === 8, 3000)
+    await c.until(() => started === 8, 3000)
     await client.close()
     await running
     assert.throws(() => client.producer(), { code: 'CLOSED' })
-    assert.equal((await readText(rig.client, 'out')).length, 8)
-    assert.deepEqual(await rig.uncommitted(), [])
+    assert.equal((await readText(c.client, 'out')).length, 8)
+    assert.deepEqual(await uncommittedOf(c), [])
   }))
 
 for (const closed of ['producer', 'client'])
   for (const code of ['TIMEOUT', 'ABORTED'])
     test(`with the broker down, the ${closed}'s close() ends with ${code} and counts what was not sent`, () =>
-      withGroups(async (rig) => {
-        await rig.create('t', 2)
-        const client = rig.connect(rig.world.process('app'))
+      simulate(ONE_BROKER, async (c) => {
+        await createFilled(c, 't', 2)
+        const client = c.connect({}, c.clientPorts('app'))
         const producer = client.producer({ bufferBytes: 1 << 20 })
         await producer.send(RECORD)
-        rig.broker?.kill()
+        c.kill(0)
         const records = [
           RECORD,
           { topic: 'not-looked-up', value: 'v' },
@@ -82,9 +82,9 @@ for (const closed of ['producer', 'client'])
           producer.send(record).catch((error: EastGuardError) => error.code),
         )
         const controller = new AbortController()
-        rig.world.clock.after(2000, () => controller.abort())
+        c.world.clock.after(2000, () => controller.abort())
         const options = code === 'TIMEOUT' ? { timeoutMs: 2000 } : { signal: controller.signal }
-        const startMs = rig.world.clock.monotonic()
+        const startMs = c.now
         await assert.rejects((closed === 'client' ? client : producer).close(options), {
           code,
           message: /6 records/,
@@ -92,13 +92,13 @@ for (const closed of ['producer', 'client'])
         })
         assert.deepEqual(await Promise.all(sends), Array(6).fill('CLOSED'))
         await client.close()
-        assert.ok(rig.world.clock.monotonic() - startMs < 2100)
+        assert.ok(c.now - startMs < 2100)
       }))
 
 test('a close() that times out ends transactions, handlers and an earlier close() without a limit', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1, 1)
-    const client = rig.connect(rig.world.process('app'))
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1, 1)
+    const client = c.connect({}, c.clientPorts('app'))
     const producer = client.producer({ transactionalId: 'id' })
     const consumer = client.consumer({ group: 'g', topic: 't' })
     let isHandling = false
@@ -108,23 +108,23 @@ test('a close() that times out ends transactions, handlers and an earlier close(
         return new Promise(() => {})
       },
     })
-    await rig.until(() => isHandling, 3000)
+    await c.until(() => isHandling, 3000)
     const outcomes = [
-      producer.transaction((tx) => tx.send(RECORD).then(() => rig.broker?.kill())),
+      producer.transaction((tx) => tx.send(RECORD).then(() => c.kill(0))),
       producer.transaction((tx) => tx.send(RECORD)),
     ].map((each) => each.catch(({ detail }: EastGuardError) => detail['maybeCommitted'] === true))
     const earlier = client.close()
-    const startMs = rig.world.clock.monotonic()
+    const startMs = c.now
     await assert.rejects(client.close({ timeoutMs: 1000 }), { code: 'TIMEOUT' })
     assert.deepEqual(await Promise.all(outcomes), [true, false])
     await Promise.all([earlier, running])
-    assert.ok(rig.world.clock.monotonic() - startMs < 2000)
+    assert.ok(c.now - startMs < 2000)
   }))
 
 test('a close() that finishes in time resolves, and a bad option closes nothing', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1)
-    const producer = rig.client.producer()
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
+    const producer = c.client.producer()
     await assert.rejects(producer.close({ timeoutMs: 'soon' as never }), {
       code: 'INVALID_ARGUMENT',
     })
@@ -134,10 +134,10 @@ test('a close() that finishes in time resolves, and a bad option closes nothing'
   }))
 
 test("a client's close lets running handlers read its tables and topics", () =>
-  withGroups(async (rig) => {
-    for (const topic of ['t', 'out']) await rig.create(topic, 1, topic === 't' ? 1 : 0)
-    await rig.create('lookup', 1, 10)
-    const client = rig.connect(rig.world.process('app'))
+  simulate(ONE_BROKER, async (c) => {
+    for (const topic of ['t', 'out']) await createFilled(c, topic, 1, topic === 't' ? 1 : 0)
+    await createFilled(c, 'lookup', 1, 10)
+    const client = c.connect({}, c.clientPorts('app'))
     const table = client.table('lookup')
     await table.ready
     let read = 0
@@ -146,66 +146,66 @@ test("a client's close lets running handlers read its tables and topics", () =>
         for (const _pass of [1, 2])
           for await (const _ of client.consumer({ topic: 'lookup', stopAtEnd: true })) {
             read++
-            await rig.pause(100)
+            await c.sleep(100)
           }
         await client.producer().send({ topic: 'out', value: `${read} ${table.has('other')}` })
       },
     })
-    await rig.until(() => read >= 3, 3000)
+    await c.until(() => read >= 3, 3000)
     await Promise.all([client.close(), running])
-    assert.equal((await readText(rig.client, 'out'))[0]?.value, '20 false')
-    assert.deepEqual(await rig.uncommitted(), [])
+    assert.equal((await readText(c.client, 'out'))[0]?.value, '20 false')
+    assert.deepEqual(await uncommittedOf(c), [])
   }))
 
 for (const closed of ['producer', 'client'] as const)
   test(`a ${closed}'s close that times out aborts the open transaction`, () =>
-    withGroups(async (rig) => {
-      await rig.create('t', 1)
-      const client = rig.connect(rig.world.process('app'))
+    simulate(ONE_BROKER, async (c) => {
+      await createFilled(c, 't', 1)
+      const client = c.connect({}, c.clientPorts('app'))
       const producer = client.producer({ transactionalId: 'id' })
       const ended = producer
-        .transaction((tx) => tx.send({ topic: 't', value: 'v' }).then(() => rig.pause(10_000)))
+        .transaction((tx) => tx.send({ topic: 't', value: 'v' }).then(() => c.sleep(10_000)))
         .catch(({ code }) => code)
-      await rig.pause(1000)
+      await c.sleep(1000)
       await assert.rejects({ producer, client }[closed].close({ timeoutMs: 1000 }), {
         code: 'TIMEOUT',
       })
-      await rig.pause(1000)
-      assert.deepEqual(await rig.client.admin().listTransactions(), [])
+      await c.sleep(1000)
+      assert.deepEqual(await c.admin.listTransactions(), [])
       assert.equal(await ended, 'TRANSACTION_ABORTED')
     }))
 
 test("a producer's close ends the renewal of its id", () =>
-  withGroups(async (rig) => {
-    const { ports } = rig.world.process('app')
+  simulate(ONE_BROKER, async (c) => {
+    const { ports } = c.world.process('app')
     let attempts = 0
     const connect: typeof ports.streams.connect = (...args) => {
       attempts++
       return ports.streams.connect(...args)
     }
     const streams = { listen: ports.streams.listen.bind(ports.streams), connect }
-    const client = new EastGuardClient({ seeds: ['broker'] }, { ...ports, streams })
+    const client = c.connect({}, { ...ports, streams })
     const producer = client.producer({ transactionalId: 'id' })
     await producer.init()
-    rig.broker?.kill()
-    await rig.pause(22_000)
+    c.kill(0)
+    await c.sleep(22_000)
     await producer.close()
-    await rig.pause(10_000)
+    await c.sleep(10_000)
     const before = attempts
-    await rig.pause(30_000)
+    await c.sleep(30_000)
     assert.equal(attempts, before)
   }))
 
 test("a group consumer's close gives up in time while the broker is down", () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1, 1)
-    const consumer = rig.connect(rig.world.process('app')).consumer({ group: 'g', topic: 't' })
-    const running = consumer.run({ eachRecord: () => rig.broker?.kill() })
-    await rig.until(() => rig.broker?.alive === false, 3000)
-    const startMs = rig.world.clock.monotonic()
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1, 1)
+    const consumer = c.connect({}, c.clientPorts('app')).consumer({ group: 'g', topic: 't' })
+    const running = consumer.run({ eachRecord: () => c.kill(0) })
+    await c.until(() => !c.ready, 3000)
+    const startMs = c.now
     await assert.rejects(consumer.close({ timeoutMs: 1000 }), { code: 'TIMEOUT' })
-    assert.equal(Math.round(rig.world.clock.monotonic() - startMs), 1000)
+    assert.equal(Math.round(c.now - startMs), 1000)
     // The member still tries to leave its group, for three seconds and at most one more retry.
     await running
-    assert.ok(rig.world.clock.monotonic() - startMs < 5000)
+    assert.ok(c.now - startMs < 5000)
   }))

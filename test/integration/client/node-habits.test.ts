@@ -3,17 +3,17 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { pino } from 'pino'
-import { EastGuardClient } from '../../../src/client/client.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
-import { withGroups } from '../groups/support.ts'
+import { simulate } from '../../support/simulate.ts'
+import { createFilled, ONE_BROKER } from '../groups/support.ts'
 
 test('a pino logger gets the fields and the error of a warning', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1, 1)
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1, 1)
     const lines: string[] = []
     const log = pino({}, { write: (line) => lines.push(line) }).child({ service: 'orders' })
-    const client = new EastGuardClient({ seeds: ['broker'], log }, rig.world.process('app').ports)
+    const client = c.connect({ log }, c.world.process('app').ports)
     await client
       .consumer({ group: 'g', topic: 't', stopAtEnd: true })
       .run({ onFailure: 'skip', eachRecord: () => Promise.reject(new Error('no stock')) })

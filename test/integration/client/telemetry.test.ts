@@ -8,20 +8,22 @@ import type { Client, ConsumerRecord } from '../../../src/client/api.ts'
 import { EastGuardClient } from '../../../src/client/client.ts'
 import { headerValue } from '../../../src/client/headers.ts'
 import { jsonSerde, stringSerde } from '../../../src/client/serialization.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { readText } from '../../support/groups/records.ts'
+import { simulate } from '../../support/simulate.ts'
 import { CollectedTelemetry } from '../../support/telemetry.ts'
-import { type GroupRig, withGroups } from '../groups/support.ts'
+import { crashBroker, createFilled, ONE_BROKER } from '../groups/support.ts'
 
 const collected = new CollectedTelemetry()
 const GROUP = { group: 'g', topic: 't', stopAtEnd: true }
 const FOREIGN = `00-${'a'.repeat(32)}-${'b'.repeat(16)}-01`
 
-function withTraced(body: (client: Client, rig: GroupRig) => Promise<void>): Promise<void> {
-  return withGroups(async (rig) => {
+function withTraced(body: (client: Client, c: Cluster) => Promise<void>): Promise<void> {
+  return simulate(ONE_BROKER, async (c) => {
     await collected.reset()
-    for (const topic of ['t', 'out', 'dead']) await rig.create(topic, 1)
-    const { ports } = rig.world.process('traced')
-    await body(new EastGuardClient({ seeds: ['broker'], openTelemetry: api }, ports), rig)
+    for (const topic of ['t', 'out', 'dead']) await createFilled(c, topic, 1)
+    const { ports } = c.world.process('traced')
+    await body(c.connect({ openTelemetry: api }, ports), c)
   })
 }
 
@@ -54,7 +56,7 @@ function failing(record: Pick<ConsumerRecord, 'value'>): void {
 }
 
 test('a handler continues the trace and the baggage of the send, by the conventions', () =>
-  withTraced(async (client, rig) => {
+  withTraced(async (client, c) => {
     const baggage = api.propagation.createBaggage({ tenant: { value: 'a' } })
     await api.context.with(api.propagation.setBaggage(api.ROOT_CONTEXT, baggage), () =>
       sendEach(client, ['request']),
@@ -63,7 +65,7 @@ test('a handler continues the trace and the baggage of the send, by the conventi
       client.consumer(GROUP).run({
         eachRecord: async () => {
           assert.equal(api.propagation.getActiveBaggage()?.getEntry('tenant')?.value, 'a')
-          await inSpan('query', () => rig.pause(250))
+          await inSpan('query', () => c.sleep(250))
         },
       }),
     )
@@ -104,7 +106,7 @@ test('a client without the option makes no span and adds no header', () =>
   }))
 
 test('an option that is not the whole module is refused with the import to write', () =>
-  withGroups(async ({ world }) => {
+  simulate(ONE_BROKER, async ({ world }) => {
     for (const openTelemetry of [true, api.trace, { trace: api.trace }, Promise.resolve(api)])
       assert.throws(
         () => new EastGuardClient({ openTelemetry } as never, world.process('p').ports),
@@ -133,12 +135,12 @@ test('headers of every form are kept, and the caller’s record is not changed',
   }))
 
 test('invalid records fail as they do without tracing, and are counted by topic and error', () =>
-  withTraced(async (client, rig) => {
+  withTraced(async (client, c) => {
     const good = { topic: 't', value: 'v' }
     const bad = [null, { ...good, headers: { a: 1 } }, { ...good, valeu: 1 }, { ...good, topic: 7 }]
     for (const record of bad) {
       const [traced, plain] = await Promise.all(
-        [client, rig.client].map((each) =>
+        [client, c.client].map((each) =>
           each
             .producer()
             .send(record as never)
@@ -175,9 +177,9 @@ test('a record keeps a context of another trace, and continues it if no span is 
   }))
 
 test('with and without tracing, every send has settled when flush or close resolves', () =>
-  withTraced(async (traced, rig) => {
+  withTraced(async (traced, c) => {
     await traced.admin().alterTopic('out', { cleanupPolicy: 'compact' })
-    for (const client of [rig.client, traced]) {
+    for (const client of [c.client, traced]) {
       for (const end of ['flush', 'close', 'close the client'] as const) {
         const producer = client.producer()
         const outcomes: string[] = []
@@ -194,11 +196,11 @@ test('with and without tracing, every send has settled when flush or close resol
   }))
 
 test('with and without tracing, the fields that a record inherits are sent', () =>
-  withTraced(async (traced, rig) => {
+  withTraced(async (traced, c) => {
     const inherited = { topic: 't', key: 'k', value: '1', timestamp: 5, headers: { a: 'b' } }
-    for (const client of [rig.client, traced])
+    for (const client of [c.client, traced])
       await client.producer({ valueSerializer: stringSerde() }).send(Object.create(inherited))
-    for (const [i, client] of [rig.client, traced].entries()) {
+    for (const [i, client] of [c.client, traced].entries()) {
       const transform = () => Object.create({ ...inherited, topic: undefined })
       await client
         .pipeline({ input: { ...GROUP, group: `g${i}` }, output: { topic: 'out' }, transform })
@@ -248,11 +250,11 @@ test('a batch links to its records, and its dead letters stay in their own trace
   }))
 
 test('a dead letter stays whole if the context does not fit, and parts have the context', () =>
-  withTraced(async (client, rig) => {
+  withTraced(async (client, c) => {
     await client.admin().alterTopic('dead', { maxMessageBytes: 4096 })
     const sizes = [3950, 10_000]
     const records = sizes.map((size) => ({ topic: 't', value: 'bad'.padEnd(size) }))
-    await rig.client.producer().sendBatch(records)
+    await c.client.producer().sendBatch(records)
     await client.consumer(GROUP).run({ eachRecord: failing, deadLetterTopic: 'dead' })
     const [whole, ...parts] = await readText(client, 'dead')
     assert.equal(whole?.value?.length, sizes[0])
@@ -262,7 +264,7 @@ test('a dead letter stays whole if the context does not fit, and parts have the 
   }))
 
 test('a pipeline that repeats its input after a crash stores each output once, in its trace', () =>
-  withTraced(async (client, rig) => {
+  withTraced(async (client, c) => {
     await sendEach(client, ['a', 'bad', 'b'])
     const run = (): Promise<void> =>
       client
@@ -283,7 +285,7 @@ test('a pipeline that repeats its input after a crash stores each output once, i
       collected.pathOf(collected.only('send dead')),
       'bad > send t > process t (RangeError) > send dead',
     )
-    await rig.startBroker()
+    await crashBroker(c)
     await client.admin().resetOffsets('g', 'earliest')
     await run()
     assert.equal(collected.named('process t').length, 6)

@@ -3,8 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Producer } from '../../../src/client/api.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { readText } from '../../support/groups/records.ts'
-import { type GroupRig, withGroups } from '../groups/support.ts'
+import { simulate } from '../../support/simulate.ts'
+import { crashBroker, createFilled, ONE_BROKER } from '../groups/support.ts'
 
 const ID = { transactionalId: 'id' }
 const FENCED = { code: 'PRODUCER_FENCED' }
@@ -14,79 +16,78 @@ function write(producer: Producer, value: string): Promise<unknown> {
   return producer.transaction((tx) => tx.send({ topic: 't', value }))
 }
 
-async function values(rig: GroupRig): Promise<string> {
-  return (await readText(rig.client, 't')).map(({ value }) => value).join()
+async function values(c: Cluster): Promise<string> {
+  return (await readText(c.client, 't')).map(({ value }) => value).join()
 }
 
-async function withShortestExpiry(rig: GroupRig): Promise<void> {
-  await rig.startBroker(undefined, { transactions: { timeoutMsMax: 60_000, idExpiryMs: 60_000 } })
-  await rig.create('t', 1)
+async function withShortestExpiry(c: Cluster): Promise<void> {
+  await crashBroker(c, { settings: { transactions: { timeoutMsMax: 60_000, idExpiryMs: 60_000 } } })
+  await createFilled(c, 't', 1)
 }
 
-async function untilExpired(rig: GroupRig): Promise<void> {
-  while ((await rig.client.admin().listTransactions({ all: true })).length > 0)
-    await rig.pause(5000)
+async function untilExpired(c: Cluster): Promise<void> {
+  await c.until(async () => (await c.admin.listTransactions({ all: true })).length === 0, 300_000)
 }
 
 for (const a of ['has seen it', 'is idle', 'is cut off'])
   test(`a fenced producer that ${a} stays fenced after the id has expired`, () =>
-    withGroups(async (rig) => {
-      await withShortestExpiry(rig)
-      const old = rig.connect(rig.world.process('app')).producer(ID)
+    simulate(ONE_BROKER, { deadlineMs: LONG_MS }, async (c) => {
+      await withShortestExpiry(c)
+      const old = c.connect({}, c.clientPorts('app')).producer(ID)
       await write(old, 'a')
-      if (a === 'is cut off') rig.world.network.cut('app', 'broker')
-      const next = rig.client.producer(ID)
+      if (a === 'is cut off') c.world.network.cut('app', 'broker')
+      const next = c.client.producer(ID)
       await write(next, 'b')
       await next.close()
       if (a === 'has seen it') await assert.rejects(write(old, 'a'), FENCED)
-      await untilExpired(rig)
-      rig.world.network.heal('app', 'broker')
+      await untilExpired(c)
+      c.world.network.heal('app', 'broker')
       for (const _ of [1, 2, 3]) await assert.rejects(write(old, 'a'), FENCED)
-      await write(rig.client.producer(ID), 'c')
+      await write(c.client.producer(ID), 'c')
       await assert.rejects(write(old, 'a'), FENCED)
-      assert.equal(await values(rig), 'a,b,c')
-    }, LONG_MS))
+      assert.equal(await values(c), 'a,b,c')
+    }))
 
 for (const meanwhile of ['is idle', 'runs empty transactions'])
   test(`the id of a live producer that ${meanwhile} does not expire`, () =>
-    withGroups(async (rig) => {
-      await withShortestExpiry(rig)
-      const [old, live] = [rig.client.producer(ID), rig.client.producer(ID)]
+    simulate(ONE_BROKER, { deadlineMs: LONG_MS }, async (c) => {
+      await withShortestExpiry(c)
+      const [old, live] = [c.client.producer(ID), c.client.producer(ID)]
       await write(old, 'a')
       await write(live, 'b')
       for (let seconds = 0; seconds < 200; seconds++) {
-        if (meanwhile === 'is idle') await rig.pause(1000)
-        else await live.transaction(() => rig.pause(1000))
+        if (meanwhile === 'is idle') await c.sleep(1000)
+        else await live.transaction(() => c.sleep(1000))
       }
       await assert.rejects(write(old, 'a'), FENCED)
       await write(live, 'c')
-      assert.equal(await values(rig), 'a,b,c')
+      assert.equal(await values(c), 'a,b,c')
       await live.close()
-      await untilExpired(rig)
-    }, LONG_MS))
+      await untilExpired(c)
+    }))
 
 test('init() takes the id, and creating a producer does not', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1)
-    const old = rig.client.producer(ID)
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
+    const old = c.client.producer(ID)
     await Promise.all([old.init(), write(old, 'a'), old.init()])
-    const next = rig.client.producer(ID)
-    await rig.pause(30_000)
+    const next = c.client.producer(ID)
+    await c.sleep(30_000)
     await write(old, 'b')
     await next.init()
     await assert.rejects(write(old, 'c'), FENCED)
     await assert.rejects(old.init(), FENCED)
     await write(next, 'd')
-    assert.equal(await values(rig), 'a,b,d')
-    await assert.rejects(rig.client.producer().init(), { message: /needs a producer with a/ })
+    assert.equal(await values(c), 'a,b,d')
+    await assert.rejects(c.client.producer().init(), { message: /needs a producer with a/ })
   }))
 
 for (const lost of ['request', 'response'])
   test(`after a commit whose ${lost} is late, init() and a read tell its outcome`, () =>
-    withGroups(async (rig) => {
-      await rig.create('t', 1)
-      const { network } = rig.world
-      const client = rig.connect(rig.world.process('app'))
+    simulate(ONE_BROKER, async (c) => {
+      await createFilled(c, 't', 1)
+      const { network } = c.world
+      const client = c.connect({}, c.clientPorts('app'))
       const producer = client.producer({ ...ID, deliveryTimeoutMs: 3000 })
       const [from, to] = lost === 'request' ? ['app', 'broker'] : ['broker', 'app']
       const unanswered = producer.transaction(async (tx) => {
@@ -96,7 +97,7 @@ for (const lost of ['request', 'response'])
       await assert.rejects(unanswered, { detail: { maybeCommitted: true }, hint: /init\(\)/ })
       network.heal(String(from), String(to))
       await producer.init()
-      if ((await values(rig)) === '') await write(producer, 'a')
-      await rig.pause(70_000)
-      assert.equal(await values(rig), 'a')
+      if ((await values(c)) === '') await write(producer, 'a')
+      await c.sleep(70_000)
+      assert.equal(await values(c), 'a')
     }))

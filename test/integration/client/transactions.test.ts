@@ -1,13 +1,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Transaction } from '../../../src/client/transaction/api.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { numbers, readText } from '../../support/groups/records.ts'
-import { type GroupRig, withGroups } from '../groups/support.ts'
+import { simulate } from '../../support/simulate.ts'
+import { crashBroker, createFilled, ONE_BROKER } from '../groups/support.ts'
 
 const ID = { transactionalId: 'id' }
 
-async function values(rig: GroupRig, topic: string): Promise<string[]> {
-  return (await readText(rig.client, topic)).map(({ value }) => String(value))
+async function values(c: Cluster, topic: string): Promise<string[]> {
+  return (await readText(c.client, topic)).map(({ value }) => String(value))
 }
 
 function sending(value: string): (tx: Transaction) => Promise<unknown> {
@@ -15,17 +17,17 @@ function sending(value: string): (tx: Transaction) => Promise<unknown> {
 }
 
 test('a transaction commits on return and aborts on a throw, in all its topics', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 3)
-    await rig.create('u', 1)
-    const producer = rig.client.producer({ ...ID, codec: 'gzip' })
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 3)
+    await createFilled(c, 'u', 1)
+    const producer = c.client.producer({ ...ID, codec: 'gzip' })
     const write = async (tx: Transaction, value: string): Promise<void> => {
       await tx.sendBatch(numbers(3).map((partition) => ({ topic: 't', partition, value })))
       await tx.send({ topic: 'u', value })
     }
     const result = await producer.transaction(async (tx) => {
       await write(tx, 'a')
-      assert.deepEqual(await values(rig, 'u'), [])
+      assert.deepEqual(await values(c, 'u'), [])
       return 7
     })
     assert.equal(result, 7)
@@ -35,15 +37,15 @@ test('a transaction commits on return and aborts on a throw, in all its topics',
       (error) => error === thrown,
     )
     await producer.transaction((tx) => write(tx, 'd'))
-    assert.deepEqual((await values(rig, 't')).sort().join(''), 'aaaddd')
-    assert.deepEqual(await values(rig, 'u'), ['a', 'd'])
-    assert.deepEqual(await rig.client.admin().listTransactions(), [])
+    assert.deepEqual((await values(c, 't')).sort().join(''), 'aaaddd')
+    assert.deepEqual(await values(c, 'u'), ['a', 'd'])
+    assert.deepEqual(await c.admin.listTransactions(), [])
   }))
 
 test('a failed send aborts its transaction, even if it is caught or not awaited', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1)
-    const producer = rig.client.producer(ID)
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
+    const producer = c.client.producer(ID)
     await assert.rejects(
       producer.transaction(async (tx) => {
         await sending('a')(tx)
@@ -59,13 +61,13 @@ test('a failed send aborts its transaction, even if it is caught or not awaited'
       { code: 'RECORD_TOO_LARGE' },
     )
     await producer.transaction((tx) => void sending('d')(tx))
-    assert.deepEqual(await values(rig, 't'), ['d'])
+    assert.deepEqual(await values(c, 't'), ['d'])
   }))
 
 test('buffered records of an aborted transaction do not join the next one', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1)
-    const producer = rig.client.producer({ ...ID, lingerMs: 100 })
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
+    const producer = c.client.producer({ ...ID, lingerMs: 100 })
     let leaked: Transaction | undefined
     const failing = producer.transaction((tx) => {
       leaked = tx
@@ -77,28 +79,28 @@ test('buffered records of an aborted transaction do not join the next one', () =
       await assert.rejects(sending('late')(leaked ?? tx), { code: 'INVALID_TRANSACTION_STATE' })
       await sending('kept')(tx)
     })
-    assert.deepEqual(await values(rig, 't'), ['kept'])
+    assert.deepEqual(await values(c, 't'), ['kept'])
   }))
 
 test('overlapping transactions run in call order, and close waits for them', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1)
-    const producer = rig.client.producer(ID)
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
+    const producer = c.client.producer(ID)
     const all = numbers(20).map((i) => producer.transaction(sending(String(i))))
     all.push(
       producer.transaction(() => {}),
       producer.transaction((tx) => tx.sendBatch([])),
     )
     await producer.close()
-    assert.deepEqual(await values(rig, 't'), numbers(20).map(String))
+    assert.deepEqual(await values(c, 't'), numbers(20).map(String))
     await Promise.all(all)
     await assert.rejects(producer.transaction(sending('late')), { code: 'CLOSED' })
   }))
 
 test('a nested transaction fails and commits nothing', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1)
-    const producer = rig.client.producer({ ...ID, deliveryTimeoutMs: 2000 })
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
+    const producer = c.client.producer({ ...ID, deliveryTimeoutMs: 2000 })
     const nest = (): Promise<unknown> => producer.transaction(sending('nested'))
     await assert.rejects(producer.transaction(nest), { message: /cannot be nested/ })
     await assert.rejects(
@@ -106,13 +108,13 @@ test('a nested transaction fails and commits nothing', () =>
       { code: 'TIMEOUT', hint: /do not nest/ },
     )
     await producer.transaction(sending('next'))
-    assert.deepEqual(await values(rig, 't'), ['next'])
+    assert.deepEqual(await values(c, 't'), ['next'])
   }))
 
 test('a newer producer fences the older one and aborts its transaction', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1)
-    const [old, next] = [rig.client.producer(ID), rig.client.producer(ID)]
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
+    const [old, next] = [c.client.producer(ID), c.client.producer(ID)]
     const interrupted = old.transaction(async (tx) => {
       await sending('old')(tx)
       await next.transaction(sending('new'))
@@ -121,45 +123,44 @@ test('a newer producer fences the older one and aborts its transaction', () =>
     await assert.rejects(interrupted, { code: 'PRODUCER_FENCED' })
     await assert.rejects(old.transaction(sending('old')), { code: 'PRODUCER_FENCED' })
     await next.transaction(sending('new'))
-    assert.deepEqual(await values(rig, 't'), ['new', 'new'])
+    assert.deepEqual(await values(c, 't'), ['new', 'new'])
   }))
 
 for (const after of ['commits', 'sends'])
   test(`a producer that ${after} after the time-out gets TRANSACTION_ABORTED and can go on`, () =>
-    withGroups(async (rig) => {
-      await rig.create('t', 1)
-      const producer = rig.client.producer({ ...ID, transactionTimeoutMs: 1000 })
+    simulate(ONE_BROKER, async (c) => {
+      await createFilled(c, 't', 1)
+      const producer = c.client.producer({ ...ID, transactionTimeoutMs: 1000 })
       const slow = producer.transaction(async (tx) => {
         await sending('slow')(tx)
-        await rig.pause(4000)
+        await c.sleep(4000)
         if (after === 'sends') await sending('slow')(tx)
       })
       const detail = after === 'sends' ? { maybeStored: false } : {}
       await assert.rejects(slow, { code: 'TRANSACTION_ABORTED', message: /1000 ms/, detail })
       await producer.transaction(sending('next'))
-      assert.deepEqual(await values(rig, 't'), ['next'])
+      assert.deepEqual(await values(c, 't'), ['next'])
     }))
 
 test('a producer whose id has expired gets TRANSACTION_ABORTED once', () =>
-  withGroups(async (rig) => {
-    await rig.startBroker(undefined, { transactions: { timeoutMsMax: 60_000, idExpiryMs: 1000 } })
-    await rig.create('t', 1)
-    const producer = rig.client.producer(ID)
+  simulate(ONE_BROKER, async (c) => {
+    await crashBroker(c, { settings: { transactions: { timeoutMsMax: 60_000, idExpiryMs: 1000 } } })
+    await createFilled(c, 't', 1)
+    const producer = c.client.producer(ID)
     await producer.transaction(sending('a'))
-    while ((await rig.client.admin().listTransactions({ all: true })).length > 0)
-      await rig.pause(1000)
+    await c.until(async () => (await c.admin.listTransactions({ all: true })).length === 0, 300_000)
     await assert.rejects(producer.transaction(sending('b')), { code: 'TRANSACTION_ABORTED' })
     await producer.transaction(sending('c'))
-    assert.deepEqual(await values(rig, 't'), ['a', 'c'])
+    assert.deepEqual(await values(c, 't'), ['a', 'c'])
   }))
 
 for (const lost of ['request', 'response'])
   test(`a commit whose ${lost} is lost is reported as unknown, and the producer goes on`, () =>
-    withGroups(async (rig) => {
-      await rig.create('t', 1)
-      const { network } = rig.world
-      const producer = rig
-        .connect(rig.world.process('app'))
+    simulate(ONE_BROKER, async (c) => {
+      await createFilled(c, 't', 1)
+      const { network } = c.world
+      const producer = c
+        .connect({}, c.clientPorts('app'))
         .producer({ ...ID, deliveryTimeoutMs: 3000 })
       const link = lost === 'request' ? (['app', 'broker'] as const) : (['broker', 'app'] as const)
       const unanswered = producer.transaction(async (tx) => {
@@ -171,24 +172,24 @@ for (const lost of ['request', 'response'])
         retriable: false,
         detail: { maybeCommitted: true },
       })
-      await rig.startBroker()
+      await crashBroker(c)
       network.heal(link[0], link[1])
-      await rig.pause(3000)
-      assert.deepEqual(await rig.client.admin().listTransactions(), [])
+      await c.sleep(3000)
+      assert.deepEqual(await c.admin.listTransactions(), [])
       await producer.transaction(sending('b'))
-      assert.deepEqual(await values(rig, 't'), lost === 'request' ? ['b'] : ['a', 'b'])
+      assert.deepEqual(await values(c, 't'), lost === 'request' ? ['b'] : ['a', 'b'])
     }))
 
 test('the sends of a transaction that timed out are not retried', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 2)
-    const producer = rig.client.producer({ ...ID, deliveryTimeoutMs: 20_000 })
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 2)
+    const producer = c.client.producer({ ...ID, deliveryTimeoutMs: 20_000 })
     let late: unknown
     const failing = producer.transaction(async (tx) => {
       await sending('a')(tx)
-      rig.broker?.kill()
+      c.kill(0)
       const first = tx.send({ topic: 't', partition: 0, value: 'b' })
-      await rig.pause(19_000)
+      await c.sleep(19_000)
       tx.send({ topic: 't', partition: 1, value: 'c' }).catch(
         (error: { code: string }) => (late = error.code),
       )
@@ -199,9 +200,9 @@ test('the sends of a transaction that timed out are not retried', () =>
   }))
 
 test('misuse of transactions gets an error that names the cause', () =>
-  withGroups(async (rig) => {
-    const { client } = rig
-    await rig.create('t', 1)
+  simulate(ONE_BROKER, async (c) => {
+    const { client } = c
+    await createFilled(c, 't', 1)
     for (const [options, message] of [
       [{ transactionalId: '' }, /1 to 512 characters/],
       [{ ...ID, acks: 1 }, /acks 'all'/],
@@ -243,24 +244,24 @@ test('misuse of transactions gets an error that names the cause', () =>
         code: 'INVALID_TRANSACTION_TIMEOUT',
       },
     )
-    assert.deepEqual(await values(rig, 't'), [])
+    assert.deepEqual(await values(c, 't'), [])
   }))
 
 for (const outcome of ['committed', 'aborted'])
   test(`when retention removes the start of a transaction that is ${outcome}, its rest follows the outcome`, () =>
-    withGroups(async (rig) => {
-      const admin = rig.client.admin()
+    simulate(ONE_BROKER, async (c) => {
+      const admin = c.admin
       const policy = { partitions: 1, retentionMs: 20_000, segmentEntries: 20 }
       await admin.createTopic('t', { policy })
-      const producer = rig.client.producer(ID)
+      const producer = c.client.producer(ID)
       const written: { value: string; offset: number }[] = []
       const ended = await producer
         .transaction(async (tx) => {
           for (const value of numbers(50).map(String)) {
             written.push({ value, offset: (await tx.send({ topic: 't', value })).offset })
-            if (value === '24') await rig.pause(30_000)
+            if (value === '24') await c.sleep(30_000)
           }
-          assert.deepEqual(await values(rig, 't'), [])
+          assert.deepEqual(await values(c, 't'), [])
           if (outcome === 'aborted') throw new Error('aborted')
           return 'committed'
         })
@@ -270,5 +271,5 @@ for (const outcome of ['committed', 'aborted'])
       const [start = 0] = (await admin.describeTopic('t')).logStartOffsets
       assert.ok(start > 0 && start <= 25, `the log starts at ${start}`)
       const rest = outcome === 'committed' ? written.filter(({ offset }) => offset >= start) : []
-      assert.deepEqual(await values(rig, 't'), [...rest.map(({ value }) => value), 'next'])
+      assert.deepEqual(await values(c, 't'), [...rest.map(({ value }) => value), 'next'])
     }))

@@ -5,9 +5,11 @@ import { Writable } from 'node:stream'
 import { test } from 'node:test'
 import { Output } from '../../../src/cli/output.ts'
 import { Clients, runCommand } from '../../../src/cli/shell/run.ts'
-import { type GroupRig, withGroups } from './support.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { simulate } from '../../support/simulate.ts'
+import { createFilled, ONE_BROKER } from './support.ts'
 
-async function consume(rig: GroupRig, ...words: string[]): Promise<string> {
+async function consume(c: Cluster, ...words: string[]): Promise<string> {
   let text = ''
   const sink = new Writable({
     write: (chunk: Buffer, _encoding, done) => {
@@ -27,7 +29,7 @@ async function consume(rig: GroupRig, ...words: string[]): Promise<string> {
     out,
     env: {},
     seeds: undefined,
-    connect: () => rig.client,
+    connect: () => c.client,
     confirm: undefined,
   }
   const code = await runCommand(
@@ -40,10 +42,10 @@ async function consume(rig: GroupRig, ...words: string[]): Promise<string> {
 }
 
 test('consume --group commits exactly what it printed', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1, 4)
-    assert.equal(await consume(rig, 'earliest', '1'), '0: v0\n')
-    assert.equal(await consume(rig), '0: v1\nv2\nv3\n')
-    assert.equal(await consume(rig), '0: ')
-    assert.match(await consume(rig, '--partition', '0'), /^2: .*cannot be combined/)
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1, 4)
+    assert.equal(await consume(c, 'earliest', '1'), '0: v0\n')
+    assert.equal(await consume(c), '0: v1\nv2\nv3\n')
+    assert.equal(await consume(c), '0: ')
+    assert.match(await consume(c, '--partition', '0'), /^2: .*cannot be combined/)
   }))

@@ -5,8 +5,10 @@ import { test } from 'node:test'
 import type { ConsumerRecord } from '../../../src/client/api.ts'
 import type { PipelineOptions } from '../../../src/client/pipeline/api.ts'
 import { jsonSerde } from '../../../src/client/serialization.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { numbers, readText } from '../../support/groups/records.ts'
-import { type GroupRig, withGroups } from './support.ts'
+import { simulate } from '../../support/simulate.ts'
+import { createFilled, ONE_BROKER, uncommittedOf, writeUndecodable } from './support.ts'
 
 const GROUP = { group: 'g', topic: 't', stopAtEnd: true }
 const JSON_GROUP = { ...GROUP, valueDeserializer: jsonSerde<number>() }
@@ -14,16 +16,16 @@ const AT_OOPS = { code: 'DECODE_FAILED', detail: { topic: 't', partition: 0, off
 const FAIL = { deadLetterTopic: 'dead', eachRecord: () => assert.fail('é'.repeat(900)) }
 
 /** Writes one batch. */
-async function setUp(rig: GroupRig, values = ['1', '2', '3', 'oops', '5']): Promise<void> {
-  for (const topic of ['t', 'out', 'dead']) await rig.create(topic, 1)
-  await rig.client.producer().sendBatch(values.map((value) => ({ topic: 't', key: value, value })))
+async function setUp(c: Cluster, values = ['1', '2', '3', 'oops', '5']): Promise<void> {
+  for (const topic of ['t', 'out', 'dead']) await createFilled(c, topic, 1)
+  await c.client.producer().sendBatch(values.map((value) => ({ topic: 't', key: value, value })))
 }
 
 function runPipeline(
-  rig: GroupRig,
+  c: Cluster,
   options: Partial<PipelineOptions<Uint8Array, number>> = {},
 ): Promise<void> {
-  return rig.client
+  return c.client
     .pipeline({
       input: JSON_GROUP,
       output: { topic: 'out' },
@@ -33,8 +35,8 @@ function runPipeline(
     .run()
 }
 
-async function values(rig: GroupRig, topic: string): Promise<string> {
-  return (await readText(rig.client, topic)).map(({ value }) => value).join()
+async function values(c: Cluster, topic: string): Promise<string> {
+  return (await readText(c.client, topic)).map(({ value }) => value).join()
 }
 
 function added({ headers }: ConsumerRecord<unknown, unknown>): Record<string, string> {
@@ -47,36 +49,36 @@ function added({ headers }: ConsumerRecord<unknown, unknown>): Record<string, st
 }
 
 test('a pipeline stores and commits the records before one that cannot be deserialized', () =>
-  withGroups(async (rig) => {
-    await setUp(rig)
-    await assert.rejects(runPipeline(rig), { ...AT_OOPS, hint: /onFailure: 'skip'/ })
-    assert.equal(await values(rig, 'out'), '1,2,3')
-    assert.deepEqual(await rig.uncommitted(), ['t:0:3', 't:0:4'])
-    await runPipeline(rig, { onFailure: 'skip' })
-    assert.equal(await values(rig, 'out'), '1,2,3,5')
-    assert.deepEqual(await rig.uncommitted(), [])
+  simulate(ONE_BROKER, async (c) => {
+    await setUp(c)
+    await assert.rejects(runPipeline(c), { ...AT_OOPS, hint: /onFailure: 'skip'/ })
+    assert.equal(await values(c, 'out'), '1,2,3')
+    assert.deepEqual(await uncommittedOf(c), ['t:0:3', 't:0:4'])
+    await runPipeline(c, { onFailure: 'skip' })
+    assert.equal(await values(c, 'out'), '1,2,3,5')
+    assert.deepEqual(await uncommittedOf(c), [])
   }))
 
 test('a pipeline commits up to a failed transform, and onFailure can refuse to skip it', () =>
-  withGroups(async (rig) => {
-    await setUp(rig, ['1', '2', '3'])
+  simulate(ONE_BROKER, async (c) => {
+    await setUp(c, ['1', '2', '3'])
     const error = new Error('declined')
     await assert.rejects(
-      runPipeline(rig, {
+      runPipeline(c, {
         transform: ({ value }) => (value === 2 ? assert.fail() : { value: String(value) }),
         onFailure: ({ offset }) => (offset === 1 ? Promise.reject(error) : undefined),
       }),
       error,
     )
-    assert.equal(await values(rig, 'out'), '1')
-    assert.deepEqual(await rig.uncommitted(), ['t:0:1', 't:0:2'])
+    assert.equal(await values(c, 'out'), '1')
+    assert.deepEqual(await uncommittedOf(c), ['t:0:1', 't:0:2'])
   }))
 
 test('a pipeline dead-letters every kind of failed record and outputs the others once', () =>
-  withGroups(async (rig) => {
-    await setUp(rig, ['1', 'oops', '3', '4', '5', '6', '7', '8', '9'])
+  simulate(ONE_BROKER, async (c) => {
+    await setUp(c, ['1', 'oops', '3', '4', '5', '6', '7', '8', '9'])
     const policy = { partitions: 3, maxMessageBytes: 1024, cleanupPolicy: 'compact' } as const
-    await rig.client.admin().createTopic('keyed', { policy })
+    await c.admin.createTopic('keyed', { policy })
     const options: Partial<PipelineOptions<Uint8Array, number>> = {
       output: { topic: 'keyed' },
       transform: ({ key, value }) => {
@@ -91,30 +93,30 @@ test('a pipeline dead-letters every kind of failed record and outputs the others
         return { key, value: String(value) }
       },
     }
-    await runPipeline(rig, { ...options, deadLetterTopic: 'dead' })
-    assert.deepEqual((await values(rig, 'keyed')).split(',').sort(), ['1', '4', '6', '9'])
-    assert.deepEqual((await values(rig, 'dead')).split(',').sort(), ['3', '5', '7', '8', 'oops'])
-    assert.deepEqual(await rig.uncommitted(), [])
+    await runPipeline(c, { ...options, deadLetterTopic: 'dead' })
+    assert.deepEqual((await values(c, 'keyed')).split(',').sort(), ['1', '4', '6', '9'])
+    assert.deepEqual((await values(c, 'dead')).split(',').sort(), ['3', '5', '7', '8', 'oops'])
+    assert.deepEqual(await uncommittedOf(c), [])
   }))
 
 test("a pipeline dead-letters only the outputs that are outside the topic's timestamp bounds", () =>
-  withGroups(async (rig) => {
-    await setUp(rig, ['1', '2', '3', '4', '5'])
-    await rig.client.admin().alterTopic('out', { timestampBeforeMaxMs: 600_000 })
-    await runPipeline(rig, {
+  simulate(ONE_BROKER, async (c) => {
+    await setUp(c, ['1', '2', '3', '4', '5'])
+    await c.admin.alterTopic('out', { timestampBeforeMaxMs: 600_000 })
+    await runPipeline(c, {
       deadLetterTopic: 'dead',
       transform: ({ value }) => ({ value: String(value), ...(value === 3 && { timestamp: 1 }) }),
     })
-    assert.deepEqual([await values(rig, 'out'), await values(rig, 'dead')], ['1,2,4,5', '3'])
+    assert.deepEqual([await values(c, 'out'), await values(c, 'dead')], ['1,2,4,5', '3'])
   }))
 
 test('a pipeline commits up to an oversized output, and continues once the limit is raised', () =>
-  withGroups(async (rig) => {
-    const admin = rig.client.admin()
-    await setUp(rig, numbers(20).map(String))
+  simulate(ONE_BROKER, async (c) => {
+    const admin = c.admin
+    await setUp(c, numbers(20).map(String))
     await admin.createTopic('small', { policy: { partitions: 4, maxMessageBytes: 1024 } })
     const run = (onRecord?: () => unknown): Promise<void> =>
-      runPipeline(rig, {
+      runPipeline(c, {
         output: { topic: 'small' },
         transform: async ({ key, value }) => {
           await onRecord?.()
@@ -122,46 +124,46 @@ test('a pipeline commits up to an oversized output, and continues once the limit
         },
       })
     await assert.rejects(run(), { code: 'RECORD_TOO_LARGE', message: /offset 17 of t\/0/ })
-    assert.deepEqual(await rig.uncommitted(), ['t:0:17', 't:0:18', 't:0:19'])
+    assert.deepEqual(await uncommittedOf(c), ['t:0:17', 't:0:18', 't:0:19'])
     await run(() => admin.alterTopic('small', { maxMessageBytes: 4096 }))
-    assert.equal((await readText(rig.client, 'small')).length, 20)
+    assert.equal((await readText(c.client, 'small')).length, 20)
   }))
 
 test('a pipeline stores and commits the records before an unreadable batch', () =>
-  withGroups(async (rig) => {
-    await setUp(rig, ['1', '2'])
-    await rig.writeUndecodable('t')
+  simulate(ONE_BROKER, async (c) => {
+    await setUp(c, ['1', '2'])
+    await writeUndecodable(c, 't')
     await assert.rejects(
-      runPipeline(rig, { transform: ({ key }) => rig.pause(100).then(() => ({ value: key })) }),
+      runPipeline(c, { transform: ({ key }) => c.sleep(100).then(() => ({ value: key })) }),
       { code: 'DECODE_FAILED', hint: /onUnreadable option to skip them$/ },
     )
-    assert.equal(await values(rig, 'out'), '1,2')
-    assert.equal((await rig.client.admin().describeGroup('g')).partitions[0]?.committed, 2)
+    assert.equal(await values(c, 'out'), '1,2')
+    assert.equal((await c.admin.describeGroup('g')).partitions[0]?.committed, 2)
   }))
 
 test('a pipeline refuses bad failure options before it joins', () =>
-  withGroups(async (rig) => {
-    await setUp(rig)
+  simulate(ONE_BROKER, async (c) => {
+    await setUp(c)
     for (const options of [
       { deadLetterTopic: 't' },
       { deadLetterTopic: 'out' },
       { deadLetterTopic: 'dead', onFailure: 'skip' as const },
     ])
-      assert.throws(() => runPipeline(rig, options), { code: 'INVALID_ARGUMENT' })
-    await assert.rejects(runPipeline(rig, { deadLetterTopic: 'no' }), { code: 'UNKNOWN_TOPIC' })
+      assert.throws(() => runPipeline(c, options), { code: 'INVALID_ARGUMENT' })
+    await assert.rejects(runPipeline(c, { deadLetterTopic: 'no' }), { code: 'UNKNOWN_TOPIC' })
   }))
 
 for (const handler of ['eachRecord', 'eachBatch']) {
   test(`${handler} finishes the records before one that cannot be deserialized`, () =>
-    withGroups(async (rig) => {
-      await setUp(rig)
+    simulate(ONE_BROKER, async (c) => {
+      await setUp(c)
       const handled = new Set<number | null>()
       const handle = async (...records: readonly { value: number | null }[]): Promise<void> => {
-        await rig.pause(100)
+        await c.sleep(100)
         for (const { value } of records) handled.add(value)
       }
       const run = (onFailure: 'error' | 'skip'): Promise<void> =>
-        rig.client.consumer(JSON_GROUP).run({
+        c.client.consumer(JSON_GROUP).run({
           concurrency: 8,
           onFailure,
           ...(handler === 'eachRecord'
@@ -172,18 +174,18 @@ for (const handler of ['eachRecord', 'eachBatch']) {
             : { eachBatch: ({ records }) => handle(...records) }),
         })
       await assert.rejects(run('error'), AT_OOPS)
-      assert.deepEqual(await rig.uncommitted(), ['t:0:3', 't:0:4'])
+      assert.deepEqual(await uncommittedOf(c), ['t:0:3', 't:0:4'])
       await run('skip')
       assert.deepEqual(handled, new Set([1, 2, 3, 5]))
-      assert.deepEqual(await rig.uncommitted(), [])
+      assert.deepEqual(await uncommittedOf(c), [])
     }))
 }
 
 test('batches() yields the records before one that cannot be deserialized', () =>
-  withGroups(async (rig) => {
-    await setUp(rig)
+  simulate(ONE_BROKER, async (c) => {
+    await setUp(c)
     const { group: _, ...alone } = JSON_GROUP
-    const [plain, member] = [rig.client.consumer(alone), rig.client.consumer(JSON_GROUP)]
+    const [plain, member] = [c.client.consumer(alone), c.client.consumer(JSON_GROUP)]
     for (const consumer of [plain, member]) {
       const seen: unknown[] = []
       await assert.rejects(async () => {
@@ -195,8 +197,8 @@ test('batches() yields the records before one that cannot be deserialized', () =
       assert.deepEqual(seen, [1, 2, 3, 3])
     }
     assert.equal(plain.position(0), 3)
-    assert.deepEqual(await rig.uncommitted(), ['t:0:3', 't:0:4'])
-    const byRecord = rig.client.consumer(alone)
+    assert.deepEqual(await uncommittedOf(c), ['t:0:3', 't:0:4'])
+    const byRecord = c.client.consumer(alone)
     await assert.rejects(async () => {
       for await (const { offset } of byRecord) assert.ok(offset < 3)
     }, AT_OOPS)
@@ -204,13 +206,13 @@ test('batches() yields the records before one that cannot be deserialized', () =
   }))
 
 test('a record near the size limit is dead-lettered whole, with the headers that fit', () =>
-  withGroups(async (rig) => {
-    for (const topic of ['t', 'dead']) await rig.create(topic, 1)
+  simulate(ONE_BROKER, async (c) => {
+    for (const topic of ['t', 'dead']) await createFilled(c, topic, 1)
     const sizes = [1000, 200, 90].map((below) => 1024 * 1024 - below)
     for (const size of sizes)
-      await rig.client.producer().send({ topic: 't', value: 'x'.repeat(size) })
-    await rig.client.consumer(GROUP).run(FAIL)
-    const dead = await readText(rig.client, 'dead')
+      await c.client.producer().send({ topic: 't', value: 'x'.repeat(size) })
+    await c.client.consumer(GROUP).run(FAIL)
+    const dead = await readText(c.client, 'dead')
     assert.deepEqual(
       dead.map(({ value }) => value?.length),
       sizes,
@@ -218,25 +220,25 @@ test('a record near the size limit is dead-lettered whole, with the headers that
     const [shortened, located, bare] = dead.map(added)
     assert.match(shortened?.['error'] ?? '', /: é{200,400}$/)
     assert.deepEqual([located, bare], [{ topic: 't', partition: '0', offset: '1' }, {}])
-    assert.deepEqual(await rig.uncommitted(), [])
+    assert.deepEqual(await uncommittedOf(c), [])
   }))
 
 test('a record above the size limit of the dead-letter topic is dead-lettered in parts', () =>
-  withGroups(async (rig) => {
-    const admin = rig.client.admin()
+  simulate(ONE_BROKER, async (c) => {
+    const admin = c.admin
     const [topic, group] = ['t'.repeat(249), 'é'.repeat(512)]
-    await rig.create(topic, 1)
+    await createFilled(c, topic, 1)
     await admin.createTopic('dead', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
     const large = {
       key: 'k'.repeat(3000),
       value: 'v'.repeat(5000),
       headers: { h: 'é'.repeat(900) },
     }
-    await rig.client.producer().sendBatch([
+    await c.client.producer().sendBatch([
       { topic, value: 'keyless' },
       { topic, ...large },
     ])
-    await rig.client.consumer({ topic, group, stopAtEnd: true }).run({
+    await c.client.consumer({ topic, group, stopAtEnd: true }).run({
       deadLetterTopic: 'dead',
       eachRecord: async ({ offset }) => {
         if (offset === 1) await admin.alterTopic('dead', { maxMessageBytes: 1024 })
@@ -244,7 +246,7 @@ test('a record above the size limit of the dead-letter topic is dead-lettered in
       },
     })
     await admin.compactTopic('dead')
-    const [keyless, ...parts] = await readText(rig.client, 'dead')
+    const [keyless, ...parts] = await readText(c.client, 'dead')
     assert.equal(keyless?.value, 'keyless')
     assert.deepEqual(
       parts.map((part) => [added(part)['offset'], added(part)['part']]),
@@ -260,29 +262,27 @@ test('a record above the size limit of the dead-letter topic is dead-lettered in
   }))
 
 test('concurrent handlers write keyless records to a compacted dead-letter topic', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 4, 25)
-    await rig.client
-      .admin()
-      .createTopic('dead', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 4, 25)
+    await c.admin.createTopic('dead', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
     let calls = 0
-    await rig.client.consumer(GROUP).run({
+    await c.client.consumer(GROUP).run({
       concurrency: 16,
       deadLetterTopic: 'dead',
-      eachRecord: () => rig.pause(calls++ % 7).then(() => assert.fail('failed')),
+      eachRecord: () => c.sleep(calls++ % 7).then(() => assert.fail('failed')),
     })
-    assert.equal((await readText(rig.client, 'dead')).length, 100)
+    assert.equal((await readText(c.client, 'dead')).length, 100)
   }))
 
 test('a handler that retries without limit does not hide an unreadable record', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1, 1)
-    await rig.writeUndecodable('t')
-    const running = rig.client.consumer({ ...GROUP, releaseTimeoutMs: 5000 }).run({
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1, 1)
+    await writeUndecodable(c, 't')
+    const running = c.client.consumer({ ...GROUP, releaseTimeoutMs: 5000 }).run({
       concurrency: 2,
       retry: { attempts: Infinity },
       eachRecord: () => assert.fail('unavailable'),
     })
-    await assert.rejects(Promise.race([running, rig.pause(7000)]), { code: 'DECODE_FAILED' })
-    assert.equal((await rig.client.admin().describeGroup('g')).partitions[0]?.committed, 0)
+    await assert.rejects(Promise.race([running, c.sleep(7000)]), { code: 'DECODE_FAILED' })
+    assert.equal((await c.admin.describeGroup('g')).partitions[0]?.committed, 0)
   }))

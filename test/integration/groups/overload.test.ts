@@ -4,8 +4,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client } from '../../../src/client/api.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { numbers } from '../../support/groups/records.ts'
-import { type GroupRig, withGroups } from './support.ts'
+import { simulate } from '../../support/simulate.ts'
+import { crashBroker, createFilled, ONE_BROKER, writeEach } from './support.ts'
 
 const KIB = 1024
 const LIMITS = {
@@ -25,22 +27,25 @@ function stallingFlushes(disk: Disk, until: () => Promise<void> | undefined): Di
   })
 }
 
-async function commitThroughOverload(rig: GroupRig, producers: readonly Client[]): Promise<void> {
+async function commitThroughOverload(c: Cluster, producers: readonly Client[]): Promise<void> {
   let stall: Promise<void> | undefined
-  await rig.startBroker((disk) => stallingFlushes(disk, () => stall), LIMITS)
-  await rig.create('t', 1)
-  await rig.client.admin().createTopic('flood', { policy: { partitions: 200 } })
+  await crashBroker(c, {
+    settings: LIMITS,
+    ports: ({ disk }) => ({ disk: stallingFlushes(disk, () => stall) }),
+  })
+  await createFilled(c, 't', 1)
+  await c.admin.createTopic('flood', { policy: { partitions: 200 } })
   const revoked: string[] = []
-  const consumer = rig.client.consumer({
+  const consumer = c.client.consumer({
     group: 'g',
     topic: 't',
     autoCommit: false,
     onRevoked: (_, reason) => void revoked.push(reason),
   })
   void consumer.run({ eachBatch: () => {} })
-  await rig.until(() => consumer.assignment().length === 1, 5000)
+  await c.until(() => consumer.assignment().length === 1, 5000)
 
-  stall = rig.pause(15_000)
+  stall = c.sleep(15_000)
   let stored = 0
   // The small records use up the space that the large ones leave.
   const sends = producers.flatMap((client) => {
@@ -52,10 +57,10 @@ async function commitThroughOverload(rig: GroupRig, producers: readonly Client[]
     })
   })
   for (let offset = 1; offset <= 10; offset++) {
-    await rig.pause(1000)
-    const startMs = rig.world.clock.monotonic()
+    await c.sleep(1000)
+    const startMs = c.now
     await consumer.commit([{ topic: 't', partition: 0, offset }])
-    assert.ok(rig.world.clock.monotonic() - startMs < 200, `commit ${offset} did not wait`)
+    assert.ok(c.now - startMs < 200, `commit ${offset} did not wait`)
   }
   assert.ok(stored < sends.length / 2, 'the producers were held up')
   assert.deepEqual(revoked, [])
@@ -64,27 +69,27 @@ async function commitThroughOverload(rig: GroupRig, producers: readonly Client[]
 }
 
 test('a member keeps its partitions and commits while other clients overload the broker', () =>
-  withGroups((rig) =>
+  simulate(ONE_BROKER, (c) =>
     commitThroughOverload(
-      rig,
-      numbers(3).map((n) => rig.connect(rig.world.process(`producer${n}`))),
+      c,
+      numbers(3).map((n) => c.connect({}, c.clientPorts(`producer${n}`))),
     ),
   ))
 
 test("a member keeps its partitions and commits while its own client's producer is held up", () =>
-  withGroups((rig) => commitThroughOverload(rig, [rig.client])))
+  simulate(ONE_BROKER, (c) => commitThroughOverload(c, [c.client])))
 
 test('a member that also produces keeps working if its second connection is refused', () =>
-  withGroups(async (rig) => {
-    await rig.startBroker(undefined, { connectionsMax: 1 })
-    await rig.create('t', 1, 1)
-    const consumer = rig.client.consumer({ group: 'g', topic: 't', autoCommit: false })
+  simulate(ONE_BROKER, async (c) => {
+    await crashBroker(c, { settings: { connectionsMax: 1 } })
+    await createFilled(c, 't', 1, 1)
+    const consumer = c.client.consumer({ group: 'g', topic: 't', autoCommit: false })
     void consumer.run({ eachBatch: () => {} })
-    await rig.until(() => consumer.assignment().length === 1, 5000)
+    await c.until(() => consumer.assignment().length === 1, 5000)
     for (let offset = 1; offset <= 15; offset++) {
-      await rig.write('t', 1, 1)
+      await writeEach(c, 't', 1, 1)
       await consumer.commit([{ topic: 't', partition: 0, offset }])
-      await rig.pause(1000)
+      await c.sleep(1000)
     }
     assert.equal(consumer.assignment().length, 1)
     await consumer.close()

@@ -1,27 +1,27 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as z from 'zod'
-import { EastGuardClient } from '../../../src/client/client.ts'
 import { jsonSerde, stringSerde } from '../../../src/client/serialization.ts'
 import { numbers, readText } from '../../support/groups/records.ts'
-import { withGroups } from './support.ts'
+import { simulate } from '../../support/simulate.ts'
+import { createFilled, ONE_BROKER, uncommittedOf } from './support.ts'
 
 const GROUP = { group: 'g', topic: 't', stopAtEnd: true }
 
 test('run() keeps the order of each key under concurrency and retries', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1)
-    await rig.client
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
+    await c.client
       .producer()
       .sendBatch(numbers(120).map((n) => ({ topic: 't', key: `k${n % 6}`, value: `${n}` })))
     const done: number[] = []
     let [running, most] = [0, 0]
-    await rig.client.consumer(GROUP).run({
+    await c.client.consumer(GROUP).run({
       concurrency: 4,
       retry: { attempts: 2 },
       eachRecord: async ({ offset }, { attempt }) => {
         most = Math.max(most, ++running)
-        await rig.pause((offset * 37) % 50)
+        await c.sleep((offset * 37) % 50)
         running--
         if (offset % 7 === 0 && attempt === 1) throw new Error('try again')
         done.push(offset)
@@ -33,14 +33,14 @@ test('run() keeps the order of each key under concurrency and retries', () =>
         done.filter((n) => n % 6 === key),
         numbers(20).map((n) => n * 6 + key),
       )
-    assert.deepEqual(await rig.uncommitted(), [])
+    assert.deepEqual(await uncommittedOf(c), [])
   }))
 
 test('a failed record ends run() before later records of its key, and is not committed', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1, 4)
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1, 4)
     const calls: number[] = []
-    const run = rig.client.consumer(GROUP).run({
+    const run = c.client.consumer(GROUP).run({
       concurrency: 4,
       retry: {},
       eachRecord: ({ offset }) => {
@@ -50,25 +50,25 @@ test('a failed record ends run() before later records of its key, and is not com
     })
     await assert.rejects(run, /broken/)
     assert.deepEqual(calls, [0, 1, 2, 2, 2])
-    assert.deepEqual(await rig.uncommitted(), ['t:0:2', 't:0:3'])
+    assert.deepEqual(await uncommittedOf(c), ['t:0:2', 't:0:3'])
   }))
 
 test('a rebalance and a close wait for running handlers and repeat nothing', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 8, 40)
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 8, 40)
     const done: string[] = []
     const eachRecord = async (record: { partition: number; offset: number }): Promise<void> => {
-      await rig.pause(100)
+      await c.sleep(100)
       done.push(`${record.partition}:${record.offset}`)
     }
-    const first = rig.client.consumer({ group: 'g', topic: 't' })
-    const second = rig.client.consumer({ group: 'g', topic: 't' })
+    const first = c.client.consumer({ group: 'g', topic: 't' })
+    const second = c.client.consumer({ group: 'g', topic: 't' })
     const runs = [first.run({ eachRecord, concurrency: 16 })]
-    await rig.pause(1000)
+    await c.sleep(1000)
     runs.push(second.run({ eachRecord, concurrency: 16 }))
-    await rig.until(() => second.assignment().length > 0)
+    await c.until(() => second.assignment().length > 0, 500)
     await first.close()
-    await rig.until(() => new Set(done).size === 320, 10_000)
+    await c.until(() => new Set(done).size === 320, 10_000)
     await second.close()
     await Promise.all(runs)
     assert.equal(done.length, 320)
@@ -76,10 +76,10 @@ test('a rebalance and a close wait for running handlers and repeat nothing', () 
 
 for (const handler of ['eachRecord', 'eachBatch']) {
   test(`${handler} dead-letters only the records that fail or cannot be deserialized`, () =>
-    withGroups(async (rig) => {
-      await rig.create('t', 1)
-      await rig.create('dead', 1)
-      await rig.client
+    simulate(ONE_BROKER, async (c) => {
+      await createFilled(c, 't', 1)
+      await createFilled(c, 'dead', 1)
+      await c.client
         .producer()
         .sendBatch(['1', '{oops', '2', '13', '3'].map((value) => ({ topic: 't', value })))
       const handled: (number | null)[] = []
@@ -87,7 +87,7 @@ for (const handler of ['eachRecord', 'eachBatch']) {
         if (records.some(({ value }) => value === 13)) throw new Error('unlucky')
         handled.push(...records.map(({ value }) => value))
       }
-      const consumer = rig.client.consumer({ ...GROUP, valueDeserializer: jsonSerde(z.number()) })
+      const consumer = c.client.consumer({ ...GROUP, valueDeserializer: jsonSerde(z.number()) })
       const options = {
         deadLetterTopic: 'dead',
         retry: { attempts: Infinity, isRetriable: () => false },
@@ -96,7 +96,7 @@ for (const handler of ['eachRecord', 'eachBatch']) {
         await consumer.run({ ...options, eachRecord: (record) => handle([record]) })
       else await consumer.run({ ...options, eachBatch: ({ records }) => handle(records) })
       assert.deepEqual(handled, [1, 2, 3])
-      const dead = await readText(rig.client, 'dead')
+      const dead = await readText(c.client, 'dead')
       assert.deepEqual(
         dead.map(({ value }) => value),
         ['{oops', '13'],
@@ -105,13 +105,13 @@ for (const handler of ['eachRecord', 'eachBatch']) {
         ({ key, value }) => `${key}=${Buffer.from(value ?? []).toString()}`,
       )
       assert.match(String(headers), /dead-letter.offset=3,.*dead-letter.error=Error: unlucky/)
-      assert.deepEqual(await rig.uncommitted(), [])
+      assert.deepEqual(await uncommittedOf(c), [])
     }))
 }
 
 test('run() refuses bad options before it joins the group', () =>
-  withGroups(async (rig) => {
-    const consumer = rig.client.consumer(GROUP)
+  simulate(ONE_BROKER, async (c) => {
+    const consumer = c.client.consumer(GROUP)
     const eachRecord = (): void => assert.fail('no record is delivered')
     for (const options of [
       {},
@@ -127,10 +127,10 @@ test('run() refuses bad options before it joins the group', () =>
   }))
 
 test('serializers infer types, keep null, and leave an undecodable record uncommitted', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1)
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1)
     const json = jsonSerde(z.object({ cents: z.number() }))
-    const producer = rig.client.producer({ keySerializer: stringSerde(), valueSerializer: json })
+    const producer = c.client.producer({ keySerializer: stringSerde(), valueSerializer: json })
     await producer.sendBatch([
       { topic: 't', key: 'é', value: { cents: 5 } },
       { topic: 't', value: null },
@@ -138,9 +138,9 @@ test('serializers infer types, keep null, and leave an undecodable record uncomm
     // @ts-expect-error The type comes from the schema.
     const unserializable = producer.send({ topic: 't', value: { cents: 5n } })
     await assert.rejects(unserializable, { code: 'INVALID_ARGUMENT' })
-    await rig.client.producer().send({ topic: 't', value: '{"cents":"5"}' })
+    await c.client.producer().send({ topic: 't', value: '{"cents":"5"}' })
     const seen: [string | null, number | undefined][] = []
-    const consumer = rig.client.consumer({
+    const consumer = c.client.consumer({
       ...GROUP,
       keyDeserializer: stringSerde(),
       valueDeserializer: json,
@@ -155,13 +155,13 @@ test('serializers infer types, keep null, and leave an undecodable record uncomm
       ['é', 5],
       [null, undefined],
     ])
-    assert.deepEqual(await rig.uncommitted(), ['t:0:2'])
+    assert.deepEqual(await uncommittedOf(c), ['t:0:2'])
   }))
 
 test('a custom partitioner places records, and a bad result fails only its record', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 4)
-    await using producer = rig.client.producer({
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 4)
+    await using producer = c.client.producer({
       partitioner: ({ key }, count) => count - (key ?? assert.fail('no key')).length,
     })
     const record = { topic: 't', value: 'v' }
@@ -179,10 +179,10 @@ test('a custom partitioner places records, and a bad result fails only its recor
   }))
 
 test('a pipeline yields to the event loop between slow synchronous transform calls', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1, 10)
-    await rig.create('out', 1)
-    const { ports } = rig.world.process('busy')
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1, 10)
+    await createFilled(c, 'out', 1)
+    const { ports } = c.world.process('busy')
     let [busyMs, turns] = [0, 0]
     const clock: typeof ports.clock = Object.create(ports.clock, {
       monotonic: { value: () => ports.clock.monotonic() + busyMs },
@@ -193,36 +193,36 @@ test('a pipeline yields to the event loop between slow synchronous transform cal
       busyMs += 30
       clock.nextTurn(() => turns++)
     }
-    const client = new EastGuardClient({ seeds: ['broker'] }, { ...ports, clock })
+    const client = c.connect({}, { ...ports, clock })
     await client.pipeline({ input: GROUP, output: { topic: 'out' }, transform }).run()
     assert.deepEqual(seen, numbers(10))
   }))
 
 test('a system topic is refused as the dead-letter topic before any record fails', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1, 1)
-    await rig.uncommitted()
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1, 1)
+    await uncommittedOf(c)
     const options = { eachRecord: () => undefined, deadLetterTopic: '__eastguard_offsets' }
-    await assert.rejects(rig.client.consumer(GROUP).run(options), { code: 'TOPIC_PROTECTED' })
+    await assert.rejects(c.client.consumer(GROUP).run(options), { code: 'TOPIC_PROTECTED' })
   }))
 
 test('a record is dead-lettered even if the thrown value cannot be converted to a string', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1, 1)
-    await rig.create('dead', 1)
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1, 1)
+    await createFilled(c, 'dead', 1)
     const eachRecord = (): Promise<never> => Promise.reject(Object.create(null))
-    await rig.client.consumer(GROUP).run({ eachRecord, deadLetterTopic: 'dead' })
-    assert.equal((await readText(rig.client, 'dead')).length, 1)
+    await c.client.consumer(GROUP).run({ eachRecord, deadLetterTopic: 'dead' })
+    assert.equal((await readText(c.client, 'dead')).length, 1)
   }))
 
 test('with manual commits, a handler commits earlier records and onRevoked commits the rest', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1, 3)
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1, 3)
     const manual = { ...GROUP, autoCommit: false }
-    const first = rig.client.consumer(manual)
+    const first = c.client.consumer(manual)
     await first.run({ eachRecord: () => first.commit() })
-    assert.deepEqual(await rig.uncommitted(), ['t:0:2'])
-    const second = rig.client.consumer({ ...manual, onRevoked: (): unknown => second.commit() })
+    assert.deepEqual(await uncommittedOf(c), ['t:0:2'])
+    const second = c.client.consumer({ ...manual, onRevoked: (): unknown => second.commit() })
     await second.run({ eachRecord: () => undefined })
-    assert.deepEqual(await rig.uncommitted(), [])
+    assert.deepEqual(await uncommittedOf(c), [])
   }))

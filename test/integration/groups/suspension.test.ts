@@ -3,41 +3,43 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { GroupConsumerOptions } from '../../../src/client/group/api.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { numbers } from '../../support/groups/records.ts'
-import { type GroupRig, withGroups } from './support.ts'
+import { simulate } from '../../support/simulate.ts'
+import { createFilled, ONE_BROKER, startApp, uncommittedOf, writeEach } from './support.ts'
 
 const PARTITIONS = 4
 const DEADLINE_MS = 900_000
 
 /** Suspends one member per millisecond of connecting, joining, claiming, reading and committing. */
 async function suspendInEveryPhase(
-  rig: GroupRig,
+  c: Cluster,
   suspendedMs: number,
   options: Partial<GroupConsumerOptions>,
 ): Promise<void> {
-  await rig.create('t', PARTITIONS, 1)
+  await createFilled(c, 't', PARTITIONS, 1)
   // Creates the system topics, which would otherwise delay every join.
-  await rig.uncommitted()
+  await uncommittedOf(c)
   const failures: string[] = []
   const apps = await Promise.all(
     numbers(45).map(async (afterMs) => {
       const group = `g${afterMs}`
-      const app = rig.start({ group, autoCommitIntervalMs: 10, ...options })
+      const app = startApp(c, { group, autoCommitIntervalMs: 10, ...options })
       void app.ended.then((error) => failures.push(`after ${afterMs} ms: ${String(error)}`))
-      await rig.pause(afterMs)
+      await c.sleep(afterMs)
       app.process.pause()
       const seenBefore = app.seen.length
-      const evictor = rig.start({ group })
-      await rig.until(() => evictor.consumer.assignment().length === PARTITIONS, 5000)
+      const evictor = startApp(c, { group })
+      await c.until(() => evictor.consumer.assignment().length === PARTITIONS, 5000)
       await evictor.consumer.close()
       return { ...app, seenBefore }
     }),
   )
   assert.deepEqual([apps[0]?.seenBefore, apps.at(-1)?.seenBefore], [0, PARTITIONS])
-  await rig.pause(suspendedMs)
-  await rig.write('t', PARTITIONS, 1)
+  await c.sleep(suspendedMs)
+  await writeEach(c, 't', PARTITIONS, 1)
   for (const [i, { process }] of apps.entries()) process.resume({ timersFirst: i % 4 !== 0 })
-  await rig.pause(2000)
+  await c.sleep(2000)
   assert.deepEqual(failures, [])
   for (const { seen } of apps)
     assert.equal(seen.filter((id) => id.endsWith(':1')).length, PARTITIONS)
@@ -49,18 +51,20 @@ for (const [seconds, options] of [
   [60, { unavailableTimeoutMs: 5000, instanceId: 'a' }],
 ] as const)
   test(`a member with ${JSON.stringify(options)} rejoins after a suspension of ${seconds} s`, () =>
-    withGroups((rig) => suspendInEveryPhase(rig, seconds * 1000, options), DEADLINE_MS))
+    simulate(ONE_BROKER, { deadlineMs: DEADLINE_MS }, (c) =>
+      suspendInEveryPhase(c, seconds * 1000, options),
+    ))
 
 test('the join of a suspended member still times out if no broker answers', () =>
-  withGroups(async (rig) => {
-    rig.world.network.kill('broker')
-    const app = rig.start()
-    await rig.pause(10_000)
+  simulate(ONE_BROKER, async (c) => {
+    c.world.network.kill('broker')
+    const app = startApp(c)
+    await c.sleep(10_000)
     app.process.pause()
-    await rig.pause(100_000)
+    await c.sleep(100_000)
     app.process.resume()
-    const resumedMs = rig.world.clock.monotonic()
+    const resumedMs = c.now
     assert.match(String(await app.ended), /joining group 'g'/)
-    const waitedMs = rig.world.clock.monotonic() - resumedMs
+    const waitedMs = c.now - resumedMs
     assert.ok(waitedMs > 18_000 && waitedMs < 21_000, `failed ${waitedMs} ms after resuming`)
   }))

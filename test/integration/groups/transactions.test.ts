@@ -7,10 +7,12 @@ import { prng } from '../../../src/base/prng.ts'
 import { sleep } from '../../../src/base/timing.ts'
 import type { Client, ConsumerRecord, Producer } from '../../../src/client/api.ts'
 import type { GroupConsumer } from '../../../src/client/group/api.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import type { SimProcess } from '../../../src/sim/process.ts'
 import { numbers, readText } from '../../support/groups/records.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { type GroupRig, withGroups } from './support.ts'
+import { simulate } from '../../support/simulate.ts'
+import { crashBroker, createFilled, ONE_BROKER, uncommittedOf, writeEach } from './support.ts'
 
 const INPUT = { group: 'g', topic: 't', autoCommit: false }
 const ABORTED = { code: 'TRANSACTION_ABORTED' }
@@ -36,12 +38,12 @@ function copy(
 }
 
 /** Copies the rest of the input. Then each record must have been output once, in order. */
-async function assertCopiedOnce(rig: GroupRig, partitions: number, records: number): Promise<void> {
-  const producer = rig.client.producer({ transactionalId: 'last' })
-  const consumer = rig.client.consumer({ ...INPUT, stopAtEnd: true })
+async function assertCopiedOnce(c: Cluster, partitions: number, records: number): Promise<void> {
+  const producer = c.client.producer({ transactionalId: 'last' })
+  const consumer = c.client.consumer({ ...INPUT, stopAtEnd: true })
   for await (const batch of consumer.batches()) await copy(producer, consumer, batch.records)
-  while ((await rig.client.admin().listTransactions()).length > 0) await rig.pause(500)
-  const values = (await readText(rig.client, 'out')).map(({ value }) => String(value))
+  await c.until(async () => (await c.admin.listTransactions()).length === 0, 300_000)
+  const values = (await readText(c.client, 'out')).map(({ value }) => String(value))
   for (const partition of numbers(partitions))
     assert.deepEqual(
       values.filter((value) => value.startsWith(`${partition}:`)),
@@ -49,9 +51,9 @@ async function assertCopiedOnce(rig: GroupRig, partitions: number, records: numb
     )
 }
 
-async function setUp(rig: GroupRig, client: Client = rig.client) {
-  await rig.create('t', 1, 6)
-  await rig.create('out', 2)
+async function setUp(c: Cluster, client: Client = c.client) {
+  await createFilled(c, 't', 1, 6)
+  await createFilled(c, 'out', 2)
   const producer = client.producer({
     transactionalId: 'id',
     deliveryTimeoutMs: 2000,
@@ -77,44 +79,44 @@ function fail(): never {
 }
 
 test('the records of an aborted transaction are delivered again', () =>
-  withGroups(async (rig) => {
-    const { producer, consumer, take } = await setUp(rig)
+  simulate(ONE_BROKER, async (c) => {
+    const { producer, consumer, take } = await setUp(c)
     await copy(producer, consumer, await take(2))
     await assert.rejects(copy(producer, consumer, await take(2), fail), { message: 'failed' })
     const again = await take(3)
     assert.equal(again[0]?.offset, 2)
     await copy(producer, consumer, again)
     await consumer.close()
-    await assertCopiedOnce(rig, 1, 6)
+    await assertCopiedOnce(c, 1, 6)
   }))
 
 test('an aborted transaction can be repeated with the same records, but a committed one cannot', () =>
-  withGroups(async (rig) => {
-    const { producer, consumer, take } = await setUp(rig)
+  simulate(ONE_BROKER, async (c) => {
+    const { producer, consumer, take } = await setUp(c)
     const records = await take(2)
     await assert.rejects(copy(producer, consumer, records, fail))
     await copy(producer, consumer, records)
     for (const _ of [1, 2]) await assert.rejects(copy(producer, consumer, records), ABORTED)
     assert.equal((await take(1))[0]?.offset, 2)
     await consumer.close()
-    await assertCopiedOnce(rig, 1, 6)
+    await assertCopiedOnce(c, 1, 6)
   }))
 
 test('a transaction that is queued behind an aborted one does not commit past its records', () =>
-  withGroups(async (rig) => {
-    const { producer, consumer, take } = await setUp(rig)
+  simulate(ONE_BROKER, async (c) => {
+    const { producer, consumer, take } = await setUp(c)
     const [first, second] = [await take(2), await take(2)]
     const failed = copy(producer, consumer, first, fail)
     const queued = copy(producer, consumer, second)
     await assert.rejects(failed)
     await assert.rejects(queued, ABORTED)
     await consumer.close()
-    await assertCopiedOnce(rig, 1, 6)
+    await assertCopiedOnce(c, 1, 6)
   }))
 
 test('records that were delivered twice are refused', () =>
-  withGroups(async (rig) => {
-    const { producer, consumer, take } = await setUp(rig)
+  simulate(ONE_BROKER, async (c) => {
+    const { producer, consumer, take } = await setUp(c)
     const before = await take(2)
     consumer.seek({ topic: 't', partition: 0, offset: 0 })
     await assert.rejects(copy(producer, consumer, [...before, ...(await take(3))]), ABORTED)
@@ -122,18 +124,18 @@ test('records that were delivered twice are refused', () =>
   }))
 
 test("a transaction after the application's seek moves the committed offset back", () =>
-  withGroups(async (rig) => {
-    const { producer, consumer, take } = await setUp(rig)
+  simulate(ONE_BROKER, async (c) => {
+    const { producer, consumer, take } = await setUp(c)
     await copy(producer, consumer, await take(5))
     consumer.seek({ topic: 't', partition: 0, offset: 1 })
     await copy(producer, consumer, await take(2))
     await consumer.close()
-    assert.deepEqual(await rig.uncommitted(), ['t:0:3', 't:0:4', 't:0:5'])
+    assert.deepEqual(await uncommittedOf(c), ['t:0:3', 't:0:4', 't:0:5'])
   }))
 
 test('a transaction is refused while an earlier record of its partition is unfinished', () =>
-  withGroups(async (rig) => {
-    const { producer, consumer, take } = await setUp(rig)
+  simulate(ONE_BROKER, async (c) => {
+    const { producer, consumer, take } = await setUp(c)
     await take(1)
     consumer.defer()
     await assert.rejects(copy(producer, consumer, await take(1)), {
@@ -143,26 +145,26 @@ test('a transaction is refused while an earlier record of its partition is unfin
   }))
 
 test('a paused worker commits nothing after another member has taken its partition', () =>
-  withGroups(async (rig) => {
-    const process = rig.world.process('worker')
-    const { producer, consumer, take } = await setUp(rig, rig.connect(process))
+  simulate(ONE_BROKER, async (c) => {
+    const process = c.world.process('worker')
+    const { producer, consumer, take } = await setUp(c, c.connect({}, process.ports))
     const paused = copy(producer, consumer, await take(3), () => process.pause())
-    await rig.until(() => process.paused)
-    const other = rig.client.consumer({ ...INPUT, stopAtEnd: true })
-    const successor = rig.client.producer({ transactionalId: 'successor' })
+    await c.until(() => process.paused, 500)
+    const other = c.client.consumer({ ...INPUT, stopAtEnd: true })
+    const successor = c.client.producer({ transactionalId: 'successor' })
     for await (const { records } of other.batches()) await copy(successor, other, records)
     process.resume()
     await assert.rejects(paused, ABORTED)
     await consumer.close()
-    await assertCopiedOnce(rig, 1, 6)
+    await assertCopiedOnce(c, 1, 6)
   }))
 
 test('run retries a failed transaction, and dead-letters only the record that keeps failing', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 1, 8)
-    for (const topic of ['out', 'dead']) await rig.create(topic, 1)
-    const producer = rig.client.producer({ transactionalId: 'id' })
-    const consumer = rig.client.consumer({ ...INPUT, stopAtEnd: true })
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1, 8)
+    for (const topic of ['out', 'dead']) await createFilled(c, topic, 1)
+    const producer = c.client.producer({ transactionalId: 'id' })
+    const consumer = c.client.consumer({ ...INPUT, stopAtEnd: true })
     await consumer.run({
       deadLetterTopic: 'dead',
       retry: { attempts: 2 },
@@ -174,16 +176,16 @@ test('run retries a failed transaction, and dead-letters only the record that ke
           () => records.some(({ offset }) => offset === 5) && fail(),
         ),
     })
-    const output = (await readText(rig.client, 'out')).map(({ value }) => value)
+    const output = (await readText(c.client, 'out')).map(({ value }) => value)
     assert.deepEqual(
       output,
       [0, 1, 2, 3, 4, 6, 7].map((offset) => `0:${offset}`),
     )
     assert.deepEqual(
-      (await readText(rig.client, 'dead')).map(({ value }) => value),
+      (await readText(c.client, 'dead')).map(({ value }) => value),
       ['v5'],
     )
-    assert.deepEqual(await rig.uncommitted(), [])
+    assert.deepEqual(await uncommittedOf(c), [])
   }))
 
 for (const how of [
@@ -192,116 +194,116 @@ for (const how of [
   'is requested after an abort',
 ])
   test(`no record is skipped when the next transaction ${how}`, () =>
-    withGroups(async (rig) => {
-      const { producer, consumer, take } = await setUp(rig)
-      const first = copy(producer, consumer, await take(2), () => rig.pause(3000).then(fail)).catch(
+    simulate(ONE_BROKER, async (c) => {
+      const { producer, consumer, take } = await setUp(c)
+      const first = copy(producer, consumer, await take(2), () => c.sleep(3000).then(fail)).catch(
         String,
       )
       const records = await take(2)
       if (how === 'is requested after an abort') {
         await first
-        void producer.transaction(() => rig.pause(500))
+        void producer.transaction(() => c.sleep(500))
       }
       const next =
         how === 'runs on another producer'
-          ? rig.client.producer({ transactionalId: 'other' })
+          ? c.client.producer({ transactionalId: 'other' })
           : producer
       const second = assert.rejects(copy(next, consumer, records))
       if (how === 'is requested after an abort') await take(3)
       await Promise.all([first, second])
       assert.equal((await take(1))[0]?.offset, 0)
       await consumer.close()
-      await assertCopiedOnce(rig, 1, 6)
+      await assertCopiedOnce(c, 1, 6)
     }))
 
 test('a batch can be split over several transactions', () =>
-  withGroups(async (rig) => {
-    const { producer, consumer } = await setUp(rig)
+  simulate(ONE_BROKER, async (c) => {
+    const { producer, consumer } = await setUp(c)
     for await (const { records } of consumer.batches()) {
       for (const record of records.slice(0, 4)) await copy(producer, consumer, [record])
       break
     }
-    await assertCopiedOnce(rig, 1, 6)
+    await assertCopiedOnce(c, 1, 6)
   }))
 
 test('a consumer that is caught up commits past the markers of its input', () =>
-  withGroups(async (rig) => {
-    for (const topic of ['t', 'out']) await rig.create(topic, 1)
-    const producer = rig.client.producer({ transactionalId: 'id' })
+  simulate(ONE_BROKER, async (c) => {
+    for (const topic of ['t', 'out']) await createFilled(c, topic, 1)
+    const producer = c.client.producer({ transactionalId: 'id' })
     for (const expected of [0, 2]) {
       await producer.transaction((tx) => tx.send({ topic: 't', value: 'v' }))
-      const consumer = rig.client.consumer({ ...INPUT, stopAtEnd: true })
+      const consumer = c.client.consumer({ ...INPUT, stopAtEnd: true })
       for await (const record of consumer) await copy(producer, consumer, [record])
-      assert.equal((await readText(rig.client, 'out')).at(-1)?.value, `0:${expected}`)
-      await rig.client.admin().deleteRecords('t', 'latest')
+      assert.equal((await readText(c.client, 'out')).at(-1)?.value, `0:${expected}`)
+      await c.admin.deleteRecords('t', 'latest')
     }
   }))
 
 test('records that are held for a later transaction are not committed as a gap', () =>
-  withGroups(async (rig) => {
-    const { producer, consumer, take } = await setUp(rig)
+  simulate(ONE_BROKER, async (c) => {
+    const { producer, consumer, take } = await setUp(c)
     await copy(producer, consumer, await take(2))
     await take(3)
-    await rig.pause(3000)
+    await c.sleep(3000)
     await consumer.close()
-    await assertCopiedOnce(rig, 1, 6)
+    await assertCopiedOnce(c, 1, 6)
   }))
 
 test('records of a deleted topic abort their transaction, and do not count for its successor', () =>
-  withGroups(async (rig) => {
-    const { producer, consumer, take } = await setUp(rig)
+  simulate(ONE_BROKER, async (c) => {
+    const { producer, consumer, take } = await setUp(c)
     const records = await take(4)
     await assert.rejects(
-      copy(producer, consumer, records, () => rig.client.admin().deleteTopic('t')),
+      copy(producer, consumer, records, () => c.admin.deleteTopic('t')),
       ABORTED,
     )
-    await rig.create('t', 1, 6)
-    await rig.pause(80_000)
+    await createFilled(c, 't', 1, 6)
+    await c.sleep(80_000)
     await assert.rejects(copy(producer, consumer, records), ABORTED)
     await consumer.close()
-    await assertCopiedOnce(rig, 1, 6)
+    await assertCopiedOnce(c, 1, 6)
   }))
 
 for (const code of ['PRODUCER_FENCED', 'INVALID_ARGUMENT'])
   test(`run ends with ${code} instead of dead-lettering records that are not at fault`, () =>
-    withGroups(async (rig) => {
-      for (const topic of ['t', 'out', 'dead']) await rig.create(topic, 1)
-      await rig.client
+    simulate(ONE_BROKER, async (c) => {
+      for (const topic of ['t', 'out', 'dead']) await createFilled(c, topic, 1)
+      await c.client
         .producer()
         .sendBatch(numbers(4).map((i) => ({ topic: 't', key: `${i}`, value: 'v' })))
       const [fenced, current] = numbers(2).map(() =>
-        rig.client.producer({ transactionalId: 'id' }),
+        c.client.producer({ transactionalId: 'id' }),
       ) as [Producer, Producer]
       for (const producer of [fenced, current]) await producer.transaction(() => {})
-      const consumer = rig.client.consumer({ ...INPUT, stopAtEnd: true })
+      const consumer = c.client.consumer({ ...INPUT, stopAtEnd: true })
       const running = consumer.run({
         deadLetterTopic: 'dead',
         concurrency: code === 'PRODUCER_FENCED' ? 1 : 4,
         async eachRecord(record) {
-          await rig.pause(record.offset === 0 ? 50 : 0)
+          await c.sleep(record.offset === 0 ? 50 : 0)
           await copy(code === 'PRODUCER_FENCED' ? fenced : current, consumer, [record])
         },
       })
       await assert.rejects(running, { code })
-      assert.deepEqual(await readText(rig.client, 'dead'), [])
-      await assertCopiedOnce(rig, 1, 4)
+      assert.deepEqual(await readText(c.client, 'dead'), [])
+      await assertCopiedOnce(c, 1, 4)
     }))
 
 for (const seed of numbers(seedCount(60, 4)))
   test(`workers copy each record once through crashes, pauses, lost links and splits (seed ${seed})`, () =>
-    withGroups(async (rig) => {
+    simulate(ONE_BROKER, async (c) => {
       const random = prng(seed)
       const pick = (count: number): number => Math.floor(random.float() * count)
-      const { network } = rig.world
-      await rig.create('t', 4)
-      await rig.client.admin().createTopic('out', { policy: { partitions: 4, segmentEntries: 20 } })
+      const { network } = c.world
+      await createFilled(c, 't', 4)
+      await c.admin.createTopic('out', { policy: { partitions: 4, segmentEntries: 20 } })
       const unexpected: unknown[] = []
       const hosts: string[] = []
       let [started, commits] = [0, 0]
       const start = (slot: number): SimProcess => {
         hosts[slot] = `worker${started++}`
-        const process = rig.world.process(hosts[slot])
-        const client = rig.connect(process)
+        const process = c.world.process(hosts[slot])
+        const client = c.connect({}, process.ports)
         const producer = client.producer({
           transactionalId: `w${slot}`,
           deliveryTimeoutMs: 1500,
@@ -327,8 +329,8 @@ for (const seed of numbers(seedCount(60, 4)))
       }
       const workers = numbers(2).map(start)
       for (const round of numbers(12)) {
-        await rig.write('t', 4, 10)
-        await rig.pause(pick(600))
+        await writeEach(c, 't', 4, 10)
+        await c.sleep(pick(600))
         const slot = pick(2)
         const worker = workers[slot] ?? assert.fail()
         const host = hosts[slot] ?? assert.fail()
@@ -336,19 +338,19 @@ for (const seed of numbers(seedCount(60, 4)))
         if (fault === 0) {
           worker.kill()
           workers[slot] = start(slot)
-        } else if (fault === 1) await rig.startBroker()
+        } else if (fault === 1) await crashBroker(c)
         else if (fault === 2) worker.pause()
         else if (fault === 3) network.cut('broker', host)
         else network.cut(host, 'broker')
-        if (round === 5) await rig.client.admin().splitRange('out', 0)
-        await rig.pause(pick(5000))
+        if (round === 5) await c.admin.splitRange('out', 0)
+        await c.sleep(pick(5000))
         if (fault === 2) worker.resume()
         network.heal('broker', host)
         network.heal(host, 'broker')
       }
-      await rig.pause(5000)
+      await c.sleep(5000)
       for (const worker of workers) worker.kill()
       assert.deepEqual(unexpected, [])
       assert.ok(commits > 20, `${commits} commits`)
-      await assertCopiedOnce(rig, 4, 120)
+      await assertCopiedOnce(c, 4, 120)
     }))

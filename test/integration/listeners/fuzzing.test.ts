@@ -90,7 +90,7 @@ test('damaged queries, cursors and JSON bodies get typed errors and leave no mem
         statuses.add(status)
       }
       assert.ok(statuses.has(200) && statuses.has(400))
-      await cluster.pause(100)
+      await cluster.sleep(100)
       assert.deepEqual(poolsInUse(cluster.broker().memory), [])
     })
   }
@@ -113,7 +113,7 @@ test('every damaged Walrus request gets one response and leaves no memory charge
     await withListeners({ received: 4096, responses: 4096 }, async (cluster) => {
       const rng = prng(seed)
       await createTopic(cluster)
-      const { streams } = cluster.ports()
+      const { streams } = cluster.clientPorts()
       for (let i = 0; i < REQUESTS / 20; i++) {
         const bodies = Array.from({ length: 20 }, () => {
           const body = utf8(pick(rng, commands))
@@ -136,7 +136,7 @@ test('every damaged Walrus request gets one response and leaves no memory charge
         assert.equal(responses.length, requestsIn(Buffer.from(input)), `seed ${seed}, client ${i}`)
         for (const response of responses) assert.match(response, /^(OK|EMPTY$|ERR |\{)/)
       }
-      await cluster.pause(100)
+      await cluster.sleep(100)
       assert.deepEqual(poolsInUse(cluster.broker().memory), [])
     })
   }

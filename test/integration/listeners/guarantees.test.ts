@@ -11,10 +11,11 @@ import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../src/wire/kafka/messages/incremental-alter-configs.ts'
 import { outcomeOf } from '../../support/access.ts'
 import { allowedValues } from '../../support/policy-samples.ts'
-import { connectKafka, errorIn, securedKafka } from '../auth/kafka-support.ts'
-import { secured } from '../auth/support.ts'
+import { secured, unsecured, WITH_HTTP } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { connectAnew, errorIn, securedKafka } from '../auth/kafka-support.ts'
 import { connectAs } from '../auth/walrus-support.ts'
-import { HttpClient, withHttp } from './http/client.ts'
+import { HttpClient } from './http/client.ts'
 
 const SYSTEM_TOPICS = [OFFSETS_TOPIC, ASSIGNMENTS_TOPIC]
 const REQUIRES_IDEMPOTENCE = { policy: { partitions: 1, idempotence: 'required' } } as const
@@ -30,9 +31,8 @@ async function useGroup(client: Client): Promise<void> {
 }
 
 test('every policy value is refused for the system topics, or leaves groups working', () =>
-  secured(0, async (c) => {
-    await c.start(0, undefined)
-    const client = c.client()
+  simulate(unsecured(1), async (c) => {
+    const client = c.connect()
     const admin = client.admin()
     await useGroup(client)
     const refused = new Set<string>()
@@ -64,21 +64,20 @@ test('every policy value is refused for the system topics, or leaves groups work
   }))
 
 test('Kafka cannot make a system topic compacted, and a dry run says so', () =>
-  securedKafka(async (c) => {
-    await useGroup(c.client())
-    const kafka = await connectKafka(c)
+  simulate(securedKafka('off'), async (c) => {
+    await useGroup(c.connect())
+    const kafka = await connectAnew(c)
     const configs = [{ name: 'cleanup.policy', configOperation: 0, value: 'compact' }]
     const resources = [{ resourceType: 2, resourceName: OFFSETS_TOPIC, configs }]
     for (const validateOnly of [true, false]) {
       const response = await kafka.call(INCREMENTAL_ALTER_CONFIGS, { resources, validateOnly })
       assert.equal(errorIn(response), KAFKA_ERROR.INVALID_CONFIG)
     }
-  }, 'off'))
+  }))
 
 test('a system topic that an earlier release let break is repaired', () =>
-  secured(0, async (c) => {
-    await Promise.all([0, 1, 2].map((index) => c.start(index, undefined, { metadataShards: 1 })))
-    const client = c.client()
+  simulate(unsecured(3, { metadataShards: 1 }), async (c) => {
+    const client = c.connect()
     await useGroup(client)
     const changes = {
       idempotence: 'required',
@@ -94,15 +93,15 @@ test('a system topic that an earlier release let break is repaired', () =>
       )
       assert.equal((await client.admin().describeTopic(name)).policy.idempotence, 'required')
     }
-    await c.pause(6000)
+    await c.sleep(6000)
     await useGroup(client)
     const { policy } = await client.admin().describeTopic(OFFSETS_TOPIC)
     assert.deepEqual([policy.cleanupPolicy, policy.retentionMs], ['delete', 777_000])
   }))
 
 test('HTTP cannot write to a topic that requires idempotence, through any broker', () =>
-  withHttp(3, undefined, async (c) => {
-    const admin = c.client().admin()
+  simulate(unsecured(3, WITH_HTTP), async (c) => {
+    const admin = c.connect().admin()
     await admin.createTopic('t', REQUIRES_IDEMPOTENCE)
     const write = (broker: number) =>
       new HttpClient(c, {}, broker).send('POST /v1/topics/t/records', { records: [{ value: 'v' }] })
@@ -111,15 +110,15 @@ test('HTTP cannot write to a topic that requires idempotence, through any broker
       assert.deepEqual([status, outcome], [400, 'IDEMPOTENCE_REQUIRED'])
       assert.match(body.error?.message ?? '', /use the SDK/)
     }
-    assert.equal((await c.client().producer().send({ topic: 't', value: 'v' })).offset, 0)
+    assert.equal((await c.connect().producer().send({ topic: 't', value: 'v' })).offset, 0)
     await admin.alterTopic('t', { idempotence: 'optional' })
     assert.equal((await write(1)).outcome, 'ok')
   }))
 
 test('Walrus cannot write to a topic that requires idempotence', () =>
-  secured(1, async (c) => {
-    await c.admin.admin().createTopic('t', REQUIRES_IDEMPOTENCE)
+  simulate(secured(1), async (c) => {
+    await c.admin.createTopic('t', REQUIRES_IDEMPOTENCE)
     const walrus = await connectAs(c, 'admin')
     assert.match(await walrus.request('PUT t v'), /^ERR .*only idempotent writes/)
-    assert.equal((await c.admin.producer().send({ topic: 't', value: 'v' })).offset, 0)
+    assert.equal((await c.client.producer().send({ topic: 't', value: 'v' })).offset, 0)
   }))

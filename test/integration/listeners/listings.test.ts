@@ -10,47 +10,46 @@ import type {
   ApiTopicSummary,
   WithUsage,
 } from '../../../src/model/http-api.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../src/sim/settings.ts'
 import { requestFrame } from '../../../src/sim/workloads/kafka-client.ts'
 import { ELECT_LEADERS } from '../../../src/wire/kafka/messages/elect-leaders.ts'
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
+import { clientOf } from '../../support/access.ts'
+import { connectKafka } from '../../support/kafka/raw-client.ts'
 import { groupId, RawConsumer } from '../../support/kafka/raw-consumer.ts'
 import { errorName } from '../../support/kafka/raw-transaction.ts'
-import { type SecuredCluster, secured } from '../auth/support.ts'
-import { HttpClient, WITH_HTTP } from './http/client.ts'
-import { RawClient } from './kafka/client.ts'
+import { KAFKA_PORT, kafkaListener, unsecured, WITH_HTTP } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { HttpClient } from './http/client.ts'
 
 const BROKERS = [0, 1, 2, 3, 4, 5, 6]
 const SHARDS = 16
-const KAFKA = { port: 9092, advertisePort: 0, requestBytesMax: 2 ** 22, autoCreateTopics: false }
 const NAMES = Array.from({ length: 24 }, (_, i) => `t${i}`).sort()
 const POLICY = { partitions: 2, replicationFactor: 1, minInsyncReplicas: 1 }
 
-function withTopics(run: (cluster: SecuredCluster) => Promise<void>): Promise<void> {
-  return secured(0, async (cluster) => {
+function withTopics(run: (cluster: Cluster) => Promise<void>): Promise<void> {
+  return simulate(unsecured(0), async (cluster) => {
     const start = (i: number) =>
-      cluster.start(i, undefined, {
-        ...WITH_HTTP,
-        metadataShards: SHARDS,
-        watchLimits: { watchesMax: 2, expiryMs: 1500, minimumMs: 200 },
-        kafka: { ...KAFKA, advertiseHost: brokerHost(i) },
+      cluster.start(i, {
+        settings: {
+          ...WITH_HTTP,
+          metadataShards: SHARDS,
+          watchLimits: { watchesMax: 2, expiryMs: 1500, minimumMs: 200 },
+          kafka: kafkaListener(i),
+        },
       })
     await Promise.all(BROKERS.map(start))
-    await cluster.pause(30_000)
-    const admin = cluster.client().admin()
+    await cluster.sleep(30_000)
+    const admin = cluster.connect().admin()
     for (const name of NAMES) await admin.createTopic(name, { policy: POLICY })
-    await cluster.pause(5000)
+    await cluster.sleep(5000)
     await run(cluster)
   })
 }
 
-async function connect(cluster: SecuredCluster, host: string): Promise<RawClient> {
-  const address = { host, port: KAFKA.port }
-  return new RawClient(await cluster.ports().streams.connect(address, { timeoutMs: 1000 }))
-}
-
-async function topicsInMemory(cluster: SecuredCluster, broker: number): Promise<number> {
+async function topicsInMemory(cluster: Cluster, broker: number): Promise<number> {
   const { status, body } = await new HttpClient(cluster, {}, broker).open('GET /metrics')
   assert.equal(status, 200)
   const text = typeof body === 'string' ? body : fromUtf8(body as Uint8Array)
@@ -62,16 +61,18 @@ test('every broker lists all topics in every way, without keeping them', () =>
     const writer = new HttpClient(cluster)
     for (const name of NAMES)
       await writer.ok(`POST /v1/topics/${name}/records`, { records: [{ value: 'v' }] })
-    await cluster.pause(5000)
-    const named = await (await connect(cluster, brokerHost(0))).call(METADATA, {
+    await cluster.sleep(5000)
+    const named = await (
+      await connectKafka(cluster, { host: brokerHost(0), port: KAFKA_PORT })
+    ).call(METADATA, {
       topics: NAMES.map((name) => ({ name })),
     })
-    await cluster.pause(5000)
+    await cluster.sleep(5000)
     for (const i of BROKERS) {
       const kept = await topicsInMemory(cluster, i)
       assert.ok(kept < NAMES.length, `broker ${i} keeps ${kept} topics`)
-      assert.deepEqual(await cluster.client(undefined, i).admin().listTopics(), NAMES)
-      const kafka = await connect(cluster, brokerHost(i))
+      assert.deepEqual(await clientOf(cluster, undefined, i).admin().listTopics(), NAMES)
+      const kafka = await connectKafka(cluster, { host: brokerHost(i), port: KAFKA_PORT })
       assert.deepEqual((await kafka.call(METADATA, { topics: null })).topics, named.topics)
       const elected = await kafka.call(ELECT_LEADERS, { topicPartitions: null })
       assert.deepEqual(
@@ -123,12 +124,12 @@ test('a shard is listed while one member runs, and then every listing fails', ()
       }
     }
     const http = new HttpClient(cluster, {}, asked)
-    const kafka = await connect(cluster, brokerHost(asked))
+    const kafka = await connectKafka(cluster, { host: brokerHost(asked), port: KAFKA_PORT })
     others.forEach(isolate)
-    await cluster.pause(5000)
+    await cluster.sleep(5000)
     assert.equal((await http.ok<ApiList<unknown>>('GET /v1/topics')).total, NAMES.length)
     isolate(last)
-    await cluster.pause(2000)
+    await cluster.sleep(2000)
     assert.equal((await http.send('GET /v1/topics')).outcome, 'METADATA_UNAVAILABLE')
     const elected = await kafka.call(ELECT_LEADERS, { topicPartitions: null })
     assert.equal(errorName(elected.errorCode), 'REQUEST_TIMED_OUT')
@@ -141,16 +142,20 @@ for (const [how, subscription] of [
 ] as const) {
   test(`a consumer group by ${how} follows topics that its coordinator does not keep`, () =>
     withTopics(async (cluster) => {
-      const admin = cluster.client().admin()
-      const first = await connect(cluster, brokerHost(0))
+      const admin = cluster.connect().admin()
+      const first = await connectKafka(cluster, { host: brokerHost(0), port: KAFKA_PORT })
       const { host } = await first.call(FIND_COORDINATOR, { key: groupId }, 0)
-      await cluster.pause(1000)
-      const member = new RawConsumer(await connect(cluster, host), 'a', subscription)
+      await cluster.sleep(1000)
+      const member = new RawConsumer(
+        await connectKafka(cluster, { host: host, port: KAFKA_PORT }),
+        'a',
+        subscription,
+      )
       /** The watches expire between the heartbeats. */
       const counts = async (heartbeats: number): Promise<number[]> => {
         const seen = []
         for (let i = 0; i < heartbeats; i++) {
-          await cluster.pause(5000)
+          await cluster.sleep(5000)
           assert.equal(await member.beat(), 'NONE')
           seen.push(member.partitions.length)
         }

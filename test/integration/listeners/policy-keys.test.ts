@@ -15,9 +15,11 @@ import { CREATE_TOPICS } from '../../../src/wire/kafka/messages/create-topics.ts
 import { DESCRIBE_CONFIGS } from '../../../src/wire/kafka/messages/describe-configs.ts'
 import { Rig } from '../../support/cli/rig.ts'
 import { first } from '../../support/kafka/partition.ts'
+import { connectKafka } from '../../support/kafka/raw-client.ts'
 import { allowedValues, refusedValues, type Value } from '../../support/policy-samples.ts'
-import { OBJECT_STORE } from '../tiering/read-support.ts'
-import { withKafkaCluster } from './kafka/client.ts'
+import { KAFKA_CLUSTER } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { OBJECT_STORE } from '../tiering/support.ts'
 
 /** A value that a small cluster accepts. It is not the default, unless that is the minimum. */
 function sampleOf(row: PolicyKey): Value {
@@ -119,41 +121,37 @@ describe('a policy key', () => {
 })
 
 it('every Kafka topic config is set, described, refused and reset', () =>
-  withKafkaCluster(
-    async ({ connect, native }) => {
-      const client = await connect()
-      for (const row of POLICY_ROWS) {
-        const { kafka: name, property } = row
-        if (name === undefined) continue
-        const sample = sampleOf(row)
-        const word = 'choices' in row && row.kafkaChoices?.[row.choices.indexOf(String(sample))]
-        const value = word || (row.type === 'ratio' ? Number(sample).toFixed(1) : String(sample))
-        const resource = { resourceType: 2, resourceName: name }
-        const described = async (): Promise<{ value: string | null; configSource: number }> => {
-          const resources = [{ ...resource, configurationKeys: [name] }]
-          return first(first((await client.call(DESCRIBE_CONFIGS, { resources })).results).configs)
-        }
-        const alter = async (
-          configs: { name: string; value: string }[],
-        ): Promise<{ errorCode: number; errorMessage: string | null }> =>
-          first(
-            (await client.call(ALTER_CONFIGS, { resources: [{ ...resource, configs }] })).responses,
-          )
-
-        await client.call(CREATE_TOPICS, {
-          topics: [{ name, numPartitions: 1, replicationFactor: 3, configs: [{ name, value }] }],
-        })
-        assert.equal((await native.admin().describeTopic(name)).policy[property], sample, name)
-        assert.equal((await described()).value, value, name)
-
-        const refusal = await alter([{ name, value: 'other' }])
-        assert.equal(refusal.errorCode, KAFKA_ERROR.INVALID_CONFIG, name)
-        assert.ok(refusal.errorMessage?.startsWith(`${name} `), name)
-
-        assert.equal((await alter([])).errorCode, KAFKA_ERROR.NONE, name)
-        assert.equal((await described()).configSource, 5, `${name} has its default again`)
+  simulate(KAFKA_CLUSTER, { settings: { objectStore: OBJECT_STORE } }, async (cluster) => {
+    const client = await connectKafka(cluster)
+    for (const row of POLICY_ROWS) {
+      const { kafka: name, property } = row
+      if (name === undefined) continue
+      const sample = sampleOf(row)
+      const word = 'choices' in row && row.kafkaChoices?.[row.choices.indexOf(String(sample))]
+      const value = word || (row.type === 'ratio' ? Number(sample).toFixed(1) : String(sample))
+      const resource = { resourceType: 2, resourceName: name }
+      const described = async (): Promise<{ value: string | null; configSource: number }> => {
+        const resources = [{ ...resource, configurationKeys: [name] }]
+        return first(first((await client.call(DESCRIBE_CONFIGS, { resources })).results).configs)
       }
-    },
-    1,
-    { objectStore: OBJECT_STORE },
-  ))
+      const alter = async (
+        configs: { name: string; value: string }[],
+      ): Promise<{ errorCode: number; errorMessage: string | null }> =>
+        first(
+          (await client.call(ALTER_CONFIGS, { resources: [{ ...resource, configs }] })).responses,
+        )
+
+      await client.call(CREATE_TOPICS, {
+        topics: [{ name, numPartitions: 1, replicationFactor: 3, configs: [{ name, value }] }],
+      })
+      assert.equal((await cluster.admin.describeTopic(name)).policy[property], sample, name)
+      assert.equal((await described()).value, value, name)
+
+      const refusal = await alter([{ name, value: 'other' }])
+      assert.equal(refusal.errorCode, KAFKA_ERROR.INVALID_CONFIG, name)
+      assert.ok(refusal.errorMessage?.startsWith(`${name} `), name)
+
+      assert.equal((await alter([])).errorCode, KAFKA_ERROR.NONE, name)
+      assert.equal((await described()).configSource, 5, `${name} has its default again`)
+    }
+  }))

@@ -9,8 +9,9 @@ import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { outcomeOf } from '../../support/access.ts'
 import { ConfigClient } from '../../support/kafka/config-client.ts'
 import { locate, send, withTopic } from '../../support/kafka/partition.ts'
-import { HttpClient, withHttp } from './http/client.ts'
-import { withKafkaCluster } from './kafka/client.ts'
+import { KAFKA_CLUSTER, unsecured, WITH_HTTP } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { HttpClient } from './http/client.ts'
 
 const HOUR = 3_600_000
 const BOUNDS = { partitions: 1, timestampBeforeMaxMs: 2 * HOUR, timestampAfterMaxMs: HOUR }
@@ -31,7 +32,7 @@ for (const gzip of [false, true]) {
   const kind = gzip ? 'compressed' : 'uncompressed'
 
   test(`one timestamp outside the bounds fails a whole ${kind} Kafka batch`, () =>
-    withKafkaCluster(async (cluster) => {
+    simulate(KAFKA_CLUSTER, async (cluster) => {
       const { leader } = await withTopic(cluster)
       const topic = new ConfigClient(leader)
       const now = Math.floor(cluster.world.clock.wall())
@@ -66,7 +67,7 @@ for (const gzip of [false, true]) {
 }
 
 test('the bounds hold after the leader has failed', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { node, other } = await withTopic(cluster, BOUNDS)
     await cluster.brokers.find(({ client }) => client.host === node.host)?.stop()
     await cluster.sleep(10_000)
@@ -75,7 +76,7 @@ test('the bounds hold after the leader has failed', () =>
   }))
 
 test('max.decompressed.message.bytes limits each record of a compressed Kafka batch', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader } = await withTopic(cluster)
     await new ConfigClient(leader).replace({ 'max.decompressed.message.bytes': '50' })
     const write = async (gzip: boolean, valueBytes: number): Promise<number> =>
@@ -87,11 +88,11 @@ test('max.decompressed.message.bytes limits each record of a compressed Kafka ba
   }))
 
 test('the SDK reports a refused record, and its next record takes the next offset', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     await withTopic(cluster, { ...BOUNDS, maxDecompressedRecordBytes: 5000 })
     let offset = 0
     for (const codec of ['none', 'gzip'] as const) {
-      const producer = cluster.native.producer({ codec })
+      const producer = cluster.client.producer({ codec })
       const record = { topic: 't', value: 'v'.repeat(4000) }
       assert.equal(await outcomeOf(producer.send({ ...record, timestamp: 1 })), 'INVALID_TIMESTAMP')
       assert.equal((await producer.send(record)).offset, offset++)
@@ -103,8 +104,8 @@ test('the SDK reports a refused record, and its next record takes the next offse
   }))
 
 test('HTTP cannot write outside the bounds, through any broker', () =>
-  withHttp(3, undefined, async (c) => {
-    await c.client().admin().createTopic('t', { policy: BOUNDS })
+  simulate(unsecured(3, WITH_HTTP), async (c) => {
+    await c.connect().admin().createTopic('t', { policy: BOUNDS })
     for (const broker of [0, 1, 2]) {
       const write = (record: object) =>
         new HttpClient(c, {}, broker).send('POST /v1/topics/t/records', { records: [record] })

@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { POLICY_DEFAULTS, POLICY_ROWS } from '../../../src/model/topic/policy.ts'
-import { LEVEL_1, outcomeOf } from '../../support/access.ts'
-import { secured } from '../auth/support.ts'
-import { HttpClient, withHttp } from './http/client.ts'
+import { outcomeOf } from '../../support/access.ts'
+import { atLevel, unsecured, WITH_HTTP } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { HttpClient } from './http/client.ts'
 
 const DISABLED_BY_DEFAULT = {
   defaultPolicy: (replicationFactor: number) =>
@@ -19,9 +20,8 @@ const DISABLED_BY_DEFAULT = {
 }
 
 test('a topic without transactions aborts the whole transaction, and takes other writes', () =>
-  secured(0, async (c) => {
-    await c.start(0, undefined, DISABLED_BY_DEFAULT)
-    const client = c.client()
+  simulate(unsecured(1, DISABLED_BY_DEFAULT), async (c) => {
+    const client = c.connect()
     const admin = client.admin()
     assert.equal((await admin.createTopic('plain')).policy.transactions, 'disabled')
     await admin.createTopic('opted', { policy: { transactions: true } })
@@ -48,7 +48,7 @@ test('a topic without transactions aborts the whole transaction, and takes other
       })
       break
     }
-    await c.pause(1000)
+    await c.sleep(1000)
     assert.equal((await admin.describeGroup('g')).partitions[0]?.committed, 1)
     const values = []
     for await (const { value } of client.consumer({
@@ -64,9 +64,8 @@ test('a topic without transactions aborts the whole transaction, and takes other
   }))
 
 test('a default that the feature level cannot honour refuses the topic', () =>
-  secured(0, async (c) => {
-    await c.start(0, undefined, { ...LEVEL_1, ...DISABLED_BY_DEFAULT })
-    const admin = c.client().admin()
+  simulate(unsecured(1, { ...atLevel(1), ...DISABLED_BY_DEFAULT }), async (c) => {
+    const admin = c.connect().admin()
     await assert.rejects(admin.createTopic('t'), {
       code: 'UNSUPPORTED_VERSION',
       message: /transactions/,
@@ -75,8 +74,8 @@ test('a default that the feature level cannot honour refuses the topic', () =>
   }))
 
 test('every on/off key takes booleans, in the SDK and over HTTP', () =>
-  withHttp(1, undefined, async (c) => {
-    const admin = c.client().admin()
+  simulate(unsecured(1, WITH_HTTP), async (c) => {
+    const admin = c.connect().admin()
     const http = new HttpClient(c)
     const rows = POLICY_ROWS.filter((row) => 'choices' in row && row.choices.includes('enabled'))
     assert.equal(rows.length, 3)

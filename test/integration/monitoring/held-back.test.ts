@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict'
-import { type TestContext, test } from 'node:test'
+import { test } from 'node:test'
 import type {
   ApiGroup,
   ApiList,
@@ -7,30 +7,25 @@ import type {
   ApiPartition,
   ApiTrimmed,
 } from '../../../src/model/http-api.ts'
-import { driven } from '../../support/virtual-time.ts'
-import { SecuredCluster } from '../auth/support.ts'
-import { HttpClient, WITH_HTTP, withHttp } from '../listeners/http/client.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { unsecured, WITH_HTTP } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { HttpClient } from '../listeners/http/client.ts'
 
 /** Gives the distinct values of "lag + held back" that the SDK, the metrics and these brokers report for group g. */
 type Figures = (brokers?: readonly number[]) => Promise<string[]>
 
 function withGroup(
-  t: TestContext,
   partitions: number,
-  run: (cluster: SecuredCluster, figures: Figures) => Promise<void>,
+  run: (cluster: Cluster, figures: Figures) => Promise<void>,
 ): Promise<void> {
-  const cluster = new SecuredCluster()
-  const { mock } = t.mock.method(cluster.world, 'process')
-  return driven(cluster.world.clock, async () => {
-    await Promise.all([0, 1, 2].map((i) => cluster.start(i, undefined, WITH_HTTP)))
-    const admin = cluster.client().admin()
+  return simulate(unsecured(3, WITH_HTTP), async (cluster) => {
+    const admin = cluster.connect().admin()
     await admin.createTopic('t', { policy: { partitions } })
     await admin.resetOffsets('g', 'earliest', { topic: 't' })
     await run(cluster, async (brokers = [0, 1, 2]) => {
-      await cluster.pause(30_000)
-      const texts = await Promise.all(
-        brokers.map(async (i) => await mock.calls[i]?.result?.ports.metrics.render()),
-      )
+      await cluster.sleep(30_000)
+      const texts = await Promise.all(brokers.map((i) => cluster.machine(i).metrics.render()))
       const metric = (name: string) =>
         new RegExp(`group_${name}_records\\{group="g"\\} (\\d+)`).exec(texts.join())?.[1]
       const found: ({ lag: unknown; heldBack: unknown } | null | undefined)[] = [
@@ -53,9 +48,9 @@ function withGroup(
 
 const LONG = { transactionalId: 'a', transactionTimeoutMs: 600_000 }
 
-test('held-back records are reported by every broker, after a split and a fail-over too', (t) =>
-  withGroup(t, 2, async (cluster, figures) => {
-    const client = cluster.client()
+test('held-back records are reported by every broker, after a split and a fail-over too', () =>
+  withGroup(2, async (cluster, figures) => {
+    const client = cluster.connect()
     const record = { topic: 't', partition: 1, value: 'v' }
     const producer = client.producer(LONG)
     await producer.transaction((tx) => tx.send(record))
@@ -70,22 +65,22 @@ test('held-back records are reported by every broker, after a split and a fail-o
       const leader = cluster.brokers.findIndex(
         ({ nodeId }) => nodeId === right.segments.at(-1)?.replicas[0],
       )
-      await cluster.broker(leader).stop()
+      await cluster.stop(leader)
       running = running.filter((i) => i !== leader)
       assert.deepEqual(await figures(running), ['1 + 1001'])
     })
     assert.deepEqual(await figures(running), ['1003 + 0'])
   }))
 
-test('held-back records are reported for more partitions than one request takes', (t) =>
-  withGroup(t, 1200, async (cluster, figures) => {
+test('held-back records are reported for more partitions than one request takes', () =>
+  withGroup(1200, async (cluster, figures) => {
     await cluster
-      .client()
+      .connect()
       .producer(LONG)
       .transaction(async (tx) => {
         await tx.send({ topic: 't', partition: 1199, value: 'v' })
         assert.deepEqual(await figures([0, 1, 2]), ['0 + 1'])
-        const starts = await cluster.client().admin().deleteRecords('t', 'latest')
+        const starts = await cluster.connect().admin().deleteRecords('t', 'latest')
         assert.deepEqual(
           starts.filter(({ heldBack }) => heldBack !== undefined),
           [{ partition: 1199, offset: 0, timestamp: -1, heldBack: 1 }],
@@ -93,9 +88,9 @@ test('held-back records are reported for more partitions than one request takes'
       })
   }))
 
-test('an aborted transaction at the end of a partition leaves no lag once the group has read it', (t) =>
-  withGroup(t, 1, async (cluster, figures) => {
-    const client = cluster.client()
+test('an aborted transaction at the end of a partition leaves no lag once the group has read it', () =>
+  withGroup(1, async (cluster, figures) => {
+    const client = cluster.connect()
     const consumer = client.consumer({ group: 'g', topic: 't' })
     const running = consumer.run({ eachRecord: () => {} })
     const producer = client.producer(LONG)
@@ -112,8 +107,8 @@ test('an aborted transaction at the end of a partition leaves no lag once the gr
   }))
 
 test('a deletion says what an open transaction kept, and what it took from one', () =>
-  withHttp(1, undefined, async (cluster) => {
-    const client = cluster.client()
+  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
+    const client = cluster.connect()
     const admin = client.admin()
     const http = new HttpClient(cluster)
     await admin.createTopic('t', { policy: { partitions: 1 } })

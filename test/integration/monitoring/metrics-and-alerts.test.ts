@@ -4,36 +4,11 @@ import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
 import type { EastGuardClient } from '../../../src/client/client.ts'
-import type { Metrics } from '../../../src/ports/metrics.ts'
-import type { SimDisk } from '../../../src/sim/ports/disk.ts'
-import { brokerHost } from '../../../src/sim/settings.ts'
 import { fetch } from '../../../src/wire/native/fetch.ts'
-import { REQUIRED, topicGrant } from '../../support/access.ts'
-import { driven } from '../../support/virtual-time.ts'
+import { addUser, connectionOf, topicGrant } from '../../support/access.ts'
+import { secured, unsecured } from '../../support/setups.ts'
+import { simulate, timed } from '../../support/simulate.ts'
 import { projectFile } from '../../system/monitoring/prometheus.ts'
-import { SecuredCluster } from '../auth/support.ts'
-
-interface Machine {
-  readonly metrics: Metrics
-  readonly disk: SimDisk
-}
-
-function clusterTest(
-  name: string,
-  run: (cluster: SecuredCluster, machine: (index: number) => Machine) => Promise<void>,
-): void {
-  test(name, async (t) => {
-    const cluster = new SecuredCluster()
-    const { mock } = t.mock.method(cluster.world, 'process')
-    const machine = (index: number): Machine => {
-      const call = mock.calls.findLast(({ arguments: [host] }) => host === brokerHost(index))
-      const disk = call?.arguments[1] ?? assert.fail()
-      return { metrics: call?.result?.ports.metrics ?? assert.fail(), disk }
-    }
-    cluster.world.clock.after(900_000, () => assert.fail('the test ran out of virtual time'))
-    await driven(cluster.world.clock, () => run(cluster, machine))
-  })
-}
 
 async function alerts(client: EastGuardClient): Promise<readonly string[]> {
   return (await client.admin().listAlerts()).map(({ name, state }) => `${name} ${state}`)
@@ -46,11 +21,9 @@ async function produce(client: EastGuardClient, count: number): Promise<void> {
   await producer.close()
 }
 
-clusterTest(
-  'metrics count traffic, and the series of a deleted topic are removed',
-  async (cluster, machine) => {
-    await cluster.start(0, undefined)
-    const client = cluster.client()
+test('metrics count traffic, and the series of a deleted topic are removed', () =>
+  simulate(unsecured(1), { deadlineMs: 900_000 }, async (cluster) => {
+    const client = cluster.connect()
     await client.admin().createTopic('orders')
     await produce(client, 5)
     for await (const { partition } of client.consumer({ topic: 'orders', stopAtEnd: true })) {
@@ -59,8 +32,8 @@ clusterTest(
     await client
       .admin()
       .resetOffsets('billing', { offset: 2 }, { topic: 'orders', partitions: [0] })
-    await cluster.pause(30_000)
-    const text = await machine(0).metrics.render()
+    await cluster.sleep(30_000)
+    const text = await cluster.machine(0).metrics.render()
     assert.match(text, /topic_produced_records_total\{topic="orders"\} 5\n/)
     assert.match(text, /topic_consumed_records_total\{topic="orders"\} 5\n/)
     assert.match(text, /topic_size_bytes\{topic="orders"\} [1-9]/)
@@ -77,15 +50,12 @@ clusterTest(
     }
     await client.admin().deleteGroup('billing')
     await client.admin().deleteTopic('orders')
-    await cluster.pause(20_000)
-    assert.doesNotMatch(await machine(0).metrics.render(), /"(orders|billing)"/)
-  },
-)
+    await cluster.sleep(20_000)
+    assert.doesNotMatch(await cluster.machine(0).metrics.render(), /"(orders|billing)"/)
+  }))
 
-clusterTest(
-  'the LagGrowing alert fires and clears, and hides names from unauthorized users',
-  async (cluster, machine) => {
-    await cluster.start(0, REQUIRED)
+test('the LagGrowing alert fires and clears, and hides names from unauthorized users', () =>
+  simulate(secured(1), { deadlineMs: 900_000 }, async (cluster) => {
     const group = {
       operation: 'consume',
       resource: 'group',
@@ -95,70 +65,66 @@ clusterTest(
     const onTopic = (['create', 'produce', 'consume'] as const).map((op) =>
       topicGrant(op, 'orders'),
     )
-    const owner = await cluster.user('owner', group, ...onTopic)
+    const owner = await addUser(cluster, 'owner', group, ...onTopic)
     await owner.admin().createTopic('orders')
     await owner.admin().resetOffsets('billing', 'earliest', { topic: 'orders' })
     for (let minute = 0; minute < 7; minute++) {
       if (minute === 4) assert.deepEqual(await alerts(owner), [])
       await produce(owner, 300)
-      await cluster.pause(60_000)
+      await cluster.sleep(60_000)
     }
     assert.deepEqual(await alerts(owner), ['LagGrowing firing'])
-    assert.deepEqual(await alerts(await cluster.user('other')), [])
-    const text = await machine(0).metrics.render()
+    assert.deepEqual(await alerts(await addUser(cluster, 'other')), [])
+    const text = await cluster.machine(0).metrics.render()
     assert.doesNotMatch(text, /"(orders|billing)"/)
     assert.match(text, /group_lag_records\{group=""\} 2100\n/)
     await owner.admin().resetOffsets('billing', 'latest')
-    await cluster.pause(20_000)
+    await cluster.sleep(20_000)
     assert.deepEqual(await alerts(owner), [])
-  },
-)
+  }))
 
-clusterTest(
-  'the DamageFound alert fires when the only replica is corrupt',
-  async (cluster, machine) => {
-    await cluster.start(0, undefined)
-    const client = cluster.client()
+test('the DamageFound alert fires when the only replica is corrupt', () =>
+  simulate(unsecured(1), { deadlineMs: 900_000 }, async (cluster) => {
+    const client = cluster.connect()
     await client.admin().createTopic('orders', { policy: { segmentEntries: 1 } })
     await produce(client, 1)
-    await cluster.pause(5000)
-    const { disk } = machine(0)
+    await cluster.sleep(5000)
+    const { disk } = cluster.machine(0)
     for (const path of disk.paths().filter((one) => one.includes('topics'))) {
       const at = Buffer.from(disk.bytesOf(path)).indexOf('some value')
       if (at >= 0) disk.flipBit(path, at, 0)
     }
     await client.admin().scrub()
     assert.ok((await alerts(client)).includes('DamageFound firing'))
-  },
-)
+  }))
 
-clusterTest(
-  'any broker reports a filling disk, a lost broker and a blocked drain',
-  async (cluster, machine) => {
-    await Promise.all([0, 1, 2].map((index) => cluster.start(index, undefined)))
-    await cluster.pause(5000)
-    const client = cluster.client()
+test('any broker reports a filling disk, a lost broker and a blocked drain', () =>
+  simulate(unsecured(3), { deadlineMs: 900_000 }, async (cluster) => {
+    await cluster.sleep(5000)
+    const client = cluster.connect()
     const admin = client.admin()
     await admin.createTopic('orders', { policy: { replicationFactor: 3 } })
     await produce(client, 1)
     assert.deepEqual(await alerts(client), [])
 
-    const { disk } = machine(1)
+    const { disk } = cluster.machine(1)
     disk.capacityBytes = Math.ceil(disk.usedBytes() / 0.87)
-    await cluster.pause(20_000)
+    await cluster.sleep(20_000)
     assert.ok((await alerts(client)).includes('DiskFilling firing'))
     disk.capacityBytes = Number.POSITIVE_INFINITY
 
-    await cluster.broker(2).stop()
-    await cluster.pause(110_000)
+    await cluster.stop(2)
+    await cluster.sleep(110_000)
     assert.deepEqual(await alerts(client), ['BrokerDown firing', 'UnderReplicated pending'])
-    await cluster.pause(30_000)
+    await cluster.sleep(30_000)
     assert.deepEqual(await alerts(client), [
       'BrokerDown firing',
       'MarginReduced firing',
       'UnderReplicated firing',
     ])
-    const rendered = await Promise.all([0, 1].map((index) => machine(index).metrics.render()))
+    const rendered = await Promise.all(
+      [0, 1].map((index) => cluster.machine(index).metrics.render()),
+    )
     assert.deepEqual(rendered.join('\n').match(/(?<=^eastguard_margin_).*/gm), [
       'brokers{} 0',
       'zones{} 0',
@@ -169,62 +135,60 @@ clusterTest(
     const drain = (await admin.listAlerts()).find(({ name }) => name === 'DrainStalled')
     assert.match(drain?.message ?? '', /left on broker \d: \d+; broker \d was stopped/)
     await admin.setBrokerRole(cluster.broker(1).nodeId, 'member')
-    await cluster.start(2, undefined)
-    await cluster.pause(30_000)
+    await cluster.start(2)
+    await cluster.sleep(30_000)
     assert.deepEqual(await alerts(client), [])
 
-    await Promise.all([cluster.broker(1).stop(), cluster.broker(2).stop()])
-    await cluster.pause(40_000)
+    await Promise.all([cluster.stop(1), cluster.stop(2)])
+    await cluster.sleep(40_000)
     const critical = ['RangesUnavailable firing', 'ShardsUnavailable firing']
     assert.deepEqual((await alerts(client)).slice(0, 2), critical)
     await assert.rejects(admin.createTopic('late', { timeoutMs: 20_000 }))
-    assert.match(await machine(0).metrics.render(), /\{state="metadata_(read|proposal)"\} [1-9]/)
-    assert.match(await machine(0).metrics.render(), /\{state="election"\} 1\n/)
-  },
-)
+    assert.match(
+      await cluster.machine(0).metrics.render(),
+      /\{state="metadata_(read|proposal)"\} [1-9]/,
+    )
+    assert.match(await cluster.machine(0).metrics.render(), /\{state="election"\} 1\n/)
+  }))
 
-clusterTest(
-  'a stalled drain reports its causes and completes once they are resolved',
-  async (cluster, machine) => {
-    await Promise.all([0, 1, 2].map((index) => cluster.start(index, undefined)))
-    await cluster.pause(5000)
-    const client = cluster.client()
+test('a stalled drain reports its causes and completes once they are resolved', () =>
+  simulate(unsecured(3), { deadlineMs: 900_000 }, async (cluster) => {
+    await cluster.sleep(5000)
+    const client = cluster.connect()
     const admin = client.admin()
     await admin.createTopic('orders', { policy: { replicationFactor: 3 } })
     await produce(client, 1)
-    await cluster.broker(2).stop()
+    await cluster.stop(2)
     await admin.setBrokerRole(cluster.broker(1).nodeId, 'draining')
-    await cluster.pause(340_000)
+    await cluster.sleep(340_000)
     assert.match(JSON.stringify(cluster.logs), /left on broker \d: \d+; broker \d was stopped/)
-    assert.match(await machine(0).metrics.render(), /\{state="drain"\} 1\n/)
+    assert.match(await cluster.machine(0).metrics.render(), /\{state="drain"\} 1\n/)
 
     await admin.setBrokerRole(cluster.broker(2).nodeId, 'removed')
-    await cluster.pause(10_000)
+    await cluster.sleep(10_000)
     const tooFew = /min_insync_replicas 2, more than the remaining brokers \(1\)/
     assert.match(JSON.stringify(await admin.listAlerts()), tooFew)
     await admin.alterTopic('orders', { replicationFactor: 1, minInsyncReplicas: 1 })
-    await cluster.pause(30_000)
+    await cluster.sleep(30_000)
     assert.deepEqual(await alerts(client), [])
-    await cluster.broker(1).stop()
+    await cluster.stop(1)
     let records = 0
     for await (const _ of client.consumer({ topic: 'orders', stopAtEnd: true })) records++
     assert.equal(records, 1)
     await admin.createTopic('alone')
-  },
-)
+  }))
 
-clusterTest('a long wait for seeds is counted in the timeout metric', async (cluster, machine) => {
-  const joining = cluster.start(1, undefined)
-  await cluster.pause(35_000)
-  assert.match(await machine(1).metrics.render(), /\{state="join"\} 1\n/)
-  await Promise.all([joining, cluster.start(0, undefined)])
-})
+test('a long wait for seeds is counted in the timeout metric', () =>
+  simulate(unsecured(0), { deadlineMs: 900_000 }, async (cluster) => {
+    const joining = cluster.start(1)
+    await cluster.sleep(35_000)
+    assert.match(await cluster.machine(1).metrics.render(), /\{state="join"\} 1\n/)
+    await Promise.all([joining, cluster.start(0)])
+  }))
 
-clusterTest(
-  'an evicted group member is counted once in the timeout metric',
-  async (cluster, machine) => {
-    await cluster.start(0, undefined)
-    const client = cluster.client()
+test('an evicted group member is counted once in the timeout metric', () =>
+  simulate(unsecured(1), { deadlineMs: 900_000 }, async (cluster) => {
+    const client = cluster.connect()
     await client.admin().createTopic('orders')
     const join = (instanceId: string) => {
       const consumer = client.consumer({ group: 'billing', topic: 'orders', instanceId })
@@ -232,44 +196,43 @@ clusterTest(
       return consumer
     }
     const [silent, ...others] = ['a', 'b', 'c'].map(join)
-    await cluster.pause(5000)
+    await cluster.sleep(5000)
     await silent?.close({ leaveGroup: false })
-    await cluster.pause(10_000)
+    await cluster.sleep(10_000)
     await Promise.all(others.map((consumer) => consumer.close()))
-    assert.match(await machine(0).metrics.render(), /\{state="group_session"\} 1\n/)
-  },
-)
+    assert.match(await cluster.machine(0).metrics.render(), /\{state="group_session"\} 1\n/)
+  }))
 
-clusterTest(
-  'a fetch counts its records as consumed once, however often it reads them',
-  async (cluster, machine) => {
-    await cluster.start(0, undefined)
-    const client = cluster.client()
+test('a fetch counts its records as consumed once, however often it reads them', () =>
+  simulate(unsecured(1), { deadlineMs: 900_000 }, async (cluster) => {
+    const client = cluster.connect()
     const { topicId } = await client.admin().createTopic('orders')
     const partitions = [{ topicId, partition: 0, offset: 0, maxBytes: 1e6 }]
     const request = { partitions, maxWaitMs: 5000, minBytes: 1e6, maxBytes: 1e6 }
-    const response = cluster.connection().request(fetch, request, 9000)
+    const response = connectionOf(cluster).request(fetch, request, 9000)
     for (let i = 0; i < 3; i++) await produce(client, 5)
     await response
-    assert.match(await machine(0).metrics.render(), /consumed_records_total\{topic="orders"\} 15\n/)
-  },
-)
-
-clusterTest('fetch latency excludes the wait for records', async (cluster, machine) => {
-  await cluster.start(0, undefined)
-  const { topicId } = await cluster.client().admin().createTopic('orders')
-  const connection = cluster.connection()
-  const fetchAt = (offset: number) => {
-    const partitions = [{ topicId, partition: 0, offset, maxBytes: 1000 }]
-    return connection.request(
-      fetch,
-      { partitions, maxWaitMs: 5000, minBytes: 1, maxBytes: 1000 },
-      9000,
+    assert.match(
+      await cluster.machine(0).metrics.render(),
+      /consumed_records_total\{topic="orders"\} 15\n/,
     )
-  }
-  assert.ok((await cluster.timed(() => fetchAt(0))) >= 5000)
-  await fetchAt(99)
-  const text = await machine(0).metrics.render()
-  assert.match(text, /request_duration_seconds_bucket\{request="fetch",le="1"\} 2\n/)
-  assert.match(text, /request_errors_total\{request="fetch"\} 1\n/)
-})
+  }))
+
+test('fetch latency excludes the wait for records', () =>
+  simulate(unsecured(1), { deadlineMs: 900_000 }, async (cluster) => {
+    const { topicId } = await cluster.connect().admin().createTopic('orders')
+    const connection = connectionOf(cluster)
+    const fetchAt = (offset: number) => {
+      const partitions = [{ topicId, partition: 0, offset, maxBytes: 1000 }]
+      return connection.request(
+        fetch,
+        { partitions, maxWaitMs: 5000, minBytes: 1, maxBytes: 1000 },
+        9000,
+      )
+    }
+    assert.ok((await timed(cluster, () => fetchAt(0))) >= 5000)
+    await fetchAt(99)
+    const text = await cluster.machine(0).metrics.render()
+    assert.match(text, /request_duration_seconds_bucket\{request="fetch",le="1"\} 2\n/)
+    assert.match(text, /request_errors_total\{request="fetch"\} 1\n/)
+  }))

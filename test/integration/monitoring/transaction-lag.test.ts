@@ -1,23 +1,18 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ApiGroup, ApiGroupStatus } from '../../../src/model/http-api.ts'
-import { driven } from '../../support/virtual-time.ts'
-import { SecuredCluster } from '../auth/support.ts'
-import { HttpClient, WITH_HTTP } from '../listeners/http/client.ts'
+import { unsecured, WITH_HTTP } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { HttpClient } from '../listeners/http/client.ts'
 
-test('markers at the end of a partition are not lag, in the SDK, over HTTP and in the metric', async (t) => {
-  const cluster = new SecuredCluster()
-  const { mock } = t.mock.method(cluster.world, 'process')
-  await driven(cluster.world.clock, async () => {
-    await Promise.all([0, 1, 2].map((i) => cluster.start(i, undefined, WITH_HTTP)))
-    const client = cluster.client()
+test('markers at the end of a partition are not lag, in the SDK, over HTTP and in the metric', async () => {
+  await simulate(unsecured(3, WITH_HTTP), async (cluster) => {
+    const client = cluster.connect()
     const admin = client.admin()
     await admin.createTopic('t', { policy: { partitions: 2 } })
     const lags = async (): Promise<unknown[]> => {
-      await cluster.pause(30_000)
-      const texts = await Promise.all(
-        mock.calls.map(async ({ result }) => await result?.ports.metrics.render()),
-      )
+      await cluster.sleep(30_000)
+      const texts = await Promise.all(cluster.machines.map(({ metrics }) => metrics.render()))
       const found: unknown[] = [
         (await admin.describeGroup('g')).lag,
         Number(/group_lag_records\{group="g"\} (\d+)/.exec(texts.join())?.[1]),

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import type { Producer } from '../../../src/client/api.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { openTransaction } from '../client/open-transactions.ts'
-import type { ReadCluster } from '../tiering/read-support.ts'
 
 /** A record as a reader returns it. A null value is a tombstone. */
 export interface Row {
@@ -19,14 +19,14 @@ interface Write extends Row {
 }
 
 export class History {
-  private readonly cluster: ReadCluster
+  private readonly cluster: Cluster
   private readonly partitions: readonly number[]
   private writes: Write[] = []
   private count = 0
   /** Records are an hour older than the markers among them. */
   private readonly startMs: number
 
-  constructor(cluster: ReadCluster, partitions: number) {
+  constructor(cluster: Cluster, partitions: number) {
     this.partitions = Array.from({ length: partitions }, (_, i) => i)
     this.cluster = cluster
     this.startMs = cluster.world.clock.wall() - 3_600_000
@@ -38,7 +38,7 @@ export class History {
   }
 
   async plain(records: number): Promise<void> {
-    await using producer = this.cluster.admin.producer()
+    await using producer = this.cluster.client.producer()
     await this.send(producer, records, 'committed')
   }
 
@@ -48,18 +48,18 @@ export class History {
 
   /** Returns the function that ends the transaction. */
   async open(records: number): Promise<(outcome: 'committed' | 'aborted') => Promise<void>> {
-    const open = await openTransaction(this.cluster.admin, [], `writer-${this.count}`)
+    const open = await openTransaction(this.cluster.client, [], `writer-${this.count}`)
     const writes = await this.send(open, records, 'open')
     return async (outcome) => {
       await (outcome === 'committed' ? open.commit() : open.abort())
       for (const write of writes) write.outcome = outcome
       // The markers follow the answer.
-      await this.cluster.pause(200)
+      await this.cluster.sleep(200)
     }
   }
 
   async compact(): Promise<void> {
-    await this.cluster.admin.admin().compactTopic('t')
+    await this.cluster.admin.compactTopic('t')
     const newest = new Map(this.committed().map((write) => [write.key, write]))
     this.writes = this.writes.filter((write) => newest.get(write.key) === write)
   }

@@ -4,14 +4,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client } from '../../../src/client/api.ts'
 import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { simulate } from '../../support/simulate.ts'
 import { HttpClient } from '../listeners/http/client.ts'
-import { type ReadCluster, withListeners } from '../tiering/read-support.ts'
+import { createTiered, TieredTopic, withListeners } from '../tiering/read-support.ts'
 import { EARLIEST, viaKafka, viaWalrus, walrusOf } from '../tiering/readers.ts'
 import { History, lastOf, linesOf, liveKeysOf, type Row } from './history.ts'
 import { rowOf, viaBatches, viaCli, viaHttp, viaRecords, viaTable } from './readers.ts'
 
 interface Scene {
-  readonly cluster: ReadCluster
+  readonly cluster: Cluster
   readonly client: Client
   readonly http: HttpClient
   readonly history: History
@@ -171,7 +173,7 @@ const READERS: Record<string, Reader> = {
 interface Log {
   readonly policy: Partial<TopicPolicy>
   readonly hasTransactions: boolean
-  rewrite?(history: History, cluster: ReadCluster): Promise<void>
+  rewrite?(history: History, cluster: Cluster): Promise<void>
 }
 
 const LOCAL = { remoteStorage: 'disabled', localRetentionMs: -1 } as const
@@ -188,7 +190,7 @@ const LOGS: Record<string, Log> = {
   'an offloaded transactional log': {
     policy: {},
     hasTransactions: true,
-    rewrite: (_, cluster) => cluster.offload(),
+    rewrite: (_, cluster) => new TieredTopic(cluster).offload(),
   },
 }
 
@@ -205,10 +207,14 @@ for (const [name, log] of Object.entries(LOGS)) {
   for (const outcome of [undefined, 'committed', 'aborted'] as const) {
     const open = outcome === undefined ? '' : `, with an open transaction that is then ${outcome}`
     test(`every reader matches the history of ${name}${open}`, () =>
-      withListeners(3, async (cluster) => {
+      simulate(withListeners(3), async (cluster) => {
         const partitions = outcome === 'aborted' ? 1 : 2
         // One of the brokers has to forward.
-        await cluster.create({ partitions, replicationFactor: 2, ...log.policy })
+        await createTiered(cluster, {
+          partitions,
+          replicationFactor: 2,
+          ...log.policy,
+        })
         const history = new History(cluster, partitions)
         await write(history, log, 5)
         const middleMs = history.nowMs
@@ -223,7 +229,7 @@ for (const [name, log] of Object.entries(LOGS)) {
           ([, reader]) => partitions === 1 || !reader.needsOnePartition,
         )
         const reads = readers.map(([name, reader], i) => {
-          const [client, http] = [cluster.client(), new HttpClient(cluster, {}, i % 3)]
+          const [client, http] = [cluster.connect(), new HttpClient(cluster, {}, i % 3)]
           const scene = { cluster, client, http, history, middleMs }
           const read = reader.read(scene).finally(() => finished.add(name))
           read.catch(() => {})
@@ -234,7 +240,7 @@ for (const [name, log] of Object.entries(LOGS)) {
         for (const { waits, check } of reads) if (!waits) await check()
         if (end === undefined || outcome === undefined) return
         // Once for longer than the CLI waits for an unavailable partition.
-        await cluster.pause(name === 'a plain log' && partitions === 1 ? 12_000 : 1500)
+        await cluster.sleep(name === 'a plain log' && partitions === 1 ? 12_000 : 1500)
         assert.deepEqual(
           reads.filter(({ name, waits }) => waits && finished.has(name)),
           [],

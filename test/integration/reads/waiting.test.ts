@@ -4,22 +4,25 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Client, ConsumerOptions } from '../../../src/client/api.ts'
 import type { ApiRecordPage } from '../../../src/model/http-api.ts'
-import { REQUIRED, topicGrant } from '../../support/access.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { addUser, REQUIRED, topicGrant } from '../../support/access.ts'
+import { simulate, timed } from '../../support/simulate.ts'
 import { type OpenTransaction, openTransaction } from '../client/open-transactions.ts'
-import { type GroupRig, withGroups } from '../groups/support.ts'
+import { createFilled, ONE_BROKER, writeEach } from '../groups/support.ts'
 import { HttpClient } from '../listeners/http/client.ts'
-import { type ReadCluster, withListeners } from '../tiering/read-support.ts'
+import { createTiered, withListeners } from '../tiering/read-support.ts'
 import { History, linesOf } from './history.ts'
 import { consumeCommand, viaCli, viaRecords, viaTable } from './readers.ts'
 
 const ALL = { topic: 't', stopAtEnd: true } as const
 const LOCAL = { remoteStorage: 'disabled', localRetentionMs: -1 } as const
 
-function connect(rig: GroupRig, name: string, warnings: string[] = []): Client {
-  return rig.connect(
-    rig.world.process(name, undefined, ({ level, message }) => {
+function connect(c: Cluster, name: string, warnings: string[] = []): Client {
+  return c.connect(
+    {},
+    c.world.process(name, undefined, ({ level, message }) => {
       if (level === 'warn') warnings.push(message)
-    }),
+    }).ports,
   )
 }
 
@@ -28,31 +31,31 @@ async function count(client: Client, options: Partial<ConsumerOptions> = {}): Pr
 }
 
 /** Three records, one of an open transaction, and then 1,000. */
-async function holdBack(rig: GroupRig): Promise<OpenTransaction> {
-  await rig.create('t', 1, 3)
-  const open = await openTransaction(connect(rig, 'writer'), [{ topic: 't', value: 'open' }])
-  await rig.write('t', 1, 1000)
+async function holdBack(c: Cluster): Promise<OpenTransaction> {
+  await createFilled(c, 't', 1, 3)
+  const open = await openTransaction(connect(c, 'writer'), [{ topic: 't', value: 'open' }])
+  await writeEach(c, 't', 1, 1000)
   return open
 }
 
 test('a read to the end says once what it waits for, and then gets every record', () =>
-  withGroups(async (rig) => {
-    const open = await holdBack(rig)
+  simulate(ONE_BROKER, async (c) => {
+    const open = await holdBack(c)
     const warnings: string[] = []
-    const read = count(connect(rig, 'reader', warnings))
-    await rig.pause(30_000)
+    const read = count(connect(c, 'reader', warnings))
+    await c.sleep(30_000)
     assert.deepEqual(warnings, [
       "waiting for the open transaction at offset 3 of 't', partition 0, to read up to offset 1004",
     ])
     // A transaction that begins during the read does not delay it.
-    await openTransaction(connect(rig, 'later'), [{ topic: 't', value: 'later' }], 'later')
+    await openTransaction(connect(c, 'later'), [{ topic: 't', value: 'later' }], 'later')
     await open.commit()
     assert.equal(await read, 1004)
   }))
 
 test('the wait ends with TIMEOUT, which names the transaction', () =>
-  withGroups(async (rig) => {
-    await holdBack(rig)
+  simulate(ONE_BROKER, async (c) => {
+    await holdBack(c)
     const detail = {
       topic: 't',
       partition: 0,
@@ -62,17 +65,17 @@ test('the wait ends with TIMEOUT, which names the transaction', () =>
     }
     const error = { code: 'TIMEOUT', detail }
     const limited = { openTransactionTimeoutMs: 5000 }
-    await assert.rejects(count(rig.client, limited), error)
-    await assert.rejects(count(rig.client, { openTransactionTimeoutMs: 0 }), error)
-    await assert.rejects(count(rig.client, { idleTimeoutMs: 3000 }), error)
-    await assert.rejects(viaRecords(rig.client.consumer({ ...ALL, ...limited, group: 'g' })), error)
-    await assert.rejects(viaTable(rig.client, limited), error)
-    const startMs = rig.world.clock.monotonic()
-    await assert.rejects(count(rig.client), error)
-    assert.equal(Math.floor((rig.world.clock.monotonic() - startMs) / 10_000), 12)
+    await assert.rejects(count(c.client, limited), error)
+    await assert.rejects(count(c.client, { openTransactionTimeoutMs: 0 }), error)
+    await assert.rejects(count(c.client, { idleTimeoutMs: 3000 }), error)
+    await assert.rejects(viaRecords(c.client.consumer({ ...ALL, ...limited, group: 'g' })), error)
+    await assert.rejects(viaTable(c.client, limited), error)
+    const startMs = c.now
+    await assert.rejects(count(c.client), error)
+    assert.equal(Math.floor((c.now - startMs) / 10_000), 12)
     for (const flags of ['--raw', '--last 5', '--until @now']) {
       const { code, err } = await consumeCommand(
-        connect(rig, `cli${flags.length}`),
+        connect(c, `cli${flags.length}`),
         `${flags} --open-transaction-timeout-ms 2s`,
       )
       assert.equal(code, 1)
@@ -81,27 +84,27 @@ test('the wait ends with TIMEOUT, which names the transaction', () =>
   }))
 
 test("onOpenTransaction 'stop' ends before the transaction, with a warning", () =>
-  withGroups(async (rig) => {
-    await holdBack(rig)
+  simulate(ONE_BROKER, async (c) => {
+    await holdBack(c)
     const warnings: string[] = []
-    assert.equal(await count(connect(rig, 'reader', warnings), { onOpenTransaction: 'stop' }), 3)
+    assert.equal(await count(connect(c, 'reader', warnings), { onOpenTransaction: 'stop' }), 3)
     assert.match(warnings.join(), /^the read ends at the open transaction at offset 3 of 't'/)
   }))
 
 test('endOffsets ends a read early, without waiting for a later transaction', () =>
-  withGroups(async (rig) => {
-    await holdBack(rig)
-    assert.equal(await count(rig.client, { endOffsets: { 0: 2 } }), 2)
-    assert.equal(await count(rig.client, { endOffsets: { 0: 3 } }), 3)
-    assert.equal(await count(rig.client, { endOffsets: { 0: 1 }, from: { offset: 2 } }), 0)
+  simulate(ONE_BROKER, async (c) => {
+    await holdBack(c)
+    assert.equal(await count(c.client, { endOffsets: { 0: 2 } }), 2)
+    assert.equal(await count(c.client, { endOffsets: { 0: 3 } }), 3)
+    assert.equal(await count(c.client, { endOffsets: { 0: 1 }, from: { offset: 2 } }), 0)
     assert.equal(
-      await count(rig.client, { endOffsets: { 0: 5000 }, isolation: 'read-uncommitted' }),
+      await count(c.client, { endOffsets: { 0: 5000 }, isolation: 'read-uncommitted' }),
       1004,
     )
   }))
 
 test('invalid options for transactions are refused', () =>
-  withGroups(async ({ client }) => {
+  simulate(ONE_BROKER, async ({ client }) => {
     const invalid = [
       { isolation: 'dirty' },
       { onOpenTransaction: 'skip' },
@@ -120,16 +123,16 @@ test('invalid options for transactions are refused', () =>
   }))
 
 test("a read does not wait for its own client's transaction", () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 2, 3)
-    const { client } = rig
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 2, 3)
+    const { client } = c
     const record = { topic: 't', partition: 0, key: 'k', value: 'own' }
     await client.producer({ transactionalId: 'own' }).transaction(async (tx) => {
       // The read starts while this send is in flight.
       void tx.send(record)
       assert.equal(await count(client), 6)
       await tx.sendBatch([record, { ...record, partition: 1 }])
-      await rig.write('t', 2, 1)
+      await writeEach(c, 't', 2, 1)
       assert.equal(await count(client), 6)
       assert.equal((await viaRecords(client.consumer({ ...ALL, group: 'g' }))).length, 6)
       assert.deepEqual(await viaTable(client), [])
@@ -139,9 +142,9 @@ test("a read does not wait for its own client's transaction", () =>
   }))
 
 test('a table waits for the half of a transfer that an open transaction holds back', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 2)
-    const writer = connect(rig, 'writer')
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 2)
+    const writer = connect(c, 'writer')
     const open = await openTransaction(writer, [{ topic: 't', partition: 1, key: 'x', value: '0' }])
     await writer
       .producer({ transactionalId: 'bank' })
@@ -150,48 +153,48 @@ test('a table waits for the half of a transfer that an open transaction holds ba
           [0, 1].map((partition) => ({ topic: 't', partition, key: `a${partition}`, value: '1' })),
         ),
       )
-    const read = viaTable(rig.client)
-    await rig.pause(3000)
+    const read = viaTable(c.client)
+    await c.sleep(3000)
     await open.abort()
     assert.deepEqual(await read, ['a0=1', 'a1=1'])
   }))
 
 test('a table is ready with whole transactions, although its start divides one', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 2)
-    const writer = connect(rig, 'writer')
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 2)
+    const writer = connect(c, 'writer')
     const record = (partition: number, key: string) => ({ topic: 't', partition, key, value: '1' })
     const first = await openTransaction(writer, [record(0, 'a0')], 'a')
-    const read = viaTable(rig.client)
-    await rig.pause(500)
+    const read = viaTable(c.client)
+    await c.sleep(500)
     // The rest of the first transaction follows a part of a second one.
     const second = await openTransaction(writer, [record(1, 'b1')], 'b')
     await first.send(record(1, 'a1'))
     await first.commit()
-    await rig.pause(500)
+    await c.sleep(500)
     await second.send(record(0, 'b0'))
     await second.commit()
     assert.deepEqual(await read, ['a0=1', 'a1=1', 'b0=1', 'b1=1'])
   }))
 
 test('a table that loads while transfers keep committing has a constant total', () =>
-  withGroups(async (rig) => {
-    await rig.create('t', 3)
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 3)
     let isRunning = true
     const teller = async (id: number): Promise<void> => {
-      const producer = connect(rig, `teller${id}`).producer({ transactionalId: `teller${id}` })
+      const producer = connect(c, `teller${id}`).producer({ transactionalId: `teller${id}` })
       for (let n = 1; isRunning; n++) {
         await producer.transaction(async (tx) => {
           await tx.send({ topic: 't', partition: id, key: `from${id}`, value: `${-n}` })
-          await rig.pause(7 + 6 * id)
+          await c.sleep(7 + 6 * id)
           await tx.send({ topic: 't', partition: (id + 1) % 3, key: `to${id}`, value: `${n}` })
         })
       }
     }
     const tellers = Promise.all([0, 1, 2].map(teller))
     for (let load = 0; load < 10; load++) {
-      await rig.pause(17)
-      const amounts = (await viaTable(rig.client)).map((line) => Number(line.split('=')[1]))
+      await c.sleep(17)
+      const amounts = (await viaTable(c.client)).map((line) => Number(line.split('=')[1]))
       assert.equal(
         amounts.reduce((sum, amount) => sum + amount, 0),
         0,
@@ -201,32 +204,32 @@ test('a table that loads while transfers keep committing has a constant total', 
     await tellers
   }))
 
-const DISTURBANCES: Record<string, (cluster: ReadCluster) => Promise<unknown>> = {
+const DISTURBANCES: Record<string, (cluster: Cluster) => Promise<unknown>> = {
   async 'a split'({ admin }) {
-    const { ranges } = await admin.admin().describeTopic('t')
-    await admin.admin().splitRange('t', ranges[0]?.range ?? assert.fail())
+    const { ranges } = await admin.describeTopic('t')
+    await admin.splitRange('t', ranges[0]?.range ?? assert.fail())
   },
   async 'a restart of each broker'(cluster) {
     for (const index of [0, 1, 2]) {
-      await cluster.startWithListeners(index)
-      await cluster.pause(4000)
+      await cluster.start(index)
+      await cluster.sleep(4000)
     }
   },
 }
 
 for (const [name, disturb] of Object.entries(DISTURBANCES)) {
   test(`a waiting read gets every record after ${name}`, () =>
-    withListeners(3, async (cluster) => {
-      await cluster.create(LOCAL)
+    simulate(withListeners(3), async (cluster) => {
+      await createTiered(cluster, LOCAL)
       const history = new History(cluster, 2)
       await history.plain(3)
       const end = await history.open(1)
       await history.plain(3)
       const reads = Promise.all([
-        viaRecords(cluster.client().consumer(ALL)),
-        viaRecords(cluster.client().consumer({ ...ALL, group: 'g' })),
+        viaRecords(cluster.connect().consumer(ALL)),
+        viaRecords(cluster.connect().consumer({ ...ALL, group: 'g' })),
       ])
-      await cluster.pause(2000)
+      await cluster.sleep(2000)
       await disturb(cluster)
       await end('committed')
       for (const read of await reads) assert.deepEqual(read, linesOf(history.committed()))
@@ -234,39 +237,34 @@ for (const [name, disturb] of Object.entries(DISTURBANCES)) {
 }
 
 test('a waiting read fails or resets if the records that it waits for are deleted', () =>
-  withGroups(async (rig) => {
-    const open = await holdBack(rig)
-    const failed = assert.rejects(count(rig.client), { code: 'OFFSET_OUT_OF_RANGE' })
-    const reset = count(rig.client, { onOffsetOutOfRange: 'earliest' })
-    await rig.pause(2000)
-    await rig.client.admin().alterTopic('t', { segmentMs: 1000, retentionMs: 1000 })
-    await rig.pause(20_000)
+  simulate(ONE_BROKER, async (c) => {
+    const open = await holdBack(c)
+    const failed = assert.rejects(count(c.client), { code: 'OFFSET_OUT_OF_RANGE' })
+    const reset = count(c.client, { onOffsetOutOfRange: 'earliest' })
+    await c.sleep(2000)
+    await c.admin.alterTopic('t', { segmentMs: 1000, retentionMs: 1000 })
+    await c.sleep(20_000)
     await open.abort()
     await failed
     assert.equal(await reset, 3)
   }))
 
 test('the consume grant is enough for every isolation, and is needed', () =>
-  withListeners(
-    1,
-    async (cluster) => {
-      await cluster.create({ ...LOCAL, partitions: 1, replicationFactor: 1 })
-      await cluster.admin.producer().send({ topic: 't', value: 'v' })
-      const reader = await cluster.user('reader', topicGrant('consume', 't'))
-      const other = await cluster.user('other', topicGrant('describe', 't'))
-      for (const isolation of ['read-committed', 'read-uncommitted'] as const) {
-        assert.equal(await count(reader, { isolation }), 1)
-        await assert.rejects(count(other, { isolation }), { code: 'NOT_AUTHORIZED' })
-      }
-      assert.equal((await viaCli(reader, '--last 1')).length, 1)
-    },
-    {},
-    REQUIRED,
-  ))
+  simulate(withListeners(1, {}, REQUIRED), async (cluster) => {
+    await createTiered(cluster, { ...LOCAL, partitions: 1, replicationFactor: 1 })
+    await cluster.client.producer().send({ topic: 't', value: 'v' })
+    const reader = await addUser(cluster, 'reader', topicGrant('consume', 't'))
+    const other = await addUser(cluster, 'other', topicGrant('describe', 't'))
+    for (const isolation of ['read-committed', 'read-uncommitted'] as const) {
+      assert.equal(await count(reader, { isolation }), 1)
+      await assert.rejects(count(other, { isolation }), { code: 'NOT_AUTHORIZED' })
+    }
+    assert.equal((await viaCli(reader, '--last 1')).length, 1)
+  }))
 
 test('an HTTP read names the open transaction, and ends although transactions keep overlapping', () =>
-  withListeners(1, async (cluster) => {
-    await cluster.create({ ...LOCAL, partitions: 1, replicationFactor: 1 })
+  simulate(withListeners(1), async (cluster) => {
+    await createTiered(cluster, { ...LOCAL, partitions: 1, replicationFactor: 1 })
     const history = new History(cluster, 1)
     const http = new HttpClient(cluster)
     const read = (query: string): Promise<ApiRecordPage> =>
@@ -283,7 +281,7 @@ test('an HTTP read names the open transaction, and ends although transactions ke
       [3, false, openTransactions],
     )
     assert.ok(
-      (await cluster.timed(() => read(`cursor=${first.cursor}`))) >= 1000,
+      (await timed(cluster, () => read(`cursor=${first.cursor}`))) >= 1000,
       'a loop must not spin',
     )
     await history.open(1)

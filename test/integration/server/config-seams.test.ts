@@ -2,14 +2,13 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EMPTY, fromUtf8 } from '../../../src/base/bytes.ts'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { CLUSTER_SHARD } from '../../../src/model/cluster/shards.ts'
-import type { ServerSettings } from '../../../src/server/types.ts'
-import { outcomeOf, REQUIRED } from '../../support/access.ts'
-import { driven } from '../../support/virtual-time.ts'
-import { SecuredCluster, secured } from '../auth/support.ts'
-import { WITH_RESERVE } from '../listeners/kafka/client.ts'
+import type { Cluster, Settings } from '../../../src/sim/cluster.ts'
+import { addUser, outcomeOf } from '../../support/access.ts'
+import { readValues } from '../../support/client/read.ts'
+import { atLevel, secured, WITH_RESERVE } from '../../support/setups.ts'
+import { simulate, timed } from '../../support/simulate.ts'
 
 const NEWEST = CAPABILITIES.featureLevel
 const POLICY = { partitions: 2, replicationFactor: 3, segmentEntries: 2 }
@@ -17,45 +16,36 @@ const POLICY = { partitions: 2, replicationFactor: 3, segmentEntries: 2 }
 /** Brokers that were upgraded from level 2, and hold it. */
 function upgraded(
   count: number,
-  settings: Partial<ServerSettings>,
-  run: (cluster: SecuredCluster) => Promise<void>,
+  settings: Settings,
+  run: (cluster: Cluster) => Promise<void>,
 ): Promise<void> {
-  const cluster = new SecuredCluster()
   const indexes = Array.from({ length: count }, (_, index) => index)
-  const previous = { ...settings, capabilities: { ...CAPABILITIES, featureLevel: 2 } }
-  return driven(cluster.world.clock, async () => {
-    await Promise.all(indexes.map((index) => cluster.start(index, REQUIRED, previous)))
+  return simulate(secured(0), async (cluster) => {
+    await cluster.startAll(count, { settings: { ...settings, ...atLevel(2) } })
     for (const index of indexes) {
-      await cluster.pause(6000)
-      await cluster.start(index, REQUIRED, { ...settings, holdsFeatureLevel: true })
+      await cluster.sleep(6000)
+      await cluster.start(index, { settings: { ...settings, holdsFeatureLevel: true } })
     }
-    await cluster.pause(6000)
-    assert.equal((await cluster.admin.admin().describeUpgrade()).featureLevel, 2)
+    await cluster.sleep(6000)
+    assert.equal((await cluster.admin.describeUpgrade()).featureLevel, 2)
     await run(cluster)
   })
 }
 
-async function valuesOf(cluster: SecuredCluster, topic: string): Promise<string[]> {
-  const values: string[] = []
-  for await (const { value } of cluster.admin.consumer({ topic, stopAtEnd: true }))
-    values.push(fromUtf8(value ?? EMPTY))
-  return values
-}
-
-async function brokersWithClusterValue(cluster: SecuredCluster, key: string): Promise<unknown> {
-  const { entries } = await cluster.admin.admin().describeConfig()
+async function brokersWithClusterValue(cluster: Cluster, key: string): Promise<unknown> {
+  const { entries } = await cluster.admin.describeConfig()
   return entries.find((entry) => entry.key === key && entry.source === 'cluster')?.brokers.length
 }
 
 test('transactions that are open at the finalization end as asked, after a split and a fail-over', () =>
   upgraded(5, { defaultReplicationFactor: 3 }, async (cluster) => {
-    const admin = cluster.admin.admin()
+    const admin = cluster.admin
     await admin.createTopic('t', { policy: POLICY })
     await cluster.access.grant('admin', [
       { operation: 'produce', resource: 'transactional-id', name: '', prefix: true },
     ])
     const [committing, aborting] = ['a', 'b'].map((transactionalId) =>
-      cluster.admin.producer({ transactionalId }),
+      cluster.client.producer({ transactionalId }),
     )
     const record = (value: string) => ({ topic: 't', partition: 0, value })
     await committing?.transaction(async (outer) => {
@@ -68,91 +58,92 @@ test('transactions that are open at the finalization end as asked, after a split
         const { ranges } = await admin.describeTopic('t')
         const leader = ranges.find(({ range }) => range === child?.range)?.segments.at(-1)
           ?.replicas[0]
-        cluster.kill(cluster.brokers.findIndex(({ nodeId }) => nodeId === leader))
+        cluster.kill(cluster.indexOf(leader))
         await outer.send(record('after'))
         throw new Error('changed its mind')
       })
       await assert.rejects(aborted ?? assert.fail(), /changed its mind/)
     })
-    await cluster.pause(20_000)
-    assert.deepEqual(await valuesOf(cluster, 't'), ['before', 'after'])
+    await cluster.sleep(20_000)
+    assert.deepEqual(await readValues(cluster.client, 't'), ['before', 'after'])
   }))
 
 test('compaction and retention work on segments from both sides of the finalization', () =>
   upgraded(3, {}, async (cluster) => {
-    const admin = cluster.admin.admin()
+    const admin = cluster.admin
     await admin.createTopic('t', { policy: { ...POLICY, cleanupPolicy: 'compact,delete' } })
-    const producer = cluster.admin.producer()
+    const producer = cluster.client.producer()
     const send = async (...values: string[]): Promise<void> => {
       for (const value of values)
         await producer.send({ topic: 't', partition: 0, key: value.charAt(0), value })
     }
     await send('x1', 'y1')
-    await cluster.pause(100_000)
+    await cluster.sleep(100_000)
     await send('a1', 'b1', 'a2')
     await admin.finalizeUpgrade()
     await send('b2', 'c1', 'c2')
     await admin.alterTopic('t', { retentionMs: 90_000 })
-    await cluster.pause(5000)
+    await cluster.sleep(5000)
     await admin.compactTopic('t')
-    assert.deepEqual(await valuesOf(cluster, 't'), ['a2', 'b2', 'c2'])
+    assert.deepEqual(await readValues(cluster.client, 't'), ['a2', 'b2', 'c2'])
   }))
 
 test('an upgrade is finalized and a setting is changed while all disks are full', () =>
   upgraded(3, WITH_RESERVE, async (cluster) => {
-    const admin = cluster.admin.admin()
+    const admin = cluster.admin
     await admin.createTopic('t', { policy: POLICY })
-    for (const disk of cluster.disks) disk.capacityBytes = disk.usedBytes() + 100 * 2 ** 20
-    await cluster.pause(20_000)
-    const producer = cluster.admin.producer({ deliveryTimeoutMs: 5000 })
+    for (const { disk } of cluster.machines) disk.capacityBytes = disk.usedBytes() + 100 * 2 ** 20
+    await cluster.sleep(20_000)
+    const producer = cluster.client.producer({ deliveryTimeoutMs: 5000 })
     assert.equal(await outcomeOf(producer.send({ topic: 't', value: 'v' })), 'STORAGE_FULL')
     assert.equal((await admin.finalizeUpgrade()).featureLevel, NEWEST)
     await admin.alterConfig({ auto_balance: false })
-    await cluster.start(1, REQUIRED, WITH_RESERVE)
-    await cluster.pause(5000)
+    await cluster.start(1, { settings: WITH_RESERVE })
+    await cluster.sleep(5000)
     assert.equal(await brokersWithClusterValue(cluster, 'auto_balance'), 3)
   }))
 
 test('a setting reaches all of five brokers through a fail-over of the leader that stores it', () =>
-  secured(5, async (cluster) => {
-    const admin = cluster.admin.admin()
-    await cluster.pause(20_000)
+  simulate(secured(5), async (cluster) => {
+    const admin = cluster.admin
+    await cluster.sleep(20_000)
     await admin.alterConfig({ auto_balance: false })
     const leader = cluster.broker().shards.leaderOf(CLUSTER_SHARD)?.node
-    cluster.kill(cluster.brokers.findIndex(({ nodeId }) => nodeId === leader))
+    cluster.kill(cluster.indexOf(leader))
     await admin.alterConfig({ log_level: 'warn' })
-    await cluster.pause(10_000)
+    await cluster.sleep(10_000)
     for (const key of ['auto_balance', 'log_level'])
       assert.equal(await brokersWithClusterValue(cluster, key), 4)
   }))
 
 test('a new rate applies to a compaction that is running', () =>
-  secured(1, async (cluster) => {
-    const admin = cluster.admin.admin()
+  simulate(secured(1), async (cluster) => {
+    const admin = cluster.admin
     const policy = { partitions: 1, segmentEntries: 4, cleanupPolicy: 'compact' } as const
     await admin.createTopic('t', { policy })
     await admin.alterConfig({ compaction_bytes_per_second: '10KiB' })
-    const producer = cluster.admin.producer()
+    const producer = cluster.client.producer()
     for (let i = 0; i < 40; i++)
       await producer.send({ topic: 't', key: String(i % 20), value: 'x'.repeat(100_000) })
-    const tookMs = cluster.timed(() => admin.compactTopic('t'))
-    await cluster.pause(20_000)
+    const tookMs = timed(cluster, () => admin.compactTopic('t'))
+    await cluster.sleep(20_000)
     await admin.alterConfig({ compaction_bytes_per_second: '100MiB' })
     assert.equal(Math.floor((await tookMs) / 5000), 4)
-    assert.equal((await valuesOf(cluster, 't')).length, 20)
+    assert.equal((await readValues(cluster.client, 't')).length, 20)
   }))
 
 test('a default quota that is set inside a transaction slows it, and it commits', () =>
-  secured(1, async (cluster) => {
-    const admin = cluster.admin.admin()
+  simulate(secured(1), async (cluster) => {
+    const admin = cluster.admin
     await admin.createTopic('t', { policy: { partitions: 1 } })
-    const app = await cluster.user(
+    const app = await addUser(
+      cluster,
       'app',
       { operation: 'produce', resource: 'topic', name: 't' },
       { operation: 'produce', resource: 'transactional-id', name: 'x' },
     )
     const record = { topic: 't', value: 'x'.repeat(10_000) }
-    const tookMs = await cluster.timed(() =>
+    const tookMs = await timed(cluster, () =>
       app.producer({ transactionalId: 'x' }).transaction(async (transaction) => {
         await transaction.send(record)
         await admin.alterConfig({ default_quota_produce_bytes_per_second: 10_000 })
@@ -160,6 +151,6 @@ test('a default quota that is set inside a transaction slows it, and it commits'
       }),
     )
     assert.equal(Math.round(tookMs / 1000), 5)
-    await cluster.pause(1000)
-    assert.equal((await valuesOf(cluster, 't')).length, 7)
+    await cluster.sleep(1000)
+    assert.equal((await readValues(cluster.client, 't')).length, 7)
   }))

@@ -9,9 +9,10 @@ import { ALTER_CLIENT_QUOTAS } from '../../../src/wire/kafka/messages/alter-clie
 import { DESCRIBE_CLIENT_QUOTAS } from '../../../src/wire/kafka/messages/describe-client-quotas.ts'
 import { whoami } from '../../../src/wire/native/access.ts'
 import { alterConfig } from '../../../src/wire/native/config.ts'
-import { login, outcomeOf, REQUIRED, topicGrant } from '../../support/access.ts'
+import { addUser, connectionOf, login, outcomeOf, topicGrant } from '../../support/access.ts'
+import { secured } from '../../support/setups.ts'
+import { simulate, timed } from '../../support/simulate.ts'
 import { loggedIn, securedKafka } from '../auth/kafka-support.ts'
-import { secured } from '../auth/support.ts'
 
 async function valuesOf(admin: Admin, key: string): Promise<string[]> {
   const { entries } = await admin.describeConfig()
@@ -30,19 +31,19 @@ test('the dynamic keys take the same values as in the configuration file', () =>
 })
 
 test("a cluster's value overrides the brokers' own, also after a restart and on a new broker, until it is reset", () =>
-  secured(3, async (cluster) => {
-    const admin = cluster.admin.admin()
+  simulate(secured(3), async (cluster) => {
+    const admin = cluster.admin
     const own = { autoBalance: false, configSources: { auto_balance: 'file' } } as const
-    await cluster.pause(6000)
+    await cluster.sleep(6000)
     cluster.broker(1).reload(own)
     const mixed = (others: number) => ['off from file on 1', `on from default on ${others}`]
     assert.deepEqual(await valuesOf(admin, 'auto_balance'), mixed(2))
 
     await admin.alterConfig({ auto_balance: true })
     assert.deepEqual(await valuesOf(admin, 'auto_balance'), ['on from cluster on 3'])
-    await cluster.start(1, REQUIRED, own)
-    await cluster.start(3, REQUIRED)
-    await cluster.pause(3000)
+    await cluster.start(1, { settings: own })
+    await cluster.start(3)
+    await cluster.sleep(3000)
     assert.deepEqual(await valuesOf(admin, 'auto_balance'), ['on from cluster on 4'])
     const { entries } = await admin.describeConfig()
     assert.equal(entries.find(({ key }) => key === 'auto_balance')?.changed?.user, 'admin')
@@ -59,8 +60,8 @@ test("a cluster's value overrides the brokers' own, also after a restart and on 
   }))
 
 test('a broker refuses all changes of a request with a bad one, and logs no value of an unknown key', () =>
-  secured(1, async (cluster) => {
-    const connection = cluster.connection(login('admin'))
+  simulate(secured(1), async (cluster) => {
+    const connection = connectionOf(cluster, login('admin'))
     for (const [key, value, message] of [
       ['log_level', 'loud', /"loud": expected one of debug, info/],
       ['log_level', 'constructor', /expected one of/],
@@ -79,40 +80,38 @@ test('a broker refuses all changes of a request with a bad one, and logs no valu
         message,
       })
     }
-    assert.deepEqual(await valuesOf(cluster.admin.admin(), 'auto_balance'), [
-      'on from default on 1',
-    ])
-    await cluster.pause(2000)
+    assert.deepEqual(await valuesOf(cluster.admin, 'auto_balance'), ['on from default on 1'])
+    await cluster.sleep(2000)
     assert.ok(!JSON.stringify(cluster.logs).includes('a secret'))
 
-    await cluster.start(0, undefined)
-    const anonymous = cluster.client().admin()
+    await cluster.start(0, { auth: undefined })
+    const anonymous = cluster.connect().admin()
     await assert.rejects(anonymous.alterConfig({ default_quota_connections: 1 }), {
       code: 'AUTH_DISABLED',
     })
   }))
 
 test('a new rate applies to a scrub that is running', () =>
-  secured(1, async (cluster) => {
-    const admin = cluster.admin.admin()
+  simulate(secured(1), async (cluster) => {
+    const admin = cluster.admin
     await admin.createTopic('t', { policy: { partitions: 1, segmentEntries: 4 } })
-    const producer = cluster.admin.producer()
+    const producer = cluster.client.producer()
     for (let i = 0; i < 40; i++) await producer.send({ topic: 't', value: 'x'.repeat(100_000) })
     await admin.alterConfig({ scrub_bytes_per_second: '10KiB/s' })
-    const tookMs = cluster.timed(() => admin.scrub('t'))
-    await cluster.pause(20_000)
+    const tookMs = timed(cluster, () => admin.scrub('t'))
+    await cluster.sleep(20_000)
     await admin.alterConfig({ scrub_bytes_per_second: '100MiB' })
     assert.equal(Math.floor((await tookMs) / 5000), 4)
   }))
 
 test('default quotas limit the users without their own, on connections that are open', () =>
-  secured(1, async (cluster) => {
-    const admin = cluster.admin.admin()
+  simulate(secured(1), async (cluster) => {
+    const admin = cluster.admin
     await admin.createTopic('t', { policy: { partitions: 1 } })
     const grants = [topicGrant('produce', 't'), topicGrant('consume', 't')]
     const [plain, exempt] = [
-      await cluster.user('plain', ...grants),
-      await cluster.user('exempt', ...grants),
+      await addUser(cluster, 'plain', ...grants),
+      await addUser(cluster, 'exempt', ...grants),
     ]
     const most = Number.MAX_SAFE_INTEGER
     await cluster.access.setQuota('exempt', {
@@ -121,7 +120,7 @@ test('default quotas limit the users without their own, on connections that are 
       connections: most,
     })
     const secondsOf = async (work: () => Promise<unknown>) =>
-      Math.round((await cluster.timed(work)) / 1000)
+      Math.round((await timed(cluster, work)) / 1000)
     const write = (client: typeof plain) =>
       secondsOf(async () => {
         const producer = client.producer()
@@ -143,13 +142,13 @@ test('default quotas limit the users without their own, on connections that are 
 
     await admin.alterConfig({ default_quota_connections: 1 })
     const connect = (user: string) =>
-      outcomeOf(cluster.connection(login(user)).request(whoami, {}, 5000))
+      outcomeOf(connectionOf(cluster, login(user)).request(whoami, {}, 5000))
     assert.deepEqual([await connect('plain'), await connect('exempt')], ['CONNECTION_QUOTA', 'ok'])
     assert.equal(await connect('admin'), 'ok')
   }))
 
 test("Kafka's default user has the default quota", () =>
-  securedKafka(async (cluster) => {
+  simulate(securedKafka(), async (cluster) => {
     const kafka = await loggedIn(cluster, 'admin')
     const entity = [{ entityType: 'user', entityName: null }]
     const alter = async (remove: boolean, validateOnly: boolean) => {
@@ -169,10 +168,9 @@ test("Kafka's default user has the default quota", () =>
     assert.deepEqual(await described(1), [])
     await alter(false, false)
     for (const matchType of [1, 2]) assert.deepEqual(await described(matchType), [[null, 4096]])
-    assert.deepEqual(
-      await valuesOf(cluster.admin.admin(), 'default_quota_produce_bytes_per_second'),
-      ['4096 from cluster on 1'],
-    )
+    assert.deepEqual(await valuesOf(cluster.admin, 'default_quota_produce_bytes_per_second'), [
+      '4096 from cluster on 1',
+    ])
     await alter(true, false)
     assert.deepEqual(await described(2), [])
   }))

@@ -5,40 +5,35 @@ import { test } from 'node:test'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { featureLevel } from '../../../src/core/metadata/features.ts'
 import { CLUSTER_SHARD } from '../../../src/model/cluster/shards.ts'
-import type { ServerSettings } from '../../../src/server/types.ts'
+import type { Cluster, Settings } from '../../../src/sim/cluster.ts'
 import { membershipOf } from '../../../src/sim/settings.ts'
-import { REQUIRED } from '../../support/access.ts'
-import { driven } from '../../support/virtual-time.ts'
-import { SecuredCluster } from '../auth/support.ts'
+import { clientOf } from '../../support/access.ts'
+import { secured } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
 
 const NEWEST = CAPABILITIES.featureLevel
 const HELD = { holdsFeatureLevel: true }
 const releaseOf = (level: number) => ({ capabilities: { ...CAPABILITIES, featureLevel: level } })
 
 async function onThree(
-  settings: Partial<ServerSettings>,
-  run: (cluster: SecuredCluster) => Promise<void>,
+  settings: Settings,
+  run: (cluster: Cluster) => Promise<void>,
 ): Promise<void> {
-  const cluster = new SecuredCluster()
-  await driven(cluster.world.clock, async () => {
-    await Promise.all([0, 1, 2].map((index) => cluster.start(index, REQUIRED, settings)))
-    await cluster.pause(6000)
+  await simulate(secured(0), async (cluster) => {
+    await cluster.startAll(3, { settings })
+    await cluster.sleep(6000)
     await run(cluster)
   })
 }
 
-async function restart(
-  cluster: SecuredCluster,
-  indexes: number[],
-  settings: Partial<ServerSettings>,
-): Promise<void> {
+async function restart(cluster: Cluster, indexes: number[], settings: Settings): Promise<void> {
   for (const index of indexes) {
-    await cluster.start(index, REQUIRED, settings)
-    await cluster.pause(5000)
+    await cluster.start(index, { settings })
+    await cluster.sleep(5000)
   }
 }
 
-function levelOf(cluster: SecuredCluster, index = 0): number {
+function levelOf(cluster: Cluster, index = 0): number {
   return featureLevel(cluster.broker(index).shards.stateMachineOf(CLUSTER_SHARD).state)
 }
 
@@ -46,7 +41,7 @@ for (const seeds of [[0], [0, 1, 2]]) {
   test(`a new cluster of held brokers with ${seeds.length} seeds starts at the newest level`, () =>
     onThree({ ...HELD, membership: membershipOf(seeds, 60_000) }, async (cluster) => {
       assert.equal(levelOf(cluster), NEWEST)
-      const { featureLevel: level, brokers } = await cluster.admin.admin().finalizeUpgrade()
+      const { featureLevel: level, brokers } = await cluster.admin.finalizeUpgrade()
       assert.deepEqual([level, brokers.length], [NEWEST, 3])
     }))
 }
@@ -54,7 +49,7 @@ for (const seeds of [[0], [0, 1, 2]]) {
 for (const old of [1, 2]) {
   test(`a held upgrade from level ${old} can be rolled back until it is finalized`, () =>
     onThree(releaseOf(old), async (cluster) => {
-      const admin = cluster.admin.admin()
+      const admin = cluster.admin
       await restart(cluster, [0, 1, 2], HELD)
       assert.equal(levelOf(cluster), old)
       await assert.rejects(admin.alterConfig({ log_level: 'debug' }), {
@@ -81,12 +76,12 @@ for (const old of [1, 2]) {
   test(`an empty held broker keeps level ${old}, even as the only one that holds it`, () =>
     onThree(releaseOf(old), async (cluster) => {
       await restart(cluster, [3], HELD)
-      const admin = cluster.client({ user: 'admin', password: 'correct horse' }, 3).admin()
+      const admin = clientOf(cluster, { user: 'admin', password: 'correct horse' }, 3).admin()
       await restart(cluster, [0, 1, 2], {})
       assert.equal(levelOf(cluster), old)
       await restart(cluster, [4], HELD)
       await admin.setBrokerRole(cluster.broker(3).nodeId, 'removed')
-      await cluster.pause(1000)
+      await cluster.sleep(1000)
       assert.equal(levelOf(cluster), old)
     }))
 }
@@ -95,13 +90,13 @@ test('an upgrade is not finalized while a broker is down, which may return with 
   onThree(releaseOf(2), async (cluster) => {
     await restart(cluster, [0, 1, 2], HELD)
     cluster.kill(2)
-    const admin = cluster.admin.admin()
+    const admin = cluster.admin
     for (const reason of [/broker \d did not respond$/, /broker \d is down$/]) {
       await assert.rejects(admin.finalizeUpgrade(), {
         code: 'UNSUPPORTED_VERSION',
         message: reason,
       })
-      await cluster.pause(30_000)
+      await cluster.sleep(30_000)
     }
     assert.equal(levelOf(cluster), 2)
     await admin.setBrokerRole(cluster.broker(2).nodeId, 'removed')

@@ -2,16 +2,26 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EMPTY, fromUtf8 } from '../../../src/base/bytes.ts'
 import type { EastGuardClient } from '../../../src/client/client.ts'
 import type { Address } from '../../../src/ports/streams.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
+import { readValues } from '../../support/client/read.ts'
 import { first } from '../../support/kafka/partition.ts'
+import type { RawClient } from '../../support/kafka/raw-client.ts'
+import { connectKafka } from '../../support/kafka/raw-client.ts'
 import { RawTransaction } from '../../support/kafka/raw-transaction.ts'
-import type { RawClient } from '../listeners/kafka/client.ts'
-import { at, type Cluster, KAFKA_PORT, named, outside, withCluster } from './listener-cluster.ts'
+import { simulate } from '../../support/simulate.ts'
+import {
+  at,
+  NAMED_KAFKA_PORT,
+  named,
+  outside,
+  outsideClient,
+  withNamed,
+} from './named-listeners.ts'
 
 const FIVE = [0, 1, 2, 3, 4]
 
@@ -19,31 +29,24 @@ function withFive(
   body: (cluster: Cluster, client: EastGuardClient) => Promise<void>,
 ): Promise<void> {
   const settingsOf = (broker: number) => ({ ...named(broker), defaultReplicationFactor: 3 })
-  return withCluster(settingsOf, async (cluster) => {
-    for (const broker of [3, 4]) await cluster.start(broker, settingsOf(broker))
+  return simulate(withNamed(settingsOf), async (cluster) => {
+    for (const broker of [3, 4]) await cluster.start(broker, { settings: settingsOf(broker) })
     await cluster.sleep(20_000)
     const strays: string[] = []
-    await body(cluster, cluster.outsideClient(strays))
+    await body(cluster, outsideClient(cluster, strays))
     assert.deepEqual(strays, [])
   })
 }
 
-async function valuesOf(client: EastGuardClient, topic: string): Promise<string[]> {
-  const values: string[] = []
-  for await (const { value } of client.consumer({
-    topic,
-    stopAtEnd: true,
-    onOpenTransaction: 'stop',
-  }))
-    values.push(fromUtf8(value ?? EMPTY))
-  return values
+function valuesOf(client: EastGuardClient, topic: string): Promise<string[]> {
+  return readValues(client, topic, { onOpenTransaction: 'stop' })
 }
 
 async function leaderOf(cluster: Cluster, client: EastGuardClient, topic: string): Promise<number> {
   const { ranges } = await client.admin().describeTopic(topic)
   const leader = ranges.findLast(({ firstPartition }) => firstPartition === 0)?.segments.at(-1)
     ?.replicas[0]
-  return cluster.brokers.findIndex(({ nodeId }) => nodeId === leader)
+  return cluster.indexOf(leader)
 }
 
 function brokerAt({ host, port }: Address): number {
@@ -55,7 +58,7 @@ test("a Kafka transaction stays on its listener through a split and its coordina
   withFive(async (cluster, client) => {
     await client.admin().createTopic('t', { policy: { partitions: 2, replicationFactor: 3 } })
     let seed = 0
-    const viaSeed = () => cluster.connect(at(seed, KAFKA_PORT))
+    const viaSeed = () => connectKafka(cluster, at(seed, NAMED_KAFKA_PORT))
     const coordinator = async (): Promise<number> => {
       const request = { keyType: 1, coordinatorKeys: ['x'] }
       const found = first((await (await viaSeed()).call(FIND_COORDINATOR, request)).coordinators)
@@ -72,7 +75,8 @@ test("a Kafka transaction stays on its listener through a split and its coordina
       return brokerAt(first(brokers.filter(({ nodeId }) => nodeId === leaderId)))
     }
     const via = (find: () => Promise<number>): Pick<RawClient, 'call'> => ({
-      call: async (...args) => (await cluster.connect(at(await find(), KAFKA_PORT))).call(...args),
+      call: async (...args) =>
+        (await connectKafka(cluster, at(await find(), NAMED_KAFKA_PORT))).call(...args),
     })
     const producer = await RawTransaction.start(
       {

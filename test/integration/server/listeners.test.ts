@@ -20,22 +20,30 @@ import { readError, requestFrame, statusOf } from '../../../src/wire/native/head
 import { ACKS_ALL, produceFrame, readProduced } from '../../../src/wire/native/produce.ts'
 import { AT_LATEST, listOffsets } from '../../../src/wire/native/records.ts'
 import { batchOf, slotOf } from '../../support/broker/raw-client.ts'
+import { connectKafka } from '../../support/kafka/raw-client.ts'
+import { simulate, warningsIn } from '../../support/simulate.ts'
 import {
   ALL,
+  askNative,
   at,
-  KAFKA_PORT,
+  NAMED_KAFKA_PORT,
   NATIVE_PORT,
   named,
+  nativeAddresses,
   outside,
+  outsideClient,
+  sendNative,
   shown,
-  withCluster,
-} from './listener-cluster.ts'
+  slowRecovery,
+  spreadTopic,
+  withNamed,
+} from './named-listeners.ts'
 
 test('native descriptions and redirects have the addresses of the listener that was asked', () =>
-  withCluster(named, async (cluster) => {
+  simulate(withNamed(named), async (cluster) => {
     const strays: string[] = []
-    const client = cluster.outsideClient(strays)
-    const { topicId, partitionOn } = await cluster.spreadTopic(client)
+    const client = outsideClient(cluster, strays)
+    const { topicId, partitionOn } = await spreadTopic(cluster, client)
     const partition = partitionOn[1]
     await client.producer().send({ topic: 't', partition, value: 'x' })
     const defaultPort = cluster.brokers[0]?.client.port ?? 0
@@ -45,15 +53,19 @@ test('native descriptions and redirects have the addresses of the listener that 
     ] as const) {
       const asked = at(0, port)
       const all = shown(ALL.map((broker) => ({ host: hostOf(broker), port })))
-      assert.deepEqual(await cluster.nativeAddresses(asked), all)
+      assert.deepEqual(await nativeAddresses(cluster, asked), all)
       const slot = slotOf(topicId, partition, batchOf(['x']))
       const produce = Buffer.concat(produceFrame(1, 2, ACKS_ALL, 5000, [slot]))
       const partitions = [{ topicId, partition, at: AT_LATEST, offset: 0 }]
       const stream = { creditBytes: 1000, keySpan: undefined, partitions }
       for (const [item] of [
-        readProduced(await cluster.send(asked, produce)),
-        (await cluster.ask(asked, listOffsets, { partitions })).partitions,
-        [readConsumeData(await cluster.send(asked, requestFrame(consume, 1, 2, stream), true))],
+        readProduced(await sendNative(cluster, asked, produce)),
+        (await askNative(cluster, asked, listOffsets, { partitions })).partitions,
+        [
+          readConsumeData(
+            await sendNative(cluster, asked, requestFrame(consume, 1, 2, stream), true),
+          ),
+        ],
       ])
         assert.deepEqual(
           item?.redirect?.brokers[0]?.address,
@@ -71,7 +83,7 @@ test('native descriptions and redirects have the addresses of the listener that 
     })
     const redirected: Address[] = []
     for (const broker of ALL) {
-      const response = await cluster.send(at(broker, NATIVE_PORT), request)
+      const response = await sendNative(cluster, at(broker, NATIVE_PORT), request)
       if (statusOf(response) !== 0)
         redirected.push(...redirectIn(readError(response)).brokers.map(({ address }) => address))
     }
@@ -80,13 +92,13 @@ test('native descriptions and redirects have the addresses of the listener that 
   }))
 
 test('Kafka responses have the addresses of the listener that was asked', () =>
-  withCluster(named, async (cluster) => {
-    const { topicId, partitionOn } = await cluster.spreadTopic(cluster.outsideClient([]))
+  simulate(withNamed(named), async (cluster) => {
+    const { topicId, partitionOn } = await spreadTopic(cluster, outsideClient(cluster, []))
     for (const [port, addressOf, config] of [
-      [KAFKA_PORT, (i: number) => ({ host: outside(i), port: 443 }), 'OUT://outside-0:443'],
+      [NAMED_KAFKA_PORT, (i: number) => ({ host: outside(i), port: 443 }), 'OUT://outside-0:443'],
       [9092, (i: number) => at(i, 9092), `PLAINTEXT://${brokerHost(0)}:9092`],
     ] as const) {
-      const kafka = await (await cluster.connect(at(0, port))).identifyAs('apache-kafka-java')
+      const kafka = await (await connectKafka(cluster, at(0, port))).identifyAs('apache-kafka-java')
       const all = shown(ALL.map(addressOf))
       const { brokers, controllerId } = await kafka.call(METADATA, { topics: [] })
       assert.deepEqual(shown(brokers), all)
@@ -105,13 +117,13 @@ test('Kafka responses have the addresses of the listener that was asked', () =>
   }))
 
 test('a broker without the listener is left out until it has it, and again after a rollback', () =>
-  withCluster(
-    (broker) => (broker === 2 ? {} : named(broker)),
+  simulate(
+    withNamed((broker) => (broker === 2 ? {} : named(broker))),
     async (cluster) => {
       const strays: string[] = []
-      const client = cluster.outsideClient(strays)
-      const { partitionOn } = await cluster.spreadTopic(client)
-      const kafka = await cluster.connect(at(0, KAFKA_PORT))
+      const client = outsideClient(cluster, strays)
+      const { partitionOn } = await spreadTopic(cluster, client)
+      const kafka = await connectKafka(cluster, at(0, NAMED_KAFKA_PORT))
       const errorsAt = async (version: number): Promise<unknown> => {
         const { topics } = await kafka.call(METADATA, { topics: [{ name: 't' }] }, version)
         const partitions = partitionOn.map((index) => topics[0]?.partitions[index])
@@ -120,7 +132,9 @@ test('a broker without the listener is left out until it has it, and again after
       const served = [KAFKA_ERROR.NONE, 0]
       assert.deepEqual(await errorsAt(6), [served, served, [KAFKA_ERROR.LISTENER_NOT_FOUND, 1]])
       assert.deepEqual(await errorsAt(5), [served, served, [KAFKA_ERROR.LEADER_NOT_AVAILABLE, 1]])
-      assert.ok(cluster.warnings.includes("another broker lacks some of this broker's listeners"))
+      assert.ok(
+        warningsIn(cluster).includes("another broker lacks some of this broker's listeners"),
+      )
       await client.producer().send({ topic: 't', partition: partitionOn[1], value: 'served' })
       const record = { topic: 't', partition: partitionOn[2], value: 'waits' }
       await assert.rejects(
@@ -130,32 +144,32 @@ test('a broker without the listener is left out until it has it, and again after
 
       const sent = client.producer().send(record)
       await cluster.stop(2)
-      await cluster.start(2, named(2))
+      await cluster.start(2, { settings: named(2) })
       assert.equal((await sent).offset, 0)
       await cluster.sleep(3000)
       assert.deepEqual(await errorsAt(6), [served, served, served])
       assert.deepEqual(strays, [])
 
       await cluster.stop(2)
-      await cluster.start(2, {})
+      await cluster.start(2, { settings: { listeners: [] } })
       await cluster.sleep(5000)
       const left = [':0', 'outside-0:3921', 'outside-1:3921']
-      assert.deepEqual(await cluster.nativeAddresses(at(0, NATIVE_PORT)), left)
+      assert.deepEqual(await nativeAddresses(cluster, at(0, NATIVE_PORT)), left)
     },
   ))
 
 test('a stopped broker keeps its address, and a changed one is known once it has started', () =>
-  withCluster(named, async (cluster) => {
+  simulate(withNamed(named), async (cluster) => {
     const others = ['outside-0:3921', 'outside-1:3921']
     await cluster.stop(2)
     await cluster.sleep(5000)
-    assert.deepEqual(await cluster.nativeAddresses(at(0, NATIVE_PORT)), [
+    assert.deepEqual(await nativeAddresses(cluster, at(0, NATIVE_PORT)), [
       ...others,
       'outside-2:3921',
     ])
-    await cluster.start(2, named(2, 'renamed'))
+    await cluster.start(2, { settings: named(2, 'renamed') })
     for (const broker of [2, 0, 1])
-      assert.deepEqual(await cluster.nativeAddresses(at(broker, NATIVE_PORT)), [
+      assert.deepEqual(await nativeAddresses(cluster, at(broker, NATIVE_PORT)), [
         ...others,
         'renamed:3921',
       ])
@@ -164,49 +178,53 @@ test('a stopped broker keeps its address, and a changed one is known once it has
     await cluster.stop(2)
     cluster.world.network.cut(brokerHost(0), brokerHost(2))
     cluster.world.network.cut(brokerHost(2), brokerHost(0))
-    void cluster.start(2, named(2, 'second'))
+    void cluster.start(2, { settings: named(2, 'second') })
     await cluster.sleep(30_000)
-    assert.deepEqual(await cluster.nativeAddresses(at(0, NATIVE_PORT)), [...others, 'second:3921'])
+    assert.deepEqual(await nativeAddresses(cluster, at(0, NATIVE_PORT)), [...others, 'second:3921'])
   }))
 
 test('without default listeners, brokers still forward, and listeners share connections_max', () =>
-  withCluster(
-    (broker) => {
+  simulate(
+    withNamed((broker) => {
       const listeners = [named(broker), named(broker)].flatMap((each, i) =>
         (each.listeners ?? []).map((one) =>
           i === 0 ? one : { ...one, name: 'in', port: one.port + 1 },
         ),
       )
       return { listeners, clientPort: -1, connectionsMax: 8 }
-    },
+    }),
     async (cluster) => {
       const strays: string[] = []
-      const client = cluster.outsideClient(strays)
-      const { partitionOn } = await cluster.spreadTopic(client)
+      const client = outsideClient(cluster, strays)
+      const { partitionOn } = await spreadTopic(cluster, client)
       for (const partition of partitionOn)
         await client.producer().send({ topic: 't', partition, value: 'x' })
       for (const broker of ALL) {
-        const asked = cluster.ask(at(broker, NATIVE_PORT), fetchOffsets, {
+        const asked = askNative(cluster, at(broker, NATIVE_PORT), fetchOffsets, {
           group: 'g',
           liveMembers: false,
         })
         await assert.rejects(asked, { code: 'UNKNOWN_GROUP' })
       }
       assert.deepEqual(strays, [])
-      await assert.rejects(cluster.connect(at(0, brokerSettings('', SIZES).clientPort)))
+      await assert.rejects(connectKafka(cluster, at(0, brokerSettings('', SIZES).clientPort)))
 
-      for (let i = 0; i < 8; i++) await (await cluster.connect(at(0, KAFKA_PORT))).identifyAs('x')
-      await assert.rejects((await cluster.connect(at(0, KAFKA_PORT + 1))).identifyAs('x'), /closed/)
+      for (let i = 0; i < 8; i++)
+        await (await connectKafka(cluster, at(0, NAMED_KAFKA_PORT))).identifyAs('x')
+      await assert.rejects(
+        (await connectKafka(cluster, at(0, NAMED_KAFKA_PORT + 1))).identifyAs('x'),
+        /closed/,
+      )
     },
   ))
 
 test('a broker that is still recovering after a full restart is not said to lack the listener', () =>
-  withCluster(named, async (cluster) => {
-    const { partitionOn } = await cluster.spreadTopic(cluster.outsideClient([]))
+  simulate(withNamed(named), async (cluster) => {
+    const { partitionOn } = await spreadTopic(cluster, outsideClient(cluster, []))
     await Promise.all(ALL.map((broker) => cluster.stop(broker)))
-    const recovered = cluster.start(2, named(2), 30_000)
-    await Promise.all([0, 1].map((broker) => cluster.start(broker, named(broker))))
-    const kafka = await cluster.connect(at(0, KAFKA_PORT))
+    const recovered = cluster.start(2, { settings: named(2), ports: slowRecovery(30_000) })
+    await Promise.all([0, 1].map((broker) => cluster.start(broker, { settings: named(broker) })))
+    const kafka = await connectKafka(cluster, at(0, NAMED_KAFKA_PORT))
     const errorCode = async () => {
       const { topics } = await kafka.call(METADATA, { topics: [{ name: 't' }] })
       return topics[0]?.partitions[partitionOn[2]]?.errorCode

@@ -2,23 +2,25 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
 import { ConfigClient, SET } from '../../support/kafka/config-client.ts'
-import { driven } from '../../support/virtual-time.ts'
+import { connectKafka } from '../../support/kafka/raw-client.ts'
+import { simulate } from '../../support/simulate.ts'
 import { HttpClient } from '../listeners/http/client.ts'
-import { ReadCluster } from '../tiering/read-support.ts'
+import { withListeners } from '../tiering/read-support.ts'
 import { walrusOf } from '../tiering/readers.ts'
-import { ZonedCluster } from './zoned-cluster.ts'
+import { writeRounds } from '../tiering/support.ts'
+import { bringBack, simulateZones, writePairs } from './zones.ts'
 
 test('defaults that were lowered for lack of brokers rise when one joins, and chosen values stay', () =>
-  ZonedCluster.run({}, async (cluster) => {
-    const { admin, brokers } = cluster
+  simulateZones({}, async (cluster) => {
+    const { admin } = cluster
     const replication = async (topic: string) => {
       const { policy } = await admin.describeTopic(topic)
       return [policy.replicationFactor, policy.minInsyncReplicas, policy.loweredDefaults ?? 'none']
     }
-    brokers.powerOff(2)
-    await admin.setBrokerRole(cluster.node(2), 'removed')
+    cluster.machine(2).powerOff()
+    await admin.setBrokerRole(cluster.broker(2).nodeId, 'removed')
     await cluster.sleep(1000)
-    await cluster.write('default', 5)
+    await writePairs(cluster, 'default', 5)
     await admin.createTopic('two', { policy: { replicationFactor: 2 } })
     await admin.createTopic('minimum', { policy: { minInsyncReplicas: 1 } })
     await admin.createTopic('altered')
@@ -26,7 +28,7 @@ test('defaults that were lowered for lack of brokers rise when one joins, and ch
     await admin.alterTopic('default', { retentionMs: -1 })
     assert.deepEqual(await replication('default'), [2, 1, 'all'])
 
-    brokers.bringBack(2, 'empty')
+    bringBack(cluster, 2, 'empty')
     await cluster.sleep(25_000)
     assert.deepEqual(await replication('default'), [3, 2, 'none'])
     assert.deepEqual(await replication('minimum'), [3, 1, 'none'])
@@ -37,12 +39,9 @@ test('defaults that were lowered for lack of brokers rise when one joins, and ch
   }))
 
 test("a lone broker's topics get the default replication when two join, however they were made", () => {
-  const c = new ReadCluster()
-  return driven(c.world.clock, async () => {
-    await c.startWithListeners(0)
-    await c.pause(3000)
-    const admin = c.admin.admin()
-    const client = await c.kafka()
+  return simulate(withListeners(1), { warmUpMs: 3000 }, async (c) => {
+    const admin = c.admin
+    const client = await connectKafka(c)
     const kafka = (topic: string) => new ConfigClient(client, topic)
     for (const topic of ['kafka', 'replaced', 'edited']) await kafka(topic).create({}, -1)
     assert.equal(await kafka('replaced').replace({ 'retention.ms': '-1' }), 0)
@@ -54,17 +53,17 @@ test("a lone broker's topics get the default replication when two join, however 
     await admin.resetOffsets('group', 'earliest', { topic: 'http' })
     for (const topic of ['restored', 'restored-as-one', 'restored-later'])
       await admin.createTopic(topic)
-    await c.write('restored', 1)
+    await writeRounds(c, 'restored', 1)
     await admin.backup()
     for (const topic of ['restored', 'restored-as-one', 'restored-later'])
       await admin.deleteTopic(topic)
     await admin.restore({ topic: 'restored' })
     await admin.restore({ topic: 'restored-as-one', replicationFactor: 1 })
 
-    await Promise.all([1, 2].map((index) => c.startWithListeners(index)))
-    await c.pause(5000)
+    await Promise.all([1, 2].map((index) => c.start(index)))
+    await c.sleep(5000)
     await admin.restore({ topic: 'restored-later', replicationFactor: 3 })
-    await c.pause(20_000)
+    await c.sleep(20_000)
     const expected = {
       kafka: [3, 2],
       replaced: [3, 2],

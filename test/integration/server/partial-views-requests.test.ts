@@ -3,42 +3,45 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ApiList, ApiListedGroup } from '../../../src/model/http-api.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../src/sim/settings.ts'
 import { DESCRIBE_TRANSACTIONS } from '../../../src/wire/kafka/messages/describe-transactions.ts'
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import { listTopics } from '../../../src/wire/native/topics.ts'
-import { groupGrant, login, PASSWORD, REQUIRED, topicGrant } from '../../support/access.ts'
+import {
+  addUser,
+  connectionOf,
+  groupGrant,
+  login,
+  PASSWORD,
+  REQUIRED,
+  topicGrant,
+} from '../../support/access.ts'
+import { connectKafka, RawClient } from '../../support/kafka/raw-client.ts'
 import { groupId, RawConsumer, settle } from '../../support/kafka/raw-consumer.ts'
 import { RawTransaction } from '../../support/kafka/raw-transaction.ts'
+import { kafkaListener, secured, WITH_HTTP } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
 import { scram, singleBroker } from '../auth/kafka-support.ts'
-import { type SecuredCluster, secured } from '../auth/support.ts'
 import { idGrant } from '../auth/transaction-support.ts'
-import { HttpClient, WITH_HTTP } from '../listeners/http/client.ts'
-import { RawClient } from '../listeners/kafka/client.ts'
+import { HttpClient } from '../listeners/http/client.ts'
 import { BROKERS, form, SETTINGS, SETTLE_MS, TOPICS, topicsKept } from './partial-views.ts'
 
-const KAFKA_PORT = 9092
 const KEY_TYPE = { group: 0, transaction: 1 }
 
 function withListeners(
-  run: (c: SecuredCluster) => Promise<void>,
+  run: (c: Cluster) => Promise<void>,
   mode: 'required' | 'optional' = 'required',
 ): Promise<void> {
-  return secured(0, async (c) => {
+  return simulate(secured(0), async (c) => {
     await form(
       c,
       {},
       (index) => ({
         ...SETTINGS,
         ...WITH_HTTP,
-        kafka: {
-          port: KAFKA_PORT,
-          advertiseHost: brokerHost(index),
-          advertisePort: 0,
-          requestBytesMax: 2 ** 20,
-          autoCreateTopics: false,
-        },
+        kafka: kafkaListener(index, { requestBytesMax: 2 ** 20 }),
       }),
       { ...REQUIRED, mode },
     )
@@ -46,68 +49,63 @@ function withListeners(
   })
 }
 
-async function kafka(
-  c: SecuredCluster,
-  user: string | undefined,
-  broker: number,
-): Promise<RawClient> {
-  const address = { host: brokerHost(broker), port: KAFKA_PORT }
-  const client = new RawClient(await c.ports().streams.connect(address, { timeoutMs: 1000 }))
+async function kafka(c: Cluster, user: string | undefined, broker: number): Promise<RawClient> {
+  const client = await connectKafka(c, c.broker(broker).kafka, c.clientPorts())
   if (user !== undefined) assert.equal(await scram(client, user), 0)
   return client
 }
 
-function http(c: SecuredCluster, user: string, broker: number): HttpClient {
+function http(c: Cluster, user: string, broker: number): HttpClient {
   const headers = { authorization: `Basic ${btoa(`${user}:${PASSWORD}`)}` }
   return new HttpClient(c, { tls: {}, headers }, broker)
 }
 
 /** The first request creates the system topic. */
 async function coordinatorOf(
-  c: SecuredCluster,
+  c: Cluster,
   key: string,
   kind: keyof typeof KEY_TYPE,
 ): Promise<number> {
   const client = await kafka(c, 'admin', 0)
   const find = () => client.call(FIND_COORDINATOR, { key, keyType: KEY_TYPE[kind] }, 2)
   await find()
-  await c.pause(SETTLE_MS)
+  await c.sleep(SETTLE_MS)
   const { host } = await find()
   return BROKERS.find((index) => brokerHost(index) === host) ?? assert.fail('no coordinator')
 }
 
 /** The topics that the broker lacks: at least `min`. */
-function topicsLacked(c: SecuredCluster, broker: number, min: number): readonly string[] {
+function topicsLacked(c: Cluster, broker: number, min: number): readonly string[] {
   const kept = topicsKept(c, broker)
   const lacked = TOPICS.filter((name) => !kept.includes(name))
   assert.ok(lacked.length >= min, `the broker lacks only ${lacked.length} topics`)
   return lacked
 }
 
-function assertLacks(c: SecuredCluster, broker: number, topics: readonly string[]): void {
+function assertLacks(c: Cluster, broker: number, topics: readonly string[]): void {
   assert.deepEqual(
     topicsKept(c, broker).filter((name) => topics.includes(name)),
     [],
   )
 }
 
-function brokerWithFewestTopics(c: SecuredCluster): number {
+function brokerWithFewestTopics(c: Cluster): number {
   return BROKERS.reduce((a, b) => (topicsKept(c, b).length < topicsKept(c, a).length ? b : a))
 }
 
 /** Lets `app` consume every other topic that the broker lacks. Returns those, sorted. */
-async function grantSome(c: SecuredCluster, broker: number): Promise<readonly string[]> {
+async function grantSome(c: Cluster, broker: number): Promise<readonly string[]> {
   const permitted = topicsLacked(c, broker, 3).filter((_, i) => i % 2 === 0)
   const grants = permitted.map((name) => topicGrant('consume', name))
-  await c.user('app', groupGrant('consume', groupId), ...grants)
-  await c.pause(SETTLE_MS)
+  await addUser(c, 'app', groupGrant('consume', groupId), ...grants)
+  await c.sleep(SETTLE_MS)
   assertLacks(c, broker, permitted)
   return permitted.toSorted()
 }
 
-const LISTINGS: Record<string, (c: SecuredCluster, broker: number) => Promise<unknown>> = {
+const LISTINGS: Record<string, (c: Cluster, broker: number) => Promise<unknown>> = {
   async native(c, broker) {
-    const connection = c.connection(login('app'), broker)
+    const connection = connectionOf(c, login('app'), broker)
     const names: string[] = []
     for (let more = true; more; ) {
       const page = await connection.request(
@@ -144,7 +142,7 @@ for (const [protocol, list] of Object.entries(LISTINGS)) {
 
 test('a pattern selects exactly the permitted topics, although the coordinator keeps none', () =>
   withListeners(async (c) => {
-    const topics = await c.admin.admin().describeTopics(TOPICS)
+    const topics = await c.admin.describeTopics(TOPICS)
     const names = new Map(topics.map(({ topicId, name }): [string, string] => [topicId, name]))
     await c.access.grant('admin', [groupGrant('consume', groupId)])
     const broker = await coordinatorOf(c, groupId, 'group')
@@ -166,7 +164,7 @@ test('DescribeTransactions names the permitted topics that the coordinator does 
     const broker = await coordinatorOf(c, 'id', 'transaction')
     const topics = topicsLacked(c, broker, 2).slice(0, 2)
     const [permitted = ''] = topics
-    await c.user('app', idGrant('describe', 'id'), topicGrant('describe', permitted))
+    await addUser(c, 'app', idGrant('describe', 'id'), topicGrant('describe', permitted))
     const client = await kafka(c, 'admin', broker)
     const { identity } = await RawTransaction.start(singleBroker(c, client, permitted), 'id')
     for (const topic of topics)
@@ -180,7 +178,7 @@ test('DescribeTransactions names the permitted topics that the coordinator does 
       ['admin', topics],
       ['app', [permitted]],
     ] as const) {
-      await c.pause(SETTLE_MS)
+      await c.sleep(SETTLE_MS)
       assertLacks(c, broker, topics)
       const viewer = await kafka(c, user, broker)
       const described = await viewer.call(DESCRIBE_TRANSACTIONS, { transactionalIds: ['id'] })
@@ -194,12 +192,12 @@ test('DescribeTransactions names the permitted topics that the coordinator does 
 test("the list of groups counts a group's lag on permitted topics that the broker does not keep", () =>
   withListeners(async (c) => {
     const broker = brokerWithFewestTopics(c)
-    const producer = c.admin.producer()
+    const producer = c.client.producer()
     for (const topic of TOPICS) {
-      await c.admin.admin().resetOffsets(groupId, 'earliest', { topic })
+      await c.admin.resetOffsets(groupId, 'earliest', { topic })
       for (const value of 'abc') await producer.send({ topic, value })
     }
-    await c.pause(SETTLE_MS)
+    await c.sleep(SETTLE_MS)
     const permitted = await grantSome(c, broker)
     const { items } = await http(c, 'app', broker).ok<ApiList<ApiListedGroup>>(
       'GET /v1/groups?status=true',

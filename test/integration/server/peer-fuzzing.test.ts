@@ -2,25 +2,21 @@
 // not crash a broker. They are random but refer to existing shards, topics, nodes, terms and
 // indexes.
 
-import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { toHex } from '../../../src/base/bytes.ts'
 import { type Prng, prng } from '../../../src/base/prng.ts'
-import { EastGuardClient } from '../../../src/client/client.ts'
 import { encodeCommand } from '../../../src/core/metadata/command-codec.ts'
 import { nodeId } from '../../../src/model/ids.ts'
 import type { Address } from '../../../src/ports/streams.ts'
 import type { RunningBroker } from '../../../src/server/types.ts'
-import { simWorld } from '../../../src/sim/world.ts'
 import { DATA_MAGIC } from '../../../src/wire/data/frame.ts'
 import { messageFrames } from '../../../src/wire/peer/frame.ts'
 import { helloFrame, PEER_MAGIC } from '../../../src/wire/peer/hello.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { driven } from '../../support/virtual-time.ts'
+import { simulate } from '../../support/simulate.ts'
 import { dataMessage, written } from '../../support/wire/data-arbitraries.ts'
 import { peerMessage, raft } from '../../support/wire/peer-arbitraries.ts'
-import { threeBrokers } from './brokers.ts'
 
 const SEEDS = seedCount(4, 1)
 const CONNECTIONS = 12
@@ -84,64 +80,55 @@ function inOrder(items: readonly unknown[], first?: number): readonly unknown[] 
 }
 
 async function visit(seed: number): Promise<void> {
-  const world = simWorld(seed)
   const chance = prng(seed)
-  const pause = (ms: number): Promise<void> =>
-    new Promise((resolve) => {
-      world.clock.after(ms, resolve)
-    })
-  const ended: string[] = []
-  await driven(world.clock, async () => {
-    const brokers = await threeBrokers(world, [], { metadataShards: SHARDS }, (what) =>
-      ended.push(what),
-    )
-    const seeds = brokers.map(({ client: { host, port } }) => `${host}:${port}`)
-    const client = new EastGuardClient({ seeds }, world.process('client').ports)
-    const { topicId } = await client.admin().createTopic('t', {
-      policy: { partitions: 4, ranges: 2, rangeMode: 'fixed', replicationFactor: 3 },
-    })
-    await pause(5000)
-    const { streams } = world.process('stranger').ports
-    for (let i = 0; i < CONNECTIONS; i++) {
-      const broker = brokers[chance.below(brokers.length)] as RunningBroker
-      const onData = chance.below(2) === 0
-      const me = nodeId(toHex(Uint8Array.from({ length: 16 }, () => chance.below(256))))
-      const known = {
-        topicId,
-        nodes: [me, ...brokers.map((one) => one.nodeId)],
-        endOf: (shard: number) => {
-          const { term, commit } = broker.shards.view(shard) ?? { term: 1, commit: 0 }
-          return { term, index: commit }
-        },
+  await simulate(
+    { seed, settings: { metadataShards: SHARDS } },
+    async ({ world, brokers, client, sleep }) => {
+      const { topicId } = await client.admin().createTopic('t', {
+        policy: { partitions: 4, ranges: 2, rangeMode: 'fixed', replicationFactor: 3 },
+      })
+      await sleep(5000)
+      const { streams } = world.process('stranger').ports
+      for (let i = 0; i < CONNECTIONS; i++) {
+        const broker = brokers[chance.below(brokers.length)] as RunningBroker
+        const onData = chance.below(2) === 0
+        const me = nodeId(toHex(Uint8Array.from({ length: 16 }, () => chance.below(256))))
+        const known = {
+          topicId,
+          nodes: [me, ...brokers.map((one) => one.nodeId)],
+          endOf: (shard: number) => {
+            const { term, commit } = broker.shards.view(shard) ?? { term: 1, commit: 0 }
+            return { term, index: commit }
+          },
+        }
+        const address = (onData ? broker.data : broker.cluster) as Address
+        const connection = await streams.connect(address, { timeoutMs: 1000 })
+        connection.handle({ onData: () => {}, onClose: () => {} })
+        const hello = {
+          version: 1,
+          clusterId: broker.clusterId,
+          nodeId: me,
+          starts: [{ bootCount: 1, id: '0123456789abcdef' }] as const,
+          to: broker.nodeId,
+        }
+        connection.write([helloFrame(hello, onData ? DATA_MAGIC : PEER_MAGIC)])
+        await sleep(100)
+        const drawn = { numRuns: MESSAGES, seed: seed * CONNECTIONS + i }
+        const frames = onData
+          ? fc.sample(toData, drawn).map((one) => () => [written(aimed(one, known, chance))])
+          : fc.sample(toPeer, drawn).map((one) => () => {
+              return messageFrames([aimed(one, known, chance)]).frames
+            })
+        for (const framesOf of frames) {
+          connection.write(framesOf())
+          if (chance.below(8) === 0) await sleep(chance.below(50))
+        }
+        await sleep(200)
+        connection.destroy()
       }
-      const address = (onData ? broker.data : broker.cluster) as Address
-      const connection = await streams.connect(address, { timeoutMs: 1000 })
-      connection.handle({ onData: () => {}, onClose: () => {} })
-      const hello = {
-        version: 1,
-        clusterId: broker.clusterId,
-        nodeId: me,
-        starts: [{ bootCount: 1, id: '0123456789abcdef' }] as const,
-        to: broker.nodeId,
-      }
-      connection.write([helloFrame(hello, onData ? DATA_MAGIC : PEER_MAGIC)])
-      await pause(100)
-      const drawn = { numRuns: MESSAGES, seed: seed * CONNECTIONS + i }
-      const frames = onData
-        ? fc.sample(toData, drawn).map((one) => () => [written(aimed(one, known, chance))])
-        : fc.sample(toPeer, drawn).map((one) => () => {
-            return messageFrames([aimed(one, known, chance)]).frames
-          })
-      for (const framesOf of frames) {
-        connection.write(framesOf())
-        if (chance.below(8) === 0) await pause(chance.below(50))
-      }
-      await pause(200)
-      connection.destroy()
-    }
-    await pause(5000)
-  })
-  assert.deepEqual(ended, [], `seed ${seed}`)
+      await sleep(5000)
+    },
+  )
 }
 
 for (let seed = 1; seed <= SEEDS; seed++) {

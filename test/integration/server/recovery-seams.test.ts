@@ -5,24 +5,29 @@ import { test } from 'node:test'
 import { forEachConcurrently } from '../../../src/base/concurrently.ts'
 import type { Client } from '../../../src/client/api.ts'
 import { TRANSACTIONS_TOPIC } from '../../../src/model/topic/system-topics.ts'
-import type { Setup } from '../../../src/sim/scenarios/zones/brokers.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { login } from '../../support/access.ts'
+import { readAll } from '../../support/client/read.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { holdersOf, lose, loseLeader } from './lost-brokers.ts'
-import { ZonedCluster } from './zoned-cluster.ts'
+import type { Adjust } from './zones.ts'
+import {
+  bringBack,
+  holdersOf,
+  lose,
+  loseLeader,
+  simulateZones,
+  untilCaughtUp,
+  writePairs,
+} from './zones.ts'
 
-type Adjust = Required<Setup>['adjust']
-
-async function recoverAndReplace(cluster: ZonedCluster, ...lost: number[]): Promise<void> {
+async function recoverAndReplace(cluster: Cluster, ...lost: number[]): Promise<void> {
   await cluster.admin.recoverMetadata(await lose(cluster, ...lost))
-  for (const broker of lost) cluster.brokers.bringBack(broker, 'empty')
-  await cluster.caughtUp()
+  for (const broker of lost) bringBack(cluster, broker, 'empty')
+  await untilCaughtUp(cluster)
 }
 
 /** Writes a debit and a credit, and commits after `meanwhile`. */
-async function transfer(
-  { client }: ZonedCluster,
-  meanwhile: () => Promise<unknown>,
-): Promise<void> {
+async function transfer({ client }: Cluster, meanwhile: () => Promise<unknown>): Promise<void> {
   await client
     .access()
     .grant('admin', [
@@ -35,11 +40,7 @@ async function transfer(
   })
 }
 
-async function createLedger(
-  { admin }: ZonedCluster,
-  debits: number,
-  credits: number,
-): Promise<void> {
+async function createLedger({ admin }: Cluster, debits: number, credits: number): Promise<void> {
   for (const [topic, replicationFactor] of Object.entries({ debits, credits })) {
     const minInsyncReplicas = Math.min(2, replicationFactor)
     await admin.createTopic(topic, {
@@ -49,15 +50,21 @@ async function createLedger(
 }
 
 test('an open transaction whose records survive commits after the recovery', () =>
-  ZonedCluster.run({}, async (cluster) => {
+  simulateZones({}, async (cluster) => {
     await createLedger(cluster, 3, 3)
     await transfer(cluster, () => recoverAndReplace(cluster, 1, 2))
     await cluster.sleep(5000)
-    assert.deepEqual([await cluster.count('debits'), await cluster.count('credits')], [1, 1])
+    assert.deepEqual(
+      [
+        (await readAll(cluster.client, 'debits')).length,
+        (await readAll(cluster.client, 'credits')).length,
+      ],
+      [1, 1],
+    )
   }))
 
 test('an open transaction that has lost a record is aborted, and the next one commits', () =>
-  ZonedCluster.run({}, async (cluster) => {
+  simulateZones({}, async (cluster) => {
     await createLedger(cluster, 3, 1)
     await assert.rejects(
       transfer(cluster, async () =>
@@ -66,11 +73,11 @@ test('an open transaction that has lost a record is aborted, and the next one co
       { code: 'TRANSACTION_ABORTED' },
     )
     await transfer(cluster, async () => {})
-    assert.equal(await cluster.count('debits'), 1)
+    assert.equal((await readAll(cluster.client, 'debits')).length, 1)
   }))
 
 test('an open transaction that has lost its coordinator cannot commit, and an operator aborts it', () =>
-  ZonedCluster.run({ zones: '     ' }, async (cluster) => {
+  simulateZones({ zones: '     ' }, async (cluster) => {
     await createLedger(cluster, 5, 5)
     await assert.rejects(
       transfer(cluster, async () =>
@@ -81,7 +88,7 @@ test('an open transaction that has lost its coordinator cannot commit, and an op
     await transfer(cluster, async () => {})
     for (const topic of ['debits', 'credits']) {
       await cluster.admin.abortHangingTransaction(topic, 0)
-      assert.equal(await cluster.count(topic), 1)
+      assert.equal((await readAll(cluster.client, topic)).length, 1)
     }
   }))
 
@@ -101,21 +108,21 @@ async function epochOfNextOwner(client: Client): Promise<number> {
 
 for (const survivorHas of ['an old', 'no'] as const) {
   test(`a group's epochs rise although the survivor has ${survivorHas} log of assignments`, () =>
-    ZonedCluster.run({}, async (cluster) => {
-      const { admin, brokers, client, world } = cluster
-      await cluster.write('t', 1)
+    simulateZones({}, async (cluster) => {
+      const { admin, client, world } = cluster
+      await writePairs(cluster, 't', 1)
       await admin.resetOffsets('g', 'earliest', { topic: 't' })
       if (survivorHas === 'an old') await epochOfNextOwner(client)
       await cluster.sleep(2000)
-      for (const other of [brokers.machine(1).host, brokers.machine(2).host, 'client-2']) {
-        world.network.cut(brokers.machine(0).host, other)
-        world.network.cut(other, brokers.machine(0).host)
+      for (const other of [cluster.machine(1).host, cluster.machine(2).host, 'client-0']) {
+        world.network.cut(cluster.machine(0).host, other)
+        world.network.cut(other, cluster.machine(0).host)
       }
       await cluster.sleep(15_000)
-      const ofMajority = brokers.connect()
+      const ofMajority = cluster.connect({ credentials: login('admin') })
       await epochOfNextOwner(ofMajority)
       const before = await epochOfNextOwner(ofMajority)
-      for (const broker of [1, 2]) brokers.powerOff(broker)
+      for (const broker of [1, 2]) cluster.machine(broker).powerOff()
       await cluster.sleep(15_000)
       world.network.calm()
       await recoverAndReplace(cluster, 1, 2)
@@ -127,26 +134,26 @@ for (const survivorHas of ['an old', 'no'] as const) {
 const withShortExpiry: Adjust = (settings) => ({ ...settings, offsetsRetentionMs: 30_000 })
 
 test('the offsets of an idle group expire only once collection has resumed', () =>
-  ZonedCluster.run({ adjust: withShortExpiry }, async (cluster) => {
+  simulateZones({ adjust: withShortExpiry }, async (cluster) => {
     const { admin } = cluster
-    await cluster.write('t', 1)
+    await writePairs(cluster, 't', 1)
     await admin.resetOffsets('g', 'latest', { topic: 't' })
     await recoverAndReplace(cluster, 1, 2)
     await cluster.sleep(90_000)
     assert.equal((await admin.listGroups()).length, 1)
     await admin.resumeCollection()
-    await cluster.until('they expire', async () => (await admin.listGroups()).length === 0)
+    await cluster.until('they expire', async () => (await admin.listGroups()).length === 0, 90_000)
   }))
 
 test('a recovery fails on a full disk, and succeeds once there is room', () =>
-  ZonedCluster.run({}, async (cluster) => {
-    await cluster.write('t', 5)
+  simulateZones({}, async (cluster) => {
+    await writePairs(cluster, 't', 5)
     const lost = await lose(cluster, 1, 2)
-    cluster.brokers.machine(0).setFull(true)
+    cluster.machine(0).setFull(true)
     await assert.rejects(cluster.admin.recoverMetadata(lost), { code: 'STORAGE_FULL' })
-    cluster.brokers.machine(0).setFull(false)
+    cluster.machine(0).setFull(false)
     await recoverAndReplace(cluster, 1, 2)
-    assert.equal(await cluster.count('t'), 5)
+    assert.equal((await readAll(cluster.client, 't')).length, 5)
   }))
 
 const withThreeVoters: Adjust = ({ membership, ...settings }) => ({
@@ -155,26 +162,26 @@ const withThreeVoters: Adjust = ({ membership, ...settings }) => ({
 })
 
 test('shard 0 is recovered from a running broker that is none of its voters', () =>
-  ZonedCluster.run({ zones: '     ', adjust: withThreeVoters }, async (cluster) => {
-    const { brokers, client } = cluster
+  simulateZones({ zones: '     ', adjust: withThreeVoters }, async (cluster) => {
+    const { client } = cluster
     await client.access().createUser('billing')
     await cluster.sleep(2000)
-    const voters = brokers.machine(0).shards?.stateMachineOf(0).members?.voters ?? []
+    const voters = cluster.machine(0).shards?.stateMachineOf(0).members?.voters ?? []
     assert.equal(voters.length, 3)
     await recoverAndReplace(
       cluster,
-      ...[0, 1, 2, 3, 4].filter((broker) => voters.includes(cluster.node(broker))),
+      ...[0, 1, 2, 3, 4].filter((broker) => voters.includes(cluster.broker(broker).nodeId)),
     )
     assert.ok((await client.access().listUsers()).some(({ name }) => name === 'billing'))
   }))
 
 test('a recovery keeps every one of many topics', () =>
-  ZonedCluster.run({}, async (cluster) => {
+  simulateZones({}, async (cluster) => {
     const topics = Array.from({ length: seedCount(2000, 50) }, (_, i) => `t${i}`)
-    await forEachConcurrently(topics, 50, (topic) => cluster.write(topic, 1))
+    await forEachConcurrently(topics, 50, (topic) => writePairs(cluster, topic, 1))
     await recoverAndReplace(cluster, 1, 2)
     await forEachConcurrently(topics, 50, async (topic) => {
-      await cluster.write(topic, 1)
-      assert.equal(await cluster.count(topic), 2)
+      await writePairs(cluster, topic, 1)
+      assert.equal((await readAll(cluster.client, topic)).length, 2)
     })
   }))

@@ -8,69 +8,78 @@ import type { ObjectStoreSettings } from '../../../src/broker/common/options.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../../src/model/topic/system-topics.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import { SimObjectStore } from '../../../src/sim/ports/object-store.ts'
-import type { Setup } from '../../../src/sim/scenarios/zones/brokers.ts'
 import { listAll, topicDir } from '../../../src/storage/remote/keys.ts'
-import { holdersOf, lose, loseLeader } from './lost-brokers.ts'
-import { ZonedCluster } from './zoned-cluster.ts'
+import { readAll } from '../../support/client/read.ts'
+import { alertOf } from '../../support/simulate.ts'
+import type { Adjust } from './zones.ts'
+import {
+  bringBack,
+  holdersOf,
+  lose,
+  loseLeader,
+  simulateZones,
+  untilCaughtUp,
+  writePairs,
+} from './zones.ts'
 
 test('refusals, previews and needless recoveries ban nobody', () =>
-  ZonedCluster.run({}, async (cluster) => {
-    const { admin, brokers } = cluster
-    await cluster.write('t', 4)
+  simulateZones({}, async (cluster) => {
+    const { admin } = cluster
+    await writePairs(cluster, 't', 4)
     await assert.rejects(admin.recoverMetadata([]), { code: 'INVALID_ARGUMENT' })
     await assert.rejects(admin.recoverMetadata([9]), { code: 'UNKNOWN_BROKER' })
-    await assert.rejects(admin.recoverMetadata([cluster.node(1)]), /are running/)
+    await assert.rejects(admin.recoverMetadata([cluster.broker(1).nodeId]), /are running/)
     const one = await lose(cluster, 1)
     assert.equal((await admin.recoverMetadata(one)).isNeeded, false)
     const two = await lose(cluster, 1, 2)
     await assert.rejects(admin.recoverMetadata(one), /must answer/)
     assert.equal((await admin.recoverMetadata(two, { dryRun: true })).shards.length, 8)
-    for (const broker of [1, 2]) brokers.bringBack(broker, 'intact')
-    await cluster.caughtUp()
-    assert.equal(await cluster.alert('CollectionSuspended'), undefined)
+    for (const broker of [1, 2]) bringBack(cluster, broker, 'intact')
+    await untilCaughtUp(cluster)
+    assert.equal(await alertOf(cluster, 'CollectionSuspended'), undefined)
   }))
 
 test('no shard counts as led once most of its voters are dead', () =>
-  ZonedCluster.run({ zones: '     ' }, async (cluster) => {
+  simulateZones({ zones: '     ' }, async (cluster) => {
     await cluster.sleep(20_000)
     await lose(cluster, 2, 3, 4)
     assert.equal((await cluster.admin.describeCluster()).shardsLed, 0)
   }))
 
-const atLevel2: Required<Setup>['adjust'] = (settings) => ({
+const atLevel2: Adjust = (settings) => ({
   ...settings,
   capabilities: { ...CAPABILITIES, featureLevel: 2 },
 })
 
 test('a recovery is refused below feature level 3', () =>
-  ZonedCluster.run({ adjust: atLevel2 }, async (cluster) => {
+  simulateZones({ adjust: atLevel2 }, async (cluster) => {
     await assert.rejects(cluster.admin.recoverMetadata(await lose(cluster, 1, 2)), {
       code: 'UNSUPPORTED_VERSION',
     })
   }))
 
 test('retention waits for the release, across a restart, and node numbers skip ahead', () =>
-  ZonedCluster.run({}, async (cluster) => {
-    const { admin, brokers } = cluster
-    await cluster.write('t', 6)
+  simulateZones({}, async (cluster) => {
+    const { admin } = cluster
+    await writePairs(cluster, 't', 6)
     await admin.recoverMetadata(await lose(cluster, 1, 2))
-    await brokers.stop(0)
-    brokers.bringBack(0, 'intact')
-    for (const broker of [1, 2]) brokers.bringBack(broker, 'empty')
-    await cluster.caughtUp()
+    await cluster.stop(0)
+    bringBack(cluster, 0, 'intact')
+    for (const broker of [1, 2]) bringBack(cluster, broker, 'empty')
+    await untilCaughtUp(cluster)
     const numbers = (await admin.describeCluster()).brokers.map(({ nodeNumber }) => nodeNumber)
     assert.equal(numbers.filter((number) => number > 100).length, 2)
     await admin.alterTopic('t', { retentionMs: 1000 })
     await cluster.sleep(20_000)
-    assert.equal(await cluster.count('t'), 6)
-    assert.notEqual(await cluster.alert('CollectionSuspended'), undefined)
+    assert.equal((await readAll(cluster.client, 't')).length, 6)
+    assert.notEqual(await alertOf(cluster, 'CollectionSuspended'), undefined)
     await admin.resumeCollection()
     await cluster.sleep(20_000)
-    assert.equal(await cluster.count('t'), 0)
+    assert.equal((await readAll(cluster.client, 't')).length, 0)
   }))
 
 test('a producer, a search by time and compaction continue after a lost open segment', () =>
-  ZonedCluster.run({}, async (cluster) => {
+  simulateZones({}, async (cluster) => {
     const { admin, client } = cluster
     await admin.createTopic('t', {
       policy: { partitions: 1, replicationFactor: 1, cleanupPolicy: 'compact' },
@@ -88,7 +97,7 @@ test('a producer, a search by time and compaction continue after a lost open seg
     await inDoubt
     assert.equal((await send('old')).offset, 1e9)
     await send('new')
-    await assert.rejects(cluster.count('t'), { code: 'RECORDS_LOST' })
+    await assert.rejects(readAll(cluster.client, 't'), { code: 'RECORDS_LOST' })
     assert.equal((await admin.listOffsets('t', { timestampMs: 0 }))[0]?.offset, 1e9)
     await admin.compactTopic('t')
     const seen: number[] = []
@@ -103,7 +112,7 @@ test('a producer, a search by time and compaction continue after a lost open seg
 
 for (const system of [ASSIGNMENTS_TOPIC, OFFSETS_TOPIC]) {
   test(`a running group member goes on after every replica of its part of ${system} is lost`, () =>
-    ZonedCluster.run({ zones: '     ' }, async (cluster) => {
+    simulateZones({ zones: '     ' }, async (cluster) => {
       const { admin, client } = cluster
       await admin.createTopic('t', {
         policy: { partitions: 1, replicationFactor: 5, minInsyncReplicas: 2 },
@@ -133,46 +142,46 @@ for (const system of [ASSIGNMENTS_TOPIC, OFFSETS_TOPIC]) {
 }
 
 test('a majority that was only cut off stops when the network heals', () =>
-  ZonedCluster.run({}, async (cluster) => {
-    const { admin, brokers, world } = cluster
-    await cluster.write('t', 4)
-    const lost = [brokers.machine(1), brokers.machine(2)]
+  simulateZones({ expectsFatal: true }, async (cluster) => {
+    const { admin, world } = cluster
+    await writePairs(cluster, 't', 4)
+    const lost = [cluster.machine(1), cluster.machine(2)]
     // Tells the simulator that they may be refused.
     for (const machine of lost) machine.restore(machine.disk.snapshot(), 0, 'now')
-    await cluster.caughtUp()
+    await untilCaughtUp(cluster)
     for (const { host } of lost) {
-      for (const other of [brokers.machine(0).host, 'client-1']) {
+      for (const other of [cluster.machine(0).host, 'client']) {
         world.network.cut(host, other)
         world.network.cut(other, host)
       }
     }
     await cluster.sleep(40_000)
-    await admin.recoverMetadata([cluster.node(1), cluster.node(2)])
+    await admin.recoverMetadata([cluster.broker(1).nodeId, cluster.broker(2).nodeId])
     world.network.calm()
     await cluster.until('they stop', () => lost.every(({ refuses }) => refuses))
-    for (const broker of [1, 2]) brokers.bringBack(broker, 'empty')
-    await cluster.caughtUp()
-    assert.equal(await cluster.count('t'), 4)
+    for (const broker of [1, 2]) bringBack(cluster, broker, 'empty')
+    await untilCaughtUp(cluster)
+    assert.equal((await readAll(cluster.client, 't')).length, 4)
   }))
 
 test('a broker that is down keeps no other from resuming collection', () =>
-  ZonedCluster.run({ zones: '     ' }, async (cluster) => {
-    const { admin, brokers } = cluster
+  simulateZones({ zones: '     ' }, async (cluster) => {
+    const { admin } = cluster
     await admin.recoverMetadata(await lose(cluster, 2, 3, 4))
-    brokers.bringBack(2, 'empty')
-    await cluster.caughtUp()
-    brokers.powerOff(0)
+    bringBack(cluster, 2, 'empty')
+    await untilCaughtUp(cluster)
+    cluster.machine(0).powerOff()
     await cluster.sleep(10_000)
     await assert.rejects(admin.resumeCollection(), /have not confirmed it: 1$/)
-    assert.equal(await cluster.alert('CollectionSuspended'), undefined)
+    assert.equal(await alertOf(cluster, 'CollectionSuspended'), undefined)
   }))
 
 test('uploads replace lost copies, a backup keeps the gap, and objects wait for the release', () => {
   let objectStore: ObjectStoreSettings | undefined
-  return ZonedCluster.run(
+  return simulateZones(
     { adjust: (settings) => ({ ...settings, objectStore }) },
     async (cluster) => {
-      const { admin, brokers, client, world } = cluster
+      const { admin, client, world } = cluster
       const store = new SimObjectStore(world.clock, prng(1), { timeoutMs: 3000 })
       objectStore = {
         url: 'sim://store',
@@ -182,13 +191,13 @@ test('uploads replace lost copies, a backup keeps the gap, and objects wait for 
         backupIntervalMs: 0,
         backupsKept: 1,
       }
-      for (const machine of brokers.machines) {
+      for (const machine of cluster.machines) {
         Object.assign(machine['options'], {
           openObjectStore: (_url: string, clock: Clock) => store.connect(clock),
         })
         machine.kill({ keepUnsynced: true }, 0, 'gets an object store')
       }
-      await cluster.caughtUp()
+      await untilCaughtUp(cluster)
       await admin.createTopic('t', { policy: { partitions: 1, replicationFactor: 1 } })
       const send = () => client.producer().send({ topic: 't', value: 'v' })
       await send()
@@ -197,10 +206,10 @@ test('uploads replace lost copies, a backup keeps the gap, and objects wait for 
       const holders = (await admin.describeTopic('t')).ranges[0]?.segments.flatMap(
         ({ replicas }) => replicas,
       )
-      const lost = [0, 1, 2].filter((broker) => holders?.includes(cluster.node(broker)))
+      const lost = [0, 1, 2].filter((broker) => holders?.includes(cluster.broker(broker).nodeId))
       await admin.recoverMetadata(await lose(cluster, ...lost))
-      for (const broker of lost) brokers.bringBack(broker, 'empty')
-      await cluster.caughtUp()
+      for (const broker of lost) bringBack(cluster, broker, 'empty')
+      await untilCaughtUp(cluster)
       await send()
       await admin.backup()
       await admin.restore({ topic: 't', newName: 'copy' })

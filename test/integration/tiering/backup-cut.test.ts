@@ -2,21 +2,16 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { driven } from '../../support/virtual-time.ts'
-import {
-  acrossClusters,
-  allowTransactions,
-  consume,
-  LEVEL_2,
-  repeating,
-  text,
-} from './backup-support.ts'
-import { recordsOf, StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { atLevel } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { acrossClusters, allowTransactions, consume, repeating, text } from './backup-support.ts'
+import { recordsOf, segmentFilesOf, TIERED, valuesOf, withStore, writeRounds } from './support.ts'
 
 const SLOW = { uploadBytesPerSecond: 20_000 }
 
-function copying(c: StoreCluster, from: string, to: string) {
-  const pipeline = c.admin.pipeline({
+function copying(c: Cluster, from: string, to: string) {
+  const pipeline = c.client.pipeline({
     input: { group: `${from}-${to}`, topic: from },
     output: { topic: to },
     transform: ({ value }) => ({ key: value, value }),
@@ -29,24 +24,24 @@ test('a slow backup has both halves of each transfer between a tiered topic and 
   let before: string[] = []
   await acrossClusters(
     async (c) => {
-      const admin = c.admin.admin()
+      const admin = c.admin
       await allowTransactions(c)
       await admin.createTopic('debits', { policy: TIERED })
       await admin.createTopic('credits', { policy: { partitions: 2 } })
       const committed: string[] = []
       const tellers = ['tx-a', 'tx-b'].map((transactionalId) => {
-        const producer = c.admin.producer({ transactionalId })
+        const producer = c.client.producer({ transactionalId })
         return repeating(async (round) => {
           const value = `${transactionalId}-${round}`
           await producer.transaction(async (tx) => {
             await tx.send({ topic: 'debits', key: value, value })
-            await c.pause(60)
+            await c.sleep(60)
             await tx.send({ topic: 'credits', key: value.padEnd(1000), value })
           })
           committed.push(value)
         })
       })
-      await c.pause(1500)
+      await c.sleep(1500)
       before = [...committed]
       const { isConsistent, warnings } = await admin.backup()
       assert.deepEqual({ isConsistent, warnings }, { isConsistent: true, warnings: [] })
@@ -54,9 +49,9 @@ test('a slow backup has both halves of each transfer between a tiered topic and 
       for (const stop of tellers) await stop()
     },
     async (c) => {
-      await c.admin.admin().restore({ from: 'old' })
-      const debits = await valuesOf(c.admin, 'debits')
-      assert.deepEqual(await valuesOf(c.admin, 'credits'), debits)
+      await c.admin.restore({ from: 'old' })
+      const debits = await valuesOf(c.client, 'debits')
+      assert.deepEqual(await valuesOf(c.client, 'credits'), debits)
       assert.deepEqual(
         before.filter((value) => !debits.includes(value)),
         [],
@@ -67,12 +62,12 @@ test('a slow backup has both halves of each transfer between a tiered topic and 
 })
 
 test('an open transaction neither delays a backup nor is restored, also if it commits during the upload', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(SLOW), async (c) => {
+    const admin = c.admin
     await allowTransactions(c)
     await admin.createTopic('t', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
-    const producer = c.admin.producer({ transactionalId: 'tx', codec: 'none' })
-    await c.admin
+    const producer = c.client.producer({ transactionalId: 'tx', codec: 'none' })
+    await c.client
       .producer({ codec: 'none' })
       .send({ topic: 't', key: 'big'.padEnd(50_000), value: 'plain' })
     let backup: Promise<unknown> | undefined
@@ -84,19 +79,19 @@ test('an open transaction neither delays a backup nor is restored, also if it co
     })
     await backup
     await admin.restore({ topic: 't', newName: 'copy' })
-    assert.deepEqual(await valuesOf(c.admin, 't'), ['open', 'plain'])
-    assert.deepEqual(await valuesOf(c.admin, 'copy'), ['plain'])
-  }, SLOW))
+    assert.deepEqual(await valuesOf(c.client, 't'), ['open', 'plain'])
+    assert.deepEqual(await valuesOf(c.client, 'copy'), ['plain'])
+  }))
 
 for (const order of [[['a', 'b', 'c']], [['c'], ['b'], ['a']]]) {
   test(`chained pipelines store each output once after a restore of ${order.join(' then ')}`, async () => {
     await acrossClusters(
       async (c) => {
-        const admin = c.admin.admin()
+        const admin = c.admin
         await admin.createTopic('a', { policy: { partitions: 2 } })
         await admin.createTopic('b', { policy: TIERED })
         await admin.createTopic('c', { policy: { partitions: 3 } })
-        const producer = c.admin.producer()
+        const producer = c.client.producer()
         const stops = [
           repeating((round) => producer.send({ topic: 'a', key: `${round}`, value: `${round}` })),
           copying(c, 'a', 'b'),
@@ -104,7 +99,7 @@ for (const order of [[['a', 'b', 'c']], [['c'], ['b'], ['a']]]) {
         ]
         await c.until(
           'records pass through',
-          async () => (await recordsOf(c.admin, 'c')).length > 0,
+          async () => (await recordsOf(c.client, 'c')).length > 0,
         )
         // The pipelines keep writing to the partitions that they first saw.
         await admin.addPartitions('c', 5)
@@ -113,33 +108,33 @@ for (const order of [[['a', 'b', 'c']], [['c'], ['b'], ['a']]]) {
         for (const stop of stops) await stop()
       },
       async (c) => {
-        for (const topics of order) await c.admin.admin().restore({ from: 'old', topics })
-        await c.startWithStore(1)
-        const producer = c.admin.producer()
+        for (const topics of order) await c.admin.restore({ from: 'old', topics })
+        await c.start(1, withStore())
+        const producer = c.client.producer()
         for (let i = 0; i < 10; i++)
           await producer.send({ topic: 'a', key: `${i}`, value: `new-${i}` })
-        const input = await valuesOf(c.admin, 'a')
+        const input = await valuesOf(c.client, 'a')
         const stops = [copying(c, 'a', 'b'), copying(c, 'b', 'c')]
         await c.until(
           'all is copied',
-          async () => (await valuesOf(c.admin, 'c')).length >= input.length,
+          async () => (await valuesOf(c.client, 'c')).length >= input.length,
         )
-        await c.pause(2000)
+        await c.sleep(2000)
         for (const stop of stops) await stop()
-        assert.deepEqual(await valuesOf(c.admin, 'b'), input)
-        assert.deepEqual(await valuesOf(c.admin, 'c'), input)
+        assert.deepEqual(await valuesOf(c.client, 'b'), input)
+        assert.deepEqual(await valuesOf(c.client, 'c'), input)
       },
     )
   })
 }
 
 test('a compaction that is requested during the upload leads to a later cut', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(SLOW), async (c) => {
+    const admin = c.admin
     await allowTransactions(c)
     await admin.createTopic('latest', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
     await admin.createTopic('log', { policy: { partitions: 1 } })
-    const producer = c.admin.producer({ transactionalId: 'tx', codec: 'none' })
+    const producer = c.client.producer({ transactionalId: 'tx', codec: 'none' })
     const write = (value: string, key: string) =>
       producer.transaction(async (tx) => {
         await tx.send({ topic: 'latest', key: 'k', value })
@@ -154,16 +149,16 @@ test('a compaction that is requested during the upload leads to a later cut', ()
     assert.equal((await backup).isConsistent, true)
     for (const topic of ['latest', 'log']) await admin.deleteTopic(topic)
     await admin.restore()
-    assert.deepEqual(await valuesOf(c.admin, 'latest'), ['2'])
-    assert.deepEqual(await valuesOf(c.admin, 'log'), ['1', '2'])
-  }, SLOW))
+    assert.deepEqual(await valuesOf(c.client, 'latest'), ['2'])
+    assert.deepEqual(await valuesOf(c.client, 'log'), ['1', '2'])
+  }))
 
 test('records that a group reads and deletes during the upload are restored for it', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(SLOW), async (c) => {
+    const admin = c.admin
     await admin.createTopic('queue', { policy: { partitions: 1 } })
     await admin.resetOffsets('g', 'earliest', { topic: 'queue' })
-    const producer = c.admin.producer({ codec: 'none' })
+    const producer = c.client.producer({ codec: 'none' })
     for (const value of ['a', 'b'])
       await producer.send({ topic: 'queue', key: value.padEnd(100_000), value })
     let step = ''
@@ -171,18 +166,18 @@ test('records that a group reads and deletes during the upload are restored for 
     await c.until('it has cut', () => step === 'uploading')
     await admin.deleteRecords('queue', 2)
     assert.equal((await backup).isConsistent, true)
-    await c.until('retention goes on', () => c.segmentFiles('queue').length === 0)
+    await c.until('retention goes on', () => segmentFilesOf(c, 'queue').length === 0)
     await admin.deleteTopic('queue')
     await admin.restore()
-    assert.deepEqual(await consume(c.admin, 'g', 'queue', 2), ['a', 'b'])
-  }, SLOW))
+    assert.deepEqual(await consume(c.client, 'g', 'queue', 2), ['a', 'b'])
+  }))
 
 test('a backup whose every cut is overtaken is stored as inconsistent, and says so', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(SLOW), async (c) => {
+    const admin = c.admin
     await admin.createTopic('keyed', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
     await admin.createTopic('plain', { policy: { partitions: 1 } })
-    const producer = c.admin.producer({ codec: 'none' })
+    const producer = c.client.producer({ codec: 'none' })
     const write = async () => {
       await producer.send({ topic: 'plain', value: ''.padEnd(100_000) })
       await producer.send({ topic: 'keyed', key: 'k', value: 'v' })
@@ -197,7 +192,7 @@ test('a backup whose every cut is overtaken is stored as inconsistent, and says 
       await write()
       await admin.compactTopic('keyed')
       await c.until('the cut has failed', () => cuts() > failed)
-      await c.pause(600)
+      await c.sleep(600)
       step = ''
     }
     const { isConsistent, warnings } = await backup
@@ -211,41 +206,40 @@ test('a backup whose every cut is overtaken is stored as inconsistent, and says 
       (await admin.restore({ topic: 'keyed', newName: 'copy' })).warnings.join(),
       /inconsistent/,
     )
-  }, SLOW))
+  }))
 
 test('below feature level 3, a backup is inconsistent, in the released format, and restores its offsets', () => {
-  const c = new StoreCluster()
-  return driven(c.world.clock, async () => {
+  return simulate(withStore(), { brokers: 0 }, async (c) => {
     await Promise.all(
-      [0, 1, 2].map((index) => c.startWithStore(index, {}, index === 0 ? LEVEL_2 : {})),
+      [0, 1, 2].map((index) => c.start(index, withStore({}, index === 0 ? atLevel(2) : {}))),
     )
-    await c.pause(5000)
-    const admin = c.admin.admin()
+    await c.sleep(5000)
+    const admin = c.admin
     await admin.createTopic('t', { policy: { partitions: 2 } })
     await admin.resetOffsets('g', 'earliest', { topic: 't' })
-    const written = await c.write('t', 2)
+    const written = await writeRounds(c, 't', 2)
     const { backupId, isConsistent } = await admin.backup()
     assert.equal(isConsistent, false)
     for (const key of c.store.keys(`backups/${backupId}/`))
       assert.match(text(c.store.peek(key) ?? null), /^eastguard-backup 1 /)
     await admin.deleteTopic('t')
     await admin.createTopic('other', { policy: { partitions: 1 } })
-    const member = c.admin.consumer({ group: 'g', topics: ['other'] })
+    const member = c.client.consumer({ group: 'g', topics: ['other'] })
     const running = member.run({ eachRecord: async () => {} })
     await c.until('it has joined', () => member.assignment().length > 0)
     await assert.rejects(admin.restore(), { code: 'GROUP_ACTIVE', message: /have members: g$/ })
     await member.close()
     await running
     await Promise.all([admin.restore(), admin.restore()])
-    assert.deepEqual((await consume(c.admin, 'g', 't', 4)).sort(), written)
+    assert.deepEqual((await consume(c.client, 'g', 't', 4)).sort(), written)
   })
 })
 
 test('a topic that is deleted after the cut is named in a warning', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(SLOW), async (c) => {
+    const admin = c.admin
     await admin.createTopic('t', { policy: { partitions: 1 } })
-    await c.admin.producer({ codec: 'none' }).send({ topic: 't', value: ''.padEnd(100_000) })
+    await c.client.producer({ codec: 'none' }).send({ topic: 't', value: ''.padEnd(100_000) })
     let step = ''
     const backup = admin.backup({ onProgress: (status) => void (step = status.step) })
     await c.until('it has cut', () => step === 'uploading')
@@ -253,4 +247,4 @@ test('a topic that is deleted after the cut is named in a warning', () =>
     assert.deepEqual((await backup).warnings, [
       'the topic t was deleted before it was stored, and is left out',
     ])
-  }, SLOW))
+  }))

@@ -4,10 +4,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import type { BackupJobResult } from '../../../src/model/cluster/backup.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { outcomeOf } from '../../support/access.ts'
+import { simulate } from '../../support/simulate.ts'
 import { allowTransactions, text } from './backup-support.ts'
-import { withDamage } from './damage-support.ts'
-import { recordsOf, type StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
+import { simulateDamage } from './damage-support.ts'
+import { recordsOf, TIERED, untilOffloaded, valuesOf, withStore } from './support.ts'
 
 const ONE_PER_SEGMENT = { partitions: 1, segmentEntries: 1 }
 const gap = (from: number, to: number) => ({ topic: 't', partition: 0, from, to })
@@ -24,26 +26,26 @@ async function damagedJob(work: Promise<unknown>, message: RegExp): Promise<Back
 }
 
 /** Writes a, b and c to the topic `t`, and one record to the topic `sound`. */
-async function fill(c: StoreCluster, policy: object): Promise<void> {
-  await c.admin.admin().createTopic('t', { policy })
-  await c.admin.admin().createTopic('sound', { policy: { partitions: 1 } })
-  const producer = c.admin.producer({ codec: 'none' })
+async function fill(c: Cluster, policy: object): Promise<void> {
+  await c.admin.createTopic('t', { policy })
+  await c.admin.createTopic('sound', { policy: { partitions: 1 } })
+  const producer = c.client.producer({ codec: 'none' })
   for (const value of ['a', 'b', 'c'])
     await producer.send({ topic: 't', key: ''.padEnd(300_000), value })
   await producer.send({ topic: 'sound', value: 'v' })
 }
 
-async function objectOf(c: StoreCluster, segment: number, name: string): Promise<string> {
-  const { topicId } = await c.admin.admin().describeTopic('t')
+async function objectOf(c: Cluster, segment: number, name: string): Promise<string> {
+  const { topicId } = await c.admin.describeTopic('t')
   const found = c.store.keys(`segments/${topicId}/0-${segment}-`).find((key) => key.endsWith(name))
   return found ?? assert.fail('no such object')
 }
 
 /** On every replica, after a restart has emptied the caches. */
-async function damageSecondSegment(c: StoreCluster): Promise<void> {
-  for (const index of [0, 1, 2]) await c.startWithStore(index)
-  await c.pause(3000)
-  for (const disk of c.disks) {
+async function damageSecondSegment(c: Cluster): Promise<void> {
+  for (const index of [0, 1, 2]) await c.start(index)
+  await c.sleep(3000)
+  for (const { disk } of c.machines) {
     const files = disk
       .paths()
       .filter((path) => path.startsWith('topics/t-') && path.endsWith('.log'))
@@ -52,11 +54,11 @@ async function damageSecondSegment(c: StoreCluster): Promise<void> {
 }
 
 /** Reads past each loss, and notes it as `-`. */
-async function readAroundLosses(c: StoreCluster, topic: string): Promise<string[]> {
+async function readAroundLosses(c: Cluster, topic: string): Promise<string[]> {
   const values: string[] = []
   for (let from = 0; ; ) {
     try {
-      for await (const { value } of c.admin.consumer({
+      for await (const { value } of c.client.consumer({
         topic,
         partitions: [0],
         from: { offset: from },
@@ -73,8 +75,8 @@ async function readAroundLosses(c: StoreCluster, topic: string): Promise<string[
 }
 
 test('a segment that no replica can read is a named gap, and the rest is backed up', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     await fill(c, ONE_PER_SEGMENT)
     await damageSecondSegment(c)
     const backup = await damagedJob(admin.backup(), /was stored without offsets 1 to 1 of t\/0$/)
@@ -91,7 +93,7 @@ test('a segment that no replica can read is a named gap, and the rest is backed 
       admin.restore(),
       /^all was restored except t, because the backup lacks offsets 1/,
     )
-    assert.deepEqual(await valuesOf(c.admin, 'sound'), ['v'])
+    assert.deepEqual(await valuesOf(c.client, 'sound'), ['v'])
     assert.equal(await outcomeOf(admin.describeTopic('t')), 'UNKNOWN_TOPIC')
     await damagedJob(
       admin.restore({ allowGaps: true }),
@@ -102,13 +104,13 @@ test('a segment that no replica can read is a named gap, and the rest is backed 
   }))
 
 test('a range without a leader is a gap of unknown length, whose offsets are not used again', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     await fill(c, { partitions: 1, replicationFactor: 1, minInsyncReplicas: 1 })
     await admin.backup()
-    await c.admin.producer().send({ topic: 't', value: 'd' })
+    await c.client.producer().send({ topic: 't', value: 'd' })
     const [leader] = (await admin.describeTopic('t')).ranges[0]?.segments.at(-1)?.replicas ?? []
-    c.kill(c.brokers.findIndex(({ nodeId }) => nodeId === leader))
+    c.kill(c.indexOf(leader))
     const { gaps, isConsistent } = await damagedJob(
       admin.backup(),
       /without offsets 3 to the end of t\/0$/,
@@ -118,7 +120,7 @@ test('a range without a leader is a gap of unknown length, whose offsets are not
       admin.restore({ topic: 't', newName: 'copy', allowGaps: true }),
       /3 to the end/,
     )
-    assert.ok((await c.admin.producer().send({ topic: 'copy', value: 'e' })).offset > 3)
+    assert.ok((await c.client.producer().send({ topic: 'copy', value: 'e' })).offset > 3)
     assert.deepEqual(await readAroundLosses(c, 'copy'), ['a', 'b', 'c', '-', 'e'])
   }))
 
@@ -127,11 +129,11 @@ for (const [name, kind] of [
   ['000000', 'flip'],
 ] as const) {
   test(`a backup replaces an earlier upload whose object ${name} is damaged (${kind}), and reads no sound one twice`, () =>
-    withStore(async (c) => {
-      const admin = c.admin.admin()
+    simulate(withStore(), async (c) => {
+      const admin = c.admin
       await fill(c, ONE_PER_SEGMENT)
       await admin.backup()
-      await c.pause(1000)
+      await c.sleep(1000)
       c.store.damage(await objectOf(c, 2, name), { kind, touch: true })
       await admin.backup()
       const { bytesGot } = c.store.counts
@@ -139,15 +141,15 @@ for (const [name, kind] of [
       assert.ok(c.store.counts.bytesGot - bytesGot < 300_000)
       assert.equal((await admin.verifyBackup()).topicsDone, 2)
       await admin.restore({ topic: 't', newName: 'copy' })
-      assert.deepEqual(await valuesOf(c.admin, 'copy'), ['a', 'b', 'c'])
+      assert.deepEqual(await valuesOf(c.client, 'copy'), ['a', 'b', 'c'])
     }))
 }
 
 test('a damaged object without a local copy is a gap, and a restore loses only its damaged piece', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     await fill(c, { ...TIERED, partitions: 1, segmentMs: 5000 })
-    await c.offloaded('t', 1)
+    await untilOffloaded(c, 't', 1)
     c.store.damage(await objectOf(c, 1, '000000'), { kind: 'flip', at: 450_000 })
     assert.deepEqual((await damagedJob(admin.backup(), /was stored without/)).gaps, [gap(0, 3)])
     await damagedJob(
@@ -158,11 +160,11 @@ test('a damaged object without a local copy is a gap, and a restore loses only i
   }))
 
 test('records whose abort marker is in a gap stay hidden', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     await allowTransactions(c)
     await admin.createTopic('t', { policy: ONE_PER_SEGMENT })
-    const producer = c.admin.producer({ transactionalId: 'tx' })
+    const producer = c.client.producer({ transactionalId: 'tx' })
     const aborted = producer.transaction(async (tx) => {
       await tx.send({ topic: 't', value: 'aborted' })
       throw new Error('abort')
@@ -178,8 +180,8 @@ test('records whose abort marker is in a gap stay hidden', () =>
   }))
 
 test('damaged offsets stop a restore unless gaps are allowed, and fail a verification', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     await fill(c, ONE_PER_SEGMENT)
     await admin.resetOffsets('g', 'earliest', { topic: 't' })
     const { backupId } = await admin.backup()
@@ -188,12 +190,12 @@ test('damaged offsets stop a restore unless gaps are allowed, and fail a verific
     await admin.deleteTopic('t')
     await damagedJob(admin.restore({ topic: 't' }), /^nothing was restored/)
     await damagedJob(admin.restore({ topic: 't', allowGaps: true }), /except the committed offsets/)
-    assert.equal((await recordsOf(c.admin, 't')).length, 3)
+    assert.equal((await recordsOf(c.client, 't')).length, 3)
   }))
 
 test('damage that a verification finds is repaired, although the object seems unchanged', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     await fill(c, ONE_PER_SEGMENT)
     const { backupId } = await admin.backup()
     c.store.corrupt(await objectOf(c, 2, '000000'))
@@ -204,13 +206,13 @@ test('damage that a verification finds is repaired, although the object seems un
   }))
 
 test('a lost segment hides no transaction of a partition that had no offset in it', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     await allowTransactions(c)
     await admin.createTopic('t', { policy: { partitions: 2, segmentEntries: 1 } })
-    await c.admin.producer({ transactionalId: 'tx' }).transaction(async (tx) => {
+    await c.client.producer({ transactionalId: 'tx' }).transaction(async (tx) => {
       await tx.send({ topic: 't', partition: 1, value: 'debit' })
-      await c.admin
+      await c.client
         .producer({ codec: 'none' })
         .send({ topic: 't', partition: 0, value: ''.padEnd(300_000) })
     })
@@ -218,7 +220,7 @@ test('a lost segment hides no transaction of a partition that had no offset in i
     await damagedJob(admin.backup(), /without offsets 0 to 0 of t\/0$/)
     await damagedJob(admin.restore({ topic: 't', newName: 'copy', allowGaps: true }), /of t\/0$/)
     const values: string[] = []
-    for await (const { value } of c.admin.consumer({
+    for await (const { value } of c.client.consumer({
       topic: 'copy',
       partitions: [1],
       stopAtEnd: true,
@@ -228,12 +230,12 @@ test('a lost segment hides no transaction of a partition that had no offset in i
   }))
 
 test('a denied object is a gap, and a backup with a denied manifest can be deleted', () =>
-  withDamage(async (c) => {
-    const admin = c.admin.admin()
+  simulateDamage({}, async (c, tap) => {
+    const admin = c.admin
     await fill(c, { ...TIERED, ...ONE_PER_SEGMENT })
-    await c.offloaded('t', 3)
+    await untilOffloaded(c, 't', 3)
     let denied = await objectOf(c, 2, '000000')
-    c.faultOf = (operation, key) => (operation === 'get' && key === denied ? 'denied' : undefined)
+    tap.faultOf = (operation, key) => (operation === 'get' && key === denied ? 'denied' : undefined)
     const { backupId } = await damagedJob(admin.backup(), /without offsets 1 to 1 of t\/0$/)
     await damagedJob(admin.restore({ topic: 't', newName: 'copy', allowGaps: true }), /1 to 1/)
     assert.deepEqual(await readAroundLosses(c, 'copy'), ['a', '-', 'c'])
@@ -245,38 +247,38 @@ test('a denied object is a gap, and a backup with a denied manifest can be delet
   }))
 
 test('the backups in a store that refuses writes can be listed, verified and deleted', () =>
-  withDamage(async (c) => {
-    const admin = c.admin.admin()
+  simulateDamage({}, async (c, tap) => {
+    const admin = c.admin
     await fill(c, ONE_PER_SEGMENT)
     const { backupId } = await admin.backup()
-    c.faultOf = (operation) => (operation === 'put' ? 'unavailable' : undefined)
-    await c.startWithStore(2)
-    await c.pause(8000)
+    tap.faultOf = (operation) => (operation === 'put' ? 'unavailable' : undefined)
+    await c.start(2)
+    await c.sleep(8000)
     assert.equal((await admin.listBackups()).length, 1)
     assert.match((await admin.verifyBackup()).warnings.join(), /^the backup was not pinned/)
     await admin.deleteBackup(backupId)
   }))
 
 test('a backup that began on full disks is complete once retention has freed them', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     await admin.createTopic('t', { policy: { partitions: 1, segmentBytes: 1024 * 1024 } })
     await admin.resetOffsets('g', 'earliest', { topic: 't' })
-    const producer = c.admin.producer({ codec: 'none', deliveryTimeoutMs: 5000 })
+    const producer = c.client.producer({ codec: 'none', deliveryTimeoutMs: 5000 })
     const send = () => outcomeOf(producer.send({ topic: 't', value: 'x'.repeat(500_000) }))
     for (let i = 0; i < 11; i++) assert.equal(await send(), 'ok')
-    await c.pause(5000)
-    for (const disk of c.disks) disk.capacityBytes = disk.usedBytes() + 100_000
-    await c.pause(3000)
+    await c.sleep(5000)
+    for (const { disk } of c.machines) disk.capacityBytes = disk.usedBytes() + 100_000
+    await c.sleep(3000)
     assert.equal(await send(), 'STORAGE_FULL')
     const backup = admin.backup()
-    await c.pause(5000)
+    await c.sleep(5000)
     await admin.deleteRecords('t', 8)
     assert.deepEqual((await backup).gaps, [])
     await c.until('writes go on', async () => (await send()) === 'ok')
     await admin.restore({ topic: 't', newName: 'copy' })
     assert.match(
-      (await recordsOf(c.admin, 'copy')).map((each) => each.slice(0, 5)).join(),
+      (await recordsOf(c.client, 'copy')).map((each) => each.slice(0, 5)).join(),
       /0@10 .*0@8 x,0@9 x$/,
     )
   }))

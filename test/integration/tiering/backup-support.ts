@@ -1,14 +1,14 @@
 // Workloads and second clusters for the tests of backups.
 
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
+import type { ObjectStoreSettings } from '../../../src/broker/common/options.ts'
 import type { Client } from '../../../src/client/api.ts'
-import { StoreCluster, withStore } from './support.ts'
-
-export const LEVEL_2 = { capabilities: { ...CAPABILITIES, featureLevel: 2 } }
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { simulate } from '../../support/simulate.ts'
+import { withStore } from './support.ts'
 
 export const text = (bytes: Uint8Array | null): string => Buffer.from(bytes ?? []).toString()
 
-export async function allowTransactions(c: StoreCluster): Promise<void> {
+export async function allowTransactions(c: Cluster): Promise<void> {
   const grant = {
     operation: 'produce',
     resource: 'transactional-id',
@@ -43,16 +43,16 @@ export async function consume(client: Client, group: string, topic: string, coun
 
 /** Runs `after` on a new cluster, whose store 'old' has what `before` has left in its own. */
 export async function acrossClusters(
-  before: (c: StoreCluster) => Promise<void>,
-  after: (c: StoreCluster) => Promise<void>,
-  changes: Parameters<typeof withStore>[1] = {},
+  before: (c: Cluster) => Promise<void>,
+  after: (c: Cluster) => Promise<void>,
+  changes: Partial<ObjectStoreSettings> = {},
 ): Promise<void> {
   const objects = new Map<string, Uint8Array>()
-  await withStore(async (c) => {
+  await simulate(withStore(changes), async (c) => {
     await before(c)
     for (const key of c.store.keys()) objects.set(key, c.store.peek(key) as Uint8Array)
-  }, changes)
-  await withStore(async (c) => {
+  })
+  await simulate(withStore(), async (c) => {
     const source = c.storeAt('old').connect()
     await Promise.all(Array.from(objects, ([key, bytes]) => source.put(key, bytes)))
     await after(c)

@@ -4,24 +4,31 @@ import assert from 'node:assert/strict'
 import type { ObjectStoreSettings } from '../../../src/broker/common/options.ts'
 import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
 import { type ObjectFault, ObjectStoreError } from '../../../src/ports/object-store.ts'
-import { StoreCluster, TIERED, withStore } from './support.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { simulate } from '../../support/simulate.ts'
+import { segmentFilesOf, TIERED, untilOffloaded, withStore, writeRounds } from './support.ts'
 
 export const SCRUBBED = { scrub: { intervalMs: 2000, bytesPerSecond: 1e9 } }
 
-export class DamageCluster extends StoreCluster {
-  faultOf: (operation: 'get' | 'put', key: string) => ObjectFault | undefined = () => undefined
+export interface StoreTap {
+  faultOf: (operation: 'get' | 'put', key: string) => ObjectFault | undefined
   /** The keys of all requests, in order. */
-  readonly requests = { get: [] as string[], put: [] as string[] }
+  readonly requests: Record<'get' | 'put', string[]>
+}
 
-  constructor() {
-    super()
-    const connect = this.store.connect.bind(this.store)
-    const pass = <T>(operation: 'get' | 'put', key: string, send: () => Promise<T>): Promise<T> => {
-      this.requests[operation].push(key)
-      const fault = this.faultOf(operation, key)
-      return fault === undefined ? send() : Promise.reject(new ObjectStoreError(fault, 'refused'))
-    }
-    this.store.connect = (clock) => {
+export function simulateDamage(
+  changes: Partial<ObjectStoreSettings>,
+  run: (c: Cluster, tap: StoreTap) => Promise<void>,
+): Promise<void> {
+  const tap: StoreTap = { faultOf: () => undefined, requests: { get: [], put: [] } }
+  const pass = <T>(operation: 'get' | 'put', key: string, send: () => Promise<T>): Promise<T> => {
+    tap.requests[operation].push(key)
+    const fault = tap.faultOf(operation, key)
+    return fault === undefined ? send() : Promise.reject(new ObjectStoreError(fault, 'refused'))
+  }
+  const prepare = ({ store }: Cluster): void => {
+    const connect = store.connect.bind(store)
+    store.connect = (clock) => {
       const connection = connect(clock)
       const [get, put] = [connection.get.bind(connection), connection.put.bind(connection)]
       connection.get = (key, range) => pass('get', key, () => get(key, range))
@@ -29,44 +36,39 @@ export class DamageCluster extends StoreCluster {
       return connection
     }
   }
-
-  /** Creates the topic `t`, with uploaded segments that keep their replicas. Returns the values. */
-  async uploaded(segments: number, policy: Partial<TopicPolicy> = {}): Promise<string[]> {
-    const admin = this.admin.admin()
-    await admin.createTopic('t', { policy: { ...TIERED, localRetentionMs: -1, ...policy } })
-    const values = await this.write('t', segments)
-    await this.until(
-      'uploaded',
-      async () => (await admin.describeRemoteStorage('t')).uploadedSegments === segments,
-    )
-    return values
-  }
-
-  async offload(segments: number): Promise<void> {
-    await this.admin.admin().alterTopic('t', { localRetentionMs: 0 })
-    await this.offloaded('t', segments)
-    await this.until('the files are gone', () => this.segmentFiles('t').length === 0)
-  }
-
-  /** The first object of a segment with this name. */
-  object(name: 'index' | '000000'): string {
-    return this.store.keys('segments/').find((key) => key.endsWith(name)) ?? assert.fail(name)
-  }
-
-  async isAlerting(): Promise<boolean> {
-    return (await this.admin.admin().listAlerts()).some(({ name }) => name === 'ObjectDamaged')
-  }
-
-  async cleared(): Promise<void> {
-    await this.until('no mark is left', () => this.store.keys('damaged/').length === 0)
-    await this.until('the alert clears', async () => !(await this.isAlerting()))
-  }
+  return simulate(withStore(changes), { prepare }, (c) => run(c, tap))
 }
 
-export function withDamage(
-  run: (cluster: DamageCluster) => Promise<void>,
-  changes: Partial<ObjectStoreSettings> = {},
-): Promise<void> {
-  const cluster = new DamageCluster()
-  return withStore(() => run(cluster), changes, cluster)
+/** Creates the topic `t`, with uploaded segments that keep their replicas. Returns the values. */
+export async function createUploaded(
+  c: Cluster,
+  segments: number,
+  policy: Partial<TopicPolicy> = {},
+): Promise<string[]> {
+  await c.admin.createTopic('t', { policy: { ...TIERED, localRetentionMs: -1, ...policy } })
+  const values = await writeRounds(c, 't', segments)
+  await c.until(
+    async () => (await c.admin.describeRemoteStorage('t')).uploadedSegments === segments,
+  )
+  return values
+}
+
+export async function offloadUploaded(c: Cluster, segments: number): Promise<void> {
+  await c.admin.alterTopic('t', { localRetentionMs: 0 })
+  await untilOffloaded(c, 't', segments)
+  await c.until('the files are gone', () => segmentFilesOf(c, 't').length === 0)
+}
+
+/** The first object of a segment with this name. */
+export function firstObject(c: Cluster, name: 'index' | '000000'): string {
+  return c.store.keys('segments/').find((key) => key.endsWith(name)) ?? assert.fail(name)
+}
+
+export async function isAlerting(c: Cluster): Promise<boolean> {
+  return (await c.admin.listAlerts()).some(({ name }) => name === 'ObjectDamaged')
+}
+
+export async function untilCleared(c: Cluster): Promise<void> {
+  await c.until('no mark is left', () => c.store.keys('damaged/').length === 0)
+  await c.until('the alert clears', async () => !(await isAlerting(c)))
 }

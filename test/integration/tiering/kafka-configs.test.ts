@@ -3,33 +3,37 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { TopicView } from '../../../src/model/topic/metadata.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { CREATE_PARTITIONS } from '../../../src/wire/kafka/messages/create-partitions.ts'
 import { LIST_OFFSETS } from '../../../src/wire/kafka/messages/list-offsets.ts'
-import { LEVEL_1 } from '../../support/access.ts'
 import { ConfigClient, DELETE, SET } from '../../support/kafka/config-client.ts'
-import { NO_STORE, type ReadCluster, withListeners } from './read-support.ts'
+import { connectKafka } from '../../support/kafka/raw-client.ts'
+import { atLevel } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { createTiered, NO_STORE, TieredTopic, withListeners } from './read-support.ts'
 
 const { NONE, INVALID_CONFIG } = KAFKA_ERROR
 const REMOTE = 'remote.storage.enable'
 const ENABLED = { [REMOTE]: 'true' }
 
-async function policyOf(c: ReadCluster): Promise<unknown[]> {
-  const { policy } = await c.admin.admin().describeTopic('t')
+async function policyOf(c: Cluster): Promise<unknown[]> {
+  const { policy } = await c.admin.describeTopic('t')
   const { remoteStorage = 'disabled', localRetentionMs = -1, localRetentionBytes = -1 } = policy
   return [remoteStorage, localRetentionMs, localRetentionBytes]
 }
 
 test('the configs of tiered storage are created, altered and described, and take effect', () =>
-  withListeners(1, async (c) => {
-    const topic = new ConfigClient(await c.kafka())
+  simulate(withListeners(1), async (c) => {
+    const topic = new ConfigClient(await connectKafka(c))
     const given = { ...ENABLED, 'local.retention.ms': '0', 'local.retention.bytes': '1000' }
     assert.equal((await topic.create(given, 1)).errorCode, NONE)
     assert.deepEqual([await topic.explicit(), await policyOf(c)], [given, ['enabled', 0, 3000]])
-    await (await c.kafka()).call(CREATE_PARTITIONS, { topics: [{ name: 't', count: 4 }] })
+    await (await connectKafka(c)).call(CREATE_PARTITIONS, { topics: [{ name: 't', count: 4 }] })
     assert.deepEqual([await topic.explicit(), await policyOf(c)], [given, ['enabled', 0, 4000]])
-    await c.append([0])
-    await c.offload()
+    const tiered = new TieredTopic(c)
+    await tiered.append([0])
+    await tiered.offload()
 
     const edits = [
       [SET, 'local.retention.ms', '-2'],
@@ -51,8 +55,8 @@ for (const unit of ['ms', 'bytes']) {
   const [totalName, localName] = [`retention.${unit}`, `local.retention.${unit}`]
 
   test(`with remote storage, ${localName} must lie within ${totalName}`, () =>
-    withListeners(1, async (c) => {
-      const client = await c.kafka()
+    simulate(withListeners(1), async (c) => {
+      const client = await connectKafka(c)
       const topic = new ConfigClient(client)
       await topic.create({}, 1)
       const cases = [
@@ -75,18 +79,18 @@ for (const unit of ['ms', 'bytes']) {
       assert.equal(await topic.edit([lowering]), INVALID_CONFIG)
       assert.equal(await topic.edit([lowering, [SET, REMOTE, 'false']]), NONE)
       assert.equal(await topic.edit([[SET, REMOTE, 'true']]), INVALID_CONFIG)
-      await c.admin.admin().alterTopic('t', { remoteStorage: 'enabled' })
+      await c.admin.alterTopic('t', { remoteStorage: 'enabled' })
       assert.equal(await topic.edit([[SET, 'max.message.bytes', '100000']]), NONE)
     }))
 }
 
 for (const [when, settings, reason] of [
   ['without an object store', NO_STORE, /no object store/],
-  ['at feature level 1', LEVEL_1, /feature level/],
+  ['at feature level 1', atLevel(1), /feature level/],
 ] as const) {
   test(`remote storage is refused ${when}, and its defaults are accepted`, () => {
-    const run = async (c: ReadCluster): Promise<void> => {
-      const topic = new ConfigClient(await c.kafka())
+    const run = async (c: Cluster): Promise<void> => {
+      const topic = new ConfigClient(await connectKafka(c))
       const refused = await topic.create(ENABLED, 1)
       assert.equal(refused.errorCode, INVALID_CONFIG)
       assert.match(refused.errorMessage ?? '', reason)
@@ -96,27 +100,27 @@ for (const [when, settings, reason] of [
         assert.equal(await topic.edit([[SET, REMOTE, 'true']], validateOnly), INVALID_CONFIG)
       assert.deepEqual(await policyOf(c), ['disabled', -1, -1])
     }
-    return withListeners(1, run, settings)
+    return simulate(withListeners(1, settings), run)
   })
 }
 
 test('each partition keeps its own local amount, and a restored topic its limit per partition', () =>
-  withListeners(1, async (c) => {
-    const admin = c.admin.admin()
+  simulate(withListeners(1), async (c) => {
+    const admin = c.admin
     const limits = { 'retention.bytes': '400000', 'local.retention.bytes': '50000' }
-    await new ConfigClient(await c.kafka()).create(
+    await new ConfigClient(await connectKafka(c)).create(
       { ...ENABLED, ...limits, 'segment.ms': '1000' },
       1,
     )
     const fill = async (records: number): Promise<TopicView> => {
-      await using producer = c.admin.producer()
+      await using producer = c.client.producer()
       for (let i = 0; i < records; i++)
         await producer.send({ topic: 't', partition: 1, value: 'x'.repeat(100_000) })
-      await c.pause(8000)
+      await c.sleep(8000)
       return await admin.describeTopic('t')
     }
-    await c.append([0])
-    await c.pause(3000)
+    await new TieredTopic(c).append([0])
+    await c.sleep(3000)
     const { ranges } = await fill(4)
     assert.deepEqual(
       ranges.map(({ segments }) => segments[0]?.replicas.length),
@@ -129,22 +133,22 @@ test('each partition keeps its own local amount, and a restored topic its limit 
   }))
 
 test('earliest-local follows offloading, across a split, and the log start', () =>
-  withListeners(1, async (c) => {
-    const client = await c.kafka()
+  simulate(withListeners(1), async (c) => {
+    const client = await connectKafka(c)
     const offsets = async (timestamp: number): Promise<number[] | undefined> => {
       const partitions = [0, 1].map((partitionIndex) => ({ partitionIndex, timestamp }))
       const { topics } = await client.call(LIST_OFFSETS, { topics: [{ name: 't', partitions }] })
       return topics[0]?.partitions.map(({ offset }) => offset)
     }
-    await c.create({ partitions: 2 })
-    await c.append([0, 1])
+    const topic = await createTiered(c, { partitions: 2 })
+    await topic.append([0, 1])
     assert.deepEqual(await offsets(-4), [0, 0])
-    await c.admin.admin().splitRange('t', 0)
-    await c.append([1])
-    await c.offload()
-    await c.append([0, 1])
+    await c.admin.splitRange('t', 0)
+    await topic.append([1])
+    await topic.offload()
+    await topic.append([0, 1])
     assert.deepEqual(await offsets(-4), [3, 6])
     assert.deepEqual(await offsets(-2), [0, 0])
-    await c.admin.admin().deleteRecords('t', 4, { partitions: [0] })
+    await c.admin.deleteRecords('t', 4, { partitions: [0] })
     assert.deepEqual(await offsets(-4), [4, 6])
   }))

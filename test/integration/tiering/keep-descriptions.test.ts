@@ -8,18 +8,20 @@ import { endOf } from '../../../src/broker/read/committed.ts'
 import { activeOf } from '../../../src/core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../../src/core/metadata/types.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
-import { driven } from '../../support/virtual-time.ts'
-import { LEVEL_2, restartAll, segmentKeys } from './keep-support.ts'
-import { recordsOf, StoreCluster, TIERED, withStore } from './support.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { atLevel } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { restartAll, segmentKeys } from './keep-support.ts'
+import { recordsOf, TIERED, untilOffloaded, withStore, writeRounds } from './support.ts'
 
-async function described(c: StoreCluster): Promise<readonly Topic[]> {
+async function described(c: Cluster): Promise<readonly Topic[]> {
   const { topics, damaged } = await readUploadedTopics(c.store.connect())
   assert.deepEqual(damaged, [])
   return topics
 }
 
 /** The `partition@offset` of the last record of each batch that a restore of the only description would read. */
-async function recoverable(c: StoreCluster): Promise<string[]> {
+async function recoverable(c: Cluster): Promise<string[]> {
   const [topic] = await described(c)
   if (topic === undefined) return []
   const saved = new SavedTopic(c.store.connect(), topic, {
@@ -41,22 +43,22 @@ async function recoverable(c: StoreCluster): Promise<string[]> {
   return places.sort()
 }
 
-async function matches(c: StoreCluster, count: number): Promise<void> {
+async function matches(c: Cluster, count: number): Promise<void> {
   await c.until(`the description has ${count} records`, async () => {
-    const places = (await recordsOf(c.admin, 't')).map((record) => record.split(' ')[0])
+    const places = (await recordsOf(c.client, 't')).map((record) => record.split(' ')[0])
     return places.length === count && places.join() === (await recoverable(c)).join()
   })
 }
 
 test('a description follows uploads, a split, delete-records, retention and the policy', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     await admin.createTopic('plain', { policy: { partitions: 2 } })
     await admin.createTopic('t', { policy: TIERED })
-    await c.write('t', 2)
+    await writeRounds(c, 't', 2)
     await matches(c, 4)
     await admin.splitRange('t', 0)
-    await c.write('t', 1)
+    await writeRounds(c, 't', 1)
     await matches(c, 6)
     await admin.deleteRecords('t', 1, { partitions: [0] })
     await matches(c, 5)
@@ -74,66 +76,61 @@ test('a description follows uploads, a split, delete-records, retention and the 
   }))
 
 test("a description keeps compaction's inputs until the outputs are uploaded", () =>
-  withStore(
-    async (c) => {
-      const admin = c.admin.admin()
-      const policy = { ...TIERED, cleanupPolicy: 'compact', minCleanableRatio: 1 } as const
-      await admin.createTopic('t', { policy })
-      await c.write('t', 3)
-      await c.until('described', async () => (await recoverable(c)).includes('1@2'))
-      await c.write('t', 1)
-      await admin.compactTopic('t')
-      await c.until('the outputs are described', async () => {
-        const places = await recoverable(c)
-        assert.ok(places.length >= 2, `only ${places.length} records could be restored`)
-        return places.join() === '0@3,1@3'
-      })
-    },
-    { uploadBytesPerSecond: 30, deleteDelayMs: 0 },
-  ))
+  simulate(withStore({ uploadBytesPerSecond: 30, deleteDelayMs: 0 }), async (c) => {
+    const admin = c.admin
+    const policy = { ...TIERED, cleanupPolicy: 'compact', minCleanableRatio: 1 } as const
+    await admin.createTopic('t', { policy })
+    await writeRounds(c, 't', 3)
+    await c.until('described', async () => (await recoverable(c)).includes('1@2'))
+    await writeRounds(c, 't', 1)
+    await admin.compactTopic('t')
+    await c.until('the outputs are described', async () => {
+      const places = await recoverable(c)
+      assert.ok(places.length >= 2, `only ${places.length} records could be restored`)
+      return places.join() === '0@3,1@3'
+    })
+  }))
 
 test('descriptions go on after a fail-over, with more brokers than replicas', () =>
-  withStore(async (c) => {
-    for (const index of [3, 4]) await c.startWithStore(index)
-    await c.pause(5000)
-    await c.admin.admin().createTopic('t', { policy: TIERED })
+  simulate(withStore(), async (c) => {
+    for (const index of [3, 4]) await c.start(index, withStore())
+    await c.sleep(5000)
+    await c.admin.createTopic('t', { policy: TIERED })
     for (const index of [1, 2, 3, 4]) {
-      await c.broker(index).stop()
-      await c.write('t', 1)
+      await c.stop(index)
+      await writeRounds(c, 't', 1)
       await matches(c, 2 * index)
-      await c.startWithStore(index)
+      await c.start(index, withStore())
     }
   }))
 
 test('a deleted topic does not return, even if its description arrives late', () =>
-  withStore(
-    async (c) => {
-      const admin = c.admin.admin()
-      await admin.createTopic('t', { policy: TIERED })
-      await c.write('t', 1)
-      await matches(c, 2)
-      const [key = ''] = c.store.keys('topics/')
-      const bytes = c.store.peek(key) as Uint8Array
-      await admin.deleteTopic('t')
-      await c.pause(1500)
-      await c.store.connect().put(key, bytes)
-      assert.deepEqual(await described(c), [])
-      await c.until(
-        'all is gone',
-        () => [...c.store.keys('topics/'), ...segmentKeys(c)].length === 0,
-      )
-    },
-    { deleteDelayMs: 10_000 },
-  ))
+  simulate(withStore({ deleteDelayMs: 10_000 }), async (c) => {
+    const admin = c.admin
+    await admin.createTopic('t', { policy: TIERED })
+    await writeRounds(c, 't', 1)
+    await matches(c, 2)
+    const [key = ''] = c.store.keys('topics/')
+    const bytes = c.store.peek(key) as Uint8Array
+    await admin.deleteTopic('t')
+    await c.sleep(1500)
+    await c.store.connect().put(key, bytes)
+    assert.deepEqual(await described(c), [])
+    await c.until(
+      'all is gone',
+      () => [...c.store.keys('topics/'), ...segmentKeys(c)].length === 0,
+      60_000,
+    )
+  }))
 
 test('of two topics with one name the later wins, and a damaged description is named', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     const copy = c.storeAt('copy')
     let topicId = ''
     for (let i = 0; i < 4; i++) {
       ;({ topicId } = await admin.createTopic('t', { policy: TIERED }))
-      await c.pause(2000)
+      await c.sleep(2000)
       for (const key of c.store.keys(`topics/${topicId}/`))
         await copy.connect().put(key, c.store.peek(key) as Uint8Array)
       const { topics } = await readUploadedTopics(copy.connect())
@@ -149,26 +146,25 @@ test('of two topics with one name the later wins, and a damaged description is n
   }))
 
 test('a topic that was tiered at feature level 2 is described after the upgrade', () => {
-  const c = new StoreCluster()
-  return driven(c.world.clock, async () => {
-    await restartAll(c, {}, LEVEL_2)
-    await c.pause(5000)
-    await c.admin.admin().createTopic('t', { policy: TIERED })
-    await c.write('t', 2)
-    await c.offloaded('t', 2)
+  return simulate(withStore(), { brokers: 0 }, async (c) => {
+    await restartAll(c, {}, atLevel(2))
+    await c.sleep(5000)
+    await c.admin.createTopic('t', { policy: TIERED })
+    await writeRounds(c, 't', 2)
+    await untilOffloaded(c, 't', 2)
     for (const index of [0, 1, 2]) {
       assert.deepEqual(c.store.keys('topics/'), [])
-      await c.startWithStore(index)
-      await c.pause(3000)
+      await c.start(index, withStore())
+      await c.sleep(3000)
     }
     await matches(c, 4)
   })
 })
 
 test('the description of 10,000 segments is one object of at most 2.2 MB', () =>
-  withStore(async (c) => {
-    await c.admin.admin().createTopic('t', { policy: TIERED })
-    await c.write('t', 1)
+  simulate(withStore(), async (c) => {
+    await c.admin.createTopic('t', { policy: TIERED })
+    await writeRounds(c, 't', 1)
     await matches(c, 2)
     const small = (await described(c))[0] as Topic
     const range = small.ranges[0] as Range

@@ -4,11 +4,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { pinnedAfter, pinnedAmong } from '../../../src/broker/object-scrub/pinned-uploads.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { uploadDir } from '../../../src/storage/remote/keys.ts'
 import type { ObjectReader } from '../../../src/storage/remote/remote-segment.ts'
-import { driven } from '../../support/virtual-time.ts'
+import { simulate } from '../../support/simulate.ts'
 import { plantBackup, segmentKeys } from './keep-support.ts'
-import { StoreCluster, withStore } from './support.ts'
+import { withStore, writeRounds } from './support.ts'
 
 const BACKUPS = 40
 const DAY_MS = 86_400_000
@@ -19,8 +20,7 @@ function dirOf(topicId: TopicId, segment: number): string {
 }
 
 test('a search of the pins reads only the pages of its topics, several at a time', () => {
-  const c = new StoreCluster()
-  return driven(c.world.clock, async () => {
+  return simulate(withStore(), { brokers: 0 }, async (c) => {
     const topics = TOPIC_IDS.map((topicId, page) => ({ name: `t${page}`, topicId, page, bytes: 0 }))
     const all = new Set<string>()
     for (let day = 0; day < BACKUPS; day++) {
@@ -36,7 +36,7 @@ test('a search of the pins reads only the pages of its topics, several at a time
       async get(key) {
         if (key.endsWith('.pins')) pagesRead++
         runningMax = Math.max(runningMax, ++running)
-        await c.pause(40)
+        await c.sleep(40)
         running--
         return await connection.get(key)
       },
@@ -56,33 +56,30 @@ test('a search of the pins reads only the pages of its topics, several at a time
 })
 
 test('freeing the uploads of many ranges does not list all backups for each', () => {
-  const c = new StoreCluster()
-  const connect = c.store.connect.bind(c.store)
   const listed: string[] = []
-  c.store.connect = (clock) => {
-    const connection = connect(clock)
-    const list = connection.list.bind(connection)
-    connection.list = (directory, after) => {
-      if (after === undefined) listed.push(directory)
-      return list(directory, after)
+  const prepare = ({ store }: Cluster): void => {
+    const connect = store.connect.bind(store)
+    store.connect = (clock) => {
+      const connection = connect(clock)
+      const list = connection.list.bind(connection)
+      connection.list = (directory, after) => {
+        if (after === undefined) listed.push(directory)
+        return list(directory, after)
+      }
+      return connection
     }
-    return connection
   }
   const count = (directory: string): number => listed.filter((each) => each === directory).length
-  return withStore(
-    async () => {
-      const admin = c.admin.admin()
-      await plantBackup(c, { startedAtMs: DAY_MS, clusterId: 'c', scheduled: false })
-      for (let i = 0; i < 6; i++) {
-        await admin.createTopic(`t${i}`, { policy: { partitions: 2 } })
-        await c.write(`t${i}`, 1)
-      }
-      await admin.deleteBackup((await admin.backup()).backupId)
-      listed.length = 0
-      await c.until('the objects are gone', () => segmentKeys(c).length === 0)
-      assert.ok(count('backups/') <= count('segments/') + 1, `${count('backups/')} listings`)
-    },
-    {},
-    c,
-  )
+  return simulate(withStore(), { prepare }, async (c) => {
+    const admin = c.admin
+    await plantBackup(c, { startedAtMs: DAY_MS, clusterId: 'c', scheduled: false })
+    for (let i = 0; i < 6; i++) {
+      await admin.createTopic(`t${i}`, { policy: { partitions: 2 } })
+      await writeRounds(c, `t${i}`, 1)
+    }
+    await admin.deleteBackup((await admin.backup()).backupId)
+    listed.length = 0
+    await c.until('the objects are gone', () => segmentKeys(c).length === 0)
+    assert.ok(count('backups/') <= count('segments/') + 1, `${count('backups/')} listings`)
+  })
 })

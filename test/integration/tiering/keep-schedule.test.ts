@@ -8,25 +8,26 @@ import { findBackup } from '../../../src/broker/backup/catalog.ts'
 import type { Manifest } from '../../../src/broker/backup/manifest.ts'
 import { Schedule, type ScheduleDeps } from '../../../src/broker/backup/schedule.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
-import { driven } from '../../support/virtual-time.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { atLevel } from '../../support/setups.ts'
+import { simulate, timed } from '../../support/simulate.ts'
 import {
   backupIds,
-  LEVEL_2,
   logText,
   plantBackup,
   portsOf,
   restartAll,
   segmentKeys,
 } from './keep-support.ts'
-import { StoreCluster, withStore } from './support.ts'
+import { withStore } from './support.ts'
 
 const DAY_MS = 86_400_000
 const GOOD = { isConsistent: true }
 const GAPS = { isConsistent: true, gaps: [{ topic: 't', partition: 0, from: 0, to: 5 }] }
 
 /** One a day, the last of them now. */
-async function plantDaily(c: StoreCluster, all: readonly Partial<Manifest>[], pages?: string[][]) {
-  const { clusterId } = await c.admin.admin().describeCluster()
+async function plantDaily(c: Cluster, all: readonly Partial<Manifest>[], pages?: string[][]) {
+  const { clusterId } = await c.admin.describeCluster()
   const lastMs = Math.floor(c.world.clock.wall())
   return await Promise.all(
     all.map((fields, i) => {
@@ -37,13 +38,13 @@ async function plantDaily(c: StoreCluster, all: readonly Partial<Manifest>[], pa
 }
 
 test('flawed backups prune neither the last complete nor the last consistent one, and count as failing', () =>
-  withStore(async (c) => {
+  simulate(withStore(), async (c) => {
     const ids = await plantDaily(c, [GOOD, GOOD, {}, {}, GAPS, GAPS, GAPS])
     await restartAll(c, { backupIntervalMs: DAY_MS })
-    await c.pause(10_000)
+    await c.sleep(10_000)
     const kept = [ids[1], ids[3], ids[5], ids[6]]
     assert.deepEqual(await backupIds(c), kept)
-    await c.pause(20_000)
+    await c.sleep(20_000)
     assert.match(logText(c), new RegExp(`scheduled backup failed.*${ids[6]} lacks some records`))
     assert.deepEqual(await backupIds(c), kept)
   }))
@@ -53,7 +54,7 @@ for (const [what, fields, code] of [
   ['has gaps', GAPS, 'DAMAGED'],
 ] as const) {
   test(`a scheduled backup that ${what} fails until the next, which comes at the usual time`, () =>
-    withStore(async (c) => {
+    simulate(withStore(), async (c) => {
       const { clock } = c.world
       let runs = 0
       const runScheduled = async (): Promise<void> => {
@@ -72,7 +73,7 @@ for (const [what, fields, code] of [
       } as unknown as ScheduleDeps)
       for (let second = 0; second < 10; second++) {
         await assert.rejects(schedule.run(), { code })
-        await c.pause(1000)
+        await c.sleep(1000)
       }
       assert.equal(runs, 1)
       await schedule.run()
@@ -80,28 +81,27 @@ for (const [what, fields, code] of [
 }
 
 test('at feature level 2 backups neither pile up nor count as failing', () => {
-  const c = new StoreCluster()
-  return driven(c.world.clock, async () => {
-    await restartAll(c, { backupIntervalMs: 3000 }, LEVEL_2)
-    await c.pause(30_000)
+  return simulate(withStore(), { brokers: 0 }, async (c) => {
+    await restartAll(c, { backupIntervalMs: 3000 }, atLevel(2))
+    await c.sleep(30_000)
     await c.until('two are left', async () => (await backupIds(c)).length === 2)
     assert.doesNotMatch(logText(c), /scheduled backup/)
   })
 })
 
 test('the backups of release 0.2.0 raise no alert after the upgrade', () =>
-  withStore(async (c) => {
+  simulate(withStore(), async (c) => {
     const ids = await plantDaily(c, [{}, {}, {}])
     await restartAll(c, { backupIntervalMs: DAY_MS })
-    await c.pause(10_000)
+    await c.sleep(10_000)
     assert.deepEqual(await backupIds(c), ids.slice(1))
     assert.doesNotMatch(logText(c), /scheduled backup/)
   }))
 
 test('a year of daily backups of 1,000 topics is listed, found, collected and pruned at 40 ms per request', () => {
   const settings = { deleteDelayMs: 20_000 }
-  return withStore(async (c) => {
-    const admin = c.admin.admin()
+  return simulate(withStore(settings), async (c) => {
+    const admin = c.admin
     const topics = Array.from({ length: 1000 }, (_, i) => {
       const topicId = i.toString(16).padStart(32, '0') as TopicId
       return { name: `topic-${i}`, topicId, page: Math.floor(i / 100), bytes: 1 }
@@ -113,7 +113,7 @@ test('a year of daily backups of 1,000 topics is listed, found, collected and pr
     c.store.faults.latencyMs = [40, 40]
     const store = c.store.connect()
     const within = async (limitMs: number, work: () => Promise<unknown>): Promise<void> => {
-      const tookMs = await c.timed(work)
+      const tookMs = await timed(c, work)
       assert.ok(tookMs < limitMs, `${String(work)} took ${tookMs} ms`)
     }
     await within(2000, async () => assert.deepEqual(await backupIds(c), ids))
@@ -123,14 +123,14 @@ test('a year of daily backups of 1,000 topics is listed, found, collected and pr
 
     const unused = dirs.map((dir) => dir.replace('0-1-', '0-2-'))
     await Promise.all([...dirs, ...unused].map((dir) => store.put(`${dir}index`, utf8('x'))))
-    await c.until('collected', () => segmentKeys(c).length === dirs.length)
-    await c.pause(5000)
+    await c.until('collected', () => segmentKeys(c).length === dirs.length, 60_000)
+    await c.sleep(5000)
     const before = c.store.counts.get
-    await c.pause(30_000)
+    await c.sleep(30_000)
     assert.ok(c.store.counts.get - before < 30, `${c.store.counts.get - before} reads while idle`)
 
     await restartAll(c, { ...settings, backupIntervalMs: DAY_MS })
     await within(15_000, () => c.until('pruned', () => c.store.keys('backups/').length === 22))
     assert.equal(segmentKeys(c).length, dirs.length)
-  }, settings)
+  })
 })

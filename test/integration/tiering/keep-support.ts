@@ -10,25 +10,21 @@ import {
   newBackupId,
   pinsPage,
 } from '../../../src/broker/backup/manifest.ts'
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import type { BrokerPorts, ObjectStoreSettings } from '../../../src/broker/common/options.ts'
 import type { NodeId, TopicId } from '../../../src/model/ids.ts'
-import type { ServerSettings } from '../../../src/server/types.ts'
-import type { StoreCluster } from './support.ts'
+import type { Cluster, Settings } from '../../../src/sim/cluster.ts'
+import { withStore, writeRounds } from './support.ts'
 
 export const ABANDONED_MS = 20_000
-export const LEVEL_2: Partial<ServerSettings> = {
-  capabilities: { ...CAPABILITIES, featureLevel: 2 },
-}
 const NO_BROKER = 'f'.repeat(32) as NodeId
 
-export function portsOf(c: StoreCluster): BrokerPorts {
-  return c.ports() as unknown as BrokerPorts
+export function portsOf(c: Cluster): BrokerPorts {
+  return c.clientPorts() as unknown as BrokerPorts
 }
 
 /** Writes and renews the pin of a job. By default its broker does not answer. */
 export async function pinOf(
-  c: StoreCluster,
+  c: Cluster,
   kind: Pin['kind'],
   backupId: string,
   { broker = NO_BROKER, token = 'token', topicIds = [] as TopicId[] } = {},
@@ -43,7 +39,7 @@ export async function pinOf(
 
 /** Stores a scheduled backup that has only a manifest and pins. Returns its id. */
 export async function plantBackup(
-  c: StoreCluster,
+  c: Cluster,
   fields: Partial<Manifest> & Pick<Manifest, 'startedAtMs' | 'clusterId'>,
   pages: readonly string[][] = [[]],
 ): Promise<string> {
@@ -71,30 +67,30 @@ export async function plantBackup(
 }
 
 export async function restartAll(
-  c: StoreCluster,
+  c: Cluster,
   changes: Partial<ObjectStoreSettings> = {},
-  others: Partial<ServerSettings> = {},
+  others: Settings = {},
 ): Promise<void> {
-  await Promise.all([0, 1, 2].map((index) => c.startWithStore(index, changes, others)))
+  await c.startAll(3, withStore(changes, others))
 }
 
-export async function backupIds(c: StoreCluster): Promise<string[]> {
-  return (await c.admin.admin().listBackups()).map(({ id }) => id)
+export async function backupIds(c: Cluster): Promise<string[]> {
+  return (await c.admin.listBackups()).map(({ id }) => id)
 }
 
-export function segmentKeys(c: StoreCluster): string[] {
+export function segmentKeys(c: Cluster): string[] {
   return c.store.keys('segments/')
 }
 
-export function logText(c: StoreCluster): string {
+export function logText(c: Cluster): string {
   return JSON.stringify(c.logs)
 }
 
 /** Creates the topic `t`, backs it up and deletes it. */
-export async function onlyInBackup(c: StoreCluster): Promise<{ id: string; written: string[] }> {
-  const admin = c.admin.admin()
+export async function onlyInBackup(c: Cluster): Promise<{ id: string; written: string[] }> {
+  const admin = c.admin
   await admin.createTopic('t', { policy: { partitions: 2, segmentMs: 1000 } })
-  const written = await c.write('t', 2)
+  const written = await writeRounds(c, 't', 2)
   const { backupId: id } = await admin.backup()
   await admin.deleteTopic('t')
   return { id, written }

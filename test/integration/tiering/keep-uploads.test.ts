@@ -2,88 +2,88 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { SimDisk } from '../../../src/sim/ports/disk.ts'
-import { driven } from '../../support/virtual-time.ts'
-import { LEVEL_2, pinOf, restartAll, segmentKeys } from './keep-support.ts'
-import { StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { atLevel } from '../../support/setups.ts'
+import { simulate } from '../../support/simulate.ts'
+import { pinOf, restartAll, segmentKeys } from './keep-support.ts'
+import { segmentFilesOf, TIERED, valuesOf, withStore, writeRounds } from './support.ts'
 
-async function backedUp(c: StoreCluster, policy: object = {}) {
-  const admin = c.admin.admin()
+async function backedUp(c: Cluster, policy: object = {}) {
+  const admin = c.admin
   await admin.createTopic('t', { policy: { partitions: 2, ...policy } })
-  const written = await c.write('t', 1)
+  const written = await writeRounds(c, 't', 1)
   const { backupId } = await admin.backup()
   return { written, backupId, keys: segmentKeys(c) }
 }
 
-async function uploaded(c: StoreCluster): Promise<number> {
-  return (await c.admin.admin().describeRemoteStorage('t')).uploadedSegments
+async function uploaded(c: Cluster): Promise<number> {
+  return (await c.admin.describeRemoteStorage('t')).uploadedSegments
 }
 
-function freed(c: StoreCluster): Promise<void> {
+function freed(c: Cluster): Promise<unknown> {
   return c.until('the objects are gone', () => segmentKeys(c).length === 0)
 }
 
 test('deleting the last backup frees its uploads once no backup runs, and the next one uploads again', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
-    for (const index of [3, 4]) await c.startWithStore(index)
-    await c.pause(5000)
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
+    for (const index of [3, 4]) await c.start(index)
+    await c.sleep(5000)
     const { written, backupId, keys } = await backedUp(c)
-    await c.pause(30_000)
+    await c.sleep(30_000)
     const pin = await pinOf(c, 'backup', 'next')
     await admin.deleteBackup(backupId)
-    await c.pause(30_000)
+    await c.sleep(30_000)
     assert.deepEqual([segmentKeys(c), await uploaded(c)], [keys, 1])
     await pin.remove()
     await freed(c)
-    assert.deepEqual(await valuesOf(c.admin, 't'), written)
+    assert.deepEqual(await valuesOf(c.client, 't'), written)
     await admin.backup()
     await admin.restore({ topic: 't', newName: 'copy' })
-    assert.deepEqual(await valuesOf(c.admin, 'copy'), written)
+    assert.deepEqual(await valuesOf(c.client, 'copy'), written)
   }))
 
 test('an upload stays while a replica is down', () =>
-  withStore(async (c) => {
+  simulate(withStore(), async (c) => {
     const { backupId } = await backedUp(c)
-    await c.broker(2).stop()
-    await c.admin.admin().deleteBackup(backupId)
-    await c.pause(30_000)
+    await c.stop(2)
+    await c.admin.deleteBackup(backupId)
+    await c.sleep(30_000)
     assert.equal(await uploaded(c), 1)
-    await c.startWithStore(2)
+    await c.start(2)
     await freed(c)
   }))
 
 test('an upload stays if the only replica is damaged, although no read has noticed', () =>
-  withStore(async (c) => {
+  simulate(withStore(), async (c) => {
     const { backupId, keys } = await backedUp(c, { replicationFactor: 1 })
-    await c.pause(40_000)
-    const path = c.segmentFiles('t').sort()[0] ?? ''
-    const disk = c.disks.find((each) => each.paths().includes(path)) as SimDisk
+    await c.sleep(40_000)
+    const path = segmentFilesOf(c, 't').sort()[0] ?? ''
+    const disk = c.machines.find((each) => each.disk.paths().includes(path))?.disk ?? assert.fail()
     const bytes = disk.bytesOf(path).slice()
     const at = Buffer.from(bytes).indexOf('r0-1')
     assert.ok(at > 0)
     disk.replace(path, bytes.fill(0, at, at + 4))
-    await c.admin.admin().deleteBackup(backupId)
-    await c.pause(40_000)
+    await c.admin.deleteBackup(backupId)
+    await c.sleep(40_000)
     assert.deepEqual([segmentKeys(c), await uploaded(c)], [keys, 1])
   }))
 
 test('the uploads of a tiered topic stay', () =>
-  withStore(async (c) => {
+  simulate(withStore(), async (c) => {
     const { backupId, keys } = await backedUp(c, { ...TIERED, localRetentionMs: -1 })
-    await c.admin.admin().deleteBackup(backupId)
-    await c.pause(30_000)
+    await c.admin.deleteBackup(backupId)
+    await c.sleep(30_000)
     assert.deepEqual(segmentKeys(c), keys)
   }))
 
 test('uploads are freed only from feature level 3', () => {
-  const c = new StoreCluster()
-  return driven(c.world.clock, async () => {
-    await Promise.all([0, 1, 2].map((i) => c.startWithStore(i, {}, i === 0 ? LEVEL_2 : {})))
-    await c.pause(5000)
+  return simulate(withStore(), { brokers: 0 }, async (c) => {
+    await Promise.all([0, 1, 2].map((i) => c.start(i, withStore({}, i === 0 ? atLevel(2) : {}))))
+    await c.sleep(5000)
     const { backupId, keys } = await backedUp(c)
-    await c.admin.admin().deleteBackup(backupId)
-    await c.pause(30_000)
+    await c.admin.deleteBackup(backupId)
+    await c.sleep(30_000)
     assert.deepEqual(segmentKeys(c), keys)
     await restartAll(c)
     await freed(c)

@@ -5,48 +5,56 @@ import { test } from 'node:test'
 import { prng } from '../../../src/base/prng.ts'
 import { ABANDONED, encodeObject, MANIFEST } from '../../../src/broker/backup/manifest.ts'
 import { repairDataDir } from '../../../src/server/offline-repair.ts'
-import type { SimDisk } from '../../../src/sim/ports/disk.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import type { DiskImage } from '../../../src/sim/ports/disk.ts'
 import { brokerSettings, SIZES } from '../../../src/sim/settings.ts'
 import { FETCH } from '../../../src/wire/kafka/messages/fetch.ts'
-import { login, outcomeOf, REQUIRED } from '../../support/access.ts'
-import { withListeners } from './read-support.ts'
-import { StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
+import { addUser, clientOf, login, outcomeOf } from '../../support/access.ts'
+import { connectKafka } from '../../support/kafka/raw-client.ts'
+import { simulate, timed } from '../../support/simulate.ts'
+import { logText } from './keep-support.ts'
+import { createTiered, NO_STORE, withListeners } from './read-support.ts'
+import {
+  segmentFilesOf,
+  TIERED,
+  untilOffloaded,
+  valuesOf,
+  withStore,
+  writeRounds,
+} from './support.ts'
 
 const BROKERS = [0, 1, 2]
 const DAY_MS = 86_400_000
 
-function hasLogged(c: StoreCluster, text: string): boolean {
-  return JSON.stringify(c.logs).includes(text)
-}
-
 test("a cluster started from old data directories deletes none of the original's objects", async () => {
-  const copy = new StoreCluster()
-  await withStore(async (c) => {
-    const admin = c.admin.admin()
+  const images: DiskImage[] = []
+  const objects = new Map<string, Uint8Array>()
+  await simulate(withStore(), async (c) => {
+    const admin = c.admin
     await admin.createTopic('old', { policy: TIERED })
-    await c.write('old', 1)
-    await c.offloaded('old', 1)
-    for (const index of BROKERS) await c.broker(index).stop()
-    for (const disk of c.disks) {
-      copy.disks.push(copy.world.disk({ latencyMs: 1 }))
-      copy.disks.at(-1)?.restore(disk.snapshot())
-    }
-    await Promise.all(BROKERS.map((index) => c.startWithStore(index)))
+    await writeRounds(c, 'old', 1)
+    await untilOffloaded(c, 'old', 1)
+    for (const index of BROKERS) await c.stop(index)
+    images.push(...c.machines.map(({ disk }) => disk.snapshot()))
+    await c.startAll(BROKERS.length, withStore())
     await admin.createTopic('new', { policy: TIERED })
-    await c.write('new', 2)
-    await c.offloaded('new', 2)
-    assert.ok(!hasLogged(c, 'another copy of this cluster'))
-    for (const key of c.store.keys())
-      void copy.store.connect().put(key, c.store.peek(key) as Uint8Array)
+    await writeRounds(c, 'new', 2)
+    await untilOffloaded(c, 'new', 2)
+    assert.ok(!logText(c).includes('another copy of this cluster'))
+    for (const key of c.store.keys()) objects.set(key, c.store.peek(key) as Uint8Array)
   })
-  const run = async (c: StoreCluster): Promise<void> => {
-    await c.pause(30_000)
+  const run = async (c: Cluster): Promise<void> => {
+    await c.sleep(30_000)
     assert.equal(c.store.keys('segments/').length, 6)
-    assert.ok(hasLogged(c, 'another copy of this cluster'))
+    assert.ok(logText(c).includes('another copy of this cluster'))
     for (const key of c.store.keys('collections/')) c.store.delete(key)
     await c.until('it has taken over the store', () => c.store.keys('segments/').length === 2)
   }
-  await withStore(run, {}, copy)
+  const prepare = (copy: Cluster): void => {
+    for (const image of images) copy.add().disk.restore(image)
+    for (const [key, bytes] of objects) void copy.store.connect().put(key, bytes)
+  }
+  await simulate(withStore(), { prepare }, run)
 })
 
 for (const [what, key] of [
@@ -54,62 +62,59 @@ for (const [what, key] of [
   ['has taken the same number', (last: string) => last.replace(/-.*/, '-00')],
 ] as const) {
   test(`the original stops deleting when a copy of it ${what}`, () =>
-    withStore(async (c) => {
-      await c.admin.admin().createTopic('t', { policy: TIERED })
-      await c.write('t', 1)
-      await c.offloaded('t', 1)
+    simulate(withStore(), async (c) => {
+      await c.admin.createTopic('t', { policy: TIERED })
+      await writeRounds(c, 't', 1)
+      await untilOffloaded(c, 't', 1)
       await c.until('between passes', () => c.store.keys('collections/').length === 1)
       await c.store.connect().put(key(c.store.keys('collections/')[0] ?? ''), new Uint8Array(0))
-      await c.admin.admin().deleteTopic('t')
-      await c.pause(10_000)
+      await c.admin.deleteTopic('t')
+      await c.sleep(10_000)
       assert.equal(c.store.keys('segments/').length, 2)
       assert.ok(c.store.keys().includes('collections/conflict'))
     }))
 }
 
 test('nothing is offloaded into an empty store that has taken the place of the real one', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     await admin.createTopic('t', { policy: TIERED })
-    const old = await c.write('t', 1, 'a')
-    await c.offloaded('t', 1)
+    const old = await writeRounds(c, 't', 1, 'a')
+    await untilOffloaded(c, 't', 1)
     const real = c.store.keys().map((key) => [key, c.store.peek(key) as Uint8Array] as const)
     for (const key of c.store.keys()) c.store.delete(key)
-    await assert.rejects(valuesOf(c.admin, 't'), { retriable: true })
-    const fresh = await c.write('t', 3, 'b')
-    await c.pause(3000)
+    await assert.rejects(valuesOf(c.client, 't'), { retriable: true })
+    const fresh = await writeRounds(c, 't', 3, 'b')
+    await c.sleep(3000)
     assert.equal((await admin.describeRemoteStorage('t')).pendingSegments, 3)
     assert.equal(await outcomeOf(admin.listBackups()), 'OBJECT_STORE_MISCONFIGURED')
     assert.match(JSON.stringify(await admin.listAlerts()), /ObjectStoreFailing/)
     for (const key of c.store.keys()) c.store.delete(key)
     for (const [key, bytes] of real) await c.store.connect().put(key, bytes)
-    await c.offloaded('t', 4)
-    assert.deepEqual(await valuesOf(c.admin, 't'), [...old, ...fresh])
+    await untilOffloaded(c, 't', 4)
+    assert.deepEqual(await valuesOf(c.client, 't'), [...old, ...fresh])
     await c.until('the alert clears', async () => (await admin.listAlerts()).length === 0)
   }))
 
 test('a broker that is asked for an upload but has no store raises an alert', () =>
-  withStore(async (c) => {
-    await c.start(2, REQUIRED)
-    await c.start(1, REQUIRED)
-    await c.pause(5000)
-    await c.admin.admin().createTopic('t', { policy: TIERED })
-    await c.write('t', 3)
-    await c.offloaded('t', 0)
-    assert.match(
-      JSON.stringify(await c.admin.admin().listAlerts()),
-      /broker [23] has no object store/,
-    )
+  simulate(withStore(), async (c) => {
+    await c.start(2, { settings: NO_STORE })
+    await c.start(1, { settings: NO_STORE })
+    await c.sleep(5000)
+    await c.admin.createTopic('t', { policy: TIERED })
+    await writeRounds(c, 't', 3)
+    await untilOffloaded(c, 't', 0)
+    assert.match(JSON.stringify(await c.admin.listAlerts()), /broker [23] has no object store/)
   }))
 
 test('a restore brings back all but a damaged topic, names it, and adds it once it is mended', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     const { topicId } = await admin.createTopic('bad', { policy: { partitions: 2 } })
     await admin.createTopic('good', { policy: { partitions: 2 } })
-    const [written] = await Promise.all([c.write('bad', 1), c.write('good', 1)])
+    const [written] = await Promise.all([writeRounds(c, 'bad', 1), writeRounds(c, 'good', 1)])
     await admin.resetOffsets('g', 'latest', { topic: 'good' })
-    await c.user('reader')
+    await addUser(c, 'reader')
     await admin.backup()
     for (const topic of ['bad', 'good']) await admin.deleteTopic(topic)
     await c.access.deleteUser('reader')
@@ -125,41 +130,38 @@ test('a restore brings back all but a damaged topic, names it, and adds it once 
       (await admin.describeGroup('g')).partitions.map((p) => p.committed),
       [1, 1],
     )
-    assert.equal((await c.client(login('reader')).access().whoami()).user, 'reader')
+    assert.equal((await clientOf(c, login('reader')).access().whoami()).user, 'reader')
     await c.store.connect().put(key, bytes)
     await admin.restore()
-    assert.deepEqual(await valuesOf(c.admin, 'bad'), written)
+    assert.deepEqual(await valuesOf(c.client, 'bad'), written)
   }))
 
 test('a restore from a store that does not answer fails within seconds', () =>
-  withStore(async (c) => {
+  simulate(withStore(), async (c) => {
     c.storeAt('typo').faults.outage = 'refuse'
     const restore = () =>
-      assert.rejects(c.admin.admin().restore({ from: 'typo' }), {
+      assert.rejects(c.admin.restore({ from: 'typo' }), {
         code: 'OBJECT_STORE_UNAVAILABLE',
       })
-    assert.ok((await c.timed(restore)) < 10_000)
+    assert.ok((await timed(c, restore)) < 10_000)
   }))
 
 test('no scheduled backup is deleted while a copy of the cluster shares the store', () =>
-  withStore(
-    async (c) => {
-      await c.store.connect().put('collections/conflict', new Uint8Array(0))
-      const count = async () => (await c.admin.admin().listBackups()).length
-      await c.until('more are kept', async () => (await count()) >= 4)
-      c.store.delete('collections/conflict')
-      await c.until('they are deleted', async () => (await count()) === 2)
-    },
-    { backupIntervalMs: 3000 },
-  ))
+  simulate(withStore({ backupIntervalMs: 3000 }), async (c) => {
+    await c.store.connect().put('collections/conflict', new Uint8Array(0))
+    const count = async () => (await c.admin.listBackups()).length
+    await c.until('more are kept', async () => (await count()) >= 4)
+    c.store.delete('collections/conflict')
+    await c.until('they are deleted', async () => (await count()) === 2)
+  }))
 
 test('readers that retry at once send few requests to a store that refuses them', () =>
-  withListeners(1, async (c) => {
-    await c.create({ partitions: 8 })
-    await c.append([0, 1, 2, 3, 4, 5, 6, 7])
-    await c.offload()
+  simulate(withListeners(1), async (c) => {
+    const topic = await createTiered(c, { partitions: 8 })
+    await topic.append([0, 1, 2, 3, 4, 5, 6, 7])
+    await topic.offload()
     c.store.faults.outage = 'refuse'
-    const kafka = await c.kafka()
+    const kafka = await connectKafka(c)
     const partitions = Array.from({ length: 8 }, (_, partition) => ({
       partition,
       partitionMaxBytes: 10_000,
@@ -167,56 +169,56 @@ test('readers that retry at once send few requests to a store that refuses them'
     const before = c.store.counts.get
     for (let i = 0; i < 100; i++) {
       await kafka.call(FETCH, { topics: [{ topic: 't', partitions }] }, 12)
-      await c.pause(30)
+      await c.sleep(30)
     }
     assert.ok(c.store.counts.get - before < 50, `${c.store.counts.get - before} requests`)
   }))
 
 test('a scheduled backup that keeps failing is tried ever more rarely', () =>
-  withStore(async (c) => {
-    await c.admin.admin().createTopic('t', { policy: TIERED })
+  simulate(withStore(), async (c) => {
+    await c.admin.createTopic('t', { policy: TIERED })
     const collector = c.store.connect()
     c.store.observe(({ kind, key }) => {
       if (kind === 'put' && key.endsWith('.pins'))
         void collector.put(key.replace(/[^/]+$/, MANIFEST.name), encodeObject(MANIFEST, ABANDONED))
     })
-    for (const index of BROKERS) await c.startWithStore(index, { backupIntervalMs: DAY_MS })
-    await c.pause(40_000)
+    for (const index of BROKERS) await c.start(index, withStore({ backupIntervalMs: DAY_MS }))
+    await c.sleep(40_000)
     const attempts = JSON.stringify(c.logs).split('a backup has failed').length - 1
     assert.ok(attempts >= 3 && attempts <= 12, `${attempts} attempts`)
   }))
 
 test('a segment with an accepted loss is backed up, and the restored copy reports the loss', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     const policy = { partitions: 1, replicationFactor: 1, segmentBytes: 1024 * 1024 }
     await admin.createTopic('t', { policy })
-    const producer = c.admin.producer()
+    const producer = c.client.producer()
     const random = prng(1)
     for (let i = 0; i < 14; i++) {
       await producer.send({
         topic: 't',
         value: Uint8Array.from({ length: 200_000 }, () => random.below(256)),
       })
-      await c.pause(300)
+      await c.sleep(300)
     }
-    await c.pause(40_000)
-    const path = c.segmentFiles('t').sort()[0] ?? ''
-    const index = c.disks.findIndex((each) => each.paths().includes(path))
-    await c.broker(index).stop()
-    const files = c.disks[index] as SimDisk
+    await c.sleep(40_000)
+    const path = segmentFilesOf(c, 't').sort()[0] ?? ''
+    const index = c.machines.findIndex(({ disk }) => disk.paths().includes(path))
+    await c.stop(index)
+    const files = c.machine(index).disk
     const bytes = files.bytesOf(path).slice()
     bytes.fill(0, 300_000, 300_100)
     files.replace(path, bytes)
     const { ports, disk } = c.world.process('repair', files)
     const settings = brokerSettings('repair', SIZES)
     await repairDataDir({ ports: { ...ports, disk }, settings, accept: async () => true })
-    await c.startWithStore(index)
+    await c.start(index, withStore())
     await admin.backup()
     await admin.restore({ topic: 't', newName: 'copy' })
     const offsets: number[] = []
     const read = async (offset: number): Promise<void> => {
-      for await (const record of c.admin.consumer({
+      for await (const record of c.client.consumer({
         topic: 'copy',
         from: { offset },
         stopAtEnd: true,
@@ -229,10 +231,10 @@ test('a segment with an accepted loss is backed up, and the restored copy report
   }))
 
 test('credentials in the URL of a restore stay out of the audit log', () =>
-  withStore(async (c) => {
+  simulate(withStore(), async (c) => {
     for (const from of ['s3://id:hidden/x@bucket/prefix', 's3://bucket/prefix?secret=hidden'])
-      await outcomeOf(c.admin.admin().restore({ from }))
-    await c.pause(2000)
+      await outcomeOf(c.admin.restore({ from }))
+    await c.sleep(2000)
     const audited = JSON.stringify(
       c.logs.filter((line) => JSON.stringify(line).includes('"request"')),
     )

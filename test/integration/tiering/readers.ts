@@ -13,16 +13,21 @@ import {
 import { batchCodec, isTransactional, producerId } from '../../../src/model/batch/header.ts'
 import type { ApiRecordPage } from '../../../src/model/http-api.ts'
 import { isMarker } from '../../../src/model/transaction/marker.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../src/sim/settings.ts'
 import { FETCH } from '../../../src/wire/kafka/messages/fetch.ts'
 import { LIST_OFFSETS } from '../../../src/wire/kafka/messages/list-offsets.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import type { Decoded, Item } from '../../../src/wire/kafka/schema.ts'
+import { clientOf } from '../../support/access.ts'
 import { first } from '../../support/kafka/partition.ts'
+import type { RawClient } from '../../support/kafka/raw-client.ts'
+import { connectKafka } from '../../support/kafka/raw-client.ts'
 import { errorName } from '../../support/kafka/raw-transaction.ts'
+import { KAFKA_PORT } from '../../support/setups.ts'
 import { HttpClient } from '../listeners/http/client.ts'
-import type { RawClient } from '../listeners/kafka/client.ts'
-import { byPartition, type ReadCluster, type Stored } from './read-support.ts'
+import type { TieredTopic } from './read-support.ts'
+import { byPartition, type Stored } from './read-support.ts'
 
 type Fetched = Item<Item<Decoded<typeof FETCH.response>['responses']>['partitions']>
 type Listed = Item<Item<Decoded<typeof LIST_OFFSETS.response>['topics']>['partitions']>
@@ -56,8 +61,8 @@ export async function viaHttp(http: HttpClient, start: string): Promise<Stored[]
   }
 }
 
-export function walrusOf(c: ReadCluster, broker: number): Promise<WalrusClient> {
-  return WalrusClient.connect(c.ports().streams, { host: brokerHost(broker), port: 9091 })
+export function walrusOf(c: Cluster, broker: number): Promise<WalrusClient> {
+  return WalrusClient.connect(c.clientPorts().streams, { host: brokerHost(broker), port: 9091 })
 }
 
 export async function viaWalrus(client: WalrusClient): Promise<string[]> {
@@ -72,23 +77,25 @@ export async function viaWalrus(client: WalrusClient): Promise<string[]> {
 
 /** A Kafka consumer's requests to one broker. It skips aborted batches as the Java client does. */
 export class KafkaReader {
-  private readonly cluster: ReadCluster
+  private readonly cluster: Cluster
   private readonly client: RawClient
   private readonly isolationLevel: number
 
-  constructor(cluster: ReadCluster, client: RawClient, isolationLevel: 0 | 1 = 1) {
+  constructor(cluster: Cluster, client: RawClient, isolationLevel: 0 | 1 = 1) {
     this.cluster = cluster
     this.client = client
     this.isolationLevel = isolationLevel
   }
 
   /** One for each partition, at its leader. */
-  static async ofLeaders(c: ReadCluster, isolationLevel?: 0 | 1): Promise<KafkaReader[]> {
-    const { brokers, topics } = await (await c.kafka()).call(METADATA, { topics: [{ name: 't' }] })
+  static async ofLeaders(c: Cluster, isolationLevel?: 0 | 1): Promise<KafkaReader[]> {
+    const { brokers, topics } = await (await connectKafka(c)).call(METADATA, {
+      topics: [{ name: 't' }],
+    })
     return await Promise.all(
       first(topics).partitions.map(async ({ leaderId }) => {
         const { host } = first(brokers.filter(({ nodeId }) => nodeId === leaderId))
-        return new KafkaReader(c, await c.kafka(host), isolationLevel)
+        return new KafkaReader(c, await connectKafka(c, { host, port: KAFKA_PORT }), isolationLevel)
       }),
     )
   }
@@ -143,12 +150,14 @@ export class KafkaReader {
   private async decompressed(batch: Uint8Array): Promise<Uint8Array | undefined> {
     const codec = batchCodec(batch) ?? 'none'
     if (codec === 'none') return undefined
-    return await this.cluster.ports().compute.decompress(codec, recordsSection(batch), 2 ** 20)
+    return await this.cluster
+      .clientPorts()
+      .compute.decompress(codec, recordsSection(batch), 2 ** 20)
   }
 }
 
 export async function viaKafka(
-  c: ReadCluster,
+  c: Cluster,
   timestamp: number,
   isolationLevel?: 0 | 1,
 ): Promise<Stored[]> {
@@ -157,14 +166,15 @@ export async function viaKafka(
 }
 
 /** Reads from the start and from three times, through the last broker where the protocol allows. */
-export async function assertReadable(c: ReadCluster): Promise<void> {
+export async function assertReadable(topic: TieredTopic): Promise<void> {
+  const c = topic.cluster
   const broker = c.brokers.length - 1
-  const client = c.client(undefined, broker)
+  const client = clientOf(c, undefined, broker)
   const http = new HttpClient(c, {}, broker)
-  const times = c.written.map(({ timestamp }) => timestamp).sort((a, b) => a - b)
+  const times = topic.written.map(({ timestamp }) => timestamp).sort((a, b) => a - b)
   const starts = [0.3, 0.6, 0.99].map((share) => times[Math.floor(share * times.length)])
   for (const timestampMs of [undefined, ...starts]) {
-    const expected = c.expected(timestampMs)
+    const expected = topic.expected(timestampMs)
     const from = timestampMs === undefined ? 'earliest' : { timestampMs }
     const options = { topic: 't', from, stopAtEnd: true } as const
     const group = `group-${c.world.clock.wall()}`

@@ -4,11 +4,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { BackupJobStatus } from '../../../src/model/cluster/backup.ts'
 import type { RunningBroker } from '../../../src/server/types.ts'
-import { login, outcomeOf, topicGrant } from '../../support/access.ts'
-import { driven } from '../../support/virtual-time.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
+import { addUser, clientOf, login, outcomeOf, topicGrant } from '../../support/access.ts'
+import { simulate, timed } from '../../support/simulate.ts'
 import { BROKERS, SETTINGS, SETTLE_MS } from '../server/partial-views.ts'
 import { acrossClusters, text } from './backup-support.ts'
-import { recordsOf, StoreCluster, TIERED, valuesOf, withStore } from './support.ts'
+import { recordsOf, TIERED, untilOffloaded, valuesOf, withStore, writeRounds } from './support.ts'
 
 const RECORD_BYTES = 20_000
 /** A record takes two seconds. */
@@ -16,11 +17,11 @@ const SLOW = { restoreBytesPerSecond: RECORD_BYTES / 2 }
 const SEGMENTS = 12
 
 /** Backs up and deletes a topic that has one record in each segment. */
-async function lostTopic(c: StoreCluster, before: () => Promise<unknown> = async () => {}) {
-  const admin = c.admin.admin()
+async function lostTopic(c: Cluster, before: () => Promise<unknown> = async () => {}) {
+  const admin = c.admin
   await admin.createTopic('t', { policy: { partitions: 1, segmentEntries: 1 } })
   await before()
-  const producer = c.admin.producer({ codec: 'none' })
+  const producer = c.client.producer({ codec: 'none' })
   const values = Array.from({ length: SEGMENTS }, (_, i) => `${i + 10}`)
   for (const value of values)
     await producer.send({ topic: 't', key: ''.padEnd(RECORD_BYTES), value })
@@ -30,22 +31,20 @@ async function lostTopic(c: StoreCluster, before: () => Promise<unknown> = async
 }
 
 /** Starts a restore, and resolves once it has copied two thirds. */
-async function twoThirdsRestored(c: StoreCluster, signal?: AbortSignal) {
+async function twoThirdsRestored(c: Cluster, signal?: AbortSignal) {
   let status: BackupJobStatus | undefined
-  const outcome = outcomeOf(
-    c.admin.admin().restore({ signal, onProgress: (each) => void (status = each) }),
-  )
+  const outcome = outcomeOf(c.admin.restore({ signal, onProgress: (each) => void (status = each) }))
   await c.until('it has copied some', () => c.store.keys('restores/').length >= (SEGMENTS * 2) / 3)
   return { outcome, broker: c.brokers.findIndex(({ nodeId }) => nodeId === status?.broker) }
 }
 
 test('clients that return during a restore cannot create its topic, and their group skips nothing', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(SLOW), async (c) => {
+    const admin = c.admin
     const { values } = await lostTopic(c, () => admin.resetOffsets('g', 'earliest', { topic: 't' }))
     await admin.createTopic('two', { policy: { partitions: 1 } })
     const read: string[] = []
-    const member = c.admin.consumer({ group: 'g', pattern: /^t/, from: 'latest' })
+    const member = c.client.consumer({ group: 'g', pattern: /^t/, from: 'latest' })
     const running = member.run({ eachRecord: async ({ value }) => void read.push(text(value)) })
     await c.until('it has joined', () => member.assignment().length > 0)
     const { outcome } = await twoThirdsRestored(c)
@@ -57,29 +56,29 @@ test('clients that return during a restore cannot create its topic, and their gr
     assert.deepEqual(read, values)
     await member.close()
     await running
-  }, SLOW))
+  }))
 
 test('a restore goes on where it was after its broker has restarted, and the name stays reserved', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(SLOW), async (c) => {
+    const admin = c.admin
     const { values } = await lostTopic(c)
     const { outcome, broker } = await twoThirdsRestored(c)
-    await c.startWithStore(broker, SLOW)
+    await c.start(broker, withStore(SLOW))
     assert.notEqual(await outcome, 'ok')
-    await c.pause(30_000)
+    await c.sleep(30_000)
     await assert.rejects(admin.createTopic('t', { timeoutMs: 1000 }), /is being restored/)
     const { bytesDone } = await admin.restore()
     assert.ok(bytesDone < (RECORD_BYTES * SEGMENTS) / 2, `it copied ${bytesDone} bytes again`)
-    assert.deepEqual(await valuesOf(c.admin, 't'), values)
+    assert.deepEqual(await valuesOf(c.client, 't'), values)
     await c.until(
       'nothing is left',
       () => [...c.store.keys('pins/'), ...c.store.keys('restores/')].length === 0,
     )
-  }, SLOW))
+  }))
 
 test('a cancelled restore frees the name and can be resumed, and no id is used twice', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(SLOW), async (c) => {
+    const admin = c.admin
     const { values } = await lostTopic(c)
     const stop = new AbortController()
     const { outcome } = await twoThirdsRestored(c, stop.signal)
@@ -91,36 +90,36 @@ test('a cancelled restore frees the name and can be resumed, and no id is used t
     await admin.deleteTopic('t')
     await admin.restore()
     assert.notEqual((await admin.describeTopic('t')).topicId, topicId)
-    assert.deepEqual(await valuesOf(c.admin, 't'), values)
-  }, SLOW))
+    assert.deepEqual(await valuesOf(c.client, 't'), values)
+  }))
 
 test('deleting a topic that is being restored gives the restore up', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(SLOW), async (c) => {
+    const admin = c.admin
     await lostTopic(c)
     const { outcome } = await twoThirdsRestored(c)
     await admin.deleteTopic('t')
     await admin.createTopic('t')
     assert.equal(await outcome, 'TOPIC_EXISTS')
-    assert.deepEqual(await recordsOf(c.admin, 't'), [])
-  }, SLOW))
+    assert.deepEqual(await recordsOf(c.client, 't'), [])
+  }))
 
 test('of two restores at once, one copies and the other waits for it', () =>
-  withStore(async (c) => {
+  simulate(withStore(SLOW), async (c) => {
     const { values } = await lostTopic(c)
     const results = await Promise.all(
-      [0, 1].map((at) => c.client(login('admin'), at).admin().restore()),
+      [0, 1].map((at) => clientOf(c, login('admin'), at).admin().restore()),
     )
     assert.equal(results.filter(({ bytesDone }) => bytesDone > 0).length, 1)
-    assert.deepEqual(await valuesOf(c.admin, 't'), values)
-  }, SLOW))
+    assert.deepEqual(await valuesOf(c.client, 't'), values)
+  }))
 
 test('a slow restore of a deleted topic finishes although the schedule would prune its backup', () => {
   const scheduled = { ...SLOW, backupIntervalMs: 3000, backupsKept: 1 }
-  return withStore(async (c) => {
-    const admin = c.admin.admin()
+  return simulate(withStore(scheduled), async (c) => {
+    const admin = c.admin
     await admin.createTopic('t', { policy: { partitions: 1, segmentEntries: 1 } })
-    const producer = c.admin.producer({ codec: 'none' })
+    const producer = c.client.producer({ codec: 'none' })
     for (let i = 0; i < SEGMENTS; i++)
       await producer.send({ topic: 't', value: ''.padEnd(RECORD_BYTES) })
     let backupId = ''
@@ -131,19 +130,19 @@ test('a slow restore of a deleted topic finishes although the schedule would pru
     })
     await admin.deleteTopic('t')
     const restore = admin.restore({ backupId })
-    await c.pause(10_000)
+    await c.sleep(10_000)
     assert.notEqual(await outcomeOf(admin.deleteBackup(backupId)), 'ok')
     await restore
-    assert.equal((await recordsOf(c.admin, 't')).length, SEGMENTS)
+    assert.equal((await recordsOf(c.client, 't')).length, SEGMENTS)
     await c.until('it is pruned', async () =>
       (await admin.listBackups()).every(({ id }) => id !== backupId),
     )
-  }, scheduled)
+  })
 })
 
 test('a restore takes several names and patterns', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     const names = ['orders-eu', 'orders-us', 'orders', 'eu', 'old.orders-eu']
     for (const name of names) await admin.createTopic(name, { policy: { partitions: 1 } })
     await admin.backup()
@@ -161,29 +160,29 @@ test('a restore takes several names and patterns', () =>
   }))
 
 test('a restore keeps to its rate', () =>
-  withStore(async (c) => {
+  simulate(withStore(SLOW), async (c) => {
     await lostTopic(c)
-    const ms = await c.timed(() => c.admin.admin().restore())
+    const ms = await timed(c, () => c.admin.restore())
     assert.ok(ms > 2000 * (SEGMENTS - 1) && ms < 2000 * (SEGMENTS + 2), `${ms} ms`)
-  }, SLOW))
+  }))
 
 test('without a backup, a new cluster restores what the tiered topics had uploaded', async () => {
   let written: string[] = []
   await acrossClusters(
     async (c) => {
-      await c.admin.admin().createTopic('t', { policy: TIERED })
-      await c.admin.admin().createTopic('plain')
-      written = await c.write('t', 3)
-      await c.offloaded('t', 3)
-      await c.pause(15_000)
+      await c.admin.createTopic('t', { policy: TIERED })
+      await c.admin.createTopic('plain')
+      written = await writeRounds(c, 't', 3)
+      await untilOffloaded(c, 't', 3)
+      await c.sleep(15_000)
     },
     async (c) => {
-      const admin = c.admin.admin()
+      const admin = c.admin
       assert.equal((await admin.verifyBackup({ from: 'old' })).topicsDone, 1)
       const { backupId, warnings } = await admin.restore({ from: 'old' })
       assert.equal(backupId, 'uploads')
       assert.match(warnings.join(), /^this is no backup/)
-      assert.deepEqual(await valuesOf(c.admin, 't'), written)
+      assert.deepEqual(await valuesOf(c.client, 't'), written)
       await assert.rejects(admin.restore({ from: 'empty' }), {
         code: 'UNKNOWN_BACKUP',
         message: /has no cluster.json/,
@@ -193,17 +192,16 @@ test('without a backup, a new cluster restores what the tiered topics had upload
 })
 
 test('brokers that keep only some topics respect a reservation that they learn late', () => {
-  const c = new StoreCluster()
   const settings = { ...SETTINGS, metadataReplicationFactor: 3 }
-  return driven(c.world.clock, async () => {
-    await Promise.all(BROKERS.map((index) => c.startWithStore(index, SLOW, settings)))
-    await c.pause(SETTLE_MS)
+  return simulate(withStore(), { brokers: 0 }, async (c) => {
+    await c.startAll(BROKERS.length, withStore(SLOW, settings))
+    await c.sleep(SETTLE_MS)
     const { values } = await lostTopic(c)
     const { outcome } = await twoThirdsRestored(c)
     const isUnknown = ({ shards }: RunningBroker) =>
       shards.copies.all.every(({ current }) => current.reservations.size === 0)
     assert.ok(c.brokers.some(isUnknown))
-    const clients = BROKERS.map((at) => c.client(login('admin'), at))
+    const clients = BROKERS.map((at) => clientOf(c, login('admin'), at))
     const creations = clients.map((client) =>
       outcomeOf(client.admin().createTopic('t', { timeoutMs: 1000 })),
     )
@@ -214,11 +212,11 @@ test('brokers that keep only some topics respect a reservation that they learn l
 })
 
 test('a restore that is run again after a newer backup asks which one is meant', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(SLOW), async (c) => {
+    const admin = c.admin
     const { values, backupId } = await lostTopic(c)
     const { outcome, broker } = await twoThirdsRestored(c)
-    await c.startWithStore(broker, SLOW)
+    await c.start(broker, withStore(SLOW))
     await outcome
     await admin.backup()
     for (const options of [{}, { topic: 't' }])
@@ -227,42 +225,39 @@ test('a restore that is run again after a newer backup asks which one is meant',
         hint: new RegExp(backupId),
       })
     await admin.restore({ backupId })
-    assert.deepEqual(await valuesOf(c.admin, 't'), values)
-  }, SLOW))
+    assert.deepEqual(await valuesOf(c.client, 't'), values)
+  }))
 
 test('a resumed restore gives its grants to a user that was only created', () =>
-  withStore(async (c) => {
-    await c.user('reader', topicGrant('consume', 't'), topicGrant('describe', 't'))
+  simulate(withStore(SLOW), async (c) => {
+    await addUser(c, 'reader', topicGrant('consume', 't'), topicGrant('describe', 't'))
     const { values } = await lostTopic(c)
     const stop = new AbortController()
     const { outcome } = await twoThirdsRestored(c, stop.signal)
     stop.abort()
     await outcome
     await c.access.revoke('reader', [topicGrant('consume', 't'), topicGrant('describe', 't')])
-    assert.equal((await c.admin.admin().restore()).users, 1)
-    assert.deepEqual(await valuesOf(c.client(login('reader')), 't'), values)
-  }, SLOW))
+    assert.equal((await c.admin.restore()).users, 1)
+    assert.deepEqual(await valuesOf(clientOf(c, login('reader')), 't'), values)
+  }))
 
 test('a restore that is refused after it has reserved its names frees them', () =>
-  withStore(async (c) => {
+  simulate(withStore(), async (c) => {
     await lostTopic(c)
-    assert.equal(
-      await outcomeOf(c.admin.admin().restore({ replicationFactor: 5 })),
-      'NOT_ENOUGH_BROKERS',
-    )
-    await c.admin.admin().createTopic('t', { timeoutMs: 1000 })
+    assert.equal(await outcomeOf(c.admin.restore({ replicationFactor: 5 })), 'NOT_ENOUGH_BROKERS')
+    await c.admin.createTopic('t', { timeoutMs: 1000 })
     assert.deepEqual(c.store.keys('pins/'), [])
   }))
 
 test('a restore reads its copies back, and writes a damaged one again', () =>
-  withStore(async (c) => {
+  simulate(withStore(), async (c) => {
     const { values } = await lostTopic(c)
     let left = Infinity
     c.store.observe(({ kind, key }) => {
       if (kind === 'put' && /-r[0-9a-f]{16}\/000000$/.test(key) && left-- > 0) c.store.corrupt(key)
     })
-    await assert.rejects(c.admin.admin().restore(), /store does not return what the restore writes/)
+    await assert.rejects(c.admin.restore(), /store does not return what the restore writes/)
     left = 2
-    await c.admin.admin().restore()
-    assert.deepEqual(await valuesOf(c.admin, 't'), values)
+    await c.admin.restore()
+    assert.deepEqual(await valuesOf(c.client, 't'), values)
   }))

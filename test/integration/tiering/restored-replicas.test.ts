@@ -3,67 +3,77 @@ import { test } from 'node:test'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import type { SegmentView } from '../../../src/model/topic/metadata.ts'
 import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { membershipOf } from '../../../src/sim/settings.ts'
-import { driven } from '../../support/virtual-time.ts'
-import { DamageCluster, withDamage } from './damage-support.ts'
+import { simulate } from '../../support/simulate.ts'
+import type { StoreTap } from './damage-support.ts'
+import { isAlerting, simulateDamage, untilCleared } from './damage-support.ts'
 import { NO_STORE } from './read-support.ts'
-import { recordsOf, TIERED, valuesOf } from './support.ts'
+import {
+  recordsOf,
+  segmentFilesOf,
+  TIERED,
+  untilOffloaded,
+  valuesOf,
+  withStore,
+  writeRounds,
+} from './support.ts'
 
 const PLAIN = { partitions: 2, segmentMs: 1000 }
 const SLOW = { uploadBytesPerSecond: 100 }
 
 /** Backs up and deletes the topic `t`. Returns its records. */
 async function saved(
-  c: DamageCluster,
+  c: Cluster,
   policy: Partial<TopicPolicy> = PLAIN,
-  fill: () => Promise<unknown> = () => c.write('t', 3),
+  fill: () => Promise<unknown> = () => writeRounds(c, 't', 3),
 ): Promise<string[]> {
-  const admin = c.admin.admin()
+  const admin = c.admin
   await admin.createTopic('t', { policy })
   await fill()
-  const records = await recordsOf(c.admin, 't')
+  const records = await recordsOf(c.client, 't')
   await admin.backup()
   await admin.deleteTopic('t')
-  await c.until('the files are gone', () => c.segmentFiles('t').length === 0)
+  await c.until('the files are gone', () => segmentFilesOf(c, 't').length === 0)
   return records
 }
 
-async function sealed(c: DamageCluster): Promise<SegmentView[]> {
-  const { ranges } = await c.admin.admin().describeTopic('t')
+async function sealed(c: Cluster): Promise<SegmentView[]> {
+  const { ranges } = await c.admin.describeTopic('t')
   return ranges.flatMap(({ segments }) => segments.filter(({ endEntry = 0 }) => endEntry > 0))
 }
 
-async function replicaCounts(c: DamageCluster): Promise<number[]> {
+async function replicaCounts(c: Cluster): Promise<number[]> {
   return (await sealed(c)).map(({ replicas }) => replicas.length)
 }
 
-async function issuesOf(c: DamageCluster): Promise<string> {
-  return (await c.admin.admin().describeCluster()).issues.map(({ why }) => why).join()
+async function issuesOf(c: Cluster): Promise<string> {
+  return (await c.admin.describeCluster()).issues.map(({ why }) => why).join()
 }
 
-async function replicated(c: DamageCluster, replicas: number = 3): Promise<void> {
+async function replicated(c: Cluster, replicas: number = 3): Promise<void> {
   await c.until('replicated', async () => (await replicaCounts(c)).every((n) => n === replicas))
 }
 
-async function readsWithoutStore(c: DamageCluster, records: readonly string[]): Promise<void> {
+async function readsWithoutStore(c: Cluster, records: readonly string[]): Promise<void> {
   await c.until('healthy', async () => (await issuesOf(c)) === '')
-  const { healthy, damaged } = await c.admin.admin().scrub('t')
+  const { healthy, damaged } = await c.admin.scrub('t')
   assert.deepEqual([healthy, damaged], [true, 0])
   c.store.faults.outage = 'refuse'
-  assert.deepEqual(await recordsOf(c.admin, 't'), records)
+  assert.deepEqual(await recordsOf(c.client, 't'), records)
   c.store.faults.outage = 'none'
 }
 
 /** Restores `t`, and lets no broker download the new objects until the result is called. */
-async function restoreBlocked(c: DamageCluster): Promise<() => void> {
+async function restoreBlocked(c: Cluster, tap: StoreTap): Promise<() => void> {
   // The first read is the restore's own check.
   const isDownload = (key: string): boolean =>
-    isRestored(key) && c.requests.get.filter((each) => each === key).length > 1
-  c.faultOf = (operation, key) =>
+    isRestored(key) && tap.requests.get.filter((each) => each === key).length > 1
+  tap.faultOf = (operation, key) =>
     operation === 'get' && isDownload(key) ? 'unavailable' : undefined
-  await c.admin.admin().restore()
+  await c.admin.restore()
   return () => {
-    c.faultOf = () => undefined
+    tap.faultOf = () => undefined
   }
 }
 
@@ -72,13 +82,13 @@ function isRestored(key: string): boolean {
 }
 
 test('a restored topic with splits and transactions gets its replicas, and outlives the store', () =>
-  withDamage(async (c) => {
-    const admin = c.admin.admin()
+  simulateDamage({}, async (c) => {
+    const admin = c.admin
     await c.access.grant('admin', [
       { operation: 'produce', resource: 'transactional-id', name: 'tx' },
     ])
     const records = await saved(c, { partitions: 2 }, async () => {
-      const producer = c.admin.producer({ transactionalId: 'tx' })
+      const producer = c.client.producer({ transactionalId: 'tx' })
       for (const [i, value] of ['aborted', 'aborted', 'aborted', 'kept', 'aborted'].entries()) {
         const outcome = producer.transaction(async (tx) => {
           for (const partition of [1, 0]) await tx.send({ topic: 't', partition, value: value + i })
@@ -87,12 +97,12 @@ test('a restored topic with splits and transactions gets its replicas, and outli
         await outcome.catch(() => {})
       }
       await admin.splitRange('t', 0)
-      await c.write('t', 1)
+      await writeRounds(c, 't', 1)
     })
     assert.equal(records.length, 4)
     await admin.restore()
     await replicated(c)
-    for (const index of [0, 1, 2]) await c.startWithStore(index)
+    for (const index of [0, 1, 2]) await c.start(index)
     await readsWithoutStore(c, records)
     for (const { id } of await admin.listBackups()) await admin.deleteBackup(id)
     await c.until('the store is empty', () => c.store.keys('segments/').length === 0)
@@ -100,21 +110,21 @@ test('a restored topic with splits and transactions gets its replicas, and outli
   }))
 
 test('a segment of several parts is repaired in place, restored and downloaded', () =>
-  withDamage(async (c) => {
-    const admin = c.admin.admin()
+  simulateDamage({}, async (c, tap) => {
+    const admin = c.admin
     await admin.createTopic('t', { policy: { partitions: 2, segmentBytes: 2 ** 26 } })
-    const producer = c.admin.producer()
+    const producer = c.client.producer()
     for (let i = 0; i < 45; i++)
       await producer.send({ topic: 't', partition: i % 2, value: String(i).padEnd(200_000) })
-    const records = await recordsOf(c.admin, 't')
+    const records = await recordsOf(c.client, 't')
     await admin.backup()
     const keys = c.store.keys('segments/')
     assert.equal(keys.length, 3)
     c.store.damage(keys[1] ?? '', { kind: 'truncate' })
-    c.requests.put.length = 0
+    tap.requests.put.length = 0
     assert.equal((await admin.scrub('t')).repaired, 1)
     assert.deepEqual(
-      c.requests.put.filter((key) => key.startsWith('segments/')),
+      tap.requests.put.filter((key) => key.startsWith('segments/')),
       [keys[1]],
     )
     await admin.deleteTopic('t')
@@ -124,108 +134,114 @@ test('a segment of several parts is repaired in place, restored and downloaded',
   }))
 
 test('a restored compacted topic gets its replicas despite remote_storage, and is compacted again', () =>
-  withDamage(async (c) => {
-    const admin = c.admin.admin()
+  simulateDamage({}, async (c) => {
+    const admin = c.admin
     const records = await saved(c, { ...TIERED, cleanupPolicy: 'compact' }, async () => {
-      await c.write('t', 2)
+      await writeRounds(c, 't', 2)
       await admin.compactTopic('t')
     })
     await admin.restore()
     await replicated(c)
     await readsWithoutStore(c, records)
-    const newest = await c.write('t', 1, 'n')
+    const newest = await writeRounds(c, 't', 1, 'n')
     await admin.compactTopic('t')
-    assert.deepEqual(await valuesOf(c.admin, 't'), newest)
+    assert.deepEqual(await valuesOf(c.client, 't'), newest)
   }))
 
 test('disabling remote_storage downloads nothing until the local limits are removed too', () =>
-  withDamage(async (c) => {
-    const admin = c.admin.admin()
+  simulateDamage({}, async (c) => {
+    const admin = c.admin
     const records = await saved(c, TIERED)
     await admin.restore()
-    await c.write('t', 1, 'n')
-    await c.offloaded('t', 4)
+    await writeRounds(c, 't', 1, 'n')
+    await untilOffloaded(c, 't', 4)
     await admin.alterTopic('t', { remoteStorage: 'disabled' })
-    await c.pause(5000)
+    await c.sleep(5000)
     assert.deepEqual([await replicaCounts(c), await issuesOf(c)], [[0, 0, 0, 0], ''])
     await admin.alterTopic('t', { localRetentionMs: -1 })
     await c.until('replicated', async () => (await replicaCounts(c)).join() === '3,3,3,0')
-    assert.equal((await recordsOf(c.admin, 't')).length, records.length + 2)
+    assert.equal((await recordsOf(c.client, 't')).length, records.length + 2)
   }))
 
 test('slow downloads survive restarts and a fail-over, and health reports them meanwhile', () =>
-  withDamage(async (c) => {
-    const records = await saved(c, PLAIN, () => c.write('t', 6))
-    for (const index of [0, 1, 2]) await c.startWithStore(index, SLOW)
-    await c.admin.admin().restore()
-    await c.pause(5000)
+  simulateDamage({}, async (c) => {
+    const records = await saved(c, PLAIN, () => writeRounds(c, 't', 6))
+    for (const index of [0, 1, 2]) await c.start(index, withStore(SLOW))
+    await c.admin.restore()
+    await c.sleep(5000)
     assert.match(await issuesOf(c), /only in the object store/)
-    assert.deepEqual(await recordsOf(c.admin, 't'), records)
-    for (const index of [0, 1, 2]) await c.startWithStore(index, SLOW)
-    await c.broker(2).stop()
+    assert.deepEqual(await recordsOf(c.client, 't'), records)
+    for (const index of [0, 1, 2]) await c.start(index, withStore(SLOW))
+    await c.stop(2)
     await replicated(c, 2)
-    await c.startWithStore(2)
+    await c.start(2)
     await replicated(c)
-    await c.until('copied', async () => (await c.admin.admin().scrub('t')).damaged === 0)
+    await c.until('copied', async () => (await c.admin.scrub('t')).damaged === 0)
     await readsWithoutStore(c, records)
   }))
 
 test('a broker keeps its downloads across a restart while another is still downloading', () =>
-  withDamage(async (c) => {
-    const records = await saved(c, PLAIN, () => c.write('t', 6))
-    await c.startWithStore(2, { uploadBytesPerSecond: 60 })
-    await c.admin.admin().restore()
-    await c.until('two brokers have their copies', () => c.segmentFiles('t').length === 12)
-    await c.startWithStore(1)
-    await c.pause(3000)
-    assert.deepEqual([c.segmentFiles('t').length, await replicaCounts(c)], [12, [0, 0, 0, 0, 0, 0]])
+  simulateDamage({}, async (c) => {
+    const records = await saved(c, PLAIN, () => writeRounds(c, 't', 6))
+    await c.start(2, withStore({ uploadBytesPerSecond: 60 }))
+    await c.admin.restore()
+    await c.until('two brokers have their copies', () => segmentFilesOf(c, 't').length === 12)
+    await c.start(1)
+    await c.sleep(3000)
+    assert.deepEqual(
+      [segmentFilesOf(c, 't').length, await replicaCounts(c)],
+      [12, [0, 0, 0, 0, 0, 0]],
+    )
     await replicated(c)
     await readsWithoutStore(c, records)
   }))
 
 test('a damaged segment is reported, holds up no other, and is downloaded once it is put back', () =>
-  withDamage(async (c) => {
+  simulateDamage({}, async (c, tap) => {
     const records = await saved(c)
-    const unblock = await restoreBlocked(c)
+    const unblock = await restoreBlocked(c, tap)
     const key = c.store.keys().findLast((each) => isRestored(each) && each.endsWith('0')) ?? ''
     const sound = c.store.peek(key) ?? assert.fail()
     c.store.corrupt(key)
     unblock()
     await c.until('the others', async () => (await replicaCounts(c)).join() === '3,3,0')
-    await c.until('the alert fires', () => c.isAlerting())
+    await c.until('the alert fires', () => isAlerting(c))
     await c.store.connect().put(key, sound)
     await replicated(c)
-    await c.cleared()
+    await untilCleared(c)
     c.store.delete(key)
-    assert.equal((await c.admin.admin().scrub('t')).repaired, 1)
+    assert.equal((await c.admin.scrub('t')).repaired, 1)
     assert.equal(c.store.peek(key)?.length, sound.length)
     await readsWithoutStore(c, records)
   }))
 
 test('downloads wait for disk space without stopping writes', () =>
-  withDamage(async (c) => {
+  simulateDamage({}, async (c) => {
     await saved(c)
-    const disk = c.disks[1] ?? assert.fail()
+    const disk = c.machine(1).disk
     disk.capacityBytes = Math.ceil(disk.usedBytes() * 1.11)
-    await c.pause(2000)
-    await c.admin.admin().restore()
-    await c.write('t', 1, 'n')
-    await c.pause(5000)
+    await c.sleep(2000)
+    await c.admin.restore()
+    await writeRounds(c, 't', 1, 'n')
+    await c.sleep(5000)
     assert.deepEqual(await replicaCounts(c), [0, 0, 0, 3])
     assert.ok(c.logs.some(({ fields }) => /free disk space/.test(String(fields['why']))))
-    const records = await recordsOf(c.admin, 't')
+    const records = await recordsOf(c.client, 't')
     disk.capacityBytes = Infinity
     await replicated(c)
     await readsWithoutStore(c, records)
   }))
 
 test('replicas go to different zones, and not to a draining broker', () =>
-  withDamage(async (c) => {
-    const admin = c.admin.admin()
+  simulateDamage({}, async (c) => {
+    const admin = c.admin
     const records = await saved(c, { ...PLAIN, replicationFactor: 2, minInsyncReplicas: 1 })
     for (const [index, rackLabel] of ['a', 'a', 'a', 'b', 'b'].entries())
-      await c.startWithStore(index, {}, { membership: { ...membershipOf([0], 60_000), rackLabel } })
-    await c.pause(5000)
+      await c.start(
+        index,
+        withStore({}, { membership: { ...membershipOf([0], 60_000), rackLabel } }),
+      )
+    await c.sleep(5000)
     const { brokers } = await admin.describeCluster()
     const [draining, other] = brokers.filter(({ rackLabel }) => rackLabel === 'b')
     await admin.setBrokerRole(draining?.nodeId ?? assert.fail(), 'draining')
@@ -240,49 +256,48 @@ test('replicas go to different zones, and not to a draining broker', () =>
   }))
 
 test('a broker without the store gets its replicas from the others', () =>
-  withDamage(async (c) => {
+  simulateDamage({}, async (c) => {
     const records = await saved(c)
-    await c.startWithStore(2, {}, NO_STORE)
-    await c.admin.admin().restore()
+    await c.start(2, withStore({}, NO_STORE))
+    await c.admin.restore()
     await replicated(c)
     await c.until('healthy', async () => (await issuesOf(c)) === '')
     c.store.faults.outage = 'refuse'
-    assert.deepEqual(await recordsOf(c.admin, 't'), records)
+    assert.deepEqual(await recordsOf(c.client, 't'), records)
   }))
 
 test('a topic that was restored at feature level 2 gets its replicas after the upgrade', async () => {
-  const c = new DamageCluster()
   const older = { capabilities: { ...CAPABILITIES, featureLevel: 2 } }
-  await driven(c.world.clock, async () => {
-    await Promise.all([0, 1, 2].map((index) => c.startWithStore(index, {}, older)))
-    await c.pause(3000)
+  await simulate(withStore(), { brokers: 0 }, async (c) => {
+    await c.startAll(3, withStore({}, older))
+    await c.sleep(3000)
     const records = await saved(c)
-    await c.admin.admin().restore()
+    await c.admin.restore()
     for (const index of [0, 1, 2]) {
       await c.until('healthy', async () => (await issuesOf(c)) === '')
       assert.deepEqual(await replicaCounts(c), [0, 0, 0])
-      await c.startWithStore(index)
+      await c.start(index)
     }
     await replicated(c)
     await readsWithoutStore(c, records)
   })
 })
 
-const ENDINGS: Readonly<Record<string, (c: DamageCluster) => Promise<unknown>>> = {
-  retention: (c) => c.admin.admin().alterTopic('t', { retentionMs: 1000 }),
-  remote_storage: (c) => c.admin.admin().alterTopic('t', { remoteStorage: 'enabled' }),
-  'a deletion': (c) => c.admin.admin().deleteTopic('t'),
+const ENDINGS: Readonly<Record<string, (c: Cluster) => Promise<unknown>>> = {
+  retention: (c) => c.admin.alterTopic('t', { retentionMs: 1000 }),
+  remote_storage: (c) => c.admin.alterTopic('t', { remoteStorage: 'enabled' }),
+  'a deletion': (c) => c.admin.deleteTopic('t'),
 }
 
 for (const [name, end] of Object.entries(ENDINGS)) {
   test(`downloads that ${name} makes unnecessary leave no files`, () =>
-    withDamage(async (c) => {
-      await saved(c, PLAIN, () => c.write('t', 6))
-      await c.startWithStore(2, SLOW)
-      await c.admin.admin().restore()
-      await c.until('a copy is written', () => c.segmentFiles('t').length > 0)
+    simulateDamage({}, async (c) => {
+      await saved(c, PLAIN, () => writeRounds(c, 't', 6))
+      await c.start(2, withStore(SLOW))
+      await c.admin.restore()
+      await c.until('a copy is written', () => segmentFilesOf(c, 't').length > 0)
       await end(c)
-      await c.pause(20_000)
-      assert.deepEqual(c.segmentFiles('t'), [])
+      await c.sleep(20_000)
+      assert.deepEqual(segmentFilesOf(c, 't'), [])
     }))
 }

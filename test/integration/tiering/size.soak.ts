@@ -3,12 +3,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { forEachConcurrently } from '../../../src/base/concurrently.ts'
+import { simulate } from '../../support/simulate.ts'
 import { recordsOf, withStore } from './support.ts'
 
 test('a backup of 1,000 topics is restored whole', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
-    const producer = c.admin.producer()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
+    const producer = c.client.producer()
     const topics = Array.from({ length: 1000 }, (_, i) => `t${i}`)
     await forEachConcurrently(topics, 50, async (topic) => {
       await admin.createTopic(topic, { policy: { partitions: 1 } })
@@ -16,19 +17,19 @@ test('a backup of 1,000 topics is restored whole', () =>
     })
     await admin.backup()
     await forEachConcurrently(topics, 50, (topic) => admin.deleteTopic(topic))
-    await c.pause(10_000)
+    await c.sleep(10_000)
     assert.equal((await admin.restore()).topicsDone, topics.length)
     await forEachConcurrently(topics, 50, async (topic) =>
-      assert.deepEqual(await recordsOf(c.admin, topic), [`0@0 ${topic}`]),
+      assert.deepEqual(await recordsOf(c.client, topic), [`0@0 ${topic}`]),
     )
   }))
 
 test('a topic with too many segments for one metadata command is restored with fewer', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     const policy = { partitions: 1024, ranges: 1, rangeMode: 'fixed', segmentEntries: 1 } as const
     await admin.createTopic('t', { policy })
-    const producer = c.admin.producer()
+    const producer = c.client.producer()
     for (let i = 0; i < 600; i++)
       await producer.send({ topic: 't', partition: i % 7, value: `${i}` })
     await admin.backup()
@@ -37,16 +38,16 @@ test('a topic with too many segments for one metadata command is restored with f
       (await admin.describeTopic(topic)).ranges[0]?.segments.length ?? 0
     assert.ok((await count('copy')) < 0.6 * (await count('t')))
     for (const topic of ['t', 'copy']) await producer.send({ topic, partition: 0, value: 'new' })
-    const records = await recordsOf(c.admin, 'copy')
+    const records = await recordsOf(c.client, 'copy')
     assert.equal(records.length, 601)
-    assert.deepEqual(records, await recordsOf(c.admin, 't'))
+    assert.deepEqual(records, await recordsOf(c.client, 't'))
   }))
 
 test('a topic with too many segments for one response is described in part, and says so', () =>
-  withStore(async (c) => {
-    const admin = c.admin.admin()
+  simulate(withStore(), async (c) => {
+    const admin = c.admin
     const policy = { partitions: 10_000, ranges: 1, rangeMode: 'fixed', segmentEntries: 1 } as const
-    const producer = c.admin.producer()
+    const producer = c.client.producer()
     for (const [topic, segments] of [
       ['a', 120],
       ['b', 120],

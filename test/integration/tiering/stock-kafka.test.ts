@@ -10,13 +10,8 @@ import { promisify } from 'node:util'
 import kafkajs from 'kafkajs'
 import { EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
-import { pause } from '../../support/time.ts'
+import { within } from '../../support/time.ts'
 import { inTempDir } from '../../support/virtual-time.ts'
-
-async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  for (const endMs = Date.now() + 30_000; !(await holds()); await pause(25))
-    assert.ok(Date.now() < endMs, `timed out: ${what}`)
-}
 
 test('kafkajs reads local records during an outage without a rebalance, and then the offloaded ones', () =>
   inTempDir(async (dir) => {
@@ -51,7 +46,7 @@ test('kafkajs reads local records during an outage without a rebalance, and then
       const messages = ['a', 'b', 'c'].map((value, i) => ({ value, timestamp: `${nowMs + i}` }))
       await producer.send({ topic: 'old', messages, compression: kafkajs.CompressionTypes.GZIP })
       await producer.send({ topic: 'new', messages: [{ value: 'local' }] })
-      await until('no file has the records', async () => {
+      await within(30_000, 'no file has the records', async () => {
         const { offloadedSegments } = await sdk.admin().describeRemoteStorage('old')
         const files = await readdir(broker.dataDir, { recursive: true }).catch(() => undefined)
         return offloadedSegments === 1 && files?.some((file) => /old-.*\.log$/.test(file)) === false
@@ -66,10 +61,10 @@ test('kafkajs reads local records during an outage without a rebalance, and then
       await consumer.run({
         eachMessage: async ({ message }) => void values.push(String(message.value)),
       })
-      await until('it has fetched', () => counts.fetches > 3 || counts.joins > 1)
+      await within(30_000, 'it has fetched', () => counts.fetches > 3 || counts.joins > 1)
       assert.deepEqual([values, counts.joins], [['local'], 1])
       await rename(`${store}-unmounted`, store)
-      await until('it has all records', () => values.length >= 4)
+      await within(30_000, 'it has all records', () => values.length >= 4)
       assert.deepEqual(values, ['local', 'a', 'b', 'c'])
       const found = await admin.fetchTopicOffsetsByTimestamp('old', nowMs + 1)
       assert.deepEqual(found, [{ partition: 0, offset: '1' }])

@@ -18,8 +18,8 @@ import type { World } from '../../../src/sim/world.ts'
 import { appendFrame } from '../../../src/wire/data/codec.ts'
 import { type EncodedEntries, encodeEntries } from '../../../src/wire/data/entries.ts'
 import type { DataMessage } from '../../../src/wire/data/messages.ts'
-import { CLUSTER, idOf, Memory, startsTo } from '../../unit/broker/transport/control/support.ts'
 import { batchOf, entryOf } from '../wire/data-arbitraries.ts'
+import { CLUSTER, idOf, Memory, startsTo } from './control-transport.ts'
 import { metricOf, SimNet } from './sim-net.ts'
 
 export { CLUSTER, idOf, Memory, startsTo }

@@ -2,10 +2,6 @@
 // `restart` keeps only the entries and the metadata.
 
 import { Broker } from '../../../src/broker/broker.ts'
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
-import { BackgroundBudget } from '../../../src/broker/common/background-budget.ts'
-import { REPLICATION_DEFAULTS } from '../../../src/broker/common/options.ts'
-import { WallClocks } from '../../../src/broker/common/wall-clocks.ts'
 import { settleRecovered } from '../../../src/broker/maintenance/recovery.ts'
 import type { MetadataLog } from '../../../src/broker/metadata/types.ts'
 import type { Command, ResultOf } from '../../../src/core/metadata/commands.ts'
@@ -17,14 +13,13 @@ import { nodeStreams } from '../../../src/io/tcp/node-streams.ts'
 import { NativeListener } from '../../../src/listeners/native/listener.ts'
 import type { NativeListenerSettings } from '../../../src/listeners/native/settings.ts'
 import { nodeId } from '../../../src/model/ids.ts'
-import { MIB, POLICY_DEFAULTS } from '../../../src/model/topic/policy.ts'
-import { type SimLog, simLog } from '../../../src/sim/ports/log.ts'
-import { simMetrics } from '../../../src/sim/ports/metrics.ts'
-import { simCompactionWorker } from '../../../src/sim/ports/worker.ts'
+import { MIB } from '../../../src/model/topic/policy.ts'
+import { type SimLog } from '../../../src/sim/ports/log.ts'
 import { type ManualClock, manualClock } from '../storage/ports.ts'
+import { eventually } from '../virtual-time.ts'
 import { CompleteMetadata } from './complete-metadata.ts'
-import { defaultBudget } from './memory.ts'
 import { MemoryStore } from './memory-store.ts'
+import { baseParts, brokerOptions } from './parts.ts'
 import { controlAlone } from './single-broker-coordinator.ts'
 
 export class MemoryMetadata extends CompleteMetadata<MetadataState> implements MetadataLog {
@@ -83,26 +78,18 @@ export async function runBroker(
   const { clock = manualClock() } = from
   const { store = new MemoryStore(clock) } = from
   const metadata = new MemoryMetadata(from.metadata?.state)
-  const ownPorts = {
-    clock,
-    random: systemRandom(),
-    compute: nodeCompute,
-    compactionWorker: simCompactionWorker(clock),
-    log: simLog(),
-    metrics: simMetrics(),
-  }
+  const base = baseParts(clock, systemRandom(), nodeCompute)
+  const ownPorts = base.ports
   let spaceCalls = 0
   const parts = {
-    memory: defaultBudget(ownPorts.clock),
-    budget: new BackgroundBudget(ownPorts),
+    ...base,
     store,
     metadata,
     space: async () => {
       spaceCalls++
       return { totalBytes: 1, freeBytes: 1 }
     },
-    ports: ownPorts,
-    wallClocks: new WallClocks(ownPorts),
+
     control: controlAlone({ ...ownPorts, nodeId: NODE, metadata }),
   }
   await settleRecovered(parts)
@@ -110,32 +97,7 @@ export async function runBroker(
   const ports = { streams: nodeStreams, clock, metrics }
   const listener = new NativeListener({ ...ports, log: ownPorts.log }, { ...SETTINGS, ...settings })
   const advertised = await listener.listen({ host: '127.0.0.1', port: 0 })
-  const broker = new Broker(
-    {
-      nodeId: NODE,
-      clusterId: 'cd'.repeat(16),
-      displayName: 'test',
-      version: '0',
-      supportedLevel: CAPABILITIES.featureLevel,
-      advertised,
-      others: () => [],
-      hostLabel: 'test',
-      rackLabel: '',
-      shards: () => [],
-      defaultPolicy: (replicationFactor) => ({
-        ...POLICY_DEFAULTS,
-        replicationFactor,
-        minInsyncReplicas: 1,
-      }),
-      defaultReplicationFactor: 3,
-      retentionCheckMs: 50,
-      producerIdExpiryMs: 3_600_000,
-      ...REPLICATION_DEFAULTS,
-      boot: 1,
-      queuedProduceBytesMax: 4 * MIB,
-    },
-    parts,
-  )
+  const broker = new Broker(brokerOptions(NODE, { advertised, retentionCheckMs: 50 }), parts)
   listener.open(broker.api)
   let stopped: Promise<void> | undefined
   const stop = (): Promise<void> => {
@@ -168,9 +130,4 @@ export async function runBroker(
       await stopping
     },
   }
-}
-
-/** Looks again at each turn: for what comes by itself. */
-export async function eventually(holds: () => boolean): Promise<void> {
-  while (!holds()) await new Promise((resolve) => setImmediate(resolve))
 }

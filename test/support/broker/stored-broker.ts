@@ -6,9 +6,7 @@ import { EastGuardError } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
 import { requestContext } from '../../../src/broker/api.ts'
 import { Broker } from '../../../src/broker/broker.ts'
-import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { BackgroundBudget } from '../../../src/broker/common/background-budget.ts'
-import { REPLICATION_DEFAULTS } from '../../../src/broker/common/options.ts'
 import { WallClocks } from '../../../src/broker/common/wall-clocks.ts'
 import { finishDeletions, settleRecovered } from '../../../src/broker/maintenance/recovery.ts'
 import { catalogOf } from '../../../src/broker/metadata/catalog.ts'
@@ -18,7 +16,6 @@ import type { Topic } from '../../../src/core/metadata/types.ts'
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../../src/model/batch/encode.ts'
 import { BATCH_HEADER_BYTES } from '../../../src/model/batch/header.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
-import { POLICY_DEFAULTS } from '../../../src/model/topic/policy.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
 import { simCompute } from '../../../src/sim/ports/compute.ts'
 import { simMetrics } from '../../../src/sim/ports/metrics.ts'
@@ -30,6 +27,7 @@ import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore, LogStoreOptions } from '../../../src/storage/types.ts'
 import { keptLog, type ManualClock, manualClock, seededRandom } from '../storage/ports.ts'
 import { defaultBudget } from './memory.ts'
+import { brokerOptions } from './parts.ts'
 import { produceRequest } from './produce-request.ts'
 import { controlAlone } from './single-broker-coordinator.ts'
 
@@ -137,7 +135,10 @@ export async function openStored(
     await settleRecovered(parts)
     await dataDir.confirm('journal')
     await dataDir.confirm('wal')
-    broker = new Broker(brokerOptions(dataDir.nodeId, 'cd'.repeat(16)), parts)
+    broker = new Broker(
+      brokerOptions(nodeId, { defaultReplicationFactor: 1, queuedProduceBytesMax: 1024 * 1024 }),
+      parts,
+    )
     await finishDeletions(parts)
     const running = broker
     const close = async (): Promise<void> => {
@@ -150,32 +151,6 @@ export async function openStored(
   } catch (error) {
     await dataDir.close()
     throw error
-  }
-}
-
-function brokerOptions(nodeId: Broker['options']['nodeId'], clusterId: string): Broker['options'] {
-  return {
-    nodeId,
-    clusterId,
-    displayName: 'test',
-    version: '0',
-    supportedLevel: CAPABILITIES.featureLevel,
-    advertised: { host: '', port: 0 },
-    others: () => [],
-    hostLabel: 'test',
-    rackLabel: '',
-    shards: () => [],
-    defaultPolicy: (replicationFactor) => ({
-      ...POLICY_DEFAULTS,
-      replicationFactor,
-      minInsyncReplicas: 1,
-    }),
-    defaultReplicationFactor: 1,
-    retentionCheckMs: 3_600_000,
-    producerIdExpiryMs: 3_600_000,
-    ...REPLICATION_DEFAULTS,
-    boot: 1,
-    queuedProduceBytesMax: 1024 * 1024,
   }
 }
 

@@ -6,8 +6,8 @@ import { CREATE_TOPICS } from '../../../src/wire/kafka/messages/create-topics.ts
 import { DESCRIBE_CONFIGS } from '../../../src/wire/kafka/messages/describe-configs.ts'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../src/wire/kafka/messages/incremental-alter-configs.ts'
 import type { Decoded, Encodable, Item } from '../../../src/wire/kafka/schema.ts'
-import type { RawClient } from '../../integration/listeners/kafka/client.ts'
 import { first } from './partition.ts'
+import type { RawClient } from './raw-client.ts'
 
 export const [SET, DELETE, APPEND, SUBTRACT] = [0, 1, 2, 3] as const
 const TOPIC_SOURCE = 1

@@ -7,11 +7,12 @@ import { batchesIn, readRecords } from '../../../src/model/batch/decode.ts'
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../../src/model/batch/encode.ts'
 import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
 import type { Address } from '../../../src/ports/streams.ts'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { FETCH } from '../../../src/wire/kafka/messages/fetch.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
 import type { Decoded, Encodable, Item } from '../../../src/wire/kafka/schema.ts'
-import { type KafkaCluster, RawClient } from '../../integration/listeners/kafka/client.ts'
+import { connectKafka, RawClient } from './raw-client.ts'
 
 type Produced = Item<Item<Decoded<typeof PRODUCE.response>['responses']>['partitionResponses']>
 type Fetched = Item<Item<Decoded<typeof FETCH.response>['responses']>['partitions']>
@@ -88,14 +89,16 @@ export function timestampsIn({ records }: Fetched): number[] {
 
 /** Connects to the partition's leader, and names another broker. */
 export async function locate(
-  { connect }: KafkaCluster,
+  cluster: Cluster,
   via?: Address,
 ): Promise<{ leader: RawClient; node: KafkaNode; other: KafkaNode; epoch: number }> {
-  const { brokers, topics } = await (await connect(via)).call(METADATA, { topics: [{ name: 't' }] })
+  const { brokers, topics } = await (await connectKafka(cluster, via)).call(METADATA, {
+    topics: [{ name: 't' }],
+  })
   const { leaderId, leaderEpoch: epoch } = first(first(topics).partitions)
   const node = first(brokers.filter((broker) => broker.nodeId === leaderId))
   return {
-    leader: await connect(node),
+    leader: await connectKafka(cluster, node),
     node,
     other: first(brokers.filter((broker) => broker !== node)),
     epoch,
@@ -103,18 +106,18 @@ export async function locate(
 }
 
 export async function withTopic(
-  cluster: KafkaCluster,
+  cluster: Cluster,
   policy: Partial<TopicPolicy> = {},
 ): ReturnType<typeof locate> {
-  await cluster.native
-    .admin()
-    .createTopic('t', { policy: { partitions: 2, replicationFactor: 3, ...policy } })
+  await cluster.admin.createTopic('t', {
+    policy: { partitions: 2, replicationFactor: 3, ...policy },
+  })
   await cluster.sleep(500)
   return await locate(cluster)
 }
 
-export async function splitOrMerge({ native }: KafkaCluster): Promise<void> {
-  const admin = native.admin()
+export async function splitOrMerge(cluster: Cluster): Promise<void> {
+  const admin = cluster.admin
   const [left, right] = (await admin.describeTopic('t')).ranges.filter(
     ({ state }) => state === 'active',
   )

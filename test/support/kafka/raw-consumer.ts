@@ -1,13 +1,15 @@
 // A member of a consumer group (KIP-848) whose every request is sent by the test.
 
 import assert from 'node:assert/strict'
+import type { Cluster } from '../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { CONSUMER_GROUP_DESCRIBE } from '../../../src/wire/kafka/messages/consumer-group-describe.ts'
 import { CONSUMER_GROUP_HEARTBEAT } from '../../../src/wire/kafka/messages/consumer-group-heartbeat.ts'
 import { FIND_COORDINATOR } from '../../../src/wire/kafka/messages/find-coordinator.ts'
 import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts'
 import type { Decoded, Encodable } from '../../../src/wire/kafka/schema.ts'
-import type { KafkaCluster, RawClient } from '../../integration/listeners/kafka/client.ts'
+import type { RawClient } from './raw-client.ts'
+import { connectKafka } from './raw-client.ts'
 import { errorName } from './raw-transaction.ts'
 
 export type Heartbeat = Encodable<typeof CONSUMER_GROUP_HEARTBEAT.request>
@@ -18,14 +20,14 @@ export const groupId = 'g'
 
 /** Creates the topics, and connects to the group's coordinator. */
 export async function coordinatorFor(
-  cluster: KafkaCluster,
+  cluster: Cluster,
   topics: Record<string, number> = { t: 4 },
 ): Promise<RawClient> {
   for (const [name, partitions] of Object.entries(topics))
-    await cluster.native.admin().createTopic(name, { policy: { partitions } })
-  const found = await (await cluster.connect()).call(FIND_COORDINATOR, { key: groupId }, 0)
+    await cluster.admin.createTopic(name, { policy: { partitions } })
+  const found = await (await connectKafka(cluster)).call(FIND_COORDINATOR, { key: groupId }, 0)
   await cluster.sleep(1000)
-  return cluster.connect(found)
+  return connectKafka(cluster, found)
 }
 
 export async function describeGroup(client: Pick<RawClient, 'call'>): Promise<Group> {

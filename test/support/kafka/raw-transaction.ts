@@ -11,8 +11,8 @@ import { END_TXN } from '../../../src/wire/kafka/messages/end-txn.ts'
 import { INIT_PRODUCER_ID } from '../../../src/wire/kafka/messages/init-producer-id.ts'
 import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
 import { TXN_OFFSET_COMMIT } from '../../../src/wire/kafka/messages/txn-offset-commit.ts'
-import type { RawClient } from '../../integration/listeners/kafka/client.ts'
 import { first } from './partition.ts'
+import type { RawClient } from './raw-client.ts'
 
 export interface ProducerIdentity {
   readonly transactionalId: string

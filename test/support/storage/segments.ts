@@ -17,7 +17,7 @@ import type {
 } from '../../../src/storage/segment/types.ts'
 import type { LogStoreOptions, SegmentListener, SegmentLog } from '../../../src/storage/types.ts'
 import type { Wal, WalTarget } from '../../../src/storage/wal/types.ts'
-import { keptLog, type ManualClock, manualClock, settle } from './ports.ts'
+import { keptLog, type ManualClock, manualClock } from './ports.ts'
 
 export const KEY: SegmentKey = {
   topicId: topicId('00112233445566778899aabbccddeeff'),
@@ -194,11 +194,6 @@ export async function scanAll(segment: SegmentLog, from: number = 0): Promise<En
   const all: Entry[] = []
   for await (const entries of segment.scan(from)) all.push(...entries)
   return all
-}
-
-export async function until(condition: () => boolean): Promise<void> {
-  for (let i = 0; i < 1000 && !condition(); i++) await settle()
-  if (!condition()) throw new Error('it never came to that')
 }
 
 /** A disk whose reads and open files are counted. */

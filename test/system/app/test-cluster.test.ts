@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { EastGuard } from '../../../src/index.ts'
 import { startCluster, type TestClusterOptions } from '../../../src/testing.ts'
 import { statusOf } from '../../support/broker-process.ts'
-import { pause } from '../../support/time.ts'
+import { within } from '../../support/time.ts'
 
 test('a new cluster survives a kill of its first broker, and restarts keep the data', async () => {
   await using cluster = await startCluster({ brokers: 3 })
@@ -67,6 +67,6 @@ test('brokers exit when the test process is killed', { timeout: 120_000 }, async
   const status = (): Promise<unknown> => statusOf('127.0.0.1', broker.httpPort, '/healthz')
   assert.equal(await status(), 200)
   parent.kill('SIGKILL')
-  while (!t.signal.aborted && (await status()) !== undefined) await pause(20)
+  await within(60_000, 'the broker ends', async () => (await status()) === undefined)
   rmSync(dirname(broker.dataDir), { recursive: true })
 })

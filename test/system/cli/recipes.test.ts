@@ -13,7 +13,7 @@ import { withProfile } from '../../../src/cli/profiles.ts'
 import { type ConsumerOptions, EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
 import { Rig } from '../../support/cli/rig.ts'
-import { pause } from '../../support/time.ts'
+import { within } from '../../support/time.ts'
 
 const broker = await startBroker()
 const directory = mkdtempSync(join(tmpdir(), 'eg-recipes-'))
@@ -176,7 +176,7 @@ test('consume returns every key if the topic is compacted mid-read, and fails wi
         const consumer = open(options)
         consumer.pause()
         void (async () => {
-          while (consumer.partitions().length === 0) await pause(10)
+          await within(60_000, 'an assignment', () => consumer.partitions().length > 0)
           await overwrite()
           await cli('compact overtaken')
           consumer.resume()

@@ -10,7 +10,7 @@ import { PortPool } from '../../../src/app/test-cluster/port-pool.ts'
 import { EMPTY, fromUtf8 } from '../../../src/base/bytes.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { startCluster, type TestCluster, type TestClusterOptions } from '../../../src/testing.ts'
-import { pause } from '../../support/time.ts'
+import { within } from '../../support/time.ts'
 import { type CommandLine, java } from './install.ts'
 import { TOOLS } from './kafka-scripts.ts'
 
@@ -104,15 +104,13 @@ export class Harness {
 
   /** Fails at once if a client exits unexpectedly. */
   async until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-    const deadline = performance.now() + TIMEOUT_MS
-    for (;;) {
+    const check = (): boolean | Promise<boolean> => {
       for (const { name, exit, mayExit } of this.programs) {
         assert.ok(mayExit || exit === undefined, `${name} exited with ${exit} before ${what}`)
       }
-      if (await holds()) return
-      assert.ok(performance.now() < deadline, `timed out waiting until ${what}`)
-      await pause(500)
+      return holds()
     }
+    await within(TIMEOUT_MS, what, check, 500)
   }
 
   /** Sends the signal. Without one, ends the program's input and requires exit code 0. */

@@ -8,9 +8,9 @@ import { nodeStreams } from '../../../src/io/tcp/node-streams.ts'
 import { batchesIn, readRecords } from '../../../src/model/batch/decode.ts'
 import { startCluster, type TestClusterBroker } from '../../../src/testing.ts'
 import { FETCH } from '../../../src/wire/kafka/messages/fetch.ts'
-import { RawClient } from '../../integration/listeners/kafka/client.ts'
+import { RawClient } from '../../support/kafka/raw-client.ts'
 import { runNode } from '../../support/run-node.ts'
-import { pause } from '../../support/time.ts'
+import { pause, within } from '../../support/time.ts'
 
 const topic = 'orders'
 const KEYS = 64
@@ -38,12 +38,6 @@ class History {
     if (value !== expected) this.faults.push(`${key}: ${value} instead of ${expected}`)
     this.next.set(key, value + 1)
     this.count++
-  }
-}
-
-async function until(what: string, done: () => boolean | Promise<boolean>): Promise<void> {
-  for (const deadline = performance.now() + WAIT_MS; !(await done()); await pause(100)) {
-    assert.ok(performance.now() < deadline, `timed out waiting until ${what}`)
   }
 }
 
@@ -97,14 +91,14 @@ test('a topic grows to 8 ranges and returns to 1 without losing or repeating a r
     }
   })
 
-  await until('there are 3 ranges', async () => (await ranges()) >= 3)
+  await within(WAIT_MS, 'there are 3 ranges', async () => (await ranges()) >= 3)
   await cluster.broker(0).kill()
-  await until('there are 8 ranges', async () => (await ranges()) >= 8)
+  await within(WAIT_MS, 'there are 8 ranges', async () => (await ranges()) >= 8)
   loaded = false
   await Promise.all(producing)
   await cluster.broker(0).restart()
-  await until('there is 1 range', async () => (await ranges()) === 1)
-  await until('the group has read everything', () => consumed.count >= sent)
+  await within(WAIT_MS, 'there is 1 range', async () => (await ranges()) === 1)
+  await within(WAIT_MS, 'the group has read everything', () => consumed.count >= sent)
   await Promise.all([...members.map((member) => member.close()), ...consuming])
 
   await cluster.healthy()

@@ -5,9 +5,9 @@ import { randomInt } from 'node:crypto'
 import { type TestContext, test } from 'node:test'
 import { EastGuard } from '../../../src/index.ts'
 import { numbers, readText } from '../../support/groups/records.ts'
-import { until, WorkerProcess } from '../../support/groups/worker/process.ts'
+import { WAIT_MS, WorkerProcess } from '../../support/groups/worker/process.ts'
 import { LocalCluster } from '../../support/local-cluster.ts'
-import { pause } from '../../support/time.ts'
+import { pause, within } from '../../support/time.ts'
 
 interface Rig {
   readonly cluster: LocalCluster
@@ -55,7 +55,7 @@ async function underLoad(t: TestContext, partitions: number): Promise<Rig> {
     drain: async () => {
       stop.abort()
       await load
-      await until(async () => {
+      await within(WAIT_MS, 'every record is committed', async () => {
         await pause(250)
         const group = await client.admin().describeGroup('g')
         return group.partitions.reduce((sum, { committed }) => sum + (committed ?? 0), 0) === sent
@@ -69,7 +69,7 @@ async function underLoad(t: TestContext, partitions: number): Promise<Rig> {
 
 /** An overloaded machine can make ranges drop replicas; the kill must be the only broker fault. */
 async function killBroker(cluster: LocalCluster, client: EastGuard, index: number): Promise<void> {
-  await until(async () => {
+  await within(WAIT_MS, 'all ranges are replicated', async () => {
     await pause(250)
     const { underReplicated, unavailable } = await client.admin().describeCluster()
     return underReplicated + unavailable === 0
@@ -108,7 +108,7 @@ test('six consumers process everything through a kill, a pause, two joins and a 
   const add = (): WorkerProcess => start('consume', onRecord)
   const [killed, paused] = [add(), add()]
   await Promise.all([killed, paused, ...numbers(4).map(add)].map((worker) => worker.progress()))
-  await until(async () => {
+  await within(WAIT_MS, 'every partition has a commit', async () => {
     await observeCommits()
     return commits.slice(-48).every(({ offset }) => offset > 0)
   })
@@ -120,13 +120,13 @@ test('six consumers process everything through a kill, a pause, two joins and a 
   await killBroker(cluster, client, 1)
   await observeCommits()
   await resumed
-  await until(async () => {
+  await within(WAIT_MS, 'the group has seven members', async () => {
     await pause(250)
     assert.equal(paused.child.exitCode ?? paused.child.signalCode, null, 'the paused worker runs')
     return (await client.admin().describeGroup('g')).members.length === 7
   })
   const sent = await drain()
-  await until(() => seen.size === sent)
+  await within(WAIT_MS, 'every record is seen', () => seen.size === sent)
   assert.deepEqual(violations, [])
   t.diagnostic(`${sent} records, ${deliveries - sent} repeated, ${positions.size} ownerships`)
 })
@@ -148,7 +148,7 @@ test('a pipeline that is killed at random outputs each record once and in order'
   for (const round of numbers(8)) {
     const before = workers.map(({ records }) => records)
     const busy = (): number => workers.findIndex(({ records }, i) => records !== before[i])
-    await until(() => busy() >= 0)
+    await within(WAIT_MS, 'a worker is busy', () => busy() >= 0)
     const victim = busy()
     await pause(randomInt(1500))
     workers[victim]?.kill()

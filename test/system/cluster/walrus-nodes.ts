@@ -4,24 +4,16 @@ import assert from 'node:assert/strict'
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { resolve } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { PortPool } from '../../../src/app/test-cluster/port-pool.ts'
 import { WalrusClient } from '../../../src/app/walrus-client.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { nodeStreams } from '../../../src/io/tcp/node-streams.ts'
-import { pipeline } from '../../integration/listeners/walrus/cluster.ts'
+import { within } from '../../support/time.ts'
 import { inTempDir } from '../../support/virtual-time.ts'
+import { pipeline } from '../../support/walrus.ts'
 
 export const IDS: readonly number[] = [1, 2, 3]
 const WAIT_MS = 120_000
-
-async function until(what: string, holds: () => Promise<boolean> | boolean): Promise<void> {
-  const deadline = performance.now() + WAIT_MS
-  while (!(await holds())) {
-    assert.ok(performance.now() < deadline, `timed out waiting for ${what}`)
-    await sleep(100)
-  }
-}
 
 export class WalrusNodes {
   private readonly dir: string
@@ -52,7 +44,7 @@ export class WalrusNodes {
     await Promise.all(ids.map((id) => this.launch(id)))
   }
 
-  private launch(id: number): Promise<void> {
+  private launch(id: number): Promise<unknown> {
     const join = id === 1 ? '' : ` --join 127.0.0.1:${this.ports[0]}`
     const flags = `--node-id ${id} --raft-port ${this.ports[id - 1]} --client-port ${this.port(id)}${join}`
     const args = [resolve('build/bin/walrus-node.js'), ...flags.split(' ')]
@@ -62,7 +54,7 @@ export class WalrusNodes {
     child.stderr.setEncoding('utf8').on('data', (text: string) => {
       node.log += text
     })
-    return until(`node ${id}`, () => {
+    return within(WAIT_MS, `node ${id}`, () => {
       assert.equal(child.exitCode, null, node.log)
       return node.log.includes('"native"')
     })
@@ -79,7 +71,7 @@ export class WalrusNodes {
   async available(id: number = 1, alive: number = 3): Promise<void> {
     const sdk = this.sdk(id)
     try {
-      await until('the cluster', async () => {
+      await within(WAIT_MS, 'the cluster', async () => {
         const { brokers, issues, shards, shardsLed } = await sdk.admin().describeCluster()
         const full = brokers.filter(
           (broker) => broker.state === 'alive' && broker.shards === shards,

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { numbered } from '../../integration/listeners/walrus/cluster.ts'
+import { numbered } from '../../support/walrus.ts'
 import { IDS, type WalrusNodes, withNodes } from './walrus-nodes.ts'
 
 const SMALL_SEGMENTS = { WALRUS_MAX_SEGMENT_ENTRIES: '10', WALRUS_MONITOR_CHECK_MS: '100' }

@@ -9,7 +9,7 @@ import { tmpdir } from 'node:os'
 import { delimiter, dirname, join, resolve } from 'node:path'
 import { configOf } from '../../../src/app/config/load.ts'
 import { freePort, statusOf } from '../../support/broker-process.ts'
-import { pause, within } from '../../support/time.ts'
+import { within } from '../../support/time.ts'
 import type { Manifest } from './manifests.ts'
 import type { Variables } from './pod.ts'
 
@@ -80,11 +80,11 @@ export class Deployment implements AsyncDisposable {
       log += text
     })
     const port = Number(env['EASTGUARD_HTTP_PORT'])
-    const deadline = performance.now() + 120_000
-    while ((await statusOf(LOOPBACK, port, '/readyz/caught-up')) !== 200) {
-      assert(child.exitCode === null && performance.now() < deadline, log)
-      await pause(100)
+    const isCaughtUp = async (): Promise<boolean> => {
+      assert(child.exitCode === null, log)
+      return (await statusOf(LOOPBACK, port, '/readyz/caught-up')) === 200
     }
+    await within(120_000, () => log, isCaughtUp)
     assert.doesNotMatch(log, /EASTGUARD_/, 'the broker knows every variable')
     const { probes = [], healthCheck, reload } = this.manifest
     for (const probe of probes) {

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { once } from 'node:events'
 import { get } from 'node:http'
 import { connect, type Socket } from 'node:net'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { EastGuard } from '../../../src/index.ts'
+import { within } from '../../support/time.ts'
 import { type Fixture, gauge, MIB } from './fixture.ts'
 
 export interface Load {
@@ -63,11 +63,6 @@ export async function useHonestly({ ports }: Fixture): Promise<void> {
 
 /** Fails if memory stays charged after all clients have left. */
 export async function untilReleased(fixture: Fixture): Promise<void> {
-  const deadline = performance.now() + 120_000
-  for (;;) {
-    const bytes = await gauge(fixture, 'eastguard_client_memory_bytes')
-    if (bytes === 0) return
-    assert.ok(performance.now() < deadline, `${bytes} bytes are still charged`)
-    await sleep(100)
-  }
+  const charged = () => gauge(fixture, 'eastguard_client_memory_bytes')
+  await within(120_000, 'no bytes are charged', async () => (await charged()) === 0, 100)
 }

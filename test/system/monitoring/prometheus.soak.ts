@@ -7,26 +7,19 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type TestContext, test } from 'node:test'
-import { setTimeout } from 'node:timers/promises'
 import { EastGuard } from '../../../src/index.ts'
 import { startCluster } from '../../../src/testing.ts'
+import { within } from '../../support/time.ts'
 import { missing, projectFile } from './prometheus.ts'
 
+const WAIT_MS = 240_000
 const ALERT = 'ALERTS{alertname="EastGuardUnderReplicated"'
-
-async function until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + 240_000
-  while (!(await holds())) {
-    assert.ok(performance.now() < deadline, `timed out waiting for ${what}`)
-    await setTimeout(1000)
-  }
-}
 
 /** Returns a function that waits until a query has a result. */
 async function startPrometheus(
   t: TestContext,
   targets: readonly string[],
-): Promise<(query: string) => Promise<void>> {
+): Promise<(query: string) => Promise<unknown>> {
   const dir = mkdtempSync(join(tmpdir(), 'eastguard-prometheus-'))
   const config = {
     global: { scrape_interval: '3s', evaluation_interval: '3s' },
@@ -51,12 +44,12 @@ async function startPrometheus(
     log += chunk
   })
   const address = (): string | undefined => /Listening on.*address=(\S+)/.exec(log)?.[1]
-  await until('Prometheus to start', () => {
+  await within(WAIT_MS, 'Prometheus to start', () => {
     assert.equal(child.exitCode, null, log)
     return address() !== undefined && log.includes('Server is ready')
   })
   return (query) =>
-    until(query, async () => {
+    within(WAIT_MS, query, async () => {
       const url = `http://${address()}/api/v1/query?query=${encodeURIComponent(query)}`
       const { data } = (await (await fetch(url)).json()) as { data: { result: unknown[] } }
       return data.result.length > 0
@@ -83,9 +76,9 @@ test('the under-replication alert fires and clears in Prometheus', options, asyn
   await cluster.broker(2).kill()
   await waitFor(`${ALERT},alertstate="pending"}`)
   await waitFor(`${ALERT},alertstate="firing"}`)
-  await until('the brokers to fire', async () => (await stateOnBrokers()) === 'firing')
+  await within(WAIT_MS, 'the brokers to fire', async () => (await stateOnBrokers()) === 'firing')
 
   await cluster.broker(2).restart()
   await waitFor(`absent(${ALERT}}) and on () sum(up) == 3`)
-  await until('the brokers to clear', async () => (await stateOnBrokers()) === undefined)
+  await within(WAIT_MS, 'the brokers to clear', async () => (await stateOnBrokers()) === undefined)
 })

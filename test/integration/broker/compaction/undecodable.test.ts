@@ -1,35 +1,29 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EastGuardClient } from '../../../../src/client/client.ts'
+import { readAll } from '../../../support/client/read.ts'
 import { poll, withTopic } from '../../../support/kafka/partition.ts'
-import { withKafkaCluster } from '../../listeners/kafka/client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
+import { isAlertFiring } from './support.ts'
 
 test('an undecodable batch stops only its own compaction job, with an alert, until it is deleted', () =>
-  withKafkaCluster(async (cluster) => {
-    const { native } = cluster
-    const admin = native.admin()
-    const producer = native.producer()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const admin = cluster.admin
+    const producer = cluster.client.producer()
     const writeTwice = (topic: string): Promise<unknown> =>
       producer.sendBatch(['1', '2'].map((value) => ({ topic, key: 'a', value })))
-    const offsets = async (topic: string): Promise<number[]> => {
-      const found: number[] = []
-      const consumer = native.consumer({ topic, stopAtEnd: true, onUnreadable: 'skip' })
-      for await (const { offset } of consumer) found.push(offset)
-      return found
-    }
-    const isFiring = async (): Promise<boolean> =>
-      (await admin.listAlerts()).some(
-        ({ name, state }) => name === 'CompactionFailing' && state === 'firing',
-      )
+    const offsets = async (topic: string): Promise<number[]> =>
+      (await readAll(cluster.client, topic, { onUnreadable: 'skip' })).map(({ offset }) => offset)
 
     // A compacted topic refuses such a batch, so it must predate the policy.
     const { leader } = await withTopic(cluster, { partitions: 1 })
     await writeTwice('t')
     const { ports } = cluster.world.process('faulty')
     const compute = { ...ports.compute, compress: async () => new Uint8Array(40) }
-    const seeds = cluster.brokers.map(({ client }) => `${client.host}:${client.port}`)
+
     const record = { topic: 't', key: 'b', value: 'v'.repeat(2000) }
-    await new EastGuardClient({ seeds }, { ...ports, compute })
+    await cluster
+      .connect({}, { ...ports, compute })
       .producer({ codec: 'gzip' })
       .sendBatch([record, record])
     await writeTwice('t')
@@ -47,12 +41,12 @@ test('an undecodable batch stops only its own compaction job, with an alert, unt
       await admin.compactTopic(topic)
       assert.deepEqual(await offsets(topic), [1])
     }
-    assert.equal(await isFiring(), true)
+    assert.equal(await isAlertFiring(cluster), true)
     assert.deepEqual(await offsets('t'), [0, 1, 4, 5])
     assert.deepEqual((await poll(leader, 0)).records, stored)
 
     await admin.deleteRecords('t', 4)
     await admin.compactTopic('t')
     assert.deepEqual(await offsets('t'), [5])
-    assert.equal(await isFiring(), false)
+    assert.equal(await isAlertFiring(cluster), false)
   }))

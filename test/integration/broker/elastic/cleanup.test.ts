@@ -6,7 +6,7 @@ import { Resize } from '../../../../src/core/segment/resize.ts'
 import type { Disk } from '../../../../src/ports/disk.ts'
 import { segmentFiles } from '../../../../src/storage/recovery/on-disk.ts'
 import { readStagedLog } from '../../../../src/storage/staging/log-format.ts'
-import { withTopic } from './rig.ts'
+import { withTopic } from './support.ts'
 
 async function rangesWithState(disk: Disk): Promise<number[]> {
   const { records = [] } = (await readStagedLog(disk)) ?? {}
@@ -24,23 +24,27 @@ async function rangeDirectories(disk: Disk): Promise<ReadonlySet<number>> {
 }
 
 test("an aborted split's staged states are removed, and those of its retry are kept", (t) =>
-  withTopic({}, async ({ admin, disks, sleep }) => {
+  withTopic({}, async ({ admin, machines, sleep }) => {
     const lostReports = t.mock.method(Resize.prototype, 'onStageReport', () => true)
     await assert.rejects(admin.splitRange('t', 0, { timeoutMs: 200 }), /timed out/)
-    for (const disk of disks) assert.deepEqual(await rangesWithState(disk), [1, 2])
+    for (const { lastProcess } of machines)
+      assert.deepEqual(await rangesWithState(lastProcess.disk), [1, 2])
     // The staging log is rewritten ten seconds after a drop.
     await sleep(15_000)
-    for (const disk of disks) assert.deepEqual(await rangesWithState(disk), [])
+    for (const { lastProcess } of machines)
+      assert.deepEqual(await rangesWithState(lastProcess.disk), [])
     lostReports.mock.restore()
     await admin.splitRange('t', 0)
     await sleep(1000)
-    for (const disk of disks) assert.deepEqual(await rangesWithState(disk), [1, 2])
+    for (const { lastProcess } of machines)
+      assert.deepEqual(await rangesWithState(lastProcess.disk), [1, 2])
   }))
 
 test('a range directory is removed when retention drops the range', () =>
-  withTopic({ retentionMs: 5000 }, async ({ client, admin, disks, sleep, active }) => {
+  withTopic({ retentionMs: 5000 }, async ({ client, admin, machines, sleep }, active) => {
     const expectDirectories = async (ranges: readonly number[]): Promise<void> => {
-      for (const disk of disks) assert.deepEqual(await rangeDirectories(disk), new Set(ranges))
+      for (const { lastProcess } of machines)
+        assert.deepEqual(await rangeDirectories(lastProcess.disk), new Set(ranges))
     }
     const producer = client.producer()
     // A range gets its directory with its first segment file.

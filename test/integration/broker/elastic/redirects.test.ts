@@ -3,10 +3,10 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { ACKS_ALL, append, requestContext } from '../../../../src/broker/api.ts'
 import { redirectIn } from '../../../../src/model/topic/redirect.ts'
-import { batchOf, withCluster } from '../forwarding/cluster.ts'
+import { batchOf, withOutsider } from '../forwarding/support.ts'
 
 test("a batch that waits during a split is stored or redirected to the child's leader", () =>
-  withCluster({ partitions: 2 }, async ({ client, leader, topicId, sleep }) => {
+  withOutsider({ partitions: 2 }, async ({ client, leader, topicId, sleep }) => {
     const writing = Array.from({ length: 200 }, async (_, n) => {
       await sleep(n)
       const partition = n % 2

@@ -4,13 +4,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fromUtf8 } from '../../../../src/base/bytes.ts'
 import type { RangeView } from '../../../../src/model/topic/metadata.ts'
-import { withTopic } from './rig.ts'
+import { withTopic } from './support.ts'
 
 const AUTO = { splitBytesPerSecond: 10_000, splitWindowMs: 2000, mergeWindowMs: 4000 }
 const leaderOf = (range: RangeView): string | undefined => range.segments.at(-1)?.replicas[0]
 
 test('producers and a tailing consumer carry on across splits and merges', () =>
-  withTopic({}, async ({ world, client, admin, sleep, active, logs }) => {
+  withTopic({}, async ({ world, client, admin, sleep, logs }, active) => {
     const count = 400
     const reading = (async () => {
       let read = 0
@@ -48,7 +48,7 @@ test('producers and a tailing consumer carry on across splits and merges', () =>
   }))
 
 test('a repeated split or merge returns the same result, and an impossible one names the cause', () =>
-  withTopic({ maxRanges: 3 }, async ({ admin, active }) => {
+  withTopic({ maxRanges: 3 }, async ({ admin }, active) => {
     const refused = (call: Promise<unknown>, message: RegExp): Promise<void> =>
       assert.rejects(call, { code: 'RANGE_FIXED', message })
     const both = await Promise.all([0, 1].map(() => admin.splitRange('t', 0, { at: 1 })))
@@ -72,7 +72,7 @@ test('a repeated split or merge returns the same result, and an impossible one n
   }))
 
 test('retention drops a parent range while its last leader is down', () =>
-  withTopic({ retentionMs: 5000 }, async ({ client, admin, brokers, active, sleep }) => {
+  withTopic({ retentionMs: 5000 }, async ({ client, admin, brokers, sleep }, active) => {
     await client.producer().send({ topic: 't', partition: 7, value: 'old' })
     const [leader] = (await active()).map(leaderOf)
     await admin.splitRange('t', 0)
@@ -87,7 +87,7 @@ test('retention drops a parent range while its last leader is down', () =>
   }))
 
 test('a topic grows to max_ranges under load and returns to one range', () =>
-  withTopic({ ...AUTO, maxRanges: 4 }, async ({ client, active, sleep, logs }) => {
+  withTopic({ ...AUTO, maxRanges: 4 }, async ({ client, sleep, logs }, active) => {
     const producer = client.producer()
     for (let n = 0; n < 200; n++) {
       await producer.send({ topic: 't', partition: n % 8, value: new Uint8Array(5000) })
@@ -103,7 +103,7 @@ test('a topic grows to max_ranges under load and returns to one range', () =>
   }))
 
 test('a hot partition is reported once and causes no split', () =>
-  withTopic(AUTO, async ({ client, active, sleep, logs }) => {
+  withTopic(AUTO, async ({ client, sleep, logs }, active) => {
     const producer = client.producer()
     for (let n = 0; n < 40; n++) {
       await producer.send({ topic: 't', partition: 5, value: new Uint8Array(10_000) })
@@ -119,7 +119,7 @@ test('a hot partition is reported once and causes no split', () =>
   }))
 
 test('a busy single-partition topic logs advice to add partitions, and splits once they are added', () =>
-  withTopic({ ...AUTO, partitions: 1 }, async ({ client, admin, active, sleep, logs }) => {
+  withTopic({ ...AUTO, partitions: 1 }, async ({ client, admin, sleep, logs }, active) => {
     const producer = client.producer()
     const writeTo = async (partitions: number): Promise<void> => {
       for (let n = 0; n < 40; n++) {

@@ -15,7 +15,7 @@ import { nodeId } from '../../../../src/model/ids.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
 import { simWorld } from '../../../../src/sim/world.ts'
 import { readDataMessage } from '../../../../src/wire/data/codec.ts'
-import { forwarding, withCluster } from './cluster.ts'
+import { forwarding, withOutsider } from './support.ts'
 
 const NODE = nodeId('a'.repeat(32))
 const EMPTY = new Uint8Array(0)
@@ -92,7 +92,7 @@ test('an oversized response to a peer call becomes an error', async () => {
 })
 
 test('a remote read returns at most 4 MiB, and at most 64 MiB wait to be forwarded', (t) =>
-  withCluster({ replicationFactor: 1 }, async ({ leader, outsider, topicId, read }) => {
+  withOutsider({ replicationFactor: 1 }, async ({ leader, outsider, topicId, read }) => {
     const builder = new BatchBuilder()
     builder.append(null, new Uint8Array(MIB - 200), [], 0)
     const batch = builder.finish()
@@ -121,7 +121,7 @@ test('a remote read returns at most 4 MiB, and at most 64 MiB wait to be forward
     )
     assert.equal(Math.round(Math.max(...sizes) / MIB), 4)
 
-    leader.process.kill()
+    leader.machine.kill()
     assert.deepEqual(await forward(66), { TIMEOUT: 64, TOO_MANY_REQUESTS: 2 })
     assert.deepEqual(await forward(1), { TIMEOUT: 1 })
   }))

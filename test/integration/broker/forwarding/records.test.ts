@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { ACKS_ALL, type AppendResult, append, requestContext } from '../../../../src/broker/api.ts'
-import { batchOf, forwarding, valuesOf, withCluster } from './cluster.ts'
+import { batchOf, forwarding, valuesOf, withOutsider } from './support.ts'
 
 const numbers = (from: number, to: number): number[] =>
   Array.from({ length: to - from }, (_, i) => from + i)
@@ -10,7 +10,7 @@ const outcomes = (results: AppendResult[]): unknown[] =>
   results.map((one) => (one instanceof EastGuardError ? one.code : one.baseOffset))
 
 test('the routing mode of a request selects a redirect, a remote read or forwarding', () =>
-  withCluster({ replicationFactor: 1 }, async ({ outsider, leader, topicId, write, read }) => {
+  withOutsider({ replicationFactor: 1 }, async ({ outsider, leader, topicId, write, read }) => {
     const kafka = { ...requestContext(), routing: 'remote-reads' } as const
     assert.deepEqual(outcomes(await write(outsider, [7], requestContext())), ['NOT_LEADER'])
     assert.deepEqual(outcomes(await write(outsider, [7], kafka)), ['NOT_LEADER'])
@@ -26,13 +26,13 @@ test('the routing mode of a request selects a redirect, a remote read or forward
       batches,
     })
     assert.deepEqual(outcomes(damaged), ['CORRUPT_BATCH'])
-    leader.process.kill()
+    leader.machine.kill()
     const [written, fetched] = await Promise.all([write(outsider, [9]), read(outsider, 0)])
     assert.deepEqual([...outcomes(written), fetched.error?.code], ['TIMEOUT', 'TIMEOUT'])
   }))
 
 test('every broker reads the whole history by offset and by time, across segments', () =>
-  withCluster({ replicationFactor: 2, segmentEntries: 4 }, async (rig) => {
+  withOutsider({ replicationFactor: 2, segmentEntries: 4 }, async (rig) => {
     const { world, nodes, topicId, write, read } = rig
     for (const [i, node] of nodes.entries()) {
       const values = numbers(i * 7, i * 7 + 7)
@@ -68,7 +68,7 @@ test('every broker reads the whole history by offset and by time, across segment
   }))
 
 test('a tail read without a local replica wakes on a commit and on deletion', () =>
-  withCluster({ replicationFactor: 2 }, async (rig) => {
+  withOutsider({ replicationFactor: 2 }, async (rig) => {
     const { world, client, leader, outsider, sleep, write, read } = rig
     const limits = { minBytes: 1, maxWaitMs: 60_000 }
     const waiting = [read(outsider, 0, limits), read(outsider, 0, limits)]
@@ -84,22 +84,25 @@ test('a tail read without a local replica wakes on a commit and on deletion', ()
   }))
 
 test('a forwarded batch is stored once if the leader fails before its reply arrives', () =>
-  withCluster({ replicationFactor: 3 }, async ({ world, leader, outsider, sleep, write, read }) => {
-    await write(outsider, [0])
-    const tail = read(outsider, 1, { minBytes: 1, maxWaitMs: 60_000 })
-    await sleep(100)
-    world.network.cut(leader.host, outsider.host)
-    const written = write(outsider, numbers(1, 20))
-    await sleep(300)
-    assert.deepEqual(valuesOf(await read(leader, 0)), [0, 1], 'committed but unacknowledged')
-    leader.process.kill()
-    assert.deepEqual(outcomes(await written), numbers(1, 20))
-    assert.deepEqual(valuesOf(await read(outsider, 0)), numbers(0, 20))
-    assert.equal(valuesOf(await tail)[0], 1)
-  }))
+  withOutsider(
+    { replicationFactor: 3 },
+    async ({ world, leader, outsider, sleep, write, read }) => {
+      await write(outsider, [0])
+      const tail = read(outsider, 1, { minBytes: 1, maxWaitMs: 60_000 })
+      await sleep(100)
+      world.network.cut(leader.machine.host, outsider.machine.host)
+      const written = write(outsider, numbers(1, 20))
+      await sleep(300)
+      assert.deepEqual(valuesOf(await read(leader, 0)), [0, 1], 'committed but unacknowledged')
+      leader.machine.kill()
+      assert.deepEqual(outcomes(await written), numbers(1, 20))
+      assert.deepEqual(valuesOf(await read(outsider, 0)), numbers(0, 20))
+      assert.equal(valuesOf(await tail)[0], 1)
+    },
+  ))
 
 test('forwarding continues after its producer id expires', () =>
-  withCluster({ replicationFactor: 1, producerIdExpiryMs: 1000 }, async (rig) => {
+  withOutsider({ replicationFactor: 1, producerIdExpiryMs: 1000 }, async (rig) => {
     await rig.write(rig.outsider, [0])
     await rig.sleep(3000)
     await rig.write(rig.leader, [1])
@@ -107,10 +110,10 @@ test('forwarding continues after its producer id expires', () =>
   }))
 
 test('deleteRecords trims by offset, time and latest, and frees whole segments', () =>
-  withCluster(
+  withOutsider(
     { replicationFactor: 2, segmentEntries: 4, partitions: 2, retentionMs: -1 },
     async (rig) => {
-      const { client, nodes, outsider, sleep, write, read } = rig
+      const { client, nodes, outsider, until, write, read } = rig
       const admin = client.admin()
       const trim = async (...args: Parameters<typeof admin.deleteRecords>): Promise<number[]> =>
         (await admin.deleteRecords(...args)).map(({ offset }) => offset)
@@ -123,7 +126,7 @@ test('deleteRecords trims by offset, time and latest, and frees whole segments',
       assert.deepEqual(await trim('t', { timestampMs: 11 }), [11, 0])
       const firstStored = async (): Promise<unknown> =>
         (await admin.describeTopic('t')).ranges[0]?.segments[0]?.firstOffsets[0]
-      while ((await firstStored()) === 0) await sleep(1000)
+      await until(async () => (await firstStored()) !== 0)
       assert.equal(await firstStored(), 8)
       for (const node of nodes) {
         assert.equal((await read(node, 10)).error?.code, 'OFFSET_OUT_OF_RANGE')
@@ -135,7 +138,7 @@ test('deleteRecords trims by offset, time and latest, and frees whole segments',
   ))
 
 test('reads, searches and deletion follow a partition across brokers and a split', () =>
-  withCluster(
+  withOutsider(
     {
       replicationFactor: 1,
       segmentEntries: 4,
@@ -144,7 +147,7 @@ test('reads, searches and deletion follow a partition across brokers and a split
       retentionMs: -1,
     },
     async (rig) => {
-      const { client, nodes, outsider, topicId, sleep, write, read } = rig
+      const { client, nodes, outsider, topicId, sleep, until, write, read } = rig
       const admin = client.admin()
       await write(outsider, numbers(0, 10))
       await admin.splitRange('t', 0)
@@ -161,7 +164,7 @@ test('reads, searches and deletion follow a partition across brokers and a split
         assert.deepEqual(found, [{ offset: 19, timestamp: 19 }])
       }
       await admin.deleteRecords('t', 10, { partitions: [0] })
-      while ((await admin.describeTopic('t')).ranges[0]?.range === 0) await sleep(1000)
+      await until(async () => (await admin.describeTopic('t')).ranges[0]?.range !== 0)
       assert.deepEqual(valuesOf(await read(outsider, 10)), numbers(10, 20))
     },
   ))

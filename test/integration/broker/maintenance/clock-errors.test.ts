@@ -2,25 +2,26 @@
 
 import assert from 'node:assert/strict'
 import { OFFSETS_TOPIC } from '../../../../src/model/topic/system-topics.ts'
-import { type Cluster, onCluster, TOPIC, YEAR_MS } from './cluster.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { contentsOf, onCluster, putPairs, restartAll, TOPIC, YEAR_MS } from './support.ts'
 
 async function withClockOff(cluster: Cluster, offMs: number, run: () => Promise<unknown>) {
-  cluster.first.setWall(offMs)
+  cluster.machine().setWall(offMs)
   await run()
-  await cluster.pause(2000)
-  cluster.first.setWall(-offMs)
+  await cluster.sleep(2000)
+  cluster.machine().setWall(-offMs)
 }
 
 onCluster(
   'retention resumes after a roll under a clock that was a year ahead',
   { policy: { retentionMs: 10_000, segmentEntries: 1 } },
   async (cluster) => {
-    await withClockOff(cluster, YEAR_MS, () => cluster.put('a=1'))
-    await cluster.restart()
-    await cluster.pause(5000)
-    assert.equal(await cluster.contents(), 'a=1')
-    await cluster.pause(10_000)
-    assert.equal(await cluster.contents(), '')
+    await withClockOff(cluster, YEAR_MS, () => putPairs(cluster, 'a=1'))
+    await restartAll(cluster)
+    await cluster.sleep(5000)
+    assert.equal(await contentsOf(cluster), 'a=1')
+    await cluster.sleep(10_000)
+    assert.equal(await contentsOf(cluster), '')
   },
 )
 
@@ -28,12 +29,12 @@ onCluster(
   'retention resumes in an idle range after a split under a clock that was a year ahead',
   { policy: { partitions: 2, retentionMs: 10_000 } },
   async (cluster) => {
-    await cluster.put('a=1')
+    await putPairs(cluster, 'a=1')
     await withClockOff(cluster, YEAR_MS, () => cluster.admin.splitRange(TOPIC, 0))
-    await cluster.pause(7000)
-    assert.equal(await cluster.contents(), 'a=1')
-    await cluster.pause(7000)
-    assert.equal(await cluster.contents(), '')
+    await cluster.sleep(7000)
+    assert.equal(await contentsOf(cluster), 'a=1')
+    await cluster.sleep(7000)
+    assert.equal(await contentsOf(cluster), '')
   },
 )
 
@@ -42,14 +43,14 @@ onCluster(
   { policy: { retentionMs: 20_000, segmentEntries: 1 } },
   async (cluster) => {
     await withClockOff(cluster, -YEAR_MS, async () => {
-      await cluster.restart()
-      await cluster.put('a=1')
+      await restartAll(cluster)
+      await putPairs(cluster, 'a=1')
     })
-    await cluster.restart()
-    await cluster.pause(10_000)
-    assert.equal(await cluster.contents(), 'a=1')
-    await cluster.pause(15_000)
-    assert.equal(await cluster.contents(), '')
+    await restartAll(cluster)
+    await cluster.sleep(10_000)
+    assert.equal(await contentsOf(cluster), 'a=1')
+    await cluster.sleep(15_000)
+    assert.equal(await contentsOf(cluster), '')
   },
 )
 
@@ -57,14 +58,14 @@ onCluster(
   'retention resumes when a clock that fell a year behind is corrected after a restart',
   { policy: { retentionMs: 20_000, segmentEntries: 1 } },
   async (cluster) => {
-    await cluster.put('a=1')
+    await putPairs(cluster, 'a=1')
     await withClockOff(cluster, -YEAR_MS, async () => {
-      await cluster.pause(6000)
-      await cluster.restart()
+      await cluster.sleep(6000)
+      await restartAll(cluster)
     })
-    assert.equal(await cluster.contents(), 'a=1')
-    await cluster.pause(25_000)
-    assert.equal(await cluster.contents(), '')
+    assert.equal(await contentsOf(cluster), 'a=1')
+    await cluster.sleep(25_000)
+    assert.equal(await contentsOf(cluster), '')
   },
 )
 
@@ -72,24 +73,24 @@ onCluster(
   'compaction resumes after a roll under a clock that was a year ahead',
   { policy: { cleanupPolicy: 'compact', minCompactionLagMs: 3000, segmentEntries: 1 } },
   async (cluster) => {
-    await withClockOff(cluster, YEAR_MS, () => cluster.put('a=1 a=2'))
-    await cluster.pause(7000)
-    assert.equal(await cluster.contents(), 'a=2')
+    await withClockOff(cluster, YEAR_MS, () => putPairs(cluster, 'a=1 a=2'))
+    await cluster.sleep(7000)
+    assert.equal(await contentsOf(cluster), 'a=2')
   },
 )
 
 const TOMBSTONES = { policy: { cleanupPolicy: 'compact', deleteRetentionMs: 10_000 } } as const
 
 async function compactTombstone(cluster: Cluster): Promise<void> {
-  await cluster.put('a=1 a b=2')
+  await putPairs(cluster, 'a=1 a b=2')
   await cluster.admin.compactTopic(TOPIC)
 }
 
 async function assertTombstoneGoesLater(cluster: Cluster): Promise<void> {
-  await cluster.pause(7000)
-  assert.equal(await cluster.contents(), 'a b=2')
-  await cluster.pause(8000)
-  assert.equal(await cluster.contents(), 'b=2')
+  await cluster.sleep(7000)
+  assert.equal(await contentsOf(cluster), 'a b=2')
+  await cluster.sleep(8000)
+  assert.equal(await contentsOf(cluster), 'b=2')
 }
 
 onCluster(
@@ -106,7 +107,7 @@ onCluster(
   TOMBSTONES,
   async (cluster) => {
     await compactTombstone(cluster)
-    await cluster.restart(60_000)
+    await restartAll(cluster, 60_000)
     await assertTombstoneGoesLater(cluster)
   },
 )
@@ -114,9 +115,9 @@ onCluster(
 const OFFSETS = { settings: { offsetsRetentionMs: 20_000 } }
 
 async function assertGroupExpiresLater(cluster: Cluster): Promise<void> {
-  await cluster.pause(18_000)
+  await cluster.sleep(18_000)
   assert.equal((await cluster.admin.listGroups()).length, 1)
-  await cluster.pause(10_000)
+  await cluster.sleep(10_000)
   assert.deepEqual(await cluster.admin.listGroups(), [])
 }
 
@@ -125,7 +126,7 @@ onCluster(
   OFFSETS,
   async (cluster) => {
     await cluster.admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC })
-    await cluster.restart(60_000)
+    await restartAll(cluster, 60_000)
     await assertGroupExpiresLater(cluster)
   },
 )
@@ -150,9 +151,9 @@ onCluster(
     const leader = ranges[0]?.segments.at(-1)?.replicas[0]
     for (const machine of cluster.machines)
       if (machine.nodeId !== leader) machine.kill({ keepUnsynced: false }, 50_000, 'crashes')
-    await cluster.pause(65_000)
+    await cluster.sleep(65_000)
     assert.equal((await cluster.admin.listGroups()).length, 1)
-    await cluster.waitFor('expiry', async () => (await cluster.admin.listGroups()).length === 0)
+    await cluster.until('expiry', async () => (await cluster.admin.listGroups()).length === 0)
   },
 )
 
@@ -160,9 +161,9 @@ const DAY_MS = 86_400_000
 const WEEKLY = { retentionMs: 7 * DAY_MS, segmentEntries: 1 }
 
 async function restartAndExpect(cluster: Cluster, contents: string, alerts: readonly string[]) {
-  await cluster.restart()
-  await cluster.pause(7000)
-  assert.equal(await cluster.contents(), contents)
+  await restartAll(cluster)
+  await cluster.sleep(7000)
+  assert.equal(await contentsOf(cluster), contents)
   assert.deepEqual(
     (await cluster.admin.listAlerts()).map(({ name }) => name),
     alerts,
@@ -173,8 +174,8 @@ onCluster(
   'a lone broker that starts 30 days ahead, twice, keeps its records and raises an alert',
   { policy: WEEKLY },
   async (cluster) => {
-    await cluster.put('a=1')
-    await cluster.pause(2000)
+    await putPairs(cluster, 'a=1')
+    await cluster.sleep(2000)
     await withClockOff(cluster, 30 * DAY_MS, async () => {
       await restartAndExpect(cluster, 'a=1', ['RetentionHeld'])
       await restartAndExpect(cluster, 'a=1', ['RetentionHeld'])
@@ -187,14 +188,14 @@ onCluster(
   'the hold after a gap ends by itself, and the confirmed time outlasts a restart',
   { policy: WEEKLY, settings: { clockGapHoldMs: 15_000 } },
   async (cluster) => {
-    await cluster.put('a=1')
-    await cluster.pause(2000)
-    cluster.first.setWall(30 * DAY_MS)
+    await putPairs(cluster, 'a=1')
+    await cluster.sleep(2000)
+    cluster.machine().setWall(30 * DAY_MS)
     await restartAndExpect(cluster, 'a=1', ['RetentionHeld'])
-    await cluster.pause(15_000)
-    assert.equal(await cluster.contents(), '')
+    await cluster.sleep(15_000)
+    assert.equal(await contentsOf(cluster), '')
     await cluster.admin.alterTopic(TOPIC, { retentionMs: 3000 })
-    await cluster.put('b=2')
+    await putPairs(cluster, 'b=2')
     await restartAndExpect(cluster, '', [])
   },
 )
@@ -203,9 +204,9 @@ onCluster(
   'a start without a hold confirms the gap',
   { policy: WEEKLY, settings: { clockGapHoldMs: 0 } },
   async (cluster) => {
-    await cluster.put('a=1')
-    await cluster.pause(2000)
-    cluster.first.setWall(30 * DAY_MS)
+    await putPairs(cluster, 'a=1')
+    await cluster.sleep(2000)
+    cluster.machine().setWall(30 * DAY_MS)
     await restartAndExpect(cluster, '', [])
   },
 )
@@ -214,16 +215,16 @@ onCluster(
   'records that are written during the hold expire on time, and the alert ends with the last held one',
   { policy: { retentionMs: 20_000, segmentEntries: 1 } },
   async (cluster) => {
-    await cluster.put('a=1')
-    await cluster.pause(2000)
-    cluster.first.setWall(30 * DAY_MS)
+    await putPairs(cluster, 'a=1')
+    await cluster.sleep(2000)
+    cluster.machine().setWall(30 * DAY_MS)
     await restartAndExpect(cluster, 'a=1', ['RetentionHeld'])
-    await cluster.pause(10_000)
-    await cluster.put('b=2')
-    await cluster.pause(15_000)
-    assert.equal(await cluster.contents(), 'b=2')
-    await cluster.pause(10_000)
-    assert.equal(await cluster.contents(), '')
+    await cluster.sleep(10_000)
+    await putPairs(cluster, 'b=2')
+    await cluster.sleep(15_000)
+    assert.equal(await contentsOf(cluster), 'b=2')
+    await cluster.sleep(10_000)
+    assert.equal(await contentsOf(cluster), '')
     assert.deepEqual(await cluster.admin.listAlerts(), [])
   },
 )
@@ -232,12 +233,12 @@ onCluster(
   'a second gap during the hold does not expire what was written after the first',
   { policy: WEEKLY },
   async (cluster) => {
-    await cluster.pause(2000)
-    cluster.first.setWall(30 * DAY_MS)
-    await cluster.restart()
-    await cluster.put('a=1')
-    await cluster.pause(2000)
-    cluster.first.setWall(30 * DAY_MS)
+    await cluster.sleep(2000)
+    cluster.machine().setWall(30 * DAY_MS)
+    await restartAll(cluster)
+    await putPairs(cluster, 'a=1')
+    await cluster.sleep(2000)
+    cluster.machine().setWall(30 * DAY_MS)
     await restartAndExpect(cluster, 'a=1', ['RetentionHeld'])
   },
 )

@@ -2,13 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { MIB } from '../../../../src/model/topic/policy.ts'
-import { type Cluster, onCluster, TOPIC } from './cluster.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { contentsOf, onCluster, putPairs, restartAll, TOPIC } from './support.ts'
 
 const settings = { reserveBytes: 256 * MIB }
 
 async function fillDisks(cluster: Cluster, count: number): Promise<void> {
   for (const machine of cluster.machines.slice(0, count)) machine.fill(100 * MIB)
-  await cluster.pause(2000)
+  await cluster.sleep(2000)
 }
 
 /** Joins the group, reads one record, commits and leaves. */
@@ -35,22 +36,22 @@ for (const [brokers, full] of [
 ] as const) {
   onCluster(
     `groups start, deliver and commit with ${full} of ${brokers} disks full, also after restarts`,
-    { brokers, settings },
+    { seed: 2, brokers, settings },
     async (cluster) => {
-      await cluster.put('a=1 b=2 c=3')
+      await putPairs(cluster, 'a=1 b=2 c=3')
       await fillDisks(cluster, full)
       assert.equal(await readOne(cluster), 'a')
       await assertSendFails(cluster)
-      await cluster.restart()
+      await restartAll(cluster)
       assert.equal(await readOne(cluster), 'b')
       // The second of these restarts finds empty open segments.
-      await cluster.restart()
-      await cluster.pause(15_000)
-      await cluster.restart()
+      await restartAll(cluster)
+      await cluster.sleep(15_000)
+      await restartAll(cluster)
       assert.equal(await readOne(cluster), 'c')
       await assertSendFails(cluster)
       for (const machine of cluster.machines) machine.clearFaults()
-      await cluster.put('d=4')
+      await putPairs(cluster, 'd=4')
       assert.match((await readOne(cluster)) ?? '', /^[vd]$/)
     },
   )
@@ -60,14 +61,14 @@ onCluster(
   'a group fails over while all disks are full',
   { brokers: 3, settings },
   async (cluster) => {
-    await cluster.put('a=1 b=2 c=3 d=4')
+    await putPairs(cluster, 'a=1 b=2 c=3 d=4')
     await fillDisks(cluster, 3)
     const keys = [await readOne(cluster)]
     for (const machine of cluster.machines) {
       machine.kill({ keepUnsynced: false }, 30_000, 'crashes')
       keys.push(await readOne(cluster))
       assert.equal(machine.ready, false, 'the group did not wait for the broker')
-      await cluster.pause(45_000)
+      await cluster.sleep(45_000)
     }
     assert.deepEqual(keys, ['a', 'b', 'c', 'd'])
   },
@@ -77,11 +78,11 @@ onCluster(
   'lowering retention_ms deletes records while all disks are full',
   { brokers: 3, settings },
   async (cluster) => {
-    await cluster.put('a=1')
+    await putPairs(cluster, 'a=1')
     await fillDisks(cluster, 3)
     await cluster.admin.alterTopic(TOPIC, { retentionMs: 1000 })
-    await cluster.pause(5000)
-    assert.equal(await cluster.contents(), '')
+    await cluster.sleep(5000)
+    assert.equal(await contentsOf(cluster), '')
   },
 )
 
@@ -92,16 +93,16 @@ onCluster(
     const { admin, machines } = cluster
     const isFiring = async (): Promise<boolean> =>
       (await admin.listAlerts()).some(({ name }) => name === 'RepairStalled')
-    await cluster.put('a=1')
+    await putPairs(cluster, 'a=1')
     const last = machines[2] ?? assert.fail()
     last.kill({ keepUnsynced: false }, 10_000, 'crashes')
-    await cluster.put('b=2')
+    await putPairs(cluster, 'b=2')
     last.fill(100 * MIB)
-    await cluster.pause(280_000)
+    await cluster.sleep(280_000)
     assert.equal(await isFiring(), false)
-    await cluster.waitFor('the alert', isFiring, 60_000)
+    await cluster.until('the alert', isFiring, 60_000)
     last.clearFaults()
-    await cluster.waitFor('the repair', async () => !(await isFiring()))
+    await cluster.until('the repair', async () => !(await isFiring()))
   },
 )
 
@@ -111,11 +112,11 @@ onCluster(
   async (cluster) => {
     for (const [i, machine] of cluster.machines.entries()) {
       machine.fill(100 * MIB)
-      await cluster.pause(2000)
+      await cluster.sleep(2000)
       await cluster.admin.createTopic(`new-${i}`)
       assert.equal((await cluster.admin.describeTopic(`new-${i}`)).name, `new-${i}`)
       machine.clearFaults()
-      await cluster.pause(5000)
+      await cluster.sleep(5000)
     }
   },
 )

@@ -4,7 +4,18 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EarlyRollBudget } from '../../../../src/broker/range/segment-limits.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
-import { type Cluster, holdNext, onCluster, TOPIC } from './cluster.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { readAll } from '../../../support/client/read.ts'
+import {
+  contentsOf,
+  gaugesOf,
+  holdNext,
+  onCluster,
+  putPairs,
+  restartAll,
+  segmentsIn,
+  TOPIC,
+} from './support.ts'
 
 /** Writes records of 1 KiB in batches of ten, to each partition in turn. Keys count the records. */
 async function fill(cluster: Cluster, from: number, to: number, partitions = 1): Promise<void> {
@@ -21,7 +32,9 @@ async function fill(cluster: Cluster, from: number, to: number, partitions = 1):
 
 /** With its key, framing and share of the batch header, a record has less than 1,050 bytes. */
 async function assertKept(cluster: Cluster, written: number, limit: number, factorMax: number) {
-  const keys = new Set((await cluster.records()).map(({ key }) => Number(key?.toString())))
+  const keys = new Set(
+    (await readAll(cluster.client, TOPIC)).map(({ key }) => Number(key?.toString())),
+  )
   for (let n = written - Math.floor(limit / 1050); n < written; n++)
     assert.ok(keys.has(n), `record ${n} of ${written} is gone; ${keys.size} are left`)
   assert.ok(keys.size * 1024 <= factorMax * limit, `${keys.size} records are left`)
@@ -32,12 +45,12 @@ onCluster(
   { policy: { retentionBytes: 4 * MIB } },
   async (cluster) => {
     await fill(cluster, 0, 4210)
-    await cluster.restart()
+    await restartAll(cluster)
     await fill(cluster, 4210, 4211)
-    await cluster.pause(3000)
+    await cluster.sleep(3000)
     await assertKept(cluster, 4211, 4 * MIB, 1.3)
     await fill(cluster, 4211, 12_000)
-    await cluster.pause(3000)
+    await cluster.sleep(3000)
     await assertKept(cluster, 12_000, 4 * MIB, 1.3)
   },
 )
@@ -49,14 +62,14 @@ onCluster(
     await fill(cluster, 0, 1500, 4)
     await cluster.admin.splitRange(TOPIC, 0)
     await fill(cluster, 1500, 2500, 4)
-    await cluster.pause(3000)
+    await cluster.sleep(3000)
     await assertKept(cluster, 2500, 2 * MIB, 1.6)
-    const leader = (await cluster.segments()).at(-1)?.replicas[0]
+    const leader = (await segmentsIn(cluster)).at(-1)?.replicas[0]
     cluster.machines
       .find(({ nodeId }) => nodeId === leader)
       ?.kill({ keepUnsynced: false }, 1000, 'crashes')
     await fill(cluster, 2500, 5000, 4)
-    await cluster.pause(10_000)
+    await cluster.sleep(10_000)
     await assertKept(cluster, 5000, 2 * MIB, 1.6)
   },
 )
@@ -73,11 +86,11 @@ onCluster(
   { policy: { retentionBytes: MIB } },
   async (cluster) => {
     const producer = cluster.client.producer({ codec: 'none' })
-    const startMs = cluster.world.clock.monotonic()
+    const startMs = cluster.now
     for (let n = 0; n < 48; n++)
       await producer.send({ topic: TOPIC, value: new Uint8Array(MIB / 4) })
-    const seconds = (cluster.world.clock.monotonic() - startMs) / 1000
-    const rolls = ((await cluster.segments()).at(-1)?.segment ?? 0) - 1
+    const seconds = (cluster.now - startMs) / 1000
+    const rolls = ((await segmentsIn(cluster)).at(-1)?.segment ?? 0) - 1
     assert.ok(
       seconds < 10 && rolls >= 32 && rolls <= 33 + seconds,
       `${rolls} rolls in ${seconds} s`,
@@ -90,14 +103,14 @@ for (const brokers of [1, 3]) {
     `lowering retention_ms purges the open segment (${brokers} brokers)`,
     { brokers },
     async (cluster) => {
-      await cluster.put('a=1')
-      await cluster.pause(3000)
+      await putPairs(cluster, 'a=1')
+      await cluster.sleep(3000)
       await cluster.admin.alterTopic(TOPIC, { retentionMs: 1000 })
-      await cluster.pause(3500)
-      assert.equal(await cluster.contents(), '')
-      const segments = await cluster.segments()
-      await cluster.pause(5000)
-      assert.deepEqual(await cluster.segments(), segments, 'an empty segment does not roll')
+      await cluster.sleep(3500)
+      assert.equal(await contentsOf(cluster), '')
+      const segments = await segmentsIn(cluster)
+      await cluster.sleep(5000)
+      assert.deepEqual(await segmentsIn(cluster), segments, 'an empty segment does not roll')
     },
   )
 
@@ -105,12 +118,12 @@ for (const brokers of [1, 3]) {
     `records expire after a restart without a write (${brokers} brokers)`,
     { brokers, policy: { retentionMs: 10_000 } },
     async (cluster) => {
-      await cluster.put('a=1')
-      await cluster.restart()
-      await cluster.pause(6000)
-      assert.equal(await cluster.contents(), 'a=1')
-      await cluster.pause(20_000)
-      assert.equal(await cluster.contents(), '')
+      await putPairs(cluster, 'a=1')
+      await restartAll(cluster)
+      await cluster.sleep(6000)
+      assert.equal(await contentsOf(cluster), 'a=1')
+      await cluster.sleep(20_000)
+      assert.equal(await contentsOf(cluster), '')
     },
   )
 }
@@ -122,16 +135,16 @@ onCluster(
   'max_compaction_lag_ms erases a value in time, whatever the check interval and dirty ratio',
   { ...LAG_SETUP, policy: { ...COMPACTED, partitions: 2, maxCompactionLagMs: 2000 } },
   async (cluster) => {
-    await cluster.put('kept=1 a=secret')
+    await putPairs(cluster, 'kept=1 a=secret')
     for (const step of ['plain', 'split']) {
-      await cluster.put('a=secret a')
+      await putPairs(cluster, 'a=secret a')
       if (step === 'split') await cluster.admin.splitRange(TOPIC, 0)
-      await cluster.pause(2000)
-      assert.equal(await cluster.contents(), 'kept=1 a', step)
+      await cluster.sleep(2000)
+      assert.equal(await contentsOf(cluster), 'kept=1 a', step)
     }
-    const segments = await cluster.segments()
-    await cluster.pause(10_000)
-    assert.deepEqual(await cluster.segments(), segments, 'a clean topic is left alone')
+    const segments = await segmentsIn(cluster)
+    await cluster.sleep(10_000)
+    assert.deepEqual(await segmentsIn(cluster), segments, 'a clean topic is left alone')
   },
 )
 
@@ -139,16 +152,16 @@ onCluster(
   'max_compaction_lag_ms applies to earlier records, and respects min_compaction_lag_ms',
   { ...LAG_SETUP, policy: { ...COMPACTED, minCompactionLagMs: 4000 } },
   async (cluster) => {
-    await cluster.put('a=1 a=2')
+    await putPairs(cluster, 'a=1 a=2')
     await assert.rejects(cluster.admin.alterTopic(TOPIC, { maxCompactionLagMs: 3999 }), {
       code: 'INVALID_POLICY',
       message: /at least min_compaction_lag_ms, 4000/,
     })
     await cluster.admin.alterTopic(TOPIC, { maxCompactionLagMs: 6000 })
-    await cluster.pause(4000)
-    assert.equal(await cluster.contents(), 'a=1 a=2')
-    await cluster.pause(2000)
-    assert.equal(await cluster.contents(), 'a=2')
+    await cluster.sleep(4000)
+    assert.equal(await contentsOf(cluster), 'a=1 a=2')
+    await cluster.sleep(2000)
+    assert.equal(await contentsOf(cluster), 'a=2')
   },
 )
 
@@ -156,16 +169,16 @@ onCluster(
   'a missed max_compaction_lag_ms shows in a metric and an alert, and compaction catches up',
   { ...LAG_SETUP, policy: { ...COMPACTED, maxCompactionLagMs: 2000 } },
   async (cluster) => {
-    const delaySeconds = () => Math.max(...cluster.gauges('eastguard_compaction_delay_seconds'))
-    await cluster.put('a=secret a')
+    const delaySeconds = () => Math.max(...gaugesOf(cluster, 'eastguard_compaction_delay_seconds'))
+    await putPairs(cluster, 'a=secret a')
     cluster.machines[2]?.kill({ keepUnsynced: false }, 60_000, 'crashes')
-    await cluster.pause(55_000)
+    await cluster.sleep(55_000)
     const alerts = await cluster.admin.listAlerts()
     assert.ok(alerts.some(({ name, state }) => name === 'CompactionOverdue' && state === 'firing'))
-    assert.equal(await cluster.contents(), 'a=secret a')
+    assert.equal(await contentsOf(cluster), 'a=secret a')
     assert.ok(delaySeconds() > 40 && delaySeconds() < 60, `${delaySeconds()} s`)
-    await cluster.waitFor('compaction', async () => (await cluster.contents()) === 'a', 20_000)
-    await cluster.pause(100)
+    await cluster.until('compaction', async () => (await contentsOf(cluster)) === 'a', 20_000)
+    await cluster.sleep(100)
     assert.equal(delaySeconds(), 0)
   },
 )
@@ -179,14 +192,14 @@ onCluster(
       policy: { partitions: 1, cleanupPolicy: 'compact', segmentEntries: 1 },
     })
     await cluster.client.producer().send({ topic: 'slow', key: 'k', value: 'v' })
-    await cluster.waitFor('the job', () => commit.isHeld)
-    await cluster.put('a=secret a')
-    await cluster.pause(10_000)
-    const [delaySeconds = 0] = cluster.gauges('eastguard_compaction_delay_seconds')
+    await cluster.until('the job', () => commit.isHeld)
+    await putPairs(cluster, 'a=secret a')
+    await cluster.sleep(10_000)
+    const [delaySeconds = 0] = gaugesOf(cluster, 'eastguard_compaction_delay_seconds')
     assert.ok(delaySeconds > 6, `${delaySeconds} s`)
     commit.release()
-    await cluster.pause(500)
-    assert.equal(await cluster.contents(), 'a')
+    await cluster.sleep(500)
+    assert.equal(await contentsOf(cluster), 'a')
   },
 )
 
@@ -194,17 +207,17 @@ onCluster(
   'max_compaction_lag_ms holds in the right half of a compacted range that was split',
   { ...LAG_SETUP, policy: { ...COMPACTED, partitions: 2, maxCompactionLagMs: 2000 } },
   async (cluster) => {
-    await cluster.put('kept=1')
-    await cluster.pause(3000)
+    await putPairs(cluster, 'kept=1')
+    await cluster.sleep(3000)
     await cluster.admin.splitRange(TOPIC, 0)
-    const [left, right] = (await cluster.segments()).slice(-2)
+    const [left, right] = (await segmentsIn(cluster)).slice(-2)
     assert.notEqual(left?.replicas[0], right?.replicas[0])
     const values = ['secret', null]
     await cluster.client
       .producer()
       .sendBatch(values.map((value) => ({ topic: TOPIC, partition: 1, key: 'a', value })))
-    await cluster.pause(2000)
-    assert.doesNotMatch(await cluster.contents(), /secret/)
+    await cluster.sleep(2000)
+    assert.doesNotMatch(await contentsOf(cluster), /secret/)
   },
 )
 
@@ -212,13 +225,13 @@ onCluster(
   'a compaction job stopped by a full disk is retried within max_compaction_lag_ms',
   { policy: { ...COMPACTED, maxCompactionLagMs: 6000 } },
   async (cluster) => {
-    await cluster.put('a=secret a')
-    cluster.first.fill(200_000)
-    await cluster.pause(7000)
-    assert.equal(await cluster.contents(), 'a=secret a')
-    cluster.first.clearFaults()
-    await cluster.pause(6000)
-    assert.equal(await cluster.contents(), 'a')
+    await putPairs(cluster, 'a=secret a')
+    cluster.machine().fill(200_000)
+    await cluster.sleep(7000)
+    assert.equal(await contentsOf(cluster), 'a=secret a')
+    cluster.machine().clearFaults()
+    await cluster.sleep(6000)
+    assert.equal(await contentsOf(cluster), 'a')
   },
 )
 
@@ -226,8 +239,8 @@ onCluster(
   'equal minimum and maximum compaction lags roll the segment twenty times per lag period',
   { policy: { ...COMPACTED, minCompactionLagMs: 100_000, maxCompactionLagMs: 100_000 } },
   async (cluster) => {
-    for (let n = 0; n < 60; n++) await cluster.put('a=1').then(() => cluster.pause(200))
-    assert.equal((await cluster.segments()).length, 3)
+    for (let n = 0; n < 60; n++) await putPairs(cluster, 'a=1').then(() => cluster.sleep(200))
+    assert.equal((await segmentsIn(cluster)).length, 3)
   },
 )
 

@@ -3,15 +3,17 @@
 import assert from 'node:assert/strict'
 import { mock } from 'node:test'
 import { OutputWriter } from '../../../../src/broker/compaction/output.ts'
-import { type Cluster, holdNext, onCluster, TOPIC } from './cluster.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { readAll } from '../../../support/client/read.ts'
+import { contentsOf, holdNext, onCluster, putPairs, segmentsIn, TOPIC } from './support.ts'
 
 const KEYS = 'a=1 b=2 c=3 d=4 e=5'
 
 /** Five sealed segments, of which delete-records has emptied the first. */
 async function fiveSegments(cluster: Cluster): Promise<void> {
-  for (const pair of KEYS.split(' ')) await cluster.put(pair)
-  await cluster.waitFor('settling', async () => {
-    return (await cluster.segments()).filter(({ digest }) => digest).length === 5
+  for (const pair of KEYS.split(' ')) await putPairs(cluster, pair)
+  await cluster.until('settling', async () => {
+    return (await segmentsIn(cluster)).filter(({ digest }) => digest).length === 5
   })
 }
 
@@ -23,15 +25,15 @@ for (const featureLevel of [1, 2, 3]) {
       await fiveSegments(cluster)
       const commit = holdNext('CommitCompaction')
       await cluster.admin.alterTopic(TOPIC, { cleanupPolicy: 'compact' })
-      await cluster.waitFor('the job', () => commit.isHeld)
+      await cluster.until('the job', () => commit.isHeld)
       const drop = holdNext('DropSegments')
       await cluster.admin.deleteRecords(TOPIC, 1)
-      await cluster.waitFor('the drop', () => drop.isHeld)
+      await cluster.until('the drop', () => drop.isHeld)
       commit.release()
-      await cluster.waitFor('the commit', () => commit.isAnswered)
+      await cluster.until('the commit', () => commit.isAnswered)
       drop.release()
-      await cluster.pause(5000)
-      assert.equal(await cluster.contents(), 'b=2 c=3 d=4 e=5')
+      await cluster.sleep(5000)
+      assert.equal(await contentsOf(cluster), 'b=2 c=3 d=4 e=5')
     },
   )
 }
@@ -43,12 +45,12 @@ onCluster(
     await fiveSegments(cluster)
     const drop = holdNext('DropSegments')
     await cluster.admin.deleteRecords(TOPIC, 1)
-    await cluster.waitFor('the drop', () => drop.isHeld)
+    await cluster.until('the drop', () => drop.isHeld)
     await cluster.admin.alterTopic(TOPIC, { minCompactionLagMs: 0 })
     await cluster.admin.compactTopic(TOPIC)
     drop.release()
-    await cluster.pause(3000)
-    assert.equal(await cluster.contents(), 'b=2 c=3 d=4 e=5')
+    await cluster.sleep(3000)
+    assert.equal(await contentsOf(cluster), 'b=2 c=3 d=4 e=5')
   },
 )
 
@@ -58,12 +60,12 @@ for (const changes of [{ retentionMs: -1 }, { cleanupPolicy: 'compact' }] as con
     { policy: { retentionMs: 1000 } },
     async (cluster) => {
       const drop = holdNext('DropSegments')
-      await cluster.put('a=1')
-      await cluster.waitFor('the drop', () => drop.isHeld)
+      await putPairs(cluster, 'a=1')
+      await cluster.until('the drop', () => drop.isHeld)
       await cluster.admin.alterTopic(TOPIC, changes)
       drop.release()
-      await cluster.pause(3000)
-      assert.equal(await cluster.contents(), 'a=1')
+      await cluster.sleep(3000)
+      assert.equal(await contentsOf(cluster), 'a=1')
     },
   )
 }
@@ -75,32 +77,32 @@ onCluster(
   },
   async (cluster) => {
     const drop = holdNext('DropSegments')
-    await cluster.put('a=1')
-    await cluster.put(`b=${'x'.repeat(200_000)}`)
-    await cluster.waitFor('the drop', () => drop.isHeld)
+    await putPairs(cluster, 'a=1')
+    await putPairs(cluster, `b=${'x'.repeat(200_000)}`)
+    await cluster.until('the drop', () => drop.isHeld)
     await cluster.admin.alterTopic(TOPIC, { retentionScope: 'topic' })
     drop.release()
-    await cluster.pause(3000)
-    assert.equal((await cluster.records()).length, 2)
+    await cluster.sleep(3000)
+    assert.equal((await readAll(cluster.client, TOPIC)).length, 2)
   },
 )
 
 /** Drains a follower of the open segment while `hold` keeps a job from committing. */
 async function drainDuringJob(cluster: Cluster, isHeld: () => boolean, release: () => void) {
-  await cluster.put('a=1 a=2')
-  await cluster.waitFor('the job', isHeld)
-  const drained = (await cluster.segments()).at(-1)?.replicas.at(-1) ?? assert.fail('no replica')
+  await putPairs(cluster, 'a=1 a=2')
+  await cluster.until('the job', isHeld)
+  const drained = (await segmentsIn(cluster)).at(-1)?.replicas.at(-1) ?? assert.fail('no replica')
   const holdsNothing = async (): Promise<boolean> =>
-    (await cluster.segments()).every(({ replicas }) => !replicas.includes(drained))
+    (await segmentsIn(cluster)).every(({ replicas }) => !replicas.includes(drained))
   await cluster.admin.setBrokerRole(drained, 'removed')
-  await cluster.waitFor('the drain', holdsNothing, 60_000)
+  await cluster.until('the drain', holdsNothing, 60_000)
   cluster.machines
     .find(({ nodeId }) => nodeId === drained)
     ?.kill({ keepUnsynced: true }, 1e9, 'is retired')
   release()
-  await cluster.waitFor('a new job', async () => {
+  await cluster.until('a new job', async () => {
     assert.ok(await holdsNothing(), 'the removed broker holds a segment again')
-    return (await cluster.contents()) === 'a=2'
+    return (await contentsOf(cluster)) === 'a=2'
   })
   assert.ok(await holdsNothing(), 'the removed broker holds the output')
 }

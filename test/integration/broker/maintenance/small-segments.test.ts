@@ -9,29 +9,32 @@ import type { Range, Topic } from '../../../../src/core/metadata/types.ts'
 import { EastGuard } from '../../../../src/index.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import type { ServerSettings } from '../../../../src/server/types.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { startBroker } from '../../../../src/testing.ts'
 import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
-import { withKafkaCluster } from '../../listeners/kafka/client.ts'
-import { type Cluster, onCluster, TOPIC } from './cluster.ts'
+import { connectKafka } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
+import { onCluster, putPairs, segmentsIn, TOPIC } from './support.ts'
 
 const HOUR_MS = 3_600_000
 const ADAPTIVE = { segmentMs: 1000, segmentMsMode: 'adaptive', retentionMs: 160_000 } as const
 
 async function segmentCountAfter(cluster: Cluster, ms: number): Promise<number> {
-  await cluster.pause(ms)
-  return (await cluster.segments()).length
+  await cluster.sleep(ms)
+  return (await segmentsIn(cluster)).length
 }
 
 onCluster(
   'a small segment rolls after a sixteenth of the retention, and a larger one at segment_ms',
   { policy: ADAPTIVE },
   async (cluster) => {
-    await cluster.put('a=1')
-    await cluster.pause(3000)
-    await cluster.put('a=2')
+    await putPairs(cluster, 'a=1')
+    await cluster.sleep(3000)
+    await putPairs(cluster, 'a=2')
     assert.equal(await segmentCountAfter(cluster, 5000), 1)
     assert.equal(await segmentCountAfter(cluster, 5000), 2)
-    for (const key of 'abc') await cluster.put(`${key}=${'x'.repeat(400_000)}`)
+    for (const key of 'abc') await putPairs(cluster, `${key}=${'x'.repeat(400_000)}`)
     assert.equal(await segmentCountAfter(cluster, 3000), 3)
   },
 )
@@ -40,7 +43,7 @@ onCluster(
   'setting segment_ms applies to the open segment',
   { policy: ADAPTIVE },
   async (cluster) => {
-    await cluster.put('a=1')
+    await putPairs(cluster, 'a=1')
     await cluster.admin.alterTopic(TOPIC, { segmentMs: 1000 })
     assert.equal(await segmentCountAfter(cluster, 3000), 2)
   },
@@ -82,23 +85,19 @@ const ADAPTIVE_BY_DEFAULT: Pick<ServerSettings, 'defaultPolicy'> = {
 }
 
 test("Kafka's segment.ms is exact", () =>
-  withKafkaCluster(
-    async ({ connect, native }) => {
-      const shape = { numPartitions: 1, replicationFactor: 3 }
-      const topics = [
-        { name: 'a', ...shape, configs: [] },
-        { name: 'b', ...shape, configs: [{ name: 'segment.ms', value: '1000' }] },
-      ]
-      await (await connect()).call(CREATE_TOPICS, { topics })
-      const views = await native.admin().describeTopics(['a', 'b'])
-      assert.deepEqual(
-        views.map(({ policy }) => policy.segmentMsMode),
-        ['adaptive', undefined],
-      )
-    },
-    1,
-    ADAPTIVE_BY_DEFAULT,
-  ))
+  simulate(KAFKA_CLUSTER, { settings: ADAPTIVE_BY_DEFAULT }, async (cluster) => {
+    const shape = { numPartitions: 1, replicationFactor: 3 }
+    const topics = [
+      { name: 'a', ...shape, configs: [] },
+      { name: 'b', ...shape, configs: [{ name: 'segment.ms', value: '1000' }] },
+    ]
+    await (await connectKafka(cluster)).call(CREATE_TOPICS, { topics })
+    const views = await cluster.admin.describeTopics(['a', 'b'])
+    assert.deepEqual(
+      views.map(({ policy }) => policy.segmentMsMode),
+      ['adaptive', undefined],
+    )
+  }))
 
 onCluster(
   'a topic is created without the mode while a broker could not read it',
@@ -118,10 +117,10 @@ for (const [cause, policy, isStriped] of [
     async (cluster) => {
       // With pauses of both lengths, both an append and the periodic check find the segment old.
       for (let i = 0; i < 12; i++) {
-        await cluster.put('a=1')
-        await cluster.pause(i < 6 ? 1001 : 2500)
+        await putPairs(cluster, 'a=1')
+        await cluster.sleep(i < 6 ? 1001 : 2500)
       }
-      const segments = await cluster.segments()
+      const segments = await segmentsIn(cluster)
       assert.ok(segments.length > 5)
       assert.equal(new Set(segments.flatMap(({ replicas }) => replicas)).size > 3, isStriped)
     },
@@ -133,8 +132,8 @@ onCluster(
   { policy: { segmentEntries: 1 }, settings: { retentionCheckMs: HOUR_MS } },
   async (cluster) => {
     const propose = mock.method(ShardedLog.prototype, 'propose')
-    for (let i = 0; i < 40; i++) await cluster.put('a=1')
-    await cluster.pause(3000)
+    for (let i = 0; i < 40; i++) await putPairs(cluster, 'a=1')
+    await cluster.sleep(3000)
     const metadata = propose.mock.calls[0]?.this as ShardedLog
     const segments = () => ifPresent(metadata.topicNamed(TOPIC))?.active[0]?.segments ?? []
     const read = new Set<string>()
@@ -144,8 +143,8 @@ onCluster(
         Object.defineProperty(segment, name, { get: () => read.add(name) && (value as unknown) })
       }
     }
-    await cluster.put('a=2')
-    await cluster.waitFor('the settling', () => (segments()[40]?.digest ?? '') !== '')
+    await putPairs(cluster, 'a=2')
+    await cluster.until('the settling', () => (segments()[40]?.digest ?? '') !== '')
     assert.deepEqual([...read], [])
   },
 )

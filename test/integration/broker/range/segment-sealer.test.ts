@@ -6,7 +6,8 @@ import { SegmentSealer } from '../../../../src/broker/range/segment-sealer.ts'
 import { type SimDisk, simDisk } from '../../../../src/sim/ports/disk.ts'
 import type { StoredSegment } from '../../../../src/storage/segment/types.ts'
 import { keptLog, settle } from '../../../support/storage/ports.ts'
-import { KEY, LISTENER, Model, type Rig, rig, until } from '../../../support/storage/segments.ts'
+import { KEY, LISTENER, Model, type Rig, rig } from '../../../support/storage/segments.ts'
+import { eventually } from '../../../support/virtual-time.ts'
 
 interface Stage {
   readonly disk: SimDisk
@@ -46,7 +47,7 @@ test('a seal that fails on a full disk is retried until there is space', async (
   assert.ok(s.disk.failures > 3 && s.disk.failures <= 10, `${s.disk.failures} tries`)
   roomAgain()
   s.r.clock.advance(30_000)
-  await until(() => s.sealed === 1)
+  await eventually(() => s.sealed === 1)
   assert.deepEqual([s.segment.end, s.segment.sealed, s.seals.has(KEY)], [5, true, false])
   assert.deepEqual(s.r.failures, [])
   await s.r.engine.close()
@@ -57,7 +58,7 @@ test('a failed seal is not retried after the broker stops', async () => {
     const s = await stage()
     s.disk.fail({ operation: 'write', fault: 'full', times: 1e9 })
     s.seals.seal(KEY, s.segment, 5)
-    if (before) await until(() => s.disk.failures === 1)
+    if (before) await eventually(() => s.disk.failures === 1)
     await settle()
     await s.seals.stop()
     const { operations } = s.disk
@@ -73,7 +74,7 @@ test('sealing a damaged segment is abandoned and reported', async () => {
   const s = await stage()
   s.disk.flipBit(s.disk.paths().find((path) => path.endsWith('.log')) ?? '', 7000, 3)
   s.seals.seal(KEY, s.segment, 5)
-  await until(() => s.sealed === 1)
+  await eventually(() => s.sealed === 1)
   assert.ok(s.segment.damage !== undefined)
   assert.equal(s.seals.has(KEY), false)
   await s.r.engine.close()

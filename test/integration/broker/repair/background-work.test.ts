@@ -3,19 +3,15 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MIB } from '../../../../src/model/topic/policy.ts'
-import {
-  type Member,
-  metric,
-  type ScrubCluster,
-  segmentFile,
-  segmentFiles,
-  withCluster,
-} from './cluster.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
+import type { Machine } from '../../../../src/sim/machine.ts'
+import { readAll } from '../../../support/client/read.ts'
+import { metric, segmentFile, segmentFiles, threeOf, withSegments } from './support.ts'
 
 const VALUE = new Uint8Array(8000)
 
 /** Collects the segment files of topic `big` that are read from now on, in order. */
-function watchReads({ disk }: Member): Set<string> {
+function watchReads({ disk }: Machine): Set<string> {
   const paths = new Set<string>()
   disk.before = ({ kind, path }) => {
     if (kind === 'read' && /^topics\/big.*\.log$/.test(path)) paths.add(path)
@@ -24,7 +20,7 @@ function watchReads({ disk }: Member): Set<string> {
 }
 
 /** Its segments are not tiny, so the coordinator asks for their digests. */
-async function createBig({ admin }: ScrubCluster, replicationFactor: number = 3): Promise<void> {
+async function createBig({ admin }: Cluster, replicationFactor: number = 3): Promise<void> {
   const policy = {
     partitions: 2,
     replicationFactor,
@@ -34,29 +30,29 @@ async function createBig({ admin }: ScrubCluster, replicationFactor: number = 3)
   await admin.createTopic('big', { policy })
 }
 
-async function write({ client }: ScrubCluster, records: number): Promise<void> {
+async function write({ client }: Cluster, records: number): Promise<void> {
   await using producer = client.producer({ lingerMs: 0, codec: 'none' })
   for (let i = 0; i < records; i++)
     await producer.send({ topic: 'big', partition: i % 2, value: VALUE })
 }
 
-async function sealedSegments({ admin }: ScrubCluster) {
+async function sealedSegments({ admin }: Cluster) {
   const { ranges } = await admin.describeTopic('big')
   return ranges.flatMap(({ segments }) => segments).filter(({ state }) => state === 'sealed')
 }
 
-async function background({ metrics }: Member, name: string, labels: string): Promise<number> {
+async function background({ metrics }: Machine, name: string, labels: string): Promise<number> {
   const line = new RegExp(`^eastguard_background_${name}\\{${labels}\\} (.*)$`, 'm')
   return Number(line.exec(await metrics.render())?.[1])
 }
 
 test('segments that end by a roll or a split are settled without a read', () =>
-  withCluster({}, async (cluster) => {
+  withSegments({}, async (cluster) => {
     await createBig(cluster)
-    const reads = cluster.members.map(watchReads)
+    const reads = cluster.machines.map(watchReads)
     await write(cluster, 120)
     await cluster.admin.splitRange('big', 0)
-    await cluster.pause(5000)
+    await cluster.sleep(5000)
     const sealed = await sealedSegments(cluster)
     assert.equal(sealed.length, 4)
     assert.ok(sealed.every(({ digest }) => digest !== ''))
@@ -64,54 +60,55 @@ test('segments that end by a roll or a split are settled without a read', () =>
   }))
 
 test('a drain finds a damaged copy by reading it, although its digest is in memory', () =>
-  withCluster({}, async (cluster) => {
-    const [draining, damaged, sound] = cluster.members
+  withSegments({}, async (cluster) => {
+    const [draining, damaged, sound] = threeOf(cluster)
     await createBig(cluster)
     await write(cluster, 60)
-    await cluster.pause(5000)
-    const bigFiles = (member: Member) => segmentFiles(member).filter((path) => path.includes('big'))
+    await cluster.sleep(5000)
+    const bigFiles = (member: Machine) =>
+      segmentFiles(member).filter((path) => path.includes('big'))
     const [sealed = '', open = ''] = bigFiles(damaged)
     for (const path of [sealed, open]) damaged.disk.flipBit(path, 6000, 1)
     await cluster.admin.setBrokerRole(draining.broker.nodeId, 'draining')
     // The drain does not roll a segment that no other broker could take.
     await write(cluster, 20)
-    await cluster.pause(30_000)
+    await cluster.sleep(30_000)
     for (const { replicas } of await sealedSegments(cluster)) assert.equal(replicas.length, 2)
     assert.ok([sealed, open].every((path) => bigFiles(sound).includes(path)))
     assert.equal((await cluster.admin.scrub('big')).damaged, 0)
   }))
 
 test('the background scrub reads the segments that were written since its last pass first', () =>
-  withCluster({ scrub: { intervalMs: 60_000, bytesPerSecond: MIB } }, async (cluster) => {
-    const [member] = cluster.members
+  withSegments({ scrub: { intervalMs: 60_000, bytesPerSecond: MIB } }, async (cluster) => {
+    const member = cluster.machine()
     await createBig(cluster)
     await write(cluster, 400)
     // The last segment of the parent is old too, although its range has no later one.
     await cluster.admin.splitRange('big', 0)
-    await cluster.pause(1000)
+    await cluster.sleep(1000)
     const old = segmentFiles(member).filter((path) => /big.*\/range-0\//.test(path))
-    while ((await metric(member, 'last_completed_timestamp_seconds')) === 0)
-      await cluster.pause(500)
+    await cluster.until(
+      async () => (await metric(member, 'last_completed_timestamp_seconds')) !== 0,
+      200_000,
+    )
     await write(cluster, 100)
     const reads = watchReads(member)
-    await cluster.pause(70_000)
+    await cluster.sleep(70_000)
     assert.ok(old.length >= 10 && reads.size >= old.length + 3)
     assert.deepEqual([...reads].slice(-old.length).sort(), old)
   }))
 
 test('only the file reads of a consumer that is behind count as catching up', () =>
-  withCluster({ cacheBytes: 64 * 1024, unflushedBytesMax: 32 * 1024 }, async (cluster) => {
+  withSegments({ cacheBytes: 64 * 1024, unflushedBytesMax: 32 * 1024 }, async (cluster) => {
     await cluster.admin.createTopic('big', { policy: { partitions: 1, replicationFactor: 3 } })
     await using producer = cluster.client.producer({ codec: 'none' })
     const batch = Array.from({ length: 50 }, () => ({ topic: 'big', value: new Uint8Array(400) }))
     for (let i = 0; i < 40; i++) await producer.sendBatch(batch)
-    const reads = cluster.members.map(watchReads)
+    const reads = cluster.machines.map(watchReads)
     const pacedFrom = async (offset: number): Promise<number> => {
-      let count = 0
-      const options = { topic: 'big', from: { offset }, stopAtEnd: true }
-      for await (const _ of cluster.client.consumer(options)) count++
+      const { length: count } = await readAll(cluster.client, 'big', { from: { offset } })
       assert.equal(count, 2000 - offset)
-      const bytes = cluster.members.map((member) =>
+      const bytes = cluster.machines.map((member) =>
         background(member, 'bytes_total', 'kind="catch_up"'),
       )
       return (await Promise.all(bytes)).reduce((sum, each) => sum + each)
@@ -122,14 +119,14 @@ test('only the file reads of a consumer that is behind count as catching up', ()
   }))
 
 test('a repair keeps to repair_bytes_per_second, and the metrics show its wait', () =>
-  withCluster({ repairBytesPerSecond: 100_000 }, async (cluster) => {
-    const [member] = cluster.members
+  withSegments({ repairBytesPerSecond: 100_000 }, async (cluster) => {
+    const member = cluster.machine()
     await createBig(cluster)
     await write(cluster, 40)
-    await cluster.pause(5000)
+    await cluster.sleep(5000)
     member.disk.flipBit(segmentFile(member, 0), 6000, 1)
     assert.equal((await cluster.admin.scrub('big')).repaired, 1)
-    await cluster.pause(5000)
+    await cluster.sleep(5000)
     const bytes = await background(member, 'bytes_total', 'kind="repair"')
     const seconds = await background(member, 'wait_seconds_total', 'kind="repair",reason="cap"')
     assert.ok(
@@ -139,15 +136,15 @@ test('a repair keeps to repair_bytes_per_second, and the metrics show its wait',
   }))
 
 test('copies of tiny segments do not wait for repair_bytes_per_second', () =>
-  withCluster({ repairBytesPerSecond: 1000 }, async (cluster) => {
+  withSegments({ repairBytesPerSecond: 1000 }, async (cluster) => {
     const policy = { partitions: 2, replicationFactor: 2, segmentEntries: 4 }
     await cluster.admin.createTopic('big', { policy })
     await write(cluster, 40)
-    await cluster.pause(5000)
+    await cluster.sleep(5000)
     const leaving = (await sealedSegments(cluster))[0]?.replicas[0] ?? assert.fail()
     await cluster.admin.setBrokerRole(leaving, 'draining')
-    await cluster.pause(15_000)
+    await cluster.sleep(15_000)
     for (const { replicas } of await sealedSegments(cluster)) assert.ok(!replicas.includes(leaving))
-    const copied = cluster.members.map((each) => background(each, 'bytes_total', 'kind="repair"'))
+    const copied = cluster.machines.map((each) => background(each, 'bytes_total', 'kind="repair"'))
     assert.ok(Math.max(...(await Promise.all(copied))) >= 4 * VALUE.length)
   }))

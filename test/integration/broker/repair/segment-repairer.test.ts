@@ -18,7 +18,8 @@ import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import { CompleteMetadata } from '../../../support/broker/complete-metadata.ts'
 import { MemoryStore } from '../../../support/broker/memory-store.ts'
 import { manualClock } from '../../../support/storage/ports.ts'
-import { LISTENER, Model, plain, until } from '../../../support/storage/segments.ts'
+import { LISTENER, Model, plain } from '../../../support/storage/segments.ts'
+import { eventually } from '../../../support/virtual-time.ts'
 
 const [OWN, OTHER, THIRD] = ['a', 'b', 'c'].map((digit) => nodeId(digit.repeat(32))) as [
   NodeId,
@@ -161,7 +162,7 @@ test('a repair uses the tail on another broker when the local tail is damaged', 
   w.store.loadTail = () => Promise.reject(new EastGuardError('DAMAGED', 'a bit was flipped'))
   w.others.set(`${THIRD}${TOKEN}`, entries().slice(8))
   assert.ok(await repaired(w))
-  await until(() => w.repairs.pendingCount === 0)
+  await eventually(() => w.repairs.pendingCount === 0)
 })
 
 test('a repair is logged with its topic, reason and source', async () => {
@@ -179,7 +180,7 @@ test('a repair is logged with its topic, reason and source', async () => {
     }
     w.others.set(OTHER, entries())
     assert.ok(await repaired(w))
-    await until(() => w.repairs.pendingCount === 0)
+    await eventually(() => w.repairs.pendingCount === 0)
     const copied = damage === undefined ? END - kept : END
     assert.deepEqual(w.log.lines.at(-1), {
       level: 'info',

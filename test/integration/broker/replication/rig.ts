@@ -4,11 +4,8 @@
 
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { Broker } from '../../../../src/broker/broker.ts'
-import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
-import { BackgroundBudget } from '../../../../src/broker/common/background-budget.ts'
 import { type PeerInfo, REPLICATION_DEFAULTS } from '../../../../src/broker/common/options.ts'
 import { ACKS_ALL, type ProduceSink } from '../../../../src/broker/common/sinks.ts'
-import { WallClocks } from '../../../../src/broker/common/wall-clocks.ts'
 import { RangeFollower } from '../../../../src/broker/range/follower.ts'
 import type { CoordinatorClient, Replicas } from '../../../../src/broker/range/types.ts'
 import { rangeByNumber } from '../../../../src/core/metadata/lookup.ts'
@@ -20,14 +17,10 @@ import type { SegmentKey } from '../../../../src/model/segment/key.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import type { Redirect } from '../../../../src/model/topic/redirect.ts'
 import type { Address } from '../../../../src/ports/streams.ts'
-import { simCompute } from '../../../../src/sim/ports/compute.ts'
-import { simLog } from '../../../../src/sim/ports/log.ts'
-import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
-import { simCompactionWorker } from '../../../../src/sim/ports/worker.ts'
 import { CONTROL_DEFAULTS } from '../../../support/broker/control-defaults.ts'
 import { MemoryMetadata } from '../../../support/broker/harness.ts'
-import { defaultBudget } from '../../../support/broker/memory.ts'
 import { MemoryStore } from '../../../support/broker/memory-store.ts'
+import { baseParts, brokerOptions } from '../../../support/broker/parts.ts'
 import { produceRequest } from '../../../support/broker/produce-request.ts'
 import { batchOf } from '../../../support/broker/raw-client.ts'
 import { type ManualClock, manualClock, seededRandom } from '../../../support/storage/ports.ts'
@@ -110,44 +103,20 @@ export class Rig {
     const data = this.net.join(id, boot, (from, of, message) =>
       broker?.onDataMessage(from, of, message),
     )
-    const ports = {
-      clock: this.clock,
-      random: seededRandom(1000 * boot + this.nodes.size),
-      compute: simCompute,
-      compactionWorker: simCompactionWorker(this.clock),
-      log: simLog(),
-      metrics: simMetrics(),
-    }
+
     broker = new Broker(
-      {
-        nodeId: id,
-        clusterId: 'cd'.repeat(16),
+      brokerOptions(id, {
         displayName: id.slice(0, 2),
-        version: '0',
-        supportedLevel: CAPABILITIES.featureLevel,
         advertised: addressOf(id),
         others: () => [A, B, C].filter((other) => other !== id).map(neighbour),
         hostLabel: id,
-        rackLabel: '',
-        shards: () => [],
-        defaultPolicy: (replicationFactor) => ({
-          ...POLICY_DEFAULTS,
-          replicationFactor,
-          minInsyncReplicas: 1,
-        }),
-        defaultReplicationFactor: 3,
         retentionCheckMs: 1000,
-        producerIdExpiryMs: 3_600_000,
         queuedProduceBytesMax: 1024 * 1024,
         boot,
-        ...REPLICATION_DEFAULTS,
         segmentTiming: { ...REPLICATION_DEFAULTS.segmentTiming, replicaAckTimeoutMs: 300 },
-      },
+      }),
       {
-        ports,
-        memory: defaultBudget(ports.clock),
-        budget: new BackgroundBudget(ports),
-        wallClocks: new WallClocks(ports),
+        ...baseParts(this.clock, seededRandom(1000 * boot + this.nodes.size)),
         metadata,
         store,
         space: async () => ({ totalBytes: 1, freeBytes: 1 }),

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { brokerHost } from '../../../../src/sim/settings.ts'
-import { onCluster, TOPIC } from '../maintenance/cluster.ts'
+import { onCluster, TOPIC } from '../maintenance/support.ts'
 
 const LATENCY_MS = 330
 

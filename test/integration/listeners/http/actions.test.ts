@@ -16,13 +16,15 @@ import type {
   ApiUser,
 } from '../../../../src/model/http-api.ts'
 import type { CompactionStatus } from '../../../../src/model/topic/compaction.ts'
-import { outcomeOf, PASSWORD, REQUIRED, topicGrant } from '../../../support/access.ts'
-import { type SecuredCluster, secured } from '../../auth/support.ts'
-import { HttpClient, WITH_HTTP, withHttp } from './client.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { clientOf, outcomeOf, PASSWORD, topicGrant } from '../../../support/access.ts'
+import { secured, unsecured, WITH_HTTP } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
+import { HttpClient } from './client.ts'
 
 const TOPIC = '/v1/topics/t'
 
-function as(cluster: SecuredCluster, user: string, password: string = PASSWORD): HttpClient {
+function as(cluster: Cluster, user: string, password: string = PASSWORD): HttpClient {
   const authorization = `Basic ${btoa(`${user}:${password}`)}`
   return new HttpClient(cluster, { tls: {}, headers: { authorization } })
 }
@@ -33,8 +35,8 @@ async function offsetsOf(http: HttpClient): Promise<string[]> {
 }
 
 test('any broker splits and merges ranges, and a repeated request gets the same ranges', () =>
-  withHttp(3, undefined, async (cluster) => {
-    await cluster.pause(10_000)
+  simulate(unsecured(3, WITH_HTTP), async (cluster) => {
+    await cluster.sleep(10_000)
     await new HttpClient(cluster).ok('POST /v1/topics', { name: 't', policy: { partitions: 8 } })
     let range = 0
     for (const broker of [0, 1, 2]) {
@@ -59,7 +61,7 @@ test('any broker splits and merges ranges, and a repeated request gets the same 
   }))
 
 test('a dry run changes nothing, and trimming to its offsets keeps the records written since', () =>
-  withHttp(1, undefined, async (cluster) => {
+  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
     await http.ok('POST /v1/topics', { name: 't', policy: { partitions: 1 } })
     await http.ok(`POST ${TOPIC}/partitions`, { total: 2 })
@@ -93,7 +95,7 @@ test('a dry run changes nothing, and trimming to its offsets keeps the records w
   }))
 
 test('a compaction is started and polled', () =>
-  withHttp(1, undefined, async (cluster) => {
+  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
     await http.ok('POST /v1/topics', {
       name: 't',
@@ -103,7 +105,7 @@ test('a compaction is started and polled', () =>
       records: [1, 2].map((value) => ({ key: 'k', value })),
     })
     let status = await http.ok<CompactionStatus>(`POST ${TOPIC}/compact`, {})
-    for (const { endOffsets } = status; status.phase !== 'done'; await cluster.pause(200))
+    for (const { endOffsets } = status; status.phase !== 'done'; await cluster.sleep(200))
       status = await http.ok(`POST ${TOPIC}/compact`, { endOffsets })
     assert.match(
       JSON.stringify(await http.ok(`GET ${TOPIC}/records`)),
@@ -112,8 +114,8 @@ test('a compaction is started and polled', () =>
   }))
 
 test('a drained broker gives up its ranges, and the drain can be undone', () =>
-  withHttp(3, undefined, async (cluster) => {
-    await cluster.pause(10_000)
+  simulate(unsecured(3, WITH_HTTP), async (cluster) => {
+    await cluster.sleep(10_000)
     const http = new HttpClient(cluster)
     await http.ok('POST /v1/topics', { name: 't', policy: { replication_factor: 2 } })
     const { items } = await http.ok<ApiList<ApiPartition>>(`GET ${TOPIC}/partitions?limit=1`)
@@ -129,7 +131,7 @@ test('a drained broker gives up its ranges, and the drain can be undone', () =>
       (await http.ok<ApiBrokers>('GET /v1/brokers')).brokers.find(({ nodeId }) => nodeId === leader)
     const path = `/v1/brokers/${(await describe())?.nodeNumber}/drain`
     assert.deepEqual(await http.ok(`POST ${path}`, {}), { role: 'draining' })
-    while ((await describe())?.rangesHeld !== 0) await cluster.pause(1000)
+    await cluster.until(async () => (await describe())?.rangesHeld === 0, 300_000)
     assert.ok(!(await rolesOn(leader)).includes('leader'))
     await http.ok(`POST ${path}`, { undo: true })
     assert.equal((await describe())?.role, 'member')
@@ -137,7 +139,7 @@ test('a drained broker gives up its ranges, and the drain can be undone', () =>
   }))
 
 test('a user made over HTTP logs in with its password and token, and no secret is logged or shown again', () =>
-  withHttp(1, REQUIRED, async (cluster) => {
+  simulate(secured(1, WITH_HTTP), async (cluster) => {
     const admin = as(cluster, 'admin')
     const [name, first, second] = ['team/a b', 'first secret', 'second secret']
     const path = `/v1/users/${encodeURIComponent(name)}`
@@ -145,7 +147,7 @@ test('a user made over HTTP logs in with its password and token, and no secret i
     assert.equal((await admin.send('POST /v1/users', { name })).status, 409)
     await as(cluster, name, first).ok(`POST ${path}/password`, { password: second })
     const logIn = (password: string) =>
-      outcomeOf(cluster.client({ user: name, password }).access().whoami())
+      outcomeOf(clientOf(cluster, { user: name, password }).access().whoami())
     assert.deepEqual([await logIn(second), await logIn(first)], ['ok', 'AUTHENTICATION_FAILED'])
     const grants = [topicGrant('consume', 'orders-*')]
     await admin.ok(`POST ${path}/grant`, { grants })
@@ -161,7 +163,7 @@ test('a user made over HTTP logs in with its password and token, and no secret i
       [grants, [info], 2 ** 20],
     )
     assert.equal(Math.round((info.expiresAtMs - cluster.world.clock.wall()) / 60_000), 120)
-    assert.equal((await cluster.client({ token }).access().whoami()).user, name)
+    assert.equal((await clientOf(cluster, { token }).access().whoami()).user, name)
     // A token must not outlive its expiry by making another credential.
     assert.equal((await bearer.send(`POST ${path}/tokens`, {})).status, 403)
     assert.equal((await bearer.send(`POST ${path}/password`, { password: first })).status, 403)
@@ -182,7 +184,7 @@ test('a user made over HTTP logs in with its password and token, and no secret i
   }))
 
 test('permissions explain that a wildcard does not cover a critical topic', () =>
-  withHttp(1, REQUIRED, async (cluster) => {
+  simulate(secured(1, WITH_HTTP), async (cluster) => {
     const admin = as(cluster, 'admin')
     await admin.ok('POST /v1/topics', { name: 't', policy: { tier: 'critical' } })
     const { denied } = await admin.ok<ApiPermissions>(
@@ -194,7 +196,7 @@ test('permissions explain that a wildcard does not cover a critical topic', () =
   }))
 
 test('every route that changes something refuses other origins and form posts', () =>
-  withHttp(1, undefined, async (cluster) => {
+  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     await new HttpClient(cluster).ok('POST /v1/topics', { name: 't' })
     const foreign = new HttpClient(cluster, { headers: { 'sec-fetch-site': 'cross-site' } })
     const form = new HttpClient(cluster, { headers: { 'content-type': 'text/plain' } })
@@ -212,7 +214,7 @@ test('every route that changes something refuses other origins and form posts', 
   }))
 
 test('a change with the id of a topic that was recreated is refused and changes nothing', () =>
-  withHttp(1, undefined, async (cluster) => {
+  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
     const create = () =>
       http.ok<ApiTopic>('POST /v1/topics', {
@@ -241,12 +243,12 @@ test('a change with the id of a topic that was recreated is refused and changes 
     assert.deepEqual((await http.ok<ApiTopic>(`GET ${TOPIC}`)).policy, created.policy)
     for (const [line, body] of changes) {
       await http.ok(`${line}?topicId=${created.topicId}`, body)
-      await cluster.pause(5000)
+      await cluster.sleep(5000)
     }
   }))
 
 test('a dry run is refused where the request itself would be, as is a poll for other partitions', () =>
-  withHttp(1, undefined, async (cluster) => {
+  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
     await http.ok('POST /v1/topics', {
       name: 't',
@@ -269,16 +271,15 @@ test('a dry run is refused where the request itself would be, as is a poll for o
   }))
 
 test('on a full disk, topics can still be listed, altered, trimmed and deleted', () =>
-  secured(0, async (cluster) => {
-    await cluster.start(0, undefined, { ...WITH_HTTP, reserveBytes: 64 * 1024 * 1024 })
+  simulate(unsecured(1, { ...WITH_HTTP, reserveBytes: 64 * 1024 * 1024 }), async (cluster) => {
     const http = new HttpClient(cluster)
     const records = [{ value: 'v' }]
     for (const name of ['t', 'other'])
       await http.ok('POST /v1/topics', { name, policy: { partitions: 1 } })
     await http.ok(`POST ${TOPIC}/records`, { records })
-    const disk = cluster.disks[0] ?? assert.fail()
+    const disk = cluster.machine(0).disk
     disk.capacityBytes = disk.usedBytes() + 32 * 1024 * 1024
-    await cluster.pause(15_000)
+    await cluster.sleep(15_000)
     assert.equal((await http.send('POST /v1/topics', { name: 'new' })).outcome, 'STORAGE_FULL')
     await http.ok('POST /v1/topics', { name: 't', ifNotExists: true })
     assert.equal((await http.ok<ApiList<ApiTopic>>('GET /v1/topics?sort=bytes')).total, 2)

@@ -13,8 +13,10 @@ import type {
   ApiTopicSummary,
 } from '../../../../src/model/http-api.ts'
 import { partitionOf } from '../../../../src/model/topic/partitioner.ts'
-import type { SecuredCluster } from '../../auth/support.ts'
-import { HttpClient, nextEvent, WITH_HTTP, withHttp } from './client.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { unsecured, WITH_HTTP } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
+import { HttpClient, nextEvent } from './client.ts'
 
 const WRITE = 'POST /v1/topics/t/records'
 const READ = 'GET /v1/topics/t/records'
@@ -23,10 +25,8 @@ const TAIL = 'GET /v1/topics/t/tail'
 const valuesOf = ({ records }: ApiRecordPage): unknown[] => records.map(({ value }) => value)
 
 /** Topic `t` has two partitions. Partition 0 holds v0 to v4, one second apart. */
-function withRecords(
-  run: (http: HttpClient, cluster: SecuredCluster) => Promise<void>,
-): Promise<void> {
-  return withHttp(1, undefined, async (cluster) => {
+function withRecords(run: (http: HttpClient, cluster: Cluster) => Promise<void>): Promise<void> {
+  return simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
     await http.ok('POST /v1/topics', {
       name: 't',
@@ -40,9 +40,9 @@ function withRecords(
 }
 
 test('any broker serves HTTP writes and paged reads of remote partitions, and reports partial failure', () =>
-  withHttp(3, undefined, async (cluster) => {
+  simulate(unsecured(3, WITH_HTTP), async (cluster) => {
     const via = (i: number): HttpClient => new HttpClient(cluster, {}, i % 3)
-    await cluster.pause(10_000)
+    await cluster.sleep(10_000)
     const policy = {
       partitions: 6,
       range_mode: 'fixed',
@@ -53,7 +53,7 @@ test('any broker serves HTTP writes and paged reads of remote partitions, and re
     await via(0).ok('POST /v1/topics', { name: 't', policy })
     const records = Array.from({ length: 60 }, (_, i) => ({ key: `k${i}`, value: 'x'.repeat(500) }))
     const { results } = await via(1).ok<ApiProduced>(WRITE, { records })
-    await cluster.pause(500)
+    await cluster.sleep(500)
     const read: ApiRecord[] = []
     for (let i = 0, start = 'from=earliest'; ; i++) {
       const page: ApiRecordPage = await via(i).ok(`${READ}?limit=7&${start}`)
@@ -116,7 +116,7 @@ test('an HTTP read seeks by offset or timestamp, filters records and long-polls'
       assert.deepEqual(valuesOf(await http.ok(`${READ}?${query}`)), values, query)
     }
     const waiting = http.ok<ApiRecordPage>(`${READ}?from=latest&waitMs=5000`)
-    await cluster.pause(1000)
+    await cluster.sleep(1000)
     await http.ok(WRITE, { records: [{ value: 'new' }] })
     assert.deepEqual(valuesOf(await waiting), ['new'])
   }))
@@ -138,11 +138,11 @@ test('an EventSource is told to reconnect while the broker starts or stops, and 
     await http.ok(WRITE, { records: [{ value: 'missed' }] })
     const headers = { accept: 'text/event-stream', 'last-event-id': cursor }
     const source = new HttpClient(cluster, { headers })
-    const restart = cluster.start(0, undefined, WITH_HTTP)
+    const restart = cluster.start(0)
     let isRunning = false
     void restart.then(() => (isRunning = true))
     let refusals = 0
-    for (; !isRunning; await cluster.pause(1)) {
+    for (; !isRunning; await cluster.sleep(1)) {
       // An EventSource also reconnects while the port is closed.
       const response = await source.open(TAIL).catch(() => undefined)
       response?.close()
@@ -157,8 +157,8 @@ test('an EventSource is told to reconnect while the broker starts or stops, and 
   }))
 
 test('an EventSource is told to reconnect while a partition has no leader', () =>
-  withHttp(3, undefined, async (cluster) => {
-    await cluster.pause(10_000)
+  simulate(unsecured(3, WITH_HTTP), async (cluster) => {
+    await cluster.sleep(10_000)
     const policy = { partitions: 1, replication_factor: 1 }
     const { ranges } = await new HttpClient(cluster).ok<ApiTopic>('POST /v1/topics', {
       name: 't',
@@ -170,7 +170,7 @@ test('an EventSource is told to reconnect while a partition has no leader', () =
     // Otherwise the stopping broker may hand the range over.
     for (const { client } of cluster.brokers.toSpliced(leader, 1))
       cluster.world.network.cut(cluster.broker(leader).client.host, client.host)
-    await cluster.broker(leader).stop()
+    await cluster.stop(leader)
     const source = new HttpClient(
       cluster,
       { headers: { accept: 'text/event-stream' } },
@@ -183,7 +183,7 @@ test('an EventSource is told to reconnect while a partition has no leader', () =
 
 test('the number of HTTP tails is limited, and a disconnect frees a slot', () =>
   withRecords(async (http, cluster) => {
-    await cluster.pause(1)
+    await cluster.sleep(1)
     const tails = await Promise.all(Array.from({ length: 64 }, () => http.open(TAIL)))
     assert.equal((await http.send(TAIL)).status, 429)
     const source = new HttpClient(cluster, { headers: { accept: 'text/event-stream' } })
@@ -192,7 +192,7 @@ test('the number of HTTP tails is limited, and a disconnect frees a slot', () =>
     assert.match(`${refused.status} ${refused.body as string}`, /^200 event: failure.*TOO_MANY/s)
     await http.ok(READ)
     tails[0]?.close()
-    await cluster.pause(1)
+    await cluster.sleep(1)
     await http.ok(TAIL)
   }))
 

@@ -2,28 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { EMPTY, fromUtf8, utf8 } from '../../../../src/base/bytes.ts'
-import type { AuthOptions } from '../../../../src/broker/auth/options.ts'
 import { ROUTES } from '../../../../src/listeners/http/routes.ts'
 import type { ApiError } from '../../../../src/model/http-api.ts'
 import type { HttpRequest, HttpResponse } from '../../../../src/ports/http.ts'
-import type { ServerSettings } from '../../../../src/server/types.ts'
-import { type SecuredCluster, secured } from '../../auth/support.ts'
-
-export const WITH_HTTP: Partial<ServerSettings> = {
-  httpApi: { allowedHosts: ['console.test'], readConsoleFile: async () => EMPTY },
-  defaultReplicationFactor: 3,
-}
-
-export function withHttp(
-  brokers: number,
-  auth: AuthOptions | undefined,
-  run: (cluster: SecuredCluster) => Promise<void>,
-): Promise<void> {
-  return secured(0, async (cluster) => {
-    await Promise.all(Array.from({ length: brokers }, (_, i) => cluster.start(i, auth, WITH_HTTP)))
-    await run(cluster)
-  })
-}
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 
 interface Reply<T> {
   readonly status: number
@@ -33,11 +15,11 @@ interface Reply<T> {
 }
 
 export class HttpClient {
-  private readonly cluster: SecuredCluster
+  private readonly cluster: Cluster
   private readonly given: Partial<HttpRequest>
   private readonly broker: number
 
-  constructor(cluster: SecuredCluster, given: Partial<HttpRequest> = {}, broker: number = 0) {
+  constructor(cluster: Cluster, given: Partial<HttpRequest> = {}, broker: number = 0) {
     this.cluster = cluster
     this.given = given
     this.broker = broker

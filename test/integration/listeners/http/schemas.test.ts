@@ -12,7 +12,7 @@ import { startBroker, startCluster } from '../../../../src/testing.ts'
 import { PASSWORD, topicGrant } from '../../../support/access.ts'
 import { framed, orderJson, orderWriter } from '../../../support/schema-records.ts'
 import { startSchemaRegistry } from '../../../support/schema-registry.ts'
-import { pause } from '../../../support/time.ts'
+import { within } from '../../../support/time.ts'
 
 const registry = await startSchemaRegistry({ login: 'ann:hunter2' })
 after(() => registry.stop())
@@ -254,7 +254,11 @@ test('a search continues from its cursor on another broker, after a fail-over an
   const admin = client.admin()
   await admin.createTopic('t', { policy: { partitions: 1, segmentMs: 1000, retentionMs: 1000 } })
   await producer.send({ topic: 't', value: order(0) })
-  while ((await admin.listOffsets('t', 'earliest'))[0]?.offset === 0) await pause(200)
+  await within(
+    60_000,
+    'retention',
+    async () => (await admin.listOffsets('t', 'earliest'))[0]?.offset !== 0,
+  )
   await admin.alterTopic('t', { segmentMs: 3_600_000, retentionMs: 3_600_000 })
   for (const id of [1, 2]) await producer.send({ topic: 't', value: order(id) })
 

@@ -1,12 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ApiTransactionDetails } from '../../../../src/model/http-api.ts'
-import { login, REQUIRED, topicGrant } from '../../../support/access.ts'
-import { HttpClient, withHttp } from './client.ts'
+import { addUser, clientOf, login, topicGrant } from '../../../support/access.ts'
+import { secured, unsecured, WITH_HTTP } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
+import { HttpClient } from './client.ts'
 
 test('HTTP describes a transaction, and aborts only the one that the caller has seen', () =>
-  withHttp(1, undefined, async (cluster) => {
-    const client = cluster.client()
+  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
+    const client = cluster.connect()
     const http = new HttpClient(cluster)
     const path = '/v1/transactions/a%2Fb'
     await client.admin().createTopic('t', { policy: { partitions: 4 } })
@@ -22,23 +24,28 @@ test('HTTP describes a transaction, and aborts only the one that the caller has 
   }))
 
 test('a description leaves out the topics that the caller may not describe', () =>
-  withHttp(1, REQUIRED, async (cluster) => {
+  simulate(secured(1, WITH_HTTP), async (cluster) => {
     const onId = { resource: 'transactional-id', name: 'a' } as const
     for (const name of ['open', 'secret'])
-      await cluster.admin.admin().createTopic(name, { policy: { partitions: 1 } })
-    await cluster.user(
+      await cluster.admin.createTopic(name, { policy: { partitions: 1 } })
+    await addUser(
+      cluster,
       'app',
       { ...onId, operation: 'produce' },
       topicGrant('produce', 'open'),
       topicGrant('produce', 'secret'),
     )
-    await cluster.user('viewer', { ...onId, operation: 'describe' }, topicGrant('describe', 'open'))
+    await addUser(
+      cluster,
+      'viewer',
+      { ...onId, operation: 'describe' },
+      topicGrant('describe', 'open'),
+    )
     const headers = {
       authorization: `Bearer ${(await cluster.access.createToken('viewer')).token}`,
     }
     const http = new HttpClient(cluster, { tls: {}, headers })
-    await cluster
-      .client(login('app'))
+    await clientOf(cluster, login('app'))
       .producer({ transactionalId: 'a' })
       .transaction(async (tx) => {
         for (const topic of ['open', 'secret']) await tx.send({ topic, value: 'v' })

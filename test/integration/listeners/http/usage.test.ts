@@ -15,9 +15,10 @@ import type {
   WithUsage,
 } from '../../../../src/model/http-api.ts'
 import type { TopicUsage } from '../../../../src/model/topic/usage.ts'
-import { LEVEL_1 } from '../../../support/access.ts'
-import { type SecuredCluster, secured } from '../../auth/support.ts'
-import { HttpClient, WITH_HTTP, withHttp } from './client.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { atLevel, unsecured, WITH_HTTP } from '../../../support/setups.ts'
+import { simulate, timed } from '../../../support/simulate.ts'
+import { HttpClient } from './client.ts'
 
 type Topics = ApiList<WithUsage<ApiTopicSummary>>
 const VALUE = 'x'.repeat(1000)
@@ -43,19 +44,19 @@ async function readable(http: HttpClient): Promise<number> {
   }
 }
 
-async function leaderOf(cluster: SecuredCluster, http: HttpClient, topic: string): Promise<number> {
+async function leaderOf(cluster: Cluster, http: HttpClient, topic: string): Promise<number> {
   const { items } = await http.ok<ApiList<ApiPartition>>(`GET /v1/topics/${topic}/partitions`)
   return cluster.brokers.findIndex(({ nodeId }) => nodeId === items[0]?.replicas[0])
 }
 
 test('every broker reports what a reader finds after a split, merge, trim, restart, compaction and retention', () =>
-  withHttp(3, undefined, async (cluster) => {
+  simulate(unsecured(3, WITH_HTTP), async (cluster) => {
     const clients = [0, 1, 2].map((i) => new HttpClient(cluster, {}, i))
     const [http = assert.fail()] = clients
-    const admin = cluster.client().admin()
+    const admin = cluster.connect().admin()
     /** `stored` is the number of records on disk, in one copy. */
     const expect = async (records: number, stored: number, isUpperBound = false): Promise<void> => {
-      await cluster.pause(1000)
+      await cluster.sleep(1000)
       assert.equal(await readable(http), isUpperBound ? stored : records)
       for (const client of clients) {
         const usage = await usageOf(client)
@@ -67,7 +68,7 @@ test('every broker reports what a reader finds after a split, merge, trim, resta
         )
       }
     }
-    await cluster.pause(10_000)
+    await cluster.sleep(10_000)
     await http.ok('POST /v1/topics', { name: 't', policy: { partitions: 4 } })
     await expect(0, 0)
     await write(http, 't', 100)
@@ -79,55 +80,55 @@ test('every broker reports what a reader finds after a split, merge, trim, resta
     await expect(200, 200)
     await admin.deleteRecords('t', 7, { partitions: [0] })
     await expect(193, 200)
-    for (const index of [0, 1, 2]) await cluster.start(index, undefined, WITH_HTTP)
-    await cluster.pause(10_000)
+    for (const index of [0, 1, 2]) await cluster.start(index)
+    await cluster.sleep(10_000)
     await expect(193, 200)
     await admin.alterTopic('t', { cleanupPolicy: 'compact' })
     await admin.compactTopic('t')
     await expect(193, 20, true)
     await admin.alterTopic('t', { cleanupPolicy: 'delete', retentionMs: 1000 })
-    while ((await readable(http)) > 0) await cluster.pause(5000)
-    await cluster.pause(1000)
+    await cluster.until(async () => (await readable(http)) === 0, 300_000)
+    await cluster.sleep(1000)
     const { bytes, records } = await usageOf(http)
     assert.deepEqual([bytes, records], [0, 0])
   }))
 
 test('the figures of idle topics return after a single broker restarts', () =>
-  withHttp(1, undefined, async (cluster) => {
+  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
     for (const name of ['empty', 'used']) await http.ok('POST /v1/topics', { name })
     await write(http, 'used', 10)
-    await cluster.pause(10)
+    await cluster.sleep(10)
     const before = await usageOf(http, 'used')
-    await cluster.start(0, undefined, WITH_HTTP)
-    await cluster.pause(5000)
+    await cluster.start(0)
+    await cluster.sleep(5000)
     assert.deepEqual(await usageOf(http, 'used'), before)
     assert.deepEqual([before.records, (await usageOf(http, 'empty')).records], [10, 0])
   }))
 
 test('the rate is the growth between two listings, and is absent without a recent one', () =>
-  withHttp(1, undefined, async (cluster) => {
+  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
     await http.ok('POST /v1/topics', { name: 't', policy: { partitions: 2 } })
     await write(http, 't', 50)
     assert.equal((await usageOf(http)).recordsPerSecond, null)
-    const ms = await cluster.timed(async () => {
+    const ms = await timed(cluster, async () => {
       await write(http, 't', 100)
       await http.ok('POST /v1/topics/t/split', { range: 0 })
       await write(http, 't', 100)
       await http.ok('POST /v1/topics/t/trim', { before: 'latest' })
-      await cluster.pause(4000)
+      await cluster.sleep(4000)
     })
     assert.equal(Math.round((await usageOf(http)).recordsPerSecond ?? 0), Math.round(200_000 / ms))
-    await cluster.pause(2000)
+    await cluster.sleep(2000)
     assert.equal((await usageOf(http)).recordsPerSecond, 0)
-    await cluster.pause(61_000)
+    await cluster.sleep(61_000)
     assert.equal((await usageOf(http)).recordsPerSecond, null)
   }))
 
 test('figures that depend on an unreachable broker are absent and sort last; a fail-over restores them', () =>
-  withHttp(3, undefined, async (cluster) => {
-    await cluster.pause(10_000)
+  simulate(unsecured(3, WITH_HTTP), async (cluster) => {
+    await cluster.sleep(10_000)
     const first = new HttpClient(cluster)
     await first.ok('POST /v1/topics', { name: 'alone', policy: { replication_factor: 1 } })
     const leader = await leaderOf(cluster, first, 'alone')
@@ -149,8 +150,8 @@ test('figures that depend on an unreachable broker are absent and sort last; a f
       assert.deepEqual(items.find(({ name }) => name === 'alone')?.usage.bytes, null)
       return items.map(({ usage }) => usage.records)
     }
-    assert.ok((await cluster.timed(() => listed('asc'))) < 2500)
-    await cluster.pause(30_000)
+    assert.ok((await timed(cluster, () => listed('asc'))) < 2500)
+    await cluster.sleep(30_000)
     assert.deepEqual(await listed('asc'), [1, 2, 3, 4, 5, 6, null])
     assert.deepEqual(await listed('desc'), [6, 5, 4, 3, 2, 1, null])
     const { items } = await http.ok<ApiList<ApiListedGroup>>('GET /v1/groups?status=true')
@@ -161,13 +162,13 @@ test('figures that depend on an unreachable broker are absent and sort last; a f
   }))
 
 test('a broker of release 0.1.0 gets no new call, and its figures are absent', (t) =>
-  secured(0, async (cluster) => {
-    const settings = (i: number) => ({ ...WITH_HTTP, ...(i === 2 && LEVEL_1) })
-    await cluster.start(0, undefined, { ...settings(0), ...LEVEL_1 })
-    await Promise.all([1, 2].map((i) => cluster.start(i, undefined, settings(i))))
-    await cluster.pause(10_000)
-    await cluster.start(0, undefined, settings(0))
-    await cluster.pause(10_000)
+  simulate(unsecured(0), async (cluster) => {
+    const settings = (i: number) => ({ ...WITH_HTTP, ...(i === 2 && atLevel(1)) })
+    await cluster.start(0, { settings: { ...settings(0), ...atLevel(1) } })
+    await Promise.all([1, 2].map((i) => cluster.start(i, { settings: settings(i) })))
+    await cluster.sleep(10_000)
+    await cluster.start(0, { settings: settings(0) })
+    await cluster.sleep(10_000)
     const call = t.mock.method(PeerCalls.prototype, 'call')
     const http = new HttpClient(cluster)
     const leaders = new Set<number>()
@@ -194,9 +195,9 @@ test('a broker of release 0.1.0 gets no new call, and its figures are absent', (
   }))
 
 test('a page measures only its topics, and listings sorted by size share one measurement', (t) =>
-  withHttp(1, undefined, async (cluster) => {
+  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
-    const admin = cluster.client().admin()
+    const admin = cluster.connect().admin()
     const names = Array.from({ length: 60 }, (_, i) => `t${String(i).padStart(2, '0')}`)
     await Promise.all(names.map((name) => admin.createTopic(name, { policy: { partitions: 1 } })))
     await write(http, 't41', 2)
@@ -212,12 +213,12 @@ test('a page measures only its topics, and listings sorted by size share one mea
     }
     assert.deepEqual(await list('sort=bytes&order=desc'), [['t41', 't17', 't00'], [60]])
     assert.deepEqual(await list('sort=records&skip=58'), [['t17', 't41'], []])
-    await cluster.pause(100)
+    await cluster.sleep(100)
     assert.deepEqual(await list('order=desc'), [['t59', 't58', 't57'], [3]])
   }))
 
 test('a sorted listing covers more segments than one call to a broker holds', () =>
-  withHttp(1, undefined, async (cluster) => {
+  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const http = new HttpClient(cluster)
     const policy = { partitions: 501, range_mode: 'fixed', ranges: 501 }
     await http.ok('POST /v1/topics', { name: 't', policy })
@@ -228,7 +229,7 @@ test('a sorted listing covers more segments than one call to a broker holds', ()
   }))
 
 test('a compacted topic reports that its retention is not in effect', () =>
-  withHttp(1, undefined, async (cluster) => {
+  simulate(unsecured(1, WITH_HTTP), async (cluster) => {
     const policy = { cleanup_policy: 'compact', retention_ms: '1d' }
     const topic = await new HttpClient(cluster).ok<ApiTopic>('POST /v1/topics', {
       name: 't',
@@ -238,8 +239,8 @@ test('a compacted topic reports that its retention is not in effect', () =>
   }))
 
 test('groups are listed with state and lag, which names what it leaves out, and by the topic that they read', () =>
-  withHttp(3, undefined, async (cluster) => {
-    await cluster.pause(10_000)
+  simulate(unsecured(3, WITH_HTTP), async (cluster) => {
+    await cluster.sleep(10_000)
     const http = new HttpClient(cluster, {}, 1)
     for (const name of ['t', 'u']) {
       await http.ok('POST /v1/topics', { name, policy: { partitions: 3 } })
@@ -249,7 +250,7 @@ test('groups are listed with state and lag, which names what it leaves out, and 
     await http.ok('POST /v1/groups/partial/reset', { topic: 't', partition: 0, to: 'latest' })
     for (const topic of ['t', 'u'])
       await http.ok('POST /v1/groups/both/reset', { topic, to: 'earliest' })
-    const client = cluster.client()
+    const client = cluster.connect()
     await client.producer({ name: 'writer' }).send({ topic: 'u', value: 'v', partition: 2 })
     const consumer = client.consumer({
       group: 'live',

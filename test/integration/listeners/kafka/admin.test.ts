@@ -12,11 +12,13 @@ import { LIST_CONFIG_RESOURCES } from '../../../../src/wire/kafka/messages/list-
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { ConfigClient, documentedBrokerConfigs } from '../../../support/kafka/config-client.ts'
 import { batchOfSize, first, poll, send, withTopic } from '../../../support/kafka/partition.ts'
-import { withKafkaCluster } from './client.ts'
+import { connectKafka } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 test('CreateTopics explains each invalid setting, and validateOnly creates nothing', () =>
-  withKafkaCluster(async ({ connect, native }) => {
-    const client = await connect()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await connectKafka(cluster)
     for (const [topic, code, message] of [
       [{ name: 'a b' }, KAFKA_ERROR.INVALID_TOPIC_EXCEPTION, /'a b'/],
       [{ numPartitions: 0 }, KAFKA_ERROR.INVALID_PARTITIONS, /partition count/],
@@ -45,14 +47,14 @@ test('CreateTopics explains each invalid setting, and validateOnly creates nothi
       assert.equal(first(topics).errorCode, code)
       assert.match(first(topics).errorMessage ?? '', message)
     }
-    assert.deepEqual(await native.admin().listTopics(), [])
+    assert.deepEqual(await cluster.admin.listTopics(), [])
   }))
 
 test('retention.bytes is per partition, and only AlterConfigs resets other keys', () =>
-  withKafkaCluster(async ({ connect, native }) => {
-    const client = await connect()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await connectKafka(cluster)
     const retention = async (): Promise<number[]> => {
-      const { policy } = await native.admin().describeTopic('t')
+      const { policy } = await cluster.admin.describeTopic('t')
       return [policy.retentionBytes, policy.retentionMs]
     }
     const configs = [
@@ -77,41 +79,38 @@ for (const featureLevel of [1, 2, 3]) {
   const settings = { capabilities: { ...CAPABILITIES, featureLevel } }
 
   test(`a failed CreatePartitions leaves retention.bytes as it was (level ${featureLevel})`, () =>
-    withKafkaCluster(
-      async ({ connect, native, brokers, sleep }) => {
-        const client = await connect()
-        const admin = native.admin()
-        await admin.createTopic('t', {
-          policy: {
-            partitions: 2,
-            replicationFactor: 3,
-            minInsyncReplicas: 3,
-            retentionBytes: 4_000_000,
-          },
+    simulate(KAFKA_CLUSTER, { settings }, async (cluster) => {
+      const { brokers } = cluster
+      const client = await connectKafka(cluster)
+      const admin = cluster.admin
+      await admin.createTopic('t', {
+        policy: {
+          partitions: 2,
+          replicationFactor: 3,
+          minInsyncReplicas: 3,
+          retentionBytes: 4_000_000,
+        },
+      })
+      const grow = async (): Promise<number[]> => {
+        const { results } = await client.call(CREATE_PARTITIONS, {
+          topics: [{ name: 't', count: 5 }],
         })
-        const grow = async (): Promise<number[]> => {
-          const { results } = await client.call(CREATE_PARTITIONS, {
-            topics: [{ name: 't', count: 5 }],
-          })
-          const { policy } = await admin.describeTopic('t')
-          return [first(results).errorCode, policy.partitions, policy.retentionBytes]
-        }
-        await brokers[2]?.stop()
-        await sleep(5000)
-        for (let attempt = 0; attempt < 2; attempt++)
-          assert.deepEqual(await grow(), [KAFKA_ERROR.NOT_ENOUGH_REPLICAS, 2, 4_000_000])
-        await admin.alterTopic('t', { minInsyncReplicas: 2 })
-        assert.deepEqual(await grow(), [KAFKA_ERROR.NONE, 5, 10_000_000])
-        assert.deepEqual(await grow(), [KAFKA_ERROR.INVALID_PARTITIONS, 5, 10_000_000])
-      },
-      1,
-      settings,
-    ))
+        const { policy } = await admin.describeTopic('t')
+        return [first(results).errorCode, policy.partitions, policy.retentionBytes]
+      }
+      await brokers[2]?.stop()
+      await cluster.sleep(5000)
+      for (let attempt = 0; attempt < 2; attempt++)
+        assert.deepEqual(await grow(), [KAFKA_ERROR.NOT_ENOUGH_REPLICAS, 2, 4_000_000])
+      await admin.alterTopic('t', { minInsyncReplicas: 2 })
+      assert.deepEqual(await grow(), [KAFKA_ERROR.NONE, 5, 10_000_000])
+      assert.deepEqual(await grow(), [KAFKA_ERROR.INVALID_PARTITIONS, 5, 10_000_000])
+    }))
 }
 
 test('Metadata auto-creates a topic only if allowed, and reports a deleted topic id as unknown', () =>
-  withKafkaCluster(async ({ connect }) => {
-    const client = await connect()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await connectKafka(cluster)
     const topics = [{ name: 't' }]
     const absent = await client.call(METADATA, { topics, allowAutoTopicCreation: false })
     assert.equal(first(absent.topics).errorCode, KAFKA_ERROR.UNKNOWN_TOPIC_OR_PARTITION)
@@ -129,9 +128,12 @@ test('Metadata auto-creates a topic only if allowed, and reports a deleted topic
   }))
 
 test('a listed broker describes every config that the manual maps', () =>
-  withKafkaCluster(
-    async ({ connect, brokers }) => {
-      const client = await connect()
+  simulate(
+    KAFKA_CLUSTER,
+    { settings: { transactions: { timeoutMsMax: 5000, idExpiryMs: 2 ** 34 } } },
+    async (cluster) => {
+      const { brokers } = cluster
+      const client = await connectKafka(cluster)
       const { configResources } = await client.call(LIST_CONFIG_RESOURCES, { resourceTypes: [4] })
       assert.equal(configResources.length, 3)
       const { results } = await client.call(DESCRIBE_CONFIGS, { resources: configResources })
@@ -151,12 +153,10 @@ test('a listed broker describes every config that the manual maps', () =>
       assert.equal(values.get('transaction.max.timeout.ms'), '5000')
       assert.equal(values.get('transactional.id.expiration.ms'), '2147483647')
     },
-    1,
-    { transactions: { timeoutMsMax: 5000, idExpiryMs: 2 ** 34 } },
   ))
 
 test("a topic stored with a limit of 1 MiB takes Kafka's largest default batch, unless Kafka set it", () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader } = await withTopic(cluster, { maxMessageBytes: 1_048_576 })
     const assertLargest = async (bytes: number): Promise<void> => {
       const { errorCode, baseOffset } = await send(leader, batchOfSize(bytes))

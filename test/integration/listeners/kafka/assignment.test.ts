@@ -18,7 +18,9 @@ import {
   timestampsIn,
   withTopic,
 } from '../../../support/kafka/partition.ts'
-import { type RawClient, WITH_RESERVE, withKafkaCluster } from './client.ts'
+import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER, setDiskFull, WITH_RESERVE } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 type Lists = readonly (readonly number[] | null)[]
 
@@ -66,8 +68,8 @@ async function reassign(
 }
 
 test('a manual assignment is the first placement of every partition', () =>
-  withKafkaCluster(async (cluster) => {
-    const client = await cluster.connect()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await connectKafka(cluster)
     const lists = [
       [3, 1],
       [1, 2],
@@ -89,21 +91,21 @@ test('a manual assignment is the first placement of every partition', () =>
   }))
 
 test('a topic whose partitions are all assigned alike is one range that can split', () =>
-  withKafkaCluster(async ({ connect, native }) => {
-    const client = await connect()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await connectKafka(cluster)
     const lists = [
       [2, 3, 1],
       [2, 3, 1],
     ]
     assert.equal(await create(client, 't', lists), 0)
     assert.deepEqual(await placement(client), lists)
-    const { policy } = await native.admin().describeTopic('t')
+    const { policy } = await cluster.admin.describeTopic('t')
     assert.deepEqual([policy.rangeMode, policy.ranges, policy.replicationFactor], ['auto', 1, 3])
   }))
 
 test('an invalid assignment changes nothing', () =>
-  withKafkaCluster(async ({ connect }) => {
-    const client = await connect()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await connectKafka(cluster)
     const invalid = KAFKA_ERROR.INVALID_REPLICA_ASSIGNMENT
     assert.equal(await create(client, 't', [[1, 2]]), 0)
     for (const last of [[], [1], [1, 1], [1, 4], [1, 2, 3]]) {
@@ -127,21 +129,22 @@ test('an invalid assignment changes nothing', () =>
   }))
 
 test('an assigned broker that is down is left out, if enough others remain', () =>
-  withKafkaCluster(async ({ connect, brokers, sleep, native }) => {
-    const client = await connect()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { brokers } = cluster
+    const client = await connectKafka(cluster)
     await brokers[2]?.stop()
-    await sleep(5000)
+    await cluster.sleep(5000)
     const up = (await client.call(METADATA, { topics: [] })).brokers.map(({ nodeId }) => nodeId)
     const down = first([1, 2, 3].filter((id) => !up.includes(id)))
     assert.equal(await create(client, 'other', [[down]]), KAFKA_ERROR.INVALID_REPLICA_ASSIGNMENT)
     assert.equal(await create(client, 't', [[down, ...up]]), 0)
     const { topics } = await client.call(METADATA, { topics: [{ name: 't' }] })
     assert.deepEqual(first(first(topics).partitions).isrNodes, up)
-    assert.equal((await native.admin().describeTopic('t')).policy.replicationFactor, 3)
+    assert.equal((await cluster.admin.describeTopic('t')).policy.replicationFactor, 3)
   }))
 
 test('a reassignment of all partitions changes the replication factor and keeps the records', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader } = await withTopic(cluster, { replicationFactor: 1 })
     await send(leader, batchAt([1, 2]))
     for (const lists of [
@@ -161,7 +164,7 @@ test('a reassignment of all partitions changes the replication factor and keeps 
         lists.map(({ length }) => length),
       )
       await cluster.sleep(60_000)
-      const { ranges } = await cluster.native.admin().describeTopic('t')
+      const { ranges } = await cluster.admin.describeTopic('t')
       const sealed = ranges.flatMap(({ segments }) => segments.slice(0, -1))
       assert.deepEqual(
         new Set(sealed.map(({ replicas }) => replicas.length)),
@@ -172,7 +175,7 @@ test('a reassignment of all partitions changes the replication factor and keeps 
   }))
 
 test('any other reassignment is refused with its reason', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader } = await withTopic(cluster, { replicationFactor: 2, minInsyncReplicas: 2 })
     const current = first(await placement(leader)) ?? []
     const moved = [first(current), 6 - current.reduce((sum, id) => sum + id)]
@@ -190,34 +193,31 @@ test('any other reassignment is refused with its reason', () =>
     ] as const)
       assert.match((await reassign(leader, lists)).join(), reason)
     assert.match((await reassign(leader, [all, all], false)).join(), /^38 .* does not allow/)
-    await cluster.native.admin().alterTopic('t', { replicationMode: 'auto' })
+    await cluster.admin.alterTopic('t', { replicationMode: 'auto' })
     assert.match((await reassign(leader, [[1], [1]])).join(), /^38 .*replication_mode is auto/)
   }))
 
 test('a reassignment cannot choose the broker for a missing replica', () =>
-  withKafkaCluster(
-    async (cluster) => {
-      const policy = { partitions: 1, replicationFactor: 2, minInsyncReplicas: 1 }
-      const { leader, node } = await withTopic(cluster, policy)
-      for (const host of [0, 1, 2].map(brokerHost)) cluster.setDiskFull(host, host !== node.host)
-      for (const time of [1, 2, 3]) {
-        await cluster.sleep(2000)
-        await send(leader, batchAt([time]))
-      }
-      const { ranges } = await cluster.native.admin().describeTopic('t')
-      assert.equal(first(ranges).segments.at(-1)?.replicas.length, 1)
-      const listed = first(await placement(leader)) ?? []
-      const moved = [node.nodeId, 6 - listed.reduce((sum, id) => sum + id)]
-      assert.deepEqual(await reassign(leader, [listed]), ['ok'])
-      assert.match(first(await reassign(leader, [moved])), /^39 the cluster places replicas itself/)
-    },
-    1,
-    WITH_RESERVE,
-  ))
+  simulate(KAFKA_CLUSTER, { settings: WITH_RESERVE }, async (cluster) => {
+    const policy = { partitions: 1, replicationFactor: 2, minInsyncReplicas: 1 }
+    const { leader, node } = await withTopic(cluster, policy)
+    for (const host of [0, 1, 2].map(brokerHost)) setDiskFull(cluster, host, host !== node.host)
+    for (const time of [1, 2, 3]) {
+      await cluster.sleep(2000)
+      await send(leader, batchAt([time]))
+    }
+    const { ranges } = await cluster.admin.describeTopic('t')
+    assert.equal(first(ranges).segments.at(-1)?.replicas.length, 1)
+    const listed = first(await placement(leader)) ?? []
+    const moved = [node.nodeId, 6 - listed.reduce((sum, id) => sum + id)]
+    assert.deepEqual(await reassign(leader, [listed]), ['ok'])
+    assert.match(first(await reassign(leader, [moved])), /^39 the cluster places replicas itself/)
+  }))
 
 test('ElectLeaders reports the partitions that have no leader', () =>
-  withKafkaCluster(async ({ connect, world, sleep }) => {
-    const client = await connect()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { world } = cluster
+    const client = await connectKafka(cluster)
     assert.equal(await create(client, 't', [[1], [2], [3]]), 0)
     const elect = async (request: object): Promise<string[]> => {
       const { replicaElectionResults: results } = await client.call(ELECT_LEADERS, request)
@@ -234,7 +234,7 @@ test('ElectLeaders reports the partitions that have no leader', () =>
       world.network.cut(brokerHost(2), brokerHost(other))
       world.network.cut(brokerHost(other), brokerHost(2))
     }
-    await sleep(15_000)
+    await cluster.sleep(15_000)
     const { topics } = await client.call(METADATA, { topics: [{ name: 't' }] })
     const lost = first(topics).partitions.findIndex(({ leaderId }) => leaderId === -1)
     assert.deepEqual(await elect({}), [`${lost} 80`])

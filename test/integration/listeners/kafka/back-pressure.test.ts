@@ -4,10 +4,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { MIB } from '../../../../src/model/topic/policy.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../../src/sim/settings.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { batchAt, first, withTopic } from '../../../support/kafka/partition.ts'
-import { type KafkaCluster, withKafkaCluster } from './client.ts'
+import { connectKafka } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
 
 const HOSTS = [0, 1, 2].map(brokerHost)
@@ -18,7 +21,7 @@ const BATCHES = 128
 /** Batches are queued during each roll. */
 const ROLLING = { segmentEntries: 40, retentionMs: -1 }
 
-function delayBrokerLinks({ world }: KafkaCluster): void {
+function delayBrokerLinks({ world }: Cluster): void {
   for (const from of HOSTS) {
     for (const to of HOSTS.filter((host) => host !== from))
       world.network.change(from, to, { latencyMs: [40, 40] })
@@ -32,44 +35,34 @@ for (const [title, acks, policy] of [
   ['through a former leader', -1, { leaderRotation: 'round-robin' }],
 ] as const) {
   test(`a burst ${title} that exceeds the produce queue is stored in order`, () =>
-    withKafkaCluster(
-      async (cluster) => {
-        const { node } = await withTopic(cluster, { ...ROLLING, ...policy })
-        delayBrokerLinks(cluster)
-        const { connect } = cluster
-        const producer = new PipeliningProducer({ acks, connect, valueBytes: VALUE_BYTES })
-        await producer.refresh(node)
-        for (let i = 0; i < BATCHES; i++) producer.send(0, i % 16 === 15)
-        await cluster.sleep(5000)
-        await assertStored(cluster, producer)
-      },
-      1,
-      SMALL_QUEUE,
-    ))
+    simulate(KAFKA_CLUSTER, { settings: SMALL_QUEUE }, async (cluster) => {
+      const { node } = await withTopic(cluster, { ...ROLLING, ...policy })
+      delayBrokerLinks(cluster)
+      const producer = new PipeliningProducer(cluster, { acks, valueBytes: VALUE_BYTES })
+      await producer.refresh(node)
+      for (let i = 0; i < BATCHES; i++) producer.send(0, i % 16 === 15)
+      await cluster.sleep(5000)
+      await assertStored(cluster, producer)
+    }))
 }
 
 test('such a burst leaves room in the produce queue for other producers', () =>
-  withKafkaCluster(
-    async (cluster) => {
-      const { connect, sleep } = cluster
-      const { node } = await withTopic(cluster, ROLLING)
-      delayBrokerLinks(cluster)
-      const producer = new PipeliningProducer({ acks: -1, connect, valueBytes: VALUE_BYTES })
-      await producer.refresh(node)
-      const other = await connect(node)
-      for (let i = 0; i < BATCHES; i++) producer.send(0)
-      const answers = []
-      for (let sequence = 0; sequence < 50; sequence++) {
-        const records = [batchAt([1], sequence)]
-        const topicData = [{ name: 't', partitionData: [{ index: 1, records }] }]
-        answers.push(other.call(PRODUCE, { acks: -1, timeoutMs: 10_000, topicData }))
-        await sleep(10)
-      }
-      const errors = (await Promise.all(answers)).map(
-        ({ responses }) => first(first(responses).partitionResponses).errorMessage,
-      )
-      assert.deepEqual(errors.filter(Boolean), [])
-    },
-    1,
-    SMALL_QUEUE,
-  ))
+  simulate(KAFKA_CLUSTER, { settings: SMALL_QUEUE }, async (cluster) => {
+    const { node } = await withTopic(cluster, ROLLING)
+    delayBrokerLinks(cluster)
+    const producer = new PipeliningProducer(cluster, { acks: -1, valueBytes: VALUE_BYTES })
+    await producer.refresh(node)
+    const other = await connectKafka(cluster, node)
+    for (let i = 0; i < BATCHES; i++) producer.send(0)
+    const answers = []
+    for (let sequence = 0; sequence < 50; sequence++) {
+      const records = [batchAt([1], sequence)]
+      const topicData = [{ name: 't', partitionData: [{ index: 1, records }] }]
+      answers.push(other.call(PRODUCE, { acks: -1, timeoutMs: 10_000, topicData }))
+      await cluster.sleep(10)
+    }
+    const errors = (await Promise.all(answers)).map(
+      ({ responses }) => first(first(responses).partitionResponses).errorMessage,
+    )
+    assert.deepEqual(errors.filter(Boolean), [])
+  }))

@@ -15,35 +15,37 @@ import {
   recordCount,
 } from '../../../../src/model/batch/header.ts'
 import { emptyBatch } from '../../../../src/model/batch/sparse.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
 import { first, locate, poll, withTopic } from '../../../support/kafka/partition.ts'
 import { createTopic } from '../../../support/metadata.ts'
-import { type KafkaCluster, withKafkaCluster } from './client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 const SEGMENT_BYTES = 64 * 1024
 
 /** Writes to both partitions of `t`, and reads partition 0 after every step. */
 class History {
   end = 0
-  private readonly cluster: KafkaCluster
+  private readonly cluster: Cluster
   /** By offset, the epoch that a reader has last seen there. */
   private readonly seen = new Map<number, number>()
   private fillers = 0
 
-  constructor(cluster: KafkaCluster) {
+  constructor(cluster: Cluster) {
     this.cluster = cluster
   }
 
   /** Appends a record to partition 0. */
   async put(key: string, value: string | null = 'v'): Promise<void> {
-    await using producer = this.cluster.native.producer()
+    await using producer = this.cluster.client.producer()
     await producer.send({ topic: 't', partition: 0, key, value, timestamp: this.end++ })
   }
 
   /** Fills a segment with a live record, so that compaction does not combine it with others. */
   async fill(): Promise<void> {
-    await using producer = this.cluster.native.producer()
+    await using producer = this.cluster.client.producer()
     const value = new Uint8Array(SEGMENT_BYTES)
     await producer.send({ topic: 't', partition: 1, key: `${this.fillers++}`, value })
     await this.cluster.sleep(500)
@@ -51,7 +53,7 @@ class History {
 
   async compact(): Promise<void> {
     await this.check()
-    await this.cluster.native.admin().compactTopic('t')
+    await this.cluster.admin.compactTopic('t')
     await this.check()
   }
 
@@ -107,7 +109,7 @@ function storeFirstEpoch(t: TestContext): void {
 
 for (const release of ['this release', '0.1.0']) {
   test(`leader epochs do not decrease when ${release} combines segments`, (t) =>
-    withKafkaCluster(async (cluster) => {
+    simulate(KAFKA_CLUSTER, async (cluster) => {
       if (release === '0.1.0') storeFirstEpoch(t)
       await withTopic(cluster, {
         cleanupPolicy: 'compact',
@@ -125,8 +127,8 @@ for (const release of ['this release', '0.1.0']) {
 }
 
 test('leader epochs do not decrease when ranges with different segment numbers are merged and compacted', () =>
-  withKafkaCluster(async (cluster) => {
-    const admin = cluster.native.admin()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const admin = cluster.admin
     await withTopic(cluster, {
       cleanupPolicy: 'compact',
       segmentEntries: 1,
@@ -149,7 +151,7 @@ test('leader epochs do not decrease when ranges with different segment numbers a
   }))
 
 test('a fetch in a gap of several segments returns the next record and no empty batch', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     await withTopic(cluster, { cleanupPolicy: 'compact', segmentBytes: SEGMENT_BYTES })
     const history = new History(cluster)
     for (const key of 'abbbbb') {
@@ -170,7 +172,7 @@ test('a fetch in a gap of several segments returns the next record and no empty 
   }))
 
 test('an expired tombstone stays until it is no longer the last record', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     await withTopic(cluster, { cleanupPolicy: 'compact', deleteRetentionMs: 0 })
     const history = new History(cluster)
     const spans = async (): Promise<number[][]> => {

@@ -2,12 +2,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
 import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../../src/sim/settings.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { CREATE_PARTITIONS } from '../../../../src/wire/kafka/messages/create-partitions.ts'
 import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/incremental-alter-configs.ts'
-import { topicGrant } from '../../../support/access.ts'
+import { addUser, topicGrant } from '../../../support/access.ts'
 import { DEFAULTS, EDITS, LONG_MAX, VALUES } from '../../../support/kafka/config-answers.ts'
 import {
   APPEND,
@@ -18,58 +19,54 @@ import {
   SET,
 } from '../../../support/kafka/config-client.ts'
 import { batchAt, first, locate, poll, send } from '../../../support/kafka/partition.ts'
-import { connectKafka, scram, securedKafka } from '../../auth/kafka-support.ts'
-import { type KafkaCluster, withKafkaCluster } from './client.ts'
+import { connectKafka } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
+import { connectAnew, scram, securedKafka } from '../../auth/kafka-support.ts'
 
 const { NONE, INVALID_CONFIG, INVALID_REQUEST } = KAFKA_ERROR
 const DAY = 86_400_000
 
-async function policyOf({ native }: KafkaCluster): Promise<TopicPolicy> {
-  return (await native.admin().describeTopic('t')).policy
+async function policyOf(cluster: Cluster): Promise<TopicPolicy> {
+  return (await cluster.admin.describeTopic('t')).policy
 }
 
 async function newTopic(
-  { connect }: KafkaCluster,
+  cluster: Cluster,
   ...creation: Parameters<ConfigClient['create']>
 ): Promise<ConfigClient> {
-  const topic = new ConfigClient(await connect())
+  const topic = new ConfigClient(await connectKafka(cluster))
   assert.equal((await topic.create(...creation)).errorCode, NONE)
   return topic
 }
 
 test("a new topic has Kafka's configs, types and synonyms, and four defaults of its own", () =>
-  withKafkaCluster(
-    async (cluster) => {
-      const { segmentMs } = POLICY_DEFAULTS
-      const own: Record<string, string> = {
-        'message.timestamp.after.max.ms': LONG_MAX,
-        'min.insync.replicas': '2',
-        'segment.ms': String(segmentMs),
-      }
-      const topic = await newTopic(cluster)
-      const { configs } = await topic.describe({ includeSynonyms: true })
-      assert.deepEqual(
-        configs.map((each) => [
-          each.name,
-          each.configType,
-          each.value,
-          each.configSource,
-          each.synonyms,
-        ]),
-        DEFAULTS.map(([name, type, inKafka, synonym]) => {
-          const value = own[name] ?? inKafka
-          return [name, type, value, 5, synonym ? [{ name: synonym, value, source: 5 }] : []]
-        }),
-      )
-      assert.ok(configs.every(({ documentation }) => documentation === null))
-      const documented = await topic.describe({ includeDocumentation: true })
-      assert.ok(
-        documented.configs.every((each) => each.documentation && each.synonyms.length === 0),
-      )
-    },
-    1,
-    { defaultPolicy: builtIn },
-  ))
+  simulate(KAFKA_CLUSTER, { settings: { defaultPolicy: builtIn } }, async (cluster) => {
+    const { segmentMs } = POLICY_DEFAULTS
+    const own: Record<string, string> = {
+      'message.timestamp.after.max.ms': LONG_MAX,
+      'min.insync.replicas': '2',
+      'segment.ms': String(segmentMs),
+    }
+    const topic = await newTopic(cluster)
+    const { configs } = await topic.describe({ includeSynonyms: true })
+    assert.deepEqual(
+      configs.map((each) => [
+        each.name,
+        each.configType,
+        each.value,
+        each.configSource,
+        each.synonyms,
+      ]),
+      DEFAULTS.map(([name, type, inKafka, synonym]) => {
+        const value = own[name] ?? inKafka
+        return [name, type, value, 5, synonym ? [{ name: synonym, value, source: 5 }] : []]
+      }),
+    )
+    assert.ok(configs.every(({ documentation }) => documentation === null))
+    const documented = await topic.describe({ includeDocumentation: true })
+    assert.ok(documented.configs.every((each) => each.documentation && each.synonyms.length === 0))
+  }))
 
 function builtIn(replicationFactor: number): TopicPolicy {
   return {
@@ -80,7 +77,9 @@ function builtIn(replicationFactor: number): TopicPolicy {
 }
 
 test("a broker's default is described as its static config, below the topic's value", () =>
-  withKafkaCluster(
+  simulate(
+    KAFKA_CLUSTER,
+    { settings: { defaultPolicy: (factor) => ({ ...builtIn(factor), segmentBytes: 3_000_000 }) } },
     async (cluster) => {
       const topic = await newTopic(cluster, { 'segment.bytes': '2000000' })
       const synonymsOf = async (resourceType: number, resourceName: string, key: string) => {
@@ -99,12 +98,10 @@ test("a broker's default is described as its static config, below the topic's va
       await topic.edit([[DELETE, 'segment.bytes']])
       assert.deepEqual(await synonymsOf(2, 't', 'segment.bytes'), ofBroker)
     },
-    1,
-    { defaultPolicy: (factor) => ({ ...builtIn(factor), segmentBytes: 3_000_000 }) },
   ))
 
 test('values are accepted, refused and printed as in Kafka', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const topic = await newTopic(cluster)
     const before = await policyOf(cluster)
     for (const [name, texts] of Object.entries(VALUES)) {
@@ -129,7 +126,7 @@ test('values are accepted, refused and printed as in Kafka', () =>
   }))
 
 test('DELETE, APPEND and SUBTRACT work as in Kafka, and validateOnly gives the same answers', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const topic = await newTopic(cluster)
     let expected = {}
     for (const [edits, outcome] of EDITS) {
@@ -146,8 +143,8 @@ test('DELETE, APPEND and SUBTRACT work as in Kafka, and validateOnly gives the s
   }))
 
 test('malformed requests and unknown topics get the error codes of Kafka', () =>
-  withKafkaCluster(async (cluster) => {
-    const client = await cluster.connect()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await connectKafka(cluster)
     for (const [name, valid, invalid, described] of [
       ['', 42, 42, 17],
       ['a b', 17, 17, 17],
@@ -176,19 +173,19 @@ test('malformed requests and unknown topics get the error codes of Kafka', () =>
   }))
 
 test('a value that equals the default stays set, on every broker, until it is deleted', () =>
-  withKafkaCluster(async ({ connect }) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const values = Object.fromEntries(DEFAULTS.map(([name, , value]) => [name, value]))
     const written = { ...values, 'retention.ms': ' +604800000' }
-    const created = await new ConfigClient(await connect()).create(written)
+    const created = await new ConfigClient(await connectKafka(cluster)).create(written)
     assert.deepEqual(explicitIn(created.configs), written)
-    const topic = new ConfigClient(await connect({ host: brokerHost(2), port: 9092 }))
+    const topic = new ConfigClient(await connectKafka(cluster, { host: brokerHost(2), port: 9092 }))
     assert.deepEqual(await topic.explicit(), values)
     assert.equal(await topic.edit(DEFAULTS.map(([name]): Edit => [DELETE, name])), NONE)
     assert.deepEqual(await topic.explicit(), {})
   }))
 
 test('a value outside the bounds of its policy key takes the nearest one, and reads back as set', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const topic = await newTopic(cluster)
     for (const [name, value, property, effective] of [
       ['retention.ms', '0', 'retentionMs', 1000],
@@ -213,8 +210,8 @@ test('a value outside the bounds of its policy key takes the nearest one, and re
   }))
 
 test('a native change replaces the stored value of its own key only', () =>
-  withKafkaCluster(async (cluster) => {
-    const admin = cluster.native.admin()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const admin = cluster.admin
     const values = {
       'cleanup.policy': '',
       'flush.ms': '1',
@@ -224,7 +221,9 @@ test('a native change replaces the stored value of its own key only', () =>
     const topic = await newTopic(cluster, {})
     await topic.replace(values)
     await admin.alterTopic('t', { retentionMs: 1000, tier: 'low' })
-    await (await cluster.connect()).call(CREATE_PARTITIONS, { topics: [{ name: 't', count: 4 }] })
+    await (await connectKafka(cluster)).call(CREATE_PARTITIONS, {
+      topics: [{ name: 't', count: 4 }],
+    })
     assert.deepEqual(await topic.explicit(), values)
     await admin.alterTopic('t', { retentionMs: 2000, retentionMode: 'enabled' })
     await admin.alterTopic('t', { retentionMs: 1000 })
@@ -240,8 +239,8 @@ test('a native change replaces the stored value of its own key only', () =>
   }))
 
 test('min.insync.replicas above the replication factor takes effect when the factor rises', () =>
-  withKafkaCluster(async (cluster) => {
-    const admin = cluster.native.admin()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const admin = cluster.admin
     const topic = await newTopic(cluster, { 'min.insync.replicas': '2' }, 1)
     const minimum = async (): Promise<unknown[]> => [
       (await policyOf(cluster)).minInsyncReplicas,
@@ -250,7 +249,7 @@ test('min.insync.replicas above the replication factor takes effect when the fac
     assert.deepEqual(await minimum(), [1, '2'])
     await admin.alterTopic('t', { replicationFactor: 3 })
     assert.deepEqual(await minimum(), [2, '2'])
-    assert.equal((await cluster.native.producer().send({ topic: 't', value: 'v' })).offset, 0)
+    assert.equal((await cluster.client.producer().send({ topic: 't', value: 'v' })).offset, 0)
     await admin.alterTopic('t', { replicationFactor: 1, minInsyncReplicas: 1 })
     assert.deepEqual(await minimum(), [1, '2'])
     await admin.alterTopic('t', { replicationFactor: 3, minInsyncReplicas: 1 })
@@ -259,7 +258,11 @@ test('min.insync.replicas above the replication factor takes effect when the fac
   }))
 
 test('deleting segment.ms lets small segments stay open again', () =>
-  withKafkaCluster(
+  simulate(
+    KAFKA_CLUSTER,
+    {
+      settings: { defaultPolicy: (factor) => ({ ...builtIn(factor), segmentMsMode: 'adaptive' }) },
+    },
     async (cluster) => {
       const topic = await newTopic(cluster)
       for (const [operation, mode] of [
@@ -271,17 +274,15 @@ test('deleting segment.ms lets small segments stay open again', () =>
         assert.equal((await policyOf(cluster)).segmentMsMode, mode)
       }
     },
-    1,
-    { defaultPolicy: (factor) => ({ ...builtIn(factor), segmentMsMode: 'adaptive' }) },
   ))
 
 test('concurrent edits of one list through different brokers are all kept', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const topic = await newTopic(cluster)
     const name = 'leader.replication.throttled.replicas'
     const items = Array.from({ length: 9 }, (_, i) => `${i}:1`)
     const edits = items.map(async (item, i) => {
-      const client = await cluster.connect({ host: brokerHost(i % 3), port: 9092 })
+      const client = await connectKafka(cluster, { host: brokerHost(i % 3), port: 9092 })
       assert.equal(await new ConfigClient(client).edit([[APPEND, name, item]]), NONE)
     })
     await Promise.all(edits)
@@ -289,9 +290,9 @@ test('concurrent edits of one list through different brokers are all kept', () =
   }))
 
 test('retention.bytes counts the partitions that are added at the same time', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const topic = await newTopic(cluster)
-    const other = await cluster.connect()
+    const other = await connectKafka(cluster)
     await Promise.all([
       other.call(CREATE_PARTITIONS, { topics: [{ name: 't', count: 10 }] }),
       topic.edit([[SET, 'retention.bytes', String(MIB)]]),
@@ -300,24 +301,19 @@ test('retention.bytes counts the partitions that are added at the same time', ()
   }))
 
 test('an edit that changes nothing adds nothing to the metadata log', () =>
-  withKafkaCluster(
-    async (cluster) => {
-      const topic = await newTopic(cluster, { 'cleanup.policy': 'compact' })
-      await cluster.sleep(5000)
-      const applied = (): number =>
-        first(cluster.brokers).shards.stateMachineOf(0).state.appliedIndex
-      const before = applied()
-      assert.equal(await topic.replace({ 'cleanup.policy': 'compact' }), NONE)
-      assert.equal(applied(), before)
-      assert.equal(await topic.replace({}), NONE)
-      assert.equal(applied(), before + 1)
-    },
-    1,
-    { metadataShards: 1 },
-  ))
+  simulate(KAFKA_CLUSTER, { settings: { metadataShards: 1 } }, async (cluster) => {
+    const topic = await newTopic(cluster, { 'cleanup.policy': 'compact' })
+    await cluster.sleep(5000)
+    const applied = (): number => first(cluster.brokers).shards.stateMachineOf(0).state.appliedIndex
+    const before = applied()
+    assert.equal(await topic.replace({ 'cleanup.policy': 'compact' }), NONE)
+    assert.equal(applied(), before)
+    assert.equal(await topic.replace({}), NONE)
+    assert.equal(applied(), before + 1)
+  }))
 
 test('the size of each value and of all values is limited', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const [leader, follower] = ['leader', 'follower'].map(
       (role) => `${role}.replication.throttled.replicas`,
     ) as [string, string]
@@ -327,14 +323,16 @@ test('the size of each value and of all values is limited', () =>
     assert.equal(await topic.edit([[APPEND, leader, '2:2']]), INVALID_CONFIG)
     assert.equal(await topic.edit([[SET, 'flush.ms', '1'.padStart(10_000)]]), INVALID_CONFIG)
     assert.deepEqual(await topic.explicit(), values)
-    await assert.rejects(cluster.native.admin().createTopic('t'), (error: { detail: object }) => {
+    await assert.rejects(cluster.admin.createTopic('t'), (error: { detail: object }) => {
       assert.doesNotMatch(JSON.stringify(error.detail), /throttled/)
       return true
     })
   }))
 
 test('at feature level 1, values take effect without being stored, and new limits are refused', () =>
-  withKafkaCluster(
+  simulate(
+    KAFKA_CLUSTER,
+    { settings: { capabilities: { ...CAPABILITIES, featureLevel: 1 } } },
     async (cluster) => {
       const topic = await newTopic(cluster, { 'compression.type': 'lz4', 'retention.ms': '5' })
       assert.deepEqual(await topic.explicit(), { 'retention.ms': '1000' })
@@ -349,18 +347,16 @@ test('at feature level 1, values take effect without being stored, and new limit
           assert.equal(await topic.edit([[SET, name, limit]], validateOnly), INVALID_CONFIG, name)
           assert.equal(await topic.edit([[SET, name, none]], validateOnly), NONE, name)
         }
-        const other = new ConfigClient(await cluster.connect(), 'other')
+        const other = new ConfigClient(await connectKafka(cluster), 'other')
         assert.equal((await other.create({ [name]: limit })).errorCode, INVALID_CONFIG, name)
       }
       assert.equal(await topic.edit(DEFAULTS.map(([name]): Edit => [DELETE, name])), NONE)
       assert.deepEqual(await topic.explicit(), {})
     },
-    1,
-    { capabilities: { ...CAPABILITIES, featureLevel: 1 } },
   ))
 
 test('an empty cleanup.policy keeps records beyond retention.ms, until it is deleted', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const values = { 'cleanup.policy': '', 'retention.ms': '0', 'segment.ms': '1' }
     const topic = await newTopic(cluster, values)
     await cluster.sleep(500)
@@ -375,21 +371,21 @@ test('an empty cleanup.policy keeps records beyond retention.ms, until it is del
   }))
 
 test('validateOnly needs the permission to alter the topic', () =>
-  securedKafka(async (cluster) => {
-    await cluster.admin.admin().createTopic('t')
+  simulate(securedKafka(), async (cluster) => {
+    await cluster.admin.createTopic('t')
     for (const [user, code] of [
       ['describe', KAFKA_ERROR.TOPIC_AUTHORIZATION_FAILED],
       ['reshape', NONE],
     ] as const) {
-      await cluster.user(user, topicGrant(user, 't'))
-      const client = await connectKafka(cluster)
+      await addUser(cluster, user, topicGrant(user, 't'))
+      const client = await connectAnew(cluster)
       await scram(client, user)
       assert.equal(await new ConfigClient(client).replace({ 'flush.ms': '1' }, true), code)
     }
   }))
 
 test('a null value in CreateTopics or AlterConfigs means the default, as in 0.1.0', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const topic = await newTopic(cluster, { 'retention.ms': null, 'segment.ms': '5000' })
     assert.deepEqual(await topic.explicit(), { 'segment.ms': '5000' })
     assert.equal(await topic.replace({ 'segment.ms': null }), NONE)
@@ -397,8 +393,8 @@ test('a null value in CreateTopics or AlterConfigs means the default, as in 0.1.
   }))
 
 test("a broker's replication throttle can be deleted, but not set", () =>
-  withKafkaCluster(async ({ connect }) => {
-    const client = await connect()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await connectKafka(cluster)
     const edit = async (configOperation: number, name: string): Promise<number> => {
       const configs = [{ name, configOperation, value: '1' }]
       const resources = [{ resourceType: 4, resourceName: '1', configs }]

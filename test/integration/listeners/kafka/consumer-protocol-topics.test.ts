@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { coordinatorFor, RawConsumer, settle } from '../../../support/kafka/raw-consumer.ts'
-import { withKafkaCluster } from './client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 test('added partitions, and created, deleted and recreated topics are picked up', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster, { t: 1, 'log-a': 1, 'blog-a': 1 })
     await client.identifyAs('apache-kafka-java')
-    const admin = cluster.native.admin()
+    const admin = cluster.admin
     const member = new RawConsumer(client, 'a', {
       subscribedTopicNames: ['t', 'later'],
       subscribedTopicRegex: 'log-.|__.*',
@@ -39,23 +40,23 @@ for (const [software, isDelayed] of [
   ['apache-kafka-java', false],
 ] as const) {
   test(`${software} is assigned a recreated topic ${isDelayed ? 'once its cached metadata has expired' : 'at once'}`, () =>
-    withKafkaCluster(async (cluster) => {
+    simulate(KAFKA_CLUSTER, async (cluster) => {
       const client = await (await coordinatorFor(cluster, { t: 1 })).identifyAs(software)
-      const admin = cluster.native.admin()
+      const admin = cluster.admin
       const member = new RawConsumer(client, 'a', { subscribedTopicNames: ['t', 'later'] })
       const msUntilAssigned = async (name: string): Promise<number> => {
         const { topicId } = await admin.createTopic(name, { policy: { partitions: 1 } })
-        const sinceMs = cluster.world.clock.monotonic()
+        const sinceMs = cluster.now
         while (!member.assigned.some((each) => each.topicId === topicId)) {
           await cluster.sleep(100)
           const { memberEpoch } = member
-          const beforeMs = cluster.world.clock.monotonic()
+          const beforeMs = cluster.now
           assert.equal(await member.beat(), 'NONE')
           // A commit of a fetch that was in flight neither waits nor has a stale epoch.
-          assert.ok(cluster.world.clock.monotonic() - beforeMs < 1000)
+          assert.ok(cluster.now - beforeMs < 1000)
           if (member.assigned.length === 0) assert.equal(member.memberEpoch, memberEpoch)
         }
-        return cluster.world.clock.monotonic() - sinceMs
+        return cluster.now - sinceMs
       }
       await settle(member)
       await admin.deleteTopic('t')

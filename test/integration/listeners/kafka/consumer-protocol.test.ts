@@ -8,6 +8,7 @@ import { OFFSET_COMMIT } from '../../../../src/wire/kafka/messages/offset-commit
 import { OFFSET_DELETE } from '../../../../src/wire/kafka/messages/offset-delete.ts'
 import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
 import { numbers } from '../../../support/groups/records.ts'
+import { connectKafka } from '../../../support/kafka/raw-client.ts'
 import {
   commitAs,
   coordinatorFor,
@@ -18,10 +19,11 @@ import {
   settle,
 } from '../../../support/kafka/raw-consumer.ts'
 import { errorName } from '../../../support/kafka/raw-transaction.ts'
-import { WITH_RESERVE, withKafkaCluster } from './client.ts'
+import { KAFKA_CLUSTER, setDiskFull, WITH_RESERVE } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 test('a partition is granted only after its owner has released it', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
     const [a, b] = [new RawConsumer(client, 'a'), new RawConsumer(client, 'b')]
     await a.beat()
@@ -48,7 +50,7 @@ test('a partition is granted only after its owner has released it', () =>
   }))
 
 test('a member that is releasing partitions is described with them, and may drop a topic', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
     const [a, b] = [new RawConsumer(client, 'a'), new RawConsumer(client, 'b')]
     await a.beat()
@@ -66,7 +68,7 @@ test('a member that is releasing partitions is described with them, and may drop
   }))
 
 test('a member that reports a release gets its new epoch without an assignment', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
     const a = new RawConsumer(client, 'a')
     await a.beat()
@@ -77,7 +79,7 @@ test('a member that reports a release gets its new epoch without an assignment',
   }))
 
 test('a member that does not release in time, or falls silent, is removed', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
     const [slow, silent, last] = ['a', 'b', 'c'].map((id) => new RawConsumer(client, id)) as [
       RawConsumer,
@@ -101,7 +103,7 @@ test('a member that does not release in time, or falls silent, is removed', () =
   }))
 
 test('stale epochs are refused in heartbeats, commits and fetches, but a lost response is not', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
     const [a, b] = [new RawConsumer(client, 'a'), new RawConsumer(client, 'b')]
     await settle(a, b)
@@ -132,7 +134,7 @@ test('stale epochs are refused in heartbeats, commits and fetches, but a lost re
   }))
 
 test('a static member gets its partitions back after a restart, and its id cannot be shared', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
     const [first, second] = ['a1', 'a2'].map(
       (id) => new RawConsumer(client, id, { instanceId: 'a' }),
@@ -151,7 +153,7 @@ test('a static member gets its partitions back after a restart, and its id canno
   }))
 
 test('a new coordinator keeps every epoch and partition, and an unfinished revocation', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster, { t: 3 })
     const members = ['a', 'b', 'c', 'idle'].map(
       (id) => new RawConsumer(client, id, { subscribedTopicNames: [], subscribedTopicRegex: 't' }),
@@ -168,8 +170,8 @@ test('a new coordinator keeps every epoch and partition, and an unfinished revoc
     await cluster.sleep(5000)
     const survivor =
       cluster.brokers.find((broker) => broker.client.host !== old.host) ?? assert.fail()
-    const seed = await cluster.connect({ host: survivor.client.host, port: old.port })
-    const next = await cluster.connect(await seed.call(FIND_COORDINATOR, { key: groupId }, 0))
+    const seed = await connectKafka(cluster, { host: survivor.client.host, port: old.port })
+    const next = await connectKafka(cluster, await seed.call(FIND_COORDINATOR, { key: groupId }, 0))
     assert.equal(await commitAs(next, idle, 0), 'NONE')
     for (const member of members) member.client = next
     for (const member of [...members, idle])
@@ -180,108 +182,94 @@ test('a new coordinator keeps every epoch and partition, and an unfinished revoc
   }))
 
 test('a drained coordinator passes heartbeats on for longer than a session', () =>
-  withKafkaCluster(
-    async (cluster) => {
-      const client = await coordinatorFor(cluster, { t: 2 })
-      const [a, b] = [new RawConsumer(client, 'a'), new RawConsumer(client, 'b')]
-      await settle(a)
-      const find = async () => (await client.call(FIND_COORDINATOR, { key: groupId }, 0)).host
-      const former = await find()
-      const { nodeId } =
-        cluster.brokers.find((broker) => broker.client.host === former) ?? assert.fail()
-      await cluster.native.admin().setBrokerRole(nodeId, 'draining')
-      for (let i = 0; i < 12; i++, await cluster.sleep(5000)) assert.equal(await a.beat(), 'NONE')
-      assert.notEqual(await find(), former)
-      await settle(a, b)
-      assert.deepEqual([a.partitions.length, b.partitions.length], [1, 1])
-      assert.equal(await b.beat({ memberEpoch: 99 }), 'FENCED_MEMBER_EPOCH')
-    },
-    1,
-    {},
-    4,
-  ))
+  simulate(KAFKA_CLUSTER, { brokers: 4 }, async (cluster) => {
+    const client = await coordinatorFor(cluster, { t: 2 })
+    const [a, b] = [new RawConsumer(client, 'a'), new RawConsumer(client, 'b')]
+    await settle(a)
+    const find = async () => (await client.call(FIND_COORDINATOR, { key: groupId }, 0)).host
+    const former = await find()
+    const { nodeId } =
+      cluster.brokers.find((broker) => broker.client.host === former) ?? assert.fail()
+    await cluster.admin.setBrokerRole(nodeId, 'draining')
+    for (let i = 0; i < 12; i++, await cluster.sleep(5000)) assert.equal(await a.beat(), 'NONE')
+    assert.notEqual(await find(), former)
+    await settle(a, b)
+    assert.deepEqual([a.partitions.length, b.partitions.length], [1, 1])
+    assert.equal(await b.beat({ memberEpoch: 99 }), 'FENCED_MEMBER_EPOCH')
+  }))
 
 for (const change of ['loses', 'gains'] as const) {
   test(`a member ${change} partitions although a former coordinator missed the response`, () =>
-    withKafkaCluster(
-      async (cluster) => {
-        const { network } = cluster.world
-        const client = await coordinatorFor(cluster, { t: 2 })
-        const find = () => client.call(FIND_COORDINATOR, { key: groupId }, 0)
-        const former = (await find()).host
-        const { nodeId } =
-          cluster.brokers.find((broker) => broker.client.host === former) ?? assert.fail()
-        await cluster.native.admin().setBrokerRole(nodeId, 'draining')
-        await cluster.sleep(10_000)
-        const current = await find()
-        const a = new RawConsumer(client, 'a')
-        const b = new RawConsumer(await cluster.connect(current), 'b')
-        await settle(a)
-        if (change === 'gains') await settle(b, a)
-        await b.beat(change === 'gains' ? { memberEpoch: -1 } : {})
-        await cluster.sleep(2000)
-        network.cut(current.host, former)
-        const response = a.send()
-        await cluster.sleep(5100)
-        network.heal(current.host, former)
-        const { errorCode, assignment } = await response
-        assert.deepEqual(
-          [errorName(errorCode), assignment?.topicPartitions[0]?.partitions.length],
-          ['NONE', change === 'gains' ? 2 : 1],
-        )
-      },
-      1,
-      {},
-      4,
-    ))
+    simulate(KAFKA_CLUSTER, { brokers: 4 }, async (cluster) => {
+      const { network } = cluster.world
+      const client = await coordinatorFor(cluster, { t: 2 })
+      const find = () => client.call(FIND_COORDINATOR, { key: groupId }, 0)
+      const former = (await find()).host
+      const { nodeId } =
+        cluster.brokers.find((broker) => broker.client.host === former) ?? assert.fail()
+      await cluster.admin.setBrokerRole(nodeId, 'draining')
+      await cluster.sleep(10_000)
+      const current = await find()
+      const a = new RawConsumer(client, 'a')
+      const b = new RawConsumer(await connectKafka(cluster, current), 'b')
+      await settle(a)
+      if (change === 'gains') await settle(b, a)
+      await b.beat(change === 'gains' ? { memberEpoch: -1 } : {})
+      await cluster.sleep(2000)
+      network.cut(current.host, former)
+      const response = a.send()
+      await cluster.sleep(5100)
+      network.heal(current.host, former)
+      const { errorCode, assignment } = await response
+      assert.deepEqual(
+        [errorName(errorCode), assignment?.topicPartitions[0]?.partitions.length],
+        ['NONE', change === 'gains' ? 2 : 1],
+      )
+    }))
 }
 
 test('a group keeps running while all disks are full, and through a split of the offsets topic', () =>
-  withKafkaCluster(
-    async (cluster) => {
-      const client = await coordinatorFor(cluster)
-      const [a, b] = [new RawConsumer(client, 'a'), new RawConsumer(client, 'b')]
-      await settle(a, b)
-      const setFull = async (isFull: boolean): Promise<void> => {
-        for (const { client: address } of cluster.brokers) cluster.setDiskFull(address.host, isFull)
-        await cluster.sleep(8000)
-      }
-      await setFull(true)
-      await assert.rejects(
-        cluster.native.producer({ deliveryTimeoutMs: 2000 }).send({ topic: 't', value: 'v' }),
-        { code: 'STORAGE_FULL' },
-      )
-      // The coordinator may have moved to the broker that noticed its full disk last.
-      const epochs = [a.memberEpoch, b.memberEpoch]
-      a.client = await coordinatorFor(cluster, {})
-      b.client = a.client
-      await settle(a, b)
-      assert.deepEqual([a.memberEpoch, b.memberEpoch], epochs)
-      assert.equal(await commitAs(a.client, a, 0), 'NONE')
-      await b.beat({ memberEpoch: -1 })
-      await settle(a)
-      assert.deepEqual(a.partitions, [0, 1, 2, 3])
-      await setFull(false)
-      const admin = cluster.native.admin()
-      const partition = groupPartition(groupId)
-      const { ranges } = await admin.describeTopic(OFFSETS_TOPIC)
-      const range = ranges.find(
-        (each) => each.firstPartition <= partition && partition < each.endPartition,
-      )
-      await admin.splitRange(OFFSETS_TOPIC, range?.range ?? -1)
-      const { memberEpoch } = a
-      a.client = await coordinatorFor(cluster, {})
-      await settle(a)
-      assert.deepEqual([a.memberEpoch, a.partitions], [memberEpoch, [0, 1, 2, 3]])
-    },
-    1,
-    WITH_RESERVE,
-  ))
+  simulate(KAFKA_CLUSTER, { settings: WITH_RESERVE }, async (cluster) => {
+    const client = await coordinatorFor(cluster)
+    const [a, b] = [new RawConsumer(client, 'a'), new RawConsumer(client, 'b')]
+    await settle(a, b)
+    const setFull = async (isFull: boolean): Promise<void> => {
+      for (const { client: address } of cluster.brokers) setDiskFull(cluster, address.host, isFull)
+      await cluster.sleep(8000)
+    }
+    await setFull(true)
+    await assert.rejects(
+      cluster.client.producer({ deliveryTimeoutMs: 2000 }).send({ topic: 't', value: 'v' }),
+      { code: 'STORAGE_FULL' },
+    )
+    // The coordinator may have moved to the broker that noticed its full disk last.
+    const epochs = [a.memberEpoch, b.memberEpoch]
+    a.client = await coordinatorFor(cluster, {})
+    b.client = a.client
+    await settle(a, b)
+    assert.deepEqual([a.memberEpoch, b.memberEpoch], epochs)
+    assert.equal(await commitAs(a.client, a, 0), 'NONE')
+    await b.beat({ memberEpoch: -1 })
+    await settle(a)
+    assert.deepEqual(a.partitions, [0, 1, 2, 3])
+    await setFull(false)
+    const admin = cluster.admin
+    const partition = groupPartition(groupId)
+    const { ranges } = await admin.describeTopic(OFFSETS_TOPIC)
+    const range = ranges.find(
+      (each) => each.firstPartition <= partition && partition < each.endPartition,
+    )
+    await admin.splitRange(OFFSETS_TOPIC, range?.range ?? -1)
+    const { memberEpoch } = a
+    a.client = await coordinatorFor(cluster, {})
+    await settle(a)
+    assert.deepEqual([a.memberEpoch, a.partitions], [memberEpoch, [0, 1, 2, 3]])
+  }))
 
 test('a roll of the offsets topic does not delay the removal of a dead member', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
-    const admin = cluster.native.admin()
+    const admin = cluster.admin
     const openSegments = async (): Promise<unknown[]> =>
       (await admin.describeTopic(OFFSETS_TOPIC)).ranges.map(
         ({ segments }) => segments.at(-1)?.segment,
@@ -302,7 +290,7 @@ test('a roll of the offsets topic does not delay the removal of a dead member', 
   }))
 
 test('a join that the store refuses fails alone, and extends no session', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster, { t: 4, wide: 500 })
     // For other clients, the broker retries a heartbeat that was stored together with the join.
     await client.identifyAs('apache-kafka-java')
@@ -336,7 +324,7 @@ test('a join that the store refuses fails alone, and extends no session', () =>
   }))
 
 test('adding a member to a group of 100 moves only its share', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster, { t: 505 })
     const members = numbers(100).map((i) => new RawConsumer(client, `m${i}`))
     await settle(...members)
@@ -354,7 +342,7 @@ test('adding a member to a group of 100 moves only its share', () =>
   }))
 
 test("invalid requests get Kafka's errors and leave the group as it is", () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster, { t: 4, wide: 20_000 })
     const member = new RawConsumer(client, 'a')
     assert.equal(await member.beat({ memberEpoch: 5 }), 'GROUP_ID_NOT_FOUND')
@@ -410,10 +398,10 @@ test("invalid requests get Kafka's errors and leave the group as it is", () =>
   }))
 
 test('the admin calls show and protect a consumer group like any other', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
-    const admin = cluster.native.admin()
-    await cluster.native.producer().send({ topic: 't', partition: 1, value: 'v' })
+    const admin = cluster.admin
+    await cluster.client.producer().send({ topic: 't', partition: 1, value: 'v' })
     const member = new RawConsumer(client, 'a', { serverAssignor: 'range' })
     await member.beat()
     await commitAs(client, member, 1)
@@ -444,7 +432,7 @@ test('the admin calls show and protect a consumer group like any other', () =>
     assert.equal((await describeGroup(client)).groupState, 'Empty')
     await admin.resetOffsets(groupId, 'latest')
     assert.equal((await admin.describeGroup(groupId)).lag, 0)
-    const native = cluster.native.consumer({ group: groupId, topic: 't' })
+    const native = cluster.client.consumer({ group: groupId, topic: 't' })
     void native[Symbol.asyncIterator]().next()
     await cluster.sleep(3000)
     assert.equal(await new RawConsumer(client, 'b').beat(), 'GROUP_ID_NOT_FOUND')

@@ -6,6 +6,7 @@ import { gzipSync } from 'node:zlib'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../../../src/model/batch/encode.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { API_VERSIONS } from '../../../../src/wire/kafka/messages/api-versions.ts'
 import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
@@ -17,24 +18,30 @@ import { OFFSET_COMMIT } from '../../../../src/wire/kafka/messages/offset-commit
 import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
 import { batchAt, first, locate, send, withTopic } from '../../../support/kafka/partition.ts'
-import { type KafkaCluster, type RawClient, withKafkaCluster } from './client.ts'
+import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 const groupId = 'g'
 
-async function connectAll({ connect }: KafkaCluster): Promise<RawClient[]> {
-  const { brokers } = await (await connect()).call(METADATA, { topics: [] })
-  return await Promise.all(brokers.map((broker) => connect(broker)))
+async function connectAll(cluster: Cluster): Promise<RawClient[]> {
+  const { brokers } = await (await connectKafka(cluster)).call(METADATA, { topics: [] })
+  return await Promise.all(brokers.map((broker) => connectKafka(cluster, broker)))
 }
 
 async function commit(
-  cluster: KafkaCluster,
+  cluster: Cluster,
   committedOffset: number,
   committedLeaderEpoch: number,
 ): Promise<void> {
-  const coordinator = await (await cluster.connect()).call(FIND_COORDINATOR, { key: groupId }, 0)
+  const coordinator = await (await connectKafka(cluster)).call(
+    FIND_COORDINATOR,
+    { key: groupId },
+    0,
+  )
   await cluster.sleep(1000)
   const topics = [{ name: 't', partitions: [{ committedOffset, committedLeaderEpoch }] }]
-  const response = await (await cluster.connect(coordinator)).call(OFFSET_COMMIT, {
+  const response = await (await connectKafka(cluster, coordinator)).call(OFFSET_COMMIT, {
     groupId,
     topics,
   })
@@ -48,8 +55,8 @@ async function committed(client: RawClient): Promise<number[]> {
 }
 
 for (const featureLevel of [1, 2, 3]) {
-  const atLevel = (body: (cluster: KafkaCluster) => Promise<void>): Promise<void> =>
-    withKafkaCluster(body, 1, { capabilities: { ...CAPABILITIES, featureLevel } })
+  const atLevel = (body: (cluster: Cluster) => Promise<void>): Promise<void> =>
+    simulate(KAFKA_CLUSTER, { settings: { capabilities: { ...CAPABILITIES, featureLevel } } }, body)
 
   test(`ApiVersions and DescribeQuorum describe the cluster from every broker (level ${featureLevel})`, () =>
     atLevel(async (cluster) => {
@@ -98,12 +105,12 @@ for (const featureLevel of [1, 2, 3]) {
 
 test("a commit's leader epoch survives the loss of each broker, and still validates its offset", async () => {
   for (const stopped of [0, 1, 2]) {
-    await withKafkaCluster(async (cluster) => {
+    await simulate(KAFKA_CLUSTER, async (cluster) => {
       const { leader, epoch } = await withTopic(cluster)
       const clients = await connectAll(cluster)
       await send(leader, batchAt([1, 2]))
       await commit(cluster, 2, epoch)
-      await cluster.native.admin().splitRange('t', 0)
+      await cluster.admin.splitRange('t', 0)
       await cluster.brokers[stopped]?.stop()
       await cluster.sleep(5000)
       const survivor = await Promise.any(
@@ -122,22 +129,19 @@ test("a commit's leader epoch survives the loss of each broker, and still valida
 })
 
 test('an offset that a native client sets has no leader epoch', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader } = await withTopic(cluster)
     await send(leader, batchAt([1, 2]))
     await commit(cluster, 1, 1)
-    assert.doesNotMatch(
-      JSON.stringify(await cluster.native.admin().describeGroup(groupId)),
-      /leaderEpoch/,
-    )
-    await cluster.native.admin().resetOffsets(groupId, 'latest', { topic: 't' })
+    assert.doesNotMatch(JSON.stringify(await cluster.admin.describeGroup(groupId)), /leaderEpoch/)
+    await cluster.admin.resetOffsets(groupId, 'latest', { topic: 't' })
     assert.deepEqual(await committed(leader), [2, -1])
   }))
 
 test("DescribeProducers lists a partition's producers on its leader, also after a split", () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     await send((await withTopic(cluster)).leader, batchAt([1, 2, 3], 0))
-    await cluster.native.admin().splitRange('t', 0)
+    await cluster.admin.splitRange('t', 0)
     await cluster.sleep(1000)
     const producersOf = async (client: RawClient, partition: number): Promise<string> => {
       const { topics } = await client.call(DESCRIBE_PRODUCERS, {
@@ -158,7 +162,7 @@ test("DescribeProducers lists a partition's producers on its leader, also after 
   }))
 
 test('a refused batch names its records without a key, up to a limit', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader } = await withTopic(cluster, { cleanupPolicy: 'compact' })
     for (const isCompressed of [false, true]) {
       const refused = async (keys: readonly (string | null)[]): Promise<number[]> => {
@@ -181,7 +185,7 @@ test('a refused batch names its records without a key, up to a limit', () =>
   }))
 
 test('a timestamp out of bounds in any record decides the error of its batch', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader } = await withTopic(cluster, {
       cleanupPolicy: 'compact',
       timestampAfterMaxMs: 1000,
@@ -197,7 +201,7 @@ test('a timestamp out of bounds in any record decides the error of its batch', (
   }))
 
 test("Metadata does not create a topic with the name of one of Kafka's internal ones", () =>
-  withKafkaCluster(async ({ connect, native }) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const names = [
       '__consumer_offsets',
       '__transaction_state',
@@ -205,24 +209,26 @@ test("Metadata does not create a topic with the name of one of Kafka's internal 
       '__cluster_metadata',
       '__own',
     ]
-    const { topics } = await (await connect()).call(METADATA, {
+    const { topics } = await (await connectKafka(cluster)).call(METADATA, {
       topics: names.map((name) => ({ name })),
     })
     assert.deepEqual(
       topics.map(({ errorCode }) => errorCode),
       [3, 3, 3, 3, 0],
     )
-    assert.equal((await native.admin().listTopics()).length, 1)
+    assert.equal((await cluster.admin.listTopics()).length, 1)
   }))
 
 test("a broker's configs include its rack", () =>
-  withKafkaCluster(async ({ connect }) => {
-    const { brokers } = await (await connect()).call(METADATA, { topics: [] })
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { brokers } = await (await connectKafka(cluster)).call(METADATA, { topics: [] })
     assert.equal(brokers.length, 3)
     for (const broker of brokers) {
       const resourceName = String(broker.nodeId)
       const resources = [{ resourceType: 4, resourceName, configurationKeys: ['broker.rack'] }]
-      const { results } = await (await connect(broker)).call(DESCRIBE_CONFIGS, { resources })
+      const { results } = await (await connectKafka(cluster, broker)).call(DESCRIBE_CONFIGS, {
+        resources,
+      })
       assert.deepEqual(
         first(results).configs.map(({ value }) => value),
         [broker.host],

@@ -3,13 +3,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Address } from '../../../../src/ports/streams.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { decodeResponse, requestFrame } from '../../../../src/sim/workloads/kafka-client.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { batchAt, first, locate, withTopic } from '../../../support/kafka/partition.ts'
-import { type KafkaCluster, type RawClient, withKafkaCluster } from './client.ts'
+import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 const TOPIC = { topics: [{ name: 't' }] }
 
@@ -25,10 +28,10 @@ async function put(client: RawClient, ...args: Parameters<typeof request>): Prom
 
 /** Resolves with the leaders of two partitions, each of which every broker has led. */
 async function afterRotation(
-  { native, sleep, connect }: KafkaCluster,
+  cluster: Cluster,
   moves = [0, 1, 0, 1, 0, 1],
 ): Promise<[Address, Address]> {
-  const admin = native.admin()
+  const admin = cluster.admin
   await admin.createTopic('t', {
     policy: {
       partitions: 2,
@@ -40,13 +43,13 @@ async function afterRotation(
     },
   })
   const leaderOf = async (index: number): Promise<Address> => {
-    await sleep(500)
-    const { brokers, topics } = await (await connect()).call(METADATA, TOPIC)
+    await cluster.sleep(500)
+    const { brokers, topics } = await (await connectKafka(cluster)).call(METADATA, TOPIC)
     const { leaderId } = first(topics).partitions[index] ?? assert.fail()
     return brokers.find(({ nodeId }) => nodeId === leaderId) ?? assert.fail()
   }
   for (const index of moves) {
-    const client = await connect(await leaderOf(index))
+    const client = await connectKafka(cluster, await leaderOf(index))
     await put(client, index)
     client.socket.end()
   }
@@ -57,7 +60,7 @@ async function afterRotation(
 }
 
 /** The virtual time until all sends have succeeded. */
-async function timeOf({ world }: KafkaCluster, sends: readonly Promise<number>[]): Promise<number> {
+async function timeOf({ world }: Cluster, sends: readonly Promise<number>[]): Promise<number> {
   const startMs = world.clock.monotonic()
   assert.deepEqual(new Set(await Promise.all(sends)), new Set([0]))
   return world.clock.monotonic() - startMs
@@ -74,16 +77,20 @@ function holdBatch(client: RawClient, clientId: string, maxWaitMs = 60_000): voi
 }
 
 test('two new leaders do not wait for each other when a Metadata request follows each batch', () =>
-  withKafkaCluster(async (cluster) => {
-    const clients = await Promise.all((await afterRotation(cluster)).map(cluster.connect))
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const clients = await Promise.all(
+      (await afterRotation(cluster)).map((to) => connectKafka(cluster, to)),
+    )
     const sends = clients.map((client, index) => put(client, index))
     for (const client of clients) void client.call(METADATA, TOPIC)
     assert.ok((await timeOf(cluster, sends)) < 200)
   }))
 
 test('two new leaders with unread batches wait only briefly for each other', () =>
-  withKafkaCluster(async (cluster) => {
-    const clients = await Promise.all((await afterRotation(cluster)).map(cluster.connect))
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const clients = await Promise.all(
+      (await afterRotation(cluster)).map((to) => connectKafka(cluster, to)),
+    )
     const sends = clients.flatMap((client, index) => {
       const before = put(client, index)
       void client.call(METADATA, TOPIC)
@@ -93,19 +100,19 @@ test('two new leaders with unread batches wait only briefly for each other', () 
   }))
 
 test("a drain does not wait for another client's unread batches", () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const [leader, former] = await afterRotation(cluster)
-    holdBatch(await cluster.connect(former), 'other')
+    holdBatch(await connectKafka(cluster, former), 'other')
     await cluster.sleep(100)
-    assert.ok((await timeOf(cluster, [put(await cluster.connect(leader), 0)])) < 200)
+    assert.ok((await timeOf(cluster, [put(await connectKafka(cluster, leader), 0)])) < 200)
   }))
 
 test("a drain waits for its client's unread batches, but not until the request times out", () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const [leader, former] = await afterRotation(cluster)
-    holdBatch(await cluster.connect(former), 'test')
+    holdBatch(await connectKafka(cluster, former), 'test')
     await cluster.sleep(100)
-    const tookMs = await timeOf(cluster, [put(await cluster.connect(leader), 0, 6000)])
+    const tookMs = await timeOf(cluster, [put(await connectKafka(cluster, leader), 0, 6000)])
     assert.ok(tookMs >= 4000 && tookMs < 5000, `${tookMs} ms`)
   }))
 
@@ -130,38 +137,36 @@ const REFUSED = Array.from({ length: 3 }, () => KAFKA_ERROR.NOT_LEADER_OR_FOLLOW
 
 for (const how of ['stops', 'is killed'] as const) {
   test(`librdkafka must resend its later batches if a broker ${how} with earlier ones unread`, () =>
-    withKafkaCluster(
-      async (cluster) => {
-        const [leader, former] = await afterRotation(cluster)
-        const connect = async (to: Address) => (await cluster.connect(to)).identifyAs('librdkafka')
-        const before = await nextOffset(await connect(leader))
-        const behind = await connect(former)
-        holdBatch(behind, 'test')
-        await cluster.sleep(100)
-        const client = await connect(leader)
-        const answers = pipelined(client)
-        await cluster.sleep(1000)
-        if (how === 'is killed') cluster.kill(former.host)
-        else void cluster.brokers.find((each) => each.client.host === former.host)?.stop()
-        assert.deepEqual(await answers, REFUSED)
-        assert.ok(how === 'is killed' || behind.isEnded, 'the client knows what it must resend')
-        await client.closed
-        assert.deepEqual(await pipelined(await connect(leader)), [0, 0, 0])
-        assert.equal(await nextOffset(await connect(leader)), before + 4)
-      },
-      1,
-      { drainTimeoutMs: 10_000 },
-    ))
+    simulate(KAFKA_CLUSTER, { settings: { drainTimeoutMs: 10_000 } }, async (cluster) => {
+      const [leader, former] = await afterRotation(cluster)
+      const connect = async (to: Address) =>
+        (await connectKafka(cluster, to)).identifyAs('librdkafka')
+      const before = await nextOffset(await connect(leader))
+      const behind = await connect(former)
+      holdBatch(behind, 'test')
+      await cluster.sleep(100)
+      const client = await connect(leader)
+      const answers = pipelined(client)
+      await cluster.sleep(1000)
+      if (how === 'is killed') cluster.machineAt(former.host).kill()
+      else void cluster.brokers.find((each) => each.client.host === former.host)?.stop()
+      assert.deepEqual(await answers, REFUSED)
+      assert.ok(how === 'is killed' || behind.isEnded, 'the client knows what it must resend')
+      await client.closed
+      assert.deepEqual(await pipelined(await connect(leader)), [0, 0, 0])
+      assert.equal(await nextOffset(await connect(leader)), before + 4)
+    }))
 }
 
 test("a former leader takes none of librdkafka's later batches after one that a crash has failed", () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { node: former } = await withTopic(cluster, {
       leaderRotation: 'round-robin',
       segmentEntries: 1,
       retentionMs: -1,
     })
-    const connect = async (to: Address) => (await cluster.connect(to)).identifyAs('librdkafka')
+    const connect = async (to: Address) =>
+      (await connectKafka(cluster, to)).identifyAs('librdkafka')
     const client = await connect(former)
     await put(client, 0)
     await cluster.sleep(1000)
@@ -172,7 +177,7 @@ test("a former leader takes none of librdkafka's later batches after one that a 
     cluster.world.network.cut(leader.host, follower.host)
     const failed = put(client, 0)
     await cluster.sleep(50)
-    cluster.kill(leader.host)
+    cluster.machineAt(leader.host).kill()
     // The client sends these before it has seen the failure.
     cluster.world.network.change(former.host, 'client', { latencyMs: [1000, 1000] })
     await cluster.sleep(500)
@@ -186,8 +191,8 @@ test("a former leader takes none of librdkafka's later batches after one that a 
   }))
 
 /** Stops the leader of partition 0 while it has a producer, and resolves when the leader has moved. */
-async function whileStopping(cluster: KafkaCluster, software: string) {
-  const connect = async (to: Address) => (await cluster.connect(to)).identifyAs(software)
+async function whileStopping(cluster: Cluster, software: string) {
+  const connect = async (to: Address) => (await connectKafka(cluster, to)).identifyAs(software)
   const { node, other } = await withTopic(cluster, { retentionMs: -1 })
   const former = await connect(node)
   await put(former, 0)
@@ -199,73 +204,66 @@ async function whileStopping(cluster: KafkaCluster, software: string) {
 }
 
 test('a stopping broker sends kcat to the new leader before it closes, and the order is kept', () =>
-  withKafkaCluster(
-    async (cluster) => {
-      const { former, toLeader } = await whileStopping(cluster, 'librdkafka')
-      assert.deepEqual(await pipelined(former), REFUSED)
-      // These may have been sent before the refusals arrived, by either of two producers.
-      const early = [await toLeader(), await toLeader()]
-      assert.deepEqual(await Promise.all(early.map(pipelined)), [REFUSED, REFUSED])
-      const leader = await toLeader()
-      assert.deepEqual(await pipelined(leader), [0, 0, 0])
-      assert.equal(former.isEnded, false)
-      await cluster.sleep(4000)
-      assert.deepEqual(await pipelined(former), REFUSED)
-      assert.equal(await nextOffset(leader), 4)
-    },
-    1,
-    { drainTimeoutMs: 10_000 },
-  ))
+  simulate(KAFKA_CLUSTER, { settings: { drainTimeoutMs: 10_000 } }, async (cluster) => {
+    const { former, toLeader } = await whileStopping(cluster, 'librdkafka')
+    assert.deepEqual(await pipelined(former), REFUSED)
+    // These may have been sent before the refusals arrived, by either of two producers.
+    const early = [await toLeader(), await toLeader()]
+    assert.deepEqual(await Promise.all(early.map(pipelined)), [REFUSED, REFUSED])
+    const leader = await toLeader()
+    assert.deepEqual(await pipelined(leader), [0, 0, 0])
+    assert.equal(former.isEnded, false)
+    await cluster.sleep(4000)
+    assert.deepEqual(await pipelined(former), REFUSED)
+    assert.equal(await nextOffset(leader), 4)
+  }))
 
 for (const [which, software, delayMs] of [
   ["librdkafka's bindings", 'confluent-kafka-python', 0],
   ['kcat just before it closes', 'librdkafka', 4000],
 ] as const) {
   test(`a stopping broker forwards for ${which}`, () =>
-    withKafkaCluster(
-      async (cluster) => {
-        const { former, toLeader } = await whileStopping(cluster, software)
-        await cluster.sleep(delayMs)
-        assert.deepEqual(await pipelined(former), [0, 0, 0])
-        assert.equal(await nextOffset(await toLeader()), 4)
-      },
-      1,
-      { drainTimeoutMs: 10_000 },
-    ))
+    simulate(KAFKA_CLUSTER, { settings: { drainTimeoutMs: 10_000 } }, async (cluster) => {
+      const { former, toLeader } = await whileStopping(cluster, software)
+      await cluster.sleep(delayMs)
+      assert.deepEqual(await pipelined(former), [0, 0, 0])
+      assert.equal(await nextOffset(await toLeader()), 4)
+    }))
 }
 
 test('librdkafka must resend its later batches while a broker is behind, but not for ever', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const [leader, former] = await afterRotation(cluster)
-    const connect = async (to: Address) => (await cluster.connect(to)).identifyAs('librdkafka')
+    const connect = async (to: Address) =>
+      (await connectKafka(cluster, to)).identifyAs('librdkafka')
     holdBatch(await connect(former), 'test', 200_000)
     await cluster.sleep(100)
-    const startMs = cluster.world.clock.monotonic()
+    const startMs = cluster.now
     let answers = await pipelined(await connect(leader))
     assert.deepEqual(answers, REFUSED)
     while (answers[0] !== 0) answers = await pipelined(await connect(leader))
     assert.deepEqual(answers, [0, 0, 0])
-    const tookMs = cluster.world.clock.monotonic() - startMs
+    const tookMs = cluster.now - startMs
     assert.ok(tookMs >= 59_000 && tookMs < 62_000, `${tookMs} ms`)
   }))
 
 test('a connection that has used acks=0 is not closed when a broker is behind', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const [leader, former] = await afterRotation(cluster)
-    holdBatch(await cluster.connect(former), 'test')
+    holdBatch(await connectKafka(cluster, former), 'test')
     await cluster.sleep(100)
-    const client = await (await cluster.connect(leader)).identifyAs('librdkafka')
+    const client = await (await connectKafka(cluster, leader)).identifyAs('librdkafka')
     client.socket.write([requestFrame(PRODUCE, 9, { ...request(0), acks: 0 }, 9, 'test')])
     assert.deepEqual(await pipelined(client), [0, 0, 0])
   }))
 
 test('drains that cover moves of different ages do not wait for each other', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const leaders = await afterRotation(cluster, [0, 0, 0, 1, 1, 1])
     const hosts = cluster.brokers.map(({ client }) => client.host)
     const host = first(hosts.filter((each) => leaders.every((leader) => leader.host !== each)))
-    const former = await cluster.connect({ host, port: 9092 })
-    const leader = await cluster.connect(leaders[0])
+    const former = await connectKafka(cluster, { host, port: 9092 })
+    const leader = await connectKafka(cluster, leaders[0])
     const partitionData = [0, 1].map((index) => ({ index, records: [batchAt([1])] }))
     void former.call(PRODUCE, { ...request(0), topicData: [{ name: 't', partitionData }] })
     const before = put(leader, 0)
@@ -275,11 +273,11 @@ test('drains that cover moves of different ages do not wait for each other', () 
   }))
 
 test('the drains of requests that wait behind each other share one limit', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const [leader, former] = await afterRotation(cluster)
-    holdBatch(await cluster.connect(former), 'test')
+    holdBatch(await connectKafka(cluster, former), 'test')
     await cluster.sleep(100)
-    const client = await cluster.connect(leader)
+    const client = await connectKafka(cluster, leader)
     const before = put(client, 0, 6000)
     void client.call(METADATA, TOPIC)
     const tookMs = await timeOf(cluster, [before, put(client, 1, 6000)])

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { prng } from '../../../../src/base/prng.ts'
 import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
@@ -18,17 +19,19 @@ import {
   timestampsIn,
   withTopic,
 } from '../../../support/kafka/partition.ts'
+import { connectKafka } from '../../../support/kafka/raw-client.ts'
 import { errorName, RawTransaction } from '../../../support/kafka/raw-transaction.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { type KafkaCluster, withKafkaCluster } from './client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 import { NaiveConsumer, NaiveProducer, PRODUCER_MODES, Routes } from './naive-clients.ts'
 
 const ROTATING = { leaderRotation: 'round-robin', retentionMs: -1 } as const
 const PARTITIONS = 4
-const hostsOf = ({ brokers }: KafkaCluster): string[] => brokers.map(({ client }) => client.host)
+const hostsOf = ({ brokers }: Cluster): string[] => brokers.map(({ client }) => client.host)
 
-async function runThroughMoves(cluster: KafkaCluster, seed: number): Promise<void> {
-  const { world, sleep, connect } = cluster
+async function runThroughMoves(cluster: Cluster, seed: number): Promise<void> {
+  const { world } = cluster
   const chance = prng(seed)
   const mode = PRODUCER_MODES[seed % 3]
   const cleanupPolicy = seed % 5 === 0 ? 'compact' : 'delete'
@@ -42,7 +45,7 @@ async function runThroughMoves(cluster: KafkaCluster, seed: number): Promise<voi
     await new Routes(cluster).refresh(),
     await new Routes(cluster).refresh(),
   ]
-  const producer = new NaiveProducer(writing, await connect(), mode === 'transactional')
+  const producer = new NaiveProducer(writing, await connectKafka(cluster), mode === 'transactional')
   if (mode !== 'plain') await producer.init()
   for (const from of hostsOf(cluster)) {
     for (const to of hostsOf(cluster).filter((host) => host !== from))
@@ -51,14 +54,14 @@ async function runThroughMoves(cluster: KafkaCluster, seed: number): Promise<voi
   const untilMs = world.clock.monotonic() + 10_000
   const repeat = async (pauseMs: number, step: () => unknown): Promise<void> => {
     while (world.clock.monotonic() < untilMs || Math.min(writing.switches, reading.switches) < 2) {
-      await sleep(1 + chance.below(pauseMs))
+      await cluster.sleep(1 + chance.below(pauseMs))
       await step()
     }
   }
   const overlappingSends = (): Promise<unknown> =>
     Promise.all(
       Array.from({ length: 1 + chance.below(7) }, () =>
-        sleep(chance.below(80)).then(() => producer.send()),
+        cluster.sleep(chance.below(80)).then(() => producer.send()),
       ),
     )
   const consumer = new NaiveConsumer()
@@ -69,7 +72,7 @@ async function runThroughMoves(cluster: KafkaCluster, seed: number): Promise<voi
       repeat(seed % 4 < 2 ? 5000 : 500, () => reading.refresh()),
       repeat(4000, () => splitOrMerge(cluster)),
     ])
-    await sleep(3000)
+    await cluster.sleep(3000)
     consumer.isStopped = true
   }
   await Promise.all([work(), consumer.run(cluster, reading, chance.below(5))])
@@ -79,23 +82,21 @@ async function runThroughMoves(cluster: KafkaCluster, seed: number): Promise<voi
 
 for (let seed = 1; seed <= seedCount(90, 3); seed++) {
   test(`${PRODUCER_MODES[seed % 3]} producers and their consumers notice no move, split or merge (seed ${seed})`, () =>
-    withKafkaCluster((cluster) => runThroughMoves(cluster, seed), seed, {}, 5))
+    simulate(KAFKA_CLUSTER, { seed, brokers: 5 }, (cluster) => runThroughMoves(cluster, seed)))
 }
 
 /** Moves partition 0, which then has one record with the timestamp 0. */
-async function afterMove(cluster: KafkaCluster, policy: Partial<TopicPolicy> = {}) {
+async function afterMove(cluster: Cluster, policy: Partial<TopicPolicy> = {}) {
   const before = await withTopic(cluster, { ...ROTATING, segmentEntries: 1, ...policy })
   await send(before.leader, batchAt([0]))
   await cluster.sleep(1000)
-  await cluster.native
-    .admin()
-    .alterTopic('t', { segmentEntries: 100_000, leaderRotation: 'sticky' })
+  await cluster.admin.alterTopic('t', { segmentEntries: 100_000, leaderRotation: 'sticky' })
   const { leader, node } = await locate(cluster)
   assert.notEqual(node.host, before.node.host)
   return { former: before.leader, formerHost: before.node.host, leader, leaderHost: node.host }
 }
 
-function setLinks(cluster: KafkaCluster, host: string, change: 'cut' | 'heal'): void {
+function setLinks(cluster: Cluster, host: string, change: 'cut' | 'heal'): void {
   for (const other of hostsOf(cluster).filter((each) => each !== host)) {
     cluster.world.network[change](host, other)
     cluster.world.network[change](other, host)
@@ -103,7 +104,7 @@ function setLinks(cluster: KafkaCluster, host: string, change: 'cut' | 'heal'): 
 }
 
 test("a producer's second batch waits for its first one, which a former leader forwards", () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, formerHost, leader, leaderHost } = await afterMove(cluster)
     cluster.world.network.change(formerHost, leaderHost, { latencyMs: [40, 40] })
     // As after an expiry of the producer, its first sequence is not 0.
@@ -129,7 +130,7 @@ test("a producer's second batch waits for its first one, which a former leader f
 
 for (const start of [0, 5]) {
   test(`the Java producer's second batch does not overtake a refused first one with sequence ${start}`, () =>
-    withKafkaCluster(async (cluster) => {
+    simulate(KAFKA_CLUSTER, async (cluster) => {
       const { former, leader } = await afterMove(cluster)
       for (const client of [former, leader]) await client.identifyAs('apache-kafka-java')
       const answers = [
@@ -147,7 +148,7 @@ for (const start of [0, 5]) {
 }
 
 test('a forwarded transactional batch is verified with its coordinator', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, leader } = await afterMove(cluster)
     const via = {
       coordinator: leader,
@@ -166,9 +167,9 @@ test('a forwarded transactional batch is verified with its coordinator', () =>
   }))
 
 test('a topic without transactions refuses a forwarded transactional batch', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, leader } = await afterMove(cluster)
-    await cluster.native.admin().alterTopic('t', { transactions: false })
+    await cluster.admin.alterTopic('t', { transactions: false })
     await cluster.sleep(500)
     const { sleep } = cluster
     const via = { coordinator: leader, groupCoordinator: leader, leader: former, topic: 't', sleep }
@@ -178,7 +179,7 @@ test('a topic without transactions refuses a forwarded transactional batch', () 
   }))
 
 test('forwarded idempotent batches are stored once through a fail-over of the leader', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, leaderHost } = await afterMove(cluster)
     const sends = []
     for (let sequence = 0; sequence < 40; sequence++) {
@@ -193,12 +194,12 @@ test('forwarded idempotent batches are stored once through a fail-over of the le
   }))
 
 test('every broker serves a topic that was created again', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     await withTopic(cluster)
-    await cluster.native.admin().deleteTopic('t')
+    await cluster.admin.deleteTopic('t')
     await withTopic(cluster, { replicationFactor: 1 })
     for (const [i, host] of hostsOf(cluster).entries()) {
-      const client = await cluster.connect({ host, port: 9092 })
+      const client = await connectKafka(cluster, { host, port: 9092 })
       assert.equal((await send(client, batchAt([i], 100 + i))).baseOffset, i)
       assert.deepEqual(timestampsIn(await poll(client, i)), [i])
       client.socket.end()
@@ -206,7 +207,7 @@ test('every broker serves a topic that was created again', () =>
   }))
 
 test('only clients that are known to parse leader hints get them', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { node, other } = await withTopic(cluster, { replicationFactor: 1 })
     for (const [name, leaderId] of [
       ['platformatic-kafka', -1],
@@ -214,7 +215,7 @@ test('only clients that are known to parse leader hints get them', () =>
       ['confluent-kafka-javascript', node.nodeId],
       ['kgo', node.nodeId],
     ] as const) {
-      const client = await (await cluster.connect(other)).identifyAs(name)
+      const client = await (await connectKafka(cluster, other)).identifyAs(name)
       for (const { errorCode, currentLeader } of [
         await send(client, batchAt([1], 0)),
         await poll(client, 0),
@@ -228,7 +229,7 @@ test('only clients that are known to parse leader hints get them', () =>
   }))
 
 test('a new leader serves an offset that the consumer has fetched elsewhere and discarded, after a while', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, leader } = await afterMove(cluster)
     assert.deepEqual(timestampsIn(await poll(former, 0)), [0])
     assert.deepEqual(timestampsIn(await poll(leader, 0)), [])
@@ -237,10 +238,10 @@ test('a new leader serves an offset that the consumer has fetched elsewhere and 
   }))
 
 test('a former leader that reaches no replica fails a fetch of many partitions after one time-out', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, formerHost } = await afterMove(cluster, { partitions: 8, replicationFactor: 1 })
     setLinks(cluster, formerHost, 'cut')
-    const startMs = cluster.world.clock.monotonic()
+    const startMs = cluster.now
     const partitions = Array.from({ length: 7 }, (_, i) => ({
       partition: i + 1,
       partitionMaxBytes: 1000,
@@ -248,14 +249,14 @@ test('a former leader that reaches no replica fails a fetch of many partitions a
     const { responses } = await former.call(FETCH, { topics: [{ topic: 't', partitions }] }, 11)
     for (const { errorCode } of first(responses).partitions)
       assert.equal(errorName(errorCode), 'NOT_LEADER_OR_FOLLOWER')
-    assert.ok(cluster.world.clock.monotonic() - startMs < 15_000)
+    assert.ok(cluster.now - startMs < 15_000)
   }))
 
 test('a Produce request is answered within its time-out while its batch waits for replicas', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader, node } = await withTopic(cluster)
     setLinks(cluster, node.host, 'cut')
-    const startMs = cluster.world.clock.monotonic()
+    const startMs = cluster.now
     const { responses } = await leader.call(PRODUCE, {
       ...produceRequest(batchAt([1])),
       timeoutMs: 1200,
@@ -264,11 +265,11 @@ test('a Produce request is answered within its time-out while its batch waits fo
       errorName(first(first(responses).partitionResponses).errorCode),
       'REQUEST_TIMED_OUT',
     )
-    assert.ok(cluster.world.clock.monotonic() - startMs < 1250)
+    assert.ok(cluster.now - startMs < 1250)
   }))
 
 test('batches without a sequence wait in order for a leader whose lease has lapsed', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader, node } = await withTopic(cluster)
     setLinks(cluster, node.host, 'cut')
     await cluster.sleep(4000)
@@ -282,7 +283,7 @@ test('batches without a sequence wait in order for a leader whose lease has laps
   }))
 
 test('a new leader holds a partition again when the consumer begins a long-delayed response', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, leader } = await afterMove(cluster)
     await send(leader, batchAt([1, 2]))
     assert.deepEqual(timestampsIn(await poll(former, 1)), [1, 2])
@@ -294,7 +295,7 @@ test('a new leader holds a partition again when the consumer begins a long-delay
   }))
 
 test('of two fetches of one offset from a former leader and the new one, only the first gets records', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, formerHost, leader } = await afterMove(cluster)
     await poll(former, 0)
     await send(leader, batchAt([1]))
@@ -309,10 +310,10 @@ test('of two fetches of one offset from a former leader and the new one, only th
   }))
 
 test('after a crash, a retried fetch does not repeat the records of a newer one, and a seek does', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader: former, node, other } = await withTopic(cluster, { retentionMs: -1 })
     await send(former, batchAt([1]))
-    cluster.kill(node.host)
+    cluster.machineAt(node.host).kill()
     await cluster.sleep(6000)
     const { leader } = await locate(cluster, other)
     const fetched = await Promise.all([poll(leader, 0), poll(leader, 0)])
@@ -322,7 +323,7 @@ test('after a crash, a retried fetch does not repeat the records of a newer one,
   }))
 
 test("a former leader's long poll ends when its consumer fetches from the new leader", () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, leader } = await afterMove(cluster)
     const waiting = poll(former, 1, { maxWaitMs: 60_000 })
     await cluster.sleep(100)
@@ -333,7 +334,7 @@ test("a former leader's long poll ends when its consumer fetches from the new le
   }))
 
 test('a former leader that is cut off sends the producer elsewhere before its request times out', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { former, formerHost } = await afterMove(cluster)
     setLinks(cluster, formerHost, 'cut')
     for (const timeoutMs of [5000, 5000, 10_000]) {

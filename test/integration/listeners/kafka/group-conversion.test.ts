@@ -9,6 +9,7 @@ import { HEARTBEAT } from '../../../../src/wire/kafka/messages/heartbeat.ts'
 import { JOIN_GROUP } from '../../../../src/wire/kafka/messages/join-group.ts'
 import { SYNC_GROUP } from '../../../../src/wire/kafka/messages/sync-group.ts'
 import { KafkaWriter } from '../../../../src/wire/kafka/primitives.ts'
+import { type RawClient } from '../../../support/kafka/raw-client.ts'
 import {
   commitAs,
   coordinatorFor,
@@ -18,7 +19,8 @@ import {
   settle,
 } from '../../../support/kafka/raw-consumer.ts'
 import { errorName } from '../../../support/kafka/raw-transaction.ts'
-import { type RawClient, withKafkaCluster } from './client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 const ALL = [0, 1, 2, 3]
 const SUBSCRIPTION = {
@@ -88,7 +90,7 @@ function assigning(partitions: number[]): Uint8Array {
 }
 
 test('a classic group converts when a member of the new protocol joins, and back when it leaves', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
     const [classic, consumer] = [new ClassicConsumer(client), new RawConsumer(client, 'new')]
     await classic.rebalance()
@@ -121,7 +123,7 @@ test('a classic group converts when a member of the new protocol joins, and back
   }))
 
 test('a partition that a cooperative member is still giving up is not granted by the conversion', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
     const [classic, consumer] = [new ClassicConsumer(client), new RawConsumer(client, 'new')]
     await classic.rebalance()
@@ -134,7 +136,7 @@ test('a partition that a cooperative member is still giving up is not granted by
   }))
 
 test('a classic member that does not rejoin is removed after its rebalance time-out', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
     const [classic, consumer] = [new ClassicConsumer(client), new RawConsumer(client, 'new')]
     await classic.rebalance()
@@ -148,7 +150,7 @@ test('a classic member that does not rejoin is removed after its rebalance time-
   }))
 
 test('a static member keeps its partitions when it restarts with the other protocol', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await coordinatorFor(cluster)
     const first = new ClassicConsumer(client, 's')
     await first.rebalance()
@@ -168,7 +170,7 @@ for (const [what, assignment, protocolType] of [
   ['another protocol type', assigning(ALL), 'connect'],
 ] as const)
   test(`a classic group with ${what} is not converted, and goes on`, () =>
-    withKafkaCluster(async (cluster) => {
+    simulate(KAFKA_CLUSTER, async (cluster) => {
       const client = await coordinatorFor(cluster)
       const classic = new ClassicConsumer(client)
       await classic.rebalance(assignment, protocolType)

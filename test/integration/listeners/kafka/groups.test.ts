@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../../src/sim/settings.ts'
 import { encodeAssignment } from '../../../../src/wire/kafka/consumer-protocol.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
@@ -15,8 +16,10 @@ import { OFFSET_DELETE } from '../../../../src/wire/kafka/messages/offset-delete
 import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
 import { SYNC_GROUP } from '../../../../src/wire/kafka/messages/sync-group.ts'
 import type { ApiSchema } from '../../../../src/wire/kafka/schema.ts'
+import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import { RawTransaction } from '../../../support/kafka/raw-transaction.ts'
-import { type KafkaCluster, type RawClient, withKafkaCluster } from './client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 const groupId = 'g'
 const JOIN = {
@@ -33,12 +36,12 @@ function atMost(version: number, { versions: [min, max] }: ApiSchema): number {
   return Math.max(min, Math.min(version, max))
 }
 
-async function setUp({ connect, native, sleep }: KafkaCluster): Promise<RawClient> {
+async function setUp(cluster: Cluster): Promise<RawClient> {
   for (const name of ['t', 'other'])
-    await native.admin().createTopic(name, { policy: { partitions: 2 } })
-  const found = await (await connect()).call(FIND_COORDINATOR, { key: groupId }, 0)
-  await sleep(1000)
-  return connect(found)
+    await cluster.admin.createTopic(name, { policy: { partitions: 2 } })
+  const found = await (await connectKafka(cluster)).call(FIND_COORDINATOR, { key: groupId }, 0)
+  await cluster.sleep(1000)
+  return connectKafka(cluster, found)
 }
 
 async function join(client: RawClient, version: number = 9): Promise<Member> {
@@ -95,7 +98,7 @@ async function committed(
 }
 
 test('a member joins, commits and leaves at every API version', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await setUp(cluster)
     for (let version = 0; version <= 9; version++) {
       const state = async (): Promise<unknown> =>
@@ -122,7 +125,7 @@ test('a member joins, commits and leaves at every API version', () =>
   }))
 
 test('group administration and invalid group requests get the same error codes as in Kafka', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await setUp(cluster)
     const codes = (topics: readonly { partitions: readonly { errorCode: number }[] }[]): number[] =>
       topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode))
@@ -163,7 +166,7 @@ test('group administration and invalid group requests get the same error codes a
       client: { host },
     } of cluster.brokers) {
       const isCoordinator = host === client.socket.remote.host
-      const other = await cluster.connect({ host, port: 9092 })
+      const other = await connectKafka(cluster, { host, port: 9092 })
       assert.equal(
         (await other.call(HEARTBEAT, member)).errorCode,
         isCoordinator ? 0 : KAFKA_ERROR.NOT_COORDINATOR,
@@ -186,11 +189,10 @@ test('group administration and invalid group requests get the same error codes a
   }))
 
 test('the SDK describes and resets a Kafka group, and an empty group can switch protocols', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await setUp(cluster)
-    const { native } = cluster
-    const admin = native.admin()
-    await native
+    const admin = cluster.admin
+    await cluster.client
       .producer()
       .sendBatch(['a', 'b', 'c'].map((value) => ({ topic: 't', partition: 0, value })))
     const member = await join(client)
@@ -202,7 +204,7 @@ test('the SDK describes and resets a Kafka group, and an empty group can switch 
     await admin.resetOffsets(groupId, { offset: 2 }, { topic: 't', partitions: [0] })
     assert.deepEqual(await committed(client), [2, -1])
 
-    const consumer = native.consumer({ group: groupId, topic: 't' })
+    const consumer = cluster.client.consumer({ group: groupId, topic: 't' })
     for await (const { offset } of consumer) {
       assert.equal(offset, 2)
       await consumer.commit([{ topic: 't', partition: 0, offset: 3 }])
@@ -223,12 +225,11 @@ test('the SDK describes and resets a Kafka group, and an empty group can switch 
   }))
 
 test('negative committed offsets are returned unchanged, and the SDK reads -2 as the log start', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const client = await setUp(cluster)
-    const { native } = cluster
-    const admin = native.admin()
+    const admin = cluster.admin
     for (const partition of [0, 1])
-      await native
+      await cluster.client
         .producer()
         .sendBatch(['a', 'b', 'c'].map((value) => ({ topic: 't', partition, value })))
     await admin.deleteRecords('t', 1, { partitions: [0] })
@@ -256,7 +257,7 @@ test('negative committed offsets are returned unchanged, and the SDK reads -2 as
     assert.deepEqual([described.partitions.map((each) => each.committed), described.lag], [[1], 2])
     const seen: string[] = []
     const options = { group: groupId, topic: 't', from: 'latest', stopAtEnd: true } as const
-    for await (const { partition, offset } of native.consumer(options))
+    for await (const { partition, offset } of cluster.client.consumer(options))
       seen.push(`${partition}:${offset}`)
     assert.deepEqual(seen, ['0:1', '0:2'])
     assert.deepEqual(await committed(client), [3, 3])
@@ -273,76 +274,67 @@ for (const [action, attempt] of Object.entries({
   },
 })) {
   test(`a group can ${action} as soon as its last session has expired`, () =>
-    withKafkaCluster(
-      async (cluster) => {
-        const client = await setUp(cluster)
-        await commit(client, await join(client), 0)
-        await cluster.sleep(JOIN.sessionTimeoutMs - 1000)
-        const hosts = [0, 1, 2].map(brokerHost)
-        for (const from of hosts) {
-          for (const to of hosts.filter((host) => host !== from))
-            cluster.world.network.change(from, to, { latencyMs: [50, 50] })
-        }
-        const state = async (): Promise<string | undefined> =>
-          (await client.call(DESCRIBE_GROUPS, { groups: [groupId] })).groups[0]?.groupState
-        while ((await state()) !== 'Empty') await cluster.sleep(5)
-        assert.equal(await attempt(client), KAFKA_ERROR.NONE)
-      },
-      1,
-      { defaultReplicationFactor: 3 },
-    ))
+    simulate(KAFKA_CLUSTER, { settings: { defaultReplicationFactor: 3 } }, async (cluster) => {
+      const client = await setUp(cluster)
+      await commit(client, await join(client), 0)
+      await cluster.sleep(JOIN.sessionTimeoutMs - 1000)
+      const hosts = [0, 1, 2].map(brokerHost)
+      for (const from of hosts) {
+        for (const to of hosts.filter((host) => host !== from))
+          cluster.world.network.change(from, to, { latencyMs: [50, 50] })
+      }
+      const state = async (): Promise<string | undefined> =>
+        (await client.call(DESCRIBE_GROUPS, { groups: [groupId] })).groups[0]?.groupState
+      while ((await state()) !== 'Empty') await cluster.sleep(5)
+      assert.equal(await attempt(client), KAFKA_ERROR.NONE)
+    }))
 }
 
 test('a drained coordinator serves its members on, unless they can look for the new one', () =>
-  withKafkaCluster(
-    async (cluster) => {
-      const client = await setUp(cluster)
-      const find = () => client.call(FIND_COORDINATOR, { key: groupId }, 0)
-      const former = await find()
-      const member = await join(client)
-      const commitAt = async (committedOffset: number): Promise<number | undefined> => {
-        const topics = [{ name: 't', partitions: [{ committedOffset, committedLeaderEpoch: 1 }] }]
-        const request = { ...member, generationIdOrMemberEpoch: member.generationId, topics }
-        return (await client.call(OFFSET_COMMIT, request)).topics[0]?.partitions[0]?.errorCode
-      }
-      const committed = async (): Promise<unknown[]> => {
-        const groups = [{ groupId, memberId: member.memberId, topics: null }]
-        const [found] =
-          (await client.call(OFFSET_FETCH, { groups })).groups[0]?.topics[0]?.partitions ?? []
-        return [found?.committedOffset, found?.committedLeaderEpoch]
-      }
-      const drained =
-        cluster.brokers.find((broker) => broker.client.host === former.host) ?? assert.fail()
-      await cluster.native.admin().setBrokerRole(drained.nodeId, 'draining')
-      for (let offset = 0, left = 5; left > 0; offset++) {
-        assert.deepEqual(
-          [await commitAt(offset), (await client.call(HEARTBEAT, member)).errorCode],
-          [0, 0],
-        )
-        assert.deepEqual(await committed(), [offset, 1])
-        if ((await find()).nodeId !== former.nodeId) left--
-      }
-      const via = {
-        coordinator: client,
-        leader: client,
-        groupCoordinator: client,
-        topic: 't',
-        sleep: cluster.sleep,
-      }
-      const producer = await RawTransaction.start(via, 'tx')
+  simulate(KAFKA_CLUSTER, { brokers: 4 }, async (cluster) => {
+    const client = await setUp(cluster)
+    const find = () => client.call(FIND_COORDINATOR, { key: groupId }, 0)
+    const former = await find()
+    const member = await join(client)
+    const commitAt = async (committedOffset: number): Promise<number | undefined> => {
+      const topics = [{ name: 't', partitions: [{ committedOffset, committedLeaderEpoch: 1 }] }]
+      const request = { ...member, generationIdOrMemberEpoch: member.generationId, topics }
+      return (await client.call(OFFSET_COMMIT, request)).topics[0]?.partitions[0]?.errorCode
+    }
+    const committed = async (): Promise<unknown[]> => {
+      const groups = [{ groupId, memberId: member.memberId, topics: null }]
+      const [found] =
+        (await client.call(OFFSET_FETCH, { groups })).groups[0]?.topics[0]?.partitions ?? []
+      return [found?.committedOffset, found?.committedLeaderEpoch]
+    }
+    const drained =
+      cluster.brokers.find((broker) => broker.client.host === former.host) ?? assert.fail()
+    await cluster.admin.setBrokerRole(drained.nodeId, 'draining')
+    for (let offset = 0, left = 5; left > 0; offset++) {
       assert.deepEqual(
-        [await producer.commitOffset(groupId, 77, 5), await producer.end('commit', 5)],
-        ['NONE', 'NONE'],
+        [await commitAt(offset), (await client.call(HEARTBEAT, member)).errorCode],
+        [0, 0],
       )
-      await cluster.sleep(500)
-      assert.deepEqual(await committed(), [77, -1])
-      assert.equal((await client.call(LEAVE_GROUP, member, 1)).errorCode, 0)
-      assert.equal(await commitAt(1), KAFKA_ERROR.UNKNOWN_MEMBER_ID)
-      const next = await join(client)
-      await client.identifyAs('apache-kafka-java')
-      assert.equal((await client.call(HEARTBEAT, next)).errorCode, KAFKA_ERROR.NOT_COORDINATOR)
-    },
-    1,
-    {},
-    4,
-  ))
+      assert.deepEqual(await committed(), [offset, 1])
+      if ((await find()).nodeId !== former.nodeId) left--
+    }
+    const via = {
+      coordinator: client,
+      leader: client,
+      groupCoordinator: client,
+      topic: 't',
+      sleep: cluster.sleep,
+    }
+    const producer = await RawTransaction.start(via, 'tx')
+    assert.deepEqual(
+      [await producer.commitOffset(groupId, 77, 5), await producer.end('commit', 5)],
+      ['NONE', 'NONE'],
+    )
+    await cluster.sleep(500)
+    assert.deepEqual(await committed(), [77, -1])
+    assert.equal((await client.call(LEAVE_GROUP, member, 1)).errorCode, 0)
+    assert.equal(await commitAt(1), KAFKA_ERROR.UNKNOWN_MEMBER_ID)
+    const next = await join(client)
+    await client.identifyAs('apache-kafka-java')
+    assert.equal((await client.call(HEARTBEAT, next)).errorCode, KAFKA_ERROR.NOT_COORDINATOR)
+  }))

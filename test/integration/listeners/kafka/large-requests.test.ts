@@ -8,9 +8,11 @@ import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { gzipBatch } from '../../../support/batches.ts'
 import { batchOf } from '../../../support/broker/raw-client.ts'
 import { first } from '../../../support/kafka/partition.ts'
-import { connectKafka } from '../../auth/kafka-support.ts'
+import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
+import { connectAnew } from '../../auth/kafka-support.ts'
 import { createTopic, withListeners } from '../memory/broker.ts'
-import { type RawClient, withKafkaCluster } from './client.ts'
 
 async function produce(client: RawClient, count: number, batch: Uint8Array) {
   const partitionData = Array.from({ length: count }, () => ({ records: [batch] }))
@@ -21,7 +23,7 @@ async function produce(client: RawClient, count: number, batch: Uint8Array) {
 test('the batches of a large Produce are stored in order, before those of the next request', () =>
   withListeners({}, async (cluster) => {
     await createTopic(cluster)
-    const client = await connectKafka(cluster)
+    const client = await connectAnew(cluster)
     const batch = batchOf(['x'])
     const results = await Promise.all([produce(client, 5000, batch), produce(client, 1, batch)])
     assert.deepEqual(
@@ -36,7 +38,7 @@ test('a Produce that decompresses too much stores its first batches, and the res
     const { memory } = cluster.broker()
     Object.assign(memory.limits, { decompressedBytes: 16 })
     const decompress = t.mock.method(memory.decompression, 'run')
-    const codes = (await produce(await connectKafka(cluster), 50, gzipBatch())).map(
+    const codes = (await produce(await connectAnew(cluster), 50, gzipBatch())).map(
       ({ errorCode }) => errorCode,
     )
     const stored = decompress.mock.callCount()
@@ -49,8 +51,8 @@ test('a Produce that decompresses too much stores its first batches, and the res
   }))
 
 test('a Metadata request creates at most 1,000 topics, and a retry creates the rest', () =>
-  withKafkaCluster(async ({ connect }) => {
-    const client = await connect()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await connectKafka(cluster)
     const topics = Array.from({ length: 1003 }, (_, i) => ({ name: `t${i}` }))
     const failures = async (): Promise<number[]> => {
       const response = await client.call(METADATA, { topics, allowAutoTopicCreation: true })

@@ -11,45 +11,43 @@ import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import type { RequestOf } from '../../../../src/wire/kafka/schema.ts'
 import { first } from '../../../support/kafka/partition.ts'
-import { withKafkaCluster } from './client.ts'
+import { connectKafka } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 const { NONE, OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC_OR_PARTITION, INVALID_REQUEST } = KAFKA_ERROR
 
 test('DeleteRecords changes a topic once, and its partitions fail one by one', () =>
-  withKafkaCluster(
-    async ({ connect, native }) => {
-      const admin = native.admin()
-      await admin.createTopic('t', { policy: { partitions: 600, ranges: 3 } })
-      const all = Array.from({ length: 600 }, (_, partition) => partition)
-      await native
-        .producer()
-        .sendBatch(all.map((partition) => ({ topic: 't', partition, value: 'v' })))
-      const before = await admin.describeTopic('t')
-      const topics = [...all, 600].map((partitionIndex) => ({
-        name: 't',
-        partitions: [{ partitionIndex, offset: [2, 1, -1][partitionIndex % 3] }],
-      }))
-      const response = await (await connect()).call(DELETE_RECORDS, { topics })
-      assert.deepEqual(
-        first(response.topics).partitions.map(({ errorCode, lowWatermark }) => [
-          errorCode,
-          lowWatermark,
-        ]),
-        [
-          ...all.map((i) => (i % 3 === 0 ? [OFFSET_OUT_OF_RANGE, -1] : [NONE, 1])),
-          [UNKNOWN_TOPIC_OR_PARTITION, -1],
-        ],
-      )
-      const after = await admin.describeTopic('t')
-      assert.deepEqual(
-        after.logStartOffsets,
-        all.map((i) => Math.sign(i % 3)),
-      )
-      assert.equal(after.version, before.version + 1)
-    },
-    1,
-    { autoBalance: false },
-  ))
+  simulate(KAFKA_CLUSTER, { settings: { autoBalance: false } }, async (cluster) => {
+    const admin = cluster.admin
+    await admin.createTopic('t', { policy: { partitions: 600, ranges: 3 } })
+    const all = Array.from({ length: 600 }, (_, partition) => partition)
+    await cluster.client
+      .producer()
+      .sendBatch(all.map((partition) => ({ topic: 't', partition, value: 'v' })))
+    const before = await admin.describeTopic('t')
+    const topics = [...all, 600].map((partitionIndex) => ({
+      name: 't',
+      partitions: [{ partitionIndex, offset: [2, 1, -1][partitionIndex % 3] }],
+    }))
+    const response = await (await connectKafka(cluster)).call(DELETE_RECORDS, { topics })
+    assert.deepEqual(
+      first(response.topics).partitions.map(({ errorCode, lowWatermark }) => [
+        errorCode,
+        lowWatermark,
+      ]),
+      [
+        ...all.map((i) => (i % 3 === 0 ? [OFFSET_OUT_OF_RANGE, -1] : [NONE, 1])),
+        [UNKNOWN_TOPIC_OR_PARTITION, -1],
+      ],
+    )
+    const after = await admin.describeTopic('t')
+    assert.deepEqual(
+      after.logStartOffsets,
+      all.map((i) => Math.sign(i % 3)),
+    )
+    assert.equal(after.version, before.version + 1)
+  }))
 
 test('finding the ranges of every partition does not visit every range for each', () => {
   const count = 2000
@@ -72,10 +70,10 @@ test('finding the ranges of every partition does not visit every range for each'
 })
 
 test('the pages of DescribeTopicPartitions add up to what Metadata says', () =>
-  withKafkaCluster(async ({ connect, native }) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     type Request = RequestOf<typeof DESCRIBE_TOPIC_PARTITIONS>
-    const admin = native.admin()
-    const client = await connect()
+    const admin = cluster.admin
+    const client = await connectKafka(cluster)
     // Raises the epochs of the next topic with this name.
     await admin.createTopic('b')
     await admin.deleteTopic('b')
@@ -119,40 +117,35 @@ test('the pages of DescribeTopicPartitions add up to what Metadata says', () =>
   }))
 
 test('fetches with room for one batch serve every partition, whichever way the client rotates them', () =>
-  withKafkaCluster(
-    async ({ connect, native }) => {
-      const all = [0, 1, 2]
-      await native.admin().createTopic('t', { policy: { partitions: all.length } })
-      await native
-        .producer()
-        .sendBatch(all.map((partition) => ({ topic: 't', partition, value: 'v' })))
-      for (const clientStep of [0, 1, 2]) {
-        const client = await connect()
-        const served = new Set<number>()
-        for (let i = 0; i < 9; i++) {
-          const partitions = all.map((at) => ({
-            partition: (at + i * clientStep) % all.length,
-            fetchOffset: 0,
-            partitionMaxBytes: 1,
-          }))
-          const request = {
-            maxWaitMs: 1000,
-            minBytes: 1,
-            maxBytes: 1,
-            topics: [{ topic: 't', partitions }],
-          }
-          const { responses } = await client.call(FETCH, request, 12)
-          const withRecords = first(responses).partitions.filter(({ records }) => records?.length)
-          assert.deepEqual(
-            [withRecords.length, first(first(responses).partitions).errorCode],
-            [1, NONE],
-          )
-          served.add(first(withRecords).partitionIndex)
+  simulate(KAFKA_CLUSTER, { brokers: 1 }, async (cluster) => {
+    const all = [0, 1, 2]
+    await cluster.admin.createTopic('t', { policy: { partitions: all.length } })
+    await cluster.client
+      .producer()
+      .sendBatch(all.map((partition) => ({ topic: 't', partition, value: 'v' })))
+    for (const clientStep of [0, 1, 2]) {
+      const client = await connectKafka(cluster)
+      const served = new Set<number>()
+      for (let i = 0; i < 9; i++) {
+        const partitions = all.map((at) => ({
+          partition: (at + i * clientStep) % all.length,
+          fetchOffset: 0,
+          partitionMaxBytes: 1,
+        }))
+        const request = {
+          maxWaitMs: 1000,
+          minBytes: 1,
+          maxBytes: 1,
+          topics: [{ topic: 't', partitions }],
         }
-        assert.equal(served.size, all.length, `with a step of ${clientStep}`)
+        const { responses } = await client.call(FETCH, request, 12)
+        const withRecords = first(responses).partitions.filter(({ records }) => records?.length)
+        assert.deepEqual(
+          [withRecords.length, first(first(responses).partitions).errorCode],
+          [1, NONE],
+        )
+        served.add(first(withRecords).partitionIndex)
       }
-    },
-    1,
-    {},
-    1,
-  ))
+      assert.equal(served.size, all.length, `with a step of ${clientStep}`)
+    }
+  }))

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { prng } from '../../../../src/base/prng.ts'
 import { ControlPlane } from '../../../../src/broker/control/control-plane.ts'
 import type { Address } from '../../../../src/ports/streams.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../../src/sim/settings.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
@@ -20,8 +21,10 @@ import {
   timestampsIn,
   withTopic,
 } from '../../../support/kafka/partition.ts'
+import { connectKafka } from '../../../support/kafka/raw-client.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { type KafkaCluster, withKafkaCluster } from './client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 import { assertStored, PipeliningProducer } from './pipelining-producer.ts'
 
 const HOSTS = [0, 1, 2].map(brokerHost)
@@ -30,8 +33,8 @@ const DEFAULT_DRAIN = { drainTimeoutMs: 10_000 }
 const at = (host: string | undefined): Address => ({ host: host ?? '', port: 9092 })
 
 /** Each roll moves the leader, and the links between brokers are slower than those of the client. */
-async function writeThroughMoves(cluster: KafkaCluster, seed: number): Promise<void> {
-  const { world, sleep, connect } = cluster
+async function writeThroughMoves(cluster: Cluster, seed: number): Promise<void> {
+  const { world } = cluster
   const chance = prng(seed)
   const cleanupPolicy = seed % 2 === 0 ? 'compact' : 'delete'
   await withTopic(cluster, { ...ROTATING, segmentEntries: 150, cleanupPolicy })
@@ -39,12 +42,12 @@ async function writeThroughMoves(cluster: KafkaCluster, seed: number): Promise<v
     for (const to of HOSTS.filter((host) => host !== from))
       world.network.change(from, to, { latencyMs: [1, 2 + chance.below(40)] })
   }
-  const producer = new PipeliningProducer({ acks: [-1, 0, 1][seed % 3] ?? -1, connect })
+  const producer = new PipeliningProducer(cluster, { acks: [-1, 0, 1][seed % 3] ?? -1 })
   await producer.refresh(at(HOSTS[0]))
   const untilMs = world.clock.monotonic() + 12_000
   const repeat = async (pauseMs: number, step: () => unknown): Promise<void> => {
     while (world.clock.monotonic() < untilMs) {
-      await sleep(1 + chance.below(pauseMs))
+      await cluster.sleep(1 + chance.below(pauseMs))
       await step()
     }
   }
@@ -59,7 +62,7 @@ async function writeThroughMoves(cluster: KafkaCluster, seed: number): Promise<v
 
 test('a pipelining producer keeps its order through moves, splits and merges', async () => {
   for (let seed = 1; seed <= seedCount(120, 3); seed++) {
-    await withKafkaCluster((cluster) => writeThroughMoves(cluster, seed), seed).catch(
+    await simulate(KAFKA_CLUSTER, { seed }, (cluster) => writeThroughMoves(cluster, seed)).catch(
       (cause: unknown) => {
         throw new Error(`seed ${seed} failed`, { cause })
       },
@@ -68,9 +71,9 @@ test('a pipelining producer keeps its order through moves, splits and merges', a
 })
 
 test('a merge does not return a partition to the leader that it has just left', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     await withTopic(cluster)
-    const admin = cluster.native.admin()
+    const admin = cluster.admin
     await admin.splitRange('t', 0)
     await admin.mergeRanges('t', 1, 2)
     const { ranges } = await admin.describeTopic('t')
@@ -82,17 +85,21 @@ test('a merge does not return a partition to the leader that it has just left', 
   }))
 
 test('a producer that knows of a move before the new leader has applied it gets no error', () =>
-  withKafkaCluster(async (cluster) => {
-    const { world, sleep, connect } = cluster
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { world } = cluster
     await withTopic(cluster, { ...ROTATING, segmentEntries: 1 })
     for (const from of HOSTS) {
       for (const to of HOSTS.filter((host) => host !== from))
         world.network.change(from, to, { latencyMs: [80, 80] })
     }
-    const producer = new PipeliningProducer({ acks: -1, connect })
+    const producer = new PipeliningProducer(cluster, { acks: -1 })
     for (let moves = 0; moves < 3; moves++) {
       const before = producer.leaderOf(0)
-      for (; producer.leaderOf(0) === before && producer.problems.length === 0; await sleep(5))
+      for (
+        ;
+        producer.leaderOf(0) === before && producer.problems.length === 0;
+        await cluster.sleep(5)
+      )
         await Promise.race(HOSTS.map((host) => producer.refresh(at(host))))
       producer.send(0)
     }
@@ -101,37 +108,36 @@ test('a producer that knows of a move before the new leader has applied it gets 
 
 test('a busy producer that stays with one broker gets no error when the leader returns and leaves again', async () => {
   for (const seed of [1, 2]) {
-    await withKafkaCluster(async (cluster) => {
-      const { world, sleep, connect } = cluster
+    await simulate(KAFKA_CLUSTER, { seed }, async (cluster) => {
+      const { world } = cluster
       const { node } = await withTopic(cluster, { ...ROTATING, segmentEntries: 600 })
       for (const from of HOSTS) {
         for (const to of HOSTS.filter((host) => host !== from))
           world.network.change(from, to, { latencyMs: [8, 25] })
       }
-      const asLibrdkafka = async (address: Address) =>
-        (await connect(address)).identifyAs('librdkafka')
-      const producer = new PipeliningProducer({
+
+      const producer = new PipeliningProducer(cluster, {
         acks: -1,
-        connect: seed === 1 ? asLibrdkafka : connect,
+        software: seed === 1 ? 'librdkafka' : undefined,
       })
       await producer.refresh(node)
       for (let i = 0; i < 2600; i++) {
         producer.send(0)
-        await sleep(10)
+        await cluster.sleep(10)
       }
       await assertStored(cluster, producer)
-    }, seed)
+    })
   }
 })
 
 test('a new leader waits for the batches that the old one has not read yet', () =>
-  withKafkaCluster(async (cluster) => {
-    const { world, sleep, connect } = cluster
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const { world } = cluster
     const { node } = await withTopic(cluster, { ...ROTATING, segmentEntries: 40 })
-    const producer = new PipeliningProducer({ acks: -1, connect })
+    const producer = new PipeliningProducer(cluster, { acks: -1 })
     await producer.refresh(node)
     for (let i = 0; i < 40; i++) producer.send(0)
-    await sleep(1000)
+    await cluster.sleep(1000)
     world.network.change('client', node.host, { bytesPerMs: 100 })
     for (let i = 0; i < 39; i++) producer.send(0)
     await producer.refresh(at(HOSTS.find((host) => host !== node.host)))
@@ -141,60 +147,52 @@ test('a new leader waits for the batches that the old one has not read yet', () 
   }))
 
 test('a stopping broker stores what a producer with acks=0 sent before it saw the close', () =>
-  withKafkaCluster(
-    async (cluster) => {
-      const { world, sleep, connect, brokers } = cluster
-      const { node, other } = await withTopic(cluster, { retentionMs: -1 })
-      const producer = new PipeliningProducer({ acks: 0, connect })
-      await producer.refresh(node)
-      world.network.change(node.host, 'client', { latencyMs: [100, 100] })
-      let isStopped = false
-      void sleep(200).then(async () => {
-        await brokers[HOSTS.indexOf(node.host)]?.stop()
-        isStopped = true
-      })
-      for (let ms = 0; ms < 30_000; ms += 5) {
-        if (isStopped) break
-        producer.send(0)
-        await sleep(5)
-      }
-      await producer.refresh(other)
-      assert.notEqual(producer.leaderOf(0), node.host)
+  simulate(KAFKA_CLUSTER, { settings: DEFAULT_DRAIN }, async (cluster) => {
+    const { world, brokers } = cluster
+    const { node, other } = await withTopic(cluster, { retentionMs: -1 })
+    const producer = new PipeliningProducer(cluster, { acks: 0 })
+    await producer.refresh(node)
+    world.network.change(node.host, 'client', { latencyMs: [100, 100] })
+    let isStopped = false
+    void cluster.sleep(200).then(async () => {
+      await brokers[HOSTS.indexOf(node.host)]?.stop()
+      isStopped = true
+    })
+    for (let ms = 0; ms < 30_000; ms += 5) {
+      if (isStopped) break
       producer.send(0)
-      await assertStored(cluster, producer)
-    },
-    1,
-    DEFAULT_DRAIN,
-  ))
+      await cluster.sleep(5)
+    }
+    await producer.refresh(other)
+    assert.notEqual(producer.leaderOf(0), node.host)
+    producer.send(0)
+    await assertStored(cluster, producer)
+  }))
 
 test('a stopping broker forwards until a producer has refreshed its metadata by age', () =>
-  withKafkaCluster(
-    async (cluster) => {
-      const { node, other } = await withTopic(cluster, { retentionMs: -1 })
-      const producer = new PipeliningProducer({ acks: -1, connect: cluster.connect })
-      await producer.refresh(node)
-      producer.send(0)
-      await producer.flush()
-      const stopped = cluster.brokers[HOSTS.indexOf(node.host)]?.stop()
-      await cluster.sleep(5000)
-      producer.send(0)
-      await producer.refresh(other)
-      producer.send(0)
-      await stopped
-      assert.deepEqual(producer.sent, [3])
-      await assertStored(cluster, producer)
-    },
-    1,
-    DEFAULT_DRAIN,
-  ))
+  simulate(KAFKA_CLUSTER, { settings: DEFAULT_DRAIN }, async (cluster) => {
+    const { node, other } = await withTopic(cluster, { retentionMs: -1 })
+    const producer = new PipeliningProducer(cluster, { acks: -1 })
+    await producer.refresh(node)
+    producer.send(0)
+    await producer.flush()
+    const stopped = cluster.brokers[HOSTS.indexOf(node.host)]?.stop()
+    await cluster.sleep(5000)
+    producer.send(0)
+    await producer.refresh(other)
+    producer.send(0)
+    await stopped
+    assert.deepEqual(producer.sent, [3])
+    await assertStored(cluster, producer)
+  }))
 
 test('for librdkafka, a former leader forwards only the batches without a producer id', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const policy = { ...ROTATING, segmentEntries: 2, timestampType: 'log_append' } as const
     const { leader: former, other, node } = await withTopic(cluster, policy)
     await former.identifyAs('librdkafka')
     const refused = await send(
-      await (await cluster.connect(other)).identifyAs('librdkafka'),
+      await (await connectKafka(cluster, other)).identifyAs('librdkafka'),
       batchAt([1]),
     )
     assert.deepEqual(
@@ -220,7 +218,7 @@ test('for librdkafka, a former leader forwards only the batches without a produc
   }))
 
 test('a former leader that cannot reach the new one tells the producer to look for it', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader: former, node } = await withTopic(cluster, { ...ROTATING, segmentEntries: 1 })
     await send(former, batchAt([1]))
     await cluster.sleep(1000)
@@ -228,17 +226,17 @@ test('a former leader that cannot reach the new one tells the producer to look f
       cluster.world.network.cut(node.host, host)
       cluster.world.network.cut(host, node.host)
     }
-    const startMs = cluster.world.clock.monotonic()
+    const startMs = cluster.now
     const answers = await Promise.all([2, 3].map((time) => send(former, batchAt([time]))))
     assert.deepEqual(
       answers.map(({ errorCode }) => errorCode),
       [KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER, KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER],
     )
-    assert.ok(cluster.world.clock.monotonic() - startMs < 10_000)
+    assert.ok(cluster.now - startMs < 10_000)
   }))
 
 /** The leader's batches still reach its followers. Returns a function that ends the fault. */
-function dropMessagesTo({ world }: KafkaCluster, leader: Address): () => void {
+function dropMessagesTo({ world }: Cluster, leader: Address): () => void {
   const others = HOSTS.filter((host) => host !== leader.host)
   for (const host of others) world.network.cut(host, leader.host)
   return () => {
@@ -251,7 +249,7 @@ for (const [which, delayMs] of [
   ['queued', 2500],
 ] as const) {
   test(`a leader that is without a lease for 10 s stores its ${which} batches once, without an error`, () =>
-    withKafkaCluster(async (cluster) => {
+    simulate(KAFKA_CLUSTER, async (cluster) => {
       const { leader, node } = await withTopic(cluster, { retentionMs: -1 })
       await leader.identifyAs('librdkafka')
       await send(leader, batchAt([1]))
@@ -276,7 +274,7 @@ for (const [which, delayMs] of [
 }
 
 test('a former leader waits as long for the lease of the new one', (t) =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader: former } = await withTopic(cluster, { ...ROTATING, segmentEntries: 1 })
     await former.identifyAs('librdkafka')
     await send(former, batchAt([1]))
@@ -291,7 +289,7 @@ test('a former leader waits as long for the lease of the new one', (t) =>
   }))
 
 test('a leader that stays without a lease sends the producer away before its time-out', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader, node } = await withTopic(cluster, {})
     await send(leader, batchAt([1]))
     dropMessagesTo(cluster, node)
@@ -306,12 +304,12 @@ test('a leader that stays without a lease sends the producer away before its tim
   }))
 
 test('a roll that keeps its leader fences no reader, and a move does', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader, other, epoch } = await withTopic(cluster, {
       segmentEntries: 1,
       retentionMs: -1,
     })
-    const follower = await cluster.connect(other)
+    const follower = await connectKafka(cluster, other)
     for (const client of [leader, follower]) await client.identifyAs('apache-kafka-java')
     for (const time of [1, 2]) await send(leader, batchAt([time]))
     await cluster.sleep(1000)
@@ -324,19 +322,19 @@ test('a roll that keeps its leader fences no reader, and a move does', () =>
     })
     assert.equal(first(first(topics).partitions).offset, 2)
 
-    await cluster.native.admin().alterTopic('t', { leaderRotation: 'round-robin' })
+    await cluster.admin.alterTopic('t', { leaderRotation: 'round-robin' })
     await send(leader, batchAt([3]))
     await cluster.sleep(1000)
     assert.equal((await poll(leader, 1, old)).errorCode, KAFKA_ERROR.FENCED_LEADER_EPOCH)
   }))
 
 test('a reader that knows of a roll before the leader has applied it gets no error', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { world, sleep } = cluster
     const { leader, node, other } = await withTopic(cluster, { segmentEntries: 1, retentionMs: -1 })
     for (const host of HOSTS.filter((each) => each !== node.host))
       world.network.change(host, node.host, { latencyMs: [80, 80] })
-    const sent = send(await cluster.connect(node), batchAt([1]))
+    const sent = send(await connectKafka(cluster, node), batchAt([1]))
     for (let epoch = 1; epoch === 1; await sleep(5)) {
       epoch = (await locate(cluster, other)).epoch
       assert.equal((await poll(leader, 0, { currentLeaderEpoch: epoch })).errorCode, 0)

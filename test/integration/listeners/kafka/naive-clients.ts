@@ -7,6 +7,7 @@ import { batchEndOffset, batchesIn, readRecords } from '../../../../src/model/ba
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../../../src/model/batch/encode.ts'
 import { TRANSACTIONAL } from '../../../../src/model/batch/header.ts'
 import { isMarker } from '../../../../src/model/transaction/marker.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { ADD_PARTITIONS_TO_TXN } from '../../../../src/wire/kafka/messages/add-partitions-to-txn.ts'
 import { END_TXN } from '../../../../src/wire/kafka/messages/end-txn.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
@@ -14,27 +15,28 @@ import { INIT_PRODUCER_ID } from '../../../../src/wire/kafka/messages/init-produ
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { first } from '../../../support/kafka/partition.ts'
+import type { RawClient } from '../../../support/kafka/raw-client.ts'
+import { connectKafka } from '../../../support/kafka/raw-client.ts'
 import { errorName } from '../../../support/kafka/raw-transaction.ts'
-import type { KafkaCluster, RawClient } from './client.ts'
 
 export class Routes {
   /** By broker id. */
   readonly connections: Map<number, RawClient> = new Map()
   /** How often a partition has changed broker. */
   switches = 0
-  private readonly cluster: KafkaCluster
+  private readonly cluster: Cluster
   private leaders: number[] = []
 
-  constructor(cluster: KafkaCluster) {
+  constructor(cluster: Cluster) {
     this.cluster = cluster
   }
 
   async refresh(): Promise<this> {
-    const asked = await this.cluster.connect()
+    const asked = await connectKafka(this.cluster)
     const { brokers, topics } = await asked.call(METADATA, { topics: [{ name: 't' }] })
     asked.socket.end()
     for (const broker of brokers.filter(({ nodeId }) => !this.connections.has(nodeId)))
-      this.connections.set(broker.nodeId, await this.cluster.connect(broker))
+      this.connections.set(broker.nodeId, await connectKafka(this.cluster, broker))
     const leaders = first(topics).partitions.map(({ leaderId }) => leaderId)
     this.switches += this.leaders.filter((id, partition) => id !== leaders[partition]).length
     this.leaders = leaders
@@ -136,7 +138,7 @@ export class NaiveConsumer {
   private readonly offsets: number[] = []
   private readonly beingHandled = new Set<number>()
 
-  async run({ sleep }: KafkaCluster, routes: Routes, handlerMs: number): Promise<void> {
+  async run({ sleep }: Cluster, routes: Routes, handlerMs: number): Promise<void> {
     await Promise.all(
       Array.from(routes.connections, async ([broker, client]) => {
         while (!this.isStopped) {

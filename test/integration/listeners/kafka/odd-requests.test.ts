@@ -20,15 +20,17 @@ import { OFFSET_COMMIT } from '../../../../src/wire/kafka/messages/offset-commit
 import { OFFSET_DELETE } from '../../../../src/wire/kafka/messages/offset-delete.ts'
 import { SYNC_GROUP } from '../../../../src/wire/kafka/messages/sync-group.ts'
 import { batchAt, first, send, withTopic } from '../../../support/kafka/partition.ts'
+import { connectKafka } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 import { errorIn } from '../../auth/kafka-support.ts'
-import { withKafkaCluster } from './client.ts'
 
 const { INVALID_REQUEST } = KAFKA_ERROR
 
 test('a topic that a request names twice is refused, and one that exists is reported as such', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader } = await withTopic(cluster)
-    const { topicId } = await cluster.native.admin().describeTopic('t')
+    const { topicId } = await cluster.admin.describeTopic('t')
     const twice = <T>(item: T): T[] => [item, item]
     const codes = (results: readonly { errorCode: number }[]): number[] =>
       results.map(({ errorCode }) => errorCode)
@@ -55,7 +57,7 @@ test('a topic that a request names twice is refused, and one that exists is repo
   }))
 
 test('requests about records that Kafka refuses are refused with its codes', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader } = await withTopic(cluster)
     const placed = batchAt([1])
     putI64(placed, 0, 5)
@@ -76,7 +78,7 @@ test('requests about records that Kafka refuses are refused with its codes', () 
       ['compact', KAFKA_ERROR.POLICY_VIOLATION],
       ['compact,delete', 0],
     ] as const) {
-      await cluster.native.admin().alterTopic('t', { cleanupPolicy })
+      await cluster.admin.alterTopic('t', { cleanupPolicy })
       assert.equal(
         errorIn(await leader.call(DELETE_RECORDS, { topics: [{ name: 't', partitions: [{}] }] })),
         code,
@@ -85,12 +87,12 @@ test('requests about records that Kafka refuses are refused with its codes', () 
   }))
 
 test('a subscription protects offsets, and a member is checked before its commit', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader } = await withTopic(cluster)
     const groupId = 'g'
     const coordinator = await leader.call(FIND_COORDINATOR, { key: groupId }, 0)
     await cluster.sleep(1000)
-    const client = await cluster.connect(coordinator)
+    const client = await connectKafka(cluster, coordinator)
     const protocols = [{ name: 'range', metadata: encodeSubscription(['t']) }]
     const { memberId, generationId } = await client.call(
       JOIN_GROUP,

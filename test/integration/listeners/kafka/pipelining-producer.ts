@@ -7,11 +7,13 @@ import { concatBytes, putU16, putU32, utf8 } from '../../../../src/base/bytes.ts
 import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
 import { BATCH_HEADER_BYTES, setBatchCrc } from '../../../../src/model/batch/header.ts'
 import type { Address } from '../../../../src/ports/streams.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { decodeResponse, requestFrame } from '../../../../src/sim/workloads/kafka-client.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { first } from '../../../support/kafka/partition.ts'
-import type { KafkaCluster, RawClient } from './client.ts'
+import type { RawClient } from '../../../support/kafka/raw-client.ts'
+import { connectKafka } from '../../../support/kafka/raw-client.ts'
 
 const VERSION = 10
 
@@ -19,7 +21,8 @@ interface Options {
   readonly acks: number
   /** Values are padded with spaces to this length. */
   readonly valueBytes?: number
-  readonly connect: (address: Address) => Promise<RawClient>
+  /** The name by which the producer identifies itself. */
+  readonly software?: string | undefined
 }
 
 export class PipeliningProducer {
@@ -28,17 +31,19 @@ export class PipeliningProducer {
   readonly problems: string[] = []
   /** How often a partition's writes went to another broker than before. */
   switches = 0
+  private readonly cluster: Cluster
   private readonly options: Options
   private readonly connections = new Map<string, RawClient>()
   private readonly leaders: { host: string; epoch: number }[] = []
   private readonly inFlight: Promise<void>[] = []
 
-  constructor(options: Options) {
+  constructor(cluster: Cluster, options: Options) {
+    this.cluster = cluster
     this.options = options
   }
 
   async refresh(via: Address): Promise<void> {
-    const asked = await this.options.connect(via)
+    const asked = await this.connect(via)
     const { brokers, topics } = await asked.call(METADATA, { topics: [{ name: 't' }] })
     asked.socket.end()
     const { partitions } = first(topics)
@@ -56,7 +61,7 @@ export class PipeliningProducer {
   }
 
   private async open(address: Address): Promise<void> {
-    const client = await this.options.connect(address)
+    const client = await this.connect(address)
     this.connections.set(address.host, client)
     void client.closed.then(() => this.connections.delete(address.host))
   }
@@ -96,17 +101,20 @@ export class PipeliningProducer {
   async flush(): Promise<void> {
     await Promise.all(this.inFlight.splice(0))
   }
+
+  private async connect(address: Address): Promise<RawClient> {
+    const { software } = this.options
+    const client = await connectKafka(this.cluster, address)
+    return software === undefined ? client : await client.identifyAs(software)
+  }
 }
 
-export async function assertStored(
-  { native, sleep }: KafkaCluster,
-  producer: PipeliningProducer,
-): Promise<void> {
+export async function assertStored(cluster: Cluster, producer: PipeliningProducer): Promise<void> {
   await producer.flush()
   assert.deepEqual(producer.problems.slice(0, 3), [])
-  await sleep(3000)
+  await cluster.sleep(3000)
   const stored = producer.sent.map((): number[] => [])
-  for await (const { partition, value } of native.consumer({ topic: 't', stopAtEnd: true }))
+  for await (const { partition, value } of cluster.client.consumer({ topic: 't', stopAtEnd: true }))
     stored[partition]?.push(Number(Buffer.from(value ?? []).toString()))
   const expected = producer.sent.map((length) => Array.from({ length }, (_, i) => i))
   assert.deepEqual(stored, expected)

@@ -8,7 +8,9 @@ import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { batchAt, first, poll, send, withTopic } from '../../../support/kafka/partition.ts'
-import { type RawClient, withKafkaCluster } from './client.ts'
+import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 async function replicasOf(client: RawClient, name: string): Promise<number[][]> {
   const { topics } = await client.call(METADATA, { topics: [{ name }] })
@@ -17,9 +19,9 @@ async function replicasOf(client: RawClient, name: string): Promise<number[][]> 
 }
 
 test('while a broker is stopped, Metadata lists every replica and shrinks only the in-sync set', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader, other } = await withTopic(cluster)
-    const admin = cluster.native.admin()
+    const admin = cluster.admin
     await cluster.brokers.find((_, i) => brokerHost(i) === other.host)?.stop()
     await admin.createTopic('later', { policy: { partitions: 1, replicationFactor: 3 } })
     await cluster.sleep(5000)
@@ -29,12 +31,12 @@ test('while a broker is stopped, Metadata lists every replica and shrinks only t
   }))
 
 test('Metadata shows a changed replication factor at once', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader, node } = await withTopic(cluster, {
       replicationFactor: 2,
       minInsyncReplicas: 1,
     })
-    const admin = cluster.native.admin()
+    const admin = cluster.admin
     await admin.alterTopic('t', { replicationFactor: 3 })
     assert.deepEqual(first(await replicasOf(leader, 't')), [1, 2, 3])
     await admin.alterTopic('t', { replicationFactor: 1 })
@@ -42,10 +44,10 @@ test('Metadata shows a changed replication factor at once', () =>
   }))
 
 test('the leader checks the offset before it sends a consumer to its rack', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader, other } = await withTopic(cluster)
     await send(leader, batchAt([1, 2, 3]))
-    await cluster.native.admin().deleteRecords('t', 1, { partitions: [0] })
+    await cluster.admin.deleteRecords('t', 1, { partitions: [0] })
     const answers = []
     for (const offset of [0, 1, 3, 4]) {
       const { errorCode, preferredReadReplica } = await poll(leader, offset, {
@@ -61,9 +63,9 @@ test('the leader checks the offset before it sends a consumer to its rack', () =
   }))
 
 test('coordinators are spread over the brokers, and stay while other topics come and go', () =>
-  withKafkaCluster(async ({ native, connect, sleep }) => {
-    const admin = native.admin()
-    const client = await connect()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const admin = cluster.admin
+    const client = await connectKafka(cluster)
     const coordinatorKeys = Array.from({ length: 300 }, (_, i) => `group-${i}`)
     const find = async (): Promise<number[]> =>
       (await client.call(FIND_COORDINATOR, { coordinatorKeys })).coordinators.map(
@@ -78,6 +80,6 @@ test('coordinators are spread over the brokers, and stay while other topics come
     const leaderOf = async (name: string): Promise<number> =>
       first(first((await client.call(METADATA, { topics: [{ name }] })).topics).partitions).leaderId
     for (const name of names) if ((await leaderOf(name)) !== 1) await admin.deleteTopic(name)
-    await sleep(60_000)
+    await cluster.sleep(60_000)
     assert.deepEqual(await find(), before)
   }))

@@ -22,11 +22,13 @@ import {
   timestampsIn,
   withTopic,
 } from '../../../support/kafka/partition.ts'
+import { connectKafka } from '../../../support/kafka/raw-client.ts'
 import { transactionalBatch } from '../../../support/kafka/raw-transaction.ts'
-import { withKafkaCluster } from './client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 test('pipelined batches keep their order across acks levels and compression', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader } = await withTopic(cluster)
     leader.socket.write([requestFrame(PRODUCE, 7, produceRequest(batchAt([1]), 0))])
     const results = await Promise.all([
@@ -43,7 +45,7 @@ test('pipelined batches keep their order across acks levels and compression', ()
   }))
 
 test('invalid writes get their Kafka error and store nothing', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader, node, other, epoch } = await withTopic(cluster, { maxMessageBytes: 1024 })
     for (const [batch, code] of [
       [batchAt([1]).fill(9, 68, 69), KAFKA_ERROR.CORRUPT_MESSAGE],
@@ -64,7 +66,7 @@ test('invalid writes get their Kafka error and store nothing', () =>
       KAFKA_ERROR.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
     )
 
-    const follower = await (await cluster.connect(other)).identifyAs('apache-kafka-java')
+    const follower = await (await connectKafka(cluster, other)).identifyAs('apache-kafka-java')
     const moved = await send(follower, batchAt([1], 0))
     assert.equal(moved.errorCode, KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER)
     assert.deepEqual(moved.currentLeader, { leaderId: node.nodeId, leaderEpoch: epoch })
@@ -76,7 +78,7 @@ test('invalid writes get their Kafka error and store nothing', () =>
   }))
 
 test('an unknown producer may start at any sequence, also across segment rolls', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     await withTopic(cluster, { segmentEntries: 1 })
     const outcomes = []
     for (const sequence of [40, 41, 40, 39, 43, 42]) {
@@ -88,8 +90,10 @@ test('an unknown producer may start at any sequence, also across segment rolls',
   }))
 
 test('a batch cannot overtake a first batch that failed with a retriable error', () =>
-  withKafkaCluster(async (cluster) => {
-    const clients = await Promise.all(cluster.brokers.map(({ kafka }) => cluster.connect(kafka)))
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const clients = await Promise.all(
+      cluster.brokers.map(({ kafka }) => connectKafka(cluster, kafka)),
+    )
     for (const client of clients) {
       assert.equal(
         (await send(client, batchAt([5], 5))).errorCode,
@@ -121,7 +125,7 @@ test('a producer sequence gap is tracked across the wrap-around, and expires wit
 })
 
 test('a fetch waits for records, and a rack-aware client is sent to the follower in its rack', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader, other, epoch } = await withTopic(cluster)
     const { clock } = cluster.world
     const began = clock.monotonic()
@@ -129,7 +133,7 @@ test('a fetch waits for records, and a rack-aware client is sent to the follower
     assert.ok(clock.monotonic() - began >= 2000)
     const inRack = { rackId: other.rack ?? '', maxWaitMs: 60_000 }
     assert.equal((await poll(leader, 0, inRack)).preferredReadReplica, other.nodeId)
-    const waiting = poll(await cluster.connect(other), 0, inRack)
+    const waiting = poll(await connectKafka(cluster, other), 0, inRack)
     await cluster.sleep(1000)
     await send(leader, batchAt([1, 2]))
     assert.deepEqual(timestampsIn(await waiting), [1, 2])
@@ -142,9 +146,9 @@ test('a fetch waits for records, and a rack-aware client is sent to the follower
   }))
 
 test('a fetch with a tiny limit returns one whole batch, from each partition in turn', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader } = await withTopic(cluster)
-    await cluster.native
+    await cluster.client
       .producer()
       .sendBatch([0, 1].map((partition) => ({ topic: 't', partition, value: 'v' })))
     const topics = [{ topic: 't', partitions: [{ partition: 0 }, { partition: 1 }] }]
@@ -161,8 +165,8 @@ test('a fetch with a tiny limit returns one whole batch, from each partition in 
   }))
 
 test('history, timestamps and epochs survive a split, a merge and a change of broker', () =>
-  withKafkaCluster(async (cluster) => {
-    const admin = cluster.native.admin()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const admin = cluster.admin
     const { node: origin } = await withTopic(cluster, {
       replicationFactor: 1,
       segmentEntries: 1,
@@ -216,7 +220,7 @@ test('history, timestamps and epochs survive a split, a merge and a change of br
   }))
 
 test('log-append time replaces the timestamps and keeps the checksum valid', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader } = await withTopic(cluster, { timestampType: 'log_append' })
     const before = cluster.world.clock.wall()
     const { logAppendTimeMs } = await send(leader, batchAt([1, 2]))

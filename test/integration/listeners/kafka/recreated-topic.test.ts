@@ -6,26 +6,29 @@ import { EMPTY } from '../../../../src/base/bytes.ts'
 import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
 import { batchEndOffset, batchesIn } from '../../../../src/model/batch/decode.ts'
 import { leaderEpoch as epochOfBatch } from '../../../../src/model/batch/header.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
 import { batchAt, first, locate, poll, send, withTopic } from '../../../support/kafka/partition.ts'
-import { type KafkaCluster, withKafkaCluster } from './client.ts'
+import { connectKafka } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 /** Resolves with the last epoch of the deleted topic. */
-async function rollAndDelete(cluster: KafkaCluster): Promise<number> {
+async function rollAndDelete(cluster: Cluster): Promise<number> {
   const { leader } = await withTopic(cluster, { segmentEntries: 1, retentionMs: -1 })
   for (const time of [1, 2, 3]) await send(leader, batchAt([time]))
   await cluster.sleep(1000)
   const { epoch } = await locate(cluster)
-  await cluster.native.admin().deleteTopic('t')
+  await cluster.admin.deleteTopic('t')
   return epoch
 }
 
 test('a consumer of the deleted topic is fenced, and sent to the start of the new one', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     assert.deepEqual([await rollAndDelete(cluster), await rollAndDelete(cluster)], [4, 8])
     const { leader, epoch } = await withTopic(cluster)
     assert.equal(epoch, 9)
@@ -55,48 +58,43 @@ test('a consumer of the deleted topic is fenced, and sent to the start of the ne
       topics: [{ name: 't', partitions: [{ timestamp: -1 }] }],
     })
     assert.equal(first(first(listed.topics).partitions).leaderEpoch, 9)
-    const { ranges } = await cluster.native.admin().describeTopic('t')
+    const { ranges } = await cluster.admin.describeTopic('t')
     assert.equal(first(first(ranges).segments).segment, 1)
   }))
 
 test('brokers that did not see the deletion report the same epoch, also in a listing', () =>
-  withKafkaCluster(
-    async (cluster) => {
-      const last = await rollAndDelete(cluster)
-      const clients = await Promise.all(
-        cluster.brokers.map(({ client }) => cluster.connect({ host: client.host, port: 9092 })),
-      )
-      const named = { topics: [{ name: 't' }], allowAutoTopicCreation: false }
-      // Their views now cover the name, and so apply its creation themselves.
-      for (const client of clients) await client.call(METADATA, named)
-      await withTopic(cluster)
-      for (const client of clients) {
-        for (const request of [named, { topics: null }]) {
-          const { topics } = await client.call(METADATA, request)
-          const { partitions } = first(topics.filter(({ name }) => name === 't'))
-          assert.equal(first(partitions).leaderEpoch, last + 1)
-        }
+  simulate(KAFKA_CLUSTER, { brokers: 9 }, async (cluster) => {
+    const last = await rollAndDelete(cluster)
+    const clients = await Promise.all(
+      cluster.brokers.map(({ client }) => connectKafka(cluster, { host: client.host, port: 9092 })),
+    )
+    const named = { topics: [{ name: 't' }], allowAutoTopicCreation: false }
+    // Their views now cover the name, and so apply its creation themselves.
+    for (const client of clients) await client.call(METADATA, named)
+    await withTopic(cluster)
+    for (const client of clients) {
+      for (const request of [named, { topics: null }]) {
+        const { topics } = await client.call(METADATA, request)
+        const { partitions } = first(topics.filter(({ name }) => name === 't'))
+        assert.equal(first(partitions).leaderEpoch, last + 1)
       }
-    },
-    1,
-    {},
-    9,
-  ))
+    }
+  }))
 
 test('below feature level 3 a deletion works and reserves no epochs', () =>
-  withKafkaCluster(
+  simulate(
+    KAFKA_CLUSTER,
+    { settings: { capabilities: { ...CAPABILITIES, featureLevel: 2 } } },
     async (cluster) => {
       await rollAndDelete(cluster)
       assert.equal((await withTopic(cluster)).epoch, 1)
     },
-    1,
-    { capabilities: { ...CAPABILITIES, featureLevel: 2 } },
   ))
 
 test('a consumer that keeps its topic id and then its offset is led to the start of the new topic', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader: consumer, epoch } = await withTopic(cluster)
-    const admin = cluster.native.admin()
+    const admin = cluster.admin
     const fetch = async (topicId: string, currentLeaderEpoch = epoch) => {
       const partitions = [{ fetchOffset: 2, currentLeaderEpoch, partitionMaxBytes: 1000 }]
       const { responses } = await consumer.call(FETCH, { topics: [{ topicId, partitions }] })

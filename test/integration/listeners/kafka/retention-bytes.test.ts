@@ -3,10 +3,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { CREATE_PARTITIONS } from '../../../../src/wire/kafka/messages/create-partitions.ts'
 import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
 import { ConfigClient, DELETE, SET } from '../../../support/kafka/config-client.ts'
-import { type KafkaCluster, withKafkaCluster } from './client.ts'
+import { connectKafka } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate, warningsIn } from '../../../support/simulate.ts'
 
 const topic = 't'
 const NAME = 'retention.bytes'
@@ -16,70 +19,73 @@ const RECORD_BYTES = 50_000
 const [KEPT_MIN, KEPT_MAX] = [8, 14]
 
 /** Writes 100 small records to one partition and 2.5 MB to another. Returns how many remain of each. */
-async function crowd({ native, sleep }: KafkaCluster, quiet: number, busy: number) {
-  await using producer = native.producer()
+async function crowd(cluster: Cluster, quiet: number, busy: number) {
+  await using producer = cluster.client.producer()
   await producer.sendBatch(
     Array.from({ length: 100 }, (_, i) => ({ topic, partition: quiet, key: `${i}`, value: 'v' })),
   )
-  await sleep(3000)
+  await cluster.sleep(3000)
   for (let i = 0; i < 50; i++)
     await producer.send({ topic, partition: busy, key: `${i}`, value: 'x'.repeat(RECORD_BYTES) })
-  await sleep(5000)
+  await cluster.sleep(5000)
   const kept = { quiet: 0, busy: 0 }
-  for await (const record of native.consumer({ topic, partitions: [quiet, busy], stopAtEnd: true }))
+  for await (const record of cluster.client.consumer({
+    topic,
+    partitions: [quiet, busy],
+    stopAtEnd: true,
+  }))
     kept[record.partition === quiet ? 'quiet' : 'busy']++
   return kept
 }
 
-async function assertIsolated(cluster: KafkaCluster, quiet: number, busy: number): Promise<void> {
+async function assertIsolated(cluster: Cluster, quiet: number, busy: number): Promise<void> {
   const kept = await crowd(cluster, quiet, busy)
   assert.equal(kept.quiet, 100)
   assert.ok(kept.busy >= KEPT_MIN && kept.busy <= KEPT_MAX, `${kept.busy} records remain`)
   assert.equal(warningsOf(cluster), 0)
 }
 
-function warningsOf({ warnings }: KafkaCluster): number {
-  return warnings.filter((text) => text.startsWith('retention.bytes has emptied')).length
+function warningsOf(cluster: Cluster): number {
+  return warningsIn(cluster).filter((text) => text.startsWith('retention.bytes has emptied')).length
 }
 
 for (const cleanup of ['delete', 'compact,delete']) {
   test(`each partition of a topic created with the limit keeps its own amount (${cleanup})`, () =>
-    withKafkaCluster(async (cluster) => {
-      const configs = new ConfigClient(await cluster.connect())
+    simulate(KAFKA_CLUSTER, async (cluster) => {
+      const configs = new ConfigClient(await connectKafka(cluster))
       await configs.create({ ...LIMIT, 'segment.ms': '1000', 'cleanup.policy': cleanup })
-      await assert.rejects(cluster.native.admin().mergeRanges(topic, 0, 1), { code: 'RANGE_FIXED' })
+      await assert.rejects(cluster.admin.mergeRanges(topic, 0, 1), { code: 'RANGE_FIXED' })
       await cluster.brokers[2]?.stop()
       await assertIsolated(cluster, 0, 1)
     }))
 }
 
 test('added partitions keep their own amounts, also if the limit was unset meanwhile', () =>
-  withKafkaCluster(async (cluster) => {
-    const client = await cluster.connect()
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await connectKafka(cluster)
     const configs = new ConfigClient(client)
     await configs.create({ [NAME]: '9000000', 'segment.ms': '1000' })
     await configs.edit([[DELETE, NAME]])
     await client.call(CREATE_PARTITIONS, { topics: [{ name: topic, count: 5 }] })
     await configs.edit([[SET, NAME, LIMIT[NAME]]])
-    await cluster.native.admin().addPartitions(topic, 10)
+    await cluster.admin.addPartitions(topic, 10)
     assert.equal((await configs.explicit())[NAME], LIMIT[NAME])
     await assertIsolated(cluster, 3, 4)
     await assertIsolated(cluster, 8, 9)
   }))
 
 test('a topic that has a range per partition gets the limit per partition later', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const policy = { partitions: 3, ranges: 3, segmentMs: 1000 }
-    await cluster.native.admin().createTopic(topic, { policy })
-    await new ConfigClient(await cluster.connect()).edit([[SET, NAME, LIMIT[NAME]]])
+    await cluster.admin.createTopic(topic, { policy })
+    await new ConfigClient(await connectKafka(cluster)).edit([[SET, NAME, LIMIT[NAME]]])
     await assertIsolated(cluster, 0, 1)
   }))
 
 test('partitions get their own ranges up to a count, and only for a real limit', () =>
-  withKafkaCluster(async ({ connect, native }) => {
-    const client = await connect()
-    const rangesOf = async (name: string) =>
-      (await native.admin().describeTopic(name)).ranges.length
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const client = await connectKafka(cluster)
+    const rangesOf = async (name: string) => (await cluster.admin.describeTopic(name)).ranges.length
     const assignments = [0, 1].map((partitionIndex) => ({ partitionIndex, brokerIds: [2] }))
     for (const [name, value, shape, ranges] of [
       ['most', '1', { numPartitions: 256 }, 256],
@@ -99,35 +105,35 @@ test('partitions get their own ranges up to a count, and only for a real limit',
   }))
 
 test('a shared limit warns once when it empties a partition, but not when age does', () =>
-  withKafkaCluster(async (cluster) => {
-    const configs = new ConfigClient(await cluster.connect())
+  simulate(KAFKA_CLUSTER, async (cluster) => {
+    const configs = new ConfigClient(await connectKafka(cluster))
     await configs.create()
     await configs.edit([[SET, NAME, LIMIT[NAME]]])
     assert.equal((await crowd(cluster, 0, 1)).quiet, 0)
     assert.equal(warningsOf(cluster), 1)
     await configs.edit([[SET, 'retention.ms', '1000']])
     await cluster.sleep(8000)
-    const { logStartOffsets } = await cluster.native.admin().describeTopic(topic)
+    const { logStartOffsets } = await cluster.admin.describeTopic(topic)
     assert.deepEqual([logStartOffsets, warningsOf(cluster)], [[100, 50, 0], 1])
   }))
 
 test('the native limit is for the whole topic, even with a range per partition', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const policy = { partitions: 3, ranges: 3, segmentMs: 1000, retentionBytes: 1_200_000 }
-    await cluster.native.admin().createTopic(topic, { policy })
+    await cluster.admin.createTopic(topic, { policy })
     const { quiet, busy } = await crowd(cluster, 0, 1)
     assert.ok(busy * RECORD_BYTES >= policy.retentionBytes)
     assert.deepEqual([quiet, warningsOf(cluster)], [0, 0])
   }))
 
 test('at feature level 2 the topic gets its ranges, but they share the limit', () =>
-  withKafkaCluster(
+  simulate(
+    KAFKA_CLUSTER,
+    { settings: { capabilities: { ...CAPABILITIES, featureLevel: 2 } } },
     async (cluster) => {
-      await new ConfigClient(await cluster.connect()).create({ ...LIMIT, 'segment.ms': '1000' })
-      assert.equal((await cluster.native.admin().describeTopic(topic)).ranges.length, 3)
+      await new ConfigClient(await connectKafka(cluster)).create({ ...LIMIT, 'segment.ms': '1000' })
+      assert.equal((await cluster.admin.describeTopic(topic)).ranges.length, 3)
       assert.equal((await crowd(cluster, 0, 1)).quiet, 0)
       assert.notEqual(warningsOf(cluster), 0)
     },
-    1,
-    { capabilities: { ...CAPABILITIES, featureLevel: 2 } },
   ))

@@ -11,7 +11,9 @@ import {
   timestampsIn,
   withTopic,
 } from '../../../support/kafka/partition.ts'
-import { type RawClient, withKafkaCluster } from './client.ts'
+import { type RawClient } from '../../../support/kafka/raw-client.ts'
+import { KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 async function endOfEpoch(client: RawClient, leaderEpoch: number): Promise<number> {
   const { topics } = await client.call(OFFSET_FOR_LEADER_EPOCH, {
@@ -21,7 +23,7 @@ async function endOfEpoch(client: RawClient, leaderEpoch: number): Promise<numbe
 }
 
 test('an old epoch includes the later records that a fetch just ahead of the question has returned', () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     await withTopic(cluster, { segmentEntries: 1 })
     const { leader: consumer, epoch } = await locate(cluster)
     const { leader: producer } = await locate(cluster)
@@ -43,7 +45,7 @@ test('an old epoch includes the later records that a fetch just ahead of the que
   }))
 
 test("a fetch that waits through a change of leader does not return the new leader's records", () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     await withTopic(cluster, { segmentEntries: 1, leaderRotation: 'round-robin' })
     const { leader: consumer, epoch, node } = await locate(cluster)
     await consumer.identifyAs('librdkafka')
@@ -65,14 +67,14 @@ test("a fetch that waits through a change of leader does not return the new lead
   }))
 
 test("a consumer's validation of its position does not wait for its long poll", () =>
-  withKafkaCluster(async (cluster) => {
+  simulate(KAFKA_CLUSTER, async (cluster) => {
     const { leader, epoch } = await withTopic(cluster)
     for (const delayMs of [0, 100]) {
-      const startMs = cluster.world.clock.monotonic()
+      const startMs = cluster.now
       const waiting = poll(leader, 0, { maxWaitMs: 5000 })
       if (delayMs > 0) await cluster.sleep(delayMs)
       assert.equal(await endOfEpoch(leader, epoch), 0)
-      assert.ok(cluster.world.clock.monotonic() - startMs < delayMs + 50)
+      assert.ok(cluster.now - startMs < delayMs + 50)
       assert.equal((await waiting).errorCode, 0)
     }
   }))

@@ -1,13 +1,13 @@
 // Stock clients consume in groups on real broker processes while their coordinator is killed.
 
 import assert from 'node:assert/strict'
-import { type TestContext, test } from 'node:test'
-import { setTimeout as sleep } from 'node:timers/promises'
+import { test } from 'node:test'
 import { Admin, Consumer, stringDeserializers } from '@platformatic/kafka'
 import kafkajs from 'kafkajs'
 import { EastGuard } from '../../../../src/index.ts'
 import { groupPartition } from '../../../../src/model/topic/system-topics.ts'
 import { startCluster } from '../../../../src/testing.ts'
+import { within } from '../../../support/time.ts'
 
 const topic = 'orders'
 const PARTITIONS = 4
@@ -63,10 +63,6 @@ const startPlatformatic: Start = async (bootstrapBrokers, groupId, seen) => {
 /** A group name that has the same coordinator as the others. */
 function colocated(prefix: string): string {
   for (let n = 0; ; n++) if (groupPartition(`${prefix}-${n}`) === 0) return `${prefix}-${n}`
-}
-
-async function until({ signal }: TestContext, holds: () => Promise<boolean>): Promise<void> {
-  while (!(await holds())) await sleep(200, undefined, { signal })
 }
 
 function valuesAt(offset: number): string[] {
@@ -125,7 +121,7 @@ test('kafkajs and @platformatic/kafka groups share partitions and resume on a ne
       .sendBatch(valuesAt(offset).map((value, partition) => ({ topic, partition, value })))
   /** The group must read and commit the records at this offset, and no older ones. */
   const consumed = async ({ name, seen }: Group, offset: number, owners: number): Promise<void> => {
-    await until(t, async () => {
+    await within(120_000, `${name} commits`, async () => {
       const { partitions } = await admin.describeGroup(name)
       return (
         new Set(partitions.flatMap(({ memberId }) => memberId ?? [])).size === owners &&
@@ -161,7 +157,11 @@ test('kafkajs and @platformatic/kafka groups share partitions and resume on a ne
   await stopConsumers()
   await classicAdmin.connect()
   for (const groupId of names) {
-    await until(t, async () => (await admin.describeGroup(groupId)).state === 'empty')
+    await within(
+      120_000,
+      `${groupId} is empty`,
+      async () => (await admin.describeGroup(groupId)).state === 'empty',
+    )
     const [offsets] = await classicAdmin.fetchOffsets({ groupId })
     assert.deepEqual(
       offsets?.partitions.map(({ offset }) => offset),

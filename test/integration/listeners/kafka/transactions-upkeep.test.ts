@@ -3,10 +3,11 @@
 import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { MarkerWriter } from '../../../../src/broker/transactions/marker-writer.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../../src/sim/settings.ts'
 import { FIND_COORDINATOR } from '../../../../src/wire/kafka/messages/find-coordinator.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
-import { topicGrant } from '../../../support/access.ts'
+import { addUser, topicGrant } from '../../../support/access.ts'
 import {
   batchAt,
   first,
@@ -15,14 +16,15 @@ import {
   send,
   withTopic,
 } from '../../../support/kafka/partition.ts'
+import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import {
   type Connections,
   errorName,
   RawTransaction,
 } from '../../../support/kafka/raw-transaction.ts'
-import { connectKafka, loggedIn, securedKafka, singleBroker } from '../../auth/kafka-support.ts'
-import { type SecuredCluster } from '../../auth/support.ts'
-import { type RawClient, WITH_RESERVE, withKafkaCluster } from './client.ts'
+import { KAFKA_CLUSTER, setDiskFull, WITH_RESERVE } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
+import { connectAnew, loggedIn, securedKafka, singleBroker } from '../../auth/kafka-support.ts'
 
 const FRESH = { producerId: -1, producerEpoch: -1 }
 const TIMEOUT_MS = 30_000
@@ -32,19 +34,18 @@ const EXPIRY_MS = 10_000
 const MARKERS_MS = 500
 
 function withBroker(
-  body: (via: Connections, cluster: SecuredCluster) => Promise<void>,
+  body: (via: Connections, cluster: Cluster) => Promise<void>,
   idExpiryMs: number = SETTINGS.idExpiryMs,
 ): Promise<void> {
-  return securedKafka(
+  return simulate(
+    securedKafka('off', { transactions: { ...SETTINGS, idExpiryMs } }),
     async (cluster) => {
       await cluster
-        .client()
+        .connect()
         .admin()
         .createTopic('t', { policy: { partitions: 1 } })
-      await body(singleBroker(cluster, await connectKafka(cluster), 't'), cluster)
+      await body(singleBroker(cluster, await connectAnew(cluster), 't'), cluster)
     },
-    'off',
-    { transactions: { ...SETTINGS, idExpiryMs } },
   )
 }
 
@@ -76,7 +77,7 @@ async function view(replica: Pick<RawClient, 'call'>): Promise<object> {
 
 test('aborting a hanging transaction releases readers and its producer, and spares the next one', (t) =>
   withBroker(async (via, cluster) => {
-    const admin = cluster.client().admin()
+    const admin = cluster.connect().admin()
     const abort = (): Promise<unknown> => admin.abortHangingTransaction('t', 0)
     await send(via.leader, batchAt([1]))
     const producer = await hang(t, via)
@@ -99,9 +100,12 @@ test('TransactionStalled fires a minute after the longest time-out, until the ab
     await hang(t, via)
     // A restarted leader must notice the transaction without any request.
     const { mock } = t.mock.method(cluster.world, 'process')
-    await cluster.start(0, undefined, { metadataShards: 1, transactions: SETTINGS })
+    await cluster.start(0, {
+      auth: undefined,
+      settings: { metadataShards: 1, transactions: SETTINGS },
+    })
     const { metrics } = first(mock.calls).result?.ports ?? assert.fail()
-    const admin = cluster.client().admin()
+    const admin = cluster.connect().admin()
     const gauge = async (name: string): Promise<number> =>
       Number(
         new RegExp(`^eastguard_transaction_${name} (.*)$`, 'm').exec(await metrics.render())?.[1],
@@ -111,17 +115,17 @@ test('TransactionStalled fires a minute after the longest time-out, until the ab
       ...(await admin.listAlerts()).map(({ name, state }) => `${name} ${state}`),
     ]
 
-    await cluster.pause(80_000)
+    await cluster.sleep(80_000)
     assert.deepEqual(await stalls(), [0])
     assert.equal(Math.floor((await gauge('oldest_open_seconds')) / 10), 8)
-    await cluster.pause(30_000)
+    await cluster.sleep(30_000)
     assert.deepEqual(await stalls(), [1, 'TransactionStalled firing'])
     const warnings = cluster.logs.filter(({ message }) => message === 'a transaction is stalled')
     assert.equal(warnings.length, 1)
     assert.match(JSON.stringify(first(warnings).fields), /"topic":"t","partition":0/)
 
     await admin.abortHangingTransaction('t', 0)
-    await cluster.pause(20_000)
+    await cluster.sleep(20_000)
     assert.deepEqual(await stalls(), [0])
     assert.equal(await gauge('oldest_open_seconds'), 0)
   }))
@@ -144,9 +148,9 @@ test('an idle transactional id expires, and one with an open transaction does no
   }, EXPIRY_MS))
 
 test('an empty transactional id starts no transaction, and needs no grant for a plain batch', () =>
-  securedKafka(async (cluster) => {
-    await cluster.admin.admin().createTopic('t', { policy: { partitions: 1 } })
-    await cluster.user('app', topicGrant('produce', 't'))
+  simulate(securedKafka(), async (cluster) => {
+    await cluster.admin.createTopic('t', { policy: { partitions: 1 } })
+    await addUser(cluster, 'app', topicGrant('produce', 't'))
     const client = await loggedIn(cluster, 'app')
     const identity = { transactionalId: '', producerId: 7, producerEpoch: 0 }
     const producer = new RawTransaction(singleBroker(cluster, client, 't'), identity)
@@ -159,26 +163,22 @@ test('an empty transactional id starts no transaction, and needs no grant for a 
   }))
 
 test('every replica stores a marker while all disks are full', () =>
-  withKafkaCluster(
-    async (cluster) => {
-      const { connect, sleep } = cluster
-      const { leader, node } = await withTopic(cluster)
-      const find = () => leader.call(FIND_COORDINATOR, { keyType: 1, key: 'billing' }, 3)
-      while ((await find()).errorCode !== 0) await sleep(100)
-      const coordinator = await connect(await find())
-      const via = { leader, coordinator, groupCoordinator: coordinator, topic: 't', sleep }
-      const producer = await begin(via, 'billing')
-      const hosts = [0, 1, 2].map(brokerHost)
-      for (const host of hosts) cluster.setDiskFull(host, true)
-      await sleep(5000)
-      assert.equal(await producer.produce(12), 'KAFKA_STORAGE_ERROR')
-      assert.equal(await producer.end('abort', 5), 'NONE')
-      await sleep(2000)
-      for (const host of hosts) {
-        const replica = await connect({ host, port: node.port })
-        assert.deepEqual(await view(replica), { aborted: [0], stable: 2, end: 2 }, host)
-      }
-    },
-    1,
-    WITH_RESERVE,
-  ))
+  simulate(KAFKA_CLUSTER, { settings: WITH_RESERVE }, async (cluster) => {
+    const { sleep } = cluster
+    const { leader, node } = await withTopic(cluster)
+    const find = () => leader.call(FIND_COORDINATOR, { keyType: 1, key: 'billing' }, 3)
+    await cluster.until(async () => (await find()).errorCode === 0)
+    const coordinator = await connectKafka(cluster, await find())
+    const via = { leader, coordinator, groupCoordinator: coordinator, topic: 't', sleep }
+    const producer = await begin(via, 'billing')
+    const hosts = [0, 1, 2].map(brokerHost)
+    for (const host of hosts) setDiskFull(cluster, host, true)
+    await cluster.sleep(5000)
+    assert.equal(await producer.produce(12), 'KAFKA_STORAGE_ERROR')
+    assert.equal(await producer.end('abort', 5), 'NONE')
+    await cluster.sleep(2000)
+    for (const host of hosts) {
+      const replica = await connectKafka(cluster, { host, port: node.port })
+      assert.deepEqual(await view(replica), { aborted: [0], stable: 2, end: 2 }, host)
+    }
+  }))

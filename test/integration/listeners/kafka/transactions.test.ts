@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { EMPTY } from '../../../../src/base/bytes.ts'
 import { batchesIn } from '../../../../src/model/batch/decode.ts'
 import { baseOffset } from '../../../../src/model/batch/header.ts'
-import { type ServerSettings } from '../../../../src/server/types.ts'
+import type { Cluster, Settings } from '../../../../src/sim/cluster.ts'
 import { brokerHost, membershipOf } from '../../../../src/sim/settings.ts'
 import { ADD_PARTITIONS_TO_TXN } from '../../../../src/wire/kafka/messages/add-partitions-to-txn.ts'
 import { DESCRIBE_PRODUCERS } from '../../../../src/wire/kafka/messages/describe-producers.ts'
@@ -16,14 +16,15 @@ import { LIST_TRANSACTIONS } from '../../../../src/wire/kafka/messages/list-tran
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { OFFSET_FETCH } from '../../../../src/wire/kafka/messages/offset-fetch.ts'
 import type { Encodable } from '../../../../src/wire/kafka/schema.ts'
-import { LEVEL_1 } from '../../../support/access.ts'
 import { batchAt, first, poll, send, withTopic } from '../../../support/kafka/partition.ts'
+import { connectKafka, type RawClient } from '../../../support/kafka/raw-client.ts'
 import {
   type Connections,
   errorName,
   RawTransaction,
 } from '../../../support/kafka/raw-transaction.ts'
-import { type KafkaCluster, type RawClient, withKafkaCluster } from './client.ts'
+import { atLevel, KAFKA_CLUSTER } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 const ID = 'billing'
 const GROUP = 'readers'
@@ -31,40 +32,32 @@ const FRESH = { producerId: -1, producerEpoch: -1 }
 /** Long enough for the markers, which are written after the response to EndTxn. */
 const MARKERS_MS = 500
 
-async function coordinatorOf(
-  cluster: KafkaCluster,
-  keyType: number,
-  key: string,
-): Promise<RawClient> {
-  const client = await cluster.connect()
-  for (;;) {
+async function coordinatorOf(cluster: Cluster, keyType: number, key: string): Promise<RawClient> {
+  const client = await connectKafka(cluster)
+  const address = await cluster.until(async () => {
     const found = await client.call(FIND_COORDINATOR, { keyType, key }, 3)
-    if (found.errorCode === 0) return await cluster.connect(found)
-    assert.equal(errorName(found.errorCode), 'COORDINATOR_NOT_AVAILABLE')
-    await cluster.sleep(100)
-  }
+    if (found.errorCode !== 0) assert.equal(errorName(found.errorCode), 'COORDINATOR_NOT_AVAILABLE')
+    return found.errorCode === 0 && found
+  })
+  return await connectKafka(cluster, address)
 }
 
 function withProducer(
-  body: (producer: RawTransaction, via: Connections, cluster: KafkaCluster) => Promise<void>,
+  body: (producer: RawTransaction, via: Connections, cluster: Cluster) => Promise<void>,
   seed = 1,
-  settings: Partial<ServerSettings> = {},
+  settings: Settings = {},
   replicationFactor = 3,
 ): Promise<void> {
-  return withKafkaCluster(
-    async (cluster) => {
-      const via = {
-        leader: (await withTopic(cluster, { replicationFactor })).leader,
-        coordinator: await coordinatorOf(cluster, 1, ID),
-        groupCoordinator: await coordinatorOf(cluster, 0, GROUP),
-        topic: 't',
-        sleep: cluster.sleep,
-      }
-      await body(await RawTransaction.start(via, ID), via, cluster)
-    },
-    seed,
-    settings,
-  )
+  return simulate(KAFKA_CLUSTER, { seed, settings }, async (cluster) => {
+    const via = {
+      leader: (await withTopic(cluster, { replicationFactor })).leader,
+      coordinator: await coordinatorOf(cluster, 1, ID),
+      groupCoordinator: await coordinatorOf(cluster, 0, GROUP),
+      topic: 't',
+      sleep: cluster.sleep,
+    }
+    await body(await RawTransaction.start(via, ID), via, cluster)
+  })
 }
 
 /** `aborted` has the first offset of each aborted transaction. */
@@ -235,11 +228,14 @@ for (const [openMs, answer] of [
     for (const victim of [0, 1, 2]) {
       await withProducer(
         async (producer, via, cluster) => {
-          const survivor = await cluster.connect({ host: brokerHost((victim + 1) % 3), port: 9092 })
+          const survivor = await connectKafka(cluster, {
+            host: brokerHost((victim + 1) % 3),
+            port: 9092,
+          })
           Object.assign(via, { coordinator: survivor })
           assert.equal(await producer.init(5000), 'NONE')
           await producer.produce(12)
-          cluster.kill(brokerHost(victim))
+          cluster.kill(victim)
           await cluster.sleep(openMs)
           assert.equal(await producer.end('commit', 3), answer)
         },
@@ -299,7 +295,7 @@ test('offsets are unstable even if the group coordinator does not keep their top
 test('DescribeTransactions, ListTransactions and DescribeProducers show an open transaction', () =>
   withProducer(async (producer, { leader, coordinator, sleep }, cluster) => {
     const { brokers } = await leader.call(METADATA, { topics: [] })
-    const clients = await Promise.all(brokers.map((broker) => cluster.connect(broker)))
+    const clients = await Promise.all(brokers.map((broker) => connectKafka(cluster, broker)))
     const list = async (
       filters: Encodable<typeof LIST_TRANSACTIONS.request>,
     ): Promise<string[]> => {
@@ -362,31 +358,27 @@ test('DescribeTransactions, ListTransactions and DescribeProducers show an open 
   }))
 
 test('below feature level 2, a transactional producer gets an error that clients do not retry', () =>
-  withKafkaCluster(
-    async ({ connect }) => {
-      const client = await connect()
-      const via = {
-        coordinator: client,
-        leader: client,
-        groupCoordinator: client,
-        topic: 't',
-        sleep: async () => {},
-      }
-      const found = await client.call(FIND_COORDINATOR, { keyType: 1, key: ID }, 3)
-      const init = await new RawTransaction(via, { transactionalId: ID, ...FRESH }).init()
-      for (const name of [errorName(found.errorCode), init])
-        assert.equal(name, 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
-    },
-    1,
-    LEVEL_1,
-  ))
+  simulate(KAFKA_CLUSTER, { settings: atLevel(1) }, async (cluster) => {
+    const client = await connectKafka(cluster)
+    const via = {
+      coordinator: client,
+      leader: client,
+      groupCoordinator: client,
+      topic: 't',
+      sleep: async () => {},
+    }
+    const found = await client.call(FIND_COORDINATOR, { keyType: 1, key: ID }, 3)
+    const init = await new RawTransaction(via, { transactionalId: ID, ...FRESH }).init()
+    for (const name of [errorName(found.errorCode), init])
+      assert.equal(name, 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED')
+  }))
 
 for (const outcome of ['commit', 'abort'] as const) {
   test(`a transaction can ${outcome} after its topic has disabled transactions, but not write`, () =>
     withProducer(async (producer, via, cluster) => {
       await producer.addPartition()
       assert.equal(await producer.produce(9), 'NONE')
-      await cluster.native.admin().alterTopic('t', { transactions: 'disabled' })
+      await cluster.admin.alterTopic('t', { transactions: 'disabled' })
       await via.sleep(MARKERS_MS)
       for (const version of [3, 9, 11, 12])
         assert.equal(await producer.produce(version), 'POLICY_VIOLATION')

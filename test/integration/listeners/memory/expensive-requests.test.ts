@@ -6,19 +6,20 @@ import { RECORD_HEADERS_MAX, RecordReader } from '../../../../src/model/batch/de
 import { simCompute } from '../../../../src/sim/ports/compute.ts'
 import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
 import { LIST_OFFSETS } from '../../../../src/wire/kafka/messages/list-offsets.ts'
-import { outcomeOf, PASSWORD, REQUIRED, topicGrant } from '../../../support/access.ts'
+import { addUser, outcomeOf, PASSWORD, REQUIRED, topicGrant } from '../../../support/access.ts'
 import { gzipBatch, manyHeadersBatch } from '../../../support/batches.ts'
 import { first, send } from '../../../support/kafka/partition.ts'
-import { connectKafka, loggedIn } from '../../auth/kafka-support.ts'
+import { connectWalrus } from '../../../support/walrus.ts'
+import { connectAnew, loggedIn } from '../../auth/kafka-support.ts'
 import { HttpClient } from '../http/client.ts'
-import { connectWalrus, createTopic, produceNative, withListeners } from './broker.ts'
+import { createTopic, produceNative, withListeners } from './broker.ts'
 
 test('a denied Kafka produce decompresses nothing, and a denied HTTP produce reads no body', (t) =>
   withListeners(
     {},
     async (cluster) => {
-      await cluster.admin.admin().createTopic('t', { policy: { partitions: 1 } })
-      await cluster.user('viewer', topicGrant('describe', 't'))
+      await cluster.admin.createTopic('t', { policy: { partitions: 1 } })
+      await addUser(cluster, 'viewer', topicGrant('describe', 't'))
       const decompress = t.mock.method(cluster.broker().memory.decompression, 'run')
       const readBody = t.mock.fn(async () => Buffer.from('{"records":[{"value":"v"}]}'))
       const produceAs = async (user: string): Promise<number[]> => {
@@ -42,7 +43,7 @@ test('a denied Kafka produce decompresses nothing, and a denied HTTP produce rea
 test('a partition that a ListOffsets repeats is refused and not searched', (t) =>
   withListeners({}, async (cluster) => {
     await produceNative(cluster, await createTopic(cluster), gzipBatch())
-    const client = await connectKafka(cluster)
+    const client = await connectAnew(cluster)
     const decompress = t.mock.method(cluster.broker().memory.decompression, 'run')
     const seek = async (topics: number, partitions: number): Promise<number[]> => {
       const asked = { partitionIndex: 0, timestamp: 2001 }
@@ -59,8 +60,8 @@ test('a partition that a ListOffsets repeats is refused and not searched', (t) =
 test('every produce path limits the headers of a record', () =>
   withListeners({}, async (cluster) => {
     const topicId = await createTopic(cluster)
-    const kafka = await connectKafka(cluster)
-    const producer = cluster.client().producer()
+    const kafka = await connectAnew(cluster)
+    const producer = cluster.connect().producer()
     const outcomes = async (count: number): Promise<unknown[]> => [
       (await produceNative(cluster, topicId, manyHeadersBatch(count, 'none'))).error,
       (await send(kafka, manyHeadersBatch(count, 'none'))).errorCode,
@@ -90,13 +91,13 @@ test('a broker never decodes the millions of headers of a stored record, and the
     const decompress = t.mock.method(simCompute, 'decompress')
     for (const offset of [0, 1])
       assert.equal((await produceNative(cluster, topicId, batch)).baseOffset, offset)
-    const client = cluster.client()
+    const client = cluster.connect()
     await client.admin().alterTopic('t', { cleanupPolicy: 'compact' })
     await client.admin().compactTopic('t')
     assert.ok(decompress.mock.callCount() > 0)
 
     const topics = [{ name: 't', partitions: [{ partitionIndex: 0, timestamp: 2000 }] }]
-    const found = await (await connectKafka(cluster)).call(LIST_OFFSETS, { replicaId: -1, topics })
+    const found = await (await connectAnew(cluster)).call(LIST_OFFSETS, { replicaId: -1, topics })
     assert.equal(first(first(found.topics).partitions).offset, 1)
     const http = new HttpClient(cluster)
     assert.equal((await http.send('GET /v1/topics/t/records')).outcome, 'RECORD_TOO_LARGE')

@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { ACKS_NONE } from '../../../../src/broker/api.ts'
 import type { ApiRecordPage } from '../../../../src/model/http-api.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { requestFrame as kafkaFrame } from '../../../../src/sim/workloads/kafka-client.ts'
 import { PRODUCE } from '../../../../src/wire/kafka/messages/produce.ts'
 import { consume } from '../../../../src/wire/native/consume.ts'
@@ -15,29 +16,22 @@ import { gzipBatch } from '../../../support/batches.ts'
 import { IDLE_CLIENT, poolsInUse } from '../../../support/broker/memory.ts'
 import { batchOf, slotOf } from '../../../support/broker/raw-client.ts'
 import { poll, produceRequest } from '../../../support/kafka/partition.ts'
-import { connectKafka } from '../../auth/kafka-support.ts'
-import type { SecuredCluster } from '../../auth/support.ts'
+import { connectWalrus, numbered, pipeline } from '../../../support/walrus.ts'
+import { connectAnew } from '../../auth/kafka-support.ts'
 import { HttpClient } from '../http/client.ts'
-import { numbered, pipeline } from '../walrus/cluster.ts'
-import {
-  connectNative,
-  connectWalrus,
-  createTopic,
-  produceNative,
-  withListeners,
-} from './broker.ts'
+import { connectNative, createTopic, produceNative, withListeners } from './broker.ts'
 
 const TINY = { received: 16_384, decoded: 16_384, polls: 16_384, responses: 16_384 }
 const VALUES = Array.from({ length: 120 }, (_, i) => `${i}-`.padEnd(((i * 7919) % 9000) + 5, 'x'))
 
-async function assertReleased(cluster: SecuredCluster): Promise<void> {
-  await cluster.pause(1000)
+async function assertReleased(cluster: Cluster): Promise<void> {
+  await cluster.sleep(1000)
   assert.deepEqual(poolsInUse(cluster.broker().memory), [])
 }
 
-async function endOffset(cluster: SecuredCluster): Promise<number> {
-  await cluster.pause(2000)
-  return (await poll(await connectKafka(cluster), 0)).highWatermark
+async function endOffset(cluster: Cluster): Promise<number> {
+  await cluster.sleep(2000)
+  return (await poll(await connectAnew(cluster), 0)).highWatermark
 }
 
 test('Walrus clients get every record once and in order from tiny pools', () =>
@@ -116,7 +110,7 @@ test('1,000 unread streams on one connection hold little memory, and others are 
     const partitions = [{ topicId, partition: 0, offset: 0 }]
     const request = { creditBytes: 10 * MIB, keySpan: undefined, partitions }
     socket.write(Array.from({ length: 1000 }, (_, i) => requestFrame(consume, 1, i + 2, request)))
-    await cluster.pause(1000)
+    await cluster.sleep(1000)
     const { bytes } = cluster.broker().memory.pools.responses
     assert.ok(bytes > MIB && bytes < 4 * MIB, `${bytes} bytes are unsent`)
     assert.equal((await produceNative(cluster, topicId, batchOf(['y']))).baseOffset, 1)
@@ -133,8 +127,8 @@ test('a client that does not read its fetches is disconnected when another needs
     const partitions = [{ topicId, partition: 0, offset: 0, maxBytes: MIB }]
     const request = { maxWaitMs: 0, minBytes: 1, maxBytes: MIB, partitions }
     socket.write(Array.from({ length: 8 }, (_, i) => requestFrame(fetch, 1, i + 2, request)))
-    await cluster.pause(100)
-    const { records } = await poll(await connectKafka(cluster), 0)
+    await cluster.sleep(100)
+    const { records } = await poll(await connectAnew(cluster), 0)
     assert.ok((records?.length ?? 0) > 500_000)
     assert.equal(cluster.broker().memory.evictions, 1)
     await assertReleased(cluster)
@@ -144,7 +138,7 @@ for (const pool of ['received', 'decoded', 'none'] as const) {
   test(`a Kafka producer with acks=0 that closes at once loses nothing (full pool: ${pool})`, () =>
     withListeners(TINY, async (cluster) => {
       await createTopic(cluster)
-      const { socket } = await connectKafka(cluster)
+      const { socket } = await connectAnew(cluster)
       const rival = cluster.broker().memory.open(IDLE_CLIENT)
       if (pool !== 'none') {
         rival.lastingCharge(pool).set(TINY[pool])
@@ -156,7 +150,7 @@ for (const pool of ['received', 'decoded', 'none'] as const) {
       const frame = kafkaFrame(PRODUCE, 9, produceRequest(gzipBatch(), 0))
       socket.write(Array<Uint8Array>(20).fill(frame))
       socket.end()
-      await cluster.pause(100)
+      await cluster.sleep(100)
       rival.close()
       assert.equal(await endOffset(cluster), 40)
     }))
@@ -172,7 +166,7 @@ test('a native producer with acks=0 that closes while it waits for memory loses 
     const frame = Buffer.concat(produceFrame(1, 2, ACKS_NONE, 5000, slots))
     for (let i = 0; i < 3; i++) socket.write([frame])
     socket.end()
-    await cluster.pause(100)
+    await cluster.sleep(100)
     rival.release()
     assert.equal(await endOffset(cluster), 3)
   }))

@@ -10,8 +10,9 @@ import { fetch } from '../../../../src/wire/native/fetch.ts'
 import { operationOf, requestFrame } from '../../../../src/wire/native/header.ts'
 import { hello } from '../../../../src/wire/native/hello.ts'
 import { OPERATION } from '../../../../src/wire/native/operations.ts'
-import { eventually, type Running, runBroker, SETTINGS } from '../../../support/broker/harness.ts'
+import { type Running, runBroker, SETTINGS } from '../../../support/broker/harness.ts'
 import { RawClient } from '../../../support/broker/raw-client.ts'
+import { eventually } from '../../../support/virtual-time.ts'
 
 const MIB = 1024 * 1024
 

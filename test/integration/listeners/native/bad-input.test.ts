@@ -14,8 +14,9 @@ import { requestFrame, statusOf } from '../../../../src/wire/native/header.ts'
 import { hello } from '../../../../src/wire/native/hello.ts'
 import { produceFrame } from '../../../../src/wire/native/produce.ts'
 import { createTopic, listTopics } from '../../../../src/wire/native/topics.ts'
-import { eventually, type Running, runBroker } from '../../../support/broker/harness.ts'
+import { type Running, runBroker } from '../../../support/broker/harness.ts'
 import { batchOf, RawClient, slotOf } from '../../../support/broker/raw-client.ts'
+import { eventually } from '../../../support/virtual-time.ts'
 
 const HELLO = { versionMin: 1, versionMax: 1, clientName: 'test', clusterId: '' }
 

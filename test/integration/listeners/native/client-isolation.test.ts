@@ -3,18 +3,17 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EastGuardClient } from '../../../../src/client/client.ts'
+import { sleep } from '../../../../src/base/timing.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import type { Connection } from '../../../../src/ports/streams.ts'
 import type { SimProcess } from '../../../../src/sim/process.ts'
-import { storageMachine } from '../../../../src/sim/scenarios/storage/machine.ts'
 import { storagePlan } from '../../../../src/sim/scenarios/storage/plan.ts'
 import { BROKER_HOST, CLIENT_PORT } from '../../../../src/sim/settings.ts'
-import { simWorld, type World } from '../../../../src/sim/world.ts'
 import { fetch } from '../../../../src/wire/native/fetch.ts'
 import { requestFrame } from '../../../../src/wire/native/header.ts'
 import { hello } from '../../../../src/wire/native/hello.ts'
-import { settle } from '../../../support/virtual-time.ts'
+import { simulate, timed } from '../../../support/simulate.ts'
+import { ONE_BROKER } from '../../groups/support.ts'
 
 const SENDS = 400
 const EACH_MS = 10
@@ -34,10 +33,6 @@ async function connect({ ports }: SimProcess): Promise<Connection> {
   return connection
 }
 
-function pause({ ports }: SimProcess, ms: number): Promise<void> {
-  return new Promise((resolve) => void ports.clock.after(ms, resolve))
-}
-
 const BAD: Readonly<Record<string, Bad>> = {
   'says nothing': async (client) => {
     await connect(client)
@@ -46,7 +41,7 @@ const BAD: Readonly<Record<string, Bad>> = {
     const connection = await connect(client)
     for (const byte of HELLO) {
       connection.write([Uint8Array.of(byte)])
-      await pause(client, 100)
+      await sleep(client.ports.clock, 100)
     }
   },
   'never reads its answers': async (client, topicId) => {
@@ -61,16 +56,16 @@ const BAD: Readonly<Record<string, Bad>> = {
     for (;;) {
       const connection = await connect(client)
       connection.write([HELLO, HELLO.subarray(0, 7)])
-      await pause(client, 5)
+      await sleep(client.ports.clock, 5)
       connection.destroy()
-      await pause(client, 20)
+      await sleep(client.ports.clock, 20)
     }
   },
   'sends garbage': async (client) => {
     for (;;) {
       const connection = await connect(client)
       connection.write([HELLO, client.ports.random.bytes(5000)])
-      await pause(client, 30)
+      await sleep(client.ports.clock, 30)
       connection.destroy()
     }
   },
@@ -78,35 +73,26 @@ const BAD: Readonly<Record<string, Bad>> = {
 
 /** How long each send took, in virtual ms, sorted. */
 async function sendTimes(bad: readonly Bad[]): Promise<readonly number[]> {
-  const world: World = simWorld(1)
-  const wrong: string[] = []
-  const watcher = { trace: () => {}, violation: (what: string) => void wrong.push(what) }
-  const machine = storageMachine(world, storagePlan(1), watcher)
-  machine.start()
-  const good = world.process('good')
-  const client = new EastGuardClient({ seeds: [`${BROKER_HOST}:${CLIENT_PORT}`] }, good.ports)
   const times: number[] = []
-  const work = async (): Promise<void> => {
-    const topic = await client.admin().createTopic('t', { policy: { partitions: 1 } })
-    const producer = client.producer({ lingerMs: 0 })
-    for (const [i, behave] of bad.entries()) {
-      // A bad client's calls fail when the broker has had enough of it.
-      behave(world.process(`bad-${i}`), topic.topicId).catch(() => {})
-    }
-    for (let i = 0; i < SENDS; i++) {
-      const began = world.clock.monotonic()
-      await producer.send({ topic: 't', value: 'x'.repeat(500) })
-      times.push(world.clock.monotonic() - began)
-      await pause(good, EACH_MS)
-    }
-  }
-  let done = false
-  const finished = work().finally(() => {
-    done = true
-  })
-  await world.clock.runUntil(() => done, settle)
-  await finished
-  assert.deepEqual(wrong, [])
+  await simulate(
+    ONE_BROKER,
+    { diskLatencyMs: 1, settings: storagePlan(1).settings },
+    async (cluster) => {
+      const { world, client } = cluster
+      const topic = await client.admin().createTopic('t', { policy: { partitions: 1 } })
+      const producer = client.producer({ lingerMs: 0 })
+      for (const [i, behave] of bad.entries()) {
+        // A bad client's calls fail when the broker has had enough of it.
+        behave(world.process(`bad-${i}`), topic.topicId).catch(() => {})
+      }
+      for (let i = 0; i < SENDS; i++) {
+        times.push(
+          await timed(cluster, () => producer.send({ topic: 't', value: 'x'.repeat(500) })),
+        )
+        await cluster.sleep(EACH_MS)
+      }
+    },
+  )
   return times.sort((a, b) => a - b)
 }
 

@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { REQUEST_TIMEOUT_MS } from '../../../../src/listeners/walrus/time-limits.ts'
-import { secured } from '../../auth/support.ts'
+import { secured } from '../../../support/setups.ts'
+import { simulate, timed } from '../../../support/simulate.ts'
+import { pipeline } from '../../../support/walrus.ts'
 import { connectAs } from '../../auth/walrus-support.ts'
-import { pipeline } from './cluster.ts'
 
 test('slow but successful GETs do not time out the rest of their pipeline', () =>
-  secured(1, async (cluster) => {
+  simulate(secured(1), async (cluster) => {
     const client = await connectAs(cluster, 'admin')
     const values = ['a', 'b', 'c', 'd', 'e']
     await pipeline(client, [
@@ -15,7 +16,7 @@ test('slow but successful GETs do not time out the rest of their pipeline', () =
     ])
     // Each entry takes three seconds, which is more than half of the timeout.
     await cluster.access.setQuota('admin', { consumeBytesPerSecond: 10_000 })
-    const ms = await cluster.timed(async () => {
+    const ms = await timed(cluster, async () => {
       const responses = await pipeline(client, Array(values.length).fill('GET t'))
       assert.deepEqual(
         responses.map((response) => response.slice(0, 4)),

@@ -1,26 +1,26 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seedCount } from '../../../support/seed-count.ts'
-import { ALL, numbered, pipeline, simulated } from './cluster.ts'
+import { simulate } from '../../../support/simulate.ts'
+import { connectWalrus, numbered, pipeline } from '../../../support/walrus.ts'
+import { ALL, sendTo, withWalrus } from './support.ts'
 
 test('6,000 pipelined Walrus PUTs and GETs complete within a second', () =>
-  simulated(async (cluster) => {
-    await cluster.startAll()
-    const client = await cluster.connect(0)
+  simulate(withWalrus(), async (cluster) => {
+    const client = await connectWalrus(cluster, 0)
     await pipeline(client, ['REGISTER t', 'PUT t first', 'GET t'])
-    const startedAt = cluster.world.clock.monotonic()
+    const startedAt = cluster.now
     await pipeline(client, numbered('PUT t ', 6000))
     assert.deepEqual(await pipeline(client, Array(6000).fill('GET t')), numbered('OK ', 6000))
-    assert.ok(cluster.world.clock.monotonic() - startedAt < 1000)
+    assert.ok(cluster.now - startedAt < 1000)
   }))
 
 test('GETs count each record as consumed once, also when they read a batch in parts', () =>
-  simulated(async (cluster) => {
-    await cluster.startAll()
-    const client = await cluster.connect(0)
+  simulate(withWalrus(), async (cluster) => {
+    const client = await connectWalrus(cluster, 0)
     const total = async (name: string): Promise<number> => {
       const series = new RegExp(`^eastguard_topic_${name}_total\\{topic="t"\\} (\\d+)$`, 'm')
-      const texts = await Promise.all(ALL.map((index) => cluster.metrics(index)))
+      const texts = await Promise.all(ALL.map((index) => cluster.machine(index).metrics.render()))
       return texts.reduce((sum, text) => sum + Number(series.exec(text)?.[1] ?? 0), 0)
     }
     await pipeline(client, ['REGISTER t', 'PUT t first'])
@@ -35,15 +35,14 @@ test('GETs count each record as consumed once, also when they read a batch in pa
   }))
 
 test('concurrent GETs return each entry once, and no node is starved', () =>
-  simulated(async (cluster) => {
-    await cluster.startAll()
-    await pipeline(await cluster.connect(0), ['REGISTER t', ...numbered('PUT t ', 2000)])
+  simulate(withWalrus(), async (cluster) => {
+    await pipeline(await connectWalrus(cluster, 0), ['REGISTER t', ...numbered('PUT t ', 2000)])
     const read: string[] = []
     const nodes = [...ALL, ...ALL]
     let unserved = nodes.length
     await Promise.all(
       nodes.map(async (node) => {
-        const client = await cluster.connect(node)
+        const client = await connectWalrus(cluster, node)
         for (let served = 1; unserved > 0; served++) {
           read.push(await client.request('GET t'))
           if (served === 3) unserved--
@@ -55,14 +54,13 @@ test('concurrent GETs return each entry once, and no node is starved', () =>
 
 for (let seed = 0; seed < seedCount(60, 3); seed++) {
   test(`a fail-over neither repeats nor silently drops an entry, seed ${seed}`, () =>
-    simulated(async (cluster) => {
-      await cluster.startAll()
+    simulate(withWalrus(), { seed }, async (cluster) => {
       const [writer, reader] = [
-        await cluster.connect((seed + 1) % 3),
-        await cluster.connect((seed + 2) % 3),
+        await connectWalrus(cluster, (seed + 1) % 3),
+        await connectWalrus(cluster, (seed + 2) % 3),
       ]
       await pipeline(writer, ['REGISTER t', 'PUT t first', 'GET t'])
-      void cluster.pause(40 + seed).then(() => cluster.kill(seed % 3))
+      void cluster.sleep(40 + seed).then(() => cluster.kill(seed % 3))
       const stored: number[] = []
       const read: number[] = []
       let failedGets = 0
@@ -83,64 +81,67 @@ for (let seed = 0; seed < seedCount(60, 3); seed++) {
         [...new Set(read)].sort((a, b) => a - b),
       )
       assert.ok(stored.filter((i) => !read.includes(i)).length <= failedGets)
-    }, seed))
+    }))
 }
 
 test('without a quorum, pipelined requests fail within five seconds', () =>
-  simulated(async (cluster) => {
-    await cluster.startAll()
-    await pipeline(await cluster.connect(0), ['REGISTER t', 'PUT t a', 'PUT t b', 'GET t'])
+  simulate(withWalrus(), async (cluster) => {
+    await pipeline(await connectWalrus(cluster, 0), ['REGISTER t', 'PUT t a', 'PUT t b', 'GET t'])
     cluster.kill(1)
     cluster.kill(2)
     const commands = ['PUT t c', 'GET t', 'REGISTER u', 'STATE u']
     const expectErrors = async (requests: string[]): Promise<void> => {
-      const client = await cluster.connect(0)
-      const startedAt = cluster.world.clock.monotonic()
+      const client = await connectWalrus(cluster, 0)
+      const startedAt = cluster.now
       for (const response of await pipeline(client, requests)) assert.match(response, /^ERR \w/)
-      assert.ok(cluster.world.clock.monotonic() - startedAt < 5000)
+      assert.ok(cluster.now - startedAt < 5000)
     }
     for (const first of commands) await expectErrors([first, ...commands])
     cluster.kill(0)
     void cluster.start(0)
-    await cluster.pause(500)
+    await cluster.sleep(500)
     await expectErrors(commands)
   }))
 
 test('a Walrus topic and its cursor gain replicas as nodes join, and survive losing the first node', () =>
-  simulated(async (cluster) => {
-    cluster.settings = { initialTopic: 'logs' }
+  simulate(withWalrus({ initialTopic: 'logs' }), { brokers: 0 }, async (cluster) => {
     await cluster.start(0)
     assert.deepEqual(
-      await pipeline(await cluster.connect(0), ['PUT logs a', 'PUT logs b', 'GET logs']),
+      await pipeline(await connectWalrus(cluster, 0), ['PUT logs a', 'PUT logs b', 'GET logs']),
       ['OK', 'OK', 'OK a'],
     )
     await Promise.all([cluster.start(1), cluster.start(2)])
-    await cluster.pause(20_000)
-    const { policy } = await cluster.sdk.admin().describeTopic('logs')
+    await cluster.sleep(20_000)
+    const { policy } = await cluster.admin.describeTopic('logs')
     assert.equal(policy.replicationFactor, 3)
     cluster.kill(0)
-    await cluster.pause(10_000)
-    assert.equal(await cluster.send(1, 'GET logs'), 'OK b')
+    await cluster.sleep(10_000)
+    assert.equal(await sendTo(cluster, 1, 'GET logs'), 'OK b')
   }))
 
 test("a broker refuses to start with another broker's node number or a changed one", () =>
-  simulated(async (cluster) => {
-    await cluster.start(0, 7)
-    await assert.rejects(cluster.start(1, 7), { code: 'INVALID_CONFIG', message: /7 belongs to/ })
-    await cluster.start(1, 0)
-    assert.equal(JSON.parse(await cluster.send(1, 'METRICS')).id, 8)
+  simulate(withWalrus(), { brokers: 0 }, async (cluster) => {
+    await cluster.start(0, { settings: { nodeNumber: 7 } })
+    await assert.rejects(cluster.start(1, { settings: { nodeNumber: 7 } }), {
+      code: 'INVALID_CONFIG',
+      message: /7 belongs to/,
+    })
+    await cluster.start(1, { settings: { nodeNumber: 0 } })
+    assert.equal(JSON.parse(await sendTo(cluster, 1, 'METRICS')).id, 8)
     cluster.kill(1)
-    await assert.rejects(cluster.start(1, 9), /already has the node number 8/)
+    await assert.rejects(
+      cluster.start(1, { settings: { nodeNumber: 9 } }),
+      /already has the node number 8/,
+    )
   }))
 
 test('a Walrus cursor skips deleted records at the end of the log, so that its lag reaches 0', () =>
-  simulated(async (cluster) => {
-    await cluster.startAll()
-    const admin = cluster.sdk.admin()
-    const client = await cluster.connect(0)
+  simulate(withWalrus(), async (cluster) => {
+    const admin = cluster.admin
+    const client = await connectWalrus(cluster, 0)
     await pipeline(client, ['REGISTER t', ...numbered('PUT t ', 5), 'GET t'])
     await admin.deleteRecords('t', 5)
-    await cluster.pause(1000)
+    await cluster.sleep(1000)
     assert.equal(await client.request('GET t'), 'EMPTY')
     assert.equal((await admin.describeGroup('walrus.t')).lag, 0)
     assert.deepEqual(await pipeline(client, ['PUT t next', 'GET t']), ['OK', 'OK next'])

@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
-import { ALL, type Cluster, NODE_NUMBERS, numbered, pipeline, simulated } from './cluster.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
+import { walrusListener } from '../../../support/setups.ts'
+import { simulate } from '../../../support/simulate.ts'
+import { connectWalrus, numbered, pipeline } from '../../../support/walrus.ts'
+import { ALL, NODE_NUMBERS, sendTo, withWalrus } from './support.ts'
 
 function frame(body: string | Buffer): Buffer {
   const header = Buffer.alloc(4)
@@ -53,7 +57,7 @@ async function exchange(
   bytes: Buffer,
   step: number,
 ): Promise<string> {
-  const socket = await cluster.ports.streams.connect(cluster.address(node), { timeoutMs: 1000 })
+  const socket = await cluster.ports.streams.connect(walrusListener(node), { timeoutMs: 1000 })
   let received = ''
   socket.handle({
     onData(chunk) {
@@ -63,16 +67,15 @@ async function exchange(
   })
   for (let at = 0; at < bytes.length; at += step) {
     socket.write([bytes.subarray(at, at + step)])
-    await cluster.pause(2)
+    await cluster.sleep(2)
   }
-  await cluster.pause(1000)
+  await cluster.sleep(1000)
   socket.end()
   return received
 }
 
 test('every Walrus node returns the expected bytes, however the requests are fragmented', () =>
-  simulated(async (cluster) => {
-    await cluster.startAll()
+  simulate(withWalrus(), async (cluster) => {
     for (const node of ALL) {
       for (const [table, step] of [
         [TABLE, Infinity],
@@ -83,37 +86,35 @@ test('every Walrus node returns the expected bytes, however the requests are fra
         assert.equal(await exchange(cluster, node, column(0), step), column(1).toString('latin1'))
       }
       assert.equal(await exchange(cluster, node, frame('PUT t half').subarray(0, 12), 12), '')
-      assert.equal(await cluster.send(node, 'GET t'), 'EMPTY')
+      assert.equal(await sendTo(cluster, node, 'GET t'), 'EMPTY')
     }
   }))
 
 test('STATE and METRICS have the documented fields and the configured node ids', () =>
-  simulated(async (cluster) => {
+  simulate(withWalrus({ maxSegmentEntries: 10 }), async (cluster) => {
     const page = readFileSync('docs/reference/walrus.md', 'utf8')
     const [stateKeys, metricsKeys] = Array.from(
       page.matchAll(/```json(.*?)```/gs),
       ([, json = '']) => Object.keys(JSON.parse(json)),
     )
-    cluster.settings = { maxSegmentEntries: 10 }
-    await cluster.startAll()
-    await pipeline(await cluster.connect(0), ['REGISTER t', ...numbered('PUT t ', 25)])
+    await pipeline(await connectWalrus(cluster, 0), ['REGISTER t', ...numbered('PUT t ', 25)])
     const states: string[] = []
     for (const node of ALL) {
-      const state = JSON.parse(await cluster.send(node, 'STATE t'))
+      const state = JSON.parse(await sendTo(cluster, node, 'STATE t'))
       assert.deepEqual(Object.keys(state), stateKeys)
       assert.deepEqual(state.sealed_segments, { 1: 10, 2: 10 })
       assert.deepEqual([state.current_segment, state.last_sealed_entry_offset], [3, 20])
       assert.equal(state.leader_node, state.segment_leaders[3])
       assert.deepEqual(new Set(Object.values(state.segment_leaders)), new Set(NODE_NUMBERS))
 
-      const text = await cluster.send(node, 'METRICS extra')
+      const text = await sendTo(cluster, node, 'METRICS extra')
       const metrics = JSON.parse(text)
       assert.equal(text, JSON.stringify(metrics, undefined, 2))
       assert.deepEqual(Object.keys(metrics), metricsKeys)
       assert.equal(metrics.id, NODE_NUMBERS[node])
       const { configs, nodes } = metrics.membership_config.membership
       assert.deepEqual(configs, [[3, 5, 7]])
-      assert.ok(nodes[3].addr.startsWith(`${cluster.address(1).host}:`))
+      assert.ok(nodes[3].addr.startsWith(`${walrusListener(1).host}:`))
       const applied = metrics.last_applied
       const leads = metrics.current_leader === metrics.id
       assert.deepEqual(metrics.replication, leads ? { 3: applied, 5: applied, 7: applied } : null)
@@ -123,15 +124,14 @@ test('STATE and METRICS have the documented fields and the configured node ids',
   }))
 
 test('Walrus GET reads SDK records, skips deleted ones and reports unsupported records and topics', () =>
-  simulated(async (cluster) => {
-    await cluster.startAll()
-    const admin = cluster.sdk.admin()
-    const client = await cluster.connect(1)
+  simulate(withWalrus(), async (cluster) => {
+    const admin = cluster.admin
+    const client = await connectWalrus(cluster, 1)
     await pipeline(client, ['REGISTER t', ...numbered('PUT t ', 3)])
-    const producer = cluster.sdk.producer()
+    const producer = cluster.client.producer()
     for (const value of [Uint8Array.of(0xff), 'native']) await producer.send({ topic: 't', value })
     await admin.deleteRecords('t', 2)
-    await cluster.pause(500)
+    await cluster.sleep(500)
     assert.deepEqual(await pipeline(client, Array(4).fill('GET t')), [
       'OK 2',
       'ERR the entry at offset 3 is not valid utf-8 and was skipped',

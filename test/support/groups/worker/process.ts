@@ -3,10 +3,10 @@
 import { type ChildProcess, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
-import { pause } from '../../time.ts'
+import { within } from '../../time.ts'
 
 const MAIN = fileURLToPath(new URL('main.js', import.meta.url))
-const WAIT_MS = 120_000
+export const WAIT_MS = 120_000
 
 export class WorkerProcess {
   readonly child: ChildProcess
@@ -26,9 +26,9 @@ export class WorkerProcess {
   }
 
   /** Resolves when the worker has processed another record. */
-  progress(): Promise<void> {
+  async progress(): Promise<void> {
     const before = this.records
-    return until(() => {
+    await within(WAIT_MS, 'the worker processes a record', () => {
       if (this.child.exitCode !== null) throw new Error('the worker has failed')
       return this.records > before
     })
@@ -37,9 +37,4 @@ export class WorkerProcess {
   kill(): void {
     this.child.kill('SIGKILL')
   }
-}
-
-export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
-  for (const endMs = performance.now() + WAIT_MS; !(await condition()); await pause(5))
-    if (performance.now() > endMs) throw new Error(`timed out waiting for ${String(condition)}`)
 }

@@ -1,12 +1,11 @@
 // One seeded sequence of requests, sent to both brokers in step.
 
-import assert from 'node:assert/strict'
 import { type Prng, prng } from '../../../../src/base/prng.ts'
 import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/incremental-alter-configs.ts'
 import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import type { ApiSchema, Decoded, Encodable } from '../../../../src/wire/kafka/schema.ts'
-import { pause } from '../../../support/time.ts'
+import { within } from '../../../support/time.ts'
 import { ALLOWED, type Difference } from './allowed.ts'
 import { compare, type Ids, type Struct } from './compare.ts'
 import type { Connections } from './connection.ts'
@@ -202,16 +201,13 @@ async function poll<A extends ApiSchema>(
   request: Encodable<A['request']>,
   holds: (response: Decoded<A['response']>) => boolean,
 ): Promise<void> {
-  const deadline = performance.now() + 60_000
-  for (;;) {
-    const response = await broker.call(api, api.versions[1], request)
-    if (response !== undefined && holds(response)) return
-    assert.ok(
-      performance.now() < deadline,
-      `${api.name} ${show(request)} still returns ${show(response)}`,
-    )
-    await pause(5)
+  let response: Decoded<A['response']> | undefined
+  const what = (): string => `${api.name} ${show(request)} still returns ${show(response)}`
+  const isDone = async (): Promise<boolean> => {
+    response = await broker.call(api, api.versions[1], request)
+    return response !== undefined && holds(response)
   }
+  await within(60_000, what, isDone, 5)
 }
 
 function show(value: unknown, charsMax: number = 900): string {

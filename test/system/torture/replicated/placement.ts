@@ -5,7 +5,7 @@ import type { ClusterInfo } from '../../../../src/client/api.ts'
 import { EastGuard } from '../../../../src/index.ts'
 import type { SegmentView, TopicView } from '../../../../src/model/topic/metadata.ts'
 import type { LocalBroker, LocalCluster } from '../../../support/local-cluster.ts'
-import { pause } from '../../../support/time.ts'
+import { within } from '../../../support/time.ts'
 
 const LOOK_MS = 200
 
@@ -67,17 +67,14 @@ export async function untilWell(
   names: readonly string[],
   withinMs: number,
 ): Promise<Places & { readonly last: string }> {
-  const deadline = performance.now() + withinMs
-  for (let last = ''; ; ) {
+  let problems: readonly string[] = []
+  const ifWell = async () => {
     const places = await placesOf(cluster, names)
-    const reasons = unwell(places)
-    if (reasons.length === 0) return { ...places, last }
-    last = reasons[0] ?? ''
-    if (performance.now() > deadline) {
-      throw new Error(`not well within ${withinMs} ms: ${reasons.slice(0, 8).join('; ')}`)
-    }
-    await pause(LOOK_MS)
+    const last = problems[0] ?? ''
+    problems = unwell(places)
+    return problems.length === 0 && { ...places, last }
   }
+  return await within(withinMs, () => problems.slice(0, 8).join('; '), ifWell, LOOK_MS)
 }
 
 /** The broker of this node id; undefined: none of those that run. */

@@ -10,7 +10,7 @@ import type { Streams } from '../../../../src/ports/streams.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import type { ProcessPorts } from '../../../../src/sim/process.ts'
 import { readPacket } from '../../../../src/wire/swim/packet.ts'
-import { Node, numbered, Net as PeerNet } from '../transport/control/support.ts'
+import { Node, numbered, Net as PeerNet } from '../../../support/broker/control-transport.ts'
 import { addressOf, agreed, type Broker, keysOf, Net, PORT } from './support.ts'
 
 const KEY = 'the key of the cluster'

@@ -16,7 +16,7 @@ import { simWorld } from '../../../../src/sim/world.ts'
 import { errorFrame } from '../../../../src/wire/native/header.ts'
 import { FRAME, frameOf, pingFrame } from '../../../../src/wire/peer/frame.ts'
 import { SYNC_BYTES_MAX, writeSyncRequest } from '../../../../src/wire/swim/sync.ts'
-import { Node, numbered, Net as PeerNet } from '../transport/control/support.ts'
+import { Node, numbered, Net as PeerNet } from '../../../support/broker/control-transport.ts'
 import { addressOf, agreed, type Broker, idOf, Net, PORT } from './support.ts'
 
 /** The data received on an inbound connection, and how the connection ended. */

@@ -11,9 +11,9 @@ import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import { dropSegments } from '../../../../src/core/metadata/retention.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
+import { dropOf } from '../../../support/metadata/random-compaction.ts'
 import { randomCommand, randomRun } from '../../../support/metadata.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { dropOf } from './random-compaction.ts'
 
 const seeds = fc.integer({ min: 0, max: 2 ** 31 })
 const STEPS = 120

@@ -20,9 +20,9 @@ import {
   write,
   writePacked,
 } from '../../../support/storage/packs.ts'
-import { until } from '../../../support/storage/segments.ts'
 import { shuffled } from '../../../support/storage/shuffled.ts'
 import { CUT, KILL, untilCrash } from '../../../support/storage/until-crash.ts'
+import { eventually } from '../../../support/virtual-time.ts'
 
 const POWER_CUT = { keepUnsynced: false }
 
@@ -70,7 +70,7 @@ test('tiny segments that are sealed together share a pack, apart from the first 
   await write(store, 100)
   await Promise.all(upTo(100).map((n) => logOf(store, n).seal(2)))
   clock.advance(500)
-  await until(() => upTo(100).every((n) => logOf(store, n).verifier.fileBytes > 0))
+  await eventually(() => upTo(100).every((n) => logOf(store, n).verifier.fileBytes > 0))
   assert.ok(filesOf(sim, '.log').length <= 16)
   await store.close()
   await assertAllServed(sim, 100)
@@ -300,7 +300,7 @@ test('segments still share a pack when its first write found the disk full', asy
   sim.fail({ operation: 'write', fault: 'full', path: 'topics/packs' })
   await assert.rejects(store.flush(), { code: 'STORAGE_FULL' })
   clock.advance(60_000)
-  await until(() => filesOf(sim, '.pack').length === 1)
+  await eventually(() => filesOf(sim, '.pack').length === 1)
   await store.close()
   assert.deepEqual(filesOf(sim, '.log'), [])
 })

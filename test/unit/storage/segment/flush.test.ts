@@ -17,8 +17,8 @@ import {
   type Rig,
   rig,
   scanAll,
-  until,
 } from '../../../support/storage/segments.ts'
+import { eventually } from '../../../support/virtual-time.ts'
 
 const OTHER = { ...KEY, range: 1 }
 
@@ -70,7 +70,7 @@ test('entries that stay uncommitted are flushed to release the WAL, but are not 
   await pass(4000)
   assert.equal(r.wal.released, 5)
   await pass(2000)
-  await until(() => r.wal.released === r.wal.nextLsn)
+  await eventually(() => r.wal.released === r.wal.nextLsn)
   assert.deepEqual(plain(await segment.read(0, 0, 1 << 20)), plain(model.read(0, 0, 1 << 20, 4)))
   // Once the segment resumes, only committed entries are flushed again.
   segment.advance(10)
@@ -106,13 +106,13 @@ test('a segment is flushed automatically when an entry is old or a block is full
     r.clock.advance(250)
     await settle()
   }
-  await until(() => r.wal.released === 2)
+  await eventually(() => r.wal.released === 2)
   appendAll(
     r,
     segment,
     Array.from({ length: 15 }, () => model.make(0, 300)),
   )
-  await until(() => r.engine.unflushedBytes < 15 * 300)
+  await eventually(() => r.engine.unflushedBytes < 15 * 300)
   await r.engine.close()
 })
 
@@ -149,7 +149,7 @@ test('a WAL with too many files forces a flush of the segments in its oldest fil
   r.wal.filesInUse = 5
   r.wal.oldestFileEndLsn = 2
   r.engine.onWalRotated()
-  await until(() => r.wal.released === 2)
+  await eventually(() => r.wal.released === 2)
   await r.engine.close()
 })
 
@@ -183,7 +183,7 @@ test('a flush that hits a full disk keeps entries readable, spares other segment
     r.clock.advance(1000)
     await settle()
   }
-  await until(() => r.wal.released === r.wal.nextLsn)
+  await eventually(() => r.wal.released === r.wal.nextLsn)
   assert.deepEqual(plain(await scanAll(poor)), plain(model.entries))
   assert.deepEqual(r.failures, [])
   await r.engine.close()
@@ -221,7 +221,7 @@ test('a hanging write to one segment file does not block flushes of other segmen
       : undefined
   for (const segment of [stuck, ...others]) appendAll(r, segment, [new Model().make(0, 100)])
   const flushed = r.engine.flush()
-  await until(() => disk.trace.filter(({ kind }) => kind === 'sync').length === 5)
+  await eventually(() => disk.trace.filter(({ kind }) => kind === 'sync').length === 5)
   disk.before = undefined
   free()
   await flushed
@@ -255,7 +255,7 @@ test('a seal drops later entries, flushes the rest and releases the WAL', async 
   segment.advance(3)
   await segment.seal(7)
   assert.deepEqual([segment.end, segment.highWatermark, segment.sealed], [7, 7, true])
-  await until(() => r.wal.released === r.wal.nextLsn)
+  await eventually(() => r.wal.released === r.wal.nextLsn)
   assert.deepEqual(plain(await scanAll(segment)), plain(model.entries.slice(0, 7)))
   await r.engine.close()
 })
@@ -301,7 +301,7 @@ for (const [cause, options] of [
     const r = rig(simDisk().mount(), { ...options, cacheBytes: 1 << 21 })
     const segment = r.engine.create(KEY, LISTENER)
     appendAll(r, segment, [new Model().make(0, 5000)])
-    await until(() => r.wal.released === r.wal.nextLsn)
+    await eventually(() => r.wal.released === r.wal.nextLsn)
     assert.equal(segment.flushedEnd, 1)
     await r.engine.close()
   })
@@ -341,7 +341,7 @@ test('a flush waits for the budget, unless a caller waits for it or producers so
     const caused = cause(r, append)
     waits[0]?.()
     await caused
-    await until(() => segment.writer.writtenEnd > 0)
+    await eventually(() => segment.writer.writtenEnd > 0)
     if (name === 'a caller') assert.equal(segment.flushedEnd, 3000)
     const closed = r.engine.close()
     for (const resume of waits) resume()

@@ -14,8 +14,8 @@ import {
   plain,
   rig,
   scanAll,
-  until,
 } from '../../../support/storage/segments.ts'
+import { eventually } from '../../../support/virtual-time.ts'
 
 type Step =
   | { do: 'append'; partition: number; bytes: number; records: number; timestamp: number }
@@ -256,7 +256,7 @@ test('the cache stays within its budget, keeps unflushed entries, and evicted on
   sim.before = ({ kind }) =>
     kind === 'write' ? new Promise<void>((resolve) => (stuck = resolve)) : undefined
   for (let i = 0; i < 40; i++) appendAll(r, segment, [model.make(i % 3, 400)])
-  await until(() => stuck !== undefined)
+  await eventually(() => stuck !== undefined)
   assert.ok(r.engine.unflushedBytes >= 40 * 400)
   assert.equal(segment.readCached(0, 0, 1)?.length, 1, 'unflushed entries are in memory')
   sim.before = undefined

@@ -20,9 +20,9 @@ import {
   type Rig,
   rig,
   scanAll,
-  until,
 } from '../../../support/storage/segments.ts'
 import { shuffled } from '../../../support/storage/shuffled.ts'
+import { eventually } from '../../../support/virtual-time.ts'
 
 const LOG = `${BASE}.log`
 
@@ -62,7 +62,7 @@ test('a fenced segment is flushed whether its entries became durable before or a
     if (durableBefore) r.wal.sync()
     await segment.fence()
     if (!durableBefore) r.wal.sync()
-    await until(() => {
+    await eventually(() => {
       r.clock.advance(250)
       return r.wal.released === r.wal.nextLsn
     })
@@ -463,7 +463,7 @@ test('flush waiters are released when a seal drops their entries', async () => {
   free()
   await sealed
   await flushed
-  await until(() => r.wal.released === r.wal.nextLsn)
+  await eventually(() => r.wal.released === r.wal.nextLsn)
   assert.equal(segment.end, 0)
   await r.engine.close()
 })

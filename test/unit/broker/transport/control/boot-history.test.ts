@@ -4,7 +4,13 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { newestStart } from '../../../../../src/model/cluster/boot-history.ts'
-import { idOf, Memory, Net, startNumber, startsTo } from './support.ts'
+import {
+  idOf,
+  Memory,
+  Net,
+  startNumber,
+  startsTo,
+} from '../../../../support/broker/control-transport.ts'
 
 describe('the boot id of a connecting broker', () => {
   it('is remembered by peers on both inbound and outbound connections', async () => {

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Streams } from '../../../../../src/ports/streams.ts'
 import { PEER_MESSAGE_BYTES_MAX } from '../../../../../src/wire/peer/frame.ts'
-import { Net, type Node, numbered } from './support.ts'
+import { Net, type Node, numbered } from '../../../../support/broker/control-transport.ts'
 
 const KIB = 1024
 

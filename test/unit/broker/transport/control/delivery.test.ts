@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
+import { Net, numbered, RELEASED } from '../../../../support/broker/control-transport.ts'
 import { seedCount } from '../../../../support/seed-count.ts'
-import { Net, numbered, RELEASED } from './support.ts'
 
 describe('control links between brokers', () => {
   it('deliver every message in order to its recipient when there are no faults', async () => {

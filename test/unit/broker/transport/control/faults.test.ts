@@ -4,8 +4,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
+import { Net, type Node, numbered, RELEASED } from '../../../../support/broker/control-transport.ts'
 import { seedCount } from '../../../../support/seed-count.ts'
-import { Net, type Node, numbered, RELEASED } from './support.ts'
 
 function increasing(numbers: readonly number[]): boolean {
   return numbers.every((number, i) => i === 0 || number > (numbers[i - 1] as number))

@@ -5,8 +5,8 @@ import { describe, it } from 'node:test'
 import { prng } from '../../../../../src/base/prng.ts'
 import { MIB } from '../../../../../src/model/topic/policy.ts'
 import { pingFrame } from '../../../../../src/wire/peer/frame.ts'
+import { Net, type Node, numbered, RELEASED } from '../../../../support/broker/control-transport.ts'
 import { seedCount } from '../../../../support/seed-count.ts'
-import { Net, type Node, numbered, RELEASED } from './support.ts'
 
 const PING_BYTES = pingFrame({ number: 0, wallMs: 0 }).length
 

@@ -13,7 +13,15 @@ import {
   refusalFrame,
   welcomeFrame,
 } from '../../../../../src/wire/peer/hello.ts'
-import { CLUSTER, idOf, Memory, Net, type Node, numbered, startsTo } from './support.ts'
+import {
+  CLUSTER,
+  idOf,
+  Memory,
+  Net,
+  type Node,
+  numbered,
+  startsTo,
+} from '../../../../support/broker/control-transport.ts'
 
 /** A fake peer that sends raw bytes to a broker. */
 class Stranger {

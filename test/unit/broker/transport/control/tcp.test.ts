@@ -12,7 +12,13 @@ import type { Address } from '../../../../../src/ports/streams.ts'
 import { simLog } from '../../../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../../../src/sim/ports/metrics.ts'
 import type { PeerMessage } from '../../../../../src/wire/peer/shards.ts'
-import { CLUSTER, idOf, Memory, numbered, startsTo } from './support.ts'
+import {
+  CLUSTER,
+  idOf,
+  Memory,
+  numbered,
+  startsTo,
+} from '../../../../support/broker/control-transport.ts'
 
 function peersOf(
   name: string,

@@ -10,6 +10,7 @@ import type { SimProcess } from '../../../../../src/sim/process.ts'
 import { controlFrame } from '../../../../../src/wire/data/codec.ts'
 import { DATA_MAGIC, DATA_VERSION } from '../../../../../src/wire/data/frame.ts'
 import { helloFrame } from '../../../../../src/wire/peer/hello.ts'
+import { Node, startNumber } from '../../../../support/broker/control-transport.ts'
 import {
   CLUSTER,
   DataNet,
@@ -18,7 +19,6 @@ import {
   startsTo,
 } from '../../../../support/broker/data-transport.ts'
 import { keysOf } from '../../membership/support.ts'
-import { Node, startNumber } from '../control/support.ts'
 
 describe('a damaged entry', () => {
   it('is not delivered: the connection closes, the error is counted, and the entry is resent', async () => {

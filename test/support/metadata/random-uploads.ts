@@ -1,10 +1,10 @@
 // Random object store commands for the property tests.
 
-import type { Prng } from '../../../../src/base/prng.ts'
-import type { Command } from '../../../../src/core/metadata/commands.ts'
-import type { Range, Segment, Topic } from '../../../../src/core/metadata/types.ts'
-import { nodeId, topicId } from '../../../../src/model/ids.ts'
-import { storageNumber } from '../../../../src/model/segment/key.ts'
+import type { Prng } from '../../../src/base/prng.ts'
+import type { Command } from '../../../src/core/metadata/commands.ts'
+import type { Range, Segment, Topic } from '../../../src/core/metadata/types.ts'
+import { nodeId, topicId } from '../../../src/model/ids.ts'
+import { storageNumber } from '../../../src/model/segment/key.ts'
 
 export function randomStoreCommand(topic: Topic, chance: Prng): Command {
   const range = topic.ranges[chance.below(topic.ranges.length)] as Range

@@ -1,24 +1,24 @@
 // Control links on a simulated network. Nodes exchange numbered messages and record what arrives.
 
 import assert from 'node:assert/strict'
-import { ControlTransport } from '../../../../../src/broker/transport/control/control-transport.ts'
+import { ControlTransport } from '../../../src/broker/transport/control/control-transport.ts'
 import {
   CONTROL_TRANSPORT_SETTINGS,
   type ControlTransportSettings,
-} from '../../../../../src/broker/transport/control/settings.ts'
+} from '../../../src/broker/transport/control/settings.ts'
 import {
   STARTS_MAX,
   type Start,
   type StartMemory,
   type Starts,
-} from '../../../../../src/model/cluster/boot-history.ts'
-import type { VersionRange } from '../../../../../src/model/cluster/versions.ts'
-import { type ClusterId, clusterId, type NodeId, nodeId } from '../../../../../src/model/ids.ts'
-import type { Address, Streams } from '../../../../../src/ports/streams.ts'
-import type { SimProcess } from '../../../../../src/sim/process.ts'
-import type { World } from '../../../../../src/sim/world.ts'
-import type { PeerMessage } from '../../../../../src/wire/peer/shards.ts'
-import { metricOf, SimNet } from '../../../../support/broker/sim-net.ts'
+} from '../../../src/model/cluster/boot-history.ts'
+import type { VersionRange } from '../../../src/model/cluster/versions.ts'
+import { type ClusterId, clusterId, type NodeId, nodeId } from '../../../src/model/ids.ts'
+import type { Address, Streams } from '../../../src/ports/streams.ts'
+import type { SimProcess } from '../../../src/sim/process.ts'
+import type { World } from '../../../src/sim/world.ts'
+import type { PeerMessage } from '../../../src/wire/peer/shards.ts'
+import { metricOf, SimNet } from './sim-net.ts'
 
 export const CLUSTER: ClusterId = clusterId('c'.repeat(32))
 /** The versions of release 0.1.0, whose links are pinged every second and never closed. */

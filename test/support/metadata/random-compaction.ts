@@ -1,23 +1,18 @@
 // Random compaction and retention commands, as a broker would derive them from a topic.
 
-import type { Prng } from '../../../../src/base/prng.ts'
-import {
-  firstFrom,
-  outputCount,
-  type Plan,
-  planJobs,
-} from '../../../../src/broker/compaction/plan.ts'
-import type { Command, CommandOf } from '../../../../src/core/metadata/commands.ts'
-import { segmentsOf } from '../../../../src/core/metadata/lookup.ts'
-import type { Range, Topic } from '../../../../src/core/metadata/types.ts'
-import type { NodeId } from '../../../../src/model/ids.ts'
-import { storageNumber } from '../../../../src/model/segment/key.ts'
+import type { Prng } from '../../../src/base/prng.ts'
+import { firstFrom, outputCount, type Plan, planJobs } from '../../../src/broker/compaction/plan.ts'
+import type { Command, CommandOf } from '../../../src/core/metadata/commands.ts'
+import { segmentsOf } from '../../../src/core/metadata/lookup.ts'
+import type { Range, Topic } from '../../../src/core/metadata/types.ts'
+import type { NodeId } from '../../../src/model/ids.ts'
+import { storageNumber } from '../../../src/model/segment/key.ts'
 import {
   type CompactionJob,
   NEVER_COMPACTED,
   partitionsOf,
-} from '../../../../src/model/topic/compaction.ts'
-import { retentionLimits } from '../../../../src/model/topic/policy.ts'
+} from '../../../src/model/topic/compaction.ts'
+import { retentionLimits } from '../../../src/model/topic/policy.ts'
 
 const NOW = { earliestMs: 1e9, latestMs: 1e9, uptimeMs: 1e9 }
 

@@ -14,34 +14,27 @@ import {
   requestContext,
   startFetch,
 } from '../../../../src/broker/api.ts'
-import { EastGuardClient } from '../../../../src/client/client.ts'
 import { NativeListener } from '../../../../src/listeners/native/listener.ts'
 import { readRecords } from '../../../../src/model/batch/decode.ts'
 import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
-import { startServer } from '../../../../src/server/server.ts'
-import type { SimProcess } from '../../../../src/sim/process.ts'
-import { brokerHost, brokerSettings, membershipOf, SIZES } from '../../../../src/sim/settings.ts'
-import { simWorld, type World } from '../../../../src/sim/world.ts'
-import { driven } from '../../../support/virtual-time.ts'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
+import type { Machine } from '../../../../src/sim/machine.ts'
+import { simulate } from '../../../support/simulate.ts'
 
 interface Node {
-  readonly host: string
-  readonly seed: string
-  readonly process: SimProcess
+  readonly machine: Machine
   readonly api: BrokerApi
 }
 
-interface Rig {
-  readonly world: World
-  readonly client: EastGuardClient
+interface Rig extends Pick<Cluster, 'world' | 'client' | 'sleep' | 'until'> {
   readonly topicId: TopicId
   readonly nodes: readonly Node[]
   /** The first segment's leader, and a broker without a replica of that segment. */
   readonly leader: Node
   readonly outsider: Node
-  readonly sleep: (ms: number) => Promise<void>
+
   /** Appends one batch per number, with the number as its value and timestamp. */
   readonly write: (
     node: Node,
@@ -73,45 +66,22 @@ export function valuesOf({ entries, error }: FetchedPartition): number[] {
     .map(({ value }) => Number(fromUtf8(value as Uint8Array)))
 }
 
-async function startNodes(world: World): Promise<Node[]> {
-  const open = mock.method(NativeListener.prototype, 'open')
-  const nodes = await Promise.all(
-    [0, 1, 2, 3].map(brokerHost).map(async (host) => {
-      const process = world.process(host, world.disk({ latencyMs: 1 }))
-      const { nodeId, client } = await startServer({
-        ports: { ...process.ports, disk: process.disk },
-        settings: { ...brokerSettings(host, SIZES), membership: membershipOf([0], 60_000) },
-        version: '0.0.0',
-        hooks: { onFatal: (error) => assert.fail(error) },
-      })
-      const api = open.mock.calls
-        .map((call) => call.arguments[0])
-        .find((one) => one.identity.nodeId === nodeId)
-      assert.ok(api)
-      return { host, process, api, seed: `${client.host}:${client.port}` }
-    }),
-  )
-  open.mock.restore()
-  return nodes
-}
-
-export function withCluster(
+export function withOutsider(
   policy: Partial<TopicPolicy>,
   body: (rig: Rig) => Promise<void>,
 ): Promise<void> {
-  const world = simWorld(1)
-  const sleep = (ms: number): Promise<void> =>
-    new Promise((resolve) => void world.clock.after(ms, resolve))
-  const run = async (): Promise<void> => {
-    const nodes = await startNodes(world)
-    await sleep(5000)
-    const client = new EastGuardClient(
-      { seeds: nodes.map(({ seed }) => seed) },
-      world.process('client').ports,
-    )
-    const { topicId, ranges } = await client
-      .admin()
-      .createTopic('t', { policy: { partitions: 1, ...policy } })
+  const open = mock.method(NativeListener.prototype, 'open')
+  return simulate({ brokers: 4, warmUpMs: 5000, deadlineMs: 120_000 }, async (cluster) => {
+    const { world, client, sleep, until } = cluster
+    const apis = open.mock.calls.map((call) => call.arguments[0])
+    open.mock.restore()
+    const nodes = cluster.machines.map((machine) => ({
+      machine,
+      api: apis.find(({ identity }) => identity.nodeId === machine.nodeId) ?? assert.fail(),
+    }))
+    const { topicId, ranges } = await cluster.admin.createTopic('t', {
+      policy: { partitions: 1, ...policy },
+    })
     await sleep(500)
     // Like the listeners, which look up a topic before they use its id.
     for (const { api } of nodes) await api.topics.describe(forwarding(), { topicId })
@@ -129,13 +99,7 @@ export function withCluster(
       const [result] = await startFetch(api.records, context, world.clock, query).result
       return result as FetchedPartition
     }
-    try {
-      await body({ world, client, topicId, nodes, leader, outsider, sleep, write, read })
-    } finally {
-      await client.close()
-    }
-  }
-  return driven(world.clock, () =>
-    Promise.race([run(), sleep(120_000).then(() => assert.fail('virtual deadline'))]),
-  )
+    await body({ world, client, topicId, nodes, leader, outsider, sleep, until, write, read })
+    await client.close()
+  })
 }
