@@ -120,6 +120,6 @@ export const TOPIC_DEFAULT_KEYS = {
     choices: POLICY_TABLE.transactions.choices,
     aliases: ON_OFF,
     section: 'Defaults of new topics',
-    what: 'Whether a new topic accepts transactional writes. With disabled, each topic must opt in, and below feature level 3 only topics that do so can be created. Existing topics keep their policy.',
+    what: 'Whether a new topic accepts transactional writes. With disabled, each topic must opt in. Existing topics keep their policy.',
   },
 } as const
