@@ -5,7 +5,7 @@ export const SCHEMA_REGISTRY_KEYS = {
     derived: 'none',
     mayHoldLogin: true,
     section: 'Schema registry',
-    what: "A registry with Confluent's API, such as https://registry:8081. The console and the JSON API then show Avro, Protobuf and JSON Schema records as JSON. A user and password in the URL are never printed.",
+    what: "A registry with Confluent's API, such as https://registry:8081. The console and the JSON API then show Avro, Protobuf and JSON Schema records as JSON. The URL may have a path, and a percent-encoded user and password, which are never printed.",
   },
   schema_registry_user: {
     kind: 'text',
