@@ -200,7 +200,7 @@ test('tail reads touch no file, and a reader behind the cache gets all records i
   client.close()
 })
 
-test('a closed stream pushes no records and ignores further credit', async () => {
+test('a closed stream pushes no records and ignores further credit, and its id can be used again', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t')
@@ -212,6 +212,14 @@ test('a closed stream pushes no records and ignores further credit', async () =>
   // A grant for a stream that is not there any more is ignored.
   grant(client, id, 10)
   await settled(client, topic)
+  const answer = client.answer(id)
+  const partitions = [{ topicId: topic, partition: 0, offset: 0 }]
+  client.socket.write(
+    requestFrame(consume, 1, id, { creditBytes: 1000, keySpan: undefined, partitions }),
+  )
+  readResponse(consume, await answer)
+  await settled(client, topic)
+  assert.deepEqual(values(client.pushes), ['a'])
   client.close()
 })
 

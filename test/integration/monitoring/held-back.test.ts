@@ -26,6 +26,7 @@ function withGroup(
     await run(cluster, async (brokers = [0, 1, 2]) => {
       await cluster.sleep(30_000)
       const texts = await Promise.all(brokers.map((i) => cluster.machine(i).metrics.render()))
+      assert.doesNotMatch(texts.join(), /group="producer:/)
       const metric = (name: string) =>
         new RegExp(`group_${name}_records\\{group="g"\\} (\\d+)`).exec(texts.join())?.[1]
       const found: ({ lag: unknown; heldBack: unknown } | null | undefined)[] = [
@@ -138,4 +139,15 @@ test('a deletion says what an open transaction kept, and what it took from one',
         { ...start, offset: 3, deletedUnstable: 2 },
       ])
     })
+  }))
+
+test("lag counts removed records everywhere, and a named producer's generation nowhere", () =>
+  withGroup(1, async (cluster, figures) => {
+    const records = Array.from({ length: 50 }, () => ({ topic: 't', value: 'v' }))
+    await cluster.client.producer({ name: 'p' }).sendBatch(records)
+    await cluster.admin.deleteRecords('t', 20)
+    assert.deepEqual(await figures(), ['50 + 0'])
+    const { partitions } = await cluster.admin.describeGroup('producer:p')
+    const { lag } = await new HttpClient(cluster).ok<ApiGroup>('GET /v1/groups/producer:p')
+    assert.deepEqual([partitions[0]?.lag, lag], [null, null])
   }))

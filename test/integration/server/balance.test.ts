@@ -7,6 +7,7 @@ import type { SegmentView } from '../../../src/model/topic/metadata.ts'
 import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../src/sim/cluster.ts'
 import { readAll } from '../../support/client/read.ts'
+import { seedCount } from '../../support/seed-count.ts'
 import type { TestSetup } from '../../support/simulate.ts'
 import { shutDown, simulate } from '../../support/simulate.ts'
 
@@ -107,7 +108,7 @@ function clusterTest(
 }
 
 // With seed 4, the ranges of a broker that has only its share roll before those of a busier one.
-for (const seed of [1, 4]) {
+for (let seed = 4; seed < 4 + seedCount(40, 3); seed++) {
   clusterTest(
     `leaders are balanced within a minute of a rolling restart (seed ${seed})`,
     async (load) => {

@@ -75,14 +75,22 @@ onCluster(
 )
 
 onCluster(
-  'lowering retention_ms deletes records while all disks are full',
+  'a purge by retention_ms frees full disks, and writes resume',
   { brokers: 3, settings },
   async (cluster) => {
-    await putPairs(cluster, 'a=1')
-    await fillDisks(cluster, 3)
+    const producer = cluster.client.producer({ codec: 'none' })
+    const record = { topic: TOPIC, key: 'a', value: new Uint8Array(MIB / 2) }
+    for (let i = 0; i < 24; i++) await producer.send(record)
+    await restartAll(cluster)
+    await cluster.sleep(15_000)
+    for (const machine of cluster.machines) machine.fill(settings.reserveBytes - 4 * MIB)
+    await cluster.sleep(2000)
+    await assertSendFails(cluster)
     await cluster.admin.alterTopic(TOPIC, { retentionMs: 1000 })
     await cluster.sleep(5000)
-    assert.equal(await contentsOf(cluster), '')
+    await cluster.admin.alterTopic(TOPIC, { retentionMs: -1 })
+    await putPairs(cluster, 'b=2')
+    assert.equal(await contentsOf(cluster), 'b=2')
   },
 )
 

@@ -7,12 +7,22 @@ import { ACKS_LEADER } from '../../../../src/broker/common/sinks.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
 import { A, B, C, Rig } from './rig.ts'
 
-test('an acknowledged batch is stored on all replicas and becomes readable from each', async () => {
+test('a batch is acknowledged only once all replicas have synced it, and becomes readable from each', async () => {
   await using rig = await Rig.make()
-  assert.deepEqual(await rig.produce(A, 'one'), { offset: 0, code: undefined })
-  for (const id of [A, B, C]) assert.equal(rig.entriesAt(id, 1), 1)
+  for (const [offset, slow] of [A, B, C].entries()) {
+    const { store } = rig.node(slow)
+    store.automatic = false
+    let isAnswered = false
+    const answer = rig.produce(A, 'one').finally(() => (isAnswered = true))
+    const dueMs = rig.clock.monotonic() + 100
+    await rig.until('100 ms have passed', () => rig.clock.monotonic() >= dueMs)
+    assert.ok(!isAnswered)
+    store.automatic = true
+    store.release()
+    assert.deepEqual(await answer, { offset, code: undefined })
+  }
   for (const id of [A, B, C]) {
-    await rig.until('it is readable', async () => (await rig.read(id)).length === 1)
+    await rig.until('it is readable', async () => (await rig.read(id)).length === 3)
   }
 })
 

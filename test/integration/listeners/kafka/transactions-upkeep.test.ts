@@ -25,6 +25,7 @@ import {
 import { KAFKA_CLUSTER, setDiskFull, WITH_RESERVE } from '../../../support/setups.ts'
 import { simulate } from '../../../support/simulate.ts'
 import { connectAnew, loggedIn, securedKafka, singleBroker } from '../../auth/kafka-support.ts'
+import { openTransaction } from '../../client/open-transactions.ts'
 
 const FRESH = { producerId: -1, producerEpoch: -1 }
 const TIMEOUT_MS = 30_000
@@ -128,6 +129,21 @@ test('TransactionStalled fires a minute after the longest time-out, until the ab
     await cluster.sleep(20_000)
     assert.deepEqual(await stalls(), [0])
     assert.equal(await gauge('oldest_open_seconds'), 0)
+  }))
+
+test("an open transaction's age counts on through restarts of its partition's leader", () =>
+  simulate({ brokers: 1 }, async (cluster) => {
+    await cluster.admin.createTopic('t')
+    await cluster.sleep(20_000)
+    await openTransaction(cluster.client, [{ topic: 't', value: 'open' }])
+    const beganMs = cluster.now
+    const ageMs = (): number =>
+      1000 * (cluster.machine().metrics.readGauge('eastguard_transaction_oldest_open_seconds') ?? 0)
+    for (let restart = 0; restart < 2; restart++) {
+      await cluster.sleep(15_000)
+      await cluster.start(0)
+      await cluster.until(() => Math.abs(ageMs() - (cluster.now - beganMs)) < 1000, 5000)
+    }
   }))
 
 test('an idle transactional id expires, and one with an open transaction does not', () =>

@@ -9,6 +9,7 @@ import type { ErrorCode } from '../../../../src/base/errors.ts'
 import { errorCodeOf } from '../../../../src/base/errors.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import { describeCluster } from '../../../../src/wire/native/cluster.ts'
+import { consume } from '../../../../src/wire/native/consume.ts'
 import { fetch } from '../../../../src/wire/native/fetch.ts'
 import { requestFrame, statusOf } from '../../../../src/wire/native/header.ts'
 import { hello } from '../../../../src/wire/native/hello.ts'
@@ -214,7 +215,7 @@ test('the frame timeout excludes the time during which the broker paused reading
   client.close()
 })
 
-test('nothing is stored when a client disconnects in the middle of a produce frame', async () => {
+test('a client that disconnects in the middle of a produce frame leaves no record and no memory in use', async () => {
   await using running = await runBroker()
   const topic = await withTopic(running)
   const whole = Buffer.concat(produceFrame(1, 9, 255, 1000, [slotOf(topic, 0, batchOf(['half']))]))
@@ -223,6 +224,9 @@ test('nothing is stored when a client disconnects in the middle of a produce fra
     client.socket.end(whole.subarray(0, length))
     await client.closed
   }
+  await eventually(
+    () => running.broker.parts.ports.metrics.readGauge('eastguard_client_memory_bytes') === 0,
+  )
   const good = await RawClient.ready(running.port)
   assert.equal((await good.fetch(topic, 0, 0)).highWatermark, 0)
   good.close()
@@ -245,7 +249,7 @@ test('in-flight produces of a disconnected client are stored, and other clients 
   good.close()
 })
 
-test('a client that never reads its responses is disconnected, and other clients are served', async () => {
+test('a client that never reads its responses is held back and disconnected, and others are served', async () => {
   await using running = await runBroker({ answerTimeoutMs: 200, answerBytesMax: 65_536 })
   const topic = await withTopic(running)
   const filler = await RawClient.ready(running.port)
@@ -257,6 +261,8 @@ test('a client that never reads its responses is disconnected, and other clients
   const request = { maxWaitMs: 0, minBytes: 1, maxBytes: 4_000_000, partitions }
   for (let id = 1; id < 200; id++) client.socket.write(requestFrame(fetch, 1, id, request))
   await goodClientIsServed(running, topic)
+  const held = running.broker.parts.ports.metrics.readGauge('eastguard_client_memory_bytes') ?? 0
+  assert.ok(held > 0 && held < 20_000_000, `${held} bytes for 199 responses of 3.6 MB`)
   // The kernel tells of the reset only when something is written.
   await passesUntilClosed(running, client.socket, () => {
     client.socket.write(requestFrame(listTopics, 1, 1000, { after: '', limit: 1 }))
@@ -332,7 +338,7 @@ test('random bytes after the hello do not affect other clients', async () => {
   await goodClientIsServed(running, topic)
 })
 
-test('shutdown completes an in-flight produce and ends a long poll', async () => {
+test('shutdown completes an in-flight produce, and ends a long poll and a stream', async () => {
   await using running = await runBroker()
   const topic = await withTopic(running)
   const client = await RawClient.ready(running.port)
@@ -340,7 +346,8 @@ test('shutdown completes an in-flight produce and ends a long poll', async () =>
   const sent = client.send(topic, 0, 'last')
   await eventually(() => running.store.keys().length > 0)
   const polled = client.fetch(topic, 1, 0, { maxWaitMs: 60_000 })
-  await client.fetch(topic, 0, 0)
+  const partitions = [{ topicId: topic, partition: 0, offset: 0 }]
+  await client.ask(consume, { creditBytes: 1 << 20, keySpan: undefined, partitions })
   const stopping = running.stop()
   assert.deepEqual((await polled).batches, [])
   running.store.automatic = true
@@ -348,4 +355,8 @@ test('shutdown completes an in-flight produce and ends a long poll', async () =>
   assert.equal(await sent, 0)
   await client.closed
   await stopping
+  assert.deepEqual(
+    client.pushes.filter(({ batches }) => batches.length > 0),
+    [],
+  )
 })

@@ -1,28 +1,33 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Cluster } from '../../../../src/sim/cluster.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { simulate } from '../../../support/simulate.ts'
 import { connectWalrus, numbered, pipeline } from '../../../support/walrus.ts'
 import { ALL, sendTo, withWalrus } from './support.ts'
 
-test('6,000 pipelined Walrus PUTs and GETs complete within a second', () =>
+async function totalOf(cluster: Cluster, name: string): Promise<number> {
+  const series = new RegExp(`^eastguard_topic_${name}_total\\{topic="t"\\} (\\d+)$`, 'm')
+  const texts = await Promise.all(ALL.map((index) => cluster.machine(index).metrics.render()))
+  return texts.reduce((sum, text) => sum + Number(series.exec(text)?.[1] ?? 0), 0)
+}
+
+test('6,000 pipelined Walrus PUTs and GETs share disk syncs, and complete within a second', () =>
   simulate(withWalrus(), async (cluster) => {
     const client = await connectWalrus(cluster, 0)
     await pipeline(client, ['REGISTER t', 'PUT t first', 'GET t'])
     const startedAt = cluster.now
+    const operations = cluster.machine().disk.operations
     await pipeline(client, numbered('PUT t ', 6000))
     assert.deepEqual(await pipeline(client, Array(6000).fill('GET t')), numbered('OK ', 6000))
     assert.ok(cluster.now - startedAt < 1000)
+    assert.ok(cluster.machine().disk.operations - operations < 300)
   }))
 
 test('GETs count each record as consumed once, also when they read a batch in parts', () =>
   simulate(withWalrus(), async (cluster) => {
     const client = await connectWalrus(cluster, 0)
-    const total = async (name: string): Promise<number> => {
-      const series = new RegExp(`^eastguard_topic_${name}_total\\{topic="t"\\} (\\d+)$`, 'm')
-      const texts = await Promise.all(ALL.map((index) => cluster.machine(index).metrics.render()))
-      return texts.reduce((sum, text) => sum + Number(series.exec(text)?.[1] ?? 0), 0)
-    }
+    const total = (name: string): Promise<number> => totalOf(cluster, name)
     await pipeline(client, ['REGISTER t', 'PUT t first'])
     await pipeline(client, numbered('PUT t ', 5))
     assert.equal(await client.request('GET t'), 'OK first')
@@ -32,6 +37,15 @@ test('GETs count each record as consumed once, also when they read a batch in pa
     assert.equal(await total('consumed_records'), 6)
     assert.ok((await total('consumed_bytes')) > 0)
     assert.equal(await total('consumed_bytes'), await total('produced_bytes'))
+  }))
+
+test('a GET that loses the race for the cursor counts nothing as consumed', () =>
+  simulate(withWalrus(), async (cluster) => {
+    const clients = await Promise.all(ALL.map((node) => connectWalrus(cluster, node)))
+    for (const command of ['REGISTER t', ...numbered('PUT t ', 30)])
+      await clients[0]?.request(command)
+    for (let i = 0; i < 10; i++) await Promise.all(clients.map((client) => client.request('GET t')))
+    assert.equal(await totalOf(cluster, 'consumed_records'), 30)
   }))
 
 test('concurrent GETs return each entry once, and no node is starved', () =>
