@@ -18,10 +18,6 @@ export const EXEMPTIONS = {
     'The median of the clocks outvotes only one wrong clock (operate/troubleshooting.md).',
   'start-with-wrong-clock':
     'A lone broker takes an error below an hour for an outage, and below feature level 3 any error. One of two stamps segments by its own slow clock (operate/troubleshooting.md).',
-  'id-expiry-with-wrong-clock':
-    'With fewer than three brokers, a wrong clock can expire a transactional id before its producer renews it.',
-  'elastic-without-wrong-clock':
-    'A segment that is opened under a wrong clock may outlast the run.',
   'second-cluster':
     'A client that does not know the cluster id yet could adopt an accidental second cluster (limitations.md).',
   'last-seed': 'A starting broker may depend on one seed, which must therefore stay.',
@@ -81,7 +77,7 @@ export const EXEMPTIONS = {
   'unknown-outcome':
     'A request that failed with an unknown outcome may have taken effect or not (limitations.md).',
   'late-admin-request':
-    'An attempt of an admin request that timed out may take effect after later requests.',
+    'After an admin call that failed or reached its time-out, an attempt may take effect for another 17 s, and so after later calls (limitations.md).',
   'repeated-deletion':
     'A deletion whose answer was lost gives UNKNOWN_TOPIC when it is repeated (reference/native-protocol.md).',
   'overtaken-policy-change':

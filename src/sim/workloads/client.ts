@@ -5,6 +5,7 @@ import type { ErrorCode } from '../../base/errors.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { EastGuardClient } from '../../client/client.ts'
 import { isTransient } from '../../client/group/member-offsets.ts'
+import { CHANGE_MS_MAX } from '../../model/limits.ts'
 import { exempt } from '../checkers/exemptions.ts'
 import type { Context } from '../context.ts'
 import type { ProcessPorts } from '../process.ts'
@@ -71,4 +72,35 @@ export async function retry<T>(context: Context, call: () => Promise<T>): Promis
 export function ignoreTransient(error: unknown): undefined {
   if (!isTransient(error)) throw error
   return undefined
+}
+
+/** Tracks the admin calls to one object, to tell when an abandoned attempt may undo a later call. */
+export class AdminCalls {
+  private readonly context: Context
+  private readonly timeoutMs: number
+  private uncertainUntilMs = 0
+
+  constructor(context: Context, timeoutMs: number = CLIENT_TIMEOUT_MS) {
+    this.context = context
+    this.timeoutMs = timeoutMs
+  }
+
+  /** Whether an attempt of an earlier call may still take effect. */
+  get isUncertain(): boolean {
+    return this.context.nowMs() < this.uncertainUntilMs && exempt('late-admin-request')
+  }
+
+  /** A call that succeeds before its time-out leaves no attempt behind. */
+  async run<T>(call: () => Promise<T>): Promise<T> {
+    const { context } = this
+    const timeoutAtMs = context.nowMs() + this.timeoutMs
+    let isFinal = false
+    try {
+      const result = await call()
+      isFinal = context.nowMs() < timeoutAtMs - 1
+      return result
+    } finally {
+      if (!isFinal) this.uncertainUntilMs = context.nowMs() + CHANGE_MS_MAX
+    }
+  }
 }

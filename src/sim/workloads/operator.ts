@@ -8,10 +8,10 @@ import { Cluster } from '../../client/network/cluster.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { BrokerView, NodeRole } from '../../model/topic/metadata.ts'
 import { describeCluster } from '../../wire/native/cluster.ts'
-import { exempt } from '../checkers/exemptions.ts'
 import type { Context } from '../context.ts'
 import type { ProcessPorts } from '../process.ts'
 import { brokerHost, CLIENT_PORT } from '../settings.ts'
+import { AdminCalls } from './client.ts'
 
 const TIMEOUT_MS = 3000
 const CHECK_EVERY_MS = 3000
@@ -33,6 +33,9 @@ export class Operator {
   private readonly direct: Cluster
   private readonly numbers = new Map<NodeId, number>()
   private readonly owners = new Map<number, NodeId>()
+  private readonly calls: AdminCalls
+  /** The nodes whose role a late attempt may have overwritten. */
+  private readonly uncertain = new Set<NodeId>()
   private polls = 0
   private last: Promise<void> = Promise.resolve()
 
@@ -41,6 +44,7 @@ export class Operator {
     const ports = cluster.clientPorts('operator')
     this.context = context
     this.ports = ports
+    this.calls = new AdminCalls(context, TIMEOUT_MS)
     const settings = {
       clientName: 'operator',
       connectTimeoutMs: 300,
@@ -70,9 +74,13 @@ export class Operator {
 
   private async retryRole(node: NodeId, role: NodeRole): Promise<void> {
     const { ports, context } = this
+    if (this.calls.isUncertain) this.uncertain.add(node)
+    else this.uncertain.delete(node)
     for (;;) {
       try {
-        await this.client.admin().setBrokerRole(node, role, { timeoutMs: TIMEOUT_MS })
+        await this.calls.run(() =>
+          this.client.admin().setBrokerRole(node, role, { timeoutMs: TIMEOUT_MS }),
+        )
         this.roles.set(node, role)
         context.trace(`operator: ${node} is ${role}`)
         break
@@ -90,7 +98,7 @@ export class Operator {
   private repeat({ nodeId, role }: BrokerView): void {
     const wanted = this.roles.get(nodeId)
     if (this.pending > 0 || wanted === undefined || wanted === role) return
-    if (exempt('late-admin-request')) void this.setRole(nodeId, wanted)
+    if (this.uncertain.has(nodeId)) void this.setRole(nodeId, wanted)
   }
 
   /** Fetches one broker's cluster description. Undefined if the request fails. */

@@ -2,7 +2,6 @@
 // together while brokers and members fail. The checks use only the topics' policies and the clients' history.
 
 import type { Client } from '../../../client/api.ts'
-import { exempt } from '../../checkers/exemptions.ts'
 import { GenerationChecker } from '../../checkers/generations.ts'
 import type { GroupPlan } from '../../checkers/group-history.ts'
 import { Ownership } from '../../checkers/ownership.ts'
@@ -137,12 +136,9 @@ export class CombinedRun extends ScenarioRun<CombinedPlan> implements CombinedCo
       ...written.map((topic) => new Scanner(this, scanning, topic)),
       ...(plan.isWide === true ? [new Browser(this)] : []),
       ...(plan.hasTransactions === true ? [new Bank(this, brokers, this.clientsOn('bank'))] : []),
-      ...(plan.hasChain === true ? [new Chain(this, client)] : []),
+
       ...(plan.workers === undefined ? [] : [new Workers(this, plan.workers, writing)]),
-      ...(plan.hasChain === true &&
-      (brokers.hasReliableTime || !exempt('id-expiry-with-wrong-clock'))
-        ? [new IdleProducers(this)]
-        : []),
+      ...(plan.hasChain === true ? [new Chain(this, client), new IdleProducers(this)] : []),
     ]
     const store = brokers.objectStore
     return store ? [...workloads, new Backups(this, store, client, written, workloads)] : workloads

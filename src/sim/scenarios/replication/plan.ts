@@ -148,10 +148,7 @@ export function elasticPlan(seed: number): ReplicationPlan {
     topics: plan.topics.map((topic) => ({ ...topic, ranges: undefined })),
     writers: plan.writers.map((writer, i) => (i === 0 ? { ...writer, thinkMsMax: 300 } : writer)),
 
-    steps: plan.steps.filter(
-      ({ kind, atMs }) =>
-        !(kind === 'wall' && exempt('elastic-without-wrong-clock')) && atMs < faultsEndMs,
-    ),
+    steps: plan.steps.filter(({ atMs }) => atMs < faultsEndMs),
   }
 }
 

@@ -8,10 +8,11 @@ import { EastGuardError } from '../../../base/errors.ts'
 import type { Admin } from '../../../client/api.ts'
 import { exempt } from '../../checkers/exemptions.ts'
 import { brokerHost, CLIENT_PORT } from '../../settings.ts'
-import { retry } from '../client.ts'
+import { AdminCalls, retry } from '../client.ts'
 import type { CombinedContext } from '../workload.ts'
 import { type Workload } from '../workload.ts'
 
+const TIMEOUT_MS = 5000
 const PAUSE_MS = 150
 /** The age up to which a broker uses the totals of a shard that it does not host. */
 const TOTALS_AGE_MS = 6000
@@ -29,7 +30,7 @@ export class Browser implements Workload {
     const ports = context.cluster.clientPorts('browser')
     this.admins = context.plan.brokers.map((_, broker) => {
       const seeds = [`${brokerHost(broker)}:${CLIENT_PORT}`]
-      const timing = { connectTimeoutMs: 300, requestTimeoutMs: 5000, backoffMaxMs: 500 }
+      const timing = { connectTimeoutMs: 300, requestTimeoutMs: TIMEOUT_MS, backoffMaxMs: 500 }
       return context.cluster.connect({ seeds, ...timing }, ports).admin()
     })
   }
@@ -59,15 +60,13 @@ export class Browser implements Workload {
   private async createAndDelete(name: string): Promise<void> {
     const { context } = this
     const options = { policy: { partitions: 1, replicationFactor: 1 }, ifNotExists: true }
-    let attempts = 0
-    await retry(context, () => {
-      attempts++
-      return this.next().createTopic(name, options)
-    })
+    const calls = new AdminCalls(context, TIMEOUT_MS)
+    await retry(context, () => calls.run(() => this.next().createTopic(name, options)))
     if (!(await this.exists(name))) context.violation(`'${name}' was created, but is missing`)
+    const mayReturn = calls.isUncertain
     await retry(context, () => orUnknownTopic(this.next().deleteTopic(name)))
 
-    if ((await this.exists(name)) && !(attempts > 1 && exempt('late-admin-request')))
+    if ((await this.exists(name)) && !mayReturn)
       context.violation(`'${name}' was deleted, but exists`)
     context.count('short-lived topics')
   }

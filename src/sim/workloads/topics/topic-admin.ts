@@ -4,26 +4,25 @@
 import type { Admin } from '../../../client/api.ts'
 import { exempt } from '../../checkers/exemptions.ts'
 import type { Cleanup, TopicHistory } from '../../checkers/topic-history.ts'
-import { expected, retry } from '../client.ts'
+import { AdminCalls, expected, retry } from '../client.ts'
 import type { Step, TopicStep } from '../plan.ts'
 import type { CombinedContext } from '../workload.ts'
 import { type Workload } from '../workload.ts'
-
-/** After a slower call, an earlier attempt may still be on its way. */
-const SINGLE_ATTEMPT_MS = 300
 
 export class TopicAdmin implements Workload {
   private readonly context: CombinedContext
   private readonly admin: Admin
   private readonly topic: TopicHistory
   private changes: Promise<void> = Promise.resolve()
-  /** The policy versions that a delayed request could put into effect again. */
+  private readonly calls: AdminCalls
+  /** The policy versions that a late attempt may have put into effect again. */
   private readonly delayed = new Set<unknown>()
 
   constructor(context: CombinedContext, admin: Admin, topic: TopicHistory) {
     this.context = context
     this.admin = admin
     this.topic = topic
+    this.calls = new AdminCalls(context)
   }
 
   take(step: Step): void {
@@ -38,6 +37,7 @@ export class TopicAdmin implements Workload {
 
   async stop(): Promise<void> {
     if (this.delayed.size === 0) return
+    await this.context.cluster.until(() => !this.calls.isUncertain)
     this.delayed.clear()
     const { cleanupPolicy, retentionMs } = this.topic.policy
     await this.alter({ cleanupPolicy, retentionMs })
@@ -76,10 +76,11 @@ export class TopicAdmin implements Workload {
     const version = { policy, requestedMs: context.nowMs(), replacedMs: Infinity }
     const earlier = [...topic.policies]
     topic.policies.push(version)
-    await retry(context, () => admin.alterTopic(topic.plan.name, to))
+    const replaced = earlier.filter(({ replacedMs }) => replacedMs === Infinity)
+    if (!this.calls.isUncertain) this.delayed.clear()
+    else for (const other of replaced) this.delayed.add(other)
+    await retry(context, () => this.calls.run(() => admin.alterTopic(topic.plan.name, to)))
     const nowMs = context.nowMs()
-    if (nowMs - version.requestedMs > SINGLE_ATTEMPT_MS && exempt('late-admin-request'))
-      this.delayed.add(version)
     for (const other of earlier) {
       if (!this.delayed.has(other)) other.replacedMs = Math.min(other.replacedMs, nowMs)
     }
