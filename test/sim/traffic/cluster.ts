@@ -12,7 +12,6 @@ import { Cluster } from '../../../src/sim/cluster.ts'
 import { brokerHost } from '../../../src/sim/settings.ts'
 import { Simulation } from '../../../src/sim/simulation.ts'
 import { connectClient } from '../../../src/sim/workloads/client.ts'
-import { connect } from '../../../src/sim/workloads/client-settings.ts'
 import { hashes } from '../../support/access.ts'
 import { TrafficTap } from './tap.ts'
 

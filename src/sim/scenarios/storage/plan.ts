@@ -21,7 +21,7 @@ type FaultKind =
   | 'stop'
   | 'rot'
 
-export type Step =
+type Step =
   /** Sends `records` records without waiting. `partition` is taken modulo the partition count. */
   | SendStep
   /** A new consumer reads the topic from its start to its current end. */

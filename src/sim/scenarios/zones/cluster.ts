@@ -9,7 +9,7 @@ import type { Context } from '../../context.ts'
 import { addBroker, METADATA_TIMING } from '../../context.ts'
 import type { Machine } from '../../machine.ts'
 import { brokerHost, membershipOf, SMALL_FILES } from '../../settings.ts'
-import { PASSWORD } from './brokers.ts'
+import { PASSWORD } from '../../workloads/probe.ts'
 import type { Return } from './plan.ts'
 
 export interface Layout {

@@ -9,8 +9,7 @@ import type { EastGuardClient } from '../../../client/client.ts'
 import { exempt } from '../../checkers/exemptions.ts'
 import type { RecordChecker } from '../../checkers/records.ts'
 import type { Context } from '../../context.ts'
-import { codeOf, connectClient } from '../client.ts'
-import { CLIENT_TIMEOUT_MS } from '../client-settings.ts'
+import { CLIENT_TIMEOUT_MS, codeOf, connectClient } from '../client.ts'
 
 const REST_MS_MAX = 20_000
 

@@ -9,8 +9,7 @@ import { exempt } from '../../checkers/exemptions.ts'
 import { EXPIRING_TOPIC } from '../../checkers/segments.ts'
 import type { Context } from '../../context.ts'
 import type { Machine } from '../../machine.ts'
-import { connectClient, expected } from '../client.ts'
-import { CLIENT_TIMEOUT_MS } from '../client-settings.ts'
+import { CLIENT_TIMEOUT_MS, connectClient, expected } from '../client.ts'
 
 const HOST = 'e1'
 const EXPIRING_POLICY = {

@@ -6,8 +6,7 @@ import type { Producer, RecordPlace } from '../../../client/api.ts'
 import { exempt } from '../../checkers/exemptions.ts'
 import type { RecordChecker } from '../../checkers/records.ts'
 import type { Context } from '../../context.ts'
-import { connectClient, rejectionOf } from '../client.ts'
-import { CLIENT_TIMEOUT_MS } from '../client-settings.ts'
+import { CLIENT_TIMEOUT_MS, connectClient, rejectionOf } from '../client.ts'
 
 const RECORDS_MAX = 10
 const RECORD_BYTES_MAX = 200

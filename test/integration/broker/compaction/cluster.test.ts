@@ -9,7 +9,7 @@ import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/sn
 import { GENERATION_BASE, parseKeyText } from '../../../../src/model/segment/key.ts'
 import { type Copy, currentCopies } from '../../../../src/sim/checkers/segment-files.ts'
 import type { Machine } from '../../../../src/sim/machine.ts'
-import { connect } from '../../../../src/sim/workloads/client-settings.ts'
+import { connectClient } from '../../../../src/sim/workloads/client.ts'
 import {
   compactNow,
   isAlertFiring,
@@ -95,11 +95,7 @@ onCluster(
     await writePairs(c, 'a=1 b=2')
     await compactNow(c)
     const away = lastReplica(c)
-    const near = connect(
-      'near',
-      { ports: c.world.process('near').ports, brokers: c.machines.length },
-      c.machines.indexOf(away),
-    )
+    const near = connectClient({ cluster: c }, 'near', undefined, c.machines.indexOf(away))
     // This consumer learns its route while the broker is still a replica.
     const consumer = near.consumer({ topic: TOPIC, partitions: [0] })
     const records = consumer[Symbol.asyncIterator]()

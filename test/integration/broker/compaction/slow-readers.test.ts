@@ -6,7 +6,7 @@ import { fromUtf8 } from '../../../../src/base/bytes.ts'
 import { ClusterAdmin } from '../../../../src/client/admin/admin.ts'
 import type { ConsumerOptions } from '../../../../src/client/api.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { connect } from '../../../../src/sim/workloads/client-settings.ts'
+import { connectClient } from '../../../../src/sim/workloads/client.ts'
 import { briefTopicView } from '../../../../src/wire/native/topic-view.ts'
 import { compactNow, listRecords, onCluster, TOPIC, writePairs } from './support.ts'
 
@@ -159,7 +159,7 @@ onCluster(
   async (c) => {
     await writePairs(c, 'a=1 b=1')
     const { network } = c.world
-    const far = connect('far', { ports: c.world.process('far').ports, brokers: c.machines.length })
+    const far = connectClient({ cluster: c }, 'far')
     const changes: string[] = []
     await using table = far.table(TOPIC, {
       onChange: (key, value) => changes.push(`${fromUtf8(key)}=${value && fromUtf8(value)}`),
