@@ -28,7 +28,9 @@ export async function endOffsets(
   const isUncommitted = isolation === 'read-uncommitted'
   const found = await highWatermarks(cluster, route, partitions, deadline, isUncommitted)
   // Asked second: what this client writes from now on lies above the high watermarks.
-  const own = isUncommitted ? undefined : await ownWrites(cluster, topic, deadline)
+  const own = isUncommitted
+    ? undefined
+    : await ownWrites(cluster, topic, onOpenTransaction === 'wait', deadline)
   const stops = !isUncommitted && (onOpenTransaction === 'stop' || own?.isComplete === false)
   const stable = stops ? await offsetsAt(cluster, route, partitions, 'latest', deadline) : []
   const ends = new Map<number, End>()

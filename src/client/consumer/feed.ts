@@ -21,11 +21,12 @@ import { baseOffset, isTransactional } from '../../model/batch/header.ts'
 import { isHidden } from '../../model/transaction/marker.ts'
 import type { ConsumeData } from '../../wire/native/consume-data.ts'
 import type { Cluster } from '../network/cluster.ts'
+import type { TopicRoute } from '../network/route.ts'
 import { type LogRange, OFFSET_RESET, outOfRange } from '../offsets/lookup.ts'
 import type { ReadPartition } from './fetch-state.ts'
 import { asError, Fetcher } from './fetcher.ts'
 import type { ConsumerSettings } from './settings.ts'
-import { resolveStart } from './start.ts'
+import { addedPartitions, resolveStart, type Start } from './start.ts'
 import { TransactionWait } from './transaction-wait.ts'
 
 export interface FeedPartition extends ReadPartition {
@@ -227,17 +228,16 @@ export class Feed implements Abortable {
   }
 
   setPaused(partitions: readonly number[] | undefined, paused: boolean): void {
-    if (this.partitions.size === 0) {
-      if (partitions === undefined) {
-        this.pausedAll = paused
-        this.pauses.clear()
-      }
-      for (const partition of partitions ?? []) {
-        if (paused) this.pauses.add(partition)
-        else this.pauses.delete(partition)
-      }
-      return
+    // These apply to the partitions that are not read yet.
+    if (partitions === undefined) {
+      this.pausedAll = paused
+      this.pauses.clear()
     }
+    for (const partition of partitions ?? []) {
+      if (paused) this.pauses.add(partition)
+      else this.pauses.delete(partition)
+    }
+    if (this.partitions.size === 0) return
     for (const partition of partitions ?? this.partitions.keys()) {
       const state = this.partitions.get(partition)
       if (state === undefined || state.paused === paused) continue
@@ -284,10 +284,27 @@ export class Feed implements Abortable {
     const { cluster, settings } = this
     const { signal } = this.closeController
     const { route, starts } = await resolveStart(cluster, settings, this.seeks, signal)
-    for (const { partition, offset, end, isReset } of starts) {
+    this.add(route, starts)
+    if (this.closed) return
+    const { stopAtEnd, isolation, onOpenTransaction } = settings
+    if (!stopAtEnd && settings.partitions === undefined) void this.followAddedPartitions(route)
+    if (!stopAtEnd || isolation !== 'read-committed' || onOpenTransaction !== 'wait') return
+    void this.transactionWait.run(route, signal).then((error) => {
+      if (error !== undefined) this.fail(error)
+    })
+  }
+
+  private async followAddedPartitions(first: TopicRoute): Promise<void> {
+    const { cluster, settings, closeController } = this
+    for await (const added of addedPartitions(cluster, settings, first, closeController.signal))
+      this.add(added.route, added.starts)
+  }
+
+  private add(route: TopicRoute, starts: readonly Start[]): void {
+    const added = starts.map(({ partition, offset, end, isReset }) => {
       // Check again: `seek` may have been called during the lookup.
       const position = this.seeks.get(partition) ?? offset
-      this.partitions.set(partition, {
+      const state: FeedPartition = {
         partition,
         position,
         fetchOffset: position,
@@ -296,17 +313,13 @@ export class Feed implements Abortable {
         epoch: 0,
         reset: undefined,
         last: undefined,
-      })
-      settings.onStarted?.(partition, position)
-      if (isReset) settings.onMoved?.(partition, position, true, position)
-    }
-    if (this.closed) return
-    this.fetcher.start(route, this.partitions.values())
-    const { stopAtEnd, isolation, onOpenTransaction } = settings
-    if (!stopAtEnd || isolation !== 'read-committed' || onOpenTransaction !== 'wait') return
-    void this.transactionWait.run(route, signal).then((error) => {
-      if (error !== undefined) this.fail(error)
+      }
+      this.partitions.set(partition, state)
+      this.settings.onStarted?.(partition, position)
+      if (isReset) this.settings.onMoved?.(partition, position, true, position)
+      return state
     })
+    if (!this.closed) this.fetcher.add(route, added)
   }
 
   /** Invalidates the partition's prefetched batches and rewinds fetching to its position. */

@@ -79,12 +79,16 @@ export class Fetcher<P extends ReadPartition> {
     this.stallReporter = new StallReporter(cluster, settings.topic, 'read')
   }
 
-  start(route: TopicRoute, states: Iterable<P>): void {
+  /** Starts to read these partitions, which `route` must have. */
+  add(route: TopicRoute, states: readonly P[]): void {
+    const isFirst = this.route === undefined
     this.route = route
     const rotation = randomRotation(this.cluster.ports.random)
     for (const state of states)
       this.fetchStates.set(state.partition, newFetchState(state, rotation))
-    this.read(this.fetchStates.values())
+    // Reopening divides the prefetch budget again.
+    if (isFirst) this.read(this.fetchStates.values())
+    else this.reopen()
   }
 
   /** Closes all streams and reopens them in a microtask at the current fetch offsets. */

@@ -1,4 +1,4 @@
-// Resolves a consumer's start offsets and, with `stopAtEnd`, its end offsets.
+// Resolves a consumer's start offsets, also of added partitions, and with `stopAtEnd` its end offsets.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { type Deadline, deadlineIn, sleep } from '../../base/timing.ts'
@@ -9,6 +9,9 @@ import type { TopicRoute } from '../network/route.ts'
 import { logRange, outOfRange, startsAt } from '../offsets/lookup.ts'
 import { endOffsets } from './end-offsets.ts'
 import type { ConsumerSettings } from './settings.ts'
+
+/** How often a consumer of all partitions looks for added ones. */
+const REFRESH_MS = 5000
 
 export interface Start {
   readonly partition: number
@@ -81,6 +84,36 @@ export async function resolveStart(
       })
       cluster.markRouteStale(route)
       await sleep(clock, backoffMaxMs, signal)
+    }
+  }
+}
+
+/** Yields the partitions that are added to the topic, from their beginning, until `signal` aborts. */
+export async function* addedPartitions(
+  cluster: Cluster,
+  { topic, isolation }: ConsumerSettings,
+  first: TopicRoute,
+  signal: AbortSignal,
+): AsyncIterable<{ readonly route: TopicRoute; readonly starts: readonly Start[] }> {
+  const { clock } = cluster.ports
+  let known = first.partitions.length
+  while (!signal.aborted) {
+    try {
+      await sleep(clock, REFRESH_MS, signal)
+      const deadline = deadlineIn(clock, cluster.settings.requestTimeoutMs, signal)
+      const route = await cluster.freshRoute(topic, deadline)
+      const count = route.partitions.length - known
+      if (route.view.topicId !== first.view.topicId || count <= 0) continue
+      const added = Array.from({ length: count }, (_, i) => known + i)
+      const offsets = await startsAt(cluster, route, added, 'earliest', deadline, isolation)
+      known += count
+      yield {
+        route,
+        starts: offsets.map(({ partition, offset }) => ({ partition, offset, end: Infinity })),
+      }
+    } catch (error) {
+      // The fetcher meets and reports the faults that affect the read.
+      if (!(error instanceof EastGuardError)) throw error
     }
   }
 }

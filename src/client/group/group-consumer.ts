@@ -347,6 +347,8 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     const idleAtMs = startMs + this.settings.reading.idleTimeoutMs
     if (!this.started && this.closing === undefined) this.member.start()
     if (!this.started) this.caughtUpMs = startMs
+    if (!this.started && this.settings.autoCommit && this.tasks === undefined && isCalledByStream())
+      this.cluster.ports.log.warn(READ_AHEAD, { group: this.settings.group })
     this.started = true
     this.waiting = true
     if (startMs >= this.yieldAtMs) {
@@ -511,4 +513,12 @@ function commitsByItself(group: string): EastGuardError {
   const message = `the consumer of group '${group}' commits by itself`
   const hint = 'create it with autoCommit: false to commit its offsets in transactions'
   return new EastGuardError('INVALID_ARGUMENT', message, { hint })
+}
+
+const READ_AHEAD =
+  'a stream reads ahead of its writes, so the group commits records that a failure would lose: write from run() instead (docs/develop/processing.md#writing-to-a-stream)'
+
+/** Node gives an iterator no other sign that `stream.pipeline` or `Readable.from` drives it. */
+function isCalledByStream(): boolean {
+  return /node:internal\/streams\/(pipeline|from)\b/.test(new Error().stack ?? '')
 }

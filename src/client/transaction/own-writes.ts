@@ -1,5 +1,6 @@
-// Where a client's running transactions have written. A read to the end stops there, because the
-// transaction's function may be waiting for that read.
+// Where a client's running transactions have written. A read to the end that a transaction's function
+// starts stops there, because the function may be waiting for that read. Any other read first gives
+// the function time to return; it could be waiting too, as for a promise that is shared.
 
 import { type Deadline, within } from '../../base/timing.ts'
 import type { RecordPlace } from '../api.ts'
@@ -7,6 +8,8 @@ import type { Cluster } from '../network/cluster.ts'
 
 /** How long a read waits to learn the offsets of the sends that are in flight. */
 const SETTLE_MS = 2000
+/** How long a read waits for a function that has not started it. */
+const RETURN_MS = 10_000
 
 interface Written {
   firstOffset: number
@@ -26,12 +29,19 @@ export class TransactionWrites {
   readonly topics: Map<string, Map<number, Written>> = new Map()
   /** The topics to which a send may have been stored at an unknown offset. */
   readonly unknown: Set<string> = new Set()
+  /** Resolves when the function has returned or thrown. */
+  readonly ended: Promise<void>
+  /** Whether the code that asks was started by the function. */
+  readonly isCalling: () => boolean
+  private onEnded = (): void => {}
   private readonly running: Set<TransactionWrites>
   private readonly flush: () => Promise<void>
   private readonly sends = new Map<Promise<void>, readonly string[]>()
 
-  constructor(cluster: Cluster, flush: () => Promise<void>) {
+  constructor(cluster: Cluster, flush: () => Promise<void>, isCalling: () => boolean) {
     this.flush = flush
+    this.isCalling = isCalling
+    this.ended = new Promise((resolve) => (this.onEnded = resolve))
     this.running = RUNNING.get(cluster) ?? new Set()
     RUNNING.set(cluster, this.running.add(this))
   }
@@ -51,6 +61,11 @@ export class TransactionWrites {
     this.sends.set(settled, topics)
   }
 
+  hasWritten(topic: string): boolean {
+    if (this.topics.has(topic) || this.unknown.has(topic)) return true
+    return [...this.sends.values()].some((topics) => topics.includes(topic))
+  }
+
   /** Resolves once the sends to `topic` so far have been answered. */
   async settle(topic: string): Promise<void> {
     const sends = [...this.sends].flatMap(([sent, topics]) => (topics.includes(topic) ? sent : []))
@@ -61,6 +76,7 @@ export class TransactionWrites {
   /** From here on the transaction ends without the application, so a read may wait for it. */
   end(): void {
     this.running.delete(this)
+    this.onEnded()
   }
 
   private add(topic: string, { partition, offset }: RecordPlace): void {
@@ -91,20 +107,33 @@ function include(
 export async function ownWrites(
   cluster: Cluster,
   topic: string,
+  mayWait: boolean,
   deadline: Deadline,
 ): Promise<OwnWrites> {
   const { clock } = cluster.ports
   const partitions = new Map<number, Written>()
   const running = RUNNING.get(cluster)
   if (running === undefined || running.size === 0) return { partitions, isComplete: true }
-  const transactions = [...running]
-  const nowMs = clock.monotonic()
-  // Leave time for the lookups that follow.
-  const limit = { ...deadline, atMs: nowMs + Math.min(SETTLE_MS, (deadline.atMs - nowMs) / 2) }
-  const settled = Promise.all(transactions.map((each) => each.settle(topic)))
-  let isComplete = await within(clock, limit, 'sends', settled).then(
-    () => true,
-    () => false,
+  const succeeds = (limitMs: number, work: readonly Promise<void>[]): Promise<boolean> => {
+    const nowMs = clock.monotonic()
+    // Leave time for the lookups that follow.
+    const limit = { ...deadline, atMs: nowMs + Math.min(limitMs, (deadline.atMs - nowMs) / 2) }
+    return within(clock, limit, 'transactions', Promise.all(work)).then(
+      () => true,
+      () => false,
+    )
+  }
+  const writers = [...running].filter((each) => each.hasWritten(topic))
+  const others = mayWait ? writers.filter((each) => !each.isCalling()) : []
+  if (others.length > 0)
+    await succeeds(
+      RETURN_MS,
+      others.map(({ ended }) => ended),
+    )
+  const transactions = writers.filter((each) => running.has(each))
+  let isComplete = await succeeds(
+    SETTLE_MS,
+    transactions.map((each) => each.settle(topic)),
   )
   for (const transaction of transactions) {
     if (!running.has(transaction)) continue

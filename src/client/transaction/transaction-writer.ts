@@ -33,7 +33,12 @@ export class TransactionWriter {
   private failure: { readonly error: unknown } | undefined
   private isOpen = true
 
-  constructor(cluster: Cluster, settings: ProducerSettings, identity: TransactionalProducer) {
+  constructor(
+    cluster: Cluster,
+    settings: ProducerSettings,
+    identity: TransactionalProducer,
+    isCalling: () => boolean,
+  ) {
     const fenced: FencedIdentity = {
       transactionalId: identity.transactionalId,
       identity: async (_topicId, renew) => {
@@ -49,7 +54,7 @@ export class TransactionWriter {
     const producer = new BatchingProducer(cluster, settings, () => {}, fenced)
     this.identity = identity
     this.producer = producer
-    this.writes = new TransactionWrites(cluster, () => producer.flush())
+    this.writes = new TransactionWrites(cluster, () => producer.flush(), isCalling)
     this.transaction = {
       ...KAFKAJS_METHODS,
       send: (record, options) => this.watch([record], () => producer.send(record, options)),

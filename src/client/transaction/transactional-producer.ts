@@ -184,7 +184,12 @@ export class TransactionalProducer implements Producer {
   ): Promise<{ readonly result: T; readonly toCommit: Identity | undefined }> {
     const identity = await this.session.begin()
     consumed?.check()
-    const writer = new TransactionWriter(this.cluster, this.settings, identity)
+    const writer = new TransactionWriter(
+      this.cluster,
+      this.settings,
+      identity,
+      () => this.isInTransaction,
+    )
     let hasOffsets = false
     let hasReturned = false
     this.writer = writer

@@ -1,5 +1,6 @@
 // The cursor of a read: `topicId.partition-offset.partition-offset...`. A partition that appears
 // twice has the offset that the read waits for first. Brokers before 0.3.0 use only the second.
+// A read of all partitions of a topic that has only one writes its number as `00`.
 
 import type { TopicId } from '../../model/ids.ts'
 import { invalid } from './responses.ts'
@@ -11,6 +12,8 @@ export interface ReadCursor {
   readonly positions: Positions
   /** The high watermarks that lay ahead when the read first reached the last stable offsets. */
   readonly ends: Map<number, number>
+  /** Whether the read covers all partitions, and so those that are added. */
+  readonly isWholeTopic: boolean
 }
 
 const CURSOR_HINT = 'pass the cursor of an earlier page unchanged, or start without one'
@@ -24,20 +27,24 @@ export function parseCursor(text: string, topicId: TopicId): ReadCursor {
   const [id, ...pairs] = text.split('.')
   if (id !== topicId)
     throw invalid('the cursor belongs to another topic, or to a deleted one', CURSOR_HINT)
-  const cursor: ReadCursor = { positions: new Map(), ends: new Map() }
+  const cursor: Omit<ReadCursor, 'isWholeTopic'> = { positions: new Map(), ends: new Map() }
   for (const pair of pairs) {
     const [partition, offset] = pair.split('-').map(Number) as [number, number]
     const end = cursor.positions.get(partition)
     if (end !== undefined) cursor.ends.set(partition, end)
     cursor.positions.set(partition, offset)
   }
-  return cursor
+  return { ...cursor, isWholeTopic: cursor.positions.size > 1 || text.includes('.00-') }
 }
 
-export function formatCursor(topicId: TopicId, { positions, ends }: ReadCursor): string {
+export function formatCursor(
+  topicId: TopicId,
+  { positions, ends, isWholeTopic }: ReadCursor,
+): string {
+  const zero = isWholeTopic && positions.size === 1 ? '0' : ''
   const pairs = Array.from(positions, ([partition, offset]) => {
     const end = ends.get(partition)
-    return `${end === undefined ? '' : `.${partition}-${end}`}.${partition}-${offset}`
+    return `${end === undefined ? '' : `.${partition}-${end}`}.${zero}${partition}-${offset}`
   })
   return topicId + pairs.join('')
 }

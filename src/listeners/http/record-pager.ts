@@ -71,8 +71,8 @@ type Headers = StoredRecord['headers']
 
 export class RecordPager {
   private readonly call: Call
-  private readonly topic: ReadTopic
-  private readonly cursor: ReadCursor
+  readonly topic: ReadTopic
+  readonly cursor: ReadCursor
   private readonly onOpenTransaction: PagerOptions['onOpenTransaction']
   private readonly limit: number
   private readonly filter: RecordFilter

@@ -122,7 +122,7 @@ test('invalid options for transactions are refused', () =>
     assert.throws(() => client.consumer({ ...ALL, endOffsets: { 0: -1 } }), code)
   }))
 
-test("a read does not wait for its own client's transaction", () =>
+test("a read inside a transaction's function does not wait for that transaction", () =>
   simulate(ONE_BROKER, async (c) => {
     await createFilled(c, 't', 2, 3)
     const { client } = c
@@ -139,6 +139,19 @@ test("a read does not wait for its own client's transaction", () =>
     })
     // The commit is answered before its markers are written.
     assert.equal(await count(client), 11)
+  }))
+
+test('a read waits for a transaction that other code runs on the same client, for up to 10 s', () =>
+  simulate(ONE_BROKER, async (c) => {
+    await createFilled(c, 't', 1, 3)
+    const open = await openTransaction(c.client, [{ topic: 't', value: 'open' }])
+    await writeEach(c, 't', 1, 2)
+    // The function could be waiting for this read.
+    assert.equal(await count(c.client), 3)
+    const read = count(c.client)
+    await c.sleep(9000)
+    await open.commit()
+    assert.equal(await read, 6)
   }))
 
 test('a table waits for the half of a transfer that an open transaction holds back', () =>

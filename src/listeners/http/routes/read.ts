@@ -10,7 +10,7 @@ import { eventStream, failureEvent } from '../event-stream.ts'
 import type { ReadTopic } from '../fetch-entries.ts'
 import { startOfLast } from '../last-records.ts'
 import { offsetsAt, partitionsOf } from '../offsets.ts'
-import { type Positions, parseCursor } from '../read-cursor.ts'
+import { type Positions, parseCursor, type ReadCursor } from '../read-cursor.ts'
 import { RecordPager } from '../record-pager.ts'
 import { invalid } from '../responses.ts'
 import { type Call, jsonRoute, PLAIN, type Route } from '../route.ts'
@@ -84,12 +84,25 @@ async function startOf(call: Call, topic: TopicView, query: Query, edge: Edge): 
   return startOfLast(call, read, topic.logStartOffsets, ends, last)
 }
 
+/** Partitions that were added during a read of the whole topic are read from their beginning. */
+function includeAdded({ positions, isWholeTopic }: ReadCursor, topic: TopicView | undefined): void {
+  if (!isWholeTopic || topic === undefined || topic.policy.partitions <= positions.size) return
+  checkPartitionCount(topic.policy.partitions)
+  for (const [partition, start] of topic.logStartOffsets.entries())
+    if (!positions.has(partition)) positions.set(partition, start)
+}
+
 async function openPager(call: Call, query: Query, edge: Edge): Promise<RecordPager> {
   const topic = await call.api.topics.route(call.context, { name: call.name })
   const cursor =
     query.cursor === undefined
-      ? { positions: await startOf(call, topic, query, edge), ends: new Map<number, number>() }
+      ? {
+          positions: await startOf(call, topic, query, edge),
+          ends: new Map<number, number>(),
+          isWholeTopic: query.partition === undefined,
+        }
       : parseCursor(query.cursor, topic.topicId)
+  includeAdded(cursor, topic)
   checkPartitionCount(cursor.positions.size)
   return new RecordPager(call, readTopicOf(topic, query), cursor, query)
 }
@@ -105,7 +118,7 @@ function eventOf(page: ApiRecordPage): PageEvent {
 }
 
 async function* events(
-  { ports, responseCharge }: Call,
+  { api, context, ports, responseCharge }: Call,
   pager: RecordPager,
   first: PageEvent,
 ): AsyncIterable<Uint8Array> {
@@ -116,6 +129,7 @@ async function* events(
       event.bytes = EMPTY
       responseCharge.release()
       await sleep(ports.clock, event.atEnd ? LINGER_MS : 0)
+      includeAdded(pager.cursor, api.topics.local(context, { topicId: pager.topic.topicId }))
     }
   } catch (error) {
     yield utf8(failureEvent(toEastGuardError(error)))
