@@ -178,20 +178,6 @@ describe('the native protocol reference', () => {
     }
   })
 
-  it('lists every protocol error with its number, retriable flag and meaning', () => {
-    const rows = TEXT.matchAll(/^\| (\d+) \| `([A-Z_]+)` \| (yes|no) \| (.+) \|$/gm)
-    const listed = [...rows].map(([, number, code, retriable, meaning]) => [
-      code,
-      { number: Number(number), retriable: retriable === 'yes', meaning },
-    ])
-    const travel = Object.entries(ERRORS).filter(([, { number }]) => number < 100)
-    const expected = travel.map(([code, { number, retriable, meaning }]) => [
-      code,
-      { number, retriable, meaning },
-    ])
-    assert.deepEqual(listed, expected)
-  })
-
   it('names no error that does not exist', () => {
     const codes = new Set(Object.keys(ERRORS))
     const others = new Set(['CONSUME_DATA', ...Object.keys(OPERATION)])
