@@ -1,7 +1,8 @@
 // Measures what segment rolls cost when a broker of a simulated cluster fails, returns or stops.
 
 import type { Producer } from '../../../src/client/api.ts'
-import type { Segment } from '../../../src/core/metadata/types.ts'
+import type { Segment, Topic } from '../../../src/core/metadata/types.ts'
+import { shardOfTopic } from '../../../src/model/cluster/shards.ts'
 import { newestTopics } from '../../../src/sim/newest-topics.ts'
 import { watched } from '../run.ts'
 import { TappedCluster } from './cluster.ts'
@@ -77,9 +78,21 @@ export class RollRun extends TappedCluster {
   /** Splits every topic at once. Returns the most that were paused. Call it within `measure`. */
   async splitAll(): Promise<number> {
     const admin = this.connect().admin()
-    const { length } = this.topics
+    const { shards } = this.cluster.broker(0)
+    const topics = (): readonly Topic[] => newestTopics(this.cluster.brokers)
+    const isLedElsewhere = ({ topicId, active }: Topic): boolean =>
+      active[0]?.segments.at(-1)?.replicas[0] !==
+      shards.leaderOf(shardOfTopic(topicId, shards.count))?.node
+    const seen = new Set(
+      topics()
+        .filter(isLedElsewhere)
+        .map(({ name }) => name),
+    )
     const split = Promise.all(this.topics.map((topic) => admin.splitRange(topic, 0)))
-    const most = await this.mostPaused(length, () => this.openSegments().length - length)
+    const most = await this.mostPaused(
+      seen.size,
+      () => topics().filter(({ name, active }) => seen.has(name) && active.length > 1).length,
+    )
     await split
     return most
   }
