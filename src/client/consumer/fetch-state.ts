@@ -32,6 +32,8 @@ export interface FetchState<P extends ReadPartition> {
   knownEnd: number
   /** Redirect targets, tried before the replicas of the open segment. */
   redirectTargets: readonly Replica[]
+  /** The brokers that have refused the read since data was last received, least recent first. */
+  refusedBy: readonly string[]
   /** Broker switches since data was last received. */
   hops: number
   /** The current replica may not be the preferred one. */
@@ -58,6 +60,7 @@ export function newFetchState<P extends ReadPartition>(state: P, rotation: numbe
     openedAtMs: Infinity,
     knownEnd: Infinity,
     redirectTargets: [],
+    refusedBy: [],
     hops: 0,
     offPreferred: false,
     retryState: undefined,
@@ -81,9 +84,11 @@ export function chooseReplica(
   nowMs: number,
 ): Replica | undefined {
   const { partition } = fetchState.state
-  const previous = sortByLocality(fetchState.redirectTargets, near, fetchState.rotation).find(
-    (replica) => !fetchState.avoided.has(replica, nowMs),
-  )
+  // Two replicas that lack a segment name each other, so those that were not asked go first.
+  const asked = ({ address }: Replica): number => fetchState.refusedBy.indexOf(addressName(address))
+  const previous = sortByLocality(fetchState.redirectTargets, near, fetchState.rotation)
+    .toSorted((a, b) => asked(a) - asked(b))
+    .find((replica) => !fetchState.avoided.has(replica, nowMs))
   if (previous !== undefined) {
     fetchState.offPreferred = true
     return previous

@@ -232,6 +232,7 @@ export class Fetcher<P extends ReadPartition> {
     fetchState.knownEnd = data.highWatermark
     this.clearRetryState(fetchState)
     fetchState.hops = 0
+    if (fetchState.refusedBy.length > 0) fetchState.refusedBy = []
     this.events.pushed(fetchState.state, data)
   }
 
@@ -267,6 +268,7 @@ export class Fetcher<P extends ReadPartition> {
       this.route === undefined ? [] : redirectTargetsOf(this.route, fetchState, from, error)
     if (sentTo.length > 0) fetchState.redirectTargets = sentTo
     else fetchState.avoided.add(from, nowMs + AVOID_MS)
+    fetchState.refusedBy = [...fetchState.refusedBy.filter((name) => name !== from), from]
     if (sentTo.length === 0 || error.code === 'NOT_LEADER') this.refresh()
     this.failOver(fetchState, error)
   }

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { MIB } from '../../../../src/model/topic/policy.ts'
 import type { Cluster } from '../../../../src/sim/cluster.ts'
-import { contentsOf, onCluster, putPairs, restartAll, TOPIC } from './support.ts'
+import { contentsOf, onCluster, putPairs, restartAll, segmentsIn, TOPIC } from './support.ts'
 
 const settings = { reserveBytes: 256 * MIB }
 
@@ -36,7 +36,7 @@ for (const [brokers, full] of [
 ] as const) {
   onCluster(
     `groups start, deliver and commit with ${full} of ${brokers} disks full, also after restarts`,
-    { seed: 2, brokers, settings },
+    { brokers, settings },
     async (cluster) => {
       await putPairs(cluster, 'a=1 b=2 c=3')
       await fillDisks(cluster, full)
@@ -56,6 +56,23 @@ for (const [brokers, full] of [
     },
   )
 }
+
+onCluster(
+  'every consumer finds the only replica that serves a segment, wherever it starts',
+  { brokers: 3, settings },
+  async (cluster) => {
+    await putPairs(cluster, 'a=1')
+    const [segment] = await segmentsIn(cluster)
+    // The full followers cannot store the segment's last record, so they redirect its readers.
+    for (const node of segment?.replicas.slice(1) ?? [])
+      cluster.machine(cluster.indexOf(node)).fill(100 * MIB)
+    await cluster.sleep(2000)
+    await assertSendFails(cluster)
+    await restartAll(cluster)
+    await cluster.sleep(5000)
+    for (let i = 0; i < 12; i++) assert.equal(await contentsOf(cluster), 'a=1 v=v')
+  },
+)
 
 onCluster(
   'a group fails over while all disks are full',
