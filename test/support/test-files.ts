@@ -7,9 +7,9 @@ import { LONG_FILES } from './long-tests.ts'
 
 const SLOW_FOLDER = /^(compat|sim|system)\//
 const LEVEL = /^(unit|integration|system)\//
-/** Hooks at the top level apply to every test of a process, as do changes to the process itself. */
+/** Hooks at the top level apply to every test of a process, as do changes to it or its modules. */
 const NEEDS_OWN_PROCESS =
-  /^(before|after)(Each)?\(|process\.(env\S* = |on\(|once\(|chdir)|setFlagsFromString|memoryUsage/m
+  /^(before|after)(Each)?\(|process\.(env\S* = |on\(|once\(|chdir)|setFlagsFromString|memoryUsage|Instrumentation/m
 
 /** Starts the title of the test with which run-files.ts ends each file. */
 export const END_OF_FILE = 'end of'

@@ -88,7 +88,7 @@ export const EXEMPTIONS = {
   'offset-of-old-duplicate':
     'The leader may have forgotten the offset of an old duplicate, and answer -1 (reference/sdk.md).',
   'first-send-to-recreated-topic':
-    'A producer that knew a topic before it was created again fails one send with UNKNOWN_TOPIC.',
+    'A producer that knew a topic before it was created again fails one send with UNKNOWN_TOPIC (reference/sdk.md).',
   'aborted-transaction':
     'Faults can delay a transaction until the brokers abort it and fence its epoch (develop/transactions.md).',
   'replaced-process':
@@ -168,8 +168,8 @@ export const TORTURE_EXEMPTIONS: readonly (readonly [
   ],
   [
     'replicated/writers.ts',
-    'if (!this.stopped)',
-    'A send that fails after its writer was told to stop is not reported.',
+    'if (!this.closed)',
+    'A send that fails because its client is being closed is not reported.',
   ],
   [
     'metadata/cpu-starvation.ts',

@@ -24,6 +24,7 @@ export class Writers {
   private readonly gaps: Gaps
   private readonly thinkMs: number
   private working: Promise<unknown> = Promise.resolve()
+  private closed = false
   private stopped = true
 
   constructor(
@@ -63,6 +64,7 @@ export class Writers {
 
   async close(): Promise<void> {
     this.stopped = true
+    this.closed = true
     await this.client.close()
     await this.working
   }
@@ -81,7 +83,7 @@ export class Writers {
           this.last.set(topic, { sentMs, tookMs: performance.now() - sentMs })
         }
       } catch (error) {
-        if (!this.stopped) lane.failed(number, error)
+        if (!this.closed) lane.failed(number, error)
         return
       }
       await pause(this.thinkMs)
