@@ -15,6 +15,8 @@ export interface BrokerLocation {
   readonly node: NodeId
   readonly hostLabel: string
   readonly rackLabel: string
+  /** Degraded or draining, and used only for lack of others. */
+  readonly isSubstitute?: boolean
 }
 
 /**
@@ -39,7 +41,11 @@ export function eligibleLocations(
   }
   const eligible = eligibleBrokers(brokers, known)
   if (eligible.length >= least) return eligible
-  return [...eligible, ...substituteBrokers(brokers, known)].slice(0, least)
+  const substitutes = substituteBrokers(brokers, known).map((one) => ({
+    ...one,
+    isSubstitute: true,
+  }))
+  return [...eligible, ...substitutes].slice(0, least)
 }
 
 /**
@@ -55,9 +61,10 @@ export function placeRanges(
   weight: number = 1,
 ): readonly (readonly NodeId[])[] {
   const brokers = new Map(
-    locations.map(({ node, hostLabel: host, rackLabel: rack }) => [
+    locations.map(({ node, hostLabel: host, rackLabel: rack, isSubstitute }) => [
       node,
-      { node, host, rack, ...loadOf(node) },
+      // A substitute leads only if no other broker can.
+      { node, host, rack, ...loadOf(node), ...(isSubstitute === true && { led: Infinity }) },
     ]),
   )
   return Array.from({ length: ranges }, (_, range) => {
