@@ -104,9 +104,7 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 }
 
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
-  let length = 0
-  for (const part of parts) length += part.length
-  const all = allocBytes(length)
+  const all = allocBytes(totalLength(parts))
   let at = 0
   for (const part of parts) {
     all.set(part, at)
@@ -152,4 +150,10 @@ export function putHex(b: Uint8Array, at: number, text: string): void {
     if (high === NO_DIGIT || low === NO_DIGIT) throw new RangeError('not hexadecimal')
     b[at + (i >> 1)] = (high << 4) | low
   }
+}
+
+export function totalLength(buffers: readonly Uint8Array[]): number {
+  let length = 0
+  for (const buffer of buffers) length += buffer.length
+  return length
 }

@@ -2,6 +2,9 @@
 
 import { EastGuardError, type ErrorCode } from './errors.ts'
 
-export function hasCode(error: unknown, ...codes: readonly ErrorCode[]): boolean {
-  return error instanceof EastGuardError && codes.includes(error.code)
+export function hasCode<Code extends ErrorCode>(
+  error: unknown,
+  ...codes: readonly Code[]
+): error is EastGuardError & { readonly code: Code } {
+  return error instanceof EastGuardError && codes.includes(error.code as Code)
 }

@@ -18,6 +18,7 @@ import type { TopicsApi } from './api/topics.ts'
 import type { TransactionsApi } from './api/transactions.ts'
 import type { MemoryBudget } from './memory/budget.ts'
 
+export type { BrokerPorts } from './common/options.ts'
 export interface BrokerApi {
   readonly identity: {
     readonly nodeId: NodeId

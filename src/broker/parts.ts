@@ -2,35 +2,29 @@
 
 import type { DiskSpace } from '../ports/disk.ts'
 import { type ObjectStore } from '../ports/object-store.ts'
-import type { LogStore } from '../storage/types.ts'
 import type { AuthOptions } from './auth/options.ts'
 import type { BackgroundBudget } from './common/background-budget.ts'
-import type { BrokerPorts } from './common/options.ts'
-import type { WallClocks } from './common/wall-clocks.ts'
 import type { MemoryBudget } from './memory/budget.ts'
-import type { MetadataLog, VoterPlacement } from './metadata/types.ts'
+import type { VoterPlacement } from './metadata/types.ts'
 import type { CoordinatorClient, Replicas } from './range/types.ts'
 import type { RecoveryParts } from './recovery/dependencies.ts'
+import type { Uses } from './rpc/service-parts.ts'
 import type { DataLinks } from './transport/data/types.ts'
 
-export interface BrokerParts {
+export interface BrokerParts extends Uses<'ports' | 'wallClocks' | 'metadata' | 'store'> {
   /** Absent: clients are neither authenticated nor authorised. */
   readonly auth?: AuthOptions | undefined
   /** The data port transport, which must deliver to `Broker.received`. Defaults to `NO_PEERS`. */
   readonly data?: DataLinks
   /** Creates the control plane for this broker's replicas. */
   readonly control: (replicas: Replicas, autoBalance: () => boolean) => CoordinatorClient
-  readonly ports: BrokerPorts
   readonly memory: MemoryBudget
   /** The one that `store` was opened with. */
   readonly budget: BackgroundBudget
-  readonly wallClocks: WallClocks
-  readonly metadata: MetadataLog
   /** Absent if the caller manages the members of the shards. */
   readonly placement?: VoterPlacement | undefined
   /** Absent if the metadata is not replicated. */
   readonly recovery?: RecoveryParts
-  readonly store: LogStore
   /** The store at `options.objectStore.url`. */
   readonly objectStore?: ObjectStore | undefined
   /** Total and free space of the data disk. */

@@ -3,7 +3,7 @@
 import { CommanderError } from 'commander'
 import { EXIT_CONFIG, EXIT_INTERNAL } from '../app/broker/exit-codes.ts'
 import { packageVersion } from '../app/version.ts'
-import { EastGuardError } from '../base/errors.ts'
+import { hasCode } from '../base/has-code.ts'
 import { printFailure, UsageError } from './failure.ts'
 import { rootCommand, throwErrors } from './grammar.ts'
 import { terminalOutput } from './output.ts'
@@ -37,7 +37,7 @@ async function main(words: readonly string[]): Promise<number> {
 
 function exitCode(error: unknown): number {
   if (error instanceof CommanderError || error instanceof UsageError) return EXIT_CONFIG
-  if (error instanceof EastGuardError && error.code === 'INVALID_CONFIG') return EXIT_CONFIG
+  if (hasCode(error, 'INVALID_CONFIG')) return EXIT_CONFIG
   return EXIT_INTERNAL
 }
 

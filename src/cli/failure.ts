@@ -5,6 +5,7 @@ import { CommanderError } from 'commander'
 import { EastGuardError, messageOf } from '../base/errors.ts'
 import { printableJson } from '../base/printable.ts'
 import { withoutJwts } from '../model/access/oidc.ts'
+import type { ApiError } from '../model/http-api.ts'
 import type { Output } from './output.ts'
 import { withoutLogins } from './url-login.ts'
 
@@ -102,11 +103,7 @@ function shortened(message: string): string {
   return `${message.slice(0, MESSAGE_LENGTH_MAX / 2)} [...] ${message.slice(-200)}`
 }
 
-interface Explained {
-  readonly code: string
-  readonly message: string
-  readonly hint: string
-  readonly retriable: boolean
+interface Explained extends ApiError {
   readonly detail: Readonly<Record<string, unknown>>
 }
 

@@ -2,7 +2,7 @@
 
 import { EXIT_CONFIG } from '../app/broker/exit-codes.ts'
 import { packageVersion } from '../app/version.ts'
-import { EastGuardError } from '../base/errors.ts'
+import { hasCode } from '../base/has-code.ts'
 import { printFailure } from './failure.ts'
 import { rootCommand } from './grammar.ts'
 import { terminalOutput } from './output.ts'
@@ -18,7 +18,7 @@ const program = addWalrusFlags(rootCommand('walrus-node'))
 try {
   process.exit(await serve(() => walrusConfig(program.opts<WalrusFlags>(), process.env)))
 } catch (error) {
-  if (!(error instanceof EastGuardError) || error.code !== 'INVALID_CONFIG') throw error
+  if (!hasCode(error, 'INVALID_CONFIG')) throw error
   printFailure(terminalOutput(false), error)
   process.exitCode = EXIT_CONFIG
 }

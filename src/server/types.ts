@@ -20,27 +20,15 @@ import type { WalrusSettings } from '../listeners/walrus/session.ts'
 import type { LoginMethod } from '../model/access/types.ts'
 import type { ClusterId, NodeId } from '../model/ids.ts'
 import type { MemoryLimits } from '../model/memory-limits.ts'
-import type { Clock } from '../ports/clock.ts'
-import type { Compute } from '../ports/compute.ts'
 import type { Datagrams } from '../ports/datagrams.ts'
 import type { Disk } from '../ports/disk.ts'
 import type { Http } from '../ports/http.ts'
-import type { Log } from '../ports/log.ts'
-import type { Metrics } from '../ports/metrics.ts'
-import type { Random } from '../ports/random.ts'
 import type { SchemaDecoder } from '../ports/schemas.ts'
 import type { Secrets } from '../ports/secrets.ts'
 import type { Address, Streams } from '../ports/streams.ts'
 import type { LogStoreOptions } from '../storage/types.ts'
 
-export interface ServerPorts {
-  readonly clock: Clock
-  readonly random: Random
-  readonly compute: Compute
-  /** Runs `filterHandler` of workers.ts. */
-  readonly compactionWorker: BrokerPorts['compactionWorker']
-  /** Needed with the `objectStore` setting. */
-  readonly openObjectStore?: BrokerPorts['openObjectStore']
+export interface ServerPorts extends BrokerPorts {
   /** Absent without a schema registry. The server closes it. */
   readonly schemaDecoder?: SchemaDecoder | undefined
   readonly secrets: Secrets
@@ -55,8 +43,6 @@ export interface ServerPorts {
   readonly tlsStreams?: readonly (ListenerName & { readonly streams: Streams })[]
   readonly datagrams: Datagrams
   readonly http: Http
-  readonly log: Log
-  readonly metrics: Metrics
 }
 
 /** Named after the configuration keys in docs/reference/config.md. */

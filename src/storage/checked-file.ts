@@ -126,6 +126,18 @@ export function directoryOf(path: string): string {
   return slash < 0 ? '.' : path.slice(0, slash)
 }
 
-function damaged(path: string, what: string): EastGuardError {
+export function damaged(path: string, what: string): EastGuardError {
   return new EastGuardError('DAMAGED', `${path} is damaged: ${what}`)
+}
+
+export async function withFile<T>(
+  opening: Promise<DiskFile>,
+  use: (file: DiskFile) => Promise<T>,
+): Promise<T> {
+  const file = await opening
+  try {
+    return await use(file)
+  } finally {
+    await file.close()
+  }
 }

@@ -12,6 +12,7 @@
 // disk or after a read error the flush is retried later; the entries are safe in the WAL. Any other
 // failure is fatal, because the file's content is unknown after a failed write or sync.
 
+import { appendTo } from '../base/collections/maps.ts'
 import { RoundRobin } from '../base/collections/round-robin.ts'
 import { EastGuardError } from '../base/errors.ts'
 import { nextTurn } from '../base/timing.ts'
@@ -283,9 +284,7 @@ class Flusher implements SegmentEngine, FlushRequests<Segment> {
     const until = segment.flushLimit
     if (segment.writer.syncedEnd >= until) return Promise.resolve()
     return new Promise((resolve, reject) => {
-      const waiting = this.waiters.get(segment) ?? []
-      waiting.push({ until, resolve, reject })
-      this.waiters.set(segment, waiting)
+      appendTo(this.waiters, segment, { until, resolve, reject })
       // A caller is waiting, so skip the disk-full back-off.
       const late = this.backoffs.get(segment)
       if (late !== undefined) late.until = 0

@@ -1,6 +1,7 @@
 // Exit codes of the server process, listed in docs/reference/config.md.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { diskErrorIn, diskHint } from '../../server/lifecycle/disk-failure.ts'
 
 export const EXIT_OK = 0
@@ -19,9 +20,7 @@ export const EXIT_REMOVED = 6
 
 /** The exit code for an error passed to the `onFatal` hook. */
 export function fatalCode(error: Error): number {
-  const mismatch =
-    error instanceof EastGuardError &&
-    (error.code === 'DATA_DIR_MISMATCH' || error.code === 'CLUSTER_MISMATCH')
+  const mismatch = hasCode(error, 'DATA_DIR_MISMATCH', 'CLUSTER_MISMATCH')
   return mismatch ? EXIT_DATA_DIR : EXIT_DISK
 }
 

@@ -5,6 +5,7 @@
 // so each event is either a line or part of a count.
 
 import { utf8 } from '../../base/bytes.ts'
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { printableJson } from '../../base/printable.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Log, LogFields } from '../../ports/log.ts'
@@ -150,8 +151,7 @@ function count(repeats: Repeats, fields: LogFields): void {
 function sample({ sampledByUser }: Period, fields: LogFields): void {
   const hasRoom = sampledByUser.has(fields['user']) || sampledByUser.size < SAMPLED_USERS_MAX
   const user = hasRoom ? fields['user'] : undefined
-  const repeats = sampledByUser.get(user) ?? { count: 0, last: fields }
-  sampledByUser.set(user, repeats)
+  const repeats = getOrAdd(sampledByUser, user, () => ({ count: 0, last: fields }))
   count(repeats, fields)
 }
 

@@ -1,7 +1,7 @@
 // The permissions for transactions. Everything that a producer does needs `produce` on its
 // transactional id, besides the grants on the topics and groups that it uses.
 
-import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { ADMINISTER } from '../../model/access/grants.ts'
 import type { TransactionsApi } from '../api/transactions.ts'
 import { audited, logged } from './change-rules.ts'
@@ -37,7 +37,7 @@ function protectsCriticalTopics<Args extends unknown[], Result>(
       const found = await guard.transactions
         .describe(context, idOf(args))
         .catch((error: unknown) => {
-          if (error instanceof EastGuardError && error.code === 'UNKNOWN_TRANSACTIONAL_ID') return
+          if (hasCode(error, 'UNKNOWN_TRANSACTIONAL_ID')) return
           throw error
         })
       const topicIds = new Set(found?.partitions.map(({ topicId }) => topicId))

@@ -1,5 +1,6 @@
 // Saves and restores the committed offsets of consumer groups.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { isProducerGroup } from '../../model/group/name.ts'
@@ -53,8 +54,7 @@ export function offsetsByTopic(groups: Groups): ReadonlyMap<TopicId, Groups> {
   const byTopic = new Map<TopicId, (ResetRequest & { offsets: OffsetCommit[] })[]>()
   for (const { group, kind, offsets } of groups) {
     for (const offset of offsets) {
-      const ofTopic = byTopic.get(offset.topicId) ?? []
-      byTopic.set(offset.topicId, ofTopic)
+      const ofTopic = getOrAdd(byTopic, offset.topicId, () => [])
       if (ofTopic.at(-1)?.group !== group) ofTopic.push({ group, kind, offsets: [] })
       ofTopic.at(-1)?.offsets.push(offset)
     }

@@ -1,6 +1,7 @@
 // A backup's calls to range leaders: for their offsets and pipeline positions, and for a roll.
 
 import * as z from 'zod'
+import { appendTo } from '../../base/collections/maps.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import { lastSegment } from '../../core/metadata/topic.ts'
@@ -10,10 +11,8 @@ import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import type { RangeSummary, TopicSummary } from '../../model/topic/summary.ts'
-import type { MetadataLog } from '../metadata/types.ts'
-import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
-import type { PeerCalls } from '../rpc/peer-calls.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import { PIPELINE_POSITION, type PipelinePosition } from './manifest.ts'
 
 const CALL_MS = 5000
@@ -65,10 +64,7 @@ interface Question extends Partition {
   readonly topic: TopicEnds
 }
 
-interface Dependencies {
-  readonly calls: PeerCalls
-  readonly metadata: MetadataLog
-  readonly runtimes: TopicRuntimes
+interface Dependencies extends Uses<'metadata' | 'runtimes' | 'calls'> {
   /** Rejects unless this broker knows the partition's end for certain. */
   checkLeads(topicId: TopicId, partition: number): Promise<unknown>
 }
@@ -101,9 +97,12 @@ export class RangeEnds {
       }
       found.set(topicId, topic)
       for (const range of active) {
-        const questions = byLeader.get(leaderOf(range)) ?? []
-        questions.push({ topicId, partition: range.firstPartition, range, topic })
-        byLeader.set(leaderOf(range), questions)
+        appendTo(byLeader, leaderOf(range), {
+          topicId,
+          partition: range.firstPartition,
+          range,
+          topic,
+        })
       }
     }
     const askAll = async ([leader, all]: [NodeId, Question[]]): Promise<void> => {

@@ -1,5 +1,6 @@
 // The source of a restore or a verification: a backup, or the uploads of a cluster's tiered topics.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { hasCode } from '../../base/has-code.ts'
@@ -124,8 +125,7 @@ function ofManifest(source: ObjectReader, manifest: Manifest, job: Job): SavedBa
     creationToken: `restore ${id} ${topicId}`,
     gaps: manifest.gaps.filter((gap) => gap.topic === name),
     async load() {
-      const loading = pages.get(page) ?? readPage(page)
-      pages.set(page, loading)
+      const loading = getOrAdd(pages, page, () => readPage(page))
       const [{ topics }, pipelines] = await loading
       const topic = topics.get(topicId)
       if (topic === undefined)

@@ -4,22 +4,18 @@ import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { backoffMs } from '../../base/timing.ts'
 import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
-import type { BrokerOptions, BrokerPorts, ObjectStoreSettings } from '../common/options.ts'
-import { isPlausibleTime, type WallClocks } from '../common/wall-clocks.ts'
+import type { ObjectStoreSettings } from '../common/options.ts'
+import { isPlausibleTime } from '../common/wall-clocks.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
-import type { MetadataLog } from '../metadata/types.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import { asBrokerError, type StoreConnection } from '../tiering/store-connection.ts'
 import type { BackupService } from './backup-service.ts'
 import { finishedIds, isUnreadable, mapManifests } from './catalog.ts'
 import { markCollection } from './collection-marks.ts'
 import { readablePins, removeBackups, restoredBackups } from './deletion.ts'
 
-export interface ScheduleDeps {
-  readonly options: BrokerOptions
+export interface ScheduleDeps extends Uses<'options' | 'ports' | 'wallClocks' | 'metadata'> {
   readonly settings: ObjectStoreSettings
-  readonly ports: BrokerPorts
-  readonly metadata: MetadataLog
-  readonly wallClocks: WallClocks
   readonly connection: StoreConnection
   readonly backups: Pick<BackupService, 'runScheduled'>
 }

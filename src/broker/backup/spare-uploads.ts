@@ -7,12 +7,10 @@ import type { Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import { MIB } from '../../model/topic/policy.ts'
-import type { LogStore, SegmentLog } from '../../storage/types.ts'
+import type { SegmentLog } from '../../storage/types.ts'
 import { type BackgroundBudget, PacedTask } from '../common/background-budget.ts'
-import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
-import type { MetadataLog } from '../metadata/types.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
-import type { PeerCalls } from '../rpc/peer-calls.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import { isAlive, keyOf } from '../tiering/request-upload.ts'
 import { uploadsOf } from './topic-cut.ts'
 import { isTiered } from './uploaded-cut.ts'
@@ -39,12 +37,8 @@ export interface SpareUpload {
   readonly bytes: number
 }
 
-export interface SpareUploadsDeps {
-  readonly options: BrokerOptions
-  readonly ports: BrokerPorts
-  readonly metadata: MetadataLog
-  readonly calls: PeerCalls
-  readonly store: LogStore
+export interface SpareUploadsDeps
+  extends Uses<'options' | 'ports' | 'metadata' | 'store' | 'calls'> {
   readonly budget: BackgroundBudget
 }
 

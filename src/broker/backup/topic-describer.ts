@@ -9,11 +9,10 @@ import type { TopicId } from '../../model/ids.ts'
 import { hasRemoteStorage } from '../../model/topic/policy.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import type { ObjectReader } from '../../storage/remote/remote-segment.ts'
-import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import { Pacer } from '../listing/sorted.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
-import type { MetadataLog } from '../metadata/types.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import { asBrokerError, type StoreConnection } from '../tiering/store-connection.ts'
 import { markCollection } from './collection-marks.ts'
 import { isTiered, lacksCompacted } from './uploaded-cut.ts'
@@ -35,10 +34,7 @@ const READ_BACK_MS = 3_600_000
 const READS_PER_RUN = 8
 const READ_BYTES_PER_SECOND = 128 * 1024
 
-interface Dependencies {
-  readonly options: BrokerOptions
-  readonly ports: BrokerPorts
-  readonly metadata: MetadataLog
+interface Dependencies extends Uses<'options' | 'ports' | 'metadata'> {
   readonly connection: StoreConnection
 }
 

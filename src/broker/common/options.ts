@@ -4,7 +4,7 @@ import { SEGMENT_TIMING, type SegmentTiming } from '../../core/segment/types.ts'
 import type { Quota } from '../../model/access/types.ts'
 import type { ConfigSource, DynamicKey } from '../../model/cluster/config.ts'
 import type { QuorumStatus } from '../../model/cluster/raft-status.ts'
-import type { MemberState } from '../../model/cluster/swim.ts'
+import type { MemberState, Profile } from '../../model/cluster/swim.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -21,6 +21,7 @@ export interface BrokerPorts {
   readonly clock: Clock
   readonly random: Random
   readonly compute: Compute
+  /** Runs `filterHandler` of workers.ts. */
   readonly compactionWorker: StartWorker<FilterRequest, FilterResponse>
   readonly log: Log
   readonly metrics: Metrics
@@ -35,20 +36,12 @@ interface ShardMembers {
 }
 
 /** Another broker of the cluster. */
-export interface PeerInfo {
+export interface PeerInfo extends Omit<Profile, 'name' | 'capacityBytes' | 'loadBytes'> {
   readonly nodeId: NodeId
   readonly displayName: string
-  readonly hostLabel: string
-  readonly rackLabel: string
   readonly state: MemberState
   /** The peer's boot count, if known. */
   readonly boot: number | undefined
-  /** The peer's cluster, client and replication addresses. */
-  readonly cluster: Address
-  readonly client: Address
-  readonly data: Address
-  /** Absent if the peer's Kafka listener is off. */
-  readonly kafka?: Address
 }
 
 /** Replication timing. */

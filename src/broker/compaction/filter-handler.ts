@@ -1,7 +1,7 @@
 // The program of the compaction worker: passes each request to the current partition's filter.
 
 import { assert } from '../../base/assert.ts'
-import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { batchesIn } from '../../model/batch/decode.ts'
 import type { Compute } from '../../ports/compute.ts'
 import type { WorkerHandler } from '../../ports/worker.ts'
@@ -26,7 +26,7 @@ export function filterHandler(
     try {
       await apply(filter, request)
     } catch (error) {
-      if (!(error instanceof EastGuardError) || error.code !== 'DECODE_FAILED') throw error
+      if (!hasCode(error, 'DECODE_FAILED')) throw error
       return { kind: 'undecodable', message: error.message, hint: error.hint }
     }
     const { cleanOffset, firstLiveOffset, keptTombstone } = filter

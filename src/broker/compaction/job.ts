@@ -23,17 +23,13 @@ import { isCompacted } from '../../model/topic/policy.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
 import type { PacedTask } from '../common/background-budget.ts'
 import type { FilterRequest, FilterResponse, FilterState } from '../common/filter-messages.ts'
-import type { BrokerPorts } from '../common/options.ts'
-import type { WallClocks } from '../common/wall-clocks.ts'
 import type { TransactionOutcomes } from '../forwarding/transaction-outcomes.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
-import type { MetadataLog } from '../metadata/types.ts'
-import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 import { committedEntries, endOf, hasTransactions } from '../read/committed.ts'
 import { type OffloadedReads } from '../read/offloaded.ts'
-import type { PeerCalls } from '../rpc/peer-calls.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import type { ChunkBuffer } from './chunk-buffer.ts'
 import { type FilterWorker, PartitionCleaner } from './cleaner.ts'
 import { CALL_MS, CHUNK_BYTES, type InputPosition, READ_INPUT } from './methods.ts'
@@ -54,13 +50,8 @@ import type { CompactionReplica } from './replica.ts'
 
 const BATCH_BYTES = 64 * 1024
 
-export interface JobDeps {
-  readonly metadata: MetadataLog
-  readonly ports: BrokerPorts
-  readonly wallClocks: WallClocks
-  readonly calls: PeerCalls
+export interface JobDeps extends Uses<'ports' | 'wallClocks' | 'metadata' | 'runtimes' | 'calls'> {
   readonly control: Pick<CoordinatorClient, 'degradedBrokers'>
-  readonly runtimes: TopicRuntimes
   readonly outcomes: TransactionOutcomes
   readonly offloaded: OffloadedReads
   readonly task: PacedTask

@@ -3,6 +3,7 @@
 // unanswered. In a large cluster all leases are. Safety does not depend on the interval, only on the
 // lease's duration.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { LeaseTable } from '../../core/segment/lease-table.ts'
 import { shardOfTopic } from '../../model/cluster/shards.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -96,12 +97,7 @@ export class LeaseRenewer {
 
   /** Cached by key identity, because it runs for every batch. */
   private shardOf(key: SegmentKey): number {
-    let shard = this.shardsOf.get(key)
-    if (shard === undefined) {
-      shard = shardOfTopic(key.topicId, this.options.shards.count)
-      this.shardsOf.set(key, shard)
-    }
-    return shard
+    return getOrAdd(this.shardsOf, key, () => shardOfTopic(key.topicId, this.options.shards.count))
   }
 
   /** Whether this broker holds a valid lease to accept writes for the segment. */
@@ -251,12 +247,7 @@ export class LeaseRenewer {
   private draftFor(drafts: Map<NodeId, RequestDraft>, shard: number): RequestDraft | undefined {
     const to = this.options.shards.leaderOf(shard)?.node
     if (to === undefined) return undefined
-    let draft = drafts.get(to)
-    if (draft === undefined) {
-      draft = { shards: [], unfit: [] }
-      drafts.set(to, draft)
-    }
-    return draft
+    return getOrAdd(drafts, to, () => ({ shards: [], unfit: [] }))
   }
 
   private addUnfit(drafts: Map<NodeId, RequestDraft>): void {

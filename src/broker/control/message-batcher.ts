@@ -1,6 +1,7 @@
 // Batches segment messages into one frame per peer per event loop turn. Messages to this broker are
 // looped back, so local and remote replicas are handled alike.
 
+import { appendTo } from '../../base/collections/maps.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { SegmentMessage } from '../../wire/peer/segments.ts'
@@ -25,9 +26,7 @@ export class MessageBatcher {
   }
 
   send(to: NodeId, message: SegmentMessage): void {
-    const waiting = this.outgoing.get(to)
-    if (waiting === undefined) this.outgoing.set(to, [message])
-    else waiting.push(message)
+    appendTo(this.outgoing, to, message)
     if (this.scheduled) return
     this.scheduled = true
     this.options.clock.nextTurn(() => this.deliver())

@@ -1,24 +1,19 @@
 // Dependencies of the coordinator and the control plane.
 
 import type { SegmentTiming } from '../../core/segment/types.ts'
+import type { RingNode } from '../../model/cluster/ring.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Clock } from '../../ports/clock.ts'
-import type { Log } from '../../ports/log.ts'
-import type { Metrics } from '../../ports/metrics.ts'
-import type { Random } from '../../ports/random.ts'
 import type { BrokerDelays, DiskUsage, SegmentMessage } from '../../wire/peer/segments.ts'
 import type { ShardLeader } from '../../wire/peer/shards.ts'
 import type { DegradedBrokers } from '../common/degraded-brokers.ts'
+import type { BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import type { Shards } from '../metadata/shards/shards.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { Replicas } from '../range/types.ts'
 
 /** A broker of the cluster, as this one sees it now. */
-export interface SeenBroker {
-  readonly node: NodeId
-  readonly hostLabel: string
-  readonly rackLabel: string
+export interface SeenBroker extends RingNode {
   /** True unless SWIM reports the broker as dead or left. */
   readonly alive: boolean
   /** SWIM suspects that the broker has failed. */
@@ -27,12 +22,7 @@ export interface SeenBroker {
   readonly boot: number | undefined
 }
 
-interface ControlPorts {
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
-  readonly metrics: Metrics
-}
+type ControlPorts = Pick<BrokerPorts, 'clock' | 'random' | 'log' | 'metrics'>
 
 export interface ControlOptions {
   readonly ports: ControlPorts

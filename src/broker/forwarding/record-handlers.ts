@@ -2,6 +2,7 @@
 // a second time.
 
 import { fromHex } from '../../base/bytes.ts'
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { maxTimestamp } from '../../model/batch/header.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -28,9 +29,7 @@ import {
 export function serveRecords(calls: PeerCalls, records: RecordsApi, clock: Clock): void {
   const contexts = new Map<NodeId, RequestContext>()
   const contextOf = (node: NodeId): RequestContext => {
-    const context = contexts.get(node) ?? requestContext()
-    contexts.set(node, context)
-    return context
+    return getOrAdd(contexts, node, () => requestContext())
   }
   const open = async (from: NodeId, position: ReadPosition): Promise<PartitionReader> => {
     const reader = orThrow(records.openReader(contextOf(from), position))

@@ -2,6 +2,7 @@
 // member finds peers that timed out before it joined, this evicts them in its name.
 
 import { utf8 } from '../../base/bytes.ts'
+import { appendTo } from '../../base/collections/maps.ts'
 import { ByteWriter } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { GroupState } from '../../core/group/group-state.ts'
@@ -74,9 +75,7 @@ export class GroupService {
       const owned = new Map<string, number[]>()
       for (const { memberId, topicId, partition } of state.owners.values()) {
         const key = `${memberId}:${topicId}`
-        const partitions = owned.get(key) ?? []
-        partitions.push(partition)
-        owned.set(key, partitions)
+        appendTo(owned, key, partition)
       }
       const nowMs = this.ports.clock.wall()
       const openedAtMs = this.topics.openedAtMs(ASSIGNMENTS_TOPIC, groupPartition(group))

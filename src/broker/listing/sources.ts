@@ -1,5 +1,6 @@
 // Which brokers to ask about the topics of a shard.
 
+import { groupBy } from '../../base/collections/maps.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -49,12 +50,5 @@ export function bySource<T>(
     const first = (state: PeerInfo['state']) => nodes.find((node) => states.get(node) === state)
     return first('alive') ?? first('suspect')
   })
-  const groups = new Map<NodeId | undefined, T[]>()
-  for (const item of items) {
-    const node = sources[shardOf(item)]
-    const group = groups.get(node)
-    if (group === undefined) groups.set(node, [item])
-    else group.push(item)
-  }
-  return groups
+  return groupBy(items, (item) => sources[shardOf(item)])
 }

@@ -5,6 +5,7 @@
 // An unknown segment is kept, because its roll may be about to commit. A reassigned copy is
 // deleted only after a linearizable metadata read.
 
+import { appendTo } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { isObsolete, openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import { awaitsReplicas } from '../../core/metadata/restored-segments.ts'
@@ -235,7 +236,5 @@ function isResizeOver(topic: Topic, token: string): boolean {
 }
 
 function addStaged(all: Map<TopicId, Staged[]>, key: SegmentKey, token: string): void {
-  const ofTopic = all.get(key.topicId)
-  if (ofTopic === undefined) all.set(key.topicId, [{ key, token }])
-  else ofTopic.push({ key, token })
+  appendTo(all, key.topicId, { key, token })
 }

@@ -6,13 +6,11 @@ import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import { systemPolicyRepair } from '../../model/topic/system-policy.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
 import type { Timer } from '../../ports/clock.ts'
-import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
-import type { WallClocks } from '../common/wall-clocks.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
 import { expireOffsets, expiryCheckMs } from '../groups/offset-expiry.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
-import type { MetadataLog } from '../metadata/types.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
 import { AutoReplication } from './auto-replication.ts'
 import { isAlone } from './maintenance-scheduler.ts'
@@ -20,11 +18,7 @@ import { isAlone } from './maintenance-scheduler.ts'
 const POLICY_CHECK_MS = 5000
 const CLOCK_RECORD_MS = 600_000
 
-interface Dependencies {
-  readonly options: BrokerOptions
-  readonly ports: BrokerPorts
-  readonly metadata: MetadataLog
-  readonly wallClocks: WallClocks
+interface Dependencies extends Uses<'options' | 'ports' | 'wallClocks' | 'metadata'> {
   readonly systemTopics: SystemTopics
   readonly offsets: OffsetCoordinator
 }

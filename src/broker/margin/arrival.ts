@@ -15,13 +15,12 @@ import { NODE_ID } from '../../model/id-bytes.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Timer } from '../../ports/clock.ts'
 import { msUntilAlignedTick } from '../common/aligned-tick.ts'
-import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import { clusterLevel } from '../metadata/feature-level.ts'
-import type { MetadataLog, VoterPlacement } from '../metadata/types.ts'
+import type { VoterPlacement } from '../metadata/types.ts'
 import type { ClusterState } from '../monitoring/cluster-state.ts'
 import { livenessOf } from '../monitoring/describe-cluster.ts'
 import type { SegmentRepairer } from '../repair/segment-repairer.ts'
-import type { PeerCalls } from '../rpc/peer-calls.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import { STALLED_MS } from './local-reports.ts'
 import type { Surveyor } from './surveyor.ts'
 
@@ -38,12 +37,8 @@ const PROGRESS = {
   response: s.struct({ obstacle: s.optional(s.text), live: s.list(NODE_ID) }),
 }
 
-interface Dependencies {
-  readonly options: BrokerOptions
-  readonly ports: BrokerPorts
-  readonly metadata: MetadataLog
+interface Dependencies extends Uses<'options' | 'ports' | 'metadata' | 'calls'> {
   readonly placement: VoterPlacement
-  readonly calls: PeerCalls
   readonly surveyor: Surveyor
   readonly repairs: SegmentRepairer
   cluster(): ClusterState

@@ -6,16 +6,13 @@ import { marginOf } from '../../core/margin/margin.ts'
 import type { Margin } from '../../model/cluster/margin.ts'
 import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import { clusterLevel, requireFeatureLevel } from '../metadata/feature-level.ts'
-import type { MetadataLog, VoterPlacement } from '../metadata/types.ts'
+import type { VoterPlacement } from '../metadata/types.ts'
 import type { MarginState } from '../monitoring/rules.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import type { Surveyor } from './surveyor.ts'
 
-interface Dependencies {
-  readonly options: BrokerOptions
-  readonly ports: BrokerPorts
-  readonly metadata: MetadataLog
+interface Dependencies extends Uses<'options' | 'ports' | 'metadata'> {
   readonly placement: VoterPlacement
   readonly surveyor: Surveyor
 }

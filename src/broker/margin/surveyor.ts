@@ -7,21 +7,17 @@ import type { Survey, SurveyedBroker } from '../../core/margin/survey.ts'
 import { isCounted } from '../../core/metadata/voters.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { BrokerOptions } from '../common/options.ts'
-import type { MetadataLog, VoterPlacement } from '../metadata/types.ts'
+import type { VoterPlacement } from '../metadata/types.ts'
 import { livenessOf } from '../monitoring/describe-cluster.ts'
 import { SAMPLE } from '../monitoring/reports.ts'
 import type { PeerMethod } from '../rpc/method.ts'
-import type { PeerCalls } from '../rpc/peer-calls.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import { COPIES, LED_SHARDS } from './local-reports.ts'
 
 const ANSWER_MS = 2000
 
-interface Dependencies {
-  readonly options: BrokerOptions
-  readonly metadata: MetadataLog
+interface Dependencies extends Uses<'options' | 'metadata' | 'calls'> {
   readonly placement: VoterPlacement
-  readonly calls: PeerCalls
 }
 
 export class Surveyor {

@@ -10,21 +10,12 @@ import type {
   ShardHint,
 } from '../../model/cluster/swim.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Clock } from '../../ports/clock.ts'
 import type { Datagrams } from '../../ports/datagrams.ts'
-import type { Log } from '../../ports/log.ts'
-import type { Metrics } from '../../ports/metrics.ts'
-import type { Random } from '../../ports/random.ts'
-import type { Streams } from '../../ports/streams.ts'
 import type { ClusterKeys } from '../transport/encryption/cluster-keys.ts'
+import type { LinkPorts } from '../transport/links/types.ts'
 
-interface MembersPorts {
-  readonly clock: Clock
-  readonly random: Random
+interface MembersPorts extends LinkPorts {
   readonly datagrams: Datagrams
-  readonly streams: Streams
-  readonly log: Log
-  readonly metrics: Metrics
 }
 
 interface MembersHooks {

@@ -2,6 +2,7 @@
 // applied states.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { decodeCommand, encodeCommand, requirementOf } from '../../core/metadata/command-codec.ts'
 import type { Command, CommandKind, Result, ResultOf } from '../../core/metadata/commands.ts'
 import type { ClusterView, Reservation, Topic } from '../../core/metadata/types.ts'
@@ -44,10 +45,6 @@ const ROUNDS_BEFORE_DEFERRING = 2
 
 export function deferredShard(shard: number): EastGuardError {
   return unavailable(shard, 'it has had no quorum since this broker started')
-}
-
-function isUnavailable(error: unknown): error is EastGuardError {
-  return error instanceof EastGuardError && error.code === 'METADATA_UNAVAILABLE'
 }
 
 function hashOfRef(ref: TopicRef | Topic): number {
@@ -326,7 +323,7 @@ export class ShardedLog implements MetadataLog {
       await this.whenRecoveredAreCovered(shard)
       return undefined
     } catch (error) {
-      if (isUnavailable(error)) return error
+      if (hasCode(error, 'METADATA_UNAVAILABLE')) return error
       throw error
     }
   }
@@ -345,7 +342,7 @@ export class ShardedLog implements MetadataLog {
     const silent: number[] = []
     const load = (shard: number): Promise<void> =>
       this.whenRecoveredAreCovered(shard).catch((error: unknown) => {
-        if (!isUnavailable(error)) throw error
+        if (!hasCode(error, 'METADATA_UNAVAILABLE')) throw error
         silent.push(shard)
       })
     await Promise.all([...this.recovered.keys()].filter((at) => !this.deferred.has(at)).map(load))

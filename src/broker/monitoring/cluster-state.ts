@@ -3,10 +3,8 @@
 import { needsDrainingVoters } from '../../core/metadata/voters.ts'
 import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { LogStore } from '../../storage/types.ts'
-import type { BrokerOptions } from '../common/options.ts'
-import type { MetadataLog } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import { describeCluster } from './describe-cluster.ts'
 import type { TopicTotals } from './topic-totals.ts'
 
@@ -28,10 +26,7 @@ export interface ClusterState extends DescribeClusterResponse {
   readonly degraded: ReadonlyMap<NodeId, string>
 }
 
-interface Dependencies {
-  readonly options: BrokerOptions
-  readonly metadata: MetadataLog
-  readonly store: LogStore
+interface Dependencies extends Uses<'options' | 'metadata' | 'store'> {
   readonly totals: TopicTotals
   readonly control: CoordinatorClient
 }

@@ -6,7 +6,6 @@ import type { DiskSpace } from '../../ports/disk.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { RecordsApi } from '../api/records.ts'
 import { msUntilAlignedTick } from '../common/aligned-tick.ts'
-import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import { timeoutCounter } from '../common/timeouts.ts'
 import type { TrafficMeter } from '../common/traffic.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
@@ -14,8 +13,8 @@ import type { MemoryBudget } from '../memory/budget.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { RangeContext } from '../range/context.ts'
-import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { CoordinatorClient } from '../range/types.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import { AlertTracker } from './alert-tracker.ts'
 import { type ClusterState, clusterStateOf } from './cluster-state.ts'
 import { localDamageAlerts } from './describe-cluster.ts'
@@ -45,16 +44,11 @@ const QUEUE_GAUGES = [
 /** A scan visits every segment, so a broker with more segments does it less often. */
 const RESCAN_MS_PER_SEGMENT = 5
 
-interface Dependencies {
-  readonly options: BrokerOptions
-  readonly ports: BrokerPorts
-  readonly metadata: MetadataLog
-  readonly store: LogStore
+interface Dependencies extends Uses<'options' | 'ports' | 'metadata' | 'store' | 'runtimes'> {
   readonly memory: MemoryBudget
   readonly totals: TopicTotals
   readonly control: CoordinatorClient
   readonly context: Pick<RangeContext, 'replicaIndex' | 'traffic'>
-  readonly runtimes: TopicRuntimes
   readonly offsets: OffsetCoordinator
   readonly records: RecordsApi
   readonly margin: { readonly state: MarginState | undefined; measure(): Promise<void> } | undefined

@@ -8,13 +8,11 @@ import type { Segment } from '../../core/metadata/types.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
-import type { BrokerOptions } from '../common/options.ts'
 import { recordedLevel } from '../metadata/feature-level.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
-import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
-import type { PeerCalls } from '../rpc/peer-calls.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 
 const SEGMENTS_PER_CALL = 500
 const TIMEOUT_MS = 2000
@@ -46,11 +44,8 @@ export interface WantedSegment {
   readonly segment: Segment
 }
 
-interface Dependencies {
-  readonly options: BrokerOptions
+interface Dependencies extends Uses<'options' | 'runtimes' | 'calls'> {
   readonly context: RangeContext
-  readonly runtimes: TopicRuntimes
-  readonly calls: PeerCalls
 }
 
 export class SegmentReports {

@@ -1,5 +1,6 @@
 // The counts and health issues of this broker's topics in one metadata shard.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { segmentsHeld } from '../../model/cluster/segments-held.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
@@ -52,9 +53,7 @@ export class ShardTally {
   }
 
   segmentsOn(node: NodeId): number {
-    const count = this.segmentsByNode.get(node) ?? segmentsHeld(this.counted.values(), node)
-    this.segmentsByNode.set(node, count)
-    return count
+    return getOrAdd(this.segmentsByNode, node, () => segmentsHeld(this.counted.values(), node))
   }
 
   private count(topic: Topic, sign: 1 | -1): void {

@@ -6,6 +6,7 @@
 // liveness or role has changed.
 
 import { equalBytes } from '../../base/bytes.ts'
+import { getOrAdd, groupBy } from '../../base/collections/maps.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { RangeIssue } from '../../model/topic/metadata.ts'
@@ -137,9 +138,7 @@ export class TopicTotals {
   }
 
   private tallyOf(shard: number): ShardTally {
-    const tally = this.tallies.get(shard) ?? new ShardTally()
-    this.tallies.set(shard, tally)
-    return tally
+    return getOrAdd(this.tallies, shard, () => new ShardTally())
   }
 
   private reported(shard: number): ShardTotals | undefined {
@@ -168,11 +167,5 @@ function decodeTotals(bytes: Uint8Array): ShardTotals | undefined {
 }
 
 function byTopic(alerts: readonly RangeAlert[]): ReadonlyMap<TopicId, readonly RangeAlert[]> {
-  const all = new Map<TopicId, RangeAlert[]>()
-  for (const alert of alerts) {
-    const list = all.get(alert.key.topicId)
-    if (list === undefined) all.set(alert.key.topicId, [alert])
-    else list.push(alert)
-  }
-  return all
+  return groupBy(alerts, (alert) => alert.key.topicId)
 }

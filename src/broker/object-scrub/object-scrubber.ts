@@ -26,10 +26,10 @@ import {
   topicsPage,
 } from '../backup/manifest.ts'
 import { type BackgroundBudget, PacedTask } from '../common/background-budget.ts'
-import type { BrokerOptions, BrokerPorts, ObjectStoreSettings } from '../common/options.ts'
-import { isPlausibleTime, type WallClocks } from '../common/wall-clocks.ts'
+import type { ObjectStoreSettings } from '../common/options.ts'
+import { isPlausibleTime } from '../common/wall-clocks.ts'
 import type { TopicList } from '../listing/topic-list.ts'
-import type { MetadataLog } from '../metadata/types.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import type { DamagedUploads } from '../tiering/damaged-uploads.ts'
 import { asBrokerError, type StoreConnection } from '../tiering/store-connection.ts'
 import type { UploadChecker } from '../tiering/upload-checker.ts'
@@ -62,13 +62,9 @@ const DAMAGED_BACKUPS_MAX = 16
 const SAVE_MS_MIN = 1000
 const SAVE_MS_MAX = 60_000
 
-interface Dependencies {
-  readonly options: BrokerOptions
+interface Dependencies extends Uses<'options' | 'ports' | 'wallClocks' | 'metadata'> {
   readonly settings: NonNullable<ObjectStoreSettings['scrub']>
-  readonly ports: BrokerPorts
   readonly budget: BackgroundBudget
-  readonly metadata: MetadataLog
-  readonly wallClocks: WallClocks
   readonly topicList: Pick<TopicList, 'read'>
   readonly connection: StoreConnection
   readonly checker: UploadChecker

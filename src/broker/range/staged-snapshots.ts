@@ -1,6 +1,7 @@
 // Registry and bounded cache of the range snapshots staged in this boot. A snapshot from an earlier
 // boot is not listed, so its segment starts fenced.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 
 const CACHE_BYTES_MAX = 16 * 1024 * 1024
@@ -13,8 +14,7 @@ export class StagedSnapshots {
   /** Registers a snapshot that is durable locally. */
   stored(key: SegmentKey, token: string, state: Uint8Array): void {
     const text = keyText(key)
-    const tokens = this.states.get(text) ?? new Map<string, Uint8Array | undefined>()
-    this.states.set(text, tokens)
+    const tokens = getOrAdd(this.states, text, () => new Map<string, Uint8Array | undefined>())
     if (tokens.has(token)) return
     const keep = this.bytes + state.length <= CACHE_BYTES_MAX
     if (keep) this.bytes += state.length

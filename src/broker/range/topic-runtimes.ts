@@ -5,6 +5,7 @@
 // A topic with no open segment on this broker gets its runtime on the first lookup.
 
 import { getU32, toHex } from '../../base/bytes.ts'
+import { appendTo } from '../../base/collections/maps.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { TopicRuntime } from './topic-runtime.ts'
@@ -66,9 +67,7 @@ export class TopicRuntimes {
   add(runtime: TopicRuntime): void {
     this.byId.set(runtime.topic.topicId, runtime)
     const head = getU32(runtime.idBytes, 0) | 0
-    const chain = this.byHead.get(head)
-    if (chain === undefined) this.byHead.set(head, [runtime])
-    else chain.push(runtime)
+    appendTo(this.byHead, head, runtime)
   }
 
   /** Returns the removed runtime, if the topic had one. */

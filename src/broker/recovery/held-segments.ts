@@ -1,7 +1,7 @@
 // A survivor's segments during a recovery: it lists them, serves the orphaned ones, and collects
 // them after the release.
 
-import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { isObsolete } from '../../core/metadata/lookup.ts'
 import type { HeldSegment, Holding } from '../../core/metadata/recovery/topic-plan.ts'
 import type { OrphanPage, OrphanPosition } from '../../model/cluster/recovery.ts'
@@ -83,7 +83,7 @@ async function read(
       }
     }
   } catch (error) {
-    if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
+    if (!hasCode(error, 'DAMAGED')) throw error
     return { entries, isLast: true, damage: error.message }
   }
   return { entries, isLast: true, damage: log.damage ?? '' }

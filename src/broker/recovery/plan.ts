@@ -1,6 +1,7 @@
 // Gathers the survivors' metadata and segments, and works out every change of a recovery.
 
 import { assert } from '../../base/assert.ts'
+import { appendTo } from '../../base/collections/maps.ts'
 import { nextTurn } from '../../base/timing.ts'
 import type { CommandOf } from '../../core/metadata/commands.ts'
 import { emptyState, putTopic } from '../../core/metadata/machine.ts'
@@ -138,9 +139,7 @@ async function loadHoldings(
   const byTopic = new Map<TopicId, HeldSegment[]>()
   for (const node of survivors) {
     for (const holding of await callInParts(calls, node, HOLDINGS, {})) {
-      const held = byTopic.get(holding.key.topicId) ?? []
-      held.push({ node, ...holding })
-      byTopic.set(holding.key.topicId, held)
+      appendTo(byTopic, holding.key.topicId, { node, ...holding })
     }
   }
   return byTopic

@@ -1,6 +1,7 @@
 // Client and server for copying entries of a sealed segment between brokers, from a replica or a
 // staged tail. Entries beyond the sealed end were never committed and are not served.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -48,8 +49,7 @@ export class RepairServer {
   }
 
   receive(from: NodeId, fetch: Fetch): void {
-    const ofPeer = this.running.get(from) ?? new Set<RepairResponse>()
-    this.running.set(from, ofPeer)
+    const ofPeer = getOrAdd(this.running, from, () => new Set<RepairResponse>())
     const response = new RepairResponse(this.links, from, fetch, () => ofPeer.delete(response))
     ofPeer.add(response)
     if (ofPeer.size > FETCHES_MAX) return response.end('too many concurrent repair requests')

@@ -101,14 +101,14 @@ export class PeerCalls {
   }
 
   throwIfStopped(): void {
-    if (this.stopped) throw stoppedError()
+    if (this.stopped) throw brokerStopping()
   }
 
   stop(): void {
     this.stopped = true
     this.bulk?.stop()
     for (const [node, { calls }] of this.targets) {
-      for (const id of calls.keys()) this.settle(node, id, stoppedError())
+      for (const id of calls.keys()) this.settle(node, id, brokerStopping())
     }
   }
 
@@ -188,8 +188,4 @@ export class PeerCalls {
     target.connectTimer?.cancel()
     target.flow?.close()
   }
-}
-
-function stoppedError(): EastGuardError {
-  return brokerStopping()
 }

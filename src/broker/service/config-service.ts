@@ -1,6 +1,7 @@
 // Describes the dynamic keys of all brokers, and alters the values that the cluster stores.
 
 import * as z from 'zod'
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { waitAtMost } from '../../base/timing.ts'
 import {
@@ -60,8 +61,7 @@ export function configApi(
       const byKey = new Map<string, (ConfigEntry & { brokers: number[] })[]>()
       for (const { nodeNumber, values = [] } of replies) {
         for (const { key, value, source } of values) {
-          const entries = byKey.get(key) ?? []
-          byKey.set(key, entries)
+          const entries = getOrAdd(byKey, key, () => [])
           const same = entries.find((entry) => entry.value === value && entry.source === source)
           if (same !== undefined) same.brokers.push(nodeNumber)
           else {

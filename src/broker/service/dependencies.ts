@@ -3,16 +3,12 @@
 
 import type { TopicId } from '../../model/ids.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
-import type { LogStore } from '../../storage/types.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { AuthOptions } from '../auth/options.ts'
-import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
-import type { WallClocks } from '../common/wall-clocks.ts'
 import type { TopicList } from '../listing/topic-list.ts'
 import type { ClusterUsage } from '../listing/usage.ts'
 import type { MarginMeter } from '../margin/margin-meter.ts'
 import type { DynamicConfig } from '../metadata/dynamic-config.ts'
-import type { MetadataLog } from '../metadata/types.ts'
 import type { Monitor } from '../monitoring/monitor.ts'
 import type { TopicTotals } from '../monitoring/topic-totals.ts'
 import type { TopicUsageMeter } from '../monitoring/topic-usage.ts'
@@ -20,20 +16,15 @@ import type { RangeContext } from '../range/context.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 import type { Recovery } from '../recovery/recovery.ts'
 import type { Scrubber } from '../repair/scrubber.ts'
-import type { PeerCalls } from '../rpc/peer-calls.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import type { TopicCreator } from './topic-creator.ts'
 
-export interface ServiceDeps {
-  readonly options: BrokerOptions
+export interface ServiceDeps
+  extends Uses<'options' | 'ports' | 'wallClocks' | 'metadata' | 'store' | 'calls'> {
   readonly config: DynamicConfig
   readonly auth?: AuthOptions | undefined
-  readonly ports: BrokerPorts
-  readonly wallClocks: WallClocks
-  readonly metadata: MetadataLog
-  readonly store: LogStore
   readonly context: RangeContext
   readonly control: CoordinatorClient
-  readonly calls: PeerCalls
   /** Without authorisation or request metrics. */
   readonly records: RecordsApi
   readonly creator: TopicCreator

@@ -10,29 +10,23 @@ import { redirectError, redirectIn } from '../../model/topic/redirect.ts'
 import { batchBytesMax } from '../../model/topic/stored-policy.ts'
 import type { Isolation } from '../../model/transaction/types.ts'
 import { brokerStopping, toEastGuardError } from '../common/errors.ts'
-import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import { ACKS_ALL, type ProduceRequest } from '../common/sinks.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
 import { missingTopic } from '../metadata/topic-lookup.ts'
-import type { MetadataLog } from '../metadata/types.ts'
 import { reachable } from '../monitoring/describe-cluster.ts'
 import type { RangeLeader } from '../range/leader.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
-import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { OutcomeSource } from '../read/committed.ts'
 import { Cursor, type CursorDeps } from '../read/cursor.ts'
 import { FileReads, newReadAccount, type ReadAccount } from '../read/file-reads.ts'
 import { IsolatedCursor } from '../read/isolated-cursor.ts'
 import { earliestOffset, latestOffset, offsetByTime } from '../read/offsets.ts'
 import { type FoundOffset, TimeSearch } from '../read/time-search.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import type { BatchVerifier } from '../transactions/batch-verifier.ts'
 import { RecordChecker } from './record-checker.ts'
 
-interface Dependencies {
-  readonly options: BrokerOptions
-  readonly ports: BrokerPorts
-  readonly metadata: MetadataLog
-  readonly runtimes: TopicRuntimes
+interface Dependencies extends Uses<'options' | 'ports' | 'metadata' | 'runtimes'> {
   readonly context: CursorDeps
   readonly reads: FileReads
   readonly memory: MemoryBudget

@@ -2,6 +2,7 @@
 // written through other brokers if the RequestContext asks for that.
 
 import { toHex } from '../../base/bytes.ts'
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { nextTurn } from '../../base/timing.ts'
 import { isTransactional } from '../../model/batch/header.ts'
@@ -9,11 +10,9 @@ import { ID_BYTES } from '../../model/id-bytes.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 import { redirectIn, redirects } from '../../model/topic/redirect.ts'
-import type { LogStore } from '../../storage/types.ts'
 import type { OffsetQuery, RecordsApi } from '../api/records.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import { toEastGuardError } from '../common/errors.ts'
-import type { BrokerOptions } from '../common/options.ts'
 import { Forwarder } from '../forwarding/forwarder.ts'
 import { Connections } from '../forwarding/ordered/connections.ts'
 import { OrderedReads } from '../forwarding/ordered/ordered-reads.ts'
@@ -27,21 +26,16 @@ import { RoutedReader } from '../forwarding/routed-reader.ts'
 import type { Router } from '../forwarding/router.ts'
 import type { MemoryBudget } from '../memory/budget.ts'
 import { disconnected } from '../memory/client-memory.ts'
-import type { MetadataLog } from '../metadata/types.ts'
 import type { ProduceQueueBudget } from '../range/produce-queue.ts'
-import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { endOf, type OutcomeSource, withAborts } from '../read/committed.ts'
 import { FileReads, newReadAccount, type ReadAccount } from '../read/file-reads.ts'
 import type { FoundOffset } from '../read/time-search.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import type { LocalPartitions } from './local-partitions.ts'
 import type { ProducerIds } from './producer-ids.ts'
 
-interface Dependencies {
-  readonly options: BrokerOptions
-  readonly runtimes: TopicRuntimes
+interface Dependencies extends Uses<'options' | 'metadata' | 'store' | 'runtimes'> {
   readonly partitions: LocalPartitions
-  readonly metadata: MetadataLog
-  readonly store: LogStore
   readonly produceBudget: ProduceQueueBudget
   readonly router: Router
   readonly producerIds: ProducerIds
@@ -197,9 +191,7 @@ function eachOnce<T>(
   return Promise.all(
     queries.map((query) => {
       const key = `${query.topicId}/${query.partition}/${query.at}/${query.fromSegment}/${query.isolation}`
-      const result = results.get(key) ?? find(query)
-      results.set(key, result)
-      return result
+      return getOrAdd(results, key, () => find(query))
     }),
   )
 }
@@ -208,8 +200,6 @@ function eachOnce<T>(
 function separateAccounts(): (context: RequestContext) => ReadAccount {
   const accounts = new WeakMap<ReadAccount, ReadAccount>()
   return ({ reads }) => {
-    const account = accounts.get(reads) ?? newReadAccount()
-    accounts.set(reads, account)
-    return account
+    return getOrAdd(accounts, reads, () => newReadAccount())
   }
 }

@@ -30,9 +30,7 @@ import {
 } from '../../storage/remote/keys.ts'
 import { damagedKey, isDamage, type ObjectReader } from '../../storage/remote/remote-segment.ts'
 import { brokerStopping } from '../common/errors.ts'
-import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
-import type { MetadataLog } from '../metadata/types.ts'
-import type { PeerCalls } from '../rpc/peer-calls.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import { requestUpload, type SegmentOfRange } from './request-upload.ts'
 import { asBrokerError, type StoreConnection } from './store-connection.ts'
 import type { UploadChecker } from './upload-checker.ts'
@@ -52,11 +50,7 @@ const PINNED_RETRY_MS_MAX = 600_000
 const LOG_INTERVAL_MS = 60_000
 const LOGGED_KINDS_MAX = 16
 
-interface Dependencies {
-  readonly options: BrokerOptions
-  readonly ports: BrokerPorts
-  readonly metadata: MetadataLog
-  readonly calls: PeerCalls
+interface Dependencies extends Uses<'options' | 'ports' | 'metadata' | 'calls'> {
   readonly connection: StoreConnection
   readonly checker: UploadChecker
   /** Those of the upload directories that some backup needs. */

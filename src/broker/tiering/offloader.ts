@@ -15,13 +15,11 @@ import { type MemoryLimits, transfersAtOnce } from '../../model/memory-limits.ts
 import { storageNumber } from '../../model/segment/key.ts'
 import { hasRemoteStorage, localRetentionLimits, MIB } from '../../model/topic/policy.ts'
 import { brokerStopping } from '../common/errors.ts'
-import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
-import type { WallClocks } from '../common/wall-clocks.ts'
 import { isAlone } from '../maintenance/maintenance-scheduler.ts'
 import { dropsOf } from '../maintenance/retention.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
-import type { PeerCalls } from '../rpc/peer-calls.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import type { DamagedUploads } from './damaged-uploads.ts'
 import { remoteStatusOf } from './remote-status.ts'
 import { requestUpload, type SegmentOfRange } from './request-upload.ts'
@@ -37,12 +35,8 @@ const SMALL_BYTES_MAX = MIB
 /** The memory that reading one of those can need. */
 const LARGE_BYTES = 16 * MIB
 
-interface Dependencies {
-  readonly options: BrokerOptions
+interface Dependencies extends Uses<'options' | 'ports' | 'wallClocks' | 'calls'> {
   readonly context: Pick<RangeContext, 'metadata' | 'store'>
-  readonly ports: BrokerPorts
-  readonly wallClocks: WallClocks
-  readonly calls: PeerCalls
   readonly connection: StoreConnection
   readonly checker: UploadChecker
   readonly damaged: DamagedUploads

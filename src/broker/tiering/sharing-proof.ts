@@ -10,11 +10,10 @@ import { FEATURE_LEVEL_3 } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { ObjectStore } from '../../ports/object-store.ts'
 import { toEastGuardError } from '../common/errors.ts'
-import type { BrokerOptions, BrokerPorts, PeerInfo } from '../common/options.ts'
+import type { BrokerOptions, PeerInfo } from '../common/options.ts'
 import { recordedLevel } from '../metadata/feature-level.ts'
-import type { MetadataLog } from '../metadata/types.ts'
 import { json } from '../rpc/json.ts'
-import type { PeerCalls } from '../rpc/peer-calls.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import { getIfPresent, probeKey } from './exclusive-put.ts'
 
 const CALL_MS = 5000
@@ -36,11 +35,8 @@ const FIND_PROBE = {
   response: json(ANSWER),
 }
 
-export interface PeerDependencies {
+export interface PeerDependencies extends Uses<'ports' | 'metadata' | 'calls'> {
   readonly options: Pick<BrokerOptions, 'nodeId' | 'others'>
-  readonly calls: PeerCalls
-  readonly metadata: MetadataLog
-  readonly ports: BrokerPorts
 }
 
 interface Connection {

@@ -1,6 +1,7 @@
 // A coordinator's periodic work: it aborts transactions that have timed out, finishes those that an
 // earlier coordinator began to end, and removes idle transactional ids.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
 import type { Header, TransactionState } from '../../core/transactions/rules.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
@@ -88,8 +89,11 @@ export class TransactionDeadlines {
     const { idExpiryMs } = this.deps
     // After an outage, producers get this long to use their ids again.
     const expiryCheckAtMs = clock.monotonic() + Math.min(EXPIRY_CHECK_MS_MAX, idExpiryMs)
-    const led = this.led.get(partition) ?? { isBusy: false, expiryCheckAtMs, seenAtMs: new Map() }
-    this.led.set(partition, led)
+    const led = getOrAdd(this.led, partition, () => ({
+      isBusy: false,
+      expiryCheckAtMs,
+      seenAtMs: new Map(),
+    }))
     if (led.isBusy) return
     led.isBusy = true
     try {

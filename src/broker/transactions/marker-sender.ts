@@ -1,5 +1,6 @@
 // Sends a transaction's markers, with one call per broker, until every partition has stored one.
 
+import { groupBy } from '../../base/collections/maps.ts'
 import { backoffMs, sleep } from '../../base/timing.ts'
 import { activeRange, openOf } from '../../core/metadata/lookup.ts'
 import { commits, type TransactionState } from '../../core/transactions/rules.ts'
@@ -50,16 +51,11 @@ function byLeader(
   metadata: MetadataLog,
   partitions: Iterable<TopicPartition>,
 ): Map<NodeId | undefined, TopicPartition[]> {
-  const found = new Map<NodeId | undefined, TopicPartition[]>()
-  for (const each of partitions) {
+  return groupBy(partitions, (each) => {
     const topic = ifPresent(metadata.watch({ topicId: each.topicId }))
     const range = topic && activeRange(topic, each.partition)
-    const leader = range && openOf(range)?.replicas[0]
-    const led = found.get(leader) ?? []
-    led.push(each)
-    found.set(leader, led)
-  }
-  return found
+    return range && openOf(range)?.replicas[0]
+  })
 }
 
 /** A topic that is missing locally may only be new, or unknown here. */

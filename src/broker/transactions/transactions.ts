@@ -17,17 +17,15 @@ import {
 } from '../../model/transaction/types.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import type { TransactionsApi } from '../api/transactions.ts'
-import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
-import type { ClusterTime, WallClocks } from '../common/wall-clocks.ts'
+import type { ClusterTime } from '../common/wall-clocks.ts'
 import { openReplicas } from '../forwarding/locations.ts'
 import type { Router } from '../forwarding/router.ts'
 import type { KafkaGroupCoordinator } from '../groups/kafka/coordinator.ts'
 import { atCoordinator } from '../groups/kafka/forwarding.ts'
 import { COMMIT_IN_TRANSACTION } from '../groups/kafka/methods.ts'
 import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
-import type { MetadataLog } from '../metadata/types.ts'
 import type { RangeLeader } from '../range/leader.ts'
-import type { TopicRuntimes } from '../range/topic-runtimes.ts'
+import type { Uses } from '../rpc/service-parts.ts'
 import { findLeader, leaderCall, withHiddenRetries } from '../system/leader-call.ts'
 import type { SystemTopics, TransactionalAppend } from '../system/system-topics.ts'
 import { BatchVerifier } from './batch-verifier.ts'
@@ -41,12 +39,7 @@ import { reportStalls } from './stalls.ts'
 
 const ABORT_HANGING_MS = 10_000
 
-interface Dependencies {
-  readonly options: BrokerOptions
-  readonly ports: BrokerPorts
-  readonly metadata: MetadataLog
-  readonly wallClocks: WallClocks
-  readonly runtimes: TopicRuntimes
+interface Dependencies extends Uses<'options' | 'ports' | 'wallClocks' | 'metadata' | 'runtimes'> {
   readonly transactionalLeaders: Set<RangeLeader>
   readonly router: Router
   readonly systemTopics: SystemTopics

@@ -1,7 +1,7 @@
 // Resolves `consume --last` and `--until` to offsets. It reads the records near both ends, because
 // an offset may hold a transaction marker, an aborted record or nothing.
 
-import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import type { ConsumerOptions, ConsumerRecord, IsolationLevel, OffsetAt } from '../../client/api.ts'
 import { stopsEarly } from '../../client/consumer/end-offsets.ts'
 import { LastRecords, type OffsetSpan } from '../../model/last-records.ts'
@@ -123,7 +123,7 @@ class WindowSearch {
   /** Brokers before 0.3.0 report only the last stable offsets. */
   private highWatermarks(): Promise<Offsets> {
     return this.offsetsAt('latest', 'read-uncommitted').catch((error: unknown) => {
-      if (!(error instanceof EastGuardError) || error.code !== 'UNKNOWN_OPERATION') throw error
+      if (!hasCode(error, 'UNKNOWN_OPERATION')) throw error
       return this.offsetsAt('latest')
     })
   }

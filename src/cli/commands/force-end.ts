@@ -4,6 +4,7 @@
 
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import type { ForceableEnd } from '../../client/api.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { BrokerView, RangeView } from '../../model/topic/metadata.ts'
@@ -95,7 +96,7 @@ async function forceEnd(
   }
   const force = (): Promise<unknown> => admin.forceEnd(topic, number, { segment, end }, call)
   await force().catch(async (error: unknown) => {
-    if (!isNotForced(error)) throw error
+    if (!hasCode(error, 'END_NOT_FORCED')) throw error
     // The coordinator may have changed during the question. The consent covers only the same loss.
     const again = await describeWhenStuck(context, topic, number)
     if (again.segment !== segment || !sameLosses(lossesOf(again, end, brokers), losses)) {
@@ -106,10 +107,6 @@ async function forceEnd(
     await force()
   })
   await report(context, { topic, number, segment, end, known, losses })
-}
-
-function isNotForced(error: unknown): error is EastGuardError {
-  return error instanceof EastGuardError && error.code === 'END_NOT_FORCED'
 }
 
 function sameLosses(a: readonly string[], b: readonly string[]): boolean {
@@ -128,7 +125,7 @@ async function describeWhenStuck(
     try {
       return await client.admin().describeForcedEnd(topic, number, call)
     } catch (error) {
-      if (!isNotForced(error) || performance.now() >= deadline) throw error
+      if (!hasCode(error, 'END_NOT_FORCED') || performance.now() >= deadline) throw error
       if (!(await mayBeStuck(context, topic, number))) throw error
       if (first) out.note(`waiting for the coordinator to examine range ${number}`)
       await sleepUnlessInterrupted(STUCK_POLL_MS, signal)

@@ -15,7 +15,7 @@ import { reloadOnHangUp } from '../../app/broker/reload.ts'
 import { type LocalServerOptions, startLocalServer } from '../../app/broker/start.ts'
 import type { LoadedConfig } from '../../app/config/load.ts'
 import { packageVersion } from '../../app/version.ts'
-import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { compilerTuner } from './compiler.ts'
 import { addConfigFlags, configFromFlags } from './config-flags.ts'
 import { tuneHeap } from './heap.ts'
@@ -100,7 +100,7 @@ export async function serve(
     log.info('the broker has stopped')
     return code
   } catch (error) {
-    if (error instanceof EastGuardError && error.code === 'BROKER_STOPPED') {
+    if (hasCode(error, 'BROKER_STOPPED')) {
       log.info(error.message)
       return ended
     }

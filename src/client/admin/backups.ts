@@ -170,7 +170,7 @@ export abstract class ClusterBackups implements BackupAdmin {
     try {
       return await this.cluster.call(what, message, request, this.deadlineOf(input))
     } catch (cause) {
-      if (!(cause instanceof EastGuardError) || cause.code !== 'UNKNOWN_OPERATION') throw cause
+      if (!hasCode(cause, 'UNKNOWN_OPERATION')) throw cause
       throw new EastGuardError('UNSUPPORTED_VERSION', `${what}: the broker is too old for this`, {
         cause,
         hint: 'upgrade all brokers',

@@ -5,7 +5,7 @@
 // added later, so every member reads it from its beginning. A pattern's topics start together, so
 // that the same holds for a topic that is created later. 'earliest' needs none of this.
 
-import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import type { Deadline } from '../../base/timing.ts'
 import type { GroupState } from '../../core/group/group-state.ts'
 import { partitionKey, type SubscribedTopic } from '../../model/group/membership.ts'
@@ -86,7 +86,7 @@ export class GroupStart {
     const starting = this.start(topics, deadline).then(
       () => true,
       (error: unknown) => {
-        if (error instanceof EastGuardError && error.code === 'STALE_EPOCH')
+        if (hasCode(error, 'STALE_EPOCH'))
           this.conflicts.set(key, (this.conflicts.get(key) ?? 0) + 1)
         if (this.conflicts.get(key) === CONFLICTS_MAX) return false
         this.started.delete(key)

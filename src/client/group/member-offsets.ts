@@ -1,6 +1,7 @@
 // A member's use of the offset store: claims partitions, finds their start offsets and commits.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { type Deadline, deadlineIn, within } from '../../base/timing.ts'
 import { NO_OFFSET } from '../../model/group/offsets.ts'
 import type { OffsetAt } from '../api.ts'
@@ -250,10 +251,7 @@ function isRewind({ owned, rewinds }: PlannedCommit): boolean {
 }
 
 export function isFenced(error: unknown): boolean {
-  return (
-    error instanceof EastGuardError &&
-    (error.code === 'STALE_EPOCH' || error.code === 'PARTITION_NOT_OWNED')
-  )
+  return hasCode(error, 'STALE_EPOCH', 'PARTITION_NOT_OWNED')
 }
 
 /** Whether a retry, a rebalance or the next subscription refresh resolves the error. */

@@ -1,7 +1,7 @@
 // Keeps a consumer in its group: joins, keeps the subscription current, and rejoins after eviction.
 
 import { toHex } from '../../base/bytes.ts'
-import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { backoffMs, type Deadline, deadlineIn, sleep } from '../../base/timing.ts'
 import {
   MEMBER_NAME_MAX,
@@ -146,7 +146,7 @@ export class Member {
 
   private async recover(rebalancer: Rebalancer, error: unknown, durationMs: number): Promise<void> {
     await rebalancer.abandon()
-    if (!(error instanceof EastGuardError) || error.code !== 'UNKNOWN_MEMBER') throw error
+    if (!hasCode(error, 'UNKNOWN_MEMBER')) throw error
     const { clock, log } = this.cluster.ports
     const { group, sessionTimeoutMs, reading } = this.settings
     this.evictions = durationMs > STABLE_MS + sessionTimeoutMs ? 1 : this.evictions + 1

@@ -1,6 +1,7 @@
 // Logs a warning when partitions have been failing for longer than a normal fail-over. Partitions
 // tend to fail together, so their warnings are combined.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ClientLog } from '../api.ts'
@@ -51,8 +52,7 @@ export class StallReporter {
   /** `errorOf` is called only for a warning. */
   onFailure(partition: number, errorOf: () => EastGuardError): void {
     const nowMs = this.clock.monotonic()
-    const since = this.sinceMs.get(partition) ?? nowMs
-    this.sinceMs.set(partition, since)
+    const since = getOrAdd(this.sinceMs, partition, () => nowMs)
     if (this.reported.has(partition) || nowMs - since < STALL_WARNING_MS) return
     if (this.reportedAtMs !== undefined && nowMs - this.reportedAtMs < GATHER_MS) return
     if (!this.limit.take(nowMs)) return

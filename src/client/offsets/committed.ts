@@ -1,6 +1,6 @@
 // Committed offset calls. Any broker accepts them and forwards them to the group's coordinator.
 
-import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import type { Deadline } from '../../base/timing.ts'
 import type {
   ClaimRequest,
@@ -41,7 +41,7 @@ export async function fetchOffsets(
   try {
     return await cluster.call(what, wire.fetchOffsets, { group, liveMembers }, deadline)
   } catch (error) {
-    if (error instanceof EastGuardError && error.code === 'UNKNOWN_GROUP') return undefined
+    if (hasCode(error, 'UNKNOWN_GROUP')) return undefined
     throw error
   }
 }

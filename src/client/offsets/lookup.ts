@@ -1,5 +1,6 @@
 // Offset lookup: the earliest or latest offset, or the first record at or after a timestamp.
 
+import { groupBy } from '../../base/collections/maps.ts'
 import { EastGuardError, ERRORS, type ErrorCode } from '../../base/errors.ts'
 import { Backoff, type Deadline, sleep } from '../../base/timing.ts'
 import type { TopicPartition } from '../../model/group/offsets.ts'
@@ -284,14 +285,10 @@ function byLeader(
   partitions: readonly number[],
   redirects: ReadonlyMap<number, RedirectHistory>,
 ): Map<Address | undefined, number[]> {
-  const groups = new Map<Address | undefined, number[]>()
-  for (const partition of partitions) {
-    const leader = redirects.get(partition)?.to ?? routeTo(route, partition).leader
-    const group = groups.get(leader)
-    if (group === undefined) groups.set(leader, [partition])
-    else group.push(partition)
-  }
-  return groups
+  return groupBy(
+    partitions,
+    (partition) => redirects.get(partition)?.to ?? routeTo(route, partition).leader,
+  )
 }
 
 /**

@@ -6,6 +6,7 @@
 //
 // A transaction that has been read is committed, so a further read to the end meets all its batches.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { batchEndOffset } from '../../model/batch/decode.ts'
 import { producerEpoch, producerId } from '../../model/batch/header.ts'
 
@@ -34,8 +35,7 @@ export class WholeTransactions {
 
   /** This batch follows those that the table has applied. */
   onLater(partition: number, batch: Uint8Array): void {
-    const batches = this.later.get(partition) ?? []
-    this.later.set(partition, batches)
+    const batches = getOrAdd(this.later, partition, () => [])
     batches.push({
       producerId: producerId(batch),
       epoch: producerEpoch(batch),

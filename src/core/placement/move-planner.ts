@@ -4,6 +4,7 @@
 // After the brokers have changed, it evens the load out. From then on a range moves only for an
 // imbalance that is large and lasts, because clients notice every move.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { coordinatorMoves, type Move } from './coordinator-moves.ts'
 import type { LoadTable } from './load-table.ts'
@@ -74,8 +75,7 @@ export class MovePlanner {
       this.wantedMs.delete(id)
       return undefined
     }
-    const sinceMs = this.wantedMs.get(id) ?? nowMs
-    this.wantedMs.set(id, sinceMs)
+    const sinceMs = getOrAdd(this.wantedMs, id, () => nowMs)
     return nowMs - sinceMs >= LASTING_MS ? replicas : undefined
   }
 

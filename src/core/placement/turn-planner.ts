@@ -6,6 +6,7 @@
 // From then on a broker gets a turn only for a gap that is large and lasts, because clients notice
 // every move.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { BrokerLoads } from './load-table.ts'
 import { COOLDOWN_MS, LASTING_MS, movesPerRound } from './move-limits.ts'
@@ -53,8 +54,7 @@ export class TurnPlanner {
       this.examined.delete(node)
     }
     const overloaded = [...large].filter((node) => {
-      const sinceMs = this.largeSinceMs.get(node) ?? nowMs
-      this.largeSinceMs.set(node, sinceMs)
+      const sinceMs = getOrAdd(this.largeSinceMs, node, () => nowMs)
       return nowMs - sinceMs >= LASTING_MS
     })
     const [node] = overloaded

@@ -5,6 +5,7 @@
 // Brokers compute few digests at a time, so proofs may arrive minutes apart. Proofs do not age
 // while another replica is still reading; otherwise they might never all be fresh together.
 
+import { appendTo } from '../../base/collections/maps.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { backoffDelayMs } from './broker-backoff.ts'
 import type { InspectAnswer, SegmentTiming } from './types.ts'
@@ -117,9 +118,7 @@ export class Inspections {
     for (const node of nodes) {
       const answer = this.byNode.get(node)?.answer
       if (answer?.kind !== 'whole') continue
-      const same = found.get(answer.digest)
-      if (same === undefined) found.set(answer.digest, [node])
-      else same.push(node)
+      appendTo(found, answer.digest, node)
     }
     return found
   }

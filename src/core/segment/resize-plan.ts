@@ -4,14 +4,9 @@ import type { NodeId } from '../../model/ids.ts'
 import type { Candidates, ReplicaPolicy } from './reconciler-types.ts'
 
 /** A range to be sealed, with its open segment. */
-export interface Parent {
-  readonly range: number
-  readonly firstPartition: number
-  readonly endPartition: number
-  readonly segment: number
+export interface Parent extends Child {
   readonly attempt: number
   readonly leader: NodeId
-  readonly replicas: readonly NodeId[]
 }
 
 export interface Child {

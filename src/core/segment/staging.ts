@@ -6,7 +6,7 @@ import { assert } from '../../base/assert.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Staged } from '../../model/segment/ends.ts'
 import type { Candidates, RollEffect } from './reconciler-types.ts'
-import type { EndReason } from './types.ts'
+import type { Successor } from './successor.ts'
 
 /** A transfer slower than this is considered stalled. */
 const UNSEEN_BYTES_PER_MS_MIN = 4 * 1024
@@ -19,15 +19,7 @@ export function transferAllowanceMs(bytes: number): number {
   return Math.ceil(bytes / UNSEEN_BYTES_PER_MS_MIN)
 }
 
-export interface StagePlan {
-  readonly holder: NodeId
-  readonly end: number
-  readonly why: EndReason
-  readonly tailFrom: number
-  /** The successor's replicas, leader first. */
-  readonly replicas: readonly NodeId[]
-  /** Some of the replicas have full disks. */
-  readonly hasFullDisks?: boolean
+export interface StagePlan extends Successor {
   /** The attempt under which the end was found. */
   readonly attempt: number
 }

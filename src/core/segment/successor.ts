@@ -35,17 +35,18 @@ interface SuccessorInput {
   failedHolder(node: NodeId): boolean
 }
 
-export type SuccessorPlan =
-  | {
-      readonly holder: NodeId
-      readonly end: number
-      readonly why: EndReason
-      readonly tailFrom: number
-      readonly replicas: readonly NodeId[]
-      /** Some of the replicas have full disks. */
-      readonly hasFullDisks?: boolean
-    }
-  | { readonly tooFew: number }
+export interface Successor {
+  readonly holder: NodeId
+  readonly end: number
+  readonly why: EndReason
+  readonly tailFrom: number
+  /** Leader first. */
+  readonly replicas: readonly NodeId[]
+  /** Some of the replicas have full disks. */
+  readonly hasFullDisks?: boolean
+}
+
+export type SuccessorPlan = Successor | { readonly tooFew: number }
 
 export function planSuccessor(input: SuccessorInput): SuccessorPlan {
   const { view, candidates, end, tailFrom, why } = input

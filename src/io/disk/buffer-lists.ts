@@ -1,11 +1,5 @@
 // Lists of buffers that stand for their bytes joined.
 
-export function lengthOf(buffers: readonly Uint8Array[]): number {
-  let length = 0
-  for (const buffer of buffers) length += buffer.length
-  return length
-}
-
 export function takeBytes(buffers: readonly Uint8Array[], count: number): readonly Uint8Array[] {
   const taken: Uint8Array[] = []
   let left = count

@@ -3,10 +3,11 @@
 
 import fs from 'node:fs'
 import { assert } from '../../base/assert.ts'
+import { totalLength } from '../../base/bytes.ts'
 import type { Access, DiskFile } from '../../ports/disk.ts'
 import { gather } from '../gather.ts'
 import { ALIGNMENT_BYTES } from './aligned-memory.ts'
-import { dropBytes, lengthOf, takeBytes } from './buffer-lists.ts'
+import { dropBytes, takeBytes } from './buffer-lists.ts'
 import { DIRECT_BYTES_MIN, type DirectIo } from './direct-io.ts'
 import { diskError, syncError } from './faults.ts'
 
@@ -78,7 +79,7 @@ export class OpenFile implements DiskFile {
 
   write(buffers: readonly Uint8Array[], position: number, access?: Access): Promise<void> {
     this.check()
-    if (access === 'uncached' && this.direct && lengthOf(buffers) >= DIRECT_BYTES_MIN) {
+    if (access === 'uncached' && this.direct && totalLength(buffers) >= DIRECT_BYTES_MIN) {
       return this.writeDirect(this.direct, buffers, position)
     }
     const written = new Promise<void>((resolve, reject) =>
@@ -100,7 +101,7 @@ export class OpenFile implements DiskFile {
     await this.write(takeBytes(buffers, headBytes), position)
     let at = position + headBytes
     let rest = dropBytes(buffers, headBytes)
-    while (at % ALIGNMENT_BYTES === 0 && lengthOf(rest) >= ALIGNMENT_BYTES) {
+    while (at % ALIGNMENT_BYTES === 0 && totalLength(rest) >= ALIGNMENT_BYTES) {
       this.check()
       const count = await direct
         .write(this.fd, rest, at)
@@ -118,7 +119,7 @@ export class OpenFile implements DiskFile {
     resolve: Resolve<void>,
     reject: Reject,
   ): void {
-    const length = lengthOf(buffers)
+    const length = totalLength(buffers)
     if (length === 0) return resolve()
     // Node declares the list mutable but only reads it.
     fs.writev(this.fd, buffers as Uint8Array[], position, (error, count) => {

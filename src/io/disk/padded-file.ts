@@ -9,8 +9,9 @@
 
 import fs from 'node:fs'
 import { assert } from '../../base/assert.ts'
+import { totalLength } from '../../base/bytes.ts'
 import { ALIGNMENT_BYTES, roundDown, roundUp } from './aligned-memory.ts'
-import { copyBytes, dropBytes, lengthOf } from './buffer-lists.ts'
+import { copyBytes, dropBytes } from './buffer-lists.ts'
 import type { DirectFile, DirectIo } from './direct-io.ts'
 import { diskError } from './faults.ts'
 import { OpenFile } from './open-file.ts'
@@ -45,7 +46,7 @@ export class PaddedFile extends OpenFile {
 
   private async writePages(buffers: readonly Uint8Array[], position: number): Promise<void> {
     const { memory } = this.file
-    const end = position + lengthOf(buffers)
+    const end = position + totalLength(buffers)
     if (roundUp(end) > this.fileBytes) this.fileBytes = await this.size()
     let at = position
     let rest = buffers

@@ -6,10 +6,10 @@
 //
 // A write to a file opened as `durable` also counts as a sync, for both delays and failures.
 
+import { totalLength } from '../../base/bytes.ts'
 import { sleep } from '../../base/timing.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { type Disk, DiskError, type DiskFault, type DiskFile } from '../../ports/disk.ts'
-import { lengthOf } from '../disk/buffer-lists.ts'
 import { meaningOf } from '../disk/faults.ts'
 
 type DiskOperation = keyof Disk | Exclude<keyof DiskFile, 'path' | 'close'>
@@ -113,7 +113,7 @@ function faultyFile(file: DiskFile, control: FaultInjector, durable: boolean): D
         path,
         syncs: durable,
         changes: true,
-        takesSpace: async () => position + lengthOf(buffers) > (await file.size()),
+        takesSpace: async () => position + totalLength(buffers) > (await file.size()),
         run: () => file.write(buffers, position, access),
       }),
     sync: () => control.run({ operation: 'sync', path, syncs: true, run: () => file.sync() }),

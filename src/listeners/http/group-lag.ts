@@ -1,5 +1,6 @@
 // A group's partitions with their owners and lag, and its totals.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { backlogOf, hasBacklog, type PartitionEnd, totalBacklog } from '../../model/group/lag.ts'
 import type { GroupOffsets } from '../../model/group/offsets.ts'
@@ -53,9 +54,7 @@ export function reportedEnds({ api, context }: Call): EndLookup {
     )
   }
   return (name) => {
-    const result = known.get(name) ?? lookUp(name)
-    known.set(name, result)
-    return result
+    return getOrAdd(known, name, () => lookUp(name))
   }
 }
 

@@ -3,16 +3,13 @@
 import * as z from 'zod'
 import type {
   BrokerApi,
+  BrokerPorts,
   Charge,
   ClientMemory,
   RequestContext,
   RequestCost,
 } from '../../broker/api.ts'
-import type { Clock } from '../../ports/clock.ts'
-import type { Compute } from '../../ports/compute.ts'
 import type { HttpRequest, HttpResponse } from '../../ports/http.ts'
-import type { Log } from '../../ports/log.ts'
-import type { Random } from '../../ports/random.ts'
 import type { SchemaDecoder } from '../../ports/schemas.ts'
 import { readJson } from './json-body.ts'
 import { jsonBytes } from './responses.ts'
@@ -25,11 +22,7 @@ export const QUERY: RequestCost = { ...PLAIN, build: 'query' }
 export const STATUS: RequestCost = { ...PLAIN, build: 'status' }
 export const ENCODED: RequestCost = { ...PLAIN, build: 'encode' }
 
-export interface HttpApiPorts {
-  readonly clock: Clock
-  readonly compute: Compute
-  readonly random: Random
-  readonly log: Log
+export interface HttpApiPorts extends Pick<BrokerPorts, 'clock' | 'compute' | 'log' | 'random'> {
   /** Absent without a schema registry. */
   readonly schemaDecoder?: SchemaDecoder | undefined
 }

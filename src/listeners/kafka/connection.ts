@@ -6,7 +6,7 @@
 // request closes the connection.
 
 import { AssertionFailed } from '../../base/assert.ts'
-import { getI16, utf8 } from '../../base/bytes.ts'
+import { getI16, totalLength, utf8 } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import { Deque } from '../../base/collections/deque.ts'
 import { Truncated } from '../../base/cursor.ts'
@@ -25,7 +25,6 @@ import type { Timer } from '../../ports/clock.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../wire/kafka/messages/offset-for-leader-epoch.ts'
 import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
-import { totalBytes } from '../../wire/kafka/primitives.ts'
 import { ClientConnection } from '../common/client-connection.ts'
 import { frameMemory, RequestReader } from '../common/request-reader.ts'
 import type { KafkaClientSession, Services } from './handler.ts'
@@ -400,7 +399,7 @@ export class KafkaConnection extends ClientConnection {
   private complete(request: InFlight, response: readonly Uint8Array[]): void {
     if (this.phase === 'closed') return
     request.response = response
-    const responseBytes = totalBytes(response)
+    const responseBytes = totalLength(response)
     request.bytes += responseBytes
     this.inFlightBytes += responseBytes
     this.delayed = undefined

@@ -2,28 +2,20 @@
 
 import type {
   BrokerApi,
+  BrokerPorts,
   BuildKind,
   Charge,
   ClientMemory,
   RequestContext,
   RequestCost,
 } from '../../broker/api.ts'
-import type { Clock } from '../../ports/clock.ts'
-import type { Compute } from '../../ports/compute.ts'
-import type { Log } from '../../ports/log.ts'
-import type { Random } from '../../ports/random.ts'
 import { decodeRequest, encodeResponse, type RequestHeader } from '../../wire/kafka/frame.ts'
 import type { ApiSchema, RequestOf, ResponseOf } from '../../wire/kafka/schema.ts'
 import { costOf } from './costs.ts'
 import type { SaslState } from './sasl.ts'
 import type { DescribedSettings, KafkaSettings, RequestLimits } from './settings.ts'
 
-export interface KafkaPorts {
-  readonly clock: Clock
-  readonly compute: Compute
-  readonly log: Log
-  readonly random: Random
-}
+export type KafkaPorts = Pick<BrokerPorts, 'clock' | 'compute' | 'log' | 'random'>
 
 /** Shared by all connections of a listener. */
 export interface Services {

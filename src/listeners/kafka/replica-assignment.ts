@@ -1,6 +1,6 @@
 // Checks the replica lists of a manual assignment or a reassignment.
 
-import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type Failure, failure, failureOf } from './errors.ts'
 import type { KafkaClientSession } from './handler.ts'
@@ -70,7 +70,7 @@ export function resolveRuns(
 
 /** The failure of a request that creates partitions, with or without a manual assignment. */
 export function placementFailure(error: unknown, isManual: boolean): Failure {
-  return isManual && error instanceof EastGuardError && error.code === 'NOT_ENOUGH_REPLICAS'
+  return isManual && hasCode(error, 'NOT_ENOUGH_REPLICAS')
     ? invalidAssignment(error.message)
     : failureOf(error, 'REQUEST_TIMED_OUT')
 }

@@ -1,6 +1,6 @@
 // Kafka's topic configs, as the handlers need them. The rules are in configs/.
 
-import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { StoredPolicy } from '../../model/topic/stored-policy.ts'
 import { describeTopic } from './configs/describe.ts'
@@ -17,7 +17,7 @@ export function defaultsFor(
   try {
     return broker.topics.resolvePolicy(context, { partitions, replicationFactor })
   } catch (error) {
-    if (!(error instanceof EastGuardError) || error.code !== 'NOT_ENOUGH_BROKERS') throw error
+    if (!hasCode(error, 'NOT_ENOUGH_BROKERS')) throw error
     // The cluster has shrunk since the topic was created.
     return { ...broker.topics.resolvePolicy(context, { partitions }), replicationFactor }
   }

@@ -1,11 +1,12 @@
 // The listener's settings, and the state that the requests of one connection share.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { type BrokerApi, type RequestContext, requestContext } from '../../broker/api.ts'
-import type { Clock } from '../../ports/clock.ts'
-import type { Compute } from '../../ports/compute.ts'
-import type { Log } from '../../ports/log.ts'
-import type { Random } from '../../ports/random.ts'
+import {
+  type BrokerApi,
+  type BrokerPorts,
+  type RequestContext,
+  requestContext,
+} from '../../broker/api.ts'
 import type { Connection } from '../../ports/streams.ts'
 import type { ConnectionLimits } from '../common/tcp-listener.ts'
 
@@ -20,12 +21,7 @@ export interface WalrusSettings {
 
 export type ListenerSettings = WalrusSettings & ConnectionLimits
 
-export interface WalrusPorts {
-  readonly clock: Clock
-  readonly compute: Compute
-  readonly random: Random
-  readonly log: Log
-}
+export type WalrusPorts = Pick<BrokerPorts, 'clock' | 'compute' | 'log' | 'random'>
 
 export interface Services {
   readonly broker: BrokerApi

@@ -8,6 +8,7 @@
 // the header `eastguard.aborts`, which clients ignore.
 
 import { putU16, utf8 } from '../../base/bytes.ts'
+import { groupBy } from '../../base/collections/maps.ts'
 import { ByteReader, ByteWriter } from '../../base/cursor.ts'
 import * as s from '../../base/schema.ts'
 import { RecordReader } from '../batch/decode.ts'
@@ -95,12 +96,7 @@ export function decodeMarker(batch: Uint8Array): Marker {
 
 /** Returns a function that finds the abort, if any, to which a transactional batch belongs. */
 export function abortFinder(aborts: readonly Abort[]): (batch: Uint8Array) => Abort | undefined {
-  const byProducer = new Map<number, Abort[]>()
-  for (const abort of aborts) {
-    const ofProducer = byProducer.get(abort.producerId) ?? []
-    ofProducer.push(abort)
-    byProducer.set(abort.producerId, ofProducer)
-  }
+  const byProducer = groupBy(aborts, (abort) => abort.producerId)
   return (batch) => {
     const offset = baseOffset(batch)
     return byProducer

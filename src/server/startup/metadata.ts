@@ -3,7 +3,7 @@
 //
 //   confirm the journal ─> open shards ─> listen ─> catch up ─> register this broker
 
-import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { CAPABILITIES } from '../../broker/capabilities.ts'
 import { DegradedBrokers } from '../../broker/common/degraded-brokers.ts'
 import type { WallClocks } from '../../broker/common/wall-clocks.ts'
@@ -252,7 +252,7 @@ export async function joinMetadata(options: MetadataOptions, log: ShardedLog): P
     .catchUp(CLUSTER_SHARD)
     .then(() => register(options, log))
     .catch((error: unknown) => {
-      if (error instanceof EastGuardError && error.code === 'BROKER_STOPPED') return
+      if (hasCode(error, 'BROKER_STOPPED')) return
       options.onFailed(error as Error)
     })
 }

@@ -1,12 +1,12 @@
 // Sends Kafka requests over the simulated network, one at a time for each broker.
 
-import { concatBytes } from '../../base/bytes.ts'
+import { concatBytes, totalLength } from '../../base/bytes.ts'
 import { FrameReader } from '../../model/frame-reader.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { decode, encode } from '../../wire/kafka/codec.ts'
 import { isFlexible } from '../../wire/kafka/frame.ts'
 import { API_VERSIONS } from '../../wire/kafka/messages/api-versions.ts'
-import { KafkaReader, KafkaWriter, totalBytes } from '../../wire/kafka/primitives.ts'
+import { KafkaReader, KafkaWriter } from '../../wire/kafka/primitives.ts'
 import type { ApiSchema, Decoded, Encodable } from '../../wire/kafka/schema.ts'
 import type { ProcessPorts } from '../process.ts'
 
@@ -28,7 +28,7 @@ export function requestFrame<A extends ApiSchema>(
   w.flexible = isFlexible(api, version)
   if (w.flexible) w.uvarint(0)
   encode<A['request']>(w, api.request, version, body)
-  w.setU32(0, totalBytes(w.parts()) - 4)
+  w.setU32(0, totalLength(w.parts()) - 4)
   return concatBytes(w.parts())
 }
 

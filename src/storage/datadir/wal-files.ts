@@ -1,6 +1,7 @@
 // File operations on a directory that holds the WAL in `wal/`: the data directory or `wal_dir`.
 
 import { type Disk, DiskError, type DiskFile } from '../../ports/disk.ts'
+import { withFile } from '../checked-file.ts'
 import { listIfExists } from '../recovery/on-disk.ts'
 import { TEMPORARY_NAME } from '../wal/files.ts'
 import { sequenceOf } from '../wal/header.ts'
@@ -85,17 +86,5 @@ export async function rootExists(disk: Disk): Promise<boolean> {
   } catch (error) {
     if (error instanceof DiskError && error.fault === 'not-found') return false
     throw error
-  }
-}
-
-async function withFile<T>(
-  opening: Promise<DiskFile>,
-  use: (file: DiskFile) => Promise<T>,
-): Promise<T> {
-  const file = await opening
-  try {
-    return await use(file)
-  } finally {
-    await file.close()
   }
 }

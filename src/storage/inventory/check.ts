@@ -1,6 +1,6 @@
 // Compares the inventory with the WAL and with the segments that recovery found.
 
-import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { keyText } from '../../model/segment/key.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { LogFault } from '../datadir/log-faults.ts'
@@ -26,7 +26,7 @@ export async function loadInventory(disk: Disk, wal: LogRecovery): Promise<Loade
     if (inventory !== undefined) fault = mismatch(inventory, wal)
     else if ((await readNodeFile(disk))?.hasInventory === true) fault = 'the inventory is missing'
   } catch (error) {
-    if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
+    if (!hasCode(error, 'DAMAGED')) throw error
     fault = error.message
   }
   return {
@@ -50,7 +50,7 @@ export async function staleAgainstInventory(
   walDisk: Disk,
 ): Promise<LogFault | undefined> {
   const inventory = await readInventory(data).catch((error: unknown) => {
-    if (error instanceof EastGuardError && error.code === 'DAMAGED') return undefined
+    if (hasCode(error, 'DAMAGED')) return undefined
     throw error
   })
   if (inventory === undefined) return undefined

@@ -14,20 +14,19 @@
 // to `carried` before the old log files are reused. After a crash they are in the old log, in
 // `carried`, or in both. A damaged journal fails to open.
 
+import { getOrAdd } from '../../base/collections/maps.ts'
 import { ByteReader, ByteWriter, readList, Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import type { Clock } from '../../ports/clock.ts'
 import type { Disk } from '../../ports/disk.ts'
-import type { Log } from '../../ports/log.ts'
-import type { Random } from '../../ports/random.ts'
 import { readChecked, writeChecked } from '../checked-file.ts'
 import { PackedDisk } from '../pack/packed-disk.ts'
 import { listTopics } from '../recovery/on-disk.ts'
 import { TOPICS_DIR } from '../segment/paths.ts'
+import type { LogOptions } from '../wal/files.ts'
 import type { LogSyncs } from '../wal/log-syncs.ts'
 import { beginRecordLog } from '../wal/record-log.ts'
 import { type RecoveredLog, recoverLog } from '../wal/recover.ts'
-import type { LogIdentity, LogRecovery, RecordLog } from '../wal/types.ts'
+import type { LogRecovery, RecordLog } from '../wal/types.ts'
 import { listSnapshots, readSnapshot, snapshotPath, writeSnapshot } from './snapshot-file.ts'
 
 export const JOURNAL_DIR = 'journal'
@@ -37,15 +36,11 @@ const KIND_RECORD = 2
 const RECORD_HEAD_BYTES = 12
 const CARRIED_BYTES_MIN = RECORD_HEAD_BYTES + 4
 
-export interface JournalOptions {
-  readonly disk: Disk
-  readonly clock: Clock
-  readonly random: Random
-  readonly log: Log
-  readonly fileBytes: number
-  readonly identity: LogIdentity
-  /** A write or sync failed: nothing more is durable, the process must stop. Called once. */
-  onFailed(error: Error): void
+export interface JournalOptions
+  extends Pick<
+    LogOptions,
+    'disk' | 'clock' | 'random' | 'log' | 'fileBytes' | 'identity' | 'onFailed'
+  > {
   /** Allows an empty journal alongside topic data: the broker may not be a member of any shard. */
   readonly mayBeEmpty?: boolean
   readonly syncs?: LogSyncs
@@ -155,8 +150,7 @@ function shardsOf(
   const shards = new Map<number, { snapshot: Uint8Array | undefined; records: JournalRecord[] }>()
   for (const [number, { state }] of snapshots) shards.set(number, { snapshot: state, records: [] })
   for (const record of records) {
-    const shard = shards.get(record.shard) ?? { snapshot: undefined, records: [] }
-    shards.set(record.shard, shard)
+    const shard = getOrAdd(shards, record.shard, () => ({ snapshot: undefined, records: [] }))
     shard.records.push(record)
   }
   return shards

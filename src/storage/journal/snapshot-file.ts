@@ -5,9 +5,8 @@
 //  12       the state
 
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
-import { EastGuardError } from '../../base/errors.ts'
 import type { Disk } from '../../ports/disk.ts'
-import { readChecked, writeChecked } from '../checked-file.ts'
+import { damaged, readChecked, writeChecked } from '../checked-file.ts'
 
 const NAME = /^(\d{8})\.snapshot$/
 const HEAD_BYTES = 12
@@ -55,8 +54,4 @@ export async function readSnapshot(
     if (error instanceof Truncated) throw damaged(path, error.message)
     throw error
   }
-}
-
-function damaged(path: string, what: string): EastGuardError {
-  return new EastGuardError('DAMAGED', `${path} is damaged: ${what}`)
 }

@@ -4,7 +4,7 @@
 import { getU32 } from '../../base/bytes.ts'
 import { PrioritySemaphore } from '../../base/limits/priority-semaphore.ts'
 import { type Disk, DiskError, type DiskFile, isDiskFullError } from '../../ports/disk.ts'
-import { prepareReplacement, readWhole, replaceFile } from '../checked-file.ts'
+import { prepareReplacement, readWhole, replaceFile, withFile } from '../checked-file.ts'
 import { segmentBase } from '../segment/paths.ts'
 import {
   decodeDirectory,
@@ -57,7 +57,7 @@ export class Pack {
    * `snapshot` keeps the file in memory, because a running broker may replace it.
    */
   static open(disk: Disk, path: string, use?: 'snapshot'): Promise<Pack | undefined> {
-    return withFile(disk, path, 'read', async (file) => {
+    return withFile(disk.open(path, { mode: 'read' }), async (file) => {
       const found = await readDirectories(file)
       const entries = found.find((copy) => Array.isArray(copy)) as readonly PackEntry[] | undefined
       const error = found.find((copy) => copy instanceof DiskError)
@@ -83,7 +83,9 @@ export class Pack {
       if (entry === undefined) return undefined
       const { position, bytes } = entry
       if (this.cached !== undefined) return this.cached.subarray(position, position + bytes)
-      return await withFile(this.disk, this.path, 'read', (file) => readAt(file, position, bytes))
+      return await withFile(this.disk.open(this.path, { mode: 'read' }), (file) =>
+        readAt(file, position, bytes),
+      )
     })
   }
 
@@ -93,7 +95,8 @@ export class Pack {
       const entry = this.entries.get(logPath)
       if (entry === undefined) return undefined
       const fileBytes =
-        this.cached?.length ?? (await withFile(this.disk, this.path, 'read', (file) => file.size()))
+        this.cached?.length ??
+        (await withFile(this.disk.open(this.path, { mode: 'read' }), (file) => file.size()))
       return Math.max(0, Math.min(entry.bytes, fileBytes - entry.position))
     })
   }
@@ -116,7 +119,7 @@ export class Pack {
   checkDirectory(): Promise<void> {
     return this.inTurn(async () => {
       if (this.entries.size === 0) return
-      const found = await withFile(this.disk, this.path, 'read', readDirectories)
+      const found = await withFile(this.disk.open(this.path, { mode: 'read' }), readDirectories)
       this.badCopies = differing(found, [...this.entries.values()])
     })
   }
@@ -181,7 +184,7 @@ export class Pack {
   private async overwriteDirectory(kept: readonly PackEntry[]): Promise<readonly PackEntry[]> {
     const ends = encodeEnds(kept)
     const blocksEnd = Math.max(...kept.map(({ position, bytes }) => position + bytes))
-    await withFile(this.disk, this.path, 'write', async (file) => {
+    await withFile(this.disk.open(this.path, { mode: 'write' }), async (file) => {
       const tailAt = (await file.size()) - ends.tail.length
       for (const copy of new Set([...this.badCopies, ...COPIES])) {
         // A truncated pack has no second copy, and must not lose blocks to a new one.
@@ -239,18 +242,4 @@ async function readDirectory(
 async function readAt(file: DiskFile, position: number, length: number): Promise<Uint8Array> {
   const bytes = new Uint8Array(length)
   return bytes.subarray(0, await file.read(bytes, position))
-}
-
-async function withFile<T>(
-  disk: Disk,
-  path: string,
-  mode: 'read' | 'write',
-  use: (file: DiskFile) => Promise<T>,
-): Promise<T> {
-  const file = await disk.open(path, { mode })
-  try {
-    return await use(file)
-  } finally {
-    await file.close()
-  }
 }

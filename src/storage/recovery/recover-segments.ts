@@ -12,8 +12,9 @@
 // to is marked as damaged. That excludes sealed segments with a complete file. It also excludes
 // sealed segments with other replicas: their end is known, so missing entries can be copied.
 
+import { appendTo } from '../../base/collections/maps.ts'
 import { forEachConcurrently } from '../../base/concurrently.ts'
-import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { placeBatch } from '../../model/batch/header.ts'
 import { holeBatch } from '../../model/batch/hole.ts'
 import type { Entry } from '../../model/segment/entry.ts'
@@ -133,7 +134,7 @@ async function marked(segment: StoredSegment, work: Promise<void>): Promise<void
   try {
     await work
   } catch (error) {
-    if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
+    if (!hasCode(error, 'DAMAGED')) throw error
     segment.markDamaged(error.message)
   }
 }
@@ -251,9 +252,7 @@ function holeAt(entry: Entry, key: SegmentKey): Entry {
 
 /** Queues an entry that follows a gap for the .salvage file, before the WAL is reused. */
 function queueSalvage(toSalvage: Map<string, Entry[]>, text: string, entry: Entry): void {
-  const entries = toSalvage.get(text) ?? []
-  entries.push({ ...entry, batch: entry.batch.slice() })
-  toSalvage.set(text, entries)
+  appendTo(toSalvage, text, { ...entry, batch: entry.batch.slice() })
 }
 
 function logLost(log: Log, lost: readonly LostSpan[]): void {

@@ -8,7 +8,8 @@
 // A loss is exact if adjacent entries, block headers, the index or the metadata bound it. At the
 // end of an open segment, only the start of a possible loss may be known.
 
-import { EastGuardError } from '../../base/errors.ts'
+import { getOrAdd } from '../../base/collections/maps.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { keyText } from '../../model/segment/key.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import type { Disk } from '../../ports/disk.ts'
@@ -94,7 +95,7 @@ async function marksOf(disk: Disk, losses: Loss[]): Promise<ReadonlyMap<string, 
   try {
     return await readDamage(disk)
   } catch (error) {
-    if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
+    if (!hasCode(error, 'DAMAGED')) throw error
     losses.push({
       facts: undefined,
       file: 'damaged',
@@ -118,8 +119,7 @@ async function unflushedEntries(
     const text = keyText(key)
     const end = validEnd(text)
     if (end === undefined || entry.entryNumber < end) continue
-    const list = found.get(text) ?? []
-    found.set(text, list)
+    const list = getOrAdd(found, text, () => [])
     const { entryNumber, partition, baseOffset, recordCount, logTimeMs } = entry
     const location = { entryNumber, partition, baseOffset, recordCount, logTimeMs }
     list.push({ ...location, from: 'wal', position: -1, bytes: 0 })
@@ -141,7 +141,7 @@ async function isStateMissing(disk: Disk, facts: SegmentFacts, losses: Loss[]): 
   try {
     if ((await readChecked(disk, path)) !== undefined) return false
   } catch (error) {
-    if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
+    if (!hasCode(error, 'DAMAGED')) throw error
     fault = error.message
   }
   losses.push({

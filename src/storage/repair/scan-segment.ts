@@ -6,7 +6,7 @@
 //
 // Entries are listed only with `listEntries`, which callers set for a damaged segment.
 
-import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { isHole } from '../../model/batch/hole.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { ENVELOPE_BYTES, sameSegmentRef } from '../../model/segment/entry.ts'
@@ -105,7 +105,6 @@ async function indexCopies(disk: Disk, base: string, key: SegmentKey): Promise<I
 }
 
 class SegmentScanner {
-  private readonly key: SegmentKey
   private readonly ref: ReturnType<typeof segmentRefOf>
   private readonly seed: number
   private readonly bytes: SegmentBytes
@@ -122,7 +121,6 @@ class SegmentScanner {
   private salvaged = false
 
   constructor(key: SegmentKey, bytes: SegmentBytes, index: IndexCopies, listing: boolean) {
-    this.key = key
     this.ref = segmentRefOf(key)
     this.seed = checksumSeed(this.ref)
     this.bytes = bytes
@@ -326,7 +324,7 @@ class SegmentScanner {
         this.left.set(entryNumber, { ...location, from: 'salvage', position: -1, bytes })
       }
     } catch (error) {
-      if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
+      if (!hasCode(error, 'DAMAGED')) throw error
       this.salvaged = true
       this.faults.push({ file: `${base}.salvage`, position: undefined, what: error.message })
       this.openEnded = true

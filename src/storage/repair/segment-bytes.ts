@@ -1,7 +1,7 @@
 // A read-only view of a segment file with any interrupted truncation (segment/truncation.ts) applied.
 
 import { getI64, getU32 } from '../../base/bytes.ts'
-import { EastGuardError } from '../../base/errors.ts'
+import { hasCode } from '../../base/has-code.ts'
 import { type Disk, DiskError, type DiskFile } from '../../ports/disk.ts'
 import { readChecked } from '../checked-file.ts'
 import {
@@ -47,7 +47,7 @@ export class SegmentBytes {
     try {
       cut = await readChecked(disk, `${base}.cut`)
     } catch (error) {
-      if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
+      if (!hasCode(error, 'DAMAGED')) throw error
       cutFault = error.message
     }
     const file = await openIfExists(disk, path)

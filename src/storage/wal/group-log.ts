@@ -389,11 +389,6 @@ export class GroupLog<Target, Item> {
     while (this.running !== undefined) await this.running
   }
 
-  /** Resolves when the spare files are prepared. */
-  settled(): Promise<void> {
-    return this.files.settled()
-  }
-
   async close(): Promise<void> {
     this.stopWaitingForSpace()
     await this.drain()

@@ -3,9 +3,10 @@
 //   request   i32 size │ i16 key │ i16 version │ i32 correlation id │ client id │ tags │ body
 //   response  i32 size │ i32 correlation id │ tags │ body
 
+import { totalLength } from '../../base/bytes.ts'
 import { decode, encode, skip } from './codec.ts'
 import { API_VERSIONS } from './messages/api-versions.ts'
-import { KafkaReader, KafkaWriter, totalBytes } from './primitives.ts'
+import { KafkaReader, KafkaWriter } from './primitives.ts'
 import type { ApiSchema, RequestOf, ResponseOf } from './schema.ts'
 
 export interface RequestHeader {
@@ -66,6 +67,6 @@ export function encodeResponse<A extends ApiSchema>(
   if (w.flexible && api.key !== API_VERSIONS.key) w.uvarint(0)
   encode<A['response']>(w, api.response, version, response)
   const parts = w.parts()
-  w.setU32(0, totalBytes(parts) - 4)
+  w.setU32(0, totalLength(parts) - 4)
   return parts
 }

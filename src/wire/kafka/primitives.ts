@@ -1,7 +1,7 @@
 // Kafka's primitive encodings. Classic versions prefix a value with a signed length, -1 for null.
 // Flexible versions use an unsigned varint of the length plus one.
 
-import { fromUtf8, getI64, utf8 } from '../../base/bytes.ts'
+import { fromUtf8, getI64, totalLength, utf8 } from '../../base/bytes.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 
 /** Array elements and tagged fields per message. A one-byte element decodes to a whole object. */
@@ -126,7 +126,7 @@ export class KafkaWriter extends ByteWriter {
   }
 
   records(batches: readonly Uint8Array[]): void {
-    this.lengthPrefix(totalBytes(batches))
+    this.lengthPrefix(totalLength(batches))
     for (const batch of batches) {
       if (batch.length < BY_REFERENCE_BYTES_MIN) this.raw(batch)
       else this.references.push({ at: this.size, batch })
@@ -146,8 +146,4 @@ export class KafkaWriter extends ByteWriter {
     if (from < bytes.length) parts.push(bytes.subarray(from))
     return parts
   }
-}
-
-export function totalBytes(parts: readonly Uint8Array[]): number {
-  return parts.reduce((sum, part) => sum + part.length, 0)
 }

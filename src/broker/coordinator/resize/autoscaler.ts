@@ -2,6 +2,7 @@
 // have several ranges or were recently reported as busy. A new coordinator starts with empty
 // windows, which only delays its decisions.
 
+import { getOrAdd } from '../../../base/collections/maps.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
 import { decideScaling, type ScalingDecision } from '../../../core/placement/range-scaling.ts'
@@ -101,9 +102,7 @@ export class Autoscaler {
   }
 
   private rangeOf({ ranges }: TrackedTopic, range: number): TrackedRange {
-    const tracked = ranges.get(range) ?? { window: new RateWindow(this.now), warnAtMs: 0 }
-    ranges.set(range, tracked)
-    return tracked
+    return getOrAdd(ranges, range, () => ({ window: new RateWindow(this.now), warnAtMs: 0 }))
   }
 
   private evaluate(topic: Topic, tracked: TrackedTopic): void {

@@ -1,5 +1,6 @@
 // Keeps the topics of this broker's consumer groups current, as their heartbeats arrive.
 
+import { getOrAdd } from '../../../base/collections/maps.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { waitAtMost } from '../../../base/timing.ts'
 import { ownedTopics } from '../../../core/kafka-group/consumer/conversion.ts'
@@ -136,9 +137,7 @@ export class SubscriptionResolver {
   }
 
   private progressOf(group: GroupState): Progress {
-    const progress = this.progress.get(group) ?? {}
-    this.progress.set(group, progress)
-    return progress
+    return getOrAdd(this.progress, group, () => ({}))
   }
 
   /** The topics that the group subscribes to by name, unless it has just followed them. */

@@ -3,12 +3,9 @@
 // checkpoint runs at a time.
 
 import { encodeSnapshot } from '../../../core/metadata/snapshot.ts'
-import type { Clock } from '../../../ports/clock.ts'
 import { isDiskFullError } from '../../../ports/disk.ts'
-import type { Log } from '../../../ports/log.ts'
-import type { Journal } from '../../../storage/journal/journal.ts'
 import { stateAtEnd } from './journaled-state.ts'
-import type { RaftReplica } from './raft-replica.ts'
+import type { RaftReplica, ReplicaHost } from './raft-replica.ts'
 import type { ShardStateMachine } from './shard-state-machine.ts'
 
 /** Journal file count above which checkpoints are forced. */
@@ -16,10 +13,7 @@ const FILES_MAX = 4
 /** Back-off after a full disk, because every attempt appends to the journal. */
 const FULL_PAUSE_MS = 5000
 
-export interface CheckpointsHost {
-  readonly journal: Journal
-  readonly clock: Clock
-  readonly log: Log
+export interface CheckpointsHost extends ReplicaHost {
   /** Minimum journal bytes per shard between snapshots. */
   readonly snapshotBytesLeast: number
   replica(shard: number): RaftReplica | undefined

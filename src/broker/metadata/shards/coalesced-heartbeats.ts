@@ -2,6 +2,7 @@
 // one, bypassing the outboxes and the scheduler. Each item means the same as the Raft message that
 // it replaces. Anything that changes a replica's state takes the normal path.
 
+import { appendTo } from '../../../base/collections/maps.ts'
 import type { Message } from '../../../model/cluster/raft.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { HeartbeatMessage, ShardHeartbeat, ShardRound } from '../../../wire/peer/shards.ts'
@@ -32,9 +33,7 @@ export class CoalescedHeartbeats {
     if (!isIdle(replica)) return raft.tick(now, graceMs)
     raft.tick(now, graceMs, (to, commit, round) => {
       const heartbeat = { shard, term: raft.term, round, commit }
-      const list = this.outgoing.get(to)
-      if (list === undefined) this.outgoing.set(to, [heartbeat])
-      else list.push(heartbeat)
+      appendTo(this.outgoing, to, heartbeat)
     })
   }
 

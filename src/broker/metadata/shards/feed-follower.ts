@@ -3,6 +3,7 @@
 // committed data, so it can lag but not diverge. Snapshots are pulled in chunks from one source.
 
 import { concatBytes } from '../../../base/bytes.ts'
+import { getOrAdd } from '../../../base/collections/maps.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { Feed, FeedSnapshot, PeerMessage } from '../../../wire/peer/shards.ts'
@@ -39,11 +40,12 @@ export class FeedFollower {
   /** Called periodically while the shard is not being replicated here through Raft. */
   tick(stateMachine: ShardStateMachine): void {
     const now = this.host.clock.monotonic()
-    let feed = this.following.get(stateMachine.shard)
-    if (feed === undefined) {
-      feed = { source: undefined, askDueMs: now, lastContactMs: now, incoming: undefined }
-      this.following.set(stateMachine.shard, feed)
-    }
+    const feed = getOrAdd(this.following, stateMachine.shard, () => ({
+      source: undefined,
+      askDueMs: now,
+      lastContactMs: now,
+      incoming: undefined,
+    }))
     if (now < feed.askDueMs) return
     this.ask(stateMachine, feed, now)
   }

@@ -5,6 +5,7 @@
 // A topic creation goes at once to its proposer and its replicas. Other brokers get it with their
 // next batch, which a read barrier's response also triggers.
 
+import { getOrAdd } from '../../../base/collections/maps.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { FeedRequest } from '../../../wire/peer/shards.ts'
 import type { RaftReplica } from './raft-replica.ts'
@@ -41,11 +42,7 @@ export class FeedSource {
     now: number,
   ): void {
     const { shard } = replica
-    let all = this.followers.get(shard)
-    if (all === undefined) {
-      all = new Map()
-      this.followers.set(shard, all)
-    }
+    const all = getOrAdd(this.followers, shard, () => new Map())
     const proposed = all.get(node)?.proposed ?? 0
     const follower: Follower = { next: request.fromIndex, lastRequestMs: now, proposed }
     all.set(node, follower)

@@ -1,6 +1,8 @@
 // Deduplicates resent proposals within a leader's term. Each proposal carries a low-water mark
 // (`below`) under which the proposer knows every outcome, so only proposals in flight are tracked.
 
+import { getOrAdd } from '../../../base/collections/maps.ts'
+
 interface ProposerState {
   below: number
   readonly taken: Set<number>
@@ -29,11 +31,6 @@ export class ProposalDeduplicator {
   }
 
   private of(proposer: string): ProposerState {
-    let state = this.from.get(proposer)
-    if (state === undefined) {
-      state = { below: 0, taken: new Set() }
-      this.from.set(proposer, state)
-    }
-    return state
+    return getOrAdd(this.from, proposer, () => ({ below: 0, taken: new Set() }))
   }
 }

@@ -3,6 +3,7 @@
 //   messages, proposals, reads ─> Raft ─> RaftScheduler ─> journal, peers
 //                                           └─> committed entries ─> state machine ─> FeedSource
 
+import { getOrAdd } from '../../../base/collections/maps.ts'
 import type { RaftLog } from '../../../core/raft/log.ts'
 import { isMember, isVoter } from '../../../core/raft/members.ts'
 import { raftStatus } from '../../../core/raft/status.ts'
@@ -300,12 +301,7 @@ export class RaftGroups {
   }
 
   private deduplicatorOf(shard: number): ProposalDeduplicator {
-    let deduplicator = this.deduplicators.get(shard)
-    if (deduplicator === undefined) {
-      deduplicator = new ProposalDeduplicator()
-      this.deduplicators.set(shard, deduplicator)
-    }
-    return deduplicator
+    return getOrAdd(this.deduplicators, shard, () => new ProposalDeduplicator())
   }
 
   /** Starts a ReadIndex request. The result is delivered through the host. */

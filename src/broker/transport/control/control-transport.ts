@@ -6,42 +6,31 @@
 
 import { assert } from '../../../base/assert.ts'
 import { Truncated } from '../../../base/cursor.ts'
-import type { StartMemory } from '../../../model/cluster/boot-history.ts'
 import type { VersionRange } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Address, Listener } from '../../../ports/streams.ts'
 import { PEER_FRAME_BYTES_MAX } from '../../../wire/peer/frame.ts'
-import { type Identity, PEER_MAGIC, PEER_VERSIONS } from '../../../wire/peer/hello.ts'
+import { PEER_MAGIC, PEER_VERSIONS } from '../../../wire/peer/hello.ts'
 import { readMessagesFrame } from '../../../wire/peer/read-frame.ts'
 import type { PeerMessage } from '../../../wire/peer/shards.ts'
 import { Links } from '../links/links.ts'
 import {
-  type Directory,
   type LinkCounters,
-  type LinkPorts,
   makeLinkCounters,
   type Protocol,
+  type TransportOptions,
 } from '../links/types.ts'
 import { ControlFrameWriter, PongWriter } from './control-frame-writer.ts'
 import type { ControlTransportSettings } from './settings.ts'
 
-export interface ControlTransportOptions {
-  readonly ports: LinkPorts
-  readonly identity: Identity
-  readonly directory: Directory
+export interface ControlTransportOptions extends TransportOptions {
   /** Receives the messages of one frame, in order. Exceptions are not caught. */
   receive(from: NodeId, messages: readonly PeerMessage[]): void
   readonly settings: ControlTransportSettings
-  readonly memory: StartMemory
   /** Default: PEER_VERSIONS. */
   readonly versions?: VersionRange | undefined
   /** Reports a peer's wall clock before its first message, after a step and every minute. */
   onWallClock?(node: NodeId, wallMs: number): void
-  /**
-   * Peer `by` has seen a boot missing from this node's history, so the data directory is stale.
-   * Called at most once; all traffic then stops.
-   */
-  onRefusedAsOld(by: NodeId): void
 }
 
 export type LinkListener = (node: NodeId, up: boolean) => void

@@ -8,10 +8,11 @@
 // stalls. Control messages are dropped on overflow and their senders retry. Flows are polled at the
 // end of the event loop turn, so entries from many clients share frames and one write.
 
+import { totalLength } from '../../../base/bytes.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { Connection } from '../../../ports/streams.ts'
 import type { FrameWriter, LinkCounters } from '../links/types.ts'
-import { type FlowHandle, FlowScheduler, type Source, sizeOf } from './flow-scheduler.ts'
+import { type FlowHandle, FlowScheduler, type Source } from './flow-scheduler.ts'
 import type { DataSettings } from './settings.ts'
 
 export class DataFrameWriter implements FrameWriter {
@@ -138,7 +139,7 @@ export class DataFrameWriter implements FrameWriter {
   }
 
   private write(connection: Connection, buffers: readonly Uint8Array[]): void {
-    this.counters.sentBytes.add(sizeOf(buffers))
+    this.counters.sentBytes.add(totalLength(buffers))
     this.blocked = !connection.write(buffers)
   }
 }

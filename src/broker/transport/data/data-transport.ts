@@ -7,33 +7,25 @@
 // may not have arrived, and channels must be reopened.
 
 import { Truncated } from '../../../base/cursor.ts'
-import type { StartMemory } from '../../../model/cluster/boot-history.ts'
 import type { VersionRange } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Address, Listener } from '../../../ports/streams.ts'
 import { readDataMessage } from '../../../wire/data/codec.ts'
 import { DATA_FRAME_BYTES_MAX, DATA_MAGIC, DATA_VERSIONS } from '../../../wire/data/frame.ts'
 import type { DataControlMessage, DataMessage } from '../../../wire/data/messages.ts'
-import type { Identity } from '../../../wire/peer/hello.ts'
 import { Links } from '../links/links.ts'
-import { type Directory, type LinkPorts, makeLinkCounters, type Protocol } from '../links/types.ts'
+import { makeLinkCounters, type Protocol, type TransportOptions } from '../links/types.ts'
 import { DataFrameWriter } from './data-frame-writer.ts'
 import { DataLane, DIRECTIONS } from './data-lane.ts'
 import type { DataSettings } from './settings.ts'
 import type { DataLinkListener, DataLinks, DataReceiver, Flow, FlowOptions } from './types.ts'
 
-export interface DataTransportOptions {
-  readonly ports: LinkPorts
-  readonly identity: Identity
-  readonly directory: Directory
+export interface DataTransportOptions extends TransportOptions {
   readonly settings: DataSettings
-  readonly memory: StartMemory
   /** Default: DATA_VERSIONS. */
   readonly versions?: VersionRange | undefined
   /** Receives each message. Exceptions are not caught. */
   receive: DataReceiver
-  /** See `LinksOptions.onRefusedAsOld`. */
-  onRefusedAsOld(by: NodeId): void
 }
 
 const PROTOCOL: Protocol<DataMessage> = {

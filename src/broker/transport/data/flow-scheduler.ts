@@ -10,6 +10,7 @@
 // never starve.
 
 import { assert } from '../../../base/assert.ts'
+import { totalLength } from '../../../base/bytes.ts'
 import { Deque } from '../../../base/collections/deque.ts'
 
 const QUANTUM_BYTES: number = 64 * 1024
@@ -75,7 +76,7 @@ export class FlowScheduler {
         continue
       }
       const buffers = waiting.source.fill(waiting.credit)
-      const bytes = sizeOf(buffers)
+      const bytes = totalLength(buffers)
       waiting.credit = bytes === 0 ? 0 : Math.min(waiting.credit - bytes, QUANTUM_BYTES)
       if (bytes === 0) continue
       this.queue(waiting)
@@ -88,10 +89,4 @@ export class FlowScheduler {
     if (!bulk) this.bulkCredit = Math.min(this.bulkCredit + bytes / PLAIN_PER_BULK, QUANTUM_BYTES)
     else if (this.plain.size > 0) this.bulkCredit -= bytes
   }
-}
-
-export function sizeOf(buffers: readonly Uint8Array[]): number {
-  let bytes = 0
-  for (const buffer of buffers) bytes += buffer.length
-  return bytes
 }

@@ -56,14 +56,23 @@ export interface FrameWriter {
   close(): void
 }
 
-export interface LinksOptions<M> {
+/** What the cluster port and the data port both need. */
+export interface TransportOptions {
   readonly ports: LinkPorts
-  /** Port name for log lines. */
-  readonly port: 'cluster' | 'data'
   readonly identity: Identity
   readonly directory: Directory
-  readonly settings: LinkSettings
   readonly memory: StartMemory
+  /**
+   * Peer `by` has seen a boot missing from this node's history, so the data directory is stale.
+   * Called at most once; all traffic then stops.
+   */
+  onRefusedAsOld(by: NodeId): void
+}
+
+export interface LinksOptions<M> extends TransportOptions {
+  /** Port name for log lines. */
+  readonly port: 'cluster' | 'data'
+  readonly settings: LinkSettings
   readonly counters: LinkCounters
   readonly protocol: Protocol<M>
   /** The protocol versions to offer and accept. */
@@ -82,11 +91,6 @@ export interface LinksOptions<M> {
    */
   onLinkChanged(node: NodeId, direction: Direction, up: boolean, boot: number): void
   onDialRefused?(node: NodeId): void
-  /**
-   * Peer `by` has seen a boot missing from this node's history, so the data directory is stale.
-   * Called at most once; all traffic then stops.
-   */
-  onRefusedAsOld(by: NodeId): void
 }
 
 export type LaneHandlers<M> = Pick<

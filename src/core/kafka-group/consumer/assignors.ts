@@ -2,8 +2,9 @@
 // subscribes to its topic.
 
 import { assert } from '../../../base/assert.ts'
+import { appendTo, getOrAdd } from '../../../base/collections/maps.ts'
 import type { AssignorName, SubscribedTopic } from '../../../model/group/consumer-group.ts'
-import { appendTo, keyOf, type PartitionKey, partitionOf } from './partition-keys.ts'
+import { keyOf, type PartitionKey, partitionOf } from './partition-keys.ts'
 
 export interface Assignee {
   /** Orders the members for `range`. */
@@ -47,8 +48,7 @@ function poolsOf(shares: readonly Share[]): Pool[] {
   const byTopic = new Map<string, { topic: SubscribedTopic; indexes: number[] }>()
   for (const [index, topics] of [...bySubscription.keys()].entries()) {
     for (const topic of topics) {
-      const entry = byTopic.get(topic.topicId) ?? { topic, indexes: [] }
-      byTopic.set(topic.topicId, entry)
+      const entry = getOrAdd(byTopic, topic.topicId, () => ({ topic, indexes: [] }))
       entry.indexes.push(index)
     }
   }

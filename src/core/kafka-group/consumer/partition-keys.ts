@@ -1,5 +1,6 @@
 // Partitions as strings, so that sets and maps can hold them.
 
+import { appendTo } from '../../../base/collections/maps.ts'
 import type { GrantedPartitions, TopicPartitions } from '../../../model/group/consumer-group.ts'
 
 /** A topic id in hexadecimal, followed by the partition number. */
@@ -40,10 +41,4 @@ export function grantsOf(epochs: ReadonlyMap<PartitionKey, number>): GrantedPart
   const byEpoch = new Map<number, PartitionKey[]>()
   for (const [key, epoch] of epochs) appendTo(byEpoch, epoch, key)
   return [...byEpoch].flatMap(([epoch, keys]) => listOf(keys).map((each) => ({ ...each, epoch })))
-}
-
-export function appendTo<K, V>(lists: Map<K, V[]>, key: K, value: V): void {
-  const list = lists.get(key)
-  if (list === undefined) lists.set(key, [value])
-  else list.push(value)
 }

@@ -1,6 +1,7 @@
 // Listing, describing and aborting transactions.
 
 import * as z from 'zod'
+import { appendTo } from '../../../base/collections/maps.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import type { ApiTransaction, ApiTransactionDetails } from '../../../model/http-api.ts'
 import type { TopicId } from '../../../model/ids.ts'
@@ -26,9 +27,7 @@ async function describe({ api, context, ports, name }: Call): Promise<ApiTransac
   const found = await api.transactions.describe(context, name)
   const byTopic = new Map<TopicId, number[]>()
   for (const { topicId, partition } of found.partitions) {
-    const partitions = byTopic.get(topicId) ?? []
-    partitions.push(partition)
-    byTopic.set(topicId, partitions)
+    appendTo(byTopic, topicId, partition)
   }
   const topics: ApiTransactionDetails['topics'][number][] = []
   for (const [topicId, partitions] of byTopic) {

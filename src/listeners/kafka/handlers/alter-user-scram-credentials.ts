@@ -1,5 +1,6 @@
 // A user's first credential creates it. Deleting the last one keeps the user and its grants.
 
+import { groupBy } from '../../../base/collections/maps.ts'
 import {
   SCRAM_MECHANISMS,
   type ScramCredential,
@@ -18,12 +19,7 @@ type Alteration = Item<RequestOf<typeof ALTER_USER_SCRAM_CREDENTIALS>['deletions
 export const alterUserScramCredentials: Handler = handler(
   ALTER_USER_SCRAM_CREDENTIALS,
   async ({ deletions, upsertions }, session) => {
-    const byUser = new Map<string, Alteration[]>()
-    for (const alteration of [...deletions, ...upsertions]) {
-      const earlier = byUser.get(alteration.name)
-      if (earlier === undefined) byUser.set(alteration.name, [alteration])
-      else earlier.push(alteration)
-    }
+    const byUser = groupBy([...deletions, ...upsertions], (alteration) => alteration.name)
     const users = await allUsers(session).catch(accessFailure)
     if ('errorCode' in users)
       return { results: Array.from(byUser.keys(), (user) => ({ user, ...users })) }

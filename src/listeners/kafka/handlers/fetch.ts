@@ -1,5 +1,6 @@
 // Fetch without sessions: the session id is always 0, so clients send every partition each time.
 
+import { totalLength } from '../../../base/bytes.ts'
 import {
   disconnected,
   endOf,
@@ -11,7 +12,6 @@ import {
 import { batchCodec } from '../../../model/batch/header.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { FETCH } from '../../../wire/kafka/messages/fetch.ts'
-import { totalBytes } from '../../../wire/kafka/primitives.ts'
 import type { RequestOf } from '../../../wire/kafka/schema.ts'
 import { Brokers } from '../brokers.ts'
 import { currentEpoch } from '../epochs.ts'
@@ -94,7 +94,7 @@ async function readAll(
       read.isolation === 'stable' && hasTransactions(fetched.entries)
         ? await responseWithAborts(session, read, fetched, version)
         : responseTo(session, read, fetched, version)
-    const size = totalBytes(response.records ?? [])
+    const size = totalLength(response.records ?? [])
     // Only the first batch of a response may exceed the client's limit.
     const fits = bytes === 0 || bytes + size <= request.maxBytes
     if (fits) bytes += size

@@ -1,5 +1,6 @@
 // Handlers for topic administration requests.
 
+import { getOrAdd } from '../../../base/collections/maps.ts'
 import { type BrokerApi, type RequestContext, toEastGuardError } from '../../../broker/api.ts'
 import type { Upload } from '../../../model/segment/upload.ts'
 import type { SegmentView, TopicView } from '../../../model/topic/metadata.ts'
@@ -38,9 +39,7 @@ export const TOPIC_HANDLERS: readonly HandlerEntry[] = [
     async (api, context, { names, brief }) => {
       const described = new Map<string, Promise<TopicDescription>>()
       const topics = names.map((name) => {
-        const topic = described.get(name) ?? describe(api, context, name, brief)
-        described.set(name, topic)
-        return topic
+        return getOrAdd(described, name, () => describe(api, context, name, brief))
       })
       return { topics: await Promise.all(topics) }
     },

@@ -1,21 +1,12 @@
+import { DESCRIBE_ACLS } from './describe-acls.ts'
+
 export const DELETE_ACLS = {
   name: 'DeleteAcls',
   key: 31,
   versions: [0, 3],
   flexibleFrom: 2,
   request: {
-    filters: [
-      '[]',
-      {
-        resourceTypeFilter: 'int8',
-        resourceNameFilter: 'string?',
-        patternTypeFilter: 'int8 1+ default=3',
-        principalFilter: 'string?',
-        hostFilter: 'string?',
-        operation: 'int8',
-        permissionType: 'int8',
-      },
-    ],
+    filters: ['[]', DESCRIBE_ACLS.request],
   },
   response: {
     throttleTimeMs: 'int32',

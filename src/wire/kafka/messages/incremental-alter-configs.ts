@@ -1,3 +1,5 @@
+import { ALTER_CONFIGS } from './alter-configs.ts'
+
 export const INCREMENTAL_ALTER_CONFIGS = {
   name: 'IncrementalAlterConfigs',
   key: 44,
@@ -21,16 +23,5 @@ export const INCREMENTAL_ALTER_CONFIGS = {
     ],
     validateOnly: 'bool',
   },
-  response: {
-    throttleTimeMs: 'int32',
-    responses: [
-      '[]',
-      {
-        errorCode: 'int16',
-        errorMessage: 'string?',
-        resourceType: 'int8',
-        resourceName: 'string',
-      },
-    ],
-  },
+  response: ALTER_CONFIGS.response,
 } as const

@@ -1,6 +1,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { concatBytes, fromHex, getI32, getU32, toHex } from '../../../../src/base/bytes.ts'
+import {
+  concatBytes,
+  fromHex,
+  getI32,
+  getU32,
+  toHex,
+  totalLength,
+} from '../../../../src/base/bytes.ts'
 import { Truncated } from '../../../../src/base/cursor.ts'
 import { messageOf } from '../../../../src/base/errors.ts'
 import { prng } from '../../../../src/base/prng.ts'
@@ -15,12 +22,7 @@ import { emptyBatch } from '../../../../src/model/batch/sparse.ts'
 import { decode, encode } from '../../../../src/wire/kafka/codec.ts'
 import { encodeResponse, isFlexible } from '../../../../src/wire/kafka/frame.ts'
 import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
-import {
-  ELEMENTS_MAX,
-  KafkaReader,
-  KafkaWriter,
-  totalBytes,
-} from '../../../../src/wire/kafka/primitives.ts'
+import { ELEMENTS_MAX, KafkaReader, KafkaWriter } from '../../../../src/wire/kafka/primitives.ts'
 import type { Encodable, StructSchema } from '../../../../src/wire/kafka/schema.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { randomMessage, versionsOf } from '../../../support/wire/kafka-message.ts'
@@ -110,7 +112,7 @@ test('a Kafka Fetch response references large batches instead of copying them', 
     { responses: [{ partitions: [{ records: [batch] }] }] },
   )
   assert.ok(parts.includes(batch))
-  assert.equal(getU32(concatBytes(parts), 0), totalBytes(parts) - 4)
+  assert.equal(getU32(concatBytes(parts), 0), totalLength(parts) - 4)
 })
 
 test('an empty Kafka batch covers its offsets without being a control batch', () => {

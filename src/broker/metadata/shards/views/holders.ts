@@ -1,5 +1,6 @@
 // The brokers that hold a topic: the replicas of its segments and the holders of their tails.
 
+import { getOrAdd } from '../../../../base/collections/maps.ts'
 import type { Topic } from '../../../../core/metadata/types.ts'
 import type { NodeId } from '../../../../model/ids.ts'
 import { changedSegments } from '../../changed-segments.ts'
@@ -8,11 +9,7 @@ const known = new WeakMap<Topic, ReadonlySet<NodeId>>()
 
 /** Cached, because every new subscription to a shard asks about the same topics. */
 export function isHeldBy(topic: Topic, node: NodeId): boolean {
-  let holders = known.get(topic)
-  if (holders === undefined) {
-    holders = holdersOfChanges(topic, undefined)
-    known.set(topic, holders)
-  }
+  const holders = getOrAdd(known, topic, () => holdersOfChanges(topic, undefined))
   return holders.has(node)
 }
 

@@ -3,6 +3,7 @@
 // one chunk per request, so that the send queue does not overflow.
 
 import { EMPTY } from '../../../../base/bytes.ts'
+import { appendTo } from '../../../../base/collections/maps.ts'
 import type { Topic } from '../../../../core/metadata/types.ts'
 import type { Entry } from '../../../../model/cluster/raft.ts'
 import type { NodeId, TopicId } from '../../../../model/ids.ts'
@@ -174,9 +175,7 @@ export class ViewSources {
   }
 
   private queue(to: NodeId, message: PeerMessage): void {
-    const list = this.outgoing.get(to)
-    if (list === undefined) this.outgoing.set(to, [message])
-    else list.push(message)
+    appendTo(this.outgoing, to, message)
   }
 
   private markDue(subscriber: Subscriber): void {
