@@ -46,8 +46,4 @@ export class Deque<T> {
   pop(): T | undefined {
     return this.size === 0 ? undefined : this.items.pop()
   }
-
-  slice(from: number, end: number): T[] {
-    return this.items.slice(this.head + from, this.head + end) as T[]
-  }
 }

@@ -3,7 +3,7 @@
 import { endOffsetsOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { type BackupGap, describeGap } from '../../model/cluster/backup.ts'
-import type { SegmentOfRange } from '../tiering/request-upload.ts'
+import type { SegmentOfRange } from '../metadata/changed-segments.ts'
 
 const NAMED_MAX = 3
 

@@ -28,14 +28,10 @@ import {
 } from '../../storage/remote/remote-segment.ts'
 import { verifyUpload } from '../../storage/remote/verify.ts'
 import type { BackgroundBudget } from '../common/background-budget.ts'
+import type { SegmentOfRange } from '../metadata/changed-segments.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { knownDamagedUploads } from '../tiering/damaged-uploads.ts'
-import {
-  keyOf,
-  requestUpload,
-  type SegmentOfRange,
-  type UploadCalls,
-} from '../tiering/request-upload.ts'
+import { keyOf, requestUpload, type UploadCalls } from '../tiering/request-upload.ts'
 import { findBackup, isUnreadable } from './catalog.ts'
 import { gapsOfSegment } from './gaps.ts'
 import { type Job, WAIT_MS } from './job.ts'

@@ -16,16 +16,12 @@ import type { TopicId } from '../../model/ids.ts'
 import { keyText, type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { isLost } from '../../model/segment/lost.ts'
 import { DiskError } from '../../ports/disk.ts'
+import type { StagedFile } from '../../storage/types.ts'
 import { changedSegments, rangeChanges } from '../metadata/changed-segments.ts'
 import { ifPresent } from '../metadata/topic-lookup.ts'
 import type { RangeContext } from '../range/context.ts'
 
 type CollectorDeps = Pick<RangeContext, 'log' | 'metadata' | 'nodeId' | 'staged' | 'store'>
-
-interface Staged {
-  readonly key: SegmentKey
-  readonly token: string
-}
 
 type NeededState = Pick<Segment, 'segment' | 'token'>
 
@@ -34,9 +30,9 @@ const NO_STATE: NeededState = { segment: Number.MAX_SAFE_INTEGER, token: '' }
 
 export class StorageGarbageCollector {
   private readonly context: CollectorDeps
-  /** Staged files by topic. A state has the successor's key and a tail the predecessor's. */
-  private readonly states = new Map<TopicId, Staged[]>()
-  private readonly tails = new Map<TopicId, Staged[]>()
+  /** StagedFile files by topic. A state has the successor's key and a tail the predecessor's. */
+  private readonly states = new Map<TopicId, StagedFile[]>()
+  private readonly tails = new Map<TopicId, StagedFile[]>()
   private readonly removing = new Set<string>()
   /** Topics to check in full on their next change, because an earlier check failed. */
   private readonly retryTopics = new Set<TopicId>()
@@ -104,7 +100,7 @@ export class StorageGarbageCollector {
   private dropStates(topic: Topic): void {
     const all = this.states.get(topic.topicId)
     if (all === undefined) return
-    const left: Staged[] = []
+    const left: StagedFile[] = []
     const passed = new Map<number, NeededState>()
     for (const staged of all) {
       const open = neededState(topic, staged.key.range)
@@ -235,6 +231,6 @@ function isResizeOver(topic: Topic, token: string): boolean {
   return open.segment === parent.segment && open.attempt > parent.attempt
 }
 
-function addStaged(all: Map<TopicId, Staged[]>, key: SegmentKey, token: string): void {
+function addStaged(all: Map<TopicId, StagedFile[]>, key: SegmentKey, token: string): void {
   appendTo(all, key.topicId, { key, token })
 }

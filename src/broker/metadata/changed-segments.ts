@@ -4,7 +4,7 @@
 
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 
-interface SegmentOfRange {
+export interface SegmentOfRange {
   readonly range: Range
   readonly segment: Segment
 }

@@ -1,20 +1,16 @@
 // Has one replica upload a segment, and tries the others if it cannot.
 
 import { EastGuardError } from '../../base/errors.ts'
-import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
+import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions } from '../common/options.ts'
+import type { SegmentOfRange } from '../metadata/changed-segments.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { UPLOAD_POLL_MS, UPLOAD_SEGMENT } from './uploader.ts'
 
 const CALL_MS = UPLOAD_POLL_MS + 5000
-
-export interface SegmentOfRange {
-  readonly range: Range
-  readonly segment: Segment
-}
 
 export interface UploadCalls {
   readonly options: Pick<BrokerOptions, 'nodeId' | 'others'>

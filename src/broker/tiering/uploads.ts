@@ -4,7 +4,8 @@ import { activeRange, openOf, rangeByNumber, segmentByNumber } from '../../core/
 import type { Range, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type UploadLocation, uploadLocation } from '../../storage/remote/keys.ts'
-import { keyOf, type SegmentOfRange } from './request-upload.ts'
+import type { SegmentOfRange } from '../metadata/changed-segments.ts'
+import { keyOf } from './request-upload.ts'
 
 export interface RecordedUpload extends SegmentOfRange {
   readonly at: UploadLocation

@@ -29,7 +29,6 @@ export type ScalingDecision = { readonly bytesPerSecond: number } & (
       readonly kind: 'split'
       readonly range: number
       readonly at: number
-      readonly leftBytesPerSecond: number
     }
   | {
       readonly kind: 'merge'
@@ -70,21 +69,15 @@ function totalRate({ rates }: RangeRates): number {
 function splitAtMedian(other: RangeRates, policy: ScalingPolicy): ScalingDecision {
   const { range, rates } = other
   const total = totalRate(other)
-  let best = { at: 0, left: 0, lighter: 0 }
+  let best = { at: 0, lighter: 0 }
   let left = 0
   for (const { partition, bytesPerSecond } of rates) {
     const lighter = Math.min(left, total - left)
-    if (lighter > best.lighter) best = { at: partition, left, lighter }
+    if (lighter > best.lighter) best = { at: partition, lighter }
     left += bytesPerSecond
   }
   if (best.lighter >= policy.splitBytesPerSecond * CHILD_SHARE_MIN) {
-    return {
-      kind: 'split',
-      range,
-      at: best.at,
-      bytesPerSecond: total,
-      leftBytesPerSecond: best.left,
-    }
+    return { kind: 'split', range, at: best.at, bytesPerSecond: total }
   }
   const hottest = rates.reduce((a, b) => (b.bytesPerSecond > a.bytesPerSecond ? b : a))
   return { kind: 'hot-partition', range, ...hottest }

@@ -1,13 +1,14 @@
 // Describes a Raft member for monitoring.
 
-import type { LogPosition, RaftStatus, ReplicaStatus } from '../../model/cluster/raft-status.ts'
+import type { LogEnd } from '../../model/cluster/raft.ts'
+import type { RaftStatus, ReplicaStatus } from '../../model/cluster/raft-status.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { isVoter } from './members.ts'
 import type { Raft } from './raft.ts'
 
 export function raftStatus(raft: Raft, now: number): RaftStatus {
   const { id, log, role, members, leading } = raft
-  const at = (index: number): LogPosition | undefined => {
+  const at = (index: number): LogEnd | undefined => {
     const term = log.term(index)
     return index === 0 || term === undefined ? undefined : { term, index }
   }

@@ -23,10 +23,6 @@ export class BrokerBackoff {
     this.failures.delete(node)
   }
 
-  has(node: NodeId, nowMs: number): boolean {
-    return (this.failures.get(node)?.untilMs ?? nowMs) > nowMs
-  }
-
   /** Returns the excluded brokers, oldest failure first. */
   excludedAt(nowMs: number): Set<NodeId> {
     const now = new Set<NodeId>()

@@ -1,6 +1,7 @@
 // The responses to STATE and METRICS. Field names and their order are part of the protocol.
 
-import type { LogPosition, RaftStatus } from '../../model/cluster/raft-status.ts'
+import type { LogEnd } from '../../model/cluster/raft.ts'
+import type { RaftStatus } from '../../model/cluster/raft-status.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import type { WalrusClientSession } from './session.ts'
@@ -50,7 +51,7 @@ export function metricsJson(session: WalrusClientSession): string {
   const now = ports.clock.wall()
   const timeOf = (agoMs?: number): number | null => (agoMs === undefined ? null : now - agoMs)
   // The log does not record the leaders of earlier terms.
-  const logId = (at: LogPosition | undefined): object | null =>
+  const logId = (at: LogEnd | undefined): object | null =>
     at === undefined
       ? null
       : {

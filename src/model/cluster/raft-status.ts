@@ -2,15 +2,10 @@
 
 import type { Address } from '../../base/address.ts'
 import type { NodeId } from '../ids.ts'
-import type { Members } from './raft.ts'
-
-export interface LogPosition {
-  readonly term: number
-  readonly index: number
-}
+import type { LogEnd, Members } from './raft.ts'
 
 export interface ReplicaStatus {
-  readonly match: LogPosition | undefined
+  readonly match: LogEnd | undefined
   readonly ackAgoMs: number | undefined
 }
 
@@ -21,12 +16,12 @@ export interface RaftStatus {
   readonly leader: NodeId | undefined
   readonly vote?: NodeId | undefined
   readonly lastIndex: number
-  readonly applied: LogPosition | undefined
-  readonly snapshot?: LogPosition | undefined
+  readonly applied: LogEnd | undefined
+  readonly snapshot?: LogEnd | undefined
   /** The last entry that was removed from the log. */
-  readonly purged?: LogPosition | undefined
+  readonly purged?: LogEnd | undefined
   readonly members: Members
-  readonly membersAt?: LogPosition | undefined
+  readonly membersAt?: LogEnd | undefined
   /** Set on the leader, which is among the replicas. */
   readonly leading?: {
     readonly quorumAckAgoMs: number

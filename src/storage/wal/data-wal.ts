@@ -104,9 +104,6 @@ class GroupedWal implements DataWal {
   get syncAgeMs(): number {
     return this.log.syncAgeMs
   }
-  get bytesQueued(): number {
-    return this.log.bytesQueued
-  }
   get blocked(): boolean {
     return this.log.blocked
   }

@@ -111,9 +111,6 @@ export class GroupLog<Target, Item> {
   get oldestFileEndLsn(): number {
     return this.files.oldestEndLsn ?? this.next
   }
-  get bytesQueued(): number {
-    return this.queuedBytes
-  }
   get syncAgeMs(): number {
     return this.busySince === undefined ? 0 : this.clock.monotonic() - this.busySince
   }

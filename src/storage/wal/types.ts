@@ -47,8 +47,6 @@ export interface Wal {
   readonly filesInUse: number
   /** The end LSN of the oldest file in use. Flushing the records below it frees that file. */
   readonly oldestFileEndLsn: number
-  /** Bytes queued and not yet handed to the disk. */
-  readonly bytesQueued: number
   /** How long the current write and sync has been running; 0 if idle. */
   readonly syncAgeMs: number
   /** Whether the allocated files can take a batch of this size in addition to the queue. */

@@ -42,7 +42,6 @@ function fakeWal(): FakeWal {
     nextLsn: 1,
     filesInUse: 1,
     oldestFileEndLsn: 0,
-    bytesQueued: 0,
     append(target: WalTarget, entry: Entry) {
       const lsn = wal.nextLsn
       ;(wal as { nextLsn: number }).nextLsn++

@@ -12,8 +12,9 @@ import { totalLength } from '../../../base/bytes.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { Connection } from '../../../ports/streams.ts'
 import type { FrameWriter, LinkCounters } from '../links/types.ts'
-import { type FlowHandle, FlowScheduler, type Source } from './flow-scheduler.ts'
+import { FlowScheduler, type Source } from './flow-scheduler.ts'
 import type { DataSettings } from './settings.ts'
+import type { Flow } from './types.ts'
 
 export class DataFrameWriter implements FrameWriter {
   writes = 0
@@ -50,7 +51,7 @@ export class DataFrameWriter implements FrameWriter {
     return true
   }
 
-  add(source: Source): FlowHandle {
+  add(source: Source): Flow {
     const handle = this.flows.add(source)
     return {
       ready: () => {

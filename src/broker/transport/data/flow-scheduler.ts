@@ -12,6 +12,7 @@
 import { assert } from '../../../base/assert.ts'
 import { totalLength } from '../../../base/bytes.ts'
 import { Deque } from '../../../base/collections/deque.ts'
+import type { Flow } from './types.ts'
 
 const QUANTUM_BYTES: number = 64 * 1024
 /** Plain bytes for each bulk byte, while both are ready. */
@@ -21,13 +22,6 @@ const FLOWS_MAX = 1_000_000
 export interface Source {
   readonly bulk: boolean
   fill(budgetBytes: number): readonly Uint8Array[]
-}
-
-/** Handle to a scheduled flow. */
-export interface FlowHandle {
-  /** Signals that the flow has data to send. */
-  ready(): void
-  close(): void
 }
 
 interface ScheduledFlow {
@@ -43,7 +37,7 @@ export class FlowScheduler {
   /** Bytes that bulk flows may send ahead of ready plain flows. */
   private bulkCredit = 0
 
-  add(source: Source): FlowHandle {
+  add(source: Source): Flow {
     const waiting: ScheduledFlow = { source, credit: 0, queued: false, closed: false }
     return {
       ready: () => this.queue(waiting),

@@ -12,6 +12,5 @@ test('a deque behaves like a bounded array while it fills, compacts and drains',
     } else if (i % 7 === 0) assert.equal(queue.pop(), model.pop())
     else assert.equal(queue.shift(), model.shift())
     assert.deepEqual([queue.size, queue.peek(), queue.at(3)], [model.length, model[0], model[3]])
-    assert.deepEqual(queue.slice(1, 5), model.slice(1, 5))
   }
 })

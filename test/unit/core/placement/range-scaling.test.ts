@@ -27,7 +27,7 @@ function rangesOf(load: readonly number[], starts: readonly number[]): RangeRate
 
 test('a range splits at the median of its load', () => {
   assert.deepEqual(decideScaling(rangesOf([100, 100, 100, 100, 100, 450], [0]), POLICY), [
-    { kind: 'split', range: 0, at: 5, bytesPerSecond: 950, leftBytesPerSecond: 500 },
+    { kind: 'split', range: 0, at: 5, bytesPerSecond: 950 },
   ])
   assert.deepEqual(decideScaling(rangesOf([400, 399], [0]), POLICY), [])
 })
