@@ -21,7 +21,7 @@ export interface LinkPorts {
 }
 
 /** Resolves node ids to addresses. */
-export interface Directory {
+interface Directory {
   addressOf(node: NodeId): Address | undefined
 }
 
