@@ -62,13 +62,15 @@ async function run(batch: readonly string[]): Promise<void> {
   const program =
     batch.length === 1 ? [compiled(first)] : [compiled('support/run-files.ts'), ...batch]
   const args = [...process.execArgv, '--test-reporter=spec', ...program]
-  const result = await runNode(args, options.timeout * 1000)
+  let result = await runNode(args, options.timeout * 1000)
   results.push(result)
   if (batch.length === 1) secondsByFile.set(first, result.seconds)
   for (const [, name = '', seconds] of result.output.matchAll(FILE_ENDED)) {
     secondsByFile.set(name, Number(seconds))
     endMarks++
   }
+  if (!batch.every((name) => secondsByFile.has(name)))
+    result = { ...result, failure: result.failure ?? 'ended before its last file' }
   const name = batch.length === 1 ? first : `${first} and ${batch.length - 1} more`
   if (result.failure === undefined) {
     printResult(name, result)

@@ -170,6 +170,14 @@ export class EastGuardClient implements Client {
     return clusterAccess(this.cluster, options)
   }
 
+  /**
+   * Resolves once no unanswered attempt at an administrative change can take effect any more, or on
+   * an abort. A call that succeeds has waited for that, unless its time-out was too short.
+   */
+  changesSettled(options: { readonly signal?: AbortSignal } = {}): Promise<void> {
+    return this.cluster.changesSettled(options.signal)
+  }
+
   close(options?: CloseOptions): Promise<void> {
     return closeWithin(this.cluster, 'closing the client', options, {
       close: () => (this.closing ??= this.closeInOrder()),

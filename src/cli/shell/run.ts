@@ -4,6 +4,7 @@ import type { Readable } from 'node:stream'
 import { CommanderError } from 'commander'
 import { DELETION_MET_TRANSACTION } from '../../client/admin/delete-records.ts'
 import type { Client, ClientLog } from '../../client/api.ts'
+import { EastGuardClient } from '../../client/client.ts'
 import {
   EXIT_OK,
   EXIT_PIPE_CLOSED,
@@ -62,6 +63,12 @@ export class Clients {
     return client
   }
 
+  /** The time-out of a command is too short for the SDK to wait for this by itself. */
+  async changesSettled(signal: AbortSignal): Promise<void> {
+    for (const client of this.open.values())
+      if (client instanceof EastGuardClient) await client.changesSettled({ signal })
+  }
+
   async close(): Promise<void> {
     const clients = [...this.open.values()]
     this.open.clear()
@@ -106,6 +113,7 @@ export async function runCommand(
   )
   try {
     await program.parseAsync(translateHabits(program, words), { from: 'user' })
+    await clients.changesSettled(options.signal)
     return EXIT_OK
   } catch (error) {
     if (error instanceof CommanderError && error.exitCode === 0) return EXIT_OK

@@ -101,7 +101,8 @@ export async function* addedPartitions(
     try {
       await sleep(clock, REFRESH_MS, signal)
       const deadline = deadlineIn(clock, cluster.settings.requestTimeoutMs, signal)
-      const route = await cluster.freshRoute(topic, deadline)
+      // The known route stays usable if this lookup fails.
+      const route = await cluster.route(topic, deadline, cluster.routeIfKnown(topic))
       const count = route.partitions.length - known
       if (route.view.topicId !== first.view.topicId || count <= 0) continue
       const added = Array.from({ length: count }, (_, i) => known + i)

@@ -110,6 +110,9 @@ const ORDERED_CHANGES: ReadonlySet<number> = new Set([
   OPERATION.SET_BROKER_ROLE,
 ])
 
+/** The time that a call keeps for the requests that follow its change. */
+const AFTER_CHANGE_MS = 1000
+
 export class Cluster {
   /** Shared by the client's consumers. */
   readonly decompression: DecompressionBudget = new DecompressionBudget()
@@ -130,6 +133,8 @@ export class Cluster {
   /** Discovered brokers, tried when the seeds do not respond. */
   private discovered: readonly Address[] = []
   private seed = 0
+  /** Until then, an attempt at a change that got no answer can still take effect. */
+  private settledMs = 0
   private keepsProcessAlive = false
   private closed = false
 
@@ -209,15 +214,16 @@ export class Cluster {
     let to = address
     let last: EastGuardError | undefined
     let mismatches = 0
-    /** Until then, an attempt that got no answer can still take effect. */
-    let settledMs = 0
+    const isOrdered = ORDERED_CHANGES.has(message.operation)
+    const settle = (): Promise<void> =>
+      this.changesSettled(deadline.signal, deadline.atMs - AFTER_CHANGE_MS)
     for (let limitMs = deadline.firstAttemptMs ?? Infinity; ; limitMs *= 2) {
       if (deadline.signal?.aborted === true) throw aborted(deadline.signal, what)
       const sentMs = clock.monotonic()
       const leftMs = deadline.atMs - sentMs
       const seedIndex = this.seed
+      const connection = this.connectionFor(message.operation, to)
       try {
-        const connection = this.connectionFor(message.operation, to)
         const { answerMs, helloMs } = this.attemptTimeouts(connection, Math.max(1, leftMs), limitMs)
         const response = await connection.request(
           message,
@@ -226,14 +232,17 @@ export class Cluster {
           deadline.signal,
           helloMs,
         )
-        const restMs = Math.min(settledMs, deadline.atMs) - clock.monotonic()
-        // The change has been made, so an abort only ends the wait.
-        if (restMs > 0) await sleep(clock, restMs, deadline.signal).catch(() => {})
+        if (isOrdered) await settle()
         return response
       } catch (error) {
         if (!(error instanceof EastGuardError)) throw error
         const wasSilent = clock.monotonic() - sentMs >= SEED_ATTEMPT_MS_MIN && isSilence(error)
-        if (wasSilent && ORDERED_CHANGES.has(message.operation)) settledMs = sentMs + CHANGE_MS_MAX
+        if (isOrdered && wasSilent) {
+          this.settledMs = Math.max(this.settledMs, sentMs + CHANGE_MS_MAX)
+          connection.hasAbandonedChange = true
+        }
+        // A refusal can count as success, as UNKNOWN_TOPIC does for a deletion.
+        if (isOrdered && !error.retriable) await settle()
         // One broker may have been wiped while the others still form this client's cluster.
         const brokers = this.settings.seeds.length + this.discovered.length
         const skip = error.code === 'CLUSTER_MISMATCH' && ++mismatches < brokers
@@ -251,6 +260,13 @@ export class Cluster {
         await sleep(clock, restMs, deadline.signal)
       }
     }
+  }
+
+  /** Resolves once no unanswered attempt at a change can take effect, at `limitMs`, or on an abort. */
+  async changesSettled(signal?: AbortSignal, limitMs: number = Infinity): Promise<void> {
+    const { clock } = this.ports
+    const restMs = Math.min(this.settledMs, limitMs) - clock.monotonic()
+    if (restMs > 0 && !this.closed) await sleep(clock, restMs, signal).catch(() => {})
   }
 
   /**

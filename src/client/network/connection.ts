@@ -59,6 +59,8 @@ export class BrokerConnection {
   readonly address: Address
   /** The broker's latest handshake response. */
   hello: HelloResponse | undefined
+  /** The broker has been silent since a change was given up, which `close` must not deliver. */
+  hasAbandonedChange = false
   private readonly ports: ClientPorts
   private readonly settings: ConnectionSettings
   private readonly cluster: ClusterIdentity
@@ -253,7 +255,8 @@ export class BrokerConnection {
     this.stream = undefined
     this.failAll(closed(this.name))
     // Before the handshake there is nothing to flush, and the peer may be unresponsive.
-    if (wasReady) stream?.end()
+    if (this.hasAbandonedChange) stream?.reset?.()
+    if (wasReady && !this.hasAbandonedChange) stream?.end()
     else stream?.destroy()
   }
 
@@ -333,6 +336,7 @@ export class BrokerConnection {
       onData: (chunk) => {
         if (this.stream !== stream) return
         this.keepAlive.onData()
+        this.hasAbandonedChange = false
         this.read(stream, frames, chunk)
       },
       onDrain: () => {

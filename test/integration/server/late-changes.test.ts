@@ -1,7 +1,10 @@
 // An attempt that a client gave up must not undo the changes that it made afterwards.
 
 import assert from 'node:assert/strict'
+import { PassThrough } from 'node:stream'
 import { test } from 'node:test'
+import { Output } from '../../../src/cli/output.ts'
+import { Clients, runCommand } from '../../../src/cli/shell/run.ts'
 import type { Admin } from '../../../src/client/api.ts'
 import { simulate } from '../../support/simulate.ts'
 
@@ -24,6 +27,11 @@ const CHANGES: Readonly<Record<string, Change>> = {
     second: (admin) => admin.createTopic('t'),
     state: names,
   },
+  'the deletion of a missing topic': {
+    first: (admin) => admin.deleteTopic('u'),
+    second: (admin) => admin.createTopic('u'),
+    state: names,
+  },
   'the creation of a topic': {
     first: (admin) => admin.createTopic('u'),
     second: (admin) => admin.deleteTopic('u'),
@@ -37,8 +45,12 @@ for (const [change, { first, second, state }] of Object.entries(CHANGES)) {
     test(`${change} is not applied late by a broker that was paused for ${pauseMs} ms`, () =>
       simulate({ warmUpMs: 4000, settings: { metadataShards: 1 } }, async (cluster) => {
         const seeds = cluster.machines.map(({ host }) => host).reverse()
-        const admin = cluster.connect({ seeds, requestTimeoutMs: 6000 }).admin()
+        const admin = cluster
+          .connect({ seeds, requestTimeoutMs: 6000 }, cluster.clientPorts('far'))
+          .admin()
         await admin.createTopic('t', { policy: { retentionMs: -1 } })
+        for (const { host } of cluster.machines)
+          cluster.world.network.change('far', host, { latencyMs: [20, 20] })
         cluster.machine(2).pause(pauseMs, false)
         await first(admin)
         await second(admin)
@@ -48,6 +60,28 @@ for (const [change, { first, second, state }] of Object.entries(CHANGES)) {
       }))
   }
 }
+
+test('eg-cli ends a command only when its unanswered attempt can take effect no more', () =>
+  simulate({ warmUpMs: 4000 }, async (cluster) => {
+    const seeds = cluster.machines.map(({ host }) => host).join()
+    const out = new Output({
+      stdout: new PassThrough(),
+      stderr: new PassThrough(),
+      stdoutIsTerminal: false,
+      stderrIsTerminal: false,
+      json: false,
+    })
+    const connect = (list: readonly string[]) => cluster.connect({ seeds: list })
+    const shell = { version: '0', out, env: {}, seeds, connect, confirm: undefined }
+    const clients = new Clients(connect)
+    const options = { signal: new AbortController().signal, stdin: undefined }
+    const run = (line: string) => runCommand(shell, clients, line.split(' '), options)
+    assert.equal(await run('create-topic first'), 0)
+    cluster.machine(0).pause(4000, false)
+    const beganMs = cluster.now
+    assert.equal(await run('create-topic t'), 0)
+    assert.ok(cluster.now - beganMs >= 17_000)
+  }))
 
 test("a broker that has stalled refuses to change a group's offsets for a few seconds", () =>
   simulate({ warmUpMs: 4000 }, async (cluster) => {
